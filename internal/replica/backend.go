@@ -8,6 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/deadline"
+	"github.com/coord-kv/coord/internal/replica/core"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -73,7 +74,7 @@ func (r *Replica) abandon(k *Call, ch chan *op.Result) *op.Result {
 		return res
 	default:
 	}
-	return &op.Result{Err: unknown("no answer in time")}
+	return &op.Result{Err: core.Unknown("no answer in time")}
 }
 
 // bodies has buffers for encoding requests. The result is copied, so that a waiting request takes no more memory than
@@ -105,7 +106,7 @@ func (r *Replica) after(d time.Duration) uint64 {
 func (r *Replica) start(req *op.Request, until uint64, done func(*op.Result)) *Call {
 	k := &Call{Request: req, Body: encoded(req), Done: done, Until: until}
 	if r.watch.observe != nil {
-		k.watch, k.start = &r.watch, time.Now()
+		k.Watch, k.Start = &r.watch, time.Now()
 	}
 	if !r.inbox.put(k) {
 		return nil
@@ -117,7 +118,7 @@ func (r *Replica) start(req *op.Request, until uint64, done func(*op.Result)) *C
 // returns Call.Abandon of the call. The caller must give up after Config.RequestTimeout at the latest.
 func (r *Replica) Submit(req *op.Request, done func(*op.Result)) (abandon func() bool) {
 	until := uint64(0)
-	if limit := r.core.cfg.RequestTimeout; limit > 0 {
+	if limit := r.opt.Config.RequestTimeout; limit > 0 {
 		until = r.after(limit)
 	}
 	if k := r.start(req, until, done); k != nil {
@@ -139,7 +140,7 @@ func (r *Replica) ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, 
 		done(v, info, err)
 		return nil
 	}
-	read := &Read{Options: o, Done: done}
+	read := &core.Read{Options: o, Done: done}
 	if !r.inbox.put(read) {
 		done(nil, op.ReadInfo{}, r.refusal())
 		return nil
@@ -192,7 +193,7 @@ func (r *Replica) KeepAliveLater(id op.SessionID, done func(error), timeout func
 // KeepAliveHeard is KeepAliveLater for a keep-alive that this member received some time ago. The session's timeout
 // counts from then.
 func (r *Replica) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error)) {
-	if !r.inbox.put(&KeepAlive{Session: id, Age: ago, Done: done, Timeout: timeout}) {
+	if !r.inbox.put(&core.KeepAlive{Session: id, Age: ago, Done: done, Timeout: timeout}) {
 		done(r.refusal())
 	}
 }
@@ -200,7 +201,7 @@ func (r *Replica) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(e
 // Follow calls told with the current state of a session and then with every change, until stop is called. The goroutine
 // that drives the core calls told, which must not block.
 func (r *Replica) Follow(id op.SessionID, told func(fsm.SessionChange)) (stop func()) {
-	f := &Follow{Session: id, OnChange: told}
+	f := &core.Follow{Session: id, OnChange: told}
 	r.enqueue(func(c *Core) { c.Follow(f) })
 	return func() { r.enqueue(func(c *Core) { c.Unfollow(f) }) }
 }
@@ -212,7 +213,7 @@ func (r *Replica) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration,
 		err  error
 	}
 	ch := make(chan answer, 1)
-	if !r.inbox.put(&TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}) {
+	if !r.inbox.put(&core.TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}) {
 		return 0, r.refusal()
 	}
 	r.Drive()
@@ -240,4 +241,19 @@ func (r *Replica) Status() op.Status {
 	case <-r.done:
 		return op.Status{Reason: errStopped.Detail}
 	}
+}
+
+// stopwatch measures the duration of requests for an Observer. It belongs to the goroutine that drives the core, and
+// reads the clock only once for all requests that are answered together.
+type stopwatch struct {
+	observe Observer
+	now     time.Time
+}
+
+// Stop implements core.Stopwatch.
+func (w *stopwatch) Stop(start time.Time, outcome op.Outcome) {
+	if w.now.IsZero() {
+		w.now = time.Now()
+	}
+	w.observe.ProposalDone(max(0, w.now.Sub(start)), outcome)
 }

@@ -1,7 +1,7 @@
 // Package replica implements one member of a cluster: Raft, the state machine, the session tracker and the event
 // history.
 //
-// [Core] contains the logic and does no I/O. It takes inputs (ticks, frames from other members, client requests,
+// [core.Core] contains the logic and does no I/O. It takes inputs (ticks, frames from other members, client requests,
 // completed writes) and returns work: what to write to the log, and what to send. [Replica] drives a Core: it drains
 // the inbox, runs the core, writes and syncs the log, and sends the messages. One goroutine does this at a time: one
 // that has just added an input, or a dedicated loop.

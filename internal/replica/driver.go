@@ -62,7 +62,7 @@ func (r *Replica) Drive() {
 
 // loop drives the core on every tick, and when no other goroutine does.
 func (r *Replica) loop(ctx context.Context) error {
-	ticker := time.NewTicker(r.core.cfg.Tick)
+	ticker := time.NewTicker(r.opt.Config.Tick)
 	defer ticker.Stop()
 	r.setRunning(true)
 	defer r.setRunning(false)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/replica/core"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -103,15 +104,15 @@ func NewReplica(opt Options) (*Replica, error) {
 		r.watch.observe = o
 		opt.Config.OnApply, opt.Config.OnLockEvent, opt.Config.OnKeepAlive = o.Applied, o.Turn, o.Heartbeat
 	}
-	opt.Config.Log = func(l LogLevel, what string, kv ...any) {
+	opt.Config.Log = func(l core.LogLevel, what string, kv ...any) {
 		opt.Logger.Log(context.Background(), slog.Level(l), what, kv...)
 	}
-	core, err := New(opt.Config, opt.Start)
+	c, err := core.New(opt.Config, opt.Start)
 	if err != nil {
 		return nil, err
 	}
-	core.SetClock(opt.Now())
-	r.core = core
+	c.SetClock(opt.Now())
+	r.core, r.opt.Config = c, c.Config()
 	return r, nil
 }
 
@@ -145,7 +146,7 @@ func (r *Replica) iterate(tick bool) error {
 	for {
 		r.watch.now = time.Time{}
 		w, more := r.core.Ready(r.opt.Now())
-		r.leader.Store(r.core.lead)
+		r.leader.Store(r.core.Leader())
 		if !more {
 			break
 		}
@@ -189,15 +190,15 @@ func (r *Replica) input(in any) {
 	switch in := in.(type) {
 	case *Call:
 		r.core.Submit(in)
-	case *Read:
+	case *core.Read:
 		r.core.Read(in)
-	case *KeepAlive:
+	case *core.KeepAlive:
 		r.core.KeepAlive(in)
-	case *TimeLeft:
+	case *core.TimeLeft:
 		r.core.TimeLeft(in)
 	case *frame:
 		if err := r.core.Step(in.from, in.kind, in.payload); err != nil {
-			r.opt.Logger.Warn("invalid message from another member", "peer", r.core.name(in.from), "error", err)
+			r.opt.Logger.Warn("invalid message from another member", "peer", r.core.Name(in.from), "error", err)
 		}
 	case func(*Core):
 		in(r.core)
@@ -210,7 +211,7 @@ type frame struct {
 	payload []byte
 }
 
-func (r *Replica) work(w Work) error {
+func (r *Replica) work(w core.Work) error {
 	if w.Install != nil {
 		if err := r.opt.Disk.Install(w.Install); err != nil {
 			return fmt.Errorf("couldn't install a snapshot: %w", err)
@@ -246,7 +247,7 @@ func (r *Replica) work(w Work) error {
 	return nil
 }
 
-func (r *Replica) append(w Work) error {
+func (r *Replica) append(w core.Work) error {
 	r.space.used = true
 	start := time.Now()
 	err := r.opt.Disk.Append(w.HardState, w.Entries, w.Sync)
@@ -257,18 +258,19 @@ func (r *Replica) append(w Work) error {
 }
 
 func (r *Replica) send(m Message) {
-	if m.Kind != FrameSnapshot {
+	if m.Kind != core.FrameSnapshot {
 		if !r.opt.Network.Send(m) {
 			r.core.NotSent(m)
 		}
 		return
 	}
+	name := r.core.Name(m.To)
 	r.jobs.Go(func() error {
 		start := time.Now()
 		err := r.opt.Network.SendSnapshot(r.jobsCtx, m)
 		r.observe("send", start, err)
 		if err != nil {
-			r.opt.Logger.Warn("couldn't send a snapshot", "peer", r.core.name(m.To), "error", err)
+			r.opt.Logger.Warn("couldn't send a snapshot", "peer", name, "error", err)
 		}
 		r.enqueue(func(c *Core) { c.SnapshotSent(m.To, err) })
 		return nil
@@ -347,7 +349,7 @@ func (r *Replica) StreamBroken(id uint64) { r.enqueue(func(c *Core) { c.StreamBr
 func (r *Replica) Campaign() { r.enqueue(func(c *Core) { c.Campaign() }) }
 
 // Leads reports whether this member is the leader.
-func (r *Replica) Leads() bool { return r.leader.Load() == r.core.cfg.Self }
+func (r *Replica) Leads() bool { return r.leader.Load() == r.opt.Config.Self }
 
 // HandOver transfers leadership to another member, and waits until that is done or ctx ends. It returns immediately if
 // this member doesn't lead, or if no other member can.
@@ -388,7 +390,7 @@ func (r *Replica) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.Rea
 		err  error
 	}
 	ch := make(chan answer, 1)
-	read := &Read{Options: o, Done: func(v *fsm.View, info op.ReadInfo, err error) { ch <- answer{v, info, err} }}
+	read := &core.Read{Options: o, Done: func(v *fsm.View, info op.ReadInfo, err error) { ch <- answer{v, info, err} }}
 	start := time.Now()
 	if !r.inbox.put(read) {
 		return nil, op.ReadInfo{}, r.refusal()

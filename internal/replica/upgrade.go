@@ -21,7 +21,7 @@ func (r *Replica) Upgrade(ctx context.Context) (older []uint64, err error) {
 		case <-r.done:
 			return nil, errStopped
 		}
-		if len(older) > 0 || r.pub.Load().View.Level() >= r.core.cfg.MaxLevel {
+		if len(older) > 0 || r.pub.Load().View.Level() >= r.opt.Config.MaxLevel {
 			return older, nil
 		}
 		select {

@@ -1,0 +1,172 @@
+package core
+
+import (
+	"errors"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+)
+
+// apply takes a committed entry. While the state is frozen, the entry stays in the log for catchUp.
+func (c *Core) apply(e *raftpb.Entry) {
+	if c.fatal != nil {
+		return
+	}
+	if e.GetType() != raftpb.EntryNormal {
+		c.fail("entry %d changes the members of the cluster, which this release doesn't support; start a newer one", e.GetIndex())
+		return
+	}
+	if e.GetIndex() != c.committed+1 {
+		panic("replica: an entry was applied out of order")
+	}
+	c.committed = e.GetIndex()
+	if c.isLeader() && e.GetTerm() == c.term && len(e.GetData()) > 0 {
+		c.requests.entryCommitted()
+	}
+	if !c.quarantine.frozen() {
+		c.applyEntry(e)
+	}
+}
+
+// catchUp applies the entries that were committed while the state was frozen.
+func (c *Core) catchUp() {
+	for c.applied < c.committed && c.fatal == nil {
+		entries, err := c.log.Entries(c.applied+1, c.committed+1, maxApplyBytes)
+		c.must(err)
+		for _, e := range entries {
+			if c.fatal == nil {
+				c.applyEntry(e)
+			}
+		}
+	}
+}
+
+// applyEntry applies an entry to the state machine, and notifies everything that depends on it.
+func (c *Core) applyEntry(e *raftpb.Entry) {
+	if len(e.GetData()) > 0 && !c.applyBatch(e) {
+		return
+	}
+	if e.GetTerm() != c.appliedTerm {
+		c.quarantine.notify(func() { c.requests.termApplied(e.GetTerm()) })
+	}
+	c.applied, c.appliedTerm = e.GetIndex(), e.GetTerm()
+	c.digests.record(c.applied)
+	c.checkpoints.applied(len(e.GetData()))
+	c.quarantine.notify(func() {
+		if c.isLeader() && !c.leading && e.GetTerm() == c.term {
+			c.leading = true
+			c.keepalives.lead()
+		}
+	})
+}
+
+func (c *Core) applyBatch(e *raftpb.Entry) bool {
+	batch, err := op.DecodeBatch(e.GetData())
+	var newer *op.FormatError
+	switch {
+	case errors.As(err, &newer):
+		c.fail("entry %d: %w; upgrade this member", e.GetIndex(), err)
+		return false
+	case err != nil:
+		c.fail("entry %d of the log is damaged although its checksum holds: %w", e.GetIndex(), err)
+		return false
+	}
+	done := c.machine.Apply(batch)
+	if !c.checkLevel(e.GetIndex()) {
+		return false
+	}
+	zxid := c.machine.Zxid()
+	c.quarantine.notify(func() { c.announce(batch, &done, zxid) })
+	return true
+}
+
+// announce publishes the events of a batch and answers its requests. Followers of a session are told of its end before
+// the events and the new view are published. So when a client sees that a node of the session is gone, it can already
+// know why.
+func (c *Core) announce(batch *op.Batch, done *fsm.Applied, zxid op.Zxid) {
+	for _, s := range done.Sessions {
+		if s.Ended {
+			c.keepalives.notifyEnd(s)
+		}
+	}
+	if len(done.Events) > 0 || zxid > c.history.Current() {
+		if c.cfg.OnApply != nil {
+			c.cfg.OnApply(zxid)
+		}
+		c.history.Publish(done.Events, zxid)
+	}
+	for i, r := range batch.Requests {
+		if c.mine(batch, i) {
+			c.requests.answer(r.Tag.Call, &done.Results[i])
+		}
+	}
+	for _, s := range done.Sessions {
+		if c.mine(batch, s.Request) {
+			c.sessionCounts.count(s)
+		}
+		c.keepalives.changed(s)
+	}
+	if c.cfg.OnLockEvent != nil {
+		for _, t := range done.Turns {
+			c.cfg.OnLockEvent(t, batch.Wall, c.mine(batch, t.Request))
+		}
+	}
+	if len(done.High) > 0 {
+		c.warnSequences(done.High)
+	}
+	for _, r := range batch.Requests {
+		switch x := r.Op.(type) {
+		case *op.Expire:
+			c.keepalives.expired(x)
+		case *op.SetDeadlines:
+			c.keepalives.deadlines.applied(x)
+		}
+	}
+}
+
+// mine reports whether this member has sent a request of the batch. This is true on one member at most.
+func (c *Core) mine(batch *op.Batch, request int) bool {
+	tag := batch.Requests[request].Tag
+	return tag.Member == c.cfg.Self && tag.Boot == c.cfg.Boot
+}
+
+// sequenceWarnings counts the sequence nodes whose numbers come close to the limit of 32-bit clients.
+type sequenceWarnings struct {
+	count    uint64
+	loggedAt uint64 // Clock.Mono at the last warning
+}
+
+// sequenceWarningInterval is the time between two warnings, in milliseconds.
+const sequenceWarningInterval = 3_600_000
+
+// warnSequences logs a warning about such nodes.
+func (c *Core) warnSequences(paths []string) {
+	c.sequenceWarnings.count += uint64(len(paths))
+	if c.sequenceWarnings.loggedAt != 0 && c.now.Mono-c.sequenceWarnings.loggedAt < sequenceWarningInterval {
+		return
+	}
+	c.sequenceWarnings.loggedAt = max(c.now.Mono, 1)
+	c.cfg.Log(Warn, "the sequence numbers of a directory are close to 2^31, the limit of ZooKeeper clients: delete the directory while it "+
+		"is empty, or use another one", "path", paths[len(paths)-1])
+}
+
+// sessionCounts counts the sessions that were opened and ended by requests of this member.
+type sessionCounts struct{ opened, closed, expired, killed, takenOver uint64 }
+
+func (n *sessionCounts) count(s fsm.SessionChange) {
+	switch {
+	case s.Opened:
+		n.opened++
+	case !s.Ended:
+	case s.Why == fsm.ClosedByOwner:
+		n.closed++
+	case s.Why == fsm.Killed:
+		n.killed++
+	case s.Why == fsm.Expired:
+		n.expired++
+	case s.Why == fsm.TakenOver:
+		n.takenOver++
+	}
+}

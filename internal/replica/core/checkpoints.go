@@ -1,0 +1,246 @@
+package core
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Defaults for how often a checkpoint is written, and how much of the log before it is kept.
+const (
+	minCheckpointBytes = 64 << 20 // bytes of log between two checkpoints
+	maxTailBytes       = 32 << 20 // bytes of log before the checkpoint, for members that are a little behind
+	maxTailCount       = 20_000
+)
+
+// EntryCost is the number of bytes that an entry costs in the log besides its data.
+const EntryCost = 64
+
+// Checkpoint is a state that is to be written as a checkpoint.
+type Checkpoint struct {
+	Index, Term uint64
+	Conf        *raftpb.ConfState
+	View        *fsm.View
+	Zxid        op.Zxid
+	Digest      fsm.Digest
+	Within      int64 // bytes of log until the next checkpoint, with EntryCost for each entry
+}
+
+// ReceivedSnapshot is a snapshot from another member. It is complete, checked and loaded, and is to replace this
+// member's state.
+type ReceivedSnapshot struct {
+	Message *raftpb.Message
+	Machine *fsm.Machine
+	History []watch.Chunk // event history from the sender
+	Content any           // data of the receiver, such as the file; the core doesn't use it
+
+	// Decided is called when the snapshot has been installed (nil) or discarded (the reason). May be nil.
+	Decided func(error)
+
+	refused error // why it must not be installed
+	Keep    bool  // set by the core: keep the log, which continues from the snapshot; the current checkpoint may be newer
+}
+
+var errUnwanted = errors.New("this member has no need of the snapshot any more")
+
+// decide reports the fate of a snapshot after the work of this iteration is done.
+func (c *Core) decide(in *ReceivedSnapshot, refused error) {
+	if in.Decided != nil {
+		c.answer(func() { in.Decided(refused) })
+	}
+}
+
+func (in *ReceivedSnapshot) index() uint64 { return in.Message.GetSnapshot().GetMetadata().GetIndex() }
+
+// checkpoints decides when to write a checkpoint and when to delete the log before it.
+type checkpoints struct {
+	c          *Core
+	min        int
+	tailMax    int    // bytes of log to keep before a checkpoint
+	since      int    // bytes of log applied since the last checkpoint
+	size       int64  // bytes of the last checkpoint
+	index      uint64 // index of the last checkpoint
+	busy       bool
+	wanted     bool            // write a checkpoint at the next possible index
+	sending    map[uint64]bool // members that receive a checkpoint which Raft hasn't asked for
+	next       *Checkpoint
+	installing *ReceivedSnapshot   // the snapshot that is being installed, between Ready and Persisted
+	incoming   []*ReceivedSnapshot // received since the last iteration; Raft accepts at most one of them
+}
+
+func (q *checkpoints) init(c *Core, s Start) {
+	q.c, q.min, q.tailMax, q.index = c, minCheckpointBytes, maxTailBytes, s.Index
+	q.sending = map[uint64]bool{}
+}
+
+// SetCheckpointBytes sets how many bytes of log are between two checkpoints. A quarter of that is kept before a checkpoint.
+// Simulations use small values.
+func (c *Core) SetCheckpointBytes(n int) { c.checkpoints.min, c.checkpoints.tailMax = n, n/4 }
+
+// applied counts an entry of n bytes. Checkpoints are made only at indexes whose digest every member remembers.
+func (q *checkpoints) applied(n int) {
+	q.since += n + EntryCost
+	if q.busy || q.c.quarantine.halted() || q.c.applied%CheckpointEvery != 0 || !q.wanted && q.since < q.within() {
+		return
+	}
+	q.busy, q.wanted, q.since = true, false, 0
+	q.c.history.Cut()
+	q.next = &Checkpoint{
+		Index: q.c.applied, Term: q.c.appliedTerm, Conf: q.c.conf,
+		View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),
+		Within: int64(q.within()),
+	}
+}
+
+// within returns how many bytes of log are between two checkpoints.
+func (q *checkpoints) within() int { return max(q.min, int(q.size/4*3)) }
+
+func (q *checkpoints) take() *Checkpoint {
+	cut := q.next
+	q.next = nil
+	return cut
+}
+
+// CheckpointDone says that the checkpoint at that index is durable and current, or that writing it failed without
+// damage because of a full disk. In that case the next attempt follows after the usual amount of log.
+func (c *Core) CheckpointDone(index uint64, size int64, err error) {
+	c.checkpoints.busy = false
+	if err != nil {
+		c.cfg.Log(Warn, "checkpoint postponed", "error", err)
+		return
+	}
+	if _, err := c.log.CreateSnapshot(index, c.conf, nil); err != nil {
+		return // a snapshot from the leader has replaced it
+	}
+	c.checkpoints.size, c.checkpoints.index = size, index
+	if keep := c.checkpoints.tail(index); keep > 0 {
+		c.log.Compact(keep)
+	}
+}
+
+// tail returns the index up to which the log can be deleted. Some of the log before the checkpoint is kept, so that a
+// member that is a little behind receives entries instead of a snapshot.
+func (q *checkpoints) tail(index uint64) uint64 {
+	first, err := q.c.log.FirstIndex()
+	q.c.must(err)
+	kept, count := 0, 0
+	for i := index; i >= first; i-- {
+		entries, err := q.c.log.Entries(i, i+1, 1)
+		q.c.must(err)
+		kept += len(entries[0].GetData()) + EntryCost
+		if count++; kept > q.tailMax || count > maxTailCount {
+			return i
+		}
+	}
+	return 0
+}
+
+// FirstIndex returns the index of the first log entry that this member keeps for others.
+func (c *Core) FirstIndex() uint64 {
+	first, err := c.log.FirstIndex()
+	c.must(err)
+	return first
+}
+
+// SnapshotSent reports the result of sending a checkpoint to another member. It must be called for every transfer:
+// until then, Raft sends nothing else to that member.
+func (c *Core) SnapshotSent(to uint64, err error) {
+	delete(c.checkpoints.sending, to)
+	status := raftSnapshotOK
+	if err != nil {
+		status = raftSnapshotFailed
+	}
+	c.raft.ReportSnapshot(to, status)
+}
+
+// Receive takes a snapshot from the leader that is complete and checked. The Work of a later Ready contains it in
+// Install, or in Discard if it isn't needed or has the wrong state. Then in.Decided is called. If Receive returns an
+// error, the caller must discard the snapshot.
+func (c *Core) Receive(from uint64, in *ReceivedSnapshot) error {
+	if in.Message.GetType() != raftpb.MsgSnap {
+		return fmt.Errorf("the snapshot stream begins with a %v message", in.Message.GetType())
+	}
+	if err := c.check(from, in.Message); err != nil {
+		return fmt.Errorf("invalid snapshot: %w", err)
+	}
+	c.snapshotCheck.begin(from, in)
+	return nil
+}
+
+// admit accepts a snapshot with the right state, for this member if it is quarantined, otherwise for Raft.
+func (c *Core) admit(from uint64, in *ReceivedSnapshot) {
+	if c.quarantine.health == Quarantined && c.quarantine.healing == nil && c.quarantine.reachable(in.Message.GetSnapshot()) {
+		c.quarantine.healing = in
+		return
+	}
+	if err := c.stepChecked(from, in.Message); err != nil {
+		c.cfg.Log(Warn, "refused a snapshot", "peer", c.Name(from), "error", err)
+	}
+	c.checkpoints.incoming = append(c.checkpoints.incoming, in)
+}
+
+// received returns the snapshot to install, if there is one, and those to discard. The snapshot that Raft has accepted
+// takes precedence over one for a quarantined member. s may be nil or empty.
+func (q *checkpoints) received(s *raftpb.Snapshot) (install *ReceivedSnapshot, discard []*ReceivedSnapshot) {
+	for _, in := range q.incoming {
+		if install == nil && !raft.IsEmptySnap(s) && in.index() == s.GetMetadata().GetIndex() {
+			install = in
+		} else {
+			discard = append(discard, in)
+		}
+	}
+	switch own := q.c.quarantine.take(); {
+	case own == nil:
+	case install == nil && raft.IsEmptySnap(s):
+		install = own
+	default:
+		q.c.quarantine.healing = nil
+		discard = append(discard, own)
+	}
+	if install == nil && !raft.IsEmptySnap(s) {
+		panic("replica: raft wants to install a snapshot that has not been received")
+	}
+	for _, in := range discard {
+		q.c.decide(in, cmp.Or(in.refused, errUnwanted))
+	}
+	q.incoming, q.installing = nil, install
+	return install, discard
+}
+
+// installed replaces the state with that of the snapshot.
+func (q *checkpoints) installed(s *raftpb.Snapshot) {
+	c := q.c
+	in := q.installing
+	q.installing = nil
+	c.quarantine.resume()
+	c.replaceState(in, s.GetMetadata().GetIndex(), s.GetMetadata().GetTerm())
+	c.committed = c.applied
+	c.requests.installed()
+	c.keepalives.installed()
+}
+
+// replaceState replaces the state with a received one.
+func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
+	c.machine, c.applied, c.appliedTerm = in.Machine, index, term
+	c.checkpoints.since, c.checkpoints.next, c.checkpoints.index = 0, nil, index
+	c.digests.reset()
+	c.replaceHistory(in.History)
+	c.decide(in, nil)
+}
+
+// replaceHistory replaces the event history with the one that came with a snapshot. If that isn't usable, the history
+// begins at the snapshot, and streams that need older events end with an error.
+func (c *Core) replaceHistory(stored []watch.Chunk) {
+	floor, zxid := c.machine.Floor(), c.machine.Zxid()
+	if err := c.history.Replace(floor, stored, zxid); err != nil {
+		c.cfg.Log(Warn, "the event history of a snapshot is unusable", "error", err)
+		c.must(c.history.Replace(floor, nil, zxid))
+	}
+}

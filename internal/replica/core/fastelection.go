@@ -1,0 +1,97 @@
+package core
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+const (
+	raftSnapshotOK     = raft.SnapshotFinish
+	raftSnapshotFailed = raft.SnapshotFailure
+)
+
+// fastElection starts an election when the connection to the leader breaks. The operating system closes the connections
+// of a dead process at once, so there is no need to wait for the election timeout. If the leader is still alive,
+// nothing changes: because of pre-vote, members with a connection to the leader refuse. The members start one after the
+// other, in the order of their ids and one in each tick, so that they don't split the vote.
+type fastElection struct {
+	c     *Core
+	armed bool
+	ticks int
+	place int // position of this member among the possible candidates
+	of    int
+	now   bool
+}
+
+// PeerDown says that the last stream to or from a member has broken.
+func (c *Core) PeerDown(id uint64) {
+	c.raft.ReportUnreachable(id)
+	c.digests.memberDown(id)
+	if id != c.lead || c.isLeader() {
+		return
+	}
+	c.raft.ForgetLeader()
+	c.fastElection.arm(id)
+}
+
+// Campaign starts an election now. The only member of a cluster uses it, and the first leader of a new cluster.
+func (c *Core) Campaign() { c.fastElection.arm(0) }
+
+func (t *fastElection) arm(dead uint64) {
+	others := slices.DeleteFunc(slices.Clone(t.c.conf.GetVoters()), func(id uint64) bool { return id == dead })
+	slices.Sort(others)
+	t.armed, t.ticks = true, 0
+	t.place, t.of = slices.Index(others, t.c.cfg.Self), max(1, len(others))
+	t.now = t.place == 0
+}
+
+func (t *fastElection) tick() {
+	if !t.armed {
+		return
+	}
+	t.ticks++
+	t.now = t.now || t.ticks%t.of == t.place
+	t.armed = t.ticks <= t.c.cfg.ElectionTicks
+}
+
+func (t *fastElection) iterate() {
+	if t.armed && t.c.lead != 0 {
+		t.armed = false
+	}
+	if t.armed && t.now && t.c.mayLead() {
+		t.now = false
+		t.c.raft.Campaign()
+	}
+}
+
+// HandOver transfers leadership to the member with the most complete log. It returns false if this member doesn't lead
+// or no other member can. From now on, this member proposes nothing until the leader has changed or the transfer has
+// failed; waiting requests go to the next leader. The transfer begins when everything proposed is committed.
+func (c *Core) HandOver() bool {
+	if !c.isLeader() || c.successor() == 0 {
+		return false
+	}
+	c.requests.transferTicks = 2 * c.cfg.ElectionTicks
+	return true
+}
+
+func (c *Core) transfer() {
+	if c.raft.BasicStatus().LeadTransferee == 0 && c.isLeader() {
+		c.raft.TransferLeader(c.successor())
+	}
+}
+
+// successor returns the voter with the most complete log among those that are connected and may lead, 0 if there is
+// none.
+func (c *Core) successor() uint64 {
+	var best, match uint64
+	c.raft.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
+		fits := id != c.cfg.Self && typ == raft.ProgressTypePeer && pr.RecentActive && c.couldLead(id)
+		if fits && (best == 0 || pr.Match > match) {
+			best, match = id, pr.Match
+		}
+	})
+	return best
+}

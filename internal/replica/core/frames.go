@@ -1,0 +1,141 @@
+package core
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// Kinds of frames between members. Numbers are never changed or reused, because members of two releases run side by
+// side.
+const (
+	FrameRaft                uint8 = 1 + iota // a raftpb.Message
+	FrameForward                              // requests for the leader: term, number, previous number, (encoded request)*
+	FrameForwardProbe                         // asks for the last accepted frame: term, number
+	FrameForwardAck                           // term, number of the frame or probe that it answers, number of the last accepted frame
+	FrameKeepAlives                           // keep-alives for the leader: report, (session, milliseconds ago)*
+	FrameKeepAlivesConfirmed                  // the keep-alives of a report that the leader confirms: report, session*
+	FrameTimeLeft                             // asks how long a session has left: question, session
+	FrameTimeLeftReply                        // question, milliseconds, whether the session exists
+	FrameMemberState                          // a MemberState
+	FrameSnapshot                             // header of a snapshot stream: a raftpb.Message; never sent as a frame
+	FrameDigestRequest                        // asks for a digest: index
+	FrameDigest                               // index, whether the digest is known, digest
+	FrameSnapshotRequest                      // asks for a state from which the sender's log continues: index before its first entry
+	FrameClock                                // from a leader: term, its clock; needs state version 2
+	FrameTimed                                // FrameForward with deadlines, see forwarder.send; needs state version 2
+	FrameUpgrade                              // asks the leader to raise the state version; needs state version 2
+	FrameMemory                               // bytes of state that the sender has memory for; needs state version 2
+)
+
+// Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.
+type Message struct {
+	To      uint64
+	Urgent  bool // use the stream that bulk data never delays
+	Kind    uint8
+	Payload []byte
+
+	Index uint64 // with FrameSnapshot: index of the checkpoint to send
+}
+
+// firstNumber returns the first number for questions to other members. Numbers from before a restart are lower, so that
+// late answers to them are ignored.
+func (c *Core) firstNumber() uint64 { return c.cfg.Boot << 40 }
+
+func (c *Core) send(to uint64, urgent bool, kind uint8, payload []byte) {
+	c.out = append(c.out, Message{To: to, Urgent: urgent, Kind: kind, Payload: payload})
+}
+
+func (c *Core) sendRaft(m *raftpb.Message) {
+	switch t := m.GetType(); {
+	case t == raftpb.MsgReadIndex && m.GetFrom() != c.cfg.Self:
+		return // Raft forwards ReadIndex requests that reach the wrong member; the original member will ask again itself
+	case (t == raftpb.MsgPreVote || t == raftpb.MsgVote) && !c.mayLead():
+		return // Raft can't be told not to become a candidate, but it can't win if its messages aren't sent
+	}
+	payload, err := proto.Marshal(m)
+	if err != nil {
+		panic(fmt.Sprintf("replica: raft made a message that can't be encoded: %v", err))
+	}
+	if m.GetType() == raftpb.MsgSnap {
+		c.out = append(c.out, Message{To: m.GetTo(), Kind: FrameSnapshot, Payload: payload, Index: m.GetSnapshot().GetMetadata().GetIndex()})
+		return
+	}
+	switch m.GetType() {
+	case raftpb.MsgApp: // the term of a leader is durable already: it was before the member asked for votes
+		c.early = append(c.early, Message{To: m.GetTo(), Kind: FrameRaft, Payload: payload})
+	default:
+		c.send(m.GetTo(), m.GetType() != raftpb.MsgAppResp, FrameRaft, payload)
+	}
+}
+
+// Step takes a frame from another member. The stream has proved which member that is. If the frame is invalid, Step
+// returns an error and ignores the frame, and the caller should close the stream.
+func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
+	if c.fatal != nil {
+		return nil
+	}
+	switch kind {
+	case FrameRaft:
+		return c.stepRaft(from, payload)
+	case FrameForward:
+		return c.requests.forward.received(from, payload, false)
+	case FrameTimed:
+		return c.requests.forward.received(from, payload, true)
+	case FrameClock:
+		return c.requests.forward.clock.receive(from, payload)
+	case FrameForwardProbe:
+		return c.requests.forward.probeFrame(from, payload)
+	case FrameForwardAck:
+		return c.requests.forward.replyFrame(from, payload)
+	case FrameKeepAlives:
+		return c.keepalives.reportFrame(from, payload)
+	case FrameKeepAlivesConfirmed:
+		return c.keepalives.confirmFrame(payload)
+	case FrameTimeLeft:
+		return c.keepalives.timeLeftFrame(from, payload)
+	case FrameTimeLeftReply:
+		return c.keepalives.timeLeftReplyFrame(payload)
+	case FrameMemberState:
+		return c.digests.receive(from, payload)
+	case FrameDigestRequest:
+		return c.digests.digestRequest(from, payload)
+	case FrameDigest:
+		return c.digests.digestReply(from, payload)
+	case FrameSnapshotRequest:
+		return c.quarantine.stateRequest(from, payload)
+	case FrameUpgrade:
+		return c.levels.upgradeRequest(payload)
+	case FrameMemory:
+		return c.memory.receive(from, payload)
+	}
+	return fmt.Errorf("unknown kind of frame: %d", kind)
+}
+
+func (c *Core) stepRaft(from uint64, payload []byte) error {
+	m := new(raftpb.Message)
+	if err := proto.Unmarshal(payload, m); err != nil {
+		return fmt.Errorf("couldn't decode a raft message: %w", err)
+	}
+	if m.GetType() == raftpb.MsgSnap {
+		return fmt.Errorf("snapshot outside of a snapshot stream")
+	}
+	return c.stepChecked(from, m)
+}
+
+func (c *Core) stepChecked(from uint64, m *raftpb.Message) error {
+	if err := c.check(from, m); err != nil {
+		return fmt.Errorf("invalid %v message: %w", m.GetType(), err)
+	}
+	if m.GetType() == raftpb.MsgTimeoutNow && !c.mayLead() || c.truncatedLog.refuses(m) {
+		return nil
+	}
+	if !c.fitsLog(m) {
+		return nil // the leader will send them again
+	}
+	if c.fatal == nil {
+		c.raft.Step(m) // the errors of Step concern only local messages and proposals
+	}
+	return nil
+}

@@ -1,0 +1,453 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/op/wire"
+	"github.com/coord-kv/coord/session"
+)
+
+// KeepAlive is a keep-alive of a session that this member has received.
+type KeepAlive struct {
+	Session op.SessionID
+	Age     time.Duration // time since it was received
+	Done    func(error)   // called when a leader has confirmed it, or with an error; may be nil
+
+	// Timeout is called after Done(nil) with the session's current timeout, as of the confirmation or later. This
+	// member's own state may still contain an older, longer timeout. May be nil.
+	Timeout func(time.Duration, error)
+
+	at   uint64     // Clock.Mono
+	next *KeepAlive // the previous one of the same session
+}
+
+// Limits for keep-alives and questions.
+const (
+	maxReports           = 256     // unconfirmed reports to the leader
+	maxWaitingKeepAlives = 1 << 18 // waiting keep-alives, and also questions
+	expiryBatch          = 256     // sessions that expire after one ReadIndex round
+	reapBatch            = 1000    // container and TTL nodes that one request deletes
+	reapEvery            = 20      // ticks between two such requests
+	askTicks             = 40      // ticks until a question to the leader fails
+)
+
+// errEnded is the answer to a keep-alive of a session that has ended.
+var errEnded = &op.Error{Code: op.SessionExpired, Outcome: op.Decided, Detail: "the session has ended"}
+
+// keepalives reports keep-alives to the leader's tracker and returns their confirmations. On a leader, it also proposes
+// the expiry of sessions, and the deletion of container and TTL nodes.
+//
+// A keep-alive is confirmed only after a ReadIndex round that began after the leader received it. Otherwise a deposed
+// leader could confirm an expired session: it may consider itself the leader for an election timeout after its
+// successor has begun to expire sessions. Unconfirmed keep-alives are reported to the current leader on every tick.
+type keepalives struct {
+	c       *Core
+	tracker *session.Tracker // used on a leader
+
+	pending map[op.SessionID]pendingKeepAlives // unconfirmed keep-alives
+	waiting int
+	reports map[uint64][]keepAliveAt // the keep-alives in each report, by session
+	next    uint64                   // number of the last report or question
+	asks    map[uint64]*TimeLeft
+
+	follows map[op.SessionID][]*Follow
+
+	deadlines    deadlines
+	pendingRound keepaliveRound // on a leader: for the next ReadIndex round
+	sinceReap    int
+}
+
+// pendingKeepAlives has the unconfirmed keep-alives of a session. Those with a callback are a linked list, the latest
+// one first.
+type pendingKeepAlives struct {
+	at    uint64 // Clock.Mono of the latest keep-alive
+	waits *KeepAlive
+}
+
+// keepAliveAt is the latest keep-alive of a session.
+type keepAliveAt struct {
+	session op.SessionID
+	at      uint64
+}
+
+// keepaliveRound is what a leader does after a ReadIndex round.
+type keepaliveRound struct {
+	confirms []confirm
+	began    int64 // the tracker's tick when the round began
+}
+
+type confirm struct {
+	to, report uint64
+	sessions   []op.SessionID
+}
+
+func (l *keepalives) init(c *Core, t *session.Tracker) {
+	l.c, l.tracker, l.next = c, t, c.firstNumber()
+	l.pending = map[op.SessionID]pendingKeepAlives{}
+	l.reports = map[uint64][]keepAliveAt{}
+	l.asks = map[uint64]*TimeLeft{}
+	l.follows = map[op.SessionID][]*Follow{}
+	l.deadlines.l = l
+}
+
+// KeepAlive takes a keep-alive.
+func (c *Core) KeepAlive(k *KeepAlive) {
+	l := &c.keepalives
+	if !c.machine.Alive(k.Session) && !c.quarantine.halted() {
+		l.finish(k, errEnded)
+		return
+	}
+	if l.waiting >= maxWaitingKeepAlives {
+		l.finish(k, op.Errorf(op.Overloaded, "too many keep-alives are waiting for a leader; try again"))
+		return
+	}
+	p := l.pending[k.Session]
+	k.at = c.now.Mono - min(uint64(max(k.Age, 0).Milliseconds()), c.now.Mono)
+	if p.waits != nil {
+		k.at = max(k.at, p.waits.at) // keeps the list in order; this one may be confirmed a little late
+	}
+	p.at = max(p.at, k.at)
+	if k.Done != nil {
+		k.next, p.waits = p.waits, k
+		l.waiting++
+	}
+	l.pending[k.Session] = p
+}
+
+func (l *keepalives) finish(k *KeepAlive, err error) {
+	if k.Done != nil {
+		l.c.answer(func() { k.Done(err) })
+	}
+}
+
+// iterate runs once in each tick, after all inputs that arrived before it. It reports the keep-alives, and advances the
+// tracker.
+func (l *keepalives) iterate() {
+	if !l.c.ticked {
+		return
+	}
+	if len(l.pending) > 0 && l.c.lead != 0 && (!l.c.isLeader() || l.c.leading) {
+		l.report()
+	}
+	if l.c.leading {
+		l.tracker.Tick()
+	}
+	if l.c.leading && !l.c.quarantine.halted() {
+		l.deadlines.tick()
+		l.reap()
+	}
+}
+
+func (l *keepalives) report() {
+	l.next++
+	reported := make([]keepAliveAt, 0, len(l.pending))
+	for id, p := range l.pending {
+		reported = append(reported, keepAliveAt{id, p.at})
+	}
+	slices.SortFunc(reported, func(a, b keepAliveAt) int { return cmp.Compare(a.session, b.session) })
+	l.reports[l.next] = reported
+	delete(l.reports, l.next-maxReports)
+	if l.c.isLeader() {
+		l.receive(l.c.cfg.Self, l.next, l.entries(reported))
+		return
+	}
+	l.c.send(l.c.lead, true, FrameKeepAlives, appendReport(nil, l.next, l.entries(reported)))
+}
+
+// keepAliveEntry is a keep-alive in a report.
+type keepAliveEntry struct {
+	session op.SessionID
+	ago     uint64 // milliseconds
+}
+
+func (l *keepalives) entries(reported []keepAliveAt) []keepAliveEntry {
+	list := make([]keepAliveEntry, len(reported))
+	for i, h := range reported {
+		list[i] = keepAliveEntry{h.session, l.c.now.Mono - h.at}
+	}
+	return list
+}
+
+func appendReport(b []byte, report uint64, list []keepAliveEntry) []byte {
+	b = wire.Uint(b, report)
+	for _, s := range list {
+		b = wire.Uint(wire.Uint(b, uint64(s.session)), s.ago)
+	}
+	return b
+}
+
+func (l *keepalives) reportFrame(from uint64, payload []byte) error {
+	r := wire.NewReader(payload)
+	report := r.Uint()
+	var list []keepAliveEntry
+	for r.Len() > 0 && r.Err() == nil {
+		list = append(list, keepAliveEntry{op.SessionID(r.Uint()), r.Uint()})
+	}
+	if r.Err() == nil && l.c.leading {
+		l.receive(from, report, list)
+	}
+	return r.Err()
+}
+
+// receive takes a report on a leader. Some keep-alives can't be confirmed: those of unknown sessions, of sessions whose
+// expiry is proposed, and of sessions with a recorded deadline. The sender reports the last kind again in the next
+// tick.
+func (l *keepalives) receive(from, report uint64, list []keepAliveEntry) {
+	c := confirm{from, report, make([]op.SessionID, 0, len(list))}
+	for _, s := range list {
+		left, _ := l.tracker.Left(s.session)
+		if !l.tracker.Heard(s.session, l.ticks(s.ago)) {
+			continue
+		}
+		if l.c.cfg.OnKeepAlive != nil {
+			l.observe(s, left)
+		}
+		if !l.deadlines.remove(s.session) {
+			c.sessions = append(c.sessions, s.session)
+		}
+	}
+	l.deadlines.proposeRemovals()
+	if len(c.sessions) > 0 {
+		l.pendingRound.confirms = append(l.pendingRound.confirms, c)
+	}
+}
+
+// observe calls OnKeepAlive with the time that the session had left, unless the keep-alive was already reported. The
+// additional tick of padded isn't included.
+func (l *keepalives) observe(s keepAliveEntry, before int64) {
+	if after, _ := l.tracker.Left(s.session); after > before {
+		ticks := max(before+int64(l.ticks(s.ago))-1, 0)
+		l.c.cfg.OnKeepAlive(time.Duration(ticks) * l.c.cfg.Tick)
+	}
+}
+
+// ticks converts milliseconds to ticks and rounds down, so that the session lives a little longer rather than shorter.
+func (l *keepalives) ticks(ms uint64) uint32 {
+	return uint32(min(ms/uint64(l.c.cfg.Tick.Milliseconds()), 1<<31))
+}
+
+// wantRound reports whether a leader needs a ReadIndex round for keep-alives or expiries.
+func (l *keepalives) wantRound() bool {
+	return len(l.pendingRound.confirms) > 0 || l.tracker.Overdue() > 0
+}
+
+func (l *keepalives) beginRound() *keepaliveRound {
+	r := l.pendingRound
+	r.began = l.tracker.Now()
+	l.pendingRound = keepaliveRound{}
+	return &r
+}
+
+// abandonRound keeps the confirmations for the next round. Due will return the expired sessions again.
+func (l *keepalives) abandonRound(r *keepaliveRound) {
+	if l.c.leading {
+		l.pendingRound.confirms = append(r.confirms, l.pendingRound.confirms...)
+	}
+}
+
+// endRound sends the confirmations after a ReadIndex round, and proposes the expiry of sessions that were due when the
+// round began and are still due.
+func (l *keepalives) endRound(r *keepaliveRound) {
+	if !l.c.leading {
+		return
+	}
+	for _, c := range r.confirms {
+		if c.to == l.c.cfg.Self {
+			l.confirmed(c.report, c.sessions)
+		} else {
+			l.c.send(c.to, true, FrameKeepAlivesConfirmed, appendConfirm(nil, c))
+		}
+	}
+	if l.c.quarantine.halted() {
+		return // the state may be wrong: a session may have been attached or have another timeout
+	}
+	if due := l.tracker.Due(r.began, expiryBatch); len(due) > 0 {
+		l.tracker.Proposed(due)
+		for _, e := range due {
+			e.Timeout -= l.c.cfg.Tick
+			l.c.requests.enqueueInternal(&op.Expire{Sessions: []op.Expiry{e}})
+		}
+	}
+}
+
+// expired says that an expiry was applied. If it had no effect on a session, the session continues with its deadline.
+func (l *keepalives) expired(x *op.Expire) {
+	if l.c.leading {
+		padded := slices.Clone(x.Sessions)
+		for i := range padded {
+			padded[i].Timeout = l.padded(padded[i].Timeout)
+		}
+		l.tracker.Unproposed(padded)
+	}
+}
+
+// padded returns the timeout for the tracker: a tick more than the client was promised. The ticker may hold a tick
+// while the loop is busy, so that two ticks follow each other too quickly.
+func (l *keepalives) padded(timeout time.Duration) time.Duration { return timeout + l.c.cfg.Tick }
+
+func appendConfirm(b []byte, c confirm) []byte {
+	b = wire.Uint(b, c.report)
+	for _, id := range c.sessions {
+		b = wire.Uint(b, uint64(id))
+	}
+	return b
+}
+
+func (l *keepalives) confirmFrame(payload []byte) error {
+	r := wire.NewReader(payload)
+	report := r.Uint()
+	var ids []op.SessionID
+	for r.Len() > 0 && r.Err() == nil {
+		ids = append(ids, op.SessionID(r.Uint()))
+	}
+	if r.Err() == nil {
+		l.confirmed(report, ids)
+	}
+	return r.Err()
+}
+
+// confirmed answers the confirmed keep-alives of a report. ids must have the same order as the report.
+func (l *keepalives) confirmed(report uint64, ids []op.SessionID) {
+	reported := l.reports[report]
+	delete(l.reports, report)
+	sure := make([]*KeepAlive, 0, len(ids))
+	for _, id := range ids {
+		for len(reported) > 0 && reported[0].session < id {
+			reported = reported[1:]
+		}
+		if len(reported) == 0 || reported[0].session != id {
+			continue
+		}
+		sure = l.confirm(reported[0], sure)
+	}
+	if len(sure) == 0 {
+		return
+	}
+	l.c.answer(func() {
+		for _, k := range sure {
+			k.Done(nil)
+		}
+	})
+	l.answerTimeouts(sure)
+}
+
+// confirm removes the keep-alives of a session up to h, and appends those with a callback to sure.
+func (l *keepalives) confirm(h keepAliveAt, sure []*KeepAlive) []*KeepAlive {
+	p, ok := l.pending[h.session]
+	if !ok {
+		return sure
+	}
+	late := &p.waits
+	for *late != nil && (*late).at > h.at {
+		late = &(*late).next
+	}
+	for k := *late; k != nil; k = k.next {
+		l.waiting--
+		sure = append(sure, k)
+	}
+	*late = nil
+	if p.at <= h.at {
+		delete(l.pending, h.session)
+	} else {
+		l.pending[h.session] = p
+	}
+	return sure
+}
+
+// answerTimeouts calls the Timeout callbacks. All of them share one linearizable read.
+func (l *keepalives) answerTimeouts(sure []*KeepAlive) {
+	if !slices.ContainsFunc(sure, func(k *KeepAlive) bool { return k.Timeout != nil }) {
+		return
+	}
+	l.c.Read(&Read{Options: op.ReadOptions{Level: op.Linearizable}, Done: func(v *fsm.View, _ op.ReadInfo, err error) {
+		for _, k := range sure {
+			if k.Timeout != nil {
+				k.answerTimeout(v, err)
+			}
+		}
+	}})
+}
+
+func (k *KeepAlive) answerTimeout(v *fsm.View, err error) {
+	if err != nil {
+		k.Timeout(0, err)
+	} else if s, alive := v.Session(k.Session); alive {
+		k.Timeout(s.Timeout, nil)
+	} else {
+		k.Timeout(0, errEnded)
+	}
+}
+
+// lead starts the tracker of a new leader. Every session gets its full timeout, because the leader doesn't know when it
+// was last kept alive, except those with a recorded deadline.
+func (l *keepalives) lead() {
+	l.tracker.Reset(func(yield func(op.Expiry) bool) {
+		for s := range l.c.machine.Sessions(0) {
+			if !yield(op.Expiry{Session: s.ID, Epoch: s.Epoch, Timeout: l.padded(s.Timeout)}) {
+				return
+			}
+		}
+	})
+	l.deadlines.lead()
+}
+
+func (l *keepalives) leaderChanged() {
+	l.pendingRound = keepaliveRound{}
+	l.reports = map[uint64][]keepAliveAt{}
+	for _, n := range sortedKeys(l.asks) {
+		l.c.askAgain(n, l.asks[n])
+	}
+}
+
+// changed takes a change of a session by the state machine. Followers of the session have already been told of its end:
+// see notifyEnd.
+func (l *keepalives) changed(s fsm.SessionChange) {
+	if s.Ended {
+		l.ended(s.ID)
+	} else {
+		l.notifyChange(s)
+	}
+	switch {
+	case !l.c.leading:
+	case s.Ended:
+		l.tracker.Ended(s.ID)
+		delete(l.deadlines.recorded, s.ID)
+	default:
+		l.tracker.Changed(s.ID, s.Epoch, l.padded(s.Timeout))
+	}
+}
+
+// installed takes a new state: it answers the keep-alives of sessions that have ended, and tells all followers how
+// their session is.
+func (l *keepalives) installed() {
+	for id := range l.pending {
+		if !l.c.machine.Alive(id) {
+			l.ended(id)
+		}
+	}
+	l.notifyAll()
+}
+
+func (l *keepalives) ended(id op.SessionID) {
+	p := l.pending[id]
+	delete(l.pending, id)
+	for k := p.waits; k != nil; k = k.next {
+		l.waiting--
+		l.finish(k, errEnded)
+	}
+}
+
+// reap proposes the deletion of container and TTL nodes that are due.
+func (l *keepalives) reap() {
+	if l.sinceReap++; l.sinceReap < reapEvery {
+		return
+	}
+	l.sinceReap = 0
+	if paths := l.c.machine.Due(l.c.requests.sinceBatch(), reapBatch); len(paths) > 0 {
+		l.c.requests.enqueueInternal(&op.Reap{Paths: paths})
+	}
+}

@@ -1,0 +1,161 @@
+package core
+
+import (
+	"errors"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// The state machine's behaviour depends on the version of the state (called level in the code). So that members of two
+// releases can run side by side, the version stays the old one until all members have supported the new one for a day.
+// During this day, the old release can start again. Then the leader raises the version by a command in the log, and all
+// members change their behaviour at that entry. A new cluster has no old release to go back to, so it starts with the
+// highest version that all its members support.
+//
+// A member that doesn't support the version of the state stops. It isn't a candidate either, because it couldn't lead.
+
+// DefaultRaiseAfter is how long all members must have supported a new state version before it is used.
+const DefaultRaiseAfter = 24 * time.Hour
+
+type levels struct {
+	c              *Core
+	newCluster     bool   // the cluster is new, and the version with which it starts isn't set yet
+	heldTicks      int    // ticks for which this leader has delayed clients until the version is set
+	supportedSince uint64 // Clock.Mono since when all connected members have supported a newer version; 0 if one doesn't
+	proposed       uint32 // the version that this leader has proposed
+}
+
+// speaks returns the highest state version that a member supports, 0 if the member is down.
+func (c *Core) speaks(id uint64) uint32 {
+	if id == c.cfg.Self {
+		return c.cfg.MaxLevel
+	}
+	return c.digests.states[id].Speaks
+}
+
+// common returns the highest state version that all members support, 0 if one of them is down.
+func (l *levels) common() uint32 {
+	level := l.c.cfg.MaxLevel
+	for _, m := range l.c.members() {
+		level = min(level, m.Speaks)
+	}
+	return level
+}
+
+// next returns the state version to which the state can be raised, 0 for none, and the time until that happens. The
+// time is negative if some members don't support the new version or are down.
+func (l *levels) next() (level uint32, in time.Duration) {
+	level = l.c.cfg.MaxLevel
+	if level <= l.c.machine.Level() {
+		return 0, 0
+	}
+	if l.supportedSince == 0 || l.common() < level {
+		return level, -1
+	}
+	return level, max(0, l.c.cfg.RaiseAfter-time.Duration(l.c.now.Mono-l.supportedSince)*time.Millisecond)
+}
+
+// tick raises the state version when it is time. If a member is down for a while, the day doesn't start again.
+func (l *levels) tick() {
+	if l.holdsRequests() {
+		l.heldTicks++
+	}
+	switch common := l.common(); {
+	case common == 0:
+	case common <= l.c.machine.Level():
+		l.newCluster, l.supportedSince = false, 0
+	case l.supportedSince == 0:
+		l.supportedSince = max(1, l.c.now.Mono)
+	case l.c.leading && !l.c.quarantine.halted() && l.c.now.Mono-l.supportedSince >= uint64(l.c.cfg.RaiseAfter.Milliseconds()):
+		l.raise(common)
+	}
+}
+
+func (l *levels) raise(level uint32) {
+	if level <= l.proposed {
+		return
+	}
+	l.proposed = level
+	l.c.cfg.Log(Info, "raising the state version", "version", level)
+	l.c.requests.enqueueInternalFirst(&op.SetLevel{Level: level})
+}
+
+// Upgrade asks the leader to raise the state to the highest version that this member supports. If connected members
+// don't support that version, it returns their ids and does nothing else. It ignores members that are down: otherwise a
+// cluster that has lost a member for good couldn't be upgraded. Upgrade may be called again, for the case that the
+// request was lost.
+func (c *Core) Upgrade() (older []uint64) {
+	level := c.cfg.MaxLevel
+	for _, m := range c.members() {
+		if m.Speaks != 0 && m.Speaks < level {
+			older = append(older, m.ID)
+		}
+	}
+	switch {
+	case len(older) > 0 || c.machine.Level() >= level:
+	case c.leading && !c.quarantine.halted():
+		c.levels.raise(level)
+	case !c.isLeader() && c.speaks(c.lead) >= level:
+		c.send(c.lead, true, FrameUpgrade, nil)
+	}
+	return older
+}
+
+// upgradeRequest takes the request of another member to upgrade. Only a leader accepts it, so that it isn't forwarded in
+// circles.
+func (l *levels) upgradeRequest(payload []byte) error {
+	if len(payload) > 0 {
+		return errors.New("a request to upgrade must be empty")
+	}
+	if l.c.isLeader() {
+		l.c.Upgrade()
+	}
+	return nil
+}
+
+// setInitial sets the state version of a new cluster, as soon as its first leader has heard from all members.
+func (l *levels) setInitial() {
+	if l.newCluster && l.c.isLeader() {
+		if common := l.common(); common > l.c.machine.Level() {
+			l.raise(common)
+		}
+	}
+}
+
+// holdsRequests reports whether requests have to wait until the version of a new cluster is set. They wait for an election
+// timeout at most, in case a member is down.
+func (l *levels) holdsRequests() bool {
+	return l.newCluster && l.c.isLeader() && l.proposed == 0 && l.heldTicks < l.c.cfg.ElectionTicks
+}
+
+// checkLevel stops the member if it doesn't support the version of the state.
+func (c *Core) checkLevel(index uint64) bool {
+	if level := c.machine.Level(); level > c.cfg.MaxLevel {
+		c.fail("entry %d raises the state version to %d, and this release supports only %d; start a newer one",
+			index, level, c.cfg.MaxLevel)
+		return false
+	}
+	return true
+}
+
+// outdated reports whether the state of another member has a version that this member doesn't support.
+func (c *Core) outdated() bool {
+	for _, b := range c.digests.states {
+		if b.Level > c.cfg.MaxLevel {
+			return true
+		}
+	}
+	return false
+}
+
+// mayLead reports whether this member may become a candidate.
+func (c *Core) mayLead() bool {
+	return c.quarantine.health != Quarantined && !c.outdated() && c.truncatedLog.permits(c.cfg.Self, c.lastEntry())
+}
+
+// couldLead reports whether another member could lead, as far as this member knows.
+func (c *Core) couldLead(id uint64) bool {
+	b, heard := c.digests.states[id]
+	return !heard || b.Halt != Quarantined && (b.Speaks == 0 || b.Speaks >= c.machine.Level())
+}

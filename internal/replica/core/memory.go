@@ -1,0 +1,107 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/coord-kv/coord/op/wire"
+)
+
+// memory refuses writes before the state needs more memory than the members have. Every member has the whole state in
+// memory, and needs as much again to load it after a restart. Members with the same state would fail together. So each
+// member tells the others how many bytes of state it has memory for (Config.MaxData). When the state reaches the lowest
+// value of the connected members, writes are refused, except those that free memory.
+//
+// The limit applies to the size of the state, not of the heap. The heap also contains requests in progress, so a single
+// client could use it up and stop the writes of all others.
+type memory struct {
+	c      *Core
+	others map[uint64]int64 // Config.MaxData of the other members
+	ticks  int              // until this member sends its value again
+	limit  int64            // the lowest value; 0 for no limit
+	lowest uint64           // the member with the lowest value
+	stage  fullness         // as of the last log message
+}
+
+type fullness int
+
+const (
+	roomy fullness = iota
+	nearlyFull
+	full
+)
+
+// memoryTicks is the number of ticks between two such messages: a second by default.
+const memoryTicks = 20
+
+func (m *memory) init(c *Core) {
+	m.c, m.others = c, map[uint64]int64{}
+	m.setLimit()
+}
+
+func (m *memory) tick() {
+	m.setLimit()
+	if m.ticks--; m.ticks < 0 {
+		m.ticks = memoryTicks
+		for _, other := range m.c.members() {
+			if !other.Self && other.Speaks >= 2 {
+				m.c.send(other.ID, true, FrameMemory, wire.Uint(nil, uint64(m.c.cfg.MaxData)))
+			}
+		}
+	}
+	m.log()
+}
+
+// setLimit finds the member with the least memory.
+func (m *memory) setLimit() {
+	m.limit, m.lowest = m.c.cfg.MaxData, m.c.cfg.Self
+	for _, id := range sortedKeys(m.others) {
+		if n := m.others[id]; n > 0 && (m.limit == 0 || n < m.limit) && m.c.speaks(id) != 0 {
+			m.limit, m.lowest = n, id
+		}
+	}
+}
+
+func (m *memory) receive(from uint64, payload []byte) error {
+	r := wire.NewReader(payload)
+	n := r.Uint()
+	if err := r.Done(); err != nil {
+		return err
+	}
+	m.others[from] = int64(min(n, 1<<62))
+	return nil
+}
+
+func (m *memory) fullness() fullness {
+	switch size := m.c.machine.Size(); {
+	case m.limit == 0 || size < m.limit/5*4:
+		return roomy
+	case size < m.limit:
+		return nearlyFull
+	}
+	return full
+}
+
+func (m *memory) full() bool { return m.fullness() == full }
+
+// log warns operators before writes are refused, and when they are.
+func (m *memory) log() {
+	was, is := m.stage, m.fullness()
+	m.stage = is
+	used, limit := m.c.machine.Size(), m.limit
+	switch {
+	case is == full && was != full:
+		m.c.cfg.Log(Warn, "the data has reached its memory limit (--max-data): writes are refused", "used", used, "limit", limit,
+			"peer", m.c.Name(m.lowest))
+	case is == nearlyFull && was == roomy:
+		m.c.cfg.Log(Warn, "the data takes more than 80 % of its memory limit (--max-data), at which writes are refused",
+			"used", used, "limit", limit)
+	case is != full && was == full:
+		m.c.cfg.Log(Info, "the data is below its memory limit again: writes continue", "used", used, "limit", limit)
+	}
+}
+
+// why explains why writes are refused, and what to do.
+func (m *memory) why() string {
+	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): delete nodes, or raise the limit; writes then "+
+		"continue", mebibytes(m.c.machine.Size()), m.c.Name(m.lowest))
+}

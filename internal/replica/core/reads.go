@@ -1,0 +1,247 @@
+package core
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+)
+
+// Read waits for a state that is fresh enough.
+type Read struct {
+	Options op.ReadOptions
+	Done    func(*fsm.View, op.ReadInfo, error) // called once, unless the read is abandoned
+
+	round     freshness // result of the ReadIndex round that the read has waited for
+	abandoned atomic.Bool
+}
+
+// Abandon ends the wait. It always returns true, because a read changes nothing. It may be called while the core runs.
+func (r *Read) Abandon() bool {
+	r.abandoned.Store(true)
+	return true
+}
+
+// round is a ReadIndex round: a majority confirms that the leader still leads, and the leader returns its commit index.
+// At most one round is in progress. It serves all reads that were waiting when it began. On a leader, it also confirms
+// the keep-alives that arrived before it began, and allows the expiry of sessions that were due then.
+type round struct {
+	id         uint64
+	start      uint64 // Clock.Mono
+	ticks      int    // since the last attempt
+	reads      []*Read
+	keepalives *keepaliveRound // only on a leader
+}
+
+// reads makes reads wait for ReadIndex rounds. Each attempt has its own number, which is never reused, also not after a
+// restart. So an answer to an earlier attempt isn't taken for that to a later one.
+type reads struct {
+	c       *Core
+	next    uint64
+	waiting []*Read // for the start of the next round
+	round   *round
+	asked   []*Read      // reads whose round has finished, until its index is applied
+	fresh   [2]freshness // results of the first and the last round whose index isn't applied yet
+
+	serving bool
+	freshAt uint64
+}
+
+// freshness is the result of a ReadIndex round. A state that has applied index contains everything that was committed
+// at start, a value of Clock.Mono.
+type freshness struct{ index, start uint64 }
+
+func (q *reads) init(c *Core) { q.c, q.next = c, c.firstNumber() }
+
+// Read adds a read that can't be served from Published.
+func (c *Core) Read(r *Read) {
+	if err := c.missing(); err != nil {
+		c.answer(func() { r.Done(nil, op.ReadInfo{}, err) })
+		return
+	}
+	c.reads.waiting = append(c.reads.waiting, r)
+}
+
+// iterate begins a round if one is needed. For reads, it does so immediately. The same applies to a member that hasn't
+// caught up yet, which learns from the round how far it has to get. Keep-alives and expiries wait for a tick.
+//
+// A new leader first has to apply an entry of its own term. Raft ensures this itself, except in a cluster with one
+// member: there, the commit index after a restart may be lower than that of acknowledged entries.
+func (q *reads) iterate() {
+	lives := q.c.leading && q.c.ticked && q.c.keepalives.wantRound()
+	if q.round != nil || q.c.lead == 0 || q.c.isLeader() && !q.c.leading || len(q.waiting) == 0 && !lives && (q.serving || q.fresh[0].start != 0) {
+		return
+	}
+	q.round = &round{start: q.c.now.Mono, reads: q.waiting}
+	q.waiting = nil
+	if q.c.leading {
+		q.round.keepalives = q.c.keepalives.beginRound()
+	}
+	q.ask()
+}
+
+func (q *reads) ask() {
+	q.next++
+	q.round.id, q.round.ticks = q.next, 0
+	q.c.raft.ReadIndex(binary.BigEndian.AppendUint64(nil, q.next))
+}
+
+// tick starts the round again if there is no answer. Raft may drop the question or the answer without an error.
+func (q *reads) tick() {
+	if q.round == nil {
+		return
+	}
+	if q.round.ticks++; q.round.ticks >= q.c.cfg.ElectionTicks {
+		q.restart()
+	}
+}
+
+// leaderChanged gives up the round, because it would confirm another leader.
+func (q *reads) leaderChanged() {
+	if q.round != nil {
+		q.restart()
+	}
+}
+
+func (q *reads) restart() {
+	live := q.round.reads[:0]
+	for _, r := range q.round.reads {
+		if !r.abandoned.Load() {
+			live = append(live, r)
+		}
+	}
+	q.waiting = append(live, q.waiting...)
+	if q.round.keepalives != nil {
+		q.c.keepalives.abandonRound(q.round.keepalives)
+	}
+	q.round = nil
+}
+
+// confirmed takes Raft's answer to a round.
+func (q *reads) confirmed(rs raft.ReadState) {
+	if q.round == nil || len(rs.RequestCtx) != 8 || binary.BigEndian.Uint64(rs.RequestCtx) != q.round.id {
+		return
+	}
+	r := q.round
+	q.round = nil
+	told := freshness{rs.Index, r.start}
+	for _, read := range r.reads {
+		read.round = told
+	}
+	q.asked = append(q.asked, r.reads...)
+	// The first result stays until its index is applied. A member that is always behind would never reach the last one.
+	if q.fresh[1] = told; q.fresh[0].start == 0 {
+		q.fresh[0] = told
+	}
+	if r.keepalives != nil {
+		q.c.keepalives.endRound(r.keepalives)
+	}
+}
+
+// settle updates how fresh the state is.
+func (q *reads) settle() {
+	for range q.fresh {
+		first := q.fresh[0]
+		if q.c.quarantine.halted() || first.start == 0 || q.c.applied < first.index {
+			return
+		}
+		q.freshAt, q.serving = first.start, true
+		if q.fresh[0] = q.fresh[1]; first == q.fresh[1] {
+			q.fresh = [2]freshness{}
+		}
+	}
+}
+
+// halt stops serving. Reads continue to wait.
+func (q *reads) halt() { q.serving, q.freshAt, q.fresh = false, 0, [2]freshness{} }
+
+// answer answers all reads for which the published view is fresh enough.
+func (q *reads) answer() {
+	q.asked = q.sift(q.asked, func(r *Read) bool { return !q.c.quarantine.halted() && q.c.applied >= r.round.index })
+	q.waiting = q.sift(q.waiting, q.early)
+	if q.round != nil {
+		q.round.reads = q.sift(q.round.reads, q.early)
+	}
+}
+
+// early reports whether a sequential read can be answered without a round, because the view has its zxid.
+func (q *reads) early(r *Read) bool {
+	return q.serving && r.Options.Level == op.Sequential && q.c.pub.View.Zxid() >= r.Options.MinZxid
+}
+
+func (q *reads) sift(list []*Read, ready func(*Read) bool) []*Read {
+	if len(list) == 0 {
+		return nil
+	}
+	keep := list[:0]
+	for _, r := range list {
+		switch {
+		case r.abandoned.Load():
+		case ready(r):
+			q.finish(r)
+		default:
+			keep = append(keep, r)
+		}
+	}
+	return keep
+}
+
+// finish answers a read with the published view. The view is at least as fresh as the read's round. So if the requested
+// zxid is still higher, this cluster has never reached it.
+func (q *reads) finish(r *Read) {
+	p := q.c.pub
+	p.FreshAt = max(p.FreshAt, r.round.start)
+	v, info := p.View, p.info(r.Options.Level, q.c.now.Mono)
+	q.c.answer(func() {
+		if err := checkPosition(v, r.Options.MinZxid); err != nil {
+			r.Done(nil, op.ReadInfo{}, err)
+			return
+		}
+		r.Done(v, info, nil)
+	})
+}
+
+func checkPosition(v *fsm.View, min op.Zxid) error {
+	switch {
+	case min > v.Zxid():
+		return &op.Error{Code: op.FutureZxid, Detail: "no state of this cluster has reached that zxid; it may be from another cluster or from before a restore"}
+	case min != 0 && min < v.Floor():
+		return &op.Error{Code: op.ClusterChanged, Oldest: v.Floor(), Detail: "that zxid is from before this cluster was restored from a backup; start over without it"}
+	}
+	return nil
+}
+
+func (p *Published) info(level op.Level, now uint64) op.ReadInfo {
+	info := op.ReadInfo{Level: level, Zxid: p.View.Zxid(), Staleness: -1}
+	if p.FreshAt != 0 {
+		info.Staleness = time.Duration(now-p.FreshAt) * time.Millisecond
+	}
+	return info
+}
+
+// Serve answers a read from the published state. It returns false if the read has to wait in the core. It may be called
+// by any goroutine, so that most reads don't involve the core.
+func (p *Published) Serve(o op.ReadOptions, now uint64) (*fsm.View, op.ReadInfo, error, bool) {
+	if !p.Serving {
+		return nil, op.ReadInfo{}, nil, false
+	}
+	info := p.info(o.Level, now)
+	fresh := o.MinZxid <= info.Zxid
+	switch o.Level {
+	case op.Linearizable:
+		fresh = false
+	case op.Bounded:
+		fresh = fresh && info.Staleness >= 0 && info.Staleness <= o.Max
+	}
+	if !fresh {
+		return nil, op.ReadInfo{}, nil, false
+	}
+	if err := checkPosition(p.View, o.MinZxid); err != nil {
+		return nil, op.ReadInfo{}, err, true
+	}
+	return p.View, info, nil, true
+}

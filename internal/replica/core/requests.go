@@ -1,0 +1,501 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// Limits for requests and log entries.
+const (
+	maxPending        = 1 << 17   // waiting requests of this member's clients; more than the front ends accept
+	maxPendingBytes   = 256 << 20 // total size of these requests
+	maxQueueBytes     = 64 << 20  // requests of all members that a leader hasn't proposed yet
+	maxEntryBytes     = 1 << 20   // of a log entry, unless a single request is larger
+	maxEntryCount     = 4096      // requests in a log entry
+	maxIterationBytes = 4 << 20   // proposed in one iteration, so that iterations are short
+	maxUncommitted    = 16 << 20  // proposed, but not committed yet
+)
+
+// Call is a request of a client of this member that waits for its result.
+type Call struct {
+	Request *op.Request        // the core sets its tag
+	Body    []byte             // result of Request.AppendBody
+	Done    func(r *op.Result) // called once, by Ready or Persisted, unless Abandon comes first
+	Until   uint64             // Clock.Mono when the client stops waiting; 0 for never
+
+	Start time.Time // time of arrival, for Watch
+	Watch Stopwatch // may be nil
+
+	id           uint64
+	term         uint64 // term in which it was last sent
+	state        atomic.Int32
+	maybeApplied atomic.Bool // the state may already contain the effect, because a snapshot has replaced the result of an earlier attempt
+	unknownAfter uint64      // Clock.Mono when the outcome becomes unknown for good, because a snapshot has replaced the result; 0 if not
+}
+
+const (
+	callQueued    int32 = iota // certainly in no log
+	callSent                   // may be in a log
+	callAbandoned              // the client stopped waiting while the request was queued
+	callGivenUp                // the client stopped waiting after the request was sent
+)
+
+// Abandon ends the wait for the result. If it returns true, the request has had no effect and never will. If it returns
+// false, the outcome is unknown: the request may be in a log. It isn't sent again, but Done may still be called.
+// Abandon may be called while the core runs.
+func (k *Call) Abandon() bool {
+	for {
+		switch {
+		case k.state.CompareAndSwap(callQueued, callAbandoned):
+			return !k.maybeApplied.Load()
+		case k.state.CompareAndSwap(callSent, callGivenUp):
+			return false
+		case k.abandoned():
+			return false
+		}
+	}
+}
+
+// abandoned reports whether the client has stopped waiting.
+func (k *Call) abandoned() bool {
+	state := k.state.Load()
+	return state == callAbandoned || state == callGivenUp
+}
+
+// answer delivers the result to the client.
+func (k *Call) answer(r *op.Result) {
+	if k.Watch != nil {
+		outcome := op.Decided
+		if r.Err != nil {
+			outcome = r.Err.Outcome
+		}
+		k.Watch.Stop(k.Start, outcome)
+	}
+	k.Done(r)
+}
+
+// Stopwatch measures the duration of requests. Stop is called just before a request is answered.
+type Stopwatch interface {
+	Stop(start time.Time, outcome op.Outcome)
+}
+
+// resendable reports whether the state machine recognizes a repetition of the request.
+func (k *Call) resendable() bool { return k.Request.Seq != 0 || k.Request.Key != nil }
+
+// item is an encoded request in a leader's queue.
+type item struct {
+	call  *Call  // nil if the client is connected to another member
+	raw   []byte // tag and body; if there is a call, only the body
+	until uint64 // Clock.Mono after which it must not be proposed; 0 for no limit
+}
+
+// tagBytes is the approximate size of a tag.
+const tagBytes = 24
+
+func (it item) size() int {
+	if it.call != nil {
+		return tagBytes + len(it.raw)
+	}
+	return len(it.raw)
+}
+
+func (it item) append(b []byte) []byte {
+	if it.call != nil {
+		b = it.call.Request.Tag.Append(b)
+	}
+	return append(b, it.raw...)
+}
+
+// requests sends the requests of this member's clients to the leader. On a leader, it also proposes the requests of all
+// members.
+//
+// If the leader changes, requests in its queue or its log may be lost. This member knows which ones as soon as it has
+// applied an entry of a later term: the log of every future leader begins with the entries applied here, terms never
+// decrease in a log, and a leader accepts forwarded requests only in the term for which they were sent. So a request
+// that was sent in an earlier term and has no result yet is in no log and never will be. It is sent again. A change of
+// leader therefore delays requests, but loses no results.
+//
+// A request is sent only while its client waits. If it took effect after the client has given up, it could overwrite
+// what others have written since.
+type requests struct {
+	c       *Core
+	next    uint64
+	pending map[uint64]*Call
+	bytes   int     // size of pending
+	unsent  []*Call // in the order of their ids
+	forward forwarder
+
+	queue         []item // on a leader: requests to propose
+	queueBytes    int
+	batch         []item // the requests of the next entry; the array is reused
+	uncommitted   int    // bytes that this leader has proposed and that aren't committed yet
+	inFlight      []int  // the size of each of these entries
+	lastBatch     uint64 // Clock.Mono when the last batch in the log was proposed or, if another leader did that, stored
+	transferTicks int    // ticks for which nothing is proposed, because leadership is being transferred
+	sweep         int    // ticks since the last clean
+}
+
+func (q *requests) init(c *Core) {
+	q.c = c
+	q.pending = map[uint64]*Call{}
+	q.forward.init(q)
+}
+
+// Submit takes a request of a client. If too many requests are waiting, it refuses the request immediately.
+func (c *Core) Submit(k *Call) {
+	q := &c.requests
+	if err := q.admit(k.Request.Op, len(k.Body)); err != nil {
+		c.answerCall(k, &op.Result{Err: err})
+		return
+	}
+	q.next++
+	k.id = q.next
+	k.Request.Tag = op.Tag{Member: c.cfg.Self, Boot: c.cfg.Boot, Call: k.id}
+	q.pending[k.id] = k
+	q.bytes += len(k.Body)
+	q.unsent = append(q.unsent, k)
+}
+
+func (q *requests) admit(o op.Op, size int) *op.Error {
+	switch limit := q.c.pub.View.Limits().RequestBytes; {
+	case int64(size) > limit:
+		return &op.Error{Code: op.TooLarge, Have: int64(size), Limit: limit}
+	case len(q.pending) >= maxPending || q.bytes+size > maxPendingBytes:
+		return op.Errorf(op.Overloaded, "this member has %d requests waiting; try again, or another member", len(q.pending))
+	case q.c.missing() != nil:
+		return q.c.missing()
+	case int64(size)+entryOverhead > q.c.logRoom:
+		return op.Errorf(op.NoSpace, "the disk of the data directory is full: free space there; writes then continue")
+	case q.c.memory.full() && !frees(o):
+		return op.Errorf(op.NoSpace, "%s", q.c.memory.why())
+	case q.c.digests.lowSpace() && !frees(o):
+		return op.Errorf(op.NoSpace, "%s", q.c.digests.whyNoSpace())
+	case q.c.quarantine.halted():
+		return op.Errorf(op.Starting, "%s; ask another member", q.c.quarantine.reason())
+	}
+	return nil
+}
+
+func (q *requests) iterate() {
+	switch {
+	case q.c.lead == 0 || q.transferTicks > 0 || q.c.levels.holdsRequests():
+	case q.c.isLeader():
+		q.enqueueCalls()
+		q.propose()
+	default:
+		q.forward.iterate()
+	}
+	if q.transferTicks > 0 && q.uncommitted == 0 {
+		q.c.transfer()
+	}
+}
+
+func (q *requests) tick() {
+	q.forward.clock.send()
+	q.forward.tick()
+	if q.transferTicks > 0 {
+		q.transferTicks--
+	}
+	if q.sweep++; q.sweep >= q.c.cfg.ElectionTicks {
+		q.sweep = 0
+		q.clean()
+	}
+}
+
+// clean removes abandoned requests, and answers those with an outcome that is unknown for good. It looks at all
+// requests, so it isn't called on every tick.
+func (q *requests) clean() {
+	var lost []uint64
+	for id, k := range q.pending {
+		switch {
+		case k.abandoned():
+			q.forget(k)
+		case k.unknownAfter != 0 && q.c.now.Mono > k.unknownAfter:
+			lost = append(lost, id)
+		}
+	}
+	q.unsent = slices.DeleteFunc(q.unsent, (*Call).abandoned)
+	slices.Sort(lost)
+	for _, id := range lost {
+		q.answerLost(q.pending[id])
+	}
+}
+
+func (q *requests) answerLost(k *Call) {
+	q.forget(k)
+	q.c.answerCall(k, &op.Result{Err: Unknown("this member was brought up to date by a snapshot")})
+}
+
+// take removes the first unsent request that isn't abandoned and returns it, or nil if there is none.
+func (q *requests) take() *Call {
+	for len(q.unsent) > 0 {
+		k := q.unsent[0]
+		q.unsent[0] = nil
+		q.unsent = q.unsent[1:]
+		if !k.abandoned() {
+			return k
+		}
+		q.forget(k)
+	}
+	return nil
+}
+
+// markSent records that a request may be in the log of this term. It returns false if the request is abandoned.
+func (q *requests) markSent(k *Call) bool {
+	if !k.state.CompareAndSwap(callQueued, callSent) {
+		q.forget(k)
+		return false
+	}
+	k.term = q.c.term
+	return true
+}
+
+func (q *requests) forget(k *Call) {
+	if q.pending[k.id] == k {
+		delete(q.pending, k.id)
+		q.bytes -= len(k.Body)
+	}
+}
+
+// enqueueCalls moves the requests of a leader's own clients to the queue. They count as sent only when they are proposed.
+func (q *requests) enqueueCalls() {
+	for q.queueBytes < maxQueueBytes {
+		k := q.take()
+		if k == nil {
+			return
+		}
+		q.enqueue(item{call: k, raw: k.Body})
+	}
+}
+
+func (q *requests) enqueue(it item) {
+	q.queue = append(q.queue, it)
+	q.queueBytes += it.size()
+}
+
+// markUnsent makes requests unsent again that are certainly in no log. It removes abandoned ones.
+func (q *requests) markUnsent(ids []uint64) {
+	for _, id := range ids {
+		switch k := q.pending[id]; {
+		case k == nil:
+		case k.state.CompareAndSwap(callSent, callQueued):
+			q.unsent = append(q.unsent, k)
+		case k.abandoned():
+			q.forget(k)
+		}
+	}
+	q.sortUnsent()
+}
+
+func (q *requests) sortUnsent() {
+	slices.SortFunc(q.unsent, func(a, b *Call) int { return cmp.Compare(a.id, b.id) })
+}
+
+// leaderChanged empties the queue. Requests of this member's clients become unsent again, because they were never
+// proposed. Other members send theirs again by themselves, when they have applied an entry of the new term.
+func (q *requests) leaderChanged() {
+	for _, it := range q.queue {
+		if it.call != nil {
+			q.unsent = append(q.unsent, it.call)
+		}
+	}
+	q.queue, q.queueBytes = nil, 0
+	q.sortUnsent()
+	q.uncommitted, q.inFlight, q.transferTicks = 0, nil, 0
+	q.forward.leaderChanged()
+	q.forward.clock.send()
+}
+
+// termApplied is called when the first entry of a term was applied. All requests that were sent in earlier terms and
+// have no result are in no log.
+func (q *requests) termApplied(term uint64) {
+	var dead []uint64
+	for _, id := range sortedKeys(q.pending) {
+		switch k := q.pending[id]; {
+		case k.state.Load() == callQueued || k.term >= term:
+		case k.unknownAfter != 0:
+			q.answerLost(k)
+		default:
+			dead = append(dead, id)
+		}
+	}
+	q.markUnsent(dead)
+}
+
+// answer answers a request with its result.
+func (q *requests) answer(id uint64, r *op.Result) {
+	k := q.pending[id]
+	if k == nil {
+		return
+	}
+	q.forget(k)
+	if k.state.Swap(callSent) == callQueued { // the result belongs to an earlier attempt, from before a snapshot
+		q.unsent = slices.DeleteFunc(q.unsent, func(u *Call) bool { return u == k })
+	}
+	if k.maybeApplied.Load() && r.Err != nil && r.Err.Code == op.SessionExpired {
+		ended := *r.Err // the results of the session have ended with it, so that of the first attempt is gone
+		ended.Outcome = op.Unknown
+		r = &op.Result{Zxid: r.Zxid, Err: &ended}
+	}
+	q.c.answerCall(k, r)
+}
+
+// installed handles all sent requests after a snapshot has replaced the state. The snapshot may contain their effect.
+// If the state has the result, it is the answer. Otherwise the request is sent again if the state machine recognizes
+// repetitions. If not, the outcome is unknown, but the client is told only when the request can't be on its way to the
+// leader any more.
+func (q *requests) installed() {
+	view := q.c.machine.View()
+	var again []uint64
+	for _, id := range sortedKeys(q.pending) {
+		k := q.pending[id]
+		r, kept := view.Answer(k.Request)
+		switch {
+		case k.abandoned():
+			q.forget(k)
+		case k.state.Load() != callSent:
+		case kept:
+			q.answer(id, r)
+		case k.resendable():
+			k.maybeApplied.Store(true)
+			again = append(again, id)
+		case k.term < q.c.appliedTerm:
+			q.answerLost(k)
+		default:
+			k.unknownAfter = q.c.now.Mono + q.forward.travelTime()
+		}
+	}
+	q.markUnsent(again)
+}
+
+// Unknown returns the error for a request whose outcome is unknown.
+func Unknown(why string) *op.Error {
+	err := op.Errorf(op.OutcomeUnknown, "%s; the request may have taken effect, or may do so later", why)
+	err.Outcome = op.Unknown
+	return err
+}
+
+func sortedKeys[V any](m map[uint64]V) []uint64 {
+	keys := make([]uint64, 0, len(m))
+	for k := range m {
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// propose proposes the queued requests in as few log entries as possible.
+func (q *requests) propose() {
+	if q.c.raft.BasicStatus().LeadTransferee != 0 {
+		return
+	}
+	for proposed := 0; len(q.queue) > 0 && proposed < maxIterationBytes && q.uncommitted < maxUncommitted; {
+		batch, size := q.takeBatch()
+		if len(batch) == 0 {
+			continue
+		}
+		if int64(size)+entryOverhead > q.c.logRoom {
+			q.putBack(batch)
+			return
+		}
+		if err := q.c.raft.Propose(q.encode(batch, size)); err != nil {
+			q.putBack(batch)
+			return // not the leader any more; the next iteration notices that
+		}
+		q.lastBatch = q.c.now.Mono
+		q.uncommitted += size
+		q.c.logRoom -= int64(size) + entryOverhead
+		q.inFlight = append(q.inFlight, size)
+		proposed += size
+	}
+}
+
+// takeBatch takes the requests for one entry from the queue, and returns them with their size. It drops abandoned ones.
+func (q *requests) takeBatch() (batch []item, size int) {
+	clear(q.batch)
+	batch = q.batch[:0]
+	n := 0
+	for ; n < len(q.queue) && len(batch) < maxEntryCount; n++ {
+		it := q.queue[n]
+		if len(batch) > 0 && size+it.size() > maxEntryBytes {
+			break
+		}
+		q.queueBytes -= it.size()
+		if q.wanted(it) {
+			batch = append(batch, it)
+			size += it.size()
+		}
+	}
+	q.queue = slices.Delete(q.queue, 0, n)
+	q.batch = batch
+	return batch, size
+}
+
+// wanted reports whether the client still waits. If so, it marks the request as sent.
+func (q *requests) wanted(it item) bool {
+	if it.call != nil {
+		return q.markSent(it.call)
+	}
+	return it.until == 0 || q.c.now.Mono <= it.until
+}
+
+// putBack returns requests to the queue that were not proposed.
+func (q *requests) putBack(batch []item) {
+	for _, it := range batch {
+		q.queueBytes += it.size()
+		if it.call != nil {
+			it.call.state.CompareAndSwap(callSent, callQueued)
+		}
+	}
+	q.queue = slices.Insert(q.queue, 0, batch...)
+}
+
+func (q *requests) encode(batch []item, size int) []byte {
+	entry := op.AppendBatchHeader(make([]byte, 0, size+32), q.c.now.Wall, q.sinceBatch(), len(batch))
+	for _, it := range batch {
+		entry = it.append(entry)
+	}
+	return entry
+}
+
+// sinceBatch returns how many milliseconds have passed since the last batch in the log. The cluster clock is the sum of
+// these times. A new leader counts from the moment when it stored the last batch, so the clock may lose the time that
+// the batch took to arrive, but never counts any time twice.
+func (q *requests) sinceBatch() uint64 { return q.c.now.Mono - q.lastBatch }
+
+// stored is called before entries or a snapshot are written to the log.
+func (q *requests) stored(entries []*raftpb.Entry, snapshot *raftpb.Snapshot) {
+	if !raft.IsEmptySnap(snapshot) || slices.ContainsFunc(entries, func(e *raftpb.Entry) bool { return len(e.GetData()) > 0 }) {
+		q.lastBatch = q.c.now.Mono
+	}
+}
+
+// entryCommitted says that the oldest uncommitted entry of this leader was committed.
+func (q *requests) entryCommitted() {
+	if len(q.inFlight) > 0 {
+		q.uncommitted -= q.inFlight[0]
+		q.inFlight = q.inFlight[1:]
+	}
+}
+
+// enqueueInternal queues a request of the leader itself. It has no client.
+func (q *requests) enqueueInternal(o op.Op) { q.enqueue(q.internalItem(o)) }
+
+func (q *requests) internalItem(o op.Op) item {
+	r := &op.Request{Tag: op.Tag{Member: q.c.cfg.Self, Boot: q.c.cfg.Boot}, Op: o}
+	return item{raw: r.Append(nil)}
+}
+
+// enqueueInternalFirst is like own, but puts the request first.
+func (q *requests) enqueueInternalFirst(o op.Op) {
+	it := q.internalItem(o)
+	q.queue = slices.Insert(q.queue, 0, it)
+	q.queueBytes += it.size()
+}

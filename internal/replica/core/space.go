@@ -1,0 +1,159 @@
+package core
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// UnknownSpace is the free space of a disk that can't tell it. It never counts as low.
+const UnknownSpace = math.MaxInt64
+
+// Free sets the free space on this member's disk. The other members are told.
+func (c *Core) Free(bytes int64) {
+	d := &c.digests
+	had := d.hasSpace(c.cfg.Self)
+	d.free = bytes
+	switch has := d.hasSpace(c.cfg.Self); {
+	case had && !has:
+		c.cfg.Log(Warn, "the data directory's disk has less free space than writes require (--space-mark)", "free", mebibytes(bytes), "space-mark", mebibytes(c.cfg.MinFreeSpace))
+	case !had && has:
+		c.cfg.Log(Info, "the data directory's disk has enough free space again", "free", mebibytes(bytes), "space-mark", mebibytes(c.cfg.MinFreeSpace))
+	}
+}
+
+// LogRoom sets how many bytes of entries the log can take. The core accepts no more than that, because Raft can't take
+// back an accepted entry: if it can't be stored, the member has to stop.
+func (c *Core) LogRoom(bytes int64) { c.logRoom = bytes }
+
+// entryOverhead is an upper limit for the bytes that an entry takes in the log besides its data.
+const entryOverhead = 64
+
+// fitsLog reports whether the log has space for the new entries of a message.
+func (c *Core) fitsLog(m *raftpb.Message) bool {
+	entries := m.GetEntries()
+	if len(entries) == 0 {
+		return true
+	}
+	last := entries[len(entries)-1]
+	if term, err := c.log.Term(last.GetIndex()); err == nil && term == last.GetTerm() {
+		return true
+	}
+	size := int64(0)
+	for _, e := range entries {
+		size += int64(len(e.GetData())) + entryOverhead
+	}
+	if c.missesEntries = size > c.logRoom; !c.missesEntries {
+		c.logRoom -= size
+	}
+	return !c.missesEntries
+}
+
+// missing returns an error if this member can't serve clients, because its log had no space for the leader's entries.
+func (c *Core) missing() *op.Error {
+	if !c.missesEntries || c.isLeader() {
+		return nil
+	}
+	return op.Errorf(op.Starting, "this member's disk is full, so it misses the latest changes; ask another member")
+}
+
+func mebibytes(n int64) string { return fmt.Sprintf("%dMiB", max(0, n)>>20) }
+
+// lowSpace reports whether writes must be refused, because the leader or half of the voters have less free space than
+// Config.MinFreeSpace. The result must not influence the state machine, because members may get different ones.
+func (d *digests) lowSpace() bool {
+	if d.c.cfg.MinFreeSpace == 0 {
+		return false
+	}
+	roomy, voters := 0, d.c.conf.GetVoters()
+	for _, id := range voters {
+		if d.hasSpace(id) {
+			roomy++
+		} else if id == d.c.lead {
+			return true
+		}
+	}
+	return roomy <= len(voters)/2
+}
+
+// whyNoSpace names the members whose disks are nearly full, and says what to do.
+func (d *digests) whyNoSpace() string {
+	var full []string
+	for _, id := range d.c.conf.GetVoters() {
+		if d.hasSpace(id) {
+			continue
+		}
+		free := d.free
+		if id != d.c.cfg.Self {
+			free = d.states[id].Free
+		}
+		full = append(full, fmt.Sprintf("member %s has %s", d.c.Name(id), mebibytes(free)))
+	}
+	return fmt.Sprintf("too little free space on the disk of the data directory: %s, and writes require %s (--space-mark): "+
+		"free space there, or delete nodes; writes then continue", strings.Join(full, ", "), mebibytes(d.c.cfg.MinFreeSpace))
+}
+
+// hasSpace reports whether a member has enough free space, as far as this member knows.
+func (d *digests) hasSpace(id uint64) bool {
+	if id == d.c.cfg.Self {
+		return d.free >= d.c.cfg.MinFreeSpace
+	}
+	b, heard := d.states[id]
+	return !heard || b.Free >= d.c.cfg.MinFreeSpace
+}
+
+// yieldSpace transfers leadership if the leader has too little free space and another member has enough.
+func (d *digests) yieldSpace() {
+	c := d.c
+	if c.cfg.MinFreeSpace == 0 || !c.isLeader() || d.hasSpace(c.cfg.Self) || c.requests.transferTicks > 0 {
+		return
+	}
+	if next := c.successor(); next != 0 && d.hasSpace(next) {
+		c.cfg.Log(Warn, "the disk is nearly full: transferring leadership to a member with more space", "free", mebibytes(d.free), "peer", c.Name(next))
+		c.HandOver()
+	}
+}
+
+// frees reports whether a request frees space, ends something, or changes the limits. Such requests are always
+// accepted, so that users can empty a full cluster and release their locks.
+func frees(o op.Op) bool {
+	switch o := o.(type) {
+	case *op.Delete, *op.CloseSession, *op.Attach, *op.SetTimeout, *op.SetLimits:
+		return true
+	case *op.Txn:
+		return concludes(o.Then) && concludes(o.Else)
+	}
+	return false
+}
+
+// maxNote is how many bytes a node may have that a transaction writes while it ends something.
+const maxNote = 1 << 10
+
+// concludes reports whether operations delete at least as many nodes as they write. For example, releasing a lock
+// deletes its node, and writes when that happened.
+func concludes(ops []op.Op) bool {
+	left := 0
+	for _, o := range ops {
+		switch o := o.(type) {
+		case *op.Delete:
+			left++
+		case *op.Set:
+			left--
+			if len(o.Data) > maxNote {
+				return false
+			}
+		case *op.Create:
+			left--
+			if len(o.Data)+len(o.Path) > maxNote || o.ACL != nil {
+				return false
+			}
+		case *op.SetACL, *op.SetQuota, *op.Lead:
+			return false
+		}
+	}
+	return left >= 0
+}
