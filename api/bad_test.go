@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/api/spec"
 )
 
 // TestBadInput sends what no client of good will sends. Each gets a 4xx or the end of its connection, and the next one is
@@ -184,7 +184,7 @@ func TestWhatToDoNext(t *testing.T) {
 		"DELETE /v1/nodes/":                                "what detail says",
 	} {
 		r := f.exchange(request)
-		var p problem.Document
+		var p spec.Problem
 		if err := json.Unmarshal(r.body, &p); err != nil || !strings.Contains(p.Hint, want) {
 			t.Errorf("%.60q: %s, hint %q", request, r.Status, p.Hint)
 		}
@@ -220,7 +220,7 @@ func TestInstead(t *testing.T) {
 		"GET /v1/nodes/q?children&depth=1": "depth: needs another",
 	} {
 		r := f.exchange(request)
-		var p problem.Document
+		var p spec.Problem
 		if err := json.Unmarshal(r.body, &p); err != nil || !strings.Contains(p.Detail+" "+p.Hint, want) {
 			t.Errorf("%.60q: %s, %s, hint %q", request, r.Status, p.Detail, p.Hint)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/internal/metrics"
 	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/internal/router"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -29,10 +30,11 @@ type call struct {
 	s        *Server
 	w        http.ResponseWriter
 	r        *http.Request
-	number   uint64      // unique on this server
-	leader   *agedStatus // the member's status when the request arrived
-	route    *route
-	arg      string // the node's path, or the variables of the URL, such as {id}, joined by slashes
+	number   uint64        // unique on this server
+	leader   *agedStatus   // the member's status when the request arrived
+	match    *router.Route // nil if no route matches
+	route    *route        // serves match
+	arg      string        // the node's path, or the variables of the URL, such as {id}, joined by slashes
 	q        bind.Query
 	body     []byte
 	held     int64 // bytes of the body that are counted in the pool Bodies
@@ -125,8 +127,8 @@ func (c *call) run() (err error) {
 	if err = c.q.Parse(c.r.URL.RawQuery); err != nil {
 		return err
 	}
-	c.route = c.route.selected(&c.q)
-	c.q.Advice = c.route
+	c.route = c.s.routes[c.match.Select(&c.q).Info]
+	c.q.Advice, c.q.MaxWait = c.match, c.s.limits.PollMax
 	c.checkHeaders()
 	if err := c.authenticate(); err != nil {
 		return err
@@ -207,7 +209,10 @@ func foreignOrigin(what string, err error) error {
 
 // find finds the route. If the path supports only other methods, allowed lists them.
 func (c *call) find() (allowed string, err error) {
-	c.route, c.arg, err = c.s.router.find(c.r.Method, sentPath(c.r.URL))
+	if c.match, c.arg, err = router.Find(c.r.Method, router.SentPath(c.r.URL)); err == nil {
+		c.route = c.s.routes[c.match.Info]
+		return "", nil
+	}
 	if e, ok := errors.AsType[*problem.Error](err); ok && e.Allow != "" {
 		allowed = e.Allow + ", " + http.MethodOptions
 	} else if c.r.Method == http.MethodOptions && c.asksServer() {
@@ -425,19 +430,15 @@ func (c *call) propose(session op.SessionID, o op.Op) (*op.Result, error) {
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}
-	c.keyed = key != nil
+	c.setKeyed(key)
 	ctx, cancel := c.withTimeout()
 	defer cancel()
-	if c.keyed {
-		window := handler.StateLimits(ctx, c.s.backend).KeyWindow
-		c.w.Header()["Coord-Idempotency-Window"] = []string{strconv.FormatInt(int64(window/time.Second), 10)}
-	}
-	res := c.s.backend.Do(ctx, &op.Request{Session: session, Key: key, Auth: c.auth, Op: fenced(checks, o)})
+	res := c.s.backend.Do(ctx, &op.Request{Session: session, Key: key, Auth: c.auth, Op: handler.Fenced(checks, o)})
 	if res.Err != nil {
 		return nil, problem.Located(c.withCurrent(res), o, len(checks))
 	}
 	c.setZxid(res.Zxid)
-	return unfenced(len(checks), o, res), nil
+	return handler.Unfenced(len(checks), o, res), nil
 }
 
 // withCurrent adds the stat of the existing node to a node_exists error, if the caller may read the node. This member has applied
@@ -454,4 +455,9 @@ func (c *call) withCurrent(res *op.Result) *op.Result {
 	e.Stat = v.Read(&op.Exists{Path: e.Path}, c.auth).Stat
 	out.Err = &e
 	return &out
+}
+
+// allowWrite sets a new deadline for the next write. The deadline that net/http has set may have passed.
+func (c *call) allowWrite() {
+	http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(c.s.limits.WriteTimeout))
 }

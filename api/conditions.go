@@ -6,51 +6,30 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/encode"
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/op"
 )
 
 // Conditional requests: RFC 9110, 13.
 
-func (c *call) setETag(s *op.Stat, f encode.Format) { c.setHeader("Etag", f.ETag(s)) }
+func (c *call) setETag(s *op.Stat, f spec.Format) { c.setHeader("Etag", f.ETag(s)) }
 
 // condition returns the condition that If-Match or ?version sets for the node at path, and whether either was sent.
-func (c *call) condition(path string) (op.Cond, bool) {
+func (c *call) condition(path string, v spec.IfVersion) (op.Cond, bool) {
 	c.tested = true
-	tags, hasVersion := strings.Join(c.r.Header["If-Match"], ","), c.q.Has("version")
-	version := c.q.Number("version", -1, 1<<31-1, -1)
+	tags, hasVersion := strings.Join(c.r.Header["If-Match"], ","), v.Version != nil
 	switch {
 	case tags != "" && hasVersion:
 		c.q.Faults.Add("version", "can't be given together with If-Match, which has it")
 	case tags != "":
 		return c.ifMatch(path, tags), true
 	}
-	return op.Cond{Version: int32(version)}, hasVersion
+	return op.Cond{Version: v.Expected()}, hasVersion
 }
 
 // never is a condition that no node meets.
 var never = op.Cond{Version: math.MaxInt32}
-
-// entityTags splits a list of ETags, which may contain commas. The ETags keep their quotes.
-func entityTags(s string) (tags []string, ok bool) {
-	const between = " \t,"
-	for s = strings.Trim(s, between); s != ""; s = strings.TrimLeft(s, between) {
-		from := len(s) - len(strings.TrimPrefix(s, "W/"))
-		if !strings.HasPrefix(s[from:], `"`) {
-			return nil, false
-		}
-		n := strings.IndexByte(s[from+1:], '"')
-		if n < 0 {
-			return nil, false
-		}
-		end := from + n + 2
-		tags, s = append(tags, s[:end]), strings.TrimLeft(s[end:], " \t")
-		if s != "" && s[0] != ',' {
-			return nil, false
-		}
-	}
-	return tags, len(tags) > 0
-}
 
 // ifMatch converts If-Match into a condition. The state machine compares only one version, so from several ETags ifMatch chooses
 // the one that the node has now. Weak ETags, and ETags that aren't from coord, match nothing.
@@ -58,7 +37,7 @@ func (c *call) ifMatch(path, list string) op.Cond {
 	if strings.TrimSpace(list) == "*" {
 		return op.Always
 	}
-	tags, ok := entityTags(list)
+	tags, ok := bind.EntityTags(list)
 	if !ok {
 		c.q.Faults.Add("If-Match", `must be * or ETags as answers had them, such as "4294967311.0" with its quotes`)
 		return never
@@ -67,7 +46,7 @@ func (c *call) ifMatch(path, list string) op.Cond {
 	for _, tag := range tags {
 		if strings.HasPrefix(tag, "W/") {
 			c.weakTag = true
-		} else if cond, ok := encode.ParseETag(tag[1 : len(tag)-1]); ok {
+		} else if cond, ok := spec.ParseETag(tag[1 : len(tag)-1]); ok {
 			conds = append(conds, cond)
 		}
 	}
@@ -114,15 +93,18 @@ func (c *call) createOnly() bool {
 // testRead checks the conditions of a read against the node that was read. done reports that it has answered with 304:
 // If-None-Match has the ETag of the answer, so the client has the answer already. This comparison ignores whether the ETag is
 // weak, because a proxy may have made it weak.
-func (c *call) testRead(s *op.Stat, f encode.Format) (done bool, err error) {
+func (c *call) testRead(s *op.Stat, f spec.Format) (done bool, err error) {
+	if len(c.r.Header["If-Match"])+len(c.r.Header["If-None-Match"]) == 0 {
+		return false, nil
+	}
 	etag := f.ETag(s)
 	if list := strings.Join(c.r.Header["If-Match"], ","); list != "" && strings.TrimSpace(list) != "*" {
-		if tags, _ := entityTags(list); !slices.Contains(tags, etag) {
+		if tags, _ := bind.EntityTags(list); !slices.Contains(tags, etag) {
 			return false, &op.Error{Code: op.BadVersion, Path: c.arg, Stat: s}
 		}
 	}
 	list := strings.Join(c.r.Header["If-None-Match"], ",")
-	tags, _ := entityTags(list)
+	tags, _ := bind.EntityTags(list)
 	same := func(tag string) bool { return strings.TrimPrefix(tag, "W/") == etag }
 	if strings.TrimSpace(list) != "*" && !slices.ContainsFunc(tags, same) {
 		return false, nil

@@ -8,13 +8,11 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/encode"
+	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/internal/settings"
 	"github.com/coord-kv/coord/op"
 )
-
-const configURL = "/v1/config"
 
 // readConfig answers with a configuration. If it was never written, it is empty and has version 0.
 func (c *call) readConfig(in *spec.AppVersion) error {
@@ -37,7 +35,7 @@ func (c *call) readConfig(in *spec.AppVersion) error {
 		return err
 	}
 	c.vary("Accept")
-	f := preferred(c.r.Header, encode.JSON, encode.Env, encode.YAML)
+	f := bind.Preferred(c.r.Header, spec.JSON, spec.Env, spec.YAML)
 	if all.Node.Czxid != 0 {
 		c.setETag(&all.Node, f)
 		if done, err := c.testRead(&all.Node, f); done || err != nil {
@@ -48,15 +46,15 @@ func (c *call) readConfig(in *spec.AppVersion) error {
 }
 
 // respondConfig writes a configuration in the format f.
-func (c *call) respondConfig(app string, x settings.Config, f encode.Format) error {
+func (c *call) respondConfig(app string, x settings.Config, f spec.Format) error {
 	switch f {
-	case encode.Env:
+	case spec.Env:
 		list, err := settings.Variables(x.Values)
 		if err != nil {
 			return err
 		}
 		c.respond(http.StatusOK, "text/x-env; charset=utf-8", settings.Assignments(list))
-	case encode.YAML:
+	case spec.YAML:
 		c.respond(http.StatusOK, "application/yaml", settings.YAML(x.Values))
 	default:
 		c.respondJSON(http.StatusOK, spec.Config{ConfigVersion: handler.NewConfigVersion(app, x.Version), Values: x.Values, Next: x.Zxid})
@@ -84,7 +82,7 @@ func (c *call) rollBackConfig(in *spec.ConfigRollback) error {
 func (c *call) newChange(app string, by *spec.ConfigAuthor) settings.Change {
 	x := settings.Change{Author: cmp.Or(by.Author, c.userName()), Comment: by.Comment}
 	c.q.None("is no condition here; send the configuration's ETag as If-Match", "version")
-	cond, conditional := c.condition(op.Join(settings.Dir, app))
+	cond, conditional := c.condition(op.Join(settings.Dir, app), spec.IfVersion{})
 	switch {
 	case c.createOnly():
 		if conditional {
@@ -122,7 +120,7 @@ func (c *call) commit(app string, f func(context.Context, *settings.Settings) (s
 		return err
 	}
 	c.setZxid(done.Zxid)
-	c.setETag(&done.Node, encode.JSON)
+	c.setETag(&done.Node, spec.JSON)
 	c.respondJSON(http.StatusOK, handler.NewConfigVersion(app, done.Version))
 	return nil
 }

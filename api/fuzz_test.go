@@ -12,10 +12,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/encode"
-	"github.com/coord-kv/coord/op"
 )
 
 // FuzzRequest sends any request through the whole door. Whatever it is, the answer is no 5xx but those that say to try
@@ -52,7 +48,7 @@ func FuzzQuery(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, which uint8, query string) {
 		rt := door.routes[int(which)%len(door.routes)]
-		target := regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(rt.pattern, "a") + "?" + query
+		target := regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(rt.spec.Path, "a") + "?" + query
 		if strings.ContainsAny(target, " \r\n") || rt.name == "profile" {
 			return // that is the end of the request's line; and a profile takes its time
 		}
@@ -60,7 +56,7 @@ func FuzzQuery(f *testing.F) {
 		if rt.body == jsonBody {
 			body = "{}"
 		}
-		door.ask(t, fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", rt.method, target, len(body), body))
+		door.ask(t, fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", rt.spec.Method, target, len(body), body))
 	})
 }
 
@@ -75,7 +71,7 @@ func newFuzzedDoor(f *testing.F) *fuzzedDoor {
 	if err != nil {
 		f.Fatal(err)
 	}
-	return &fuzzedDoor{s, s.routes()}
+	return &fuzzedDoor{s, s.newRoutes()}
 }
 
 // ask sends what it takes for a request.
@@ -100,51 +96,4 @@ func (d *fuzzedDoor) ask(t *testing.T, wire []byte) {
 	}
 	req.Body = nil
 	conform(t, d.s, req, body, resp, w.Body.Bytes())
-}
-
-// FuzzHeaders gives the small parsers of headers and parameters anything. What they accept means what it says.
-func FuzzHeaders(f *testing.F) {
-	for _, s := range []string{
-		"linearizable", "bounded; max=500ms", "bounded;max=9e99h", `4294967311.0`, "1.-2", "1.0-raw", "text/*;q=0.5, */*", "nightly=41", "term:/a=1", "%41=1,b=2",
-		"wait=30", "respond-async, wait=10", "world:anyone:r", "ip:::1:cdrwa", "digest:ann:hash=:rw",
-	} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		if level, age, why := bind.ParseConsistency(s); why == "" && (level == op.Bounded) != (age > 0) {
-			t.Errorf("%q is %s of %s", s, level, age)
-		}
-		if c, ok := encode.ParseETag(s); ok && !strings.HasPrefix(s, (&op.Stat{Mzxid: c.Mzxid, Version: c.Version}).ETag()) {
-			t.Errorf("%q is read as %+v", s, c)
-		}
-		if w := acceptWeight([]string{s}, encode.JSON); w < 0 || w > 1 {
-			t.Errorf("%q has the weight %g", s, w)
-		}
-		if check, why := parseFence(s); why == "" {
-			checkFence(t, s, check)
-		}
-		if wait, ok := preferredWait([]string{s}); ok && wait < 0 {
-			t.Errorf("%q waits %s", s, wait)
-		}
-		if a, ok := bind.ParseACLEntry(s); ok && (strings.Contains(a.Scheme, ":") || a.Perms&^op.AllPerm != 0) {
-			t.Errorf("%q is %+v", s, a)
-		}
-		if hash, ok := bind.HashSecret(s); ok && hash == (op.Hash{}) {
-			t.Errorf("%q has no hash", s)
-		}
-	})
-}
-
-func checkFence(t *testing.T, s string, check op.Op) {
-	var dir string
-	var token op.Zxid
-	switch x := check.(type) {
-	case *op.Holder:
-		dir, token = x.Dir, x.Token
-	case *op.Term:
-		dir, token = x.Dir, x.Token
-	}
-	if op.CheckPath(dir) != nil || token == 0 {
-		t.Errorf("%q asks for %q, %d", s, dir, token)
-	}
 }

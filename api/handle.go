@@ -14,12 +14,55 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// The functions in this file make routes of the server. Each takes the description of a route in package spec, and a function
+// route is a route of package spec with the function that serves its requests.
+type route struct {
+	spec      *spec.Info
+	name      string // in metrics
+	body      bodyKind
+	serve     func(*call) error
+	message   ws.Message // nil if WebSocket clients can't send this request
+	uncounted bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
+}
+
+// bodyKind is the kind of body that the requests of a route have.
+type bodyKind uint8
+
+const (
+	noBody bodyKind = iota
+	rawBody
+	jsonBody
+)
+
+// newMessages returns the requests that WebSocket clients can send, by the names of their messages.
+func newMessages(routes []route) map[string]ws.Message {
+	all := map[string]ws.Message{}
+	for _, rt := range routes {
+		if rt.message != nil && rt.spec.Message != "" {
+			all[rt.spec.Message] = rt.message
+		}
+	}
+	return all
+}
+
+func bySpec(routes []route) map[*spec.Info]*route {
+	all := map[*spec.Info]*route{}
+	for _, rt := range routes {
+		all[rt.spec] = &rt
+	}
+	return all
+}
+
+func uncounted(rt route) route {
+	rt.uncounted = true
+	return rt
+}
+
+// The functions below make routes of the server. Each takes the description of a route in package spec, and a function
 // that answers its requests.
 
 // newRoute returns a route without its function serve.
 func newRoute(i *spec.Info, metric string) route {
-	rt := route{method: i.Method, pattern: i.Path, name: metric, spec: i, uncounted: i.Waits()}
+	rt := route{name: metric, spec: i, uncounted: i.Waits()}
 	if i.Data != "" {
 		rt.body = rawBody
 	} else if len(bind.NewBinding(i).Body) > 0 {
@@ -80,6 +123,28 @@ func native[In, Out any](r spec.Route[In, Out], metric string, f func(*call, *In
 		return f(c, in)
 	}
 	return rt
+}
+
+// bind fills the structure that in points to with the parameters of the request.
+func (c *call) bind(in any, b *bind.Binding) error {
+	if x, ok := in.(claiming); ok {
+		x.Claiming().OwnSession = c.header("Coord-Session") != ""
+	}
+	err := b.Read(in, c.arg, &c.q, c.body)
+	if x, ok := in.(interface{ Acting() *spec.Actor }); ok && err == nil {
+		x.Acting().By, err = c.actor(x.Acting().By)
+	}
+	return err
+}
+
+// local is native for requests without a session or a consistency level. It refuses invalid parameters before it calls f.
+func local[In, Out any](r spec.Route[In, Out], metric string, f func(*call, *In) error) route {
+	return native(r, metric, func(c *call, in *In) error {
+		if err := c.q.Done(); err != nil {
+			return err
+		}
+		return f(c, in)
+	})
 }
 
 // poll returns a route that answers with a state. With ?since, it first waits until something that filter matches has changed

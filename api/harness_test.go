@@ -21,6 +21,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
+
+	"github.com/coord-kv/coord/internal/router"
 )
 
 // fixture is a server on the loopback interface, with the member behind it.
@@ -168,12 +170,12 @@ func conform(t testing.TB, s *Server, req *http.Request, reqBody []byte, resp *h
 	if err != nil {
 		t.Fatal(err)
 	}
-	rt, arg, err := s.router.find(req.Method, sentPath(req.URL))
+	rt, arg, err := router.Find(req.Method, router.SentPath(req.URL))
 	if err != nil || req.Method == http.MethodOptions {
 		checkProblem(t, doc, resp, body)
 		return
 	}
-	input := requestInput(doc, rt, arg, req, reqBody)
+	input := requestInput(doc, s.routes[rt.Info], arg, req, reqBody)
 	if resp.StatusCode < 400 || resp.StatusCode == 409 || resp.StatusCode == 412 {
 		if err := openapi3filter.ValidateRequest(context.Background(), input); err != nil {
 			t.Errorf("%s %s was answered %d, but the description doesn't have it: %v", req.Method, req.URL, resp.StatusCode, err)
@@ -189,7 +191,7 @@ func conform(t testing.TB, s *Server, req *http.Request, reqBody []byte, resp *h
 }
 
 func requestInput(doc *openapi3.T, rt *route, arg string, req *http.Request, body []byte) *openapi3filter.RequestValidationInput {
-	path := strings.Replace(rt.pattern, "{path...}", "{path}", 1)
+	path := rt.spec.Path
 	item := doc.Paths.Value(path)
 	if item == nil {
 		panic("the description has no path " + path)
@@ -204,7 +206,7 @@ func requestInput(doc *openapi3.T, rt *route, arg string, req *http.Request, bod
 		method = http.MethodGet
 	}
 	return &openapi3filter.RequestValidationInput{
-		Request: r, PathParams: pathParams(rt.pattern, arg),
+		Request: r, PathParams: pathParams(rt.spec.Path, arg),
 		Route: &routers.Route{Spec: doc, Path: path, PathItem: item, Method: method, Operation: item.GetOperation(method)},
 		Options: &openapi3filter.Options{
 			AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, IncludeResponseStatus: true,
@@ -215,11 +217,12 @@ func requestInput(doc *openapi3.T, rt *route, arg string, req *http.Request, bod
 
 // pathParams returns what stands for the variables of a pattern.
 func pathParams(pattern, arg string) map[string]string {
-	params := map[string]string{"path": pathParam(arg)}
+	params := map[string]string{}
 	args := strings.Split(arg, "/")
 	for i, name := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(pattern, -1) {
 		params[name[1]] = args[i]
 	}
+	params["path"] = pathParam(arg)
 	return params
 }
 

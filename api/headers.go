@@ -3,7 +3,6 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,8 +11,8 @@ import (
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/problem"
-	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/router"
 	"github.com/coord-kv/coord/internal/suggest"
 	"github.com/coord-kv/coord/op"
 )
@@ -102,7 +101,7 @@ func (c *call) fence() []op.Op {
 	var checks []op.Op
 	for _, line := range c.r.Header["Coord-Fencing-Token"] {
 		for s := range strings.SplitSeq(line, ",") {
-			check, why := parseFence(strings.TrimSpace(s))
+			check, why := bind.ParseFence(strings.TrimSpace(s))
 			if why != "" {
 				c.q.Faults.Add("Coord-Fencing-Token", "%s", why)
 				return nil
@@ -111,78 +110,6 @@ func (c *call) fence() []op.Op {
 		}
 	}
 	return checks
-}
-
-func parseFence(s string) (op.Op, string) {
-	at := strings.LastIndexByte(s, '=')
-	if at < 0 {
-		return nil, "must be name=token, such as nightly=41, or term:name=token for an election"
-	}
-	var token op.Zxid
-	if token.UnmarshalText([]byte(s[at+1:])) != nil || token == 0 {
-		return nil, "has a token that is not a positive decimal number"
-	}
-	name, isTerm := strings.CutPrefix(s[:at], "term:")
-	name, err := url.PathUnescape(name)
-	if err != nil {
-		return nil, "has a name whose percent-encoding is broken"
-	}
-	base := recipe.LocksDir
-	if isTerm {
-		base = recipe.ElectionsDir
-	}
-	dir, err := bind.RecipeDir(base, name)
-	if err != nil {
-		return nil, "has a name that can't be a path: " + problem.Detail(err.(*op.Error))
-	}
-	if isTerm {
-		return &op.Term{Dir: dir, Token: token}, ""
-	}
-	return &op.Holder{Dir: dir, Token: token}, ""
-}
-
-// fenced puts the checks before the operations of the caller. A transaction gets them in both branches: otherwise, its else
-// branch would run without a valid token. The caller's operations begin at the index len(checks).
-func fenced(checks []op.Op, o op.Op) op.Op {
-	if len(checks) == 0 {
-		return o
-	}
-	txn, ok := o.(*op.Txn)
-	if !ok {
-		return &op.Txn{Then: append(checks[:len(checks):len(checks)], o)}
-	}
-	out := &op.Txn{If: txn.If, Then: behind(checks, txn.Then)}
-	if len(txn.Else) > 0 {
-		out.Else = behind(checks, txn.Else)
-	}
-	return out
-}
-
-// behind returns ops after checks. It corrects operations that refer to another one by its index.
-func behind(checks, ops []op.Op) []op.Op {
-	out := append(make([]op.Op, 0, len(checks)+len(ops)), checks...)
-	for _, o := range ops {
-		if rank, ok := o.(*op.Rank); ok && rank.Of > 0 {
-			o = &op.Rank{Path: rank.Path, Of: rank.Of + int32(len(checks))}
-		}
-		out = append(out, o)
-	}
-	return out
-}
-
-// unfenced removes the results of the n checks from res.
-func unfenced(n int, o op.Op, res *op.Result) *op.Result {
-	if len(res.Results) < n || n == 0 {
-		return res
-	}
-	out := *res
-	out.Results = res.Results[n:]
-	if o.Verb() == op.VerbTxn {
-		return &out
-	}
-	only := out.Results[0]
-	only.Zxid, only.Err = out.Zxid, out.Err
-	return &only
 }
 
 // Idempotency.
@@ -202,6 +129,14 @@ func (c *call) key(session op.SessionID) *op.Key {
 	return &op.Key{Principal: frontend.Principal(session, c.auth), Key: s, Hash: c.requestHash()}
 }
 
+// setKeyed records whether the request has a key, and sets the header that says how long the key is kept.
+func (c *call) setKeyed(key *op.Key) {
+	if c.keyed = key != nil; c.keyed {
+		window := handler.StateLimits(c.r.Context(), c.s.backend).KeyWindow
+		c.setHeader("Coord-Idempotency-Window", strconv.FormatInt(int64(window/time.Second), 10))
+	}
+}
+
 func (c *call) requestHash() (h [16]byte) {
 	sum := sha256.New()
 	part := func(s string) {
@@ -209,7 +144,7 @@ func (c *call) requestHash() (h [16]byte) {
 		sum.Write([]byte(s))
 	}
 	part(c.r.Method)
-	part(sentPath(c.r.URL))
+	part(router.SentPath(c.r.URL))
 	part(c.r.URL.RawQuery)
 	for _, name := range [...]string{"If-Match", "If-None-Match", "Coord-Fencing-Token"} {
 		part(strings.Join(c.r.Header[name], ","))

@@ -6,33 +6,29 @@ import (
 	"net/http"
 	"runtime"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/internal/metrics"
 )
 
-func (s *Server) healthRoutes() []route {
+// scraper returns the function that answers with the metrics.
+func (s *Server) scraper() func(*call, *spec.None) error {
 	scrape := promhttp.HandlerFor(s.metrics.Registry(), promhttp.HandlerOpts{
 		EnableOpenMetrics: true, CoalesceGather: true, DisableCompression: true,
 	})
-	return []route{
-		{method: "GET", pattern: "/livez", name: "health", serve: (*call).livez, uncounted: true},
-		{method: "GET", pattern: "/readyz", name: "health", serve: (*call).readyz, uncounted: true},
-		{method: "GET", pattern: "/startupz", name: "health", serve: (*call).startupz, uncounted: true},
-		{method: "GET", pattern: "/version", name: "info", serve: (*call).showVersion},
-		{method: "GET", pattern: "/openapi.json", name: "info", serve: (*call).showOpenAPI},
-		{method: "GET", pattern: "/metrics", name: "info", uncounted: true, serve: func(c *call) error {
-			if err := c.s.frontend.Scrapes.Take(c.client, 1); err != nil {
-				return err
-			}
-			defer c.s.frontend.Scrapes.Give(c.client, 1)
-			c.replied = true
-			scrape.ServeHTTP(c.w, c.r)
-			return nil
-		}},
+	return func(c *call, _ *spec.None) error {
+		if err := c.s.frontend.Scrapes.Take(c.client, 1); err != nil {
+			return err
+		}
+		defer c.s.frontend.Scrapes.Give(c.client, 1)
+		c.replied = true
+		scrape.ServeHTTP(c.w, c.r)
+		return nil
 	}
 }
 
@@ -42,30 +38,23 @@ func (c *call) respondText(status int, text string) {
 }
 
 // livez only shows that the process serves HTTP. It succeeds while the member waits for others, because a restart wouldn't help.
-func (c *call) livez() error {
-	if err := c.q.Done(); err != nil {
-		return err
-	}
+func (c *call) livez(*spec.None) error {
 	c.respondText(http.StatusOK, "ok\n")
 	return nil
 }
 
 // readyz reports whether clients should use this member. With ?leader, the member must also be the leader.
-func (c *call) readyz() error {
-	verbose, leader := c.q.Flag("verbose"), c.q.Flag("leader")
-	if err := c.q.Done(); err != nil {
-		return err
-	}
+func (c *call) readyz(in *spec.Readiness) error {
 	st := c.s.backend.Status()
 	checks := c.s.frontend.Readiness(&st)
-	if leader {
+	if in.Leader {
 		is := frontend.Check{Name: "is_leader"}
 		if st.Leader != st.Member {
-			is.Failure = "the leader is " + memberName(&st, st.Leader)
+			is.Failure = "the leader is " + handler.MemberName(&st, st.Leader)
 		}
 		checks = append(checks, is)
 	}
-	c.reportChecks("readyz", checks, verbose)
+	c.reportChecks("readyz", checks, in.Verbose)
 	return nil
 }
 
@@ -88,10 +77,7 @@ func (c *call) reportChecks(name string, checks []frontend.Check, verbose bool) 
 }
 
 // startupz succeeds from the moment when the member is ready for the first time.
-func (c *call) startupz() error {
-	if err := c.q.Done(); err != nil {
-		return err
-	}
+func (c *call) startupz(*spec.None) error {
 	if c.s.started.Load() {
 		c.respondText(http.StatusOK, "ok\n")
 		return nil
@@ -106,36 +92,16 @@ func (c *call) startupz() error {
 	return nil
 }
 
-type versionForm struct {
-	Version  string `json:"version"`
-	Revision string `json:"revision"`
-	Go       string `json:"go"`
-	Platform string `json:"platform"`
-}
-
-func (c *call) showVersion() error {
-	if err := c.q.Done(); err != nil {
-		return err
-	}
-	c.respondJSON(http.StatusOK, versionForm{c.s.version, metrics.Revision(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH})
+func (c *call) showVersion(*spec.None) error {
+	c.respondJSON(http.StatusOK, spec.Build{
+		Version: c.s.version, Revision: metrics.Revision(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+	})
 	return nil
 }
 
-func (c *call) whoami(*spec.None) error {
-	session, err := c.session()
-	if err != nil {
-		return err
-	}
-	if err := c.q.Done(); err != nil {
-		return err
-	}
-	out := spec.Caller{Identities: []spec.Identity{{Scheme: "world", ID: "anyone"}}, Principal: frontend.Principal(session, c.auth)}
-	if session != 0 {
-		out.Session = &session
-	}
-	for _, id := range c.auth {
-		out.Identities = append(out.Identities, spec.Identity(id))
-	}
-	c.respondJSON(spec.WhoAmI.Status, out)
+var openAPI = sync.OnceValue(spec.OpenAPI)
+
+func (c *call) showOpenAPI(*spec.None) error {
+	c.respondBytes(http.StatusOK, openAPI())
 	return nil
 }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -44,7 +44,7 @@ type (
 		Detail string `json:"detail,omitempty"`
 	}
 	failedForm struct {
-		Problem *problem.Document `json:"problem"`
+		Problem *spec.Problem `json:"problem"`
 	}
 )
 

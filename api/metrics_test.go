@@ -174,7 +174,7 @@ func TestCardinality(t *testing.T) {
 func TestRouteNames(t *testing.T) {
 	f := newFixture(t)
 	var names []string
-	for _, rt := range f.s.routes() {
+	for _, rt := range f.s.newRoutes() {
 		if !slices.Contains(names, rt.name) {
 			names = append(names, rt.name)
 		}

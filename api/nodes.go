@@ -1,46 +1,24 @@
 package api
 
 import (
-	"math"
+	"cmp"
 	"net/http"
 	"slices"
-	"strings"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/errcode"
 	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
 )
 
-func (s *Server) nodeRoutes() []route {
-	const pattern = problem.NodesURL + "/{path...}"
-	return []route{
-		{method: "GET", pattern: pattern, name: "read", serve: (*call).readNode},
-		{method: "PUT", pattern: pattern, name: "put", body: rawBody, serve: (*call).putNode},
-		{method: "POST", pattern: pattern, name: "create", body: rawBody, serve: (*call).createSequence},
-		{method: "DELETE", pattern: pattern, name: "delete", serve: (*call).deleteNode},
-	}
-}
-
-// readNode serves GET and HEAD: the node itself, or what ?children, ?depth, ?acl or ?quota select.
-func (c *call) readNode() error {
-	switch {
-	case c.q.Has("children"):
-		return c.readChildren()
-	case c.q.Has("depth"):
-		return c.readSubtree()
-	case c.q.Has("acl"):
-		return c.readACL()
-	case c.q.Has("quota"):
-		return c.readQuota()
-	}
-	raw, f, o := c.q.Flag("raw"), encode.JSON, &op.Get{Path: c.arg}
-	if !raw { // with ?raw, there is only one format
+func (c *call) readNode(in *spec.NodeRead) error {
+	f, o := spec.JSON, &op.Get{Path: in.Path}
+	if !in.Raw { // with ?raw, there is only one format
 		c.vary("Accept")
-		f = preferred(c.r.Header, encode.JSON, encode.Raw)
+		f = bind.Preferred(c.r.Header, spec.JSON, spec.Raw)
 	}
 	res, err := c.read(o)
 	if err != nil {
@@ -51,10 +29,10 @@ func (c *call) readNode() error {
 	switch {
 	case done || err != nil:
 		return err
-	case raw || f == encode.Raw:
+	case in.Raw || f == spec.Raw:
 		c.respondRaw(res.Data)
 	default:
-		c.respondRead(o, res)
+		c.respondBytes(http.StatusOK, c.appendRead(o, res))
 	}
 	return nil
 }
@@ -83,17 +61,17 @@ func (c *call) readFrom(v *fsm.View, o op.Op) (*op.Result, error) {
 	return &res, nil
 }
 
-// readChildren lists children in byte order. If there are more, the field next has the name to continue after.
-func (c *call) readChildren() error {
-	c.q.Choose("children")
-	o := &op.Children{
-		Path: c.arg, WithStat: c.q.Flag("stat"), WithData: c.q.Flag("data"), After: c.q.Text("after"),
-		Limit: int32(c.q.Number("limit", 1, handler.MaxPage, handler.MaxPage)),
-	}
-	return c.list(o)
+func (c *call) readChildren(in *spec.ChildrenPage) error {
+	return c.list(&op.Children{Path: in.Path, WithStat: in.Stat, WithData: in.Data, After: in.After, Limit: int32(in.Limit)})
 }
 
-// list answers with the result of o, which lists nodes.
+func (c *call) readSubtree(in *spec.SubtreePage) error {
+	return c.list(&op.Subtree{Path: in.Path, Depth: in.Depth, After: in.After, Limit: int32(in.Limit)})
+}
+
+func (c *call) readACL(in *spec.NodePath) error { return c.list(&op.GetACL{Path: in.Path}) }
+
+// list answers with the result of the read o, which may be long.
 func (c *call) list(o op.Op) (err error) {
 	v, err := c.view()
 	if err != nil {
@@ -115,58 +93,24 @@ func (c *call) list(o op.Op) (err error) {
 // statBytes is the approximate length of an answer without its path and data.
 const statBytes = 448
 
-// respondRead writes the result of o, a read of the node in the URL.
-func (c *call) respondRead(o op.Op, res *op.Result) {
-	c.respondBytes(http.StatusOK, c.appendRead(o, res))
-}
-
 func (c *call) appendRead(o op.Op, res *op.Result) []byte {
 	b := make([]byte, 0, statBytes+len(c.arg)+len(res.Data))
 	b = encode.AppendString(append(b, `{"path":`...), c.arg)
 	return append(encode.AppendMembers(b, o, res), '}', '\n')
 }
 
-// readSubtree lists a node and the nodes below it, in path order. If there are more, the field next has the path to continue
-// after.
-func (c *call) readSubtree() error {
-	o := &op.Subtree{
-		Path: c.arg, Depth: int32(c.q.Number("depth", 0, op.MaxDepth, 0)), After: c.q.Text("after"),
-		Limit: int32(c.q.Number("limit", 1, handler.MaxPage, handler.MaxPage)),
-	}
-	return c.list(o)
-}
-
-func (c *call) readACL() error {
-	c.q.Choose("acl")
-	o := &op.GetACL{Path: c.arg}
-	res, err := c.read(o)
-	if err != nil {
-		return err
-	}
-	c.respondRead(o, res)
-	return nil
-}
-
-// putNode creates a node or sets its data. With If-None-Match: * it only creates; with If-Match or ?version it only sets. ?acl
-// without a value, and ?quota, select separate resources with JSON bodies.
-func (c *call) putNode() error {
-	acl, ok := c.q.Peek("acl")
-	switch {
-	case ok && acl == "":
-		return c.putACL()
-	case c.q.Has("quota"):
-		return c.putQuota()
-	}
-	cond, conditional := c.condition(c.arg)
+// putNode creates a node or sets its data. With If-None-Match: * it only creates; with If-Match or ?version it only sets.
+func (c *call) putNode(in *spec.NodeWrite) error {
+	cond, conditional := c.condition(in.Path, in.IfVersion)
 	only := c.createOnly()
 	if conditional && only {
 		c.q.Faults.Add("If-None-Match", "asks for a node that doesn't exist, and If-Match or version for one that does")
 	}
 	if conditional {
 		c.q.None("is for a node that is created, and If-Match or version is for one that exists", creating...)
-		return c.put(&op.Set{Path: c.arg, Data: c.data(), If: cond})
+		return c.put(&op.Set{Path: in.Path, Data: c.data(), If: cond})
 	}
-	o := c.newCreate(c.arg)
+	o := c.newCreate(in.Path, &in.Creation)
 	o.Replace = !only && (o.Kind == op.Persistent && o.ACL == nil || c.isAlready(o))
 	err := c.put(o)
 	if !only && !o.Replace {
@@ -210,9 +154,16 @@ func (c *call) data() []byte {
 }
 
 // newCreate returns the operation that creates a node, with the parameters of the query.
-func (c *call) newCreate(path string) *op.Create {
-	o := &op.Create{Path: path, Data: c.data(), Parents: c.q.Flag("parents"), ACL: c.q.ACL("acl")}
-	ephemeral, container, ttl := c.q.Flag("ephemeral"), c.q.Flag("container"), c.q.Duration("ttl")
+func (c *call) newCreate(path string, in *spec.Creation) *op.Create {
+	o := &op.Create{Path: path, Data: c.data(), Parents: in.Parents}
+	for _, s := range in.ACL {
+		entry, ok := bind.ParseACLEntry(s)
+		if !ok {
+			c.q.Faults.Add("acl", "must be scheme:id:perms, such as world:anyone:r or ip:10.0.0.0/8:cdrwa")
+		}
+		o.ACL = append(o.ACL, entry)
+	}
+	ephemeral, container, ttl := in.Ephemeral, in.Container, in.TTL
 	switch {
 	case container && (ephemeral || ttl > 0):
 		c.q.Faults.Add("container", "can't be given together with ephemeral or ttl")
@@ -245,67 +196,47 @@ func (c *call) put(o op.Op) error {
 	if res.Path != "" {
 		path = res.Path
 	}
-	c.setETag(res.Stat, encode.JSON)
+	c.setETag(res.Stat, spec.JSON)
 	if _, creates := o.(*op.Create); creates && res.Stat.Czxid == res.Zxid {
 		status = http.StatusCreated
-		c.setHeader("Location", problem.NodeURL(problem.NodesURL, path))
+		c.setHeader("Location", spec.ReadNode.URL(path))
 	}
 	c.respondBytes(status, appendWritten(make([]byte, 0, statBytes+len(path)), path, res.Stat))
 	return nil
 }
 
 // createSequence creates a child whose name ends in the next sequence number of the directory.
-func (c *call) createSequence() error {
-	prefix, ok := c.q.Take("sequence")
-	if !ok {
-		c.q.Faults.Add("sequence", "is required: the beginning of the new node's name, such as ?sequence=job-")
-	}
-	if strings.Contains(prefix, "/") {
-		c.q.Faults.Add("sequence", "is the beginning of a name, so it can't have a slash")
-	}
-	o := c.newCreate(op.Join(c.arg, prefix))
+func (c *call) createSequence(in *spec.SequenceWrite) error {
+	o := c.newCreate(op.Join(in.Path, *cmp.Or(in.Prefix, new(""))), &in.Creation)
 	o.Sequence = true
 	return c.put(o)
 }
 
-type deleted struct {
-	Path    string `json:"path"`
-	Deleted int64  `json:"deleted"`
-}
-
-func (c *call) deleteNode() error {
-	if c.q.Has("quota") {
-		return c.deleteQuota()
-	}
-	cond, conditional := c.condition(c.arg)
-	if !conditional {
-		cond = op.Always
-	}
+func (c *call) deleteNode(in *spec.NodeDeletion) error {
+	cond, _ := c.condition(in.Path, in.IfVersion)
 	if c.createOnly() {
 		c.q.Faults.Add("If-None-Match", "asks for a node that doesn't exist, which can't be deleted")
 	}
-	res, err := c.do(&op.Delete{Path: c.arg, If: cond, Recursive: c.q.Flag("recursive")})
+	res, err := c.do(&op.Delete{Path: in.Path, If: cond, Recursive: in.Recursive})
 	if err != nil {
 		return errcode.Explain(err, op.BadPath, "%s is always there and can't be deleted", c.arg)
 	}
-	c.respondJSON(http.StatusOK, deleted{c.arg, res.Count})
+	c.respondJSON(http.StatusOK, spec.Deleted{Path: in.Path, Deleted: res.Count})
 	return nil
 }
 
-// putACL replaces the access control list. With ?version=, the aversion of the node must have that value.
-func (c *call) putACL() error {
-	c.q.Choose("acl")
-	version := c.q.Number("version", -1, math.MaxInt32, -1)
-	body, err := bind.ParseObject(c.body)
-	if err != nil {
+func (c *call) putACL(in *spec.ACLWrite) error {
+	return c.put(&op.SetACL{Path: in.Path, ACL: in.ACL.Entries(), Version: in.Expected()})
+}
+
+func (c *call) putQuota(in *spec.QuotaWrite) error {
+	if _, err := c.do(&op.SetQuota{Path: in.Path, Quota: op.Quota(in.Quota)}); err != nil {
 		return err
 	}
-	list := body.ACL("acl")
-	if list == nil {
-		body.Fault("acl", "is required")
-	}
-	if err := body.Finish(); err != nil {
-		return err
-	}
-	return c.put(&op.SetACL{Path: c.arg, ACL: list, Version: int32(version)})
+	c.respondJSON(http.StatusOK, spec.QuotaAnswer{Path: in.Path, Quota: in.Quota})
+	return nil
+}
+
+func (c *call) deleteQuota(in *spec.NodePath) error {
+	return c.putQuota(&spec.QuotaWrite{NodePath: *in})
 }

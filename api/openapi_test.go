@@ -3,13 +3,12 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
 
-	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/api/spec"
 )
 
 // TestOpenAPIIsValid: the description is a valid one, as it is written and as it is served.
@@ -28,48 +27,16 @@ func TestOpenAPIIsValid(t *testing.T) {
 	}
 }
 
-// TestOpenAPIIsComplete: what is served is described, and the other way round.
-func TestOpenAPIIsComplete(t *testing.T) {
-	doc, err := openAPIDoc()
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := newFixture(t)
-	served := map[string]bool{}
-	for _, rt := range f.s.routes() {
-		served[rt.method+" "+strings.Replace(rt.pattern, "{path...}", "{path}", 1)] = true
-	}
-	for path, item := range doc.Paths.Map() {
-		for method := range item.Operations() {
-			if !served[method+" "+path] {
-				t.Errorf("%s %s is described and not served", method, path)
-			}
-			delete(served, method+" "+path)
+// TestEveryRouteIsServed: each route of package spec has exactly one function that answers it.
+func TestEveryRouteIsServed(t *testing.T) {
+	s := newFixture(t).s
+	for _, i := range spec.All() {
+		if s.routes[i] == nil {
+			t.Errorf("%s %s %s is described, but missing in routes.go", i.Method, i.Path, i.Switch)
 		}
 	}
-	for route := range served {
-		t.Errorf("%s is served and not described", route)
-	}
-}
-
-// TestOpenAPICodes: the description has the codes that there are.
-func TestOpenAPICodes(t *testing.T) {
-	doc, err := openAPIDoc()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want []string
-	for _, code := range op.Codes() {
-		want = append(want, code.String())
-	}
-	var got []string
-	for _, v := range doc.Components.Schemas["Problem"].Value.Properties["code"].Value.Enum {
-		got = append(got, v.(string))
-	}
-	slices.Sort(got)
-	slices.Sort(want)
-	if !slices.Equal(got, want) {
-		t.Errorf("described: %v\nthere are: %v", got, want)
+	if len(s.newRoutes()) != len(s.routes) {
+		t.Error("routes.go has a route twice")
 	}
 }
 

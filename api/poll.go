@@ -4,66 +4,31 @@ import (
 	"hash/maphash"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/op"
 )
 
-// pollWait returns how long a poll waits for an event: ?wait=30s, or Prefer: wait=30 (RFC 7240). If a preference is above the
+// waitFor returns how long a request waits: ?wait=30s, Prefer: wait=30 (RFC 7240), or def. If a preference is above the
 // server's limit, the limit applies, and the answer shows the wait in use. A ?wait above the limit is refused.
 //
 // HEAD doesn't wait, because its answer doesn't depend on the event.
-func (c *call) pollWait() time.Duration {
+func (c *call) waitFor(p *spec.Patience, def time.Duration) time.Duration {
 	if c.r.Method == http.MethodHead {
-		c.q.Take("wait")
 		return 0
 	}
-	if s, ok := c.q.Take("wait"); ok {
-		return c.demandedWait(s)
-	}
-	wait, ok := preferredWait(c.r.Header["Prefer"])
-	if !ok {
-		return defaultWait
+	wait, ok := bind.PreferredWait(c.r.Header["Prefer"])
+	if !ok || p.Wait != nil {
+		return p.For(def)
 	}
 	wait = min(wait, c.s.limits.PollMax)
 	c.w.Header()["Preference-Applied"] = []string{"wait=" + strconv.Itoa(int(wait/time.Second))}
 	return wait
-}
-
-// waitFor returns how long a request waits: as its parameters say, otherwise as Prefer says, otherwise def.
-func (c *call) waitFor(p *spec.Patience, def time.Duration) time.Duration {
-	if _, ok := preferredWait(c.r.Header["Prefer"]); p.Wait == nil && (ok || c.r.Method == http.MethodHead) {
-		return c.pollWait()
-	}
-	return p.For(def)
-}
-
-func (c *call) demandedWait(s string) time.Duration {
-	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 || d > c.s.limits.PollMax {
-		c.q.Faults.Add("wait", `must be a duration from "0s" to %q`, c.s.limits.PollMax)
-	}
-	return d
-}
-
-// preferredWait returns the wait that Prefer asks for. Preferences that it can't read are ignored, as RFC 7240 requires.
-func preferredWait(lines []string) (time.Duration, bool) {
-	for _, line := range lines {
-		for pref := range strings.SplitSeq(line, ",") {
-			pref, _, _ = strings.Cut(pref, ";") // its parameters
-			name, value, _ := strings.Cut(pref, "=")
-			n, err := strconv.ParseUint(strings.Trim(strings.TrimSpace(value), `"`), 10, 31)
-			if strings.EqualFold(strings.TrimSpace(name), "wait") && err == nil {
-				return time.Duration(n) * time.Second, true
-			}
-		}
-	}
-	return 0, false
 }
 
 // servePoll answers with the next events, or with none when the wait is over. In both cases, the field next has the position to
@@ -74,7 +39,7 @@ func (w *watching) servePoll() error {
 		return err
 	}
 	w.setPosition()
-	w.allowWrite()
+	w.c.allowWrite()
 	w.c.respondBytes(http.StatusOK, w.appendPoll(nil, events))
 	if len(events) > 0 {
 		w.c.s.metrics.Delivered(events[0].Zxid, w.live)
@@ -102,17 +67,23 @@ func (w *watching) poll() ([]op.Event, error) {
 	if w.page != nil {
 		return nil, w.complete()
 	}
+	events, err := w.await()
+	if len(events) > 0 {
+		events = w.coalesce(events)
+	}
+	return events, err
+}
+
+// await returns the next events, or none if the wait ends first.
+func (w *watching) await() ([]op.Event, error) {
 	start := w.c.s.now()
 	defer func() { w.c.waited = w.c.s.now().Sub(start) }()
 	over := time.NewTimer(w.wait)
 	defer over.Stop()
 	for last := false; ; {
 		events, err := w.take()
-		if len(events) > 0 {
-			return w.coalesce(events), nil
-		}
-		if err != nil || last {
-			return nil, err
+		if len(events) > 0 || err != nil || last {
+			return events, err
 		}
 		select {
 		case <-w.stream.Ready():
@@ -152,6 +123,7 @@ func (w *watching) coalesce(events []op.Event) []op.Event {
 	}
 	select {
 	case <-time.After(pause):
+		w.c.waited += pause
 	case <-w.c.r.Context().Done():
 	}
 	more, err := w.take()

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/errcode"
 	"github.com/coord-kv/coord/internal/handler"
@@ -13,7 +14,7 @@ import (
 )
 
 // newProblem returns the problem document for an error of this request.
-func (c *call) newProblem(err error) *problem.Document {
+func (c *call) newProblem(err error) *spec.Problem {
 	p := problem.New(err, c.keyed)
 	if h := p.Holder; h != nil {
 		h.HeldFor, h.ExpiresIn = handler.Since(c.s.now(), h.Since), c.timeLeft(c.r.Context(), h.Session)
@@ -26,12 +27,12 @@ func (c *call) newProblem(err error) *problem.Document {
 	case e.Hint != "", p.Hint == problem.OwnHint:
 	case e.What.Code == op.BadVersion && c.weakTag:
 		p.Hint = weakTagHint
-	case e.What.Code == op.NoNode && c.recipeHint(op.NoNode) == "":
+	case e.What.Code == op.NoNode && c.match.Hint(op.NoNode, c.arg) == "":
 		p.Hint = problem.WithURLs(errcode.Of(op.NoNode).HTTP, c.topMissing(e.What.Path))
 	case e.What.Code == op.NoLeader || e.What.Code == op.NoQuorum:
-		p.Hint = cmp.Or(lostQuorum(c.s.status.get(c.s)), p.Hint)
+		p.Hint = cmp.Or(problem.LostQuorum(c.s.status.get(c.s)), p.Hint)
 	default:
-		p.Hint = cmp.Or(c.recipeHint(e.What.Code), p.Hint)
+		p.Hint = cmp.Or(c.match.Hint(e.What.Code, c.arg), p.Hint)
 	}
 	return p
 }

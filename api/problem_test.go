@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -14,7 +15,7 @@ func TestLostQuorum(t *testing.T) {
 		f.m.refuse = op.Errorf(op.NoLeader, "for now")
 		f.m.status.Members = append(f.m.status.Members, op.MemberStatus{ID: 3, Name: "n3"}, op.MemberStatus{ID: 4, Name: "n4", Learner: true})
 	})
-	if got := lostQuorum(f.s.status.get(f.s)); got != "" {
+	if got := problem.LostQuorum(f.s.status.get(f.s)); got != "" {
 		t.Errorf("with two of three up it says %s", got)
 	}
 	f.m.tell(func() { f.m.status.Members[1].Up = false })
@@ -25,7 +26,7 @@ func TestLostQuorum(t *testing.T) {
 	}
 	f.m.tell(func() { f.m.status.Ready = false })
 	f.s.status.last.Store(nil)
-	if got := lostQuorum(f.s.status.get(f.s)); !strings.Contains(got, "nothing is read here") {
+	if got := problem.LostQuorum(f.s.status.get(f.s)); !strings.Contains(got, "nothing is read here") {
 		t.Errorf("of a member that doesn't serve yet it says %s", got)
 	}
 }

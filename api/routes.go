@@ -1,68 +1,57 @@
 package api
 
 import (
-	"net/http"
-
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/recipe/once"
-	"github.com/coord-kv/coord/internal/recipe/queue"
-	"github.com/coord-kv/coord/op"
 )
 
-// The routes that package spec describes, with the functions that answer their requests.
+// newRoutes returns every route of package spec, with its name in metrics and the function that answers it.
+func (s *Server) newRoutes() []route {
+	counters := handler.NewCounters()
+	return append(sessionRoutes(),
+		native(spec.ReadNode, "read", (*call).readNode),
+		native(spec.ReadChildren, "read", (*call).readChildren),
+		native(spec.ReadSubtree, "read", (*call).readSubtree),
+		native(spec.ReadACL, "read", (*call).readACL),
+		handle(spec.ReadQuota, "read", (*call).reading, handler.ReadQuota),
+		native(spec.PutNode, "put", (*call).putNode),
+		native(spec.PutACL, "put", (*call).putACL),
+		native(spec.PutQuota, "put", (*call).putQuota),
+		native(spec.CreateSequence, "create", (*call).createSequence),
+		native(spec.DeleteNode, "delete", (*call).deleteNode),
+		native(spec.DeleteQuota, "delete", (*call).deleteQuota),
+		native(spec.RunTxn, "txn", (*call).runTxn),
+		native(spec.Watch, "watch", (*call).watch),
+		uncounted(local(spec.WebSocket, "ws", (*call).webSocket)),
 
-func lockRoutes() []route {
-	return []route{
 		act(spec.ListLocks, "lock_read", (*call).anonymous, handler.ListLocks),
 		act(spec.ReadLock, "lock_read", (*call).anonymous, handler.ReadLock),
 		claim(spec.AcquireLock, "lock", handler.AcquireLock),
 		inSession(spec.ReleaseLock, "lock_write", handler.ReleaseLock),
 		act(spec.BreakLock, "lock_write", (*call).anonymous, handler.BreakLock),
 		act(spec.RenewLock, "lock_write", (*call).owner, handler.RenewLock),
-	}
-}
 
-func electionRoutes() []route {
-	return []route{
 		act(spec.ListElections, "election_read", (*call).anonymous, handler.ListElections),
 		observe(spec.ReadElection, "election_read", handler.AwaitLeader, handler.ReadElection),
 		claim(spec.StartCampaign, "campaign", handler.StartCampaign),
 		inSession(spec.Resign, "election_write", handler.Resign),
 		act(spec.RenewTerm, "election_write", (*call).owner, handler.RenewTerm),
 		act(spec.TransferElection, "election_write", (*call).anonymous, handler.TransferElection),
-	}
-}
 
-func fenceRoutes() []route {
-	return []route{
 		act(spec.ReadFence, "fence", (*call).anonymous, handler.ReadFence),
 		act(spec.PassFence, "fence", (*call).anonymous, handler.PassFence),
-	}
-}
 
-func counterRoutes() []route {
-	counters := handler.NewCounters()
-	return []route{
 		handle(spec.ListCounters, "counter_read", (*call).reading, handler.ListCounters),
 		poll(spec.ReadCounter, "counter_read", handler.CounterChanges, handler.ReadCounter),
 		handle(spec.AddToCounter, "counter_write", (*call).writingOnce, counters.Add),
 		handle(spec.SetCounter, "counter_write", (*call).writingOnce, counters.Set),
 		handle(spec.DeleteCounter, "counter_write", (*call).writingOnce, handler.DeleteCounter),
-	}
-}
 
-func groupRoutes() []route {
-	return []route{
 		handle(spec.ListGroups, "group_read", (*call).reading, handler.ListGroups),
 		poll(spec.ReadGroup, "group_read", handler.GroupChanges, handler.ReadGroup),
 		claim(spec.JoinGroup, "group_write", handler.JoinGroup),
 		handle(spec.LeaveGroup, "group_write", (*call).writing, handler.LeaveGroup),
-	}
-}
 
-func barrierRoutes() []route {
-	return []route{
 		handle(spec.ListBarriers, "barrier_read", (*call).reading, handler.ListBarriers),
 		observe(spec.AwaitBarrier, "barrier_read", handler.AwaitBarrier, handler.ReadBarrier),
 		handle(spec.CloseBarrier, "barrier_write", (*call).writing, handler.CloseBarrier),
@@ -76,11 +65,7 @@ func barrierRoutes() []route {
 		handle(spec.SetLatch, "barrier_write", (*call).writing, handler.SetLatch),
 		handle(spec.CountDown, "barrier_write", (*call).writingOnce, handler.CountDown),
 		handle(spec.DeleteLatch, "barrier_write", (*call).writingOnce, handler.DeleteLatch),
-	}
-}
 
-func queueRoutes() []route {
-	return []route{
 		handle(spec.ListQueues, "queue_read", (*call).reading, handler.ListQueues),
 		poll(spec.ReadQueue, "queue_read", handler.QueueChanges, handler.ReadQueue),
 		handle(spec.ConfigureQueue, "queue_write", (*call).writing, handler.ConfigureQueue),
@@ -93,21 +78,13 @@ func queueRoutes() []route {
 		handle(spec.ListFailedItems, "queue_read", (*call).reading, handler.ListFailedItems),
 		handle(spec.DropFailedItem, "queue_write", (*call).writingOnce, handler.DropFailedItem),
 		handle(spec.ReturnFailedItem, "queue_write", (*call).writingOnce, handler.ReturnFailedItem),
-	}
-}
 
-func onceRoutes() []route {
-	return []route{
 		handle(spec.ListOnce, "once_read", (*call).reading, handler.ListOnce),
 		handle(spec.ReadOnce, "once_read", (*call).reading, handler.ReadOnce),
 		native(spec.BeginOnce, "once_write", (*call).beginOnce),
 		act(spec.EndOnce, "once_write", (*call).owner, handler.EndOnce),
 		act(spec.FailOnce, "once_write", (*call).owner, handler.FailOnce),
-	}
-}
 
-func serviceRoutes() []route {
-	return []route{
 		poll(spec.ListServices, "service_read", handler.ServiceListChanges, handler.ListServices),
 		poll(spec.ResolveService, "service_read", handler.ServiceChanges, handler.ResolveService),
 		handle(spec.ReadInstance, "service_read", (*call).reading, handler.ReadInstance),
@@ -115,91 +92,32 @@ func serviceRoutes() []route {
 		handle(spec.UpdateInstance, "service_write", (*call).writing, handler.UpdateInstance),
 		onSocket(handle(spec.DeregisterInstance, "service_write", (*call).writing, handler.DeregisterInstance),
 			spec.DeregisterInstance, handler.DeregisterInstance),
-	}
-}
 
-func configRoutes() []route {
-	return []route{
 		handle(spec.ListConfigs, "config_read", (*call).reading, handler.ListConfigs),
 		native(spec.ReadConfig, "config_read", (*call).readConfig),
 		native(spec.PutConfig, "config_write", (*call).putConfig),
 		handle(spec.ReadConfigHistory, "config_read", (*call).reading, handler.ReadConfigHistory),
 		handle(spec.DiffConfig, "config_read", (*call).reading, handler.DiffConfig),
 		native(spec.RollBackConfig, "config_write", (*call).rollBackConfig),
-	}
-}
 
-// leaveBarrier waits until the other participants have left. It also answers if they haven't left in time.
-func (c *call) leaveBarrier(in *spec.AwaitNamed) error {
-	wait := c.waitFor(&in.Patience, spec.LeaveBarrier.Wait)
-	x, err := c.owner()
-	if err != nil {
-		return err
-	}
-	defer x.close()
-	ctx, cancel := c.within(wait)
-	defer cancel()
-	return c.long(func() error {
-		out, err := handler.LeaveBarrier(ctx, x, in)
-		if err != nil {
-			return err
-		}
-		c.allowWrite()
-		c.respondJSON(spec.LeaveBarrier.Status, out)
-		return nil
-	})
-}
+		status(spec.ShowCluster, handler.ShowCluster),
+		local(spec.ShowHealth, "cluster", (*call).showHealth),
+		status(spec.ShowMembers, handler.ShowMembers),
+		status(spec.ShowLeader, handler.ShowLeader),
+		local(spec.ShowSettings, "cluster", (*call).showSettings),
+		local(spec.RaiseLevel, "upgrade", (*call).raiseLevel),
+		handle(spec.ShowLimits, "limits", (*call).reading, handler.ShowLimits),
+		native(spec.SetLimits, "set_limits", (*call).setLimits),
+		native(spec.WhoAmI, "info", (*call).whoami),
+		handle(spec.ListQuotas, "quotas", (*call).reading, handler.ListQuotas),
 
-// receiveItem answers without a body if there is no item.
-func (c *call) receiveItem(in *spec.Receive) error {
-	if _, err := queue.New(nil, in.Name); err != nil {
-		return err
-	}
-	wait := c.waitFor(&in.Patience, 0)
-	in.Wait = &wait
-	x, err := c.join(op.Join(queue.Dir, in.Name), in.TTL)
-	if err != nil {
-		return err
-	}
-	defer x.close()
-	ctx, cancel := c.within(wait)
-	defer cancel()
-	return c.long(func() error {
-		out, err := handler.ReceiveItem(ctx, x, in)
-		if err != nil {
-			return err
-		}
-		c.allowWrite()
-		if out == nil {
-			c.replied = true
-			c.w.WriteHeader(http.StatusNoContent)
-			return nil
-		}
-		c.respondJSON(spec.ReceiveItem.Status, out)
-		return nil
-	})
-}
-
-// beginOnce answers with a different status if the caller has nothing to do.
-func (c *call) beginOnce(in *spec.Begin) error {
-	if _, err := once.New(nil, in.Name); err != nil {
-		return err
-	}
-	x, err := c.join(op.Join(once.Dir, in.Name), in.TTL)
-	if err != nil {
-		return err
-	}
-	defer x.close()
-	ctx, cancel := c.withTimeout()
-	defer cancel()
-	begun, not, err := handler.BeginOnce(ctx, x, in)
-	switch {
-	case err != nil:
-		return err
-	case not != nil:
-		c.respondJSON(spec.BeginOnce.Also.Status, not)
-	default:
-		c.respondJSON(spec.BeginOnce.Status, begun)
-	}
-	return nil
+		uncounted(local(spec.Livez, "health", (*call).livez)),
+		uncounted(local(spec.Readyz, "health", (*call).readyz)),
+		uncounted(local(spec.Startupz, "health", (*call).startupz)),
+		uncounted(native(spec.ShowMetrics, "info", s.scraper())),
+		uncounted(local(spec.ListProfiles, "info", (*call).listProfiles)),
+		uncounted(local(spec.TakeProfile, "info", (*call).takeProfile)),
+		local(spec.ShowVersion, "info", (*call).showVersion),
+		local(spec.ShowOpenAPI, "info", (*call).showOpenAPI),
+	)
 }

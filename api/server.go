@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/metrics"
 	"github.com/coord-kv/coord/internal/ws"
@@ -34,7 +35,7 @@ type Server struct {
 	servedBy []string // the member's name, as the value of a header
 	origins  *http.CrossOriginProtection
 	pages    map[string]bool // origins whose pages may call the API
-	router   router
+	routes   map[*spec.Info]*route
 	conns    connCounts
 	settings []Setting
 
@@ -78,8 +79,8 @@ func New(c Config) (*Server, error) {
 	s.pacer.seed = maphash.MakeSeed()
 	s.conns.metrics = s.metrics
 	s.metrics.Observe(s.backend, s.version, s.frontend.Pools())
-	routes := s.routes()
-	s.router = newRouter(routes)
+	routes := s.newRoutes()
+	s.routes = bySpec(routes)
 	s.ws = ws.New(ws.Config{
 		Backend: s.backend, Name: s.name, Status: s.lastStatus, Leader: s.leaderName, Frontend: s.frontend, Metrics: s.metrics,
 		Log: s.log, Now: s.now, Endpoints: c.Endpoints, Messages: newMessages(routes),

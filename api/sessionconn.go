@@ -334,6 +334,6 @@ func (c *call) long(serve func() error) error {
 	}
 	start := c.s.now()
 	defer func() { c.waited = c.s.now().Sub(start) }()
-	defer (&watching{c: c}).allowWrite()
+	defer c.allowWrite()
 	return serve()
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/errcode"
 	"github.com/coord-kv/coord/internal/handler"
@@ -16,8 +15,8 @@ import (
 func sessionRoutes() []route {
 	sessions, leases := sessionResource{spec.OfSessions, false}, sessionResource{spec.OfLeases, true}
 	return append(append(sessions.routes(), leases.routes()...),
-		handle(spec.ListSessions, "session_read", (*call).reading, listSessions),
-		handle(spec.ListLeases, "session_read", (*call).reading, listLeases),
+		handle(spec.ListSessions, "session_read", (*call).reading, handler.ListSessions),
+		handle(spec.ListLeases, "session_read", (*call).reading, handler.ListLeases),
 	)
 }
 
@@ -28,14 +27,12 @@ type sessionResource struct {
 }
 
 func (r sessionResource) routes() []route {
-	keepAlive := native(r.KeepAlive, "session_keepalive", r.keepAlive)
-	keepAlive.uncounted = true
 	return []route{
 		native(r.Open, "session_open", r.open),
 		native(r.Read, "session_read", r.read),
 		native(r.Update, "session_update", r.update),
 		native(r.Close, "session_close", r.close),
-		keepAlive,
+		uncounted(native(r.KeepAlive, "session_keepalive", r.keepAlive)),
 	}
 }
 
@@ -66,40 +63,7 @@ func (r sessionResource) open(c *call, in *spec.OpenSession) error {
 	return nil
 }
 
-func millis(ms int64) duration { return duration(time.Duration(ms) * time.Millisecond) }
-
-func newSession(s fsm.Session) spec.Session {
-	return spec.Session{
-		ID: s.ID, Name: s.Name, Identity: s.Identity, Lease: s.Lease, TTL: duration(s.Timeout), Opened: s.Opened,
-		Ephemerals: s.EphemeralCount(), Metadata: spec.NewMetadata(s.Metadata),
-	}
-}
-
-func listSessions(_ context.Context, x handler.Request, in *spec.SessionPage) (*spec.Sessions, error) {
-	page := spec.Sessions{Sessions: []spec.Session{}}
-	addSessions(x.State(), &page, in, false)
-	return &page, nil
-}
-
-func listLeases(_ context.Context, x handler.Request, in *spec.SessionPage) (*spec.Leases, error) {
-	page := spec.Sessions{Sessions: []spec.Session{}}
-	addSessions(x.State(), &page, in, true)
-	return (*spec.Leases)(&page), nil
-}
-
-// addSessions adds sessions to a page until it is full.
-func addSessions(v *fsm.View, page *spec.Sessions, in *spec.SessionPage, leases bool) {
-	for s := range v.Sessions(in.After) {
-		if leases && !s.Lease {
-			continue
-		}
-		if n := len(page.Sessions); n == in.Limit {
-			page.Next = page.Sessions[n-1].ID
-			return
-		}
-		page.Sessions = append(page.Sessions, newSession(s))
-	}
-}
+func millis(ms int64) spec.Duration { return spec.Duration(time.Duration(ms) * time.Millisecond) }
 
 func (r sessionResource) read(c *call, in *spec.SessionName) error {
 	id, err := parseSession(in.ID)
@@ -114,14 +78,7 @@ func (r sessionResource) read(c *call, in *spec.SessionName) error {
 	if !ok || r.leases && !s.Lease {
 		return op.Errorf(op.NoSession, "there is no %s, or not any more", id)
 	}
-	out := newSession(s)
-	for path := range s.Ephemerals() {
-		if res := v.Read(&op.Exists{Path: path}, c.auth); res.Err != nil {
-			out.Hidden++
-			continue
-		}
-		out.Nodes = append(out.Nodes, path)
-	}
+	out := handler.ShowSession(v, s, c.auth)
 	ctx, cancel := c.withTimeout()
 	defer cancel()
 	out.TimeLeft = c.timeLeft(ctx, id)
@@ -144,7 +101,7 @@ func (r sessionResource) keepAlive(c *call, in *spec.SessionName) error {
 	if err != nil {
 		return handler.ReadError(err)
 	}
-	c.respondJSON(r.KeepAlive.Status, spec.Alive{ID: id, TTL: duration(timeout)})
+	c.respondJSON(r.KeepAlive.Status, spec.Alive{ID: id, TTL: spec.Duration(timeout)})
 	return nil
 }
 

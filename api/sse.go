@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/internal/problem"
@@ -40,14 +42,14 @@ func (w *watching) serveEvents(lost error) error {
 }
 
 // eventFormat is the format of an event stream.
-const eventFormat encode.Format = "text/event-stream"
+const eventFormat spec.Format = "text/event-stream"
 
 // isEventSource reports whether the client is an EventSource of a browser, or a library that follows the HTML standard. These
 // prefer event streams, and forbid cached answers.
 func isEventSource(h http.Header) bool {
 	cache := h.Get("Cache-Control")
 	return (strings.Contains(cache, "no-cache") || strings.Contains(cache, "no-store")) &&
-		preferred(h, encode.JSON, eventFormat) == eventFormat
+		bind.Preferred(h, spec.JSON, eventFormat) == eventFormat
 }
 
 // retryLater answers an EventSource whose watch can't begin at the moment. After any status other than 200, an EventSource
@@ -207,7 +209,7 @@ func (w *watching) send(b []byte) error {
 		return err
 	}
 	defer w.c.s.frontend.Answers.Give(w.c.client, taken)
-	w.allowWrite()
+	w.c.allowWrite()
 	if _, err := w.c.w.Write(b); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -55,18 +56,9 @@ func (c *statusCache) at(s *Server, now time.Time) *agedStatus {
 
 func (s *Server) newStatus() *agedStatus {
 	a := &agedStatus{status: s.backend.Status(), at: s.now()}
-	if a.leader = memberName(&a.status, a.status.Leader); a.leader != "" {
+	if a.leader = handler.MemberName(&a.status, a.status.Leader); a.leader != "" {
 		a.header = []string{a.leader}
 	}
 	a.leads = a.leader == s.name
 	return a
-}
-
-func memberName(st *op.Status, id uint64) string {
-	for i := range st.Members {
-		if id != 0 && st.Members[i].ID == id {
-			return st.Members[i].Name
-		}
-	}
-	return ""
 }

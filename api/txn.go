@@ -3,20 +3,13 @@ package api
 import (
 	"net/http"
 
-	"github.com/coord-kv/coord/internal/bind"
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/encode"
 )
 
-func (s *Server) txnRoutes() []route {
-	return []route{{method: "POST", pattern: "/v1/txn", name: "txn", body: jsonBody, serve: (*call).txn}}
-}
-
-// txn executes "ops" if all "checks" succeed, otherwise "else". If one operation fails, none has an effect.
-func (c *call) txn() error {
-	t, err := bind.ReadTxn(c.body)
-	if err != nil {
-		return err
-	}
+// runTxn executes "ops" if all "checks" succeed, otherwise "else". If one operation fails, none has an effect.
+func (c *call) runTxn(in *spec.Txn) error {
+	t := in.Op()
 	res, err := c.do(t)
 	if err != nil {
 		return err

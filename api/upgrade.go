@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/op"
@@ -16,28 +15,9 @@ type Upgrader interface {
 	Upgrade(ctx context.Context) (older []string, err error)
 }
 
-func newUpgrade(st *op.Status) *spec.Upgrade {
-	if st.NextLevel == 0 {
-		return nil
-	}
-	f := &spec.Upgrade{Level: st.NextLevel}
-	if in := duration(st.NextLevelIn.Round(time.Second)); in >= 0 {
-		f.In = &in
-	}
-	for _, m := range st.Members {
-		if m.Speaks < st.NextLevel {
-			f.WaitsFor = append(f.WaitsFor, m.Name)
-		}
-	}
-	return f
-}
-
 // raiseLevel raises the state version now, for an operator who doesn't wait until the cluster does it. This requires the
 // permission Admin on the root, because members of an older release can't start afterwards.
 func (c *call) raiseLevel(*spec.None) error {
-	if err := c.q.Done(); err != nil {
-		return err
-	}
 	if err := c.mayAdminister(); err != nil {
 		return err
 	}

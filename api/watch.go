@@ -1,11 +1,12 @@
 package api
 
 import (
-	"net/http"
 	"strconv"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/errcode"
 	"github.com/coord-kv/coord/internal/frontend"
@@ -14,15 +15,6 @@ import (
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
-
-func (s *Server) watchRoutes() []route {
-	return []route{{
-		method: "GET", pattern: "/v1/watch/{path...}", name: "watch", serve: (*call).watch, uncounted: true,
-	}}
-}
-
-// defaultWait is how long a long poll waits if the request doesn't say.
-const defaultWait = 30 * time.Second
 
 // watching is one watch: its parameters and, after begin, its stream.
 type watching struct {
@@ -42,10 +34,10 @@ type watching struct {
 }
 
 // watch serves a long poll, or an event stream if the client prefers that.
-func (c *call) watch() error {
+func (c *call) watch(in *spec.Watching) error {
 	c.vary("Accept")
-	sse := preferred(c.r.Header, encode.JSON, eventFormat) == eventFormat
-	w := c.newWatching(sse)
+	sse := bind.Preferred(c.r.Header, spec.JSON, eventFormat) == eventFormat
+	w := c.newWatching(in, sse)
 	err := w.serve(sse)
 	if err != nil && !c.replied && isEventSource(c.r.Header) && errcode.Of(problem.Of(err).What.Code).Retry != errcode.Never {
 		w.retryLater(err)
@@ -82,14 +74,10 @@ const lastEventID = "Last-Event-ID"
 
 // newWatching reads the parameters of a watch. Last-Event-ID takes precedence over the URL, because an EventSource reconnects
 // with its original URL.
-func (c *call) newWatching(sse bool) *watching {
-	w := &watching{c: c, filter: watch.Filter{Path: c.arg, Scope: c.scope(), Auth: c.auth}}
-	w.initial = c.q.Flag("initial")
-	if c.q.Has("since") {
-		w.from, w.since = "since", c.q.Zxid("since")
-	}
-	if w.initial && w.from != "" {
-		c.q.Faults.Add("initial", "begins with the state as it is, and since with a position; only one can be given")
+func (c *call) newWatching(in *spec.Watching, sse bool) *watching {
+	w := &watching{c: c, filter: watch.Filter{Path: in.Path, Scope: in.Scope(), Auth: c.auth}}
+	if w.initial = in.Initial; in.Since != nil {
+		w.from, w.since = "since", *in.Since
 	}
 	if id := c.header("Last-Event-Id"); sse && id != "" {
 		w.from, w.initial = lastEventID, false
@@ -98,25 +86,11 @@ func (c *call) newWatching(sse bool) *watching {
 		}
 	}
 	if !sse {
-		w.wait = c.pollWait()
+		w.wait = c.waitFor(&in.Patience, spec.PollWait)
+	} else if in.Wait != nil {
+		c.q.Faults.Unknown("wait", "is only for long polls: an event stream has no time limit")
 	}
 	return w
-}
-
-// scope returns which nodes are watched. By default, that is the node and everything below it. With ?children, it is the node and
-// its children; with ?recursive=false, only the node.
-func (c *call) scope() watch.Scope {
-	if c.q.Has("recursive") && c.q.Has("children") {
-		c.q.Faults.Add("recursive", "can't be given together with children")
-	}
-	recursive, children := c.q.FlagOr("recursive", true), c.q.Flag("children")
-	switch {
-	case children:
-		return watch.Children
-	case recursive:
-		return watch.Subtree
-	}
-	return watch.Exact
 }
 
 // begin determines the first position, and opens the stream.
@@ -211,9 +185,4 @@ func (w *watching) after(z op.Zxid) *fsm.View {
 func (w *watching) setPosition() {
 	w.c.w.Header()["Coord-Watch-Position"] = []string{strconv.FormatUint(uint64(w.pos), 10)}
 	w.c.setZxid(w.pos)
-}
-
-// allowWrite sets a new deadline for the next write. The deadline that net/http has set may have passed.
-func (w *watching) allowWrite() {
-	http.NewResponseController(w.c.w).SetWriteDeadline(time.Now().Add(w.c.s.limits.WriteTimeout))
 }

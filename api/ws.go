@@ -9,6 +9,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/frame"
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/internal/problem"
@@ -20,15 +21,8 @@ import (
 // followed by a user name, a colon and a password, as base64url without padding.
 const wsBearer = "coord.bearer."
 
-func (s *Server) wsRoutes() []route {
-	return []route{{method: "GET", pattern: "/v1/ws", name: "ws", serve: (*call).webSocket, uncounted: true}}
-}
-
 // webSocket upgrades the request to a WebSocket connection, and starts a goroutine that serves it.
-func (c *call) webSocket() error {
-	if err := c.q.Done(); err != nil {
-		return err
-	}
+func (c *call) webSocket(*spec.None) error {
 	if err := c.checkUpgrade(); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ var (
 	})
 )
 
-// None is for requests without parameters.
+// None is for requests without parameters, and for answers that aren't JSON.
 type None struct{}
 
 // HealthWait has the parameter of ShowHealth.
@@ -232,16 +232,8 @@ type Quotas struct {
 // QuotaUse is a quota, and how much of it is used.
 type QuotaUse struct {
 	Path     string `json:"path"`
-	Quota    Quota  `json:"quota" schema:"Quota"`
+	Quota    Quota  `json:"quota"`
 	Nodes    int64  `json:"nodes"`
 	Bytes    int64  `json:"bytes"`
 	Exceeded bool   `json:"exceeded" doc:"it is above a soft limit, which refuses nothing"`
-}
-
-// Quota limits a subtree; 0 is no limit.
-type Quota struct {
-	SoftCount int64 `json:"soft_count"`
-	HardCount int64 `json:"hard_count"`
-	SoftBytes int64 `json:"soft_bytes"`
-	HardBytes int64 `json:"hard_bytes"`
 }

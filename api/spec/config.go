@@ -4,7 +4,7 @@ import "github.com/coord-kv/coord/op"
 
 // The routes of application configuration.
 var (
-	ListConfigs = newRoute[Nothing, Apps](Info{
+	ListConfigs = newRoute[None, Apps](Info{
 		Method: "GET", Path: "/v1/config", ID: "listConfigs", Headers: Reading,
 		Summary: "List the applications that have a configuration", Answer: "Their names.",
 	})
@@ -37,9 +37,6 @@ var (
 		Answer:  "The new version, or the current one if nothing has changed.",
 	})
 )
-
-// Nothing is for requests without parameters.
-type Nothing struct{}
 
 // AppName names an application.
 type AppName struct {

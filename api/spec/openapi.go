@@ -3,9 +3,12 @@ package spec
 import (
 	"cmp"
 	"encoding"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"path"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,9 +19,9 @@ import (
 // object is a part of the OpenAPI document.
 type object = map[string]any
 
-// Describe adds the routes of this package to an OpenAPI document, whose components they refer to.
-func Describe(doc map[string]any) {
-	paths, schemas := doc["paths"].(object), object{}
+// OpenAPI returns the OpenAPI 3.1 document of all routes, as JSON.
+func OpenAPI() []byte {
+	paths, schemas, headers := object{}, sharedSchemas(), object{}
 	for _, i := range all {
 		item, _ := paths[i.Path].(object)
 		if item == nil {
@@ -33,27 +36,55 @@ func Describe(doc map[string]any) {
 			i.join(item[method].(object), schemas)
 		}
 	}
-	known := doc["components"].(object)["schemas"].(object)
-	for name, schema := range schemas {
-		if known[name] != nil {
-			panic("spec: the OpenAPI document has a schema " + name + " already")
-		}
-		known[name] = schema
+	addOperations(schemas)
+	for key, h := range answerHeaders {
+		headers[key] = object{"description": Sentence(h.doc), "required": h.required, "schema": h.schema}
 	}
+	refused := object{
+		"description": "What failed, whether it may have taken effect, and what to do next.", "headers": headerRefs("ServedBy", "RetryAfter"),
+		"content": object{"application/problem+json": object{"schema": schemaOf(reflect.TypeFor[Problem](), schemas)}},
+	}
+	doc, _ := json.Marshal(object{ // can't fail: the values are plain
+		"openapi": "3.1.0",
+		"info": object{
+			"title": "coord", "version": "1", "description": overview, "license": object{"name": "Apache-2.0", "identifier": "Apache-2.0"},
+		},
+		"servers":  []any{object{"url": "/", "description": "Any member can answer any request."}},
+		"security": []any{object{}, object{"digest": []any{}}},
+		"paths":    paths,
+		"components": object{
+			"securitySchemes": securitySchemes, "parameters": sharedParameters, "headers": headers, "schemas": schemas,
+			"responses": object{"Refused": refused},
+		},
+	})
+	return doc
+}
+
+// addOperations adds the schemas of the operations of a transaction.
+func addOperations(schemas object) {
+	var refs []any
+	for _, o := range Operations() {
+		t := reflect.TypeOf(o).Elem()
+		s, name := requestSchema(Fields(t), schemas), cmp.Or(older[t.Name()], strings.TrimSuffix(t.Name(), "Op"))
+		s["properties"].(object)["op"] = object{"const": Verb(o)}
+		if _, ok := o.(*CheckOp); ok { // among the checks, op is optional
+			schemas["Check"] = maps.Clone(s)
+		}
+		s["required"] = append(s["required"].([]any), "op")
+		schemas[name], refs = s, append(refs, ref("schemas", name))
+	}
+	schemas["Op"] = object{"oneOf": refs}
 }
 
 // operation describes a route.
 func (i *Info) operation(schemas object) object {
 	responses := object{
-		strconv.Itoa(i.Status): i.response(i.Status, i.Answer, schemaOf(i.Out, schemas)), "default": ref("responses", "Refused"),
+		strconv.Itoa(i.Status): i.response(i.Status, i.Answer, i.Out, schemas), "default": ref("responses", "Refused"),
 	}
 	if also := i.Also; also.Out != nil {
-		responses[strconv.Itoa(also.Status)] = i.response(also.Status, also.Answer, schemaOf(reflect.TypeOf(also.Out), schemas))
+		responses[strconv.Itoa(also.Status)] = i.response(also.Status, also.Answer, reflect.TypeOf(also.Out), schemas)
 	} else if also.Status != 0 {
 		responses[strconv.Itoa(also.Status)] = object{"description": also.Answer}
-	}
-	for _, format := range i.Formats {
-		responses["200"].(object)["content"].(object)[format] = object{}
 	}
 	if i.Event != "" {
 		if responses["200"] == nil {
@@ -74,13 +105,20 @@ func (i *Info) operation(schemas object) object {
 // body returns the content of the request's body; nil if it has none.
 func (i *Info) body(schemas object) object {
 	if i.Data != "" {
-		return object{"application/octet-stream": object{"schema": object{"description": Sentence(i.Data)}}}
+		data := object{"schema": object{"description": Sentence(i.Data)}}
+		return object{string(Raw): data, "*/*": object{}} // the server ignores the content type
 	}
+	fields := slices.DeleteFunc(slices.Clone(i.In), func(f Field) bool { return f.Tag.Get("in") != "body" })
+	if len(fields) == 0 {
+		return nil
+	}
+	return object{"application/json": object{"schema": requestSchema(fields, schemas)}}
+}
+
+// requestSchema returns the schema of a JSON object with these parameters.
+func requestSchema(fields []Field, schemas object) object {
 	properties, required := object{}, []any{}
-	for _, f := range i.In {
-		if f.Tag.Get("in") != "body" {
-			continue
-		}
+	for _, f := range fields {
 		s := f.schema(schemas)
 		bytes := f.Type == reflect.TypeFor[[]byte]()
 		if t := s["type"]; t == "array" || t == "object" || bytes {
@@ -94,12 +132,7 @@ func (i *Info) body(schemas object) object {
 			required = append(required, f.Name)
 		}
 	}
-	if len(properties) == 0 {
-		return nil
-	}
-	return object{"application/json": object{"schema": object{
-		"type": "object", "additionalProperties": false, "required": required, "properties": properties,
-	}}}
+	return object{"type": "object", "additionalProperties": false, "required": required, "properties": properties}
 }
 
 // describe returns a schema with a description.
@@ -115,51 +148,67 @@ func describe(s object, doc string) object {
 // join adds a route to the description of another one, which has the same method and path.
 func (i *Info) join(o, schemas object) {
 	params := o["parameters"].([]any)
-	known := map[string]bool{}
-	for _, p := range params {
-		if name, ok := p.(object)["name"].(string); ok {
-			known[name] = true
+	for _, p := range append(i.parameters(), query(i.Switch, flag, i.Summary)) {
+		p := p.(object)
+		at := slices.IndexFunc(params, func(x any) bool { return x.(object)["name"] == p["name"] && x.(object)["$ref"] == p["$ref"] })
+		if at < 0 {
+			delete(p, "required")
+			at, params = len(params), append(params, p)
 		}
-	}
-	for _, p := range append(i.parameters(), query(i.Switch, flag, "")) {
-		if name, _ := p.(object)["name"].(string); !known[name] {
-			params = append(params, p)
+		if p["name"] == i.Switch && !i.Has(i.Switch) {
+			params[at].(object)["allowEmptyValue"] = true
 		}
 	}
 	o["parameters"] = params
+	o["description"] = strings.TrimSpace(fmt.Sprintf("%s\n\nWith `%s`: %s. %s", o["description"], i.Switch, i.Summary, i.Detail))
+
 	content := o["responses"].(object)["200"].(object)["content"].(object)["application/json"].(object)
 	schema := content["schema"].(object)
 	one, _ := schema["oneOf"].([]any)
 	if one == nil {
-		name := path.Base(schema["$ref"].(string))
-		one = []any{schemas[name]}
-		delete(schemas, name)
+		one = []any{schema}
 	}
-	content["schema"] = object{"oneOf": append(one, structSchema(i.Out, schemas))}
+	if out := schemaOf(i.Out, schemas); out["$ref"] != schema["$ref"] {
+		one = append(one, out)
+	}
+	for n, s := range one {
+		if name, ok := s.(object)["$ref"].(string); ok && i.Path != nodePattern { // only those of nodes were released with names
+			one[n] = schemas[path.Base(name)]
+			delete(schemas, path.Base(name))
+		}
+	}
+	content["schema"] = object{"oneOf": one}
 }
 
-func (i *Info) response(status int, answer string, schema object) object {
-	headers := object{}
-	for _, name := range i.Headers.Answer {
-		headers[headerNames[name]] = ref("headers", name)
-	}
+// response describes an answer whose JSON is of the type out.
+func (i *Info) response(status int, answer string, out reflect.Type, schemas object) object {
+	headers, content := headerRefs(i.Headers.Answer...), object{}
 	if i.Location && status == 201 {
 		headers["Location"] = ref("headers", "Location")
 	}
-	return object{
-		"description": answer, "headers": headers, "content": object{"application/json": object{"schema": schema}},
+	if out != reflect.TypeFor[None]() {
+		content["application/json"] = object{"schema": schemaOf(out, schemas)}
 	}
+	for _, format := range i.Formats {
+		content[format] = object{}
+		if format == "text/plain" {
+			content[format] = object{"schema": text}
+		}
+	}
+	return object{"description": answer, "headers": headers, "content": content}
 }
 
-// headerNames are the headers of answers by their names in the document's components.
-var headerNames = map[string]string{
-	"Zxid": "Coord-Zxid", "Consistency": "Coord-Consistency", "Staleness": "Coord-Staleness", "ServedBy": "Coord-Served-By",
-	"Leader": "Coord-Leader", "IdempotencyWindow": "Coord-Idempotency-Window", "ETag": "ETag",
+func headerRefs(keys ...string) object {
+	headers := object{}
+	for _, key := range keys {
+		headers[answerHeaders[key].name] = ref("headers", key)
+	}
+	return headers
 }
 
 // variables describes the variables of the path.
 func (i *Info) variables() []any {
-	var list []any
+	list := []any{}
 	for _, f := range i.In {
 		if f.Arg > 0 {
 			list = append(list, object{
@@ -177,15 +226,18 @@ func (i *Info) parameters() []any {
 		list = append(list, ref("parameters", name))
 	}
 	for _, f := range i.In {
-		if f.Arg > 0 || f.Only("ws") || f.Tag.Get("in") == "body" {
+		if !f.InQuery() {
 			continue
 		}
 		p := query(f.Name, f.schema(nil), f.Doc())
-		if f.Type.Kind() == reflect.Bool {
+		if f.Type.Kind() == reflect.Bool || f.Type == reflect.TypeFor[*bool]() {
 			p["schema"], p["allowEmptyValue"] = flag, true
 		}
 		if f.Required {
 			p["required"] = true
+		}
+		if f.Required && f.Type == reflect.TypeFor[*string]() {
+			p["allowEmptyValue"] = true
 		}
 		list = append(list, p)
 		if f.Type == waitType {
@@ -219,11 +271,15 @@ var flag = ref("schemas", "Flag")
 var shared = map[reflect.Type]string{
 	reflect.TypeFor[op.Zxid](): "Zxid", reflect.TypeFor[op.SessionID](): "SessionID", reflect.TypeFor[op.Time](): "Time",
 	reflect.TypeFor[Duration](): "Duration", reflect.TypeFor[time.Duration](): "Duration",
+	reflect.TypeFor[op.NodeKind](): "NodeKind", reflect.TypeFor[Operation](): "Op",
 }
 
 // older are the names of schemas that differ from those of their types. Clients generated from the document have types with
 // these names.
-var older = map[string]string{"Participant": "Contender", "PastHolder": "Tenure"}
+var older = map[string]string{
+	"Participant": "Contender", "PastHolder": "Tenure", "Events": "Poll",
+	"CheckOp": "NamedCheck", "ChildrenOp": "ListChildren", "SubtreeOp": "ListSubtree",
+}
 
 // TypeName returns the name of a structure in the documents. That of another package has the name of the package before it.
 func TypeName(t reflect.Type) string {
@@ -251,6 +307,9 @@ func schemaOf(t reflect.Type, schemas object) object {
 		}
 		return object{"type": "array", "items": schemaOf(t.Elem(), schemas)}
 	case reflect.Map:
+		if t.Elem().Kind() == reflect.Interface {
+			return object{"type": "object"}
+		}
 		if t.Elem().Kind() == reflect.Pointer {
 			return object{"type": "object", "additionalProperties": object{"type": []any{"string", "null"}}}
 		}

@@ -28,7 +28,13 @@ func TestPage(t *testing.T) {
 		}
 		p.route(i)
 	}
-	p.line("\n## Answers")
+	p.line("\n## Operations\n")
+	p.line("These are the elements of a transaction. The field `op` has the name. Over WebSocket, each is also a request by itself.")
+	for _, o := range spec.Operations() {
+		p.line("\n### %s operation", spec.Verb(o))
+		p.table("parameter", spec.Fields(reflect.TypeOf(o).Elem()))
+	}
+	p.line("\n## Answers\n\nThe answer to a request that fails is a %s.", p.typeName(reflect.TypeFor[spec.Problem]()))
 	for n := 0; n < len(p.order); n++ { // the fields of an answer add more
 		p.answer(p.order[n])
 	}
@@ -68,6 +74,13 @@ func (p *page) route(i *spec.Info) {
 	if i.Waits() {
 		p.line("\nBy default, `wait` is %s.", i.Wait)
 	}
+	if i.Data != "" {
+		p.line("\nThe body is %s.", i.Data)
+	}
+	if i.Out.Kind() != reflect.Struct || i.Out.NumField() == 0 {
+		p.line("\nAnswer: %s", i.Answer)
+		return
+	}
 	p.line("\nAnswer: %s", p.typeName(i.Out))
 }
 
@@ -77,18 +90,28 @@ func (p *page) answer(t reflect.Type) {
 }
 
 func (p *page) table(what string, fields []spec.Field) {
+	if len(fields) == 0 {
+		return
+	}
 	p.line("\n| %s | | |\n|---|---|---|", what)
 	for _, f := range fields {
-		p.line("| `%s` | %s | %s |", f.Name, p.typeName(f.Type)+details(&f), f.Doc())
+		p.line("| `%s` | %s | %s |", f.Name, p.typeName(f.Type)+details(&f, what == "parameter"), f.Doc())
 	}
 }
 
-// details returns where a field stands and which values it has.
-func details(f *spec.Field) (s string) {
+// details returns where a field is and which values it has.
+func details(f *spec.Field, parameter bool) (s string) {
 	if v := f.Tag.Get("path"); v != "" {
 		s += ", in the URL `{" + v + "}`"
+	} else if f.Required {
+		s += ", required"
 	}
-	if v := f.Tag.Get("min"); v != "" {
+	if parameter && f.Tag.Get("in") == "body" {
+		s += ", in the body"
+	}
+	if v := f.Tag.Get("min"); v != "" && f.Tag.Get("max") == "" {
+		s += ", from " + v
+	} else if v != "" {
 		s += fmt.Sprintf(", %s to %s", v, f.Tag.Get("max"))
 	} else if v := f.Tag.Get("max"); v != "" {
 		s += fmt.Sprintf(", up to %s bytes", v)
@@ -96,7 +119,7 @@ func details(f *spec.Field) (s string) {
 	if v := f.Tag.Get("enum"); v != "" {
 		s += ": `" + strings.ReplaceAll(v, ",", "`, `") + "`"
 	}
-	if f.Tag.Get("in") == "body" && f.Type == reflect.TypeFor[[]byte]() {
+	if parameter && f.Type == reflect.TypeFor[[]byte]() {
 		s += ", in `" + f.Name + "_base64` if they aren't text"
 	}
 	switch f.Tag.Get("only") {
@@ -138,7 +161,9 @@ func (p *page) typeName(t reflect.Type) string {
 		return "session"
 	case "Time", "Duration":
 		return strings.ToLower(t.Name())
-	case "Verdict":
+	case "Operation":
+		return "[operations](#operations)"
+	case "Verdict", "NodeKind":
 		return "text"
 	}
 	return "number"

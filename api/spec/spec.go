@@ -40,6 +40,7 @@ type Info struct {
 	Switch       string // the parameter that selects this route if another one has the same method and path
 	Message      string // the name of the same request over WebSocket; "" if there is none
 	ID           string // operationId of the OpenAPI document
+	Group        string // section of the documents, if it isn't the segment after /v1
 	Summary      string
 	Detail       string // optional, in Markdown
 	Headers      Headers
@@ -74,6 +75,9 @@ type Field struct {
 
 // Doc returns what the field means, as a phrase.
 func (f *Field) Doc() string { return f.Tag.Get("doc") }
+
+// InQuery reports whether an HTTP request has this parameter in its query.
+func (f *Field) InQuery() bool { return f.Arg == 0 && !f.Only("ws") && f.Tag.Get("in") != "body" }
 
 // Only reports whether only that protocol, "http" or "ws", has this field.
 func (f *Field) Only(protocol string) bool { return f.Tag.Get("only") == protocol }
@@ -115,6 +119,9 @@ type Response struct {
 
 // URL returns the path with these values for its variables.
 func (i *Info) URL(values ...string) string {
+	if resource, ok := strings.CutSuffix(i.Path, "/{path}"); ok && len(values) == 1 {
+		return resource + "/" + (&url.URL{Path: strings.TrimPrefix(values[0], "/")}).EscapedPath()
+	}
 	path := i.Path
 	for _, v := range values {
 		begin, end := strings.IndexByte(path, '{'), strings.IndexByte(path, '}')
@@ -140,14 +147,42 @@ func newRoute[In, Out any](i Info) Route[In, Out] {
 		i.Status = 200
 	}
 	if _, ok := any(new(In)).(interface{ Polling() *Poll }); ok {
-		i.Wait = 30 * time.Second
+		i.Wait = PollWait
 	}
 	all = append(all, &i)
 	return Route[In, Out]{&i}
 }
 
 // Tag returns what the route is about, such as "locks".
-func (i *Info) Tag() string { return strings.Split(i.Path, "/")[2] }
+func (i *Info) Tag() string {
+	if i.Group != "" {
+		return i.Group
+	}
+	return strings.Split(i.Path, "/")[2]
+}
+
+// Has reports whether the route has this parameter in its query.
+func (i *Info) Has(name string) bool {
+	return slices.ContainsFunc(i.In, func(f Field) bool { return f.Name == name && f.InQuery() })
+}
+
+// QueryNames returns the names of all parameters in the query, including those of Headers and Switch.
+func (i *Info) QueryNames() (names []string) {
+	for _, key := range i.Headers.Request {
+		if p := sharedParameters[key].(object); p["in"] == "query" {
+			names = append(names, p["name"].(string))
+		}
+	}
+	for _, f := range i.In {
+		if f.InQuery() {
+			names = append(names, f.Name)
+		}
+	}
+	if i.Switch != "" && !i.Has(i.Switch) {
+		names = append(names, i.Switch)
+	}
+	return names
+}
 
 // Kind returns the singular of Tag.
 func (i *Info) Kind() string { return strings.TrimSuffix(i.Tag(), "s") }
@@ -165,9 +200,13 @@ func Fields(t reflect.Type) []Field {
 		if f.Anonymous || !f.IsExported() || name == "" || name == "-" {
 			continue
 		}
+		most := int64(math.MaxInt64)
+		if f.Type.Kind() == reflect.Int32 {
+			most = math.MaxInt32
+		}
 		list = append(list, Field{
 			Name: name, Tag: f.Tag, Index: f.Index, Type: f.Type,
-			Min: number(f, "min", math.MinInt64), Max: number(f, "max", math.MaxInt64), Default: number(f, "default", 0),
+			Min: number(f, "min", math.MinInt64), Max: number(f, "max", most), Default: number(f, "default", 0),
 			Required: f.Tag.Get("required") == "true",
 			Optional: strings.HasPrefix(options, "omit") && f.Tag.Get("http") != "always",
 		})
@@ -228,6 +267,9 @@ func (p *Patience) For(def time.Duration) time.Duration {
 
 // Observing returns how long to wait for a change; nil for not at all. Structures that embed a Patience implement it.
 func (p *Patience) Observing() *Patience { return p }
+
+// PollWait is how long a long poll waits by default.
+const PollWait = 30 * time.Second
 
 // Poll has the parameters of requests that can wait for a change.
 type Poll struct {

@@ -62,7 +62,7 @@ func configLs(g *globals) *cobra.Command {
 		Example: "  coord config ls",
 		Args:    noArgs,
 		RunE: g.asks(func(ctx context.Context, a *invocation, _ []string) error {
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListConfigs, &spec.Nothing{}, a.read())
+			l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.read())
 			if err != nil {
 				return failed(err, "list the configurations")
 			}
@@ -141,7 +141,7 @@ func (a *invocation) noConfig(ctx context.Context, app, what string) error {
 		code: exitNotFound, err: fmt.Errorf("there is no %s of %s", what, app), why: "nobody has written one",
 		next: "coord config ls",
 	}
-	if l, _, err := httpapi.Ask(ctx, a.Client, spec.ListConfigs, &spec.Nothing{}, a.read()); err == nil {
+	if l, _, err := httpapi.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.read()); err == nil {
 		if meant := suggest.Nearest(app, l.Apps); meant != "" {
 			e.why += "; did you mean " + plain(meant) + "?"
 		}

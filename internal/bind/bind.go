@@ -1,4 +1,4 @@
-// Package bind reads the parameters of requests, from a query or a JSON object.
+// Package bind reads the parameters of requests, from a query, headers or a JSON object.
 //
 // It is stricter than net/url and encoding/json: a request that says something else than its client believes must not take
 // effect. Unknown, repeated and contradictory parameters are errors, and one answer reports all of them.
@@ -6,9 +6,11 @@ package bind
 
 import (
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -26,14 +28,18 @@ type Source interface {
 	Fault(name, format string, args ...any)
 }
 
+var bytesType = reflect.TypeFor[[]byte]()
+
 // Fill sets the fields of in, a structure of package spec, to the parameters of a request.
 func Fill(in any, fields []spec.Field, p Source) {
 	v := reflect.ValueOf(in).Elem()
 	for i := range fields {
 		f := &fields[i]
-		if f.Required && !p.Has(f.Name) {
+		if !p.Has(f.Name) && f.Default == 0 && f.Type != bytesType { // bytes have a second name
 			p.Flag(f.Name) // removes a null
-			p.Fault(f.Name, "is required: %s", f.Doc())
+			if f.Required {
+				p.Fault(f.Name, "is required: %s", f.Doc())
+			}
 			continue
 		}
 		switch to := v.FieldByIndex(f.Index); ptr := to.Addr().Interface().(type) {
@@ -42,9 +48,7 @@ func Fill(in any, fields []spec.Field, p Source) {
 				p.Fault(f.Name, "is required: %s", f.Doc())
 			}
 		case **string:
-			if given, s := p.Has(f.Name), p.Text(f.Name); given {
-				*ptr = &s
-			}
+			*ptr = new(p.Text(f.Name))
 		case *[]string:
 			*ptr = p.Strings(f.Name)
 		case *map[string]string:
@@ -56,21 +60,31 @@ func Fill(in any, fields []spec.Field, p Source) {
 		case *spec.Secret:
 			*ptr = spec.Secret(p.(*Object).Secret(f.Name, new(op.Hash)))
 		case *op.SessionID:
-			if given, s := p.Has(f.Name), p.Text(f.Name); given && (ptr.UnmarshalText([]byte(s)) != nil || *ptr == 0) {
+			if ptr.UnmarshalText([]byte(p.Text(f.Name))) != nil || *ptr == 0 {
 				p.Fault(f.Name, "must be a session id")
 			}
+		case *spec.Path:
+			*ptr = spec.Path(p.(*Object).Path(f.Name))
+		case *spec.Dir:
+			if *ptr = spec.Dir(p.Text(f.Name)); op.CheckPath(ptr.In(recipe.LocksDir)) != nil {
+				p.Fault(f.Name, "must be a name or a path")
+			}
+		case *spec.ACL:
+			*ptr = p.(*Object).ACL(f.Name)
+		case *op.NodeKind:
+			*ptr = p.(*Object).kind(f.Name)
+		case *[]spec.Operation:
+			*ptr = p.(*Object).operations(f.Name, f.Tag.Get("schema") == "Conditions")
+		case **bool:
+			*ptr = new(p.Flag(f.Name))
 		case *bool:
 			*ptr = p.Flag(f.Name)
 		case *op.Zxid:
 			*ptr = p.Zxid(f.Name)
 		case **op.Zxid:
-			if given, z := p.Has(f.Name), p.Zxid(f.Name); given {
-				*ptr = &z
-			}
+			*ptr = new(p.Zxid(f.Name))
 		case **int64:
-			if given, n := p.Has(f.Name), p.Number(f.Name, f.Min, f.Max, 0); given {
-				*ptr = &n
-			}
+			*ptr = new(p.Number(f.Name, f.Min, f.Max, 0))
 		case *spec.Duration:
 			*ptr = spec.Duration(p.Duration(f.Name))
 		case *time.Duration:
@@ -109,8 +123,38 @@ func NewBinding(i *spec.Info) (b Binding) {
 	return b
 }
 
+// Read fills the structure that in points to from an HTTP request. args are the variables of the URL path, joined by slashes.
+// Errors in the query are recorded in q, which may have more parameters to read.
+func (b *Binding) Read(in any, args string, q *Query, body []byte) error {
+	for i := range b.Args {
+		value := args // the path of a node has slashes, but is the only variable
+		if len(b.Args) > 1 {
+			value = strings.Split(args, "/")[b.Args[i].Arg-1]
+		}
+		reflect.ValueOf(in).Elem().FieldByIndex(b.Args[i].Index).SetString(value)
+	}
+	if x, ok := in.(interface{ Body() *[]byte }); ok {
+		*x.Body() = body
+	}
+	Fill(in, b.Query, q)
+	if len(b.Body) == 0 {
+		Check(in, q)
+		return nil
+	}
+	o, err := ParseObject(body)
+	if err != nil {
+		return err
+	}
+	Fill(in, b.Body, o)
+	Check(in, o)
+	return o.Finish()
+}
+
 // Check records which of the parameters can't be combined.
 func Check(in any, p Source) {
+	if t, ok := in.(*spec.Txn); ok {
+		p.(*Object).refuseEmpty(t)
+	}
 	if c, ok := in.(spec.Checked); ok {
 		c.Check(func(name, reason string) { p.Fault(name, "%s", reason) })
 	}

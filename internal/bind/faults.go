@@ -3,15 +3,16 @@ package bind
 import (
 	"fmt"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
 )
 
 // Faults collects what is wrong with the fields of one request.
 type Faults struct {
-	Fields  []problem.Field
-	invalid bool           // there are other errors than unknown names
-	whole   *problem.Field // reported only if there is no other error
+	Fields  []spec.FieldError
+	invalid bool             // there are other errors than unknown names
+	whole   *spec.FieldError // reported only if there is no other error
 }
 
 // Add records what is wrong with a field.
@@ -23,7 +24,7 @@ func (f *Faults) Add(name, format string, args ...any) {
 // Unknown records a field that doesn't exist.
 func (f *Faults) Unknown(name, format string, args ...any) {
 	if !f.full() {
-		f.Fields = append(f.Fields, problem.Field{Name: name, Reason: fmt.Sprintf(format, args...)})
+		f.Fields = append(f.Fields, spec.FieldError{Name: name, Reason: fmt.Sprintf(format, args...)})
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -250,10 +249,6 @@ func (o *Object) Number(name string, lo, hi, def int64) int64 {
 		return def
 	}
 	return v
-}
-
-func (o *Object) int32(name string, lo, def int32) int32 {
-	return int32(o.Number(name, int64(lo), math.MaxInt32, int64(def)))
 }
 
 // Zxid reads a zxid, which is a string.

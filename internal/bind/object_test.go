@@ -110,7 +110,7 @@ func TestValues(t *testing.T) {
 // TestOpReaders: exactly the operations that a transaction can contain have a JSON form.
 func TestOpReaders(t *testing.T) {
 	for _, v := range op.Verbs() {
-		if _, ok := Operations[v.String()]; ok != v.InTxn() {
+		if _, ok := operationTypes[v.String()]; ok != v.InTxn() {
 			t.Errorf("%s: can be written %t, may stand in a transaction %t", v, ok, v.InTxn())
 		}
 	}
@@ -128,7 +128,11 @@ func FuzzTxn(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		txn, err := ReadTxn(body)
+		o, err := ParseObject(body)
+		var txn *op.Txn
+		if err == nil {
+			txn, err = o.Txn(), o.Finish()
+		}
 		if err != nil {
 			e, ok := errors.AsType[*op.Error](err)
 			if !ok || e.Code != op.BadRequest && e.Code != op.UnknownField {

@@ -11,16 +11,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
 )
 
 // Query is the query of a request that is being read. Each method removes one parameter.
 type Query struct {
-	params []param
-	few    [2]param // memory of params, if it suffices
-	Faults Faults
-	Advice advice // may be nil
+	params  []param
+	few     [2]param // memory of params, if it suffices
+	Faults  Faults
+	MaxWait time.Duration // the limit of Patience
+	Advice  advice        // may be nil
 }
 
 // advice says why a route has no such parameter.
@@ -147,27 +149,16 @@ func (q *Query) Strings(name string) []string {
 }
 
 // Flag reads a parameter of the form ?name, ?name=true or ?name=false.
-func (q *Query) Flag(name string) bool { return q.FlagOr(name, false) }
-
-// FlagOr is Flag with a default.
-func (q *Query) FlagOr(name string, def bool) bool {
+func (q *Query) Flag(name string) bool {
 	v, ok := q.Take(name)
 	switch {
 	case !ok:
-		return def
 	case v == "" || v == "true":
 		return true
 	case v != "false":
 		q.Faults.Add(name, "must be true, false or nothing")
 	}
 	return false
-}
-
-// Choose removes a parameter that selects the route.
-func (q *Query) Choose(name string) {
-	if v, _ := q.Take(name); v != "" && v != "true" {
-		q.Faults.Add(name, "must be true or nothing")
-	}
 }
 
 // Number reads a whole number from lo to hi, or returns def.
@@ -206,17 +197,17 @@ func (q *Query) Duration(name string) time.Duration {
 	return d
 }
 
-// ACL reads an access control list. Each parameter with that name is an entry, as in ZooKeeper's shell: scheme:id:perms.
-func (q *Query) ACL(name string) []op.ACL {
-	var list []op.ACL
-	for _, s := range q.Strings(name) {
-		a, ok := ParseACLEntry(s)
-		if !ok {
-			q.Faults.Add(name, "must be scheme:id:perms, such as world:anyone:r or ip:10.0.0.0/8:cdrwa")
-		}
-		list = append(list, a)
+// Patience reads how long to wait; nil if the parameter is absent.
+func (q *Query) Patience(name string) *time.Duration {
+	s, ok := q.Take(name)
+	if !ok {
+		return nil
 	}
-	return list
+	d, err := time.ParseDuration(s)
+	if err != nil || d < 0 || d > q.MaxWait {
+		q.Faults.Add(name, `must be a duration from "0s" to %q`, q.MaxWait)
+	}
+	return &d
 }
 
 // ParseACLEntry reads scheme:id:perms.
@@ -226,14 +217,14 @@ func ParseACLEntry(s string) (op.ACL, bool) {
 	if !ok || at < 0 {
 		return op.ACL{}, false
 	}
-	perms, ok := parsePerms(rest[at+1:])
+	perms, ok := spec.Perms(rest[at+1:]).Parse()
 	return op.ACL{Perms: perms, Scheme: scheme, ID: rest[:at]}, ok
 }
 
-// None refuses parameters that contradict the request.
+// None refuses parameters that contradict the request, even if they have been read.
 func (q *Query) None(why string, names ...string) {
 	for _, name := range names {
-		if q.Has(name) {
+		if slices.ContainsFunc(q.params, func(p param) bool { return p.name == name }) {
 			q.Strings(name)
 			q.Faults.Add(name, "%s", why)
 		}

@@ -2,87 +2,32 @@ package bind
 
 import (
 	"encoding/json"
-	"math"
 	"time"
 
-	"github.com/coord-kv/coord/internal/encode"
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
 
 // ACL reads an access control list. It returns nil if the field is absent.
-func (o *Object) ACL(name string) []op.ACL {
+func (o *Object) ACL(name string) spec.ACL {
 	if !o.Has(name) {
 		o.Take(name)
 		return nil
 	}
-	list := []op.ACL{}
+	list := spec.ACL{}
 	o.List(name, func(e *Object) {
-		list = append(list, op.ACL{Scheme: e.Require("scheme"), ID: e.Text("id"), Perms: e.perms("perms")})
+		list = append(list, spec.ACLEntry{Scheme: e.Require("scheme"), ID: e.Text("id"), Perms: e.perms("perms")})
 	})
 	return list
 }
 
-func (o *Object) perms(name string) op.Perm {
-	p, ok := parsePerms(o.Require(name))
-	if !ok {
+func (o *Object) perms(name string) spec.Perms {
+	p := spec.Perms(o.Require(name))
+	if _, ok := p.Parse(); !ok {
 		o.Fault(name, "must be letters of cdrwa: create, delete, read, write, admin")
 	}
 	return p
-}
-
-// parsePerms reads the letters of ZooKeeper's shell.
-func parsePerms(s string) (p op.Perm, ok bool) {
-	for _, c := range s {
-		bit := permOf(c)
-		if bit == 0 {
-			return 0, false
-		}
-		p |= bit
-	}
-	return p, true
-}
-
-func permOf(c rune) op.Perm {
-	switch c {
-	case 'c':
-		return op.Make
-	case 'd':
-		return op.Remove
-	case 'r':
-		return op.Read
-	case 'w':
-		return op.Write
-	case 'a':
-		return op.Admin
-	}
-	return 0
-}
-
-// cond reads the condition of an operation: version, or if_match with an ETag. Without either it is op.Always.
-func (o *Object) cond() op.Cond {
-	c := op.Always
-	if o.Has("version") && o.Has("if_match") {
-		o.Fault("version", "can't be given together with %sif_match, which has it", o.at)
-	}
-	if tag := o.Text("if_match"); tag != "" {
-		var ok bool
-		if c, ok = encode.ParseETag(tag); !ok {
-			o.Fault("if_match", `must be an ETag without quotes, such as "4294967311.0"`)
-		}
-		o.Take("version")
-		return c
-	}
-	c.Version = o.int32("version", op.AnyVersion, op.AnyVersion)
-	return c
-}
-
-// Quota reads a quota. Absent fields are 0, which is no limit.
-func (o *Object) Quota() op.Quota {
-	n := func(name string) int64 { return o.Number(name, 0, math.MaxInt64, 0) }
-	return op.Quota{
-		SoftCount: n("soft_count"), HardCount: n("hard_count"), SoftBytes: n("soft_bytes"), HardBytes: n("hard_bytes"),
-	}
 }
 
 // ReadOptions reads how fresh the state of a read has to be.

@@ -17,7 +17,7 @@ func NewConfigVersion(app string, v settings.Version) spec.ConfigVersion {
 }
 
 // ListConfigs answers spec.ListConfigs.
-func ListConfigs(ctx context.Context, x Request, _ *spec.Nothing) (*spec.Apps, error) {
+func ListConfigs(ctx context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
 	apps, err := settings.New(x).Apps(ctx, op.ReadOptions{})
 	return &spec.Apps{Apps: apps}, err
 }

@@ -20,3 +20,12 @@ func ListQuotas(ctx context.Context, x Request, _ *spec.None) (*spec.Quotas, err
 	}
 	return out, nil
 }
+
+// ReadQuota answers spec.ReadQuota. The caller needs permission to read the top node of the subtree.
+func ReadQuota(ctx context.Context, x Request, in *spec.NodePath) (*spec.Usage, error) {
+	if _, err := x.Read(ctx, &op.Get{Path: in.Path}, op.ReadOptions{}); err != nil {
+		return nil, err
+	}
+	u, _ := x.State().Usage(in.Path)
+	return &spec.Usage{Path: in.Path, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes}, nil
+}

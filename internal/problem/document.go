@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -15,51 +14,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Document is the body of every error answer: RFC 9457, with members of coord.
-type Document struct {
-	Type        string   `json:"type"`
-	Title       string   `json:"title"`
-	Status      int      `json:"status"`
-	Detail      string   `json:"detail"`
-	Instance    string   `json:"instance,omitempty"`
-	Code        string   `json:"code"`
-	Outcome     string   `json:"outcome"`
-	ZKCode      int      `json:"zk_code,omitempty"`
-	Retryable   bool     `json:"retryable"`
-	RetryAfter  int      `json:"retry_after,omitempty"`
-	Path        string   `json:"path,omitempty"`
-	Operation   string   `json:"operation,omitempty"`
-	Zxid        op.Zxid  `json:"zxid,omitempty"`
-	Current     *Current `json:"current,omitempty"`
-	Oldest      op.Zxid  `json:"oldest,omitempty"`
-	Limit       int64    `json:"limit,omitempty"`
-	Have        int64    `json:"have,omitempty"`
-	Leader      string   `json:"leader,omitempty"`
-	Holder      *Holder  `json:"holder,omitempty"`
-	Waiters     *int     `json:"waiters,omitempty"`
-	FieldErrors []Field  `json:"field_errors,omitempty"`
-	Hint        string   `json:"hint"`
-}
-
-// Current is the state of the node or configuration whose condition failed.
-type Current struct {
-	ETag    string  `json:"etag"`
-	Version int64   `json:"version"`
-	Zxid    op.Zxid `json:"zxid"`
-}
-
-// Holder is who holds the lock that the request wanted.
-type Holder struct {
-	Owner     string         `json:"owner"`
-	Token     op.Zxid        `json:"token"`
-	Session   op.SessionID   `json:"session"`
-	Since     op.Time        `json:"since"`
-	HeldFor   *spec.Duration `json:"held_for,omitempty"`
-	ExpiresIn *spec.Duration `json:"expires_in,omitempty"`
-}
-
 // addHolder adds the holder of a lock and the number of waiters.
-func (p *Document) addHolder(i *recipe.Info) {
+func addHolder(p *spec.Problem, i *recipe.Info) {
 	if i == nil {
 		return
 	}
@@ -67,7 +23,7 @@ func (p *Document) addHolder(i *recipe.Info) {
 	p.Waiters = &n
 	if len(i.Holders) > 0 {
 		h := i.Holders[0]
-		p.Holder = &Holder{Owner: h.Owner, Token: h.Token, Session: h.Session, Since: h.Since}
+		p.Holder = &spec.LockHolder{Owner: h.Owner, Token: h.Token, Session: h.Session, Since: h.Since}
 	}
 }
 
@@ -75,14 +31,14 @@ func (p *Document) addHolder(i *recipe.Info) {
 const OwnHint = "It is this session's already: a GET of it shows its token. Give it back before you ask for it again."
 
 // New describes err. keyed says that the request has an idempotency key, so that a retry is safe even if the outcome is unknown.
-func New(err error, keyed bool) *Document {
+func New(err error, keyed bool) *spec.Problem {
 	h := Of(err)
 	e, status := h.What, h.Status
 	m := errcode.Of(e.Code)
 	if status == 0 {
 		status = m.Status
 	}
-	p := &Document{
+	p := &spec.Problem{
 		Type: "urn:coord:error:" + e.Code.String(), Title: m.Title, Status: status, Detail: Detail(e),
 		Code: e.Code.String(), Outcome: e.Outcome.String(), ZKCode: m.ZooKeeper,
 		Retryable: m.Retry != errcode.Never || e.Code == op.OutcomeUnknown && keyed,
@@ -93,7 +49,7 @@ func New(err error, keyed bool) *Document {
 		p.RetryAfter = 1
 	}
 	if busy, ok := errors.AsType[*recipe.HeldError](err); ok {
-		p.addHolder(busy.Info)
+		addHolder(p, busy.Info)
 	} else if e.Code == op.LockHeld {
 		p.Retryable, p.Hint = false, OwnHint
 	}
@@ -101,7 +57,7 @@ func New(err error, keyed bool) *Document {
 		p.Path = "" // the error is that it is too long
 	}
 	if e.Stat != nil {
-		p.Current = &Current{ETag: e.Stat.ETag(), Version: int64(e.Stat.Version), Zxid: e.Stat.Mzxid}
+		p.Current = &spec.Current{ETag: e.Stat.ETag(), Version: int64(e.Stat.Version), Zxid: e.Stat.Mzxid}
 	}
 	if conflict, ok := errors.AsType[*settings.Conflict](err); ok && p.Current != nil {
 		p.Current.Version = conflict.Number
@@ -133,18 +89,10 @@ func WithURLs(hint, path string) string {
 	}
 	url, parent := NodesURL+"/{path}", NodesURL+"/{parent}"
 	if path != "" && op.CheckPath(path) == nil {
-		url, parent = NodeURL(NodesURL, path), NodeURL(NodesURL, cmp.Or(op.Parent(path), op.Root))
+		url, parent = spec.ReadNode.URL(path), spec.ReadNode.URL(cmp.Or(op.Parent(path), op.Root))
 	}
 	return strings.ReplaceAll(strings.ReplaceAll(hint, NodesURL+"{path}", url), NodesURL+"{parent}", parent)
 }
 
 // NodesURL is the URL path of nodes.
 const NodesURL = "/v1/nodes"
-
-// NodeURL returns the URL path of a resource of the node at path.
-func NodeURL(resource, path string) string {
-	if path == op.Root {
-		return resource + "/"
-	}
-	return resource + (&url.URL{Path: path}).EscapedPath()
-}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/encode"
 	"github.com/coord-kv/coord/internal/errcode"
 	"github.com/coord-kv/coord/op"
@@ -15,25 +16,25 @@ func TestProblems(t *testing.T) {
 	stat := &op.Stat{Mzxid: 9, Version: 3}
 	for _, test := range []struct {
 		err  error
-		want Document
+		want spec.Problem
 	}{
 		{&op.Error{Code: op.BadVersion, Outcome: op.Decided, Path: "/a", Zxid: 12, Stat: stat},
-			Document{Status: 412, Code: "bad_version", Outcome: "decided", Path: "/a", Zxid: 12, Current: &Current{"9.3", 3, 9},
+			spec.Problem{Status: 412, Code: "bad_version", Outcome: "decided", Path: "/a", Zxid: 12, Current: &spec.Current{"9.3", 3, 9},
 				Detail: `/a is at version 3, ETag "9.3"`}},
 		{&op.Error{Code: op.HistoryGone, Oldest: 5},
-			Document{Status: 410, Code: "history_gone", Outcome: "refused", Oldest: 5, Detail: "the oldest position kept is 5"}},
+			spec.Problem{Status: 410, Code: "history_gone", Outcome: "refused", Oldest: 5, Detail: "the oldest position kept is 5"}},
 		{&op.Error{Code: op.TooLarge, Limit: 10, Have: 11},
-			Document{Status: 413, Code: "too_large", Outcome: "refused", Limit: 10, Have: 11, Detail: "it comes to 11, the limit is 10"}},
+			spec.Problem{Status: 413, Code: "too_large", Outcome: "refused", Limit: 10, Have: 11, Detail: "it comes to 11, the limit is 10"}},
 		{&op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown},
-			Document{Status: 504, Code: "outcome_unknown", Outcome: "unknown", Detail: "It is not known whether this took effect"}},
+			spec.Problem{Status: 504, Code: "outcome_unknown", Outcome: "unknown", Detail: "It is not known whether this took effect"}},
 		{&op.Error{Code: op.NoLeader},
-			Document{Status: 503, Code: "no_leader", Outcome: "refused", Retryable: true, RetryAfter: 1, Detail: "The cluster has no leader just now"}},
+			spec.Problem{Status: 503, Code: "no_leader", Outcome: "refused", Retryable: true, RetryAfter: 1, Detail: "The cluster has no leader just now"}},
 		{&op.Error{Code: op.BadPath, Path: strings.Repeat("/a", op.MaxPathBytes), Detail: "too long"},
-			Document{Status: 400, Code: "bad_path", Outcome: "refused", Detail: "too long"}},
+			spec.Problem{Status: 400, Code: "bad_path", Outcome: "refused", Detail: "too long"}},
 		{errors.New("disk on fire at /secret/place"),
-			Document{Status: 500, Code: "internal", Outcome: "unknown", Detail: "see the log"}},
+			spec.Problem{Status: 500, Code: "internal", Outcome: "unknown", Detail: "see the log"}},
 		{WithStatus(418, op.Unsupported, "short and %s", "stout"),
-			Document{Status: 418, Code: "unsupported", Outcome: "refused", Detail: "short and stout"}},
+			spec.Problem{Status: 418, Code: "unsupported", Outcome: "refused", Detail: "short and stout"}},
 	} {
 		got := New(test.err, false)
 		if got.Hint == "" || got.Title == "" || got.Type != "urn:coord:error:"+got.Code {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/op"
 )
@@ -15,7 +16,7 @@ import (
 type Error struct {
 	What   *op.Error
 	Status int // other than that of the code; 0 for none
-	Fields []Field
+	Fields []spec.FieldError
 	Allow  string // methods, with status 405
 	At     string // which operation of a transaction failed, such as "ops[2]"
 	Hint   string // other than that of the code; "" for none
@@ -25,12 +26,6 @@ func (e *Error) Error() string { return e.What.Error() }
 
 // Unwrap returns What.
 func (e *Error) Unwrap() error { return e.What }
-
-// Field says what is wrong with one field of a body, query or header.
-type Field struct {
-	Name   string `json:"name"`
-	Reason string `json:"reason"`
-}
 
 // WithStatus returns an error with another HTTP status than that of its code.
 func WithStatus(status int, code op.Code, format string, args ...any) error {

@@ -9,6 +9,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/gorilla/websocket"
+
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/encode"
@@ -16,7 +18,6 @@ import (
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
-	"github.com/gorilla/websocket"
 )
 
 // jsonCodec encodes each message as one JSON object. Each connection has its own, because it generates a session secret
@@ -114,8 +115,8 @@ func readOp(verb string, o *bind.Object) op.Op {
 		}
 		return &op.SetTimeout{Timeout: ttl}
 	}
-	if read := bind.Operations[verb]; read != nil {
-		return read(o)
+	if bind.IsOperation(verb) {
+		return o.Operation(verb).Op()
 	}
 	return nil
 }

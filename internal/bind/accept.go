@@ -1,4 +1,4 @@
-package api
+package bind
 
 import (
 	"net/http"
@@ -6,12 +6,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/encode"
+	"github.com/coord-kv/coord/api/spec"
 )
 
-// preferred returns the format that the Accept header weights highest (RFC 9110, 12.5.1). The first offer wins a tie. It is also
+// Preferred returns the format that the Accept header weights highest (RFC 9110, 12.5.1). The first offer wins a tie. It is also
 // the result if the client accepts none of the formats: the client may still be able to use it, but not an error.
-func preferred(h http.Header, offers ...encode.Format) encode.Format {
+func Preferred(h http.Header, offers ...spec.Format) spec.Format {
 	lines := h["Accept"]
 	if len(lines) == 0 {
 		return offers[0]
@@ -26,7 +26,7 @@ func preferred(h http.Header, offers ...encode.Format) encode.Format {
 }
 
 // acceptWeight returns the weight that Accept gives to a format: that of the most specific media range that matches, or 0.
-func acceptWeight(lines []string, offer encode.Format) float64 {
+func acceptWeight(lines []string, offer spec.Format) float64 {
 	found, closest := 0.0, 0
 	for _, line := range lines {
 		for element := range strings.SplitSeq(line, ",") {
@@ -43,9 +43,9 @@ func acceptWeight(lines []string, offer encode.Format) float64 {
 var yamlNames = []string{"application/x-yaml", "text/yaml", "text/x-yaml"}
 
 // specificity returns how closely a media range matches a format; 0 if it doesn't match.
-func specificity(mediaRange string, offer encode.Format) int {
+func specificity(mediaRange string, offer spec.Format) int {
 	if slices.Contains(yamlNames, mediaRange) {
-		mediaRange = string(encode.YAML)
+		mediaRange = string(spec.YAML)
 	}
 	kind, _, _ := strings.Cut(string(offer), "/")
 	switch mediaRange {

@@ -1,44 +1,18 @@
-package api
+package router
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/internal/suggest"
-	"github.com/coord-kv/coord/op"
 )
 
 // Hints for requests that are almost right. They don't affect what the server does.
-
-// lostQuorum returns a hint that names the members to start. It returns "" if this member is connected to a majority: then only a
-// leader is missing.
-func lostQuorum(st *op.Status) string {
-	voters, down := 0, []string(nil)
-	for i := range st.Members {
-		m := &st.Members[i]
-		if m.Learner {
-			continue
-		}
-		voters++
-		if !m.Up {
-			down = append(down, m.Name)
-		}
-	}
-	needed := voters/2 + 1
-	if voters == 0 || voters-len(down) >= needed {
-		return ""
-	}
-	hint := fmt.Sprintf("Start %s: this member can't reach them, and %d of %d are needed.", strings.Join(down, " and "), needed, voters)
-	if !st.Ready {
-		return hint + " Until then nothing is read here: it has not caught up with a leader since it started."
-	}
-	return hint + " Reads with ?consistency=eventual still work."
-}
 
 // otherNames maps names that users may try to the URLs of resources.
 var otherNames = map[string]string{
@@ -49,12 +23,12 @@ var otherNames = map[string]string{
 const maxEcho = 100
 
 // instead returns a hint for a path that doesn't exist.
-func (r router) instead(resource, rest string) string {
-	if routes := r[resource]; len(routes) > 0 {
+func instead(resource, rest string) string {
+	if routes := resources[resource]; len(routes) > 0 {
 		return below(resource, rest, routes)
 	}
 	byName := make(map[string]string)
-	for url := range r {
+	for url := range resources {
 		if url == "/debug" {
 			continue // hints don't advertise the profiles
 		}
@@ -77,34 +51,31 @@ func (r router) instead(resource, rest string) string {
 
 // below returns a hint that lists the paths below a resource. If the path looks like a key of a configuration, the hint explains
 // how to read and write keys.
-func below(resource, rest string, routes []route) string {
+func below(resource, rest string, routes []*Route) string {
 	if app, key, ok := strings.Cut(strings.TrimPrefix(rest, "/"), "/"); resource == configURL && ok && len(rest) <= maxEcho {
 		return fmt.Sprintf(`Keys are read with their application, by GET %s/%s, and written by PUT %[1]s/%[2]s?merge with {"values":{%[3]q:"…"}}.`,
 			configURL, app, key)
 	}
 	patterns := make([]string, len(routes))
 	for i := range routes {
-		patterns[i] = routes[i].pattern
+		patterns[i] = routes[i].Path
 	}
 	slices.Sort(patterns)
 	return "There are " + strings.Join(slices.Compact(patterns), ", ") + "."
 }
 
 // NoParameter returns why the route doesn't accept the parameter, and suggests another one.
-func (rt *route) NoParameter(name string) string {
+func (rt *Route) NoParameter(name string) string {
 	const none = "there is no such parameter here"
-	if rt == nil {
-		return none
-	}
 	all := parameters()
-	here := all[rt.method+" "+rt.pattern]
+	here := all[rt.Method+" "+rt.Path]
 	if slices.Contains(here, name) {
 		return "needs another parameter, or can't stand beside one that is given"
 	}
-	if methods := methodsWith(all, rt.pattern, name); len(methods) > 0 {
-		return fmt.Sprintf("belongs to %s, not to %s", strings.Join(methods, " and "), rt.method)
+	if methods := methodsWith(all, rt.Path, name); len(methods) > 0 {
+		return fmt.Sprintf("belongs to %s, not to %s", strings.Join(methods, " and "), rt.Method)
 	}
-	other, known := otherWith(all, rt.pattern, name)
+	other, known := otherWith(all, rt.Path, name)
 	if other != "" {
 		return fmt.Sprintf("belongs to %s, not to this request", other)
 	}
@@ -151,38 +122,14 @@ func otherWith(all map[string][]string, pattern, name string) (other string, kno
 	return "", known
 }
 
-// parameters returns the names of the query parameters of each operation, such as "GET /v1/nodes/{path...}", from the OpenAPI
-// document.
+// parameters returns the names of the query parameters of each method and path, such as "GET /v1/nodes/{path}".
 var parameters = sync.OnceValue(func() map[string][]string {
-	type parameter struct {
-		Ref      string `json:"$ref"`
-		In, Name string
-	}
-	var doc struct {
-		Paths      map[string]map[string]json.RawMessage
-		Components struct{ Parameters map[string]parameter }
-	}
-	if err := json.Unmarshal(openAPI(), &doc); err != nil {
-		panic(fmt.Sprintf("couldn't read the embedded description of the API: %v", err))
-	}
 	all := make(map[string][]string)
-	for path, item := range doc.Paths {
-		for method, raw := range item {
-			var operation struct{ Parameters []parameter }
-			if json.Unmarshal(raw, &operation) != nil {
-				continue // not an operation, but the variables of the path
-			}
-			id := strings.ToUpper(method) + " " + strings.Replace(path, "{path}", "{path...}", 1)
-			for _, p := range operation.Parameters {
-				if p.Ref != "" {
-					p = doc.Components.Parameters[p.Ref[strings.LastIndexByte(p.Ref, '/')+1:]]
-				}
-				if p.In == "query" {
-					all[id] = append(all[id], p.Name)
-				}
-			}
-			slices.Sort(all[id])
-		}
+	for _, i := range spec.All() {
+		id := i.Method + " " + i.Path
+		names := append(all[id], i.QueryNames()...)
+		slices.Sort(names)
+		all[id] = slices.Compact(names)
 	}
 	return all
 })

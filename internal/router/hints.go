@@ -1,4 +1,4 @@
-package api
+package router
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/coord-kv/coord/op"
 )
+
+const configURL = "/v1/config"
 
 // recipeHints are the hints of errors that have another solution for one route or resource than the general hint of their code.
 // {id} is the name in the path of the request.
@@ -75,14 +77,15 @@ var recipeHints = map[string]map[op.Code]string{
 	},
 }
 
-// recipeHint returns the special hint for an error code on this route, or "".
-func (c *call) recipeHint(code op.Code) string {
-	if c.route == nil {
+// Hint returns the special hint for an error code on this route, or "". args are the variables that Find has returned.
+// rt may be nil.
+func (rt *Route) Hint(code op.Code, args string) string {
+	if rt == nil {
 		return ""
 	}
-	resource, _ := splitResource(c.route.pattern)
-	hint := cmp.Or(recipeHints[c.route.pattern][code], recipeHints[resource][code])
-	id, _, _ := strings.Cut(c.arg, "/")
+	resource, _ := splitResource(rt.Path)
+	hint := cmp.Or(recipeHints[rt.Path][code], recipeHints[resource][code])
+	id, _, _ := strings.Cut(args, "/")
 	if id == "" || len(id) > maxEcho {
 		return hint
 	}

@@ -1,4 +1,4 @@
-package api
+package router
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
 )
@@ -88,7 +89,7 @@ func TestSentPath(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		if got := sentPath(u); got != sent {
+		if got := SentPath(u); got != sent {
 			t.Errorf("%q was sent, %q is parsed", sent, got)
 		}
 	}
@@ -112,7 +113,7 @@ func FuzzNodePath(f *testing.F) {
 		if err := op.CheckPath(path); err != nil {
 			t.Fatalf("%q was accepted as %q: %v", escaped, path, err)
 		}
-		again, err := nodePath(strings.TrimPrefix(problem.NodeURL(problem.NodesURL, path), problem.NodesURL))
+		again, err := nodePath(strings.TrimPrefix(spec.ReadNode.URL(path), problem.NodesURL))
 		if err != nil || again != path {
 			t.Fatalf("%q became %q, whose URL leads to %q, %v", escaped, path, again, err)
 		}

@@ -60,10 +60,7 @@ func (c *call) writingOnce() (*requestConn, error) {
 		return nil, err
 	}
 	x.key = c.key(x.session)
-	if c.keyed = x.key != nil; c.keyed {
-		window := handler.StateLimits(c.r.Context(), c.s.backend).KeyWindow
-		c.w.Header()["Coord-Idempotency-Window"] = []string{strconv.FormatInt(int64(window/time.Second), 10)}
-	}
+	c.setKeyed(x.key)
 	return x, c.q.Done()
 }
 
@@ -97,14 +94,14 @@ func (x *requestConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	if !o.Verb().InTxn() && o.Verb() != op.VerbTxn {
 		checks = nil // requests about sessions have no conditions
 	}
-	r := &op.Request{Session: x.session, Key: x.nextKey(), Auth: x.c.auth, Op: fenced(checks, o)}
+	r := &op.Request{Session: x.session, Key: x.nextKey(), Auth: x.c.auth, Op: handler.Fenced(checks, o)}
 	res := x.c.s.backend.Do(ctx, r)
 	x.wrote = max(x.wrote, res.Zxid)
 	if res.Err != nil {
 		return nil, res.Err
 	}
 	x.c.setZxid(x.wrote)
-	return unfenced(len(checks), o, res), nil
+	return handler.Unfenced(len(checks), o, res), nil
 }
 
 // Repeating reports whether the request has a key, and may therefore have been performed before.
@@ -144,7 +141,7 @@ func (c *call) pollReading(f watch.Filter, p *spec.Poll) (*requestConn, error) {
 	if p.Since == nil {
 		return c.reading()
 	}
-	since, wait, o := *p.Since, c.waitFor(&p.Patience, defaultWait), c.readOptions()
+	since, wait, o := *p.Since, c.waitFor(&p.Patience, spec.PollWait), c.readOptions()
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}
@@ -182,40 +179,10 @@ func (c *call) awaitChange(f watch.Filter, since op.Zxid, wait time.Duration) (o
 	}
 	defer stream.Close()
 	defer c.s.metrics.WatchBegan(f.Scope)()
-	return c.nextChange(stream, since, wait)
-}
-
-func (c *call) nextChange(stream *watch.Stream, since op.Zxid, wait time.Duration) (op.Zxid, error) {
-	start := c.s.now()
-	defer func() { c.waited = c.s.now().Sub(start) }()
-	over := time.NewTimer(wait)
-	defer over.Stop()
 	defer c.allowWrite()
-	for last := false; ; {
-		events, pos, err := stream.Take(handler.TakeEvents)
-		switch {
-		case handler.PositionLost(err):
-			return 0, nil
-		case err != nil:
-			return 0, err
-		case len(events) > 0:
-			return pos, nil
-		case last:
-			return max(since, pos), nil
-		}
-		select {
-		case <-stream.Ready():
-		case <-over.C:
-			last = true
-		case <-c.s.frontend.Draining():
-			last = true
-		case <-c.r.Context().Done():
-			last = true
-		}
+	w := &watching{c: c, stream: stream, wait: wait}
+	if _, err = w.await(); handler.PositionLost(err) {
+		return 0, nil
 	}
-}
-
-// allowWrite sets a new deadline for writing the answer. The one that net/http has set may have passed during the wait.
-func (c *call) allowWrite() {
-	(&watching{c: c}).allowWrite()
+	return max(since, w.pos), err
 }

@@ -1,4 +1,4 @@
-package api
+package router
 
 import (
 	"net/url"
@@ -58,9 +58,9 @@ func pathSegment(seg string) (string, error) {
 	return name, nil
 }
 
-// sentPath returns the path of a request as the client sent it. If that has a character that should have been escaped,
+// SentPath returns the path of a request as the client sent it. If that has a character that should have been escaped,
 // URL.EscapedPath encodes the decoded path again, and a %2F in it is lost.
-func sentPath(u *url.URL) string {
+func SentPath(u *url.URL) string {
 	if u.RawPath != "" {
 		return u.RawPath
 	}

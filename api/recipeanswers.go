@@ -1,0 +1,88 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/recipe/once"
+	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/op"
+)
+
+// Requests of recipes whose answers have more than one form.
+
+// leaveBarrier waits until the other participants have left. It also answers if they haven't left in time.
+func (c *call) leaveBarrier(in *spec.AwaitNamed) error {
+	wait := c.waitFor(&in.Patience, spec.LeaveBarrier.Wait)
+	x, err := c.owner()
+	if err != nil {
+		return err
+	}
+	defer x.close()
+	ctx, cancel := c.within(wait)
+	defer cancel()
+	return c.long(func() error {
+		out, err := handler.LeaveBarrier(ctx, x, in)
+		if err != nil {
+			return err
+		}
+		c.allowWrite()
+		c.respondJSON(spec.LeaveBarrier.Status, out)
+		return nil
+	})
+}
+
+// receiveItem answers without a body if there is no item.
+func (c *call) receiveItem(in *spec.Receive) error {
+	if _, err := queue.New(nil, in.Name); err != nil {
+		return err
+	}
+	wait := c.waitFor(&in.Patience, 0)
+	in.Wait = &wait
+	x, err := c.join(op.Join(queue.Dir, in.Name), in.TTL)
+	if err != nil {
+		return err
+	}
+	defer x.close()
+	ctx, cancel := c.within(wait)
+	defer cancel()
+	return c.long(func() error {
+		out, err := handler.ReceiveItem(ctx, x, in)
+		if err != nil {
+			return err
+		}
+		c.allowWrite()
+		if out == nil {
+			c.replied = true
+			c.w.WriteHeader(http.StatusNoContent)
+			return nil
+		}
+		c.respondJSON(spec.ReceiveItem.Status, out)
+		return nil
+	})
+}
+
+// beginOnce answers with a different status if the caller has nothing to do.
+func (c *call) beginOnce(in *spec.Begin) error {
+	if _, err := once.New(nil, in.Name); err != nil {
+		return err
+	}
+	x, err := c.join(op.Join(once.Dir, in.Name), in.TTL)
+	if err != nil {
+		return err
+	}
+	defer x.close()
+	ctx, cancel := c.withTimeout()
+	defer cancel()
+	begun, not, err := handler.BeginOnce(ctx, x, in)
+	switch {
+	case err != nil:
+		return err
+	case not != nil:
+		c.respondJSON(spec.BeginOnce.Also.Status, not)
+	default:
+		c.respondJSON(spec.BeginOnce.Status, begun)
+	}
+	return nil
+}

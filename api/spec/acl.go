@@ -1,0 +1,45 @@
+package spec
+
+import (
+	"strings"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// ACL is an access control list.
+type ACL []ACLEntry
+
+// ACLEntry grants permissions to an identity.
+type ACLEntry struct {
+	Scheme string `json:"scheme" doc:"world, auth, digest, ip or x509"`
+	ID     string `json:"id,omitempty"`
+	Perms  Perms  `json:"perms" schema:"Perms" doc:"letters of cdrwa: create, delete, read, write, admin"`
+}
+
+// Entries returns the list as the state machine takes it. A nil list, which stands for the default, stays nil.
+func (a ACL) Entries() []op.ACL {
+	if a == nil {
+		return nil
+	}
+	list := make([]op.ACL, len(a))
+	for i, e := range a {
+		perms, _ := e.Perms.Parse()
+		list[i] = op.ACL{Scheme: e.Scheme, ID: e.ID, Perms: perms}
+	}
+	return list
+}
+
+// Perms are permissions, as the letters of ZooKeeper's shell.
+type Perms string
+
+// Parse returns the permissions, and whether all letters are valid.
+func (s Perms) Parse() (p op.Perm, ok bool) {
+	for _, c := range s {
+		i := strings.IndexRune("cdrwa", c)
+		if i < 0 {
+			return 0, false
+		}
+		p |= [...]op.Perm{op.Make, op.Remove, op.Read, op.Write, op.Admin}[i]
+	}
+	return p, true
+}

@@ -1,0 +1,57 @@
+package handler
+
+import (
+	"context"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+)
+
+func newSession(s fsm.Session) spec.Session {
+	return spec.Session{
+		ID: s.ID, Name: s.Name, Identity: s.Identity, Lease: s.Lease, TTL: spec.Duration(s.Timeout), Opened: s.Opened,
+		Ephemerals: s.EphemeralCount(), Metadata: spec.NewMetadata(s.Metadata),
+	}
+}
+
+// ListSessions answers spec.ListSessions.
+func ListSessions(_ context.Context, x Request, in *spec.SessionPage) (*spec.Sessions, error) {
+	page := spec.Sessions{Sessions: []spec.Session{}}
+	addSessions(x.State(), &page, in, false)
+	return &page, nil
+}
+
+// ListLeases answers spec.ListLeases.
+func ListLeases(_ context.Context, x Request, in *spec.SessionPage) (*spec.Leases, error) {
+	page := spec.Sessions{Sessions: []spec.Session{}}
+	addSessions(x.State(), &page, in, true)
+	return (*spec.Leases)(&page), nil
+}
+
+// addSessions adds sessions to a page until it is full.
+func addSessions(v *fsm.View, page *spec.Sessions, in *spec.SessionPage, leases bool) {
+	for s := range v.Sessions(in.After) {
+		if leases && !s.Lease {
+			continue
+		}
+		if n := len(page.Sessions); n == in.Limit {
+			page.Next = page.Sessions[n-1].ID
+			return
+		}
+		page.Sessions = append(page.Sessions, newSession(s))
+	}
+}
+
+// ShowSession describes a session with its ephemeral nodes. Nodes that the caller may not read are only counted.
+func ShowSession(v *fsm.View, s fsm.Session, auth []op.Identity) spec.Session {
+	out := newSession(s)
+	for path := range s.Ephemerals() {
+		if res := v.Read(&op.Exists{Path: path}, auth); res.Err != nil {
+			out.Hidden++
+			continue
+		}
+		out.Nodes = append(out.Nodes, path)
+	}
+	return out
+}
