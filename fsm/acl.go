@@ -19,7 +19,7 @@ func (m *Machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 	have := int64(len(list))
 	if have <= m.limits.ACLEntries {
 		resolved, ok := op.ResolveACL(list, auth)
-		if !ok {
+		if !ok || m.level < AccessLevel && slices.ContainsFunc(list, func(a op.ACL) bool { return a.Scheme == "user" }) {
 			return &op.Error{Code: op.InvalidACL}
 		}
 		have = int64(len(resolved))

@@ -59,11 +59,17 @@ func (m *Machine) request(r *op.Request) op.Result {
 func (m *Machine) decide(r *op.Request, allowed allowance) op.Result {
 	m.spent = budget{}
 	var res op.Result
+	var in *session
+	if r.Session != 0 {
+		in, _ = m.sessions.Get(r.Session)
+	}
 	switch {
 	case r.Op == nil:
 		return m.reject(op.BadRequest)
-	case r.Session != 0 && !m.Alive(r.Session):
+	case r.Session != 0 && in == nil:
 		return m.reject(op.SessionExpired)
+	case in != nil && !usable(in.principal, r.Auth):
+		return m.reject(op.Denied)
 	case r.Op.Verb().Internal():
 		res = m.internal(r.Op)
 	case reads(r.Op):
@@ -99,13 +105,15 @@ func (m *Machine) write(c *caller, o op.Op, allowed allowance) op.Result {
 	case *op.OpenSession:
 		return m.open(c, x)
 	case *op.Attach:
-		return m.attach(x)
+		return m.attach(c, x)
 	case *op.SetTimeout:
 		return m.setTimeout(c, x)
 	case *op.CloseSession:
 		return m.close(c, x)
 	case *op.SetLimits:
 		return m.setLimits(c, x)
+	case *op.SetAccount, *op.RemoveAccount, *op.AddToken, *op.RemoveToken, *op.SetRule, *op.RemoveRule:
+		return m.changeAccess(c, o)
 	}
 	return m.change(c, o)
 }

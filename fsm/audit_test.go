@@ -145,6 +145,12 @@ func audit(t *testing.T, m *Machine) {
 		all.add(hash(tagQuota, appendQuota(nil, path, q)))
 		auditExists(t, s, path)
 	}
+	for x := range s.access.Accounts() {
+		all.add(hash(tagAccount, x.record()))
+	}
+	for x := range s.access.Rules() {
+		all.add(hash(tagRule, x.record()))
+	}
 	for dir, x := range s.terms.Snapshot().All() {
 		all.add(hash(tagTerm, appendTerm(nil, dir, x)))
 		auditExists(t, s, dir)

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/coord-kv/coord/op"
+import (
+	"cmp"
+
+	"github.com/coord-kv/coord/op"
+)
 
 // set replaces a node's data. Order of checks: path, existence, permission, size, quota, version.
 func (m *Machine) set(c *caller, x *op.Set) op.Result {
@@ -9,10 +13,10 @@ func (m *Machine) set(c *caller, x *op.Set) op.Result {
 		err = m.checkData(x.Data)
 	}
 	if err == nil {
-		err = m.checkQuota(x.Path, 0, int64(len(x.Data)-len(n.data)))
+		err = m.checkQuota(c, x.Path, 0, int64(len(x.Data)-len(n.data)))
 	}
 	if err == nil {
-		err = n.checkCond(x.If, c.auth)
+		err = m.checkCond(x.Path, n, x.If, c.auth)
 	}
 	if err == nil {
 		n, err = m.putData(x.Path, n, x.Data)
@@ -24,7 +28,7 @@ func (m *Machine) set(c *caller, x *op.Set) op.Result {
 }
 
 // checkCond checks a condition. The error includes the node's stat only if the caller may read the node.
-func (n *node) checkCond(c op.Cond, auth []op.Identity) *op.Error {
+func (s *state) checkCond(path string, n *node, c op.Cond, auth []op.Identity) *op.Error {
 	code := op.BadVersion
 	switch {
 	case c.Absent:
@@ -34,15 +38,15 @@ func (n *node) checkCond(c op.Cond, auth []op.Identity) *op.Error {
 		return nil
 	}
 	err := &op.Error{Code: code}
-	if n.permits(auth, op.Read) {
+	if s.May(path, auth, op.Read) {
 		err.Stat = n.stat()
 	}
 	return err
 }
 
 // setData replaces the data of n, which is at path, within the quota and the limits on one request.
-func (m *Machine) setData(path string, n *node, data []byte) (*node, *op.Error) {
-	if err := m.checkQuota(path, 0, int64(len(data)-len(n.data))); err != nil {
+func (m *Machine) setData(c *caller, path string, n *node, data []byte) (*node, *op.Error) {
+	if err := m.checkQuota(c, path, 0, int64(len(data)-len(n.data))); err != nil {
 		return nil, err
 	}
 	return m.putData(path, n, data)
@@ -80,7 +84,7 @@ func (m *Machine) setACL(c *caller, x *op.SetACL) op.Result {
 	}
 	if err == nil && x.Version != op.AnyVersion && x.Version != n.extra().aversion {
 		err = &op.Error{Code: op.BadVersion}
-		if n.permits(c.auth, op.Read) {
+		if m.May(x.Path, c.auth, op.Read) {
 			err.Stat = n.stat()
 		}
 	}
@@ -99,13 +103,19 @@ func (m *Machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	n := old.clone()
 	r := n.mutableExtra()
 	r.acl, r.aversion = m.intern(list), nextVersion(r.aversion)
+	if n.kind == op.Container && r.acl != openACL && m.isRecipe(x.Path) {
+		// A container is deleted when it is empty, so a lock would lose its ACL as soon as it is free.
+		n.kind, r.touched = op.Persistent, 0
+		m.kinds[old.kind]--
+		m.kinds[n.kind]++
+	}
 	m.swap(x.Path, old, n)
 	m.release(old.acl())
 	m.emit(op.ACLChanged, x.Path, n)
 	return n
 }
 
-// delete deletes a node, and with Recursive everything below it. Order of checks: path, the parent's existence and
+// delete deletes a node, and with Recursive everything below it. Order of checks: path, rules, the parent's existence and
 // permission, existence, version, children.
 func (m *Machine) delete(c *caller, x *op.Delete) op.Result {
 	dir, ok := parentOf(x.Path)
@@ -114,16 +124,18 @@ func (m *Machine) delete(c *caller, x *op.Delete) op.Result {
 	}
 	parent, ok := m.nodes.Get(dir)
 	switch {
+	case !m.access.Allows(x.Path, c.auth, op.Remove), !m.recipePermits(dir, x.Path, c.auth, op.Remove):
+		return fail(op.Denied, x.Path)
 	case !ok:
 		return fail(op.NoNode, dir)
-	case !parent.permits(c.auth, op.Remove):
+	case !m.permits(dir, parent, c.auth, op.Remove):
 		return fail(op.Denied, dir)
 	}
 	n, ok := m.nodes.Get(x.Path)
 	if !ok {
 		return fail(op.NoNode, x.Path)
 	}
-	err := n.checkCond(x.If, c.auth)
+	err := m.checkCond(x.Path, n, x.If, c.auth)
 	if err == nil && !x.Recursive && n.children() > 0 {
 		err = &op.Error{Code: op.NotEmpty}
 	}
@@ -148,8 +160,11 @@ func (m *Machine) deletableSubtree(path string, n *node, auth []op.Identity) (al
 	}
 	var bytes int64
 	for p := range m.postorder(path, n) {
-		if p.node.children() > 0 && !p.node.permits(auth, op.Remove) {
-			return nil, &op.Error{Code: op.Denied, Path: p.path}
+		if !m.access.Allows(p.path, auth, op.Remove) || !m.recipePermits(op.Parent(p.path), p.path, auth, op.Remove) {
+			return nil, &op.Error{Code: op.Denied} // without the path, which the caller may have no right to see
+		}
+		if p.node.children() > 0 && !m.permits(p.path, p.node, auth, op.Remove) {
+			return nil, &op.Error{Code: op.Denied, Path: cmp.Or(m.recipeOf(p.path), p.path)}
 		}
 		all = append(all, p)
 		bytes += eventBytes(p.path)

@@ -49,6 +49,12 @@ func rich(t testing.TB) *Machine {
 		{Session: id, Seq: 1, Epoch: 1, Op: &op.Create{Path: "/el/n-", Sequence: true, Kind: op.Ephemeral}, Auth: super},
 		{Session: id, Seq: 2, Epoch: 1, Op: &op.Lead{Dir: "/el", Node: "n-0000000000"}, Auth: super},
 		{Session: id, Seq: 3, Epoch: 1, Op: &op.Get{Path: "/"}, Auth: super},
+		{Op: &op.SetLevel{Level: AccessLevel}},
+		{Op: &op.SetAccount{Name: "ann", Rate: 5}, Auth: super},
+		{Op: &op.SetAccount{Name: "ops"}, Auth: super},
+		{Op: &op.AddToken{Account: "ops", Token: op.Token{Name: "a", Hash: op.Hash{1}}}, Auth: super},
+		{Op: &op.SetRule{Path: "/", ACL: []op.ACL{{Perms: op.Admin, Scheme: "user", ID: "ops"}, readWrite[0]}}, Auth: super},
+		{Op: &op.SetRule{Path: "/rich", ACL: readWrite}, Auth: super},
 	}})
 	return m
 }

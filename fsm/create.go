@@ -21,12 +21,17 @@ func (m *Machine) create(c *caller, x *op.Create) op.Result {
 	}
 	parent, missing, err := m.findParent(x)
 	switch {
+	case m.access.HasRules() && !m.access.Allows(firstPath(x), c.auth, op.Make):
+		return fail(op.Denied, x.Path)
 	case err != nil:
 		return op.Result{Err: err}
-	case !parent.node.permits(c.auth, op.Make):
+	case !m.permits(parent.path, parent.node, c.auth, op.Make):
 		return fail(op.Denied, parent.path)
 	}
 	path, err := finalPath(x, parent.node, len(missing) > 0)
+	if x.Sequence && !m.access.Allows(path, c.auth, op.Make) || !m.recipePermits(parent.path, path, c.auth, op.Make) {
+		return fail(op.Denied, x.Path)
+	}
 	if err == nil {
 		err = m.checkNewPath(c, x, path, parent, missing)
 	}
@@ -117,6 +122,14 @@ func finalPath(x *op.Create, parent *node, newParent bool) (string, *op.Error) {
 	return x.Path + sequenceText(number), nil
 }
 
+// firstPath returns the path that the new node would have in a new parent. The rule of /app doesn't cover /app0000000000.
+func firstPath(x *op.Create) string {
+	if x.Sequence {
+		return x.Path + sequenceText(0)
+	}
+	return x.Path
+}
+
 // highSequence is op.HighSequence as text.
 var highSequence = sequenceText(op.HighSequence)
 
@@ -141,7 +154,7 @@ func (m *Machine) checkNewPath(c *caller, x *op.Create, path string, parent tree
 	for _, dir := range missing {
 		bytes += eventBytes(dir)
 	}
-	if err := m.checkQuota(parent.path, nodes, int64(len(x.Data))); err != nil {
+	if err := m.checkQuota(c, parent.path, nodes, int64(len(x.Data))); err != nil {
 		return err
 	}
 	if x.Kind == op.Ephemeral {
@@ -180,10 +193,10 @@ func (m *Machine) newChild(c *caller, x *op.Create) *node {
 
 // replace executes a Create with Replace if the node exists.
 func (m *Machine) replace(c *caller, x *op.Create, n *node) op.Result {
-	if !n.permits(c.auth, op.Write) {
+	if !m.access.Allows(x.Path, c.auth, op.Write) || !m.permits(x.Path, n, c.auth, op.Write) {
 		return fail(op.Denied, x.Path)
 	}
-	n, err := m.setData(x.Path, n, x.Data)
+	n, err := m.setData(c, x.Path, n, x.Data)
 	if err != nil {
 		return failed(err, x.Path)
 	}

@@ -225,7 +225,7 @@ func (m *Machine) lead(c *caller, x *op.Lead) op.Result {
 		return fail(op.NotHolder, path)
 	}
 	if err = m.checkData(x.Data); err == nil {
-		dir, err = m.setData(x.Dir, dir, x.Data)
+		dir, err = m.setData(c, x.Dir, dir, x.Data)
 	}
 	if err != nil {
 		return failed(err, x.Dir)

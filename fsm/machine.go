@@ -46,6 +46,7 @@ type state struct {
 	terms    tree.Map[string, term]
 	sessions tree.Map[op.SessionID, *session]
 	keys     tree.Map[keyID, *answer]
+	access   *Access
 
 	derived
 }
@@ -132,6 +133,7 @@ func empty() *Machine {
 	m.identities = *tree.NewMap[string, op.SessionID](&m.epoch)
 	m.keyCounts = *tree.NewMap[keyOwner, int64](&m.epoch)
 	m.clients = *tree.NewMap[string, usage](&m.epoch)
+	m.access = newAccess(&m.epoch)
 	m.byID = tree.NewSet(compareIDs)
 	m.keysByAge = tree.NewSet(compareKeyAges)
 	m.due, m.neverUsed = tree.NewSet(compareDues), tree.NewSet(compareDues)
@@ -206,6 +208,6 @@ func (m *Machine) emit(t op.EventType, path string, n *node) {
 	m.spent.nodes++
 	m.spent.bytes += eventBytes(path)
 	m.done.Events = append(m.done.Events, op.Event{
-		Zxid: m.zxid, Type: t, Kind: n.kind, Path: path, Version: n.version, ACL: n.acl(),
+		Zxid: m.zxid, Type: t, Kind: n.kind, Path: path, Version: n.version, ACL: m.aclOf(path, n),
 	})
 }

@@ -146,11 +146,10 @@ func (m *model) client(r *op.Request) string {
 	if m.level < 2 {
 		return ""
 	}
-	if who := modelPrincipal(r.Auth); who != "" {
-		return who
-	}
 	for _, id := range r.Auth {
-		return "ip:" + id.ID
+		if id.Scheme == "ip" {
+			return "ip:" + id.ID
+		}
 	}
 	return ""
 }

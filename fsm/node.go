@@ -135,12 +135,6 @@ func (n *node) describe(s *op.Stat) {
 	}
 }
 
-// permits reports whether the caller may do perm to the node.
-func (n *node) permits(auth []op.Identity, perm op.Perm) bool {
-	acl := n.acl()
-	return acl == openACL || op.Permits(acl.List, auth, perm)
-}
-
 // clone returns a copy of n that can be changed, including rare.
 func (n *node) clone() *node {
 	c := *n

@@ -21,6 +21,8 @@ const (
 	tagAttachment // hashed separately from the profile, which never changes
 	tagData       // hashed separately from the stat, which can change alone
 	tagDeadline
+	tagAccount
+	tagRule
 )
 
 // part is a part of the state: how its records are written to a checkpoint and loaded. The hashes of the records are
@@ -43,6 +45,15 @@ var parts = [...]part{
 	{tagQuota, "quotas", (*state).quotaRecords, (*loader).quota},
 	{tagTerm, "terms", (*state).termRecords, (*loader).term},
 	{tagDeadline, "deadlines", (*state).deadlineRecords, (*loader).deadline},
+	{tagAccount, "accounts", (*state).accountRecords, (*loader).account},
+	{tagRule, "rules", (*state).ruleRecords, (*loader).rule},
+}
+
+// recordsOf yields the record of each value.
+func recordsOf[T interface{ record() []byte }](all iter.Seq[T]) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		all(func(x T) bool { return yield(x.record()) })
+	}
 }
 
 func (s *state) deadlineRecords() iter.Seq[[]byte] {

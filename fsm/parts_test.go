@@ -25,6 +25,7 @@ var changes = map[string][]*op.Request{
 	"terms":    {{Session: 2, Op: &op.Lead{Dir: "/el", Node: "n-0000000000"}}},
 	"sessions": {{Op: &op.OpenSession{Secret: op.Hash{1}, Timeout: 10 * time.Second}}},
 	"keys":     {{Key: &op.Key{Principal: "ann", Key: "k"}, Op: &op.Get{Path: "/"}}},
+	"access":   {{Op: &op.SetLevel{Level: 2}}, {Auth: []op.Identity{op.Super}, Op: &op.SetAccount{Name: "ann"}}},
 }
 
 var readWrite = []op.ACL{{Perms: op.Read | op.Write, Scheme: "world", ID: "anyone"}}

@@ -26,7 +26,7 @@ func (u Usage) OverSoft() bool {
 // setQuota limits the subtree of a node. The subtree may already exceed the limit.
 func (m *Machine) setQuota(c *caller, x *op.SetQuota) op.Result {
 	q := x.Quota
-	n, err := m.valid(x.Path, c.auth, op.Admin)
+	n, err := m.quotaNode(x.Path, c.auth)
 	if err == nil && min(q.SoftCount, q.HardCount, q.SoftBytes, q.HardBytes) < 0 {
 		err = &op.Error{Code: op.BadRequest}
 	}
@@ -60,7 +60,7 @@ func appendQuota(b []byte, path string, q op.Quota) []byte {
 
 // checkQuota returns an error if adding that much at path exceeds a hard limit there or in an ancestor. Shrinking is
 // always allowed.
-func (m *Machine) checkQuota(path string, nodes, bytes int64) *op.Error {
+func (m *Machine) checkQuota(c *caller, path string, nodes, bytes int64) *op.Error {
 	if m.quotas.Len() == 0 {
 		return nil
 	}
@@ -72,13 +72,21 @@ func (m *Machine) checkQuota(path string, nodes, bytes int64) *op.Error {
 		n, _ := m.nodes.Get(path)
 		haveNodes, haveBytes := n.subtreeSize()
 		if nodes > 0 && q.HardCount > 0 && haveNodes+nodes > q.HardCount {
-			return &op.Error{Code: op.QuotaExceeded, Path: path, Limit: q.HardCount, Have: haveNodes + nodes}
+			return m.exceeded(c, path, q.HardCount, haveNodes+nodes)
 		}
 		if bytes > 0 && q.HardBytes > 0 && haveBytes+bytes > q.HardBytes {
-			return &op.Error{Code: op.QuotaExceeded, Path: path, Limit: q.HardBytes, Have: haveBytes + bytes}
+			return m.exceeded(c, path, q.HardBytes, haveBytes+bytes)
 		}
 	}
 	return nil
+}
+
+// exceeded returns the error for the quota at path. It has numbers only if the rules let the caller read that node.
+func (m *Machine) exceeded(c *caller, path string, limit, have int64) *op.Error {
+	if !m.access.Allows(path, c.auth, op.Read) {
+		limit, have = 0, 0
+	}
+	return &op.Error{Code: op.QuotaExceeded, Path: path, Limit: limit, Have: have}
 }
 
 // Usage returns the size of the subtree at path and its quota, which is zero if there is none. It returns false if the

@@ -66,9 +66,11 @@ func (s *state) node(path string, auth []op.Identity, perm op.Perm) (*node, *op.
 	}
 	n, ok := s.nodes.Get(path)
 	switch {
+	case !s.access.Allows(path, auth, perm):
+		return nil, &op.Error{Code: op.Denied, Path: path}
 	case !ok:
 		return nil, &op.Error{Code: op.NoNode, Path: path}
-	case !n.permits(auth, perm):
+	case !s.permits(path, n, auth, perm):
 		return nil, &op.Error{Code: op.Denied, Path: path}
 	}
 	return n, nil
@@ -99,11 +101,11 @@ func (s *state) getACL(path string, auth []op.Identity) op.Result {
 	if err != nil {
 		return op.Result{Err: err}
 	}
-	list := n.acl().List
-	if !n.permits(auth, op.Admin) {
+	list := s.aclOf(path, n).List
+	if !s.May(path, auth, op.Admin) {
 		list = masked(list)
 	}
-	return op.Result{ACL: list, Stat: n.stat()}
+	return op.Result{ACL: list, Stat: n.stat(), More: s.isRecipe(path)}
 }
 
 // masked returns the ACL without the secrets of digest identities.
@@ -123,7 +125,7 @@ func (s *state) check(x *op.Check, auth []op.Identity) op.Result {
 	n, err := s.valid(x.Path, auth, op.Read)
 	switch {
 	case err == nil:
-		err = n.checkCond(x.If, auth)
+		err = s.checkCond(x.Path, n, x.If, auth)
 	case err.Code == op.NoNode && x.If.Absent:
 		err = nil
 	}

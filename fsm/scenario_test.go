@@ -19,6 +19,8 @@ import (
 //
 //	[session=ID] [seq=N epoch=N ack=N] [key=PRINCIPAL/KEY] [hash=N] [as=SCHEME:ID,...] VERB ARGUMENTS
 //
+// Below "codes", each line begins with the expected error code or "ok", and there is no output.
+//
 // A read that begins with "view" reads the state directly, not through the log. After every request, the state is
 // audited, written to a checkpoint and restored from it.
 func TestScenarios(t *testing.T) {
@@ -73,6 +75,16 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 		s.age = age
 		for line := range strings.Lines(d.Input) {
 			s.do(&out, strings.TrimSpace(line))
+		}
+	case "codes":
+		for line := range strings.Lines(d.Input) {
+			var full strings.Builder
+			want, request, _ := strings.Cut(line, " ")
+			s.do(&full, strings.TrimSpace(request))
+			code, _, _ := strings.Cut(strings.TrimPrefix(full.String(), "decided "), " ")
+			if code != want {
+				t.Errorf("%s: %s: %s", d.Pos, line, &full)
+			}
 		}
 	case "batch":
 		s.age = age
@@ -543,6 +555,18 @@ func (w *words) op() op.Op {
 		return &op.Reap{Paths: w.plain[1:]}
 	case "set_level":
 		return &op.SetLevel{Level: uint32(w.int("level"))}
+	case "set_account":
+		return &op.SetAccount{Name: w.arg(1), Rate: int32(w.int("rate"))}
+	case "remove_account":
+		return &op.RemoveAccount{Name: w.arg(1)}
+	case "add_token":
+		return &op.AddToken{Account: w.arg(1), Token: op.Token{Name: w.arg(2), Hash: hashOf(w.named["secret"]), Expires: op.Time(w.int("expires"))}}
+	case "remove_token":
+		return &op.RemoveToken{Account: w.arg(1), Name: w.arg(2)}
+	case "set_rule":
+		return &op.SetRule{Path: path, ACL: w.acl()}
+	case "remove_rule":
+		return &op.RemoveRule{Path: path}
 	case "set_limits":
 		return &op.SetLimits{Limits: w.limits()}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/subtle"
 	"iter"
+	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -199,7 +201,7 @@ func (m *Machine) open(c *caller, x *op.OpenSession) op.Result {
 	own, _ := m.clients.Get(client)
 	share := m.share(m.limits.Sessions, int64(m.sessions.Len()), own.sessions)
 	switch {
-	case exists && !m.mayTakeOver(old, x, c.auth):
+	case !m.access.Admits(c.auth), exists && !m.mayTakeOver(old, x, c.auth):
 		return fail(op.Denied, "")
 	case !exists && own.sessions >= share:
 		return op.Result{Err: &op.Error{Code: op.QuotaExceeded, Limit: share, Have: own.sessions + 1}}
@@ -239,8 +241,21 @@ func checkOpen(x *op.OpenSession) *op.Error {
 // same principal.
 func (m *Machine) mayTakeOver(id op.SessionID, x *op.OpenSession, auth []op.Identity) bool {
 	s, _ := m.sessions.Get(id)
-	who := principal(auth)
-	return s.hasSecret(x.Proof) || who != "" && who == s.principal
+	return s.hasSecret(x.Proof) && usable(s.principal, auth) || s.public().OpenedBy(auth)
+}
+
+// OpenedBy reports whether the caller has proven the identity that opened the session.
+func (s Session) OpenedBy(auth []op.Identity) bool {
+	return s.Principal != "" && s.Principal == principal(auth)
+}
+
+// UsableBy reports whether a caller that has the secret may use the session. If an account has opened the session, the
+// caller needs that account too, so a removed account can't keep its locks.
+func (s Session) UsableBy(auth []op.Identity) bool { return usable(s.Principal, auth) }
+
+func usable(principal string, auth []op.Identity) bool {
+	account, ok := strings.CutPrefix(principal, "user:")
+	return !ok || slices.Contains(auth, op.Identity{Scheme: "user", ID: account})
 }
 
 // principal returns the first identity that the caller has proven. An address is only observed, so it doesn't count. It
@@ -282,12 +297,12 @@ func (m *Machine) reportSession(s *session, c SessionChange) {
 }
 
 // attach gives a session a new epoch. If a nonce other than 0 is repeated, the request is a retry and the epoch stays.
-func (m *Machine) attach(x *op.Attach) op.Result {
+func (m *Machine) attach(c *caller, x *op.Attach) op.Result {
 	s, ok := m.sessions.Get(x.Session)
 	switch {
 	case !ok:
 		return fail(op.SessionExpired, "")
-	case !s.hasSecret(x.Secret):
+	case !s.hasSecret(x.Secret) || !usable(s.principal, c.auth):
 		return fail(op.Denied, "")
 	case x.Nonce == 0 || x.Nonce != s.nonce:
 		s = m.changeAttachment(x.Session, func(a *attachment) { a.epoch, a.nonce = a.epoch+1, x.Nonce })
@@ -322,11 +337,10 @@ func (m *Machine) close(c *caller, x *op.CloseSession) op.Result {
 // mayManage returns an error unless the caller may end or change the session: its owner may. Killing it is also allowed
 // with Admin on the root, which everyone has by default.
 func (m *Machine) mayManage(c *caller, id op.SessionID, kill bool) *op.Error {
-	root, _ := m.nodes.Get(op.Root)
 	switch {
 	case !m.Alive(id):
 		return &op.Error{Code: op.NoSession}
-	case c.session == id, kill && root.permits(c.auth, op.Admin):
+	case c.session == id, kill && m.May(op.Root, c.auth, op.Admin):
 		return nil
 	}
 	return &op.Error{Code: op.Denied}

@@ -22,12 +22,14 @@ type usage struct {
 	answerBytes int64 // memory used by its stored answers
 }
 
-// clientOf returns the client that a request counts for: the identity that the caller has proven, otherwise its
-// address. Of an IPv6 address it uses the /64 network, because one machine can have all its addresses. This has no
-// effect on permissions.
+// clientOf returns the client that a request counts for: the caller's account, otherwise its address. Of an IPv6
+// address it uses the /64 network, because one machine can have all its addresses. A digest identity doesn't count,
+// because a caller can make up any number of them. This has no effect on permissions.
 func clientOf(auth []op.Identity) string {
-	if who := principal(auth); who != "" {
-		return who
+	for _, id := range auth {
+		if id.Scheme == "user" {
+			return "user:" + id.ID
+		}
 	}
 	for _, id := range auth {
 		if ip, err := netip.ParseAddr(id.ID); err == nil && id.Scheme == "ip" {
@@ -86,5 +88,5 @@ func administers(o op.Op) bool {
 	case *op.SetLimits, *op.CloseSession:
 		return true
 	}
-	return false
+	return o != nil && o.Verb().Administrative()
 }

@@ -76,6 +76,8 @@ func resolveEntry(a ACL, auth []Identity) ([]ACL, bool) {
 		return []ACL{a}, ok && user != "" && hash != "" && !strings.Contains(hash, ":")
 	case "ip":
 		return []ACL{a}, validIP(a.ID)
+	case "user":
+		return []ACL{a}, ValidAccountName(a.ID)
 	case "x509":
 		return []ACL{a}, a.ID != ""
 	}

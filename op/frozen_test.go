@@ -64,6 +64,13 @@ var frozen = []struct {
 		"1880808001808080048040a09c0180808001808008a09c0180897a80108080208080808002c09a0c800280bab703c03e80f0b252c0cf24"},
 	{&SetDeadlines{Sessions: []Deadline{{Expiry{300, 2, 10 * time.Second}, 5 * time.Second}}},
 		"1901ac0202a09c01904e"},
+	{&SetAccount{Name: "a", Rate: 5}, "1a01610a"},
+	{&RemoveAccount{Name: "a"}, "1b0161"},
+	{&AddToken{Account: "a", Token: Token{"b", Hash{7}, 5}},
+		"1c0161016207000000000000000000000000000000000000000000000000000000000000000a"},
+	{&RemoveToken{Account: "a", Name: "b"}, "1d01610162"},
+	{&SetRule{Path: "/", ACL: []ACL{{Read, "user", "a"}}}, "1e012f020104757365720161"},
+	{&RemoveRule{Path: "/"}, "1f012f"},
 }
 
 var frozenRequest = &Request{

@@ -119,6 +119,18 @@ func draw(t *rapid.T, x Op) {
 		*x = value[SetLevel](t)
 	case *SetDeadlines:
 		*x = value[SetDeadlines](t)
+	case *SetAccount:
+		*x = value[SetAccount](t)
+	case *RemoveAccount:
+		*x = value[RemoveAccount](t)
+	case *AddToken:
+		*x = value[AddToken](t)
+	case *RemoveToken:
+		*x = value[RemoveToken](t)
+	case *SetRule:
+		*x = value[SetRule](t)
+	case *RemoveRule:
+		*x = value[RemoveRule](t)
 	case *SetLimits:
 		*x = value[SetLimits](t)
 	default:

@@ -14,7 +14,7 @@ type Zxid uint64
 // is "s-" and lower-case hexadecimal.
 type SessionID uint64
 
-// Time is the leader's wall clock in milliseconds since 1970 UTC. It is only for display: no decision depends on it.
+// Time is the leader's wall clock in milliseconds since 1970 UTC. It is for display and for the expiry of tokens.
 type Time int64
 
 // NodeKind says when coord deletes a node by itself.
@@ -94,8 +94,15 @@ func (p Perm) String() string {
 // ("super", ""), ...
 type Identity struct{ Scheme, ID string }
 
-// ACL grants permissions to an identity: world:anyone, auth (the creator's identities), digest:user:hash or
-// ip:addr[/bits].
+// Super is the identity that may do everything.
+var Super = Identity{Scheme: "super"}
+
+// Issued reports whether an operator has given out the identity: an account, a certificate, or Super. Anybody can make up
+// a digest identity.
+func (id Identity) Issued() bool { return id.Scheme == "user" || id.Scheme == "x509" || id == Super }
+
+// ACL grants permissions to an identity: world:anyone, auth (the creator's identities), user:account,
+// x509:subject, digest:user:hash or ip:addr[/bits].
 type ACL struct {
 	Perms      Perm
 	Scheme, ID string

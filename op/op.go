@@ -31,6 +31,12 @@ const (
 	VerbSetLevel
 	VerbSetLimits
 	VerbSetDeadlines
+	VerbSetAccount
+	VerbRemoveAccount
+	VerbAddToken
+	VerbRemoveToken
+	VerbSetRule
+	VerbRemoveRule
 	numVerbs
 )
 
@@ -41,6 +47,8 @@ var verbNames = [numVerbs]string{
 	VerbLead: "lead", VerbOpenSession: "open_session", VerbAttach: "attach", VerbSetTimeout: "set_timeout",
 	VerbCloseSession: "close_session", VerbExpire: "expire", VerbReap: "reap", VerbSetLevel: "set_level",
 	VerbSetLimits: "set_limits", VerbSetDeadlines: "set_deadlines",
+	VerbSetAccount: "set_account", VerbRemoveAccount: "remove_account", VerbAddToken: "add_token",
+	VerbRemoveToken: "remove_token", VerbSetRule: "set_rule", VerbRemoveRule: "remove_rule",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -63,10 +71,13 @@ func Verbs() []Verb {
 // Internal reports whether only the leader itself may propose the verb.
 func (v Verb) Internal() bool { return v >= VerbExpire && v <= VerbSetLevel || v == VerbSetDeadlines }
 
+// Administrative reports whether the verb changes the cluster itself, not its data. Such verbs need state version 2.
+func (v Verb) Administrative() bool { return v >= VerbSetAccount && v < numVerbs }
+
 // InTxn reports whether a transaction may contain the verb.
 func (v Verb) InTxn() bool { return v <= VerbLead && v != VerbTxn }
 
-// Op is one operation. The types that implement it are pointers to the structs in this file.
+// Op is one operation. The types that implement it are pointers to the structs in this package.
 type Op interface {
 	Verb() Verb
 	append(b []byte) []byte
@@ -166,7 +177,8 @@ type Subtree struct {
 	Limit int32
 }
 
-// GetACL reads a node's ACL and stat. Without Admin, the secrets of digest identities are masked.
+// GetACL reads the ACL that applies to a node, and its stat. Without Admin, the secrets of digest identities are masked.
+// Result.More says that the ACL also covers the nodes below, because the node is that of a recipe.
 type GetACL struct{ Path string }
 
 // Rank reads the position of a sequence node among its siblings. In a transaction, Of can name the node instead of
@@ -350,6 +362,18 @@ func newOp(v Verb) Op {
 		return new(SetLimits)
 	case VerbSetDeadlines:
 		return new(SetDeadlines)
+	case VerbSetAccount:
+		return new(SetAccount)
+	case VerbRemoveAccount:
+		return new(RemoveAccount)
+	case VerbAddToken:
+		return new(AddToken)
+	case VerbRemoveToken:
+		return new(RemoveToken)
+	case VerbSetRule:
+		return new(SetRule)
+	case VerbRemoveRule:
+		return new(RemoveRule)
 	}
 	return nil
 }

@@ -55,9 +55,16 @@ func (f *Filter) check() error {
 	return op.CheckPath(f.Path)
 }
 
-// matches reports whether the stream gets the event. It includes the check of the ACL, and no other place checks it.
-func (f *Filter) matches(ev *op.Event) bool {
-	return f.Types.has(ev.Type) && f.covers(ev.Path) && op.Permits(ev.ACL.List, f.Auth, op.Read)
+// matches reports whether the stream gets the event. It includes the check of ACL and rules, and no other place checks
+// them. rules may be nil.
+func (f *Filter) matches(ev *op.Event, rules Rules) bool {
+	switch {
+	case !f.Types.has(ev.Type) || !f.covers(ev.Path):
+		return false
+	case op.Permits(ev.ACL.List, f.Auth, op.Read):
+		return rules == nil || rules.Allows(ev.Path, f.Auth, op.Read)
+	}
+	return rules != nil && rules.Administers(f.Auth)
 }
 
 func (f *Filter) covers(path string) bool {

@@ -92,12 +92,13 @@ func (s *Stream) taken(events []op.Event, pos op.Zxid, err error) ([]op.Event, o
 // pick appends the matching events of all, from the zxid from on, until there are maxEvents and a transaction ends. It
 // returns the zxid at which to continue: that of the next event, or end.
 func (s *Stream) pick(got, all []op.Event, from, end op.Zxid, maxEvents int) ([]op.Event, op.Zxid) {
+	rules, _ := s.h.rules.Load().(Rules)
 	first := sort.Search(len(all), func(i int) bool { return all[i].Zxid >= from })
 	for i := first; i < len(all); i++ {
 		if len(got) >= maxEvents && all[i].Zxid != all[i-1].Zxid {
 			return got, all[i].Zxid
 		}
-		if s.filter.matches(&all[i]) {
+		if s.filter.matches(&all[i], rules) {
 			got = append(got, all[i])
 		}
 	}

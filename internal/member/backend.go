@@ -41,6 +41,14 @@ func (m *Member) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.Read
 	return r.View(ctx, o)
 }
 
+// Access returns the newest accounts and rules that this member has, even without a leader; nil while it loads its data.
+func (m *Member) Access() *fsm.Access {
+	if r := m.replica.Load(); r != nil {
+		return r.Access()
+	}
+	return nil
+}
+
 // Watch returns a stream of the changes after from that match f.
 func (m *Member) Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error) {
 	r, err := m.running()

@@ -148,6 +148,9 @@ func (r *Replica) ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, 
 	return read.Abandon
 }
 
+// Access returns the newest accounts and rules that this member has, even if it doesn't serve.
+func (r *Replica) Access() *fsm.Access { return r.pub.Load().View.Access() }
+
 // Watch subscribes to the events after from.
 func (r *Replica) Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error) {
 	if !r.pub.Load().Serving {

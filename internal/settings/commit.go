@@ -169,7 +169,7 @@ func (s *Settings) aclOf(ctx context.Context, c *current, dir string) ([]op.ACL,
 		return nil, nil // the application was deleted; the transaction will detect that
 	case err != nil:
 		return nil, err
-	case slices.Equal(res.ACL, op.OpenACL):
+	case slices.Equal(res.ACL, op.OpenACL), res.More: // More: the state machine applies it to the nodes below
 		return nil, nil
 	}
 	masked := func(a op.ACL) bool { return a.Scheme == "digest" && strings.HasSuffix(a.ID, ":x") }

@@ -341,6 +341,8 @@ func (c *wsConn) checkWrite(w *frame.Write) error {
 	switch {
 	case verb.Internal() || verb == op.VerbAttach || isRead(verb):
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
+	case verb.Administrative():
+		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
 	case w.Seq != 0 && c.session.id == 0:
 		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
 	case verb == op.VerbSetTimeout && c.session.id == 0:

@@ -95,6 +95,7 @@ func (c *Core) announce(batch *op.Batch, done *fsm.Applied, zxid op.Zxid) {
 		if c.cfg.OnApply != nil {
 			c.cfg.OnApply(zxid)
 		}
+		c.history.SetRules(c.machine.Access())
 		c.history.Publish(done.Events, zxid)
 	}
 	for i, r := range batch.Requests {

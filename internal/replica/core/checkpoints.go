@@ -239,6 +239,7 @@ func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
 // begins at the snapshot, and streams that need older events end with an error.
 func (c *Core) replaceHistory(stored []watch.Chunk) {
 	floor, zxid := c.machine.Floor(), c.machine.Zxid()
+	c.history.SetRules(c.machine.Access())
 	if err := c.history.Replace(floor, stored, zxid); err != nil {
 		c.cfg.Log(Warn, "the event history of a snapshot is unusable", "error", err)
 		c.must(c.history.Replace(floor, nil, zxid))

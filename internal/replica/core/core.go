@@ -178,6 +178,7 @@ func New(cfg Config, start Start) (*Core, error) {
 		c.SetCheckpointBytes(cfg.CheckpointBytes)
 	}
 	c.fastElection.c = c
+	c.history.SetRules(c.machine.Access())
 	c.pub.View = c.machine.View()
 	c.cfg.Publish(c.pub)
 	return c, nil

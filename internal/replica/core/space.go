@@ -127,7 +127,7 @@ func frees(o op.Op) bool {
 	case *op.Txn:
 		return concludes(o.Then) && concludes(o.Else)
 	}
-	return false
+	return o.Verb().Administrative() // a client that fills the disk must not prevent its own removal
 }
 
 // maxNote is how many bytes a node may have that a transaction writes while it ends something.

@@ -1,0 +1,108 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/coord-kv/coord/fsm/tree"
+	"github.com/coord-kv/coord/op"
+)
+
+// AccessLevel is the first state version with accounts, rules, and ACLs that cover a whole recipe.
+const AccessLevel uint32 = 2
+
+// Access has the accounts and rules of a state. It is immutable: a change replaces it, so comparing pointers shows
+// whether anything has changed.
+type Access struct {
+	accounts tree.Map[string, Account]
+	rules    tree.Map[string, []op.ACL] // by path; an empty list grants nothing
+
+	// Derived from these.
+	owners   tree.Map[op.Hash, string]    // the account of each token
+	named    tree.Map[op.Identity, int64] // number of entries in rules for each identity, except addresses
+	networks tree.Map[op.Identity, int64] // the same for addresses and networks, which can't be looked up
+}
+
+func newAccess(e *tree.Epoch) *Access {
+	return &Access{
+		accounts: *tree.NewMap[string, Account](e), rules: *tree.NewMap[string, []op.ACL](e), owners: *tree.NewMap[op.Hash, string](e),
+		named: *tree.NewMap[op.Identity, int64](e), networks: *tree.NewMap[op.Identity, int64](e),
+	}
+}
+
+// Access returns the accounts and rules.
+func (s *state) Access() *Access { return s.access }
+
+// HasRules reports whether the cluster is closed: callers may only do what a rule grants.
+func (a *Access) HasRules() bool { return a.rules.Len() > 0 }
+
+// HasAccounts reports whether there is an account.
+func (a *Access) HasAccounts() bool { return a.accounts.Len() > 0 }
+
+// Administers reports whether the caller is an administrator, who may do everything: the super identity, or an identity
+// to which the rule of the root grants Admin.
+func (a *Access) Administers(auth []op.Identity) bool {
+	root, _ := a.rules.Get(op.Root)
+	return slices.Contains(auth, op.Super) || grants(root, auth, op.Admin)
+}
+
+// Allows reports whether the rules let the caller do perm to the node at path. Without rules, they allow everything.
+func (a *Access) Allows(path string, auth []op.Identity, perm op.Perm) bool {
+	if !a.HasRules() {
+		return true
+	}
+	return grants(a.RuleFor(path).ACL, auth, perm) || a.Administers(auth)
+}
+
+// grants is op.Permits for the list of a rule.
+func grants(list []op.ACL, auth []op.Identity, perm op.Perm) bool {
+	return len(list) > 0 && op.Permits(list, auth, perm)
+}
+
+// Admits reports whether the cluster serves the caller at all. If there are rules, the caller needs an account, a
+// certificate, or an identity that a rule names.
+func (a *Access) Admits(auth []op.Identity) bool {
+	named := func(id op.Identity) bool { _, ok := a.named.Get(id); return ok }
+	if !a.HasRules() || slices.ContainsFunc(auth, op.Identity.Issued) ||
+		named(op.Identity{Scheme: "world", ID: "anyone"}) || slices.ContainsFunc(auth, named) {
+		return true
+	}
+	for id := range a.networks.Snapshot().All() {
+		if op.Permits([]op.ACL{{Perms: op.Read, Scheme: id.Scheme, ID: id.ID}}, auth, op.Read) {
+			return true
+		}
+	}
+	return false
+}
+
+// changeAccess executes an operation on accounts or rules.
+func (m *Machine) changeAccess(c *caller, o op.Op) op.Result {
+	switch {
+	case m.level < AccessLevel:
+		return fail(op.Unsupported, "")
+	case !m.access.Administers(c.auth):
+		return fail(op.Denied, "")
+	}
+	m.seal() // others may read the old Access, also without a View
+	m.access = new(*m.access)
+	var err *op.Error
+	switch x := o.(type) {
+	case *op.SetAccount:
+		err = m.setAccount(x)
+	case *op.RemoveAccount:
+		err = m.removeAccount(x)
+	case *op.AddToken:
+		err = m.addToken(x)
+	case *op.RemoveToken:
+		err = m.removeToken(x)
+	case *op.SetRule:
+		err = m.setRule(x)
+	case *op.RemoveRule:
+		err = m.removeRule(x)
+	}
+	return op.Result{Err: err}
+}
+
+// oneTooMany returns the error for adding something whose number has reached its limit.
+func oneTooMany(limit int64) *op.Error {
+	return &op.Error{Code: op.QuotaExceeded, Limit: limit, Have: limit + 1}
+}

@@ -1,0 +1,151 @@
+package fsm
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/op/wire"
+)
+
+// Account is an identity that callers prove with one of its tokens.
+type Account struct {
+	Name   string
+	Rate   int32      // writes a second at each member; 0 for no limit
+	Tokens []op.Token // oldest first; must not be changed
+}
+
+func (x Account) tokenIndex(name string) int {
+	return slices.IndexFunc(x.Tokens, func(t op.Token) bool { return t.Name == name })
+}
+
+// Account returns the account with this name, and whether there is one.
+func (a *Access) Account(name string) (Account, bool) { return a.accounts.Get(name) }
+
+// Accounts yields all accounts, by name.
+func (a *Access) Accounts() iter.Seq[Account] {
+	return func(yield func(Account) bool) {
+		for _, name := range sorted(a.accounts.Snapshot().All()) {
+			if x, _ := a.accounts.Get(name); !yield(x) {
+				return
+			}
+		}
+	}
+}
+
+// Token returns the token with this hash and the name of its account. The token may have expired.
+func (a *Access) Token(h op.Hash) (account string, t op.Token, ok bool) {
+	if account, ok = a.owners.Get(h); !ok {
+		return "", t, false
+	}
+	x, _ := a.accounts.Get(account)
+	return account, x.Tokens[slices.IndexFunc(x.Tokens, func(t op.Token) bool { return t.Hash == h })], true
+}
+
+func (m *Machine) setAccount(x *op.SetAccount) *op.Error {
+	old, exists := m.access.Account(x.Name)
+	switch {
+	case !op.ValidAccountName(x.Name) || x.Rate < 0:
+		return &op.Error{Code: op.BadRequest}
+	case !exists && m.access.accounts.Len() >= op.MaxAccounts:
+		return oneTooMany(op.MaxAccounts)
+	}
+	m.putAccount(Account{x.Name, x.Rate, old.Tokens})
+	return nil
+}
+
+// removeAccount also takes the account out of all rules, so that a new account with the same name starts without rights.
+// A rule that is left empty stays: removing it would open its subtree to those that the rule above names.
+func (m *Machine) removeAccount(x *op.RemoveAccount) *op.Error {
+	if !m.dropAccount(x.Name) {
+		return &op.Error{Code: op.NoNode}
+	}
+	its := func(a op.ACL) bool { return a.Scheme == "user" && a.ID == x.Name }
+	for r := range m.access.Rules() {
+		if slices.ContainsFunc(r.ACL, its) {
+			m.putRule(Rule{r.Path, slices.DeleteFunc(slices.Clone(r.ACL), its)})
+		}
+	}
+	return nil
+}
+
+func (m *Machine) addToken(x *op.AddToken) *op.Error {
+	account, exists := m.access.Account(x.Account)
+	account.Tokens = slices.Clone(account.Tokens)
+	_, used := m.access.owners.Get(x.Token.Hash)
+	switch i := account.tokenIndex(x.Token.Name); {
+	case !op.ValidAccountName(x.Token.Name):
+		return &op.Error{Code: op.BadRequest}
+	case !exists:
+		return &op.Error{Code: op.NoNode}
+	case i >= 0 && account.Tokens[i].Hash == x.Token.Hash:
+		account.Tokens[i] = x.Token
+	case i >= 0 || used:
+		return &op.Error{Code: op.NodeExists}
+	case len(account.Tokens) >= op.MaxTokens:
+		return oneTooMany(op.MaxTokens)
+	default:
+		account.Tokens = append(account.Tokens, x.Token)
+	}
+	m.putAccount(account)
+	return nil
+}
+
+// removeToken removes even the last token of the last administrator, because it may have been stolen.
+func (m *Machine) removeToken(x *op.RemoveToken) *op.Error {
+	account, _ := m.access.Account(x.Account)
+	i := account.tokenIndex(x.Name)
+	if i < 0 {
+		return &op.Error{Code: op.NoNode}
+	}
+	account.Tokens = slices.Delete(slices.Clone(account.Tokens), i, i+1)
+	m.putAccount(account)
+	return nil
+}
+
+func (m *Machine) putAccount(x Account) {
+	m.dropAccount(x.Name)
+	m.access.accounts.Set(x.Name, x)
+	for _, t := range x.Tokens {
+		m.access.owners.Set(t.Hash, x.Name)
+	}
+	m.sum.add(hash(tagAccount, x.record()))
+}
+
+func (m *Machine) dropAccount(name string) bool {
+	x, ok := m.access.accounts.Delete(name)
+	if !ok {
+		return false
+	}
+	for _, t := range x.Tokens {
+		m.access.owners.Delete(t.Hash)
+	}
+	m.sum.sub(hash(tagAccount, x.record()))
+	return true
+}
+
+func (x Account) record() []byte {
+	b := wire.Int(wire.String(nil, x.Name), int64(x.Rate))
+	b = wire.Uint(b, uint64(len(x.Tokens)))
+	for _, t := range x.Tokens {
+		b = t.Append(b)
+	}
+	return b
+}
+
+func (s *state) accountRecords() iter.Seq[[]byte] { return recordsOf(s.access.Accounts()) }
+
+func (l *loader) account(r *wire.Reader) {
+	x := Account{Name: r.String(), Rate: r.Int32()}
+	for range r.Count(len(op.Hash{})) {
+		x.Tokens = append(x.Tokens, op.DecodeToken(r))
+	}
+	if !l.ascends(r, x.Name) {
+		return
+	}
+	tokens := l.m.access.owners.Len() + len(x.Tokens)
+	l.m.putAccount(x)
+	if l.m.level < AccessLevel || !op.ValidAccountName(x.Name) || l.m.access.owners.Len() != tokens {
+		r.Fail("impossible account %q", x.Name)
+	}
+}

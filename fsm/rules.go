@@ -1,0 +1,144 @@
+package fsm
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/op/wire"
+)
+
+// Rule says who may do what at a path and below it; see op.SetRule.
+type Rule struct {
+	Path string
+	ACL  []op.ACL // must not be changed
+}
+
+// Rules yields all rules, by path.
+func (a *Access) Rules() iter.Seq[Rule] {
+	return func(yield func(Rule) bool) {
+		for _, path := range sorted(a.rules.Snapshot().All()) {
+			if list, _ := a.rules.Get(path); !yield(Rule{path, list}) {
+				return
+			}
+		}
+	}
+}
+
+// RuleFor returns the nearest rule at or above path, or the zero Rule if there are no rules. The rule of P also counts
+// as that of /history/P and /waiting/P, unless these have their own. The path needn't be valid.
+func (a *Access) RuleFor(path string) Rule {
+	shadow := shadowLen(path)
+	// No rule has a longer path. Without the cut, a huge path would take quadratic time.
+	path = path[:min(len(path), shadow+op.MaxRulePathBytes+1)]
+	for end := len(path); end > 0; end = strings.LastIndexByte(path[:end], '/') {
+		if list, ok := a.rules.Get(path[:end]); ok {
+			return Rule{path[:end], list}
+		}
+		if shadow == 0 {
+			continue
+		}
+		if list, ok := a.rules.Get(path[shadow:end]); ok {
+			return Rule{path[shadow:end], list}
+		}
+	}
+	if list, ok := a.rules.Get(op.Root); ok {
+		return Rule{op.Root, list}
+	}
+	return Rule{}
+}
+
+func validRulePath(path string) bool {
+	return len(path) <= op.MaxRulePathBytes && op.CheckPath(path) == nil
+}
+
+func (m *Machine) setRule(x *op.SetRule) *op.Error {
+	if !validRulePath(x.Path) {
+		return &op.Error{Code: op.BadPath}
+	}
+	if err := m.checkACL(x.ACL, nil); err != nil {
+		return err
+	}
+	list, _ := op.ResolveACL(x.ACL, nil)
+	_, exists := m.access.rules.Get(x.Path)
+	switch {
+	case x.ACL == nil || slices.ContainsFunc(list, m.access.namesNoAccount):
+		return &op.Error{Code: op.InvalidACL}
+	case x.Path != op.Root && !m.access.HasRules(), x.Path == op.Root && !slices.ContainsFunc(list, m.namesAdministrator):
+		return &op.Error{Code: op.PreconditionFailed}
+	case !exists && m.access.rules.Len() >= op.MaxRules:
+		return oneTooMany(op.MaxRules)
+	}
+	m.putRule(Rule{x.Path, list})
+	return nil
+}
+
+func (a *Access) namesNoAccount(e op.ACL) bool {
+	_, ok := a.Account(e.ID)
+	return e.Scheme == "user" && !ok
+}
+
+// namesAdministrator reports whether an entry of the root's rule names an administrator who can sign in. The wall clock
+// is that of the log entry, so all members decide alike.
+func (m *Machine) namesAdministrator(e op.ACL) bool {
+	account, _ := m.access.Account(e.ID)
+	valid := slices.ContainsFunc(account.Tokens, func(t op.Token) bool { return t.ValidAt(m.wall) })
+	return e.Perms&op.Admin != 0 && (e.Scheme == "x509" || e.Scheme == "user" && valid)
+}
+
+func (m *Machine) removeRule(x *op.RemoveRule) *op.Error {
+	switch {
+	case x.Path == op.Root && m.access.rules.Len() > 1:
+		return &op.Error{Code: op.PreconditionFailed}
+	case !m.dropRule(x.Path):
+		return &op.Error{Code: op.NoNode}
+	}
+	return nil
+}
+
+func (m *Machine) putRule(r Rule) {
+	m.dropRule(r.Path)
+	m.access.rules.Set(r.Path, r.ACL)
+	m.access.countEntries(r.ACL, 1)
+	m.sum.add(hash(tagRule, r.record()))
+}
+
+func (m *Machine) dropRule(path string) bool {
+	list, ok := m.access.rules.Delete(path)
+	if ok {
+		m.access.countEntries(list, -1)
+		m.sum.sub(hash(tagRule, Rule{path, list}.record()))
+	}
+	return ok
+}
+
+func (a *Access) countEntries(list []op.ACL, by int64) {
+	for _, e := range list {
+		counts, id := &a.named, op.Identity{Scheme: e.Scheme, ID: e.ID}
+		if e.Scheme == "ip" {
+			counts = &a.networks
+		}
+		if n, _ := counts.Get(id); n+by > 0 {
+			counts.Set(id, n+by)
+		} else {
+			counts.Delete(id)
+		}
+	}
+}
+
+func (r Rule) record() []byte { return op.AppendACL(wire.String(nil, r.Path), r.ACL) }
+
+func (s *state) ruleRecords() iter.Seq[[]byte] { return recordsOf(s.access.Rules()) }
+
+func (l *loader) rule(r *wire.Reader) {
+	x := Rule{r.String(), op.DecodeACL(r)}
+	if !l.ascends(r, x.Path) {
+		return
+	}
+	if l.m.level < AccessLevel || !validRulePath(x.Path) || x.Path != op.Root && !l.m.access.HasRules() {
+		r.Fail("impossible rule of %q", x.Path)
+		return
+	}
+	l.m.putRule(x)
+}
