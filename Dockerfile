@@ -1,5 +1,5 @@
-# One static binary and an empty data directory, run by a user without rights. It needs nothing of its base: another one,
-# with a shell for looking around, is `docker build --build-arg BASE=debian:stable-slim .`
+# One static binary and an empty data directory, run by an unprivileged user. Any base image works. For an image
+# with a shell, use `docker build --build-arg BASE=debian:stable-slim .`
 ARG BASE=scratch
 
 FROM golang:1.26 AS build
@@ -19,7 +19,7 @@ USER 65532:65532
 VOLUME /data
 # Below the volume, because a volume's own directory may be open to others, or hold lost+found.
 ENV COORD_DATA_DIR=/data/coord
-# Loopback is the default, and would be of no use in a container.
+# The default, loopback, can't be reached from outside the container.
 ENV COORD_LISTEN=:7070
 ENV COORD_PEER_LISTEN=:7071
 EXPOSE 7070 7071

@@ -2,7 +2,7 @@
 #
 #   docker compose up --build --wait
 #   curl localhost:7070/v1/cluster
-#   docker compose down              (with --volumes the data goes too)
+#   docker compose down              (--volumes also deletes the data)
 name: coord
 
 x-cluster: &cluster n1=n1:7071,n2=n2:7071,n3=n3:7071

@@ -171,7 +171,7 @@ func (o *devOptions) welcome(io stdio) {
 	}
 	data := o.dataDir
 	if o.memory {
-		data = "in memory, gone when this ends"
+		data = "in memory, lost when the service stops"
 	}
 	if o.dns != "" {
 		data += "\n  DNS      " + o.dns + " for the names below service.coord"
@@ -188,7 +188,7 @@ Try:
   curl -N -H 'Accept: text/event-stream' %[4]s/v1/watch/app      (leave it open and write again)
   coord lock nightly -- sleep 5                                  (and the same in another terminal)
 
-Ctrl-C ends it.
+Press Ctrl-C to stop.
 `, buildVersion(), plural(o.members, "member"), strings.Join(urls, "  "), urls[0], data, o.forCommands(urls))
 }
 

@@ -22,7 +22,7 @@ func newRoot(io stdio) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "coord",
 		Short: "A coordination service: a replicated tree with sessions, watches and locks",
-		Long: "coord keeps a small tree of nodes consistent on several machines, and tells everybody who watches what changes.\n" +
+		Long: "coord keeps a small tree of nodes consistent on several machines, and notifies watchers of changes.\n" +
 			"Start with `coord dev`, then talk to it with curl or with the other commands.",
 		Version:       versionLine(),
 		SilenceUsage:  true,

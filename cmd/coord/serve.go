@@ -100,7 +100,7 @@ Only the file is checked, not the flags and environment variables that override 
 		Example: `  coord check-config /etc/coord.yaml`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usageError(c, errors.New("it takes one argument: the file"))
+				return usageError(c, errors.New("expected one argument, the file"))
 			}
 			return nil
 		},
@@ -111,7 +111,7 @@ Only the file is checked, not the flags and environment variables that override 
 			}
 			fmt.Fprintf(io.out, "%s: ok\n", args[0])
 			for _, name := range missing {
-				fmt.Fprintf(io.out, "to be given as --%s or %s: it is required and not in the file\n", name, config.EnvName(name))
+				fmt.Fprintf(io.out, "%s is required and not in the file: set --%[1]s or %s\n", name, config.EnvName(name))
 			}
 			return nil
 		},
@@ -127,7 +127,7 @@ func configError(c *cobra.Command, err error) error {
 func newLogger(io stdio, level, format string) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return nil, fmt.Errorf("--log-level %q: it is debug, info, warn or error", level)
+		return nil, fmt.Errorf("--log-level %q: use debug, info, warn or error", level)
 	}
 	opts := &slog.HandlerOptions{Level: l}
 	switch format {
@@ -136,5 +136,5 @@ func newLogger(io stdio, level, format string) (*slog.Logger, error) {
 	case "json":
 		return slog.New(slog.NewJSONHandler(io.messages(), opts)), nil
 	}
-	return nil, fmt.Errorf("--log-format %q: it is text or json", format)
+	return nil, fmt.Errorf("--log-format %q: use text or json", format)
 }

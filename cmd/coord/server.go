@@ -90,13 +90,13 @@ func (s *server) limitConns() {
 
 // serveFrontends serves clients until ctx ends. It also stops if a member fails, which ends life.
 func (s *server) serveFrontends(ctx, life context.Context, all []*running) error {
-	doors, closeDoors := context.WithCancel(life)
-	defer closeDoors()
+	serving, stopServing := context.WithCancel(life)
+	defer stopServing()
 	var g errgroup.Group
 	for _, r := range all {
-		g.Go(func() error { return r.door.Serve(doors, r.listener) })
+		g.Go(func() error { return r.http.Serve(serving, r.listener) })
 		if r.dns != nil {
-			g.Go(func() error { return r.dns.Run(doors) })
+			g.Go(func() error { return r.dns.Run(serving) })
 		}
 	}
 	select {
@@ -104,12 +104,12 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 	case <-life.Done():
 	}
 	for _, r := range all {
-		r.door.StartDraining()
+		r.http.StartDraining()
 	}
 	if len(all) == 1 && life.Err() == nil { // members of one process stop together, so no other one could take over
 		s.handOver(life, all[0])
 	}
-	closeDoors()
+	stopServing()
 	return g.Wait()
 }
 
@@ -124,7 +124,7 @@ func (s *server) handOver(ctx context.Context, r *running) {
 // running is a member with its front ends.
 type running struct {
 	member   *member.Member
-	door     *api.Server
+	http     *api.Server
 	listener net.Listener
 	dns      *dns.Server // nil if there is none
 }
@@ -144,7 +144,7 @@ func (s *server) open(spec memberSpec) (*running, error) {
 		ln.Close()
 		return nil, err
 	}
-	door, err := api.New(api.Config{
+	http, err := api.New(api.Config{
 		Backend: m, Name: spec.name, Version: buildVersion(), Logger: log, Metrics: metrics,
 		AllowedHosts: s.cfg.AllowHosts, AllowedOrigins: s.cfg.AllowOrigins, Super: s.cfg.Super, Limits: s.cfg.Limits,
 		Settings: s.settings(spec),
@@ -153,7 +153,7 @@ func (s *server) open(spec memberSpec) (*running, error) {
 		ln.Close()
 		return nil, errors.Join(err, m.Close())
 	}
-	r := &running{member: m, door: door, listener: ln}
+	r := &running{member: m, http: http, listener: ln}
 	if spec.dns != "" {
 		r.dns, err = dns.Listen(spec.dns, dns.Config{Source: m, Logger: log, Observe: metrics.DNSQueryDone})
 		if err != nil {
@@ -219,15 +219,15 @@ func explain(err error) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &exitError{code: exitOther, err: err, why: "another process listens there: stop it, or choose another port"}
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return &exitError{code: exitOther, err: err, why: "this machine has no such address: choose one of its own, or :7070 for all"}
+		return &exitError{code: exitOther, err: err, why: "this machine has no such address: use one of its addresses, or :7070 for all interfaces"}
 	case errors.Is(err, syscall.EACCES):
-		return &exitError{code: exitOther, err: err, why: "this user may not: choose a port above 1023, or a directory of its own"}
+		return &exitError{code: exitOther, err: err, why: "this user lacks the permission: use a port above 1023, and a directory that the user can write to"}
 	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ENOTDIR):
-		return &exitError{code: exitOther, err: err, why: "no directory can be made there: choose another place for it"}
+		return &exitError{code: exitOther, err: err, why: "the directory can't be created: check its path"}
 	case errors.Is(err, syscall.EROFS):
 		return &exitError{code: exitOther, err: err, why: "that file system is read-only: choose a directory on another one"}
 	case errors.Is(err, storage.ErrDisk):
-		return &exitError{code: exitDisk, err: err, why: "nobody knows what that write left on the disk, so this member stops; check the disk, then start it again"}
+		return &exitError{code: exitDisk, err: err, why: "the member has stopped because the result of the write is unknown: check the disk, then start the member again"}
 	case errors.As(err, &corrupt), errors.As(err, &refused):
 		return &exitError{code: exitDamaged, err: err}
 	}

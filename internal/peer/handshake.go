@@ -46,7 +46,7 @@ func (p *peer) dialHandshake(conn net.Conn, r role) (Identity, error) {
 	}
 	theirs, err := p.checkWelcome(body, r)
 	if err != nil {
-		_ = refuse(conn, err.Error()) // for the other's log; this one says it too
+		_ = refuse(conn, err.Error()) // so that both members log the reason
 		return Identity{}, err
 	}
 	if err := send(conn, openConfirm, nil); err != nil {
@@ -105,7 +105,7 @@ func (n *Network) acceptHandshake(conn net.Conn) (*peer, hello, error) {
 	}
 	p, g, err := n.identify(o)
 	if err != nil {
-		_ = refuse(conn, err.Error()) // for the other's log; this one says it too
+		_ = refuse(conn, err.Error()) // so that both members log the reason
 		return nil, hello{}, err
 	}
 	welcome := hello{role: g.role, from: p.self, to: p.id, last: n.cfg.Last(), logTruncated: n.cfg.LogTruncated}
