@@ -29,6 +29,7 @@ type BootstrapConfig struct {
 
 	Logger *slog.Logger
 	Dial   Dial
+	TLS    TLS
 	Every  time.Duration // interval of requests to the same member, default 200 ms; after every 25 intervals, a log entry names the missing members
 }
 
@@ -122,7 +123,7 @@ func newBootstrap(cfg BootstrapConfig) *bootstrap {
 // members know them.
 func (b *bootstrap) ask(ctx context.Context, m Member) {
 	for every := b.cfg.Every / 16; ctx.Err() == nil; every = min(2*every, b.cfg.Every) {
-		answer, err := Meet(ctx, b.cfg.Dial, m.Addr, b.info())
+		answer, err := Meet(ctx, b.cfg.TLS.dialer(b.cfg.Dial, m.Name), m.Addr, b.info())
 		select {
 		case b.results <- meetResult{name: m.Name, answer: answer, err: err}:
 		case <-ctx.Done():

@@ -103,8 +103,9 @@ type Config struct {
 	Lost         func(id, last uint64)
 
 	Logger *slog.Logger
-	NameOf func(id uint64) string // returns the name of another member for the log; default: its id
+	NameOf func(id uint64) string // returns the name of another member, for the log and for TLS; default: its id
 	Dial   Dial
+	TLS    TLS // requires NameOf
 
 	// RoundTrip is called with each round-trip time measured on an Urgent stream. It may be nil.
 	RoundTrip func(id uint64, d time.Duration)

@@ -12,6 +12,8 @@
 //     after the last frame of the old stream and before the first frame of the next one.
 //   - Two members have a stream only if each has sent its id, the cluster, and a boot number that isn't lower than a
 //     known one. Otherwise the connection is refused with a reason.
+//   - With [TLS], each side proves by its certificate that it has the name that belongs to its id. Nothing in a
+//     greeting takes effect before this check.
 //   - If the process of another member ends, its connections close, which is detected at once. A frozen or unreachable
 //     member is detected after Config.SilenceTimeout.
 //   - Memory use is limited, whatever arrives on the port. Lengths are checked before memory is allocated, and large
@@ -26,8 +28,9 @@
 //
 // # Limitations
 //
-// There is no encryption or authentication. Anyone who can connect can claim the id of a member with a high boot
-// number, and thereby shut out the real one. In networks with other users, use mutual TLS in Config.Dial and the
-// listener. A Handler that blocks in Receive stops its stream, and breaks it after SilenceTimeout. A frame without an
+// Unless [TLS] is required, anyone who can connect can claim the id of a member with a high boot number, and thereby
+// shut out the real one.
+//
+// A Handler that blocks in Receive stops its stream, and breaks it after SilenceTimeout. A frame without an
 // answer may have arrived.
 package peer

@@ -15,7 +15,7 @@ import (
 func (p *peer) connect(ctx context.Context, r role) (conn net.Conn, theirs Identity, stop func() bool, err error) {
 	dialing, cancel := context.WithTimeout(ctx, p.net.cfg.DialTimeout)
 	defer cancel()
-	conn, err = p.net.cfg.Dial(dialing, p.addr)
+	conn, err = p.net.cfg.TLS.dialer(p.net.cfg.Dial, p.net.nameOf(p.id))(dialing, p.addr)
 	if err != nil {
 		return nil, Identity{}, nil, fmt.Errorf("couldn't dial %s: %w", p.addr, err)
 	}
@@ -68,20 +68,26 @@ func (p *peer) checkWelcome(body []byte, r role) (hello, error) {
 }
 
 // admit makes the handshake with an accepted connection, and serves it until it ends.
-func (n *Network) admit(ctx context.Context, conn net.Conn) {
-	defer conn.Close()
-	defer closeOn(ctx, conn)()
-	tune(conn)
-	n.pending.add(conn)
-	p, g, err := n.acceptHandshake(conn)
-	n.pending.remove(conn)
+func (n *Network) admit(ctx context.Context, raw net.Conn) {
+	defer raw.Close()
+	defer closeOn(ctx, raw)()
+	tune(raw)
+	_ = raw.SetDeadline(time.Now().Add(n.cfg.HandshakeTimeout)) // if the connection has closed, the read fails too
+	n.pending.add(raw)
+	var p *peer
+	var g hello
+	conn, o, err := n.cfg.TLS.accept(raw)
+	if err == nil {
+		p, g, err = n.acceptHandshake(conn, o)
+	}
+	n.pending.remove(raw)
 	switch {
 	case err == io.EOF: // closed without sending anything, like a port check
 	case ctx.Err() != nil:
 	case errors.Is(err, errNoCluster):
 		n.log.Debug("refused a connection on the peer port", "remote", conn.RemoteAddr().String(), "error", err)
 	case err != nil:
-		n.logRefused(conn, err)
+		n.logRefused(raw, err)
 	case p == nil: // a request of a member that starts for the first time was answered
 	case g.role == roleSnapshot:
 		p.receiveSnapshot(ctx, conn)
@@ -92,18 +98,11 @@ func (n *Network) admit(ctx context.Context, conn net.Conn) {
 
 // acceptHandshake is the acceptor's part of the handshake. It returns no peer if the request came from a member that
 // starts for the first time.
-func (n *Network) acceptHandshake(conn net.Conn) (*peer, hello, error) {
-	if err := conn.SetDeadline(time.Now().Add(n.cfg.HandshakeTimeout)); err != nil {
-		return nil, hello{}, err
-	}
-	o, err := readOpening(conn)
-	if err != nil {
-		return nil, hello{}, err
-	}
+func (n *Network) acceptHandshake(conn net.Conn, o opening) (*peer, hello, error) {
 	if o.version == protocolVersion && o.kind == openMeet {
 		return nil, hello{}, n.answerMeet(conn, o.body)
 	}
-	p, g, err := n.identify(o)
+	p, g, err := n.identify(conn, o)
 	if err != nil {
 		_ = refuse(conn, err.Error()) // so that both members log the reason
 		return nil, hello{}, err
@@ -120,6 +119,9 @@ func (n *Network) acceptHandshake(conn net.Conn) (*peer, hello, error) {
 
 func (n *Network) answerMeet(conn net.Conn, body []byte) error {
 	theirs, err := decodePeerInfo(body)
+	if err == nil {
+		err = n.cfg.TLS.verify(conn, theirs.Name)
+	}
 	if err != nil {
 		_ = refuse(conn, err.Error())
 		return err
@@ -133,7 +135,7 @@ func (n *Network) answerMeet(conn net.Conn, body []byte) error {
 }
 
 // identify returns the peer that has sent the opening, or an error if it is refused.
-func (n *Network) identify(o opening) (*peer, hello, error) {
+func (n *Network) identify(conn net.Conn, o opening) (*peer, hello, error) {
 	if o.version != protocolVersion || o.kind != openGreeting {
 		return nil, hello{}, fmt.Errorf("this member supports version %d of the protocol and expects a greeting, not type %d of version %d",
 			protocolVersion, o.kind, o.version)
@@ -142,7 +144,7 @@ func (n *Network) identify(o opening) (*peer, hello, error) {
 	if err != nil {
 		return nil, hello{}, err
 	}
-	p, err := n.findPeer(g)
+	p, err := n.findPeer(conn, g)
 	return p, g, err
 }
 
@@ -150,8 +152,14 @@ func (n *Network) identify(o opening) (*peer, hello, error) {
 // others too early.
 var errNoCluster = errors.New("not part of a cluster yet")
 
-func (n *Network) findPeer(g hello) (*peer, error) {
-	c := n.cluster.Load()
+func (n *Network) findPeer(conn net.Conn, g hello) (*peer, error) {
+	c, name := n.cluster.Load(), g.from.Name
+	if c != nil && c.peers[g.from.Member] != nil {
+		name = n.nameOf(g.from.Member) // otherwise a member could send its own name with the id of another member
+	}
+	if err := n.cfg.TLS.verify(conn, name); err != nil {
+		return nil, err
+	}
 	if c == nil {
 		return nil, fmt.Errorf("this is member %x (%q), %w; you asked for member %x of cluster %x",
 			n.cfg.Self.Member, n.cfg.Self.Name, errNoCluster, g.to, g.from.Cluster)
