@@ -24,6 +24,7 @@ ENV COORD_LISTEN=:7070
 ENV COORD_PEER_LISTEN=:7071
 EXPOSE 7070 7071
 STOPSIGNAL SIGTERM
+# With TLS, set COORD_TLS_DIR instead of --tls-dir, so that the health check uses it too.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/coord", "check", "--member", "-q"]
 ENTRYPOINT ["/coord"]
 CMD ["serve"]

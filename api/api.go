@@ -71,6 +71,8 @@ type Config struct {
 	// AllowedHosts are the host names that requests may use in addition to localhost and IP addresses; "*" allows all. Others
 	// are refused, because a web page can let its own name point to this member (DNS rebinding).
 	AllowedHosts []string
+	// AllowsHost reports whether requests may use a further host name, such as a name in the current certificate. It may be nil.
+	AllowsHost func(name string) bool
 	// AllowedOrigins are other web origins ("https://console.example.com") whose pages may use the API.
 	AllowedOrigins []string
 	// Super is the digest identity ("user:base64(sha1(user:password))") that has all permissions; "" for none.

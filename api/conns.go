@@ -12,11 +12,16 @@ import (
 )
 
 // listen returns a listener that limits the connections of each client.
-func (s *Server) listen(ln net.Listener) net.Listener {
-	return &frontend.Listener{
-		Listener: ln, Conns: s.frontend.Conns, Refuse: refuseConn, Count: func(by int) { s.conns.add(by, 0) },
-		LossTimeout: s.limits.WriteTimeout,
+func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
+	l := &frontend.Listener{Listener: ln, Conns: s.frontend.Conns, LossTimeout: s.limits.WriteTimeout}
+	l.Count = func(by int) {
+		s.conns.add(by, 0)
+		s.metrics.AddConnections(tls, by)
 	}
+	if !tls { // a TLS client would take a plain answer for a port without TLS
+		l.Refuse = refuseConn
+	}
+	return l
 }
 
 // refuseConn answers on a connection over the limit, before the client has sent a request.

@@ -69,6 +69,7 @@ func New(c Config) (*Server, error) {
 		BodyBytes: s.limits.BodyBytes, AnswerBytes: s.limits.AnswerBytes,
 		Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: s.log, Refused: s.metrics.Rejected,
 	})
+	s.frontend.AllowHostsBy(c.AllowsHost)
 	for _, origin := range c.AllowedOrigins {
 		origin = canonicalOrigin(origin)
 		s.pages[origin] = true
@@ -101,14 +102,14 @@ func (s *Server) Handler() http.Handler { return http.HandlerFunc(s.serveHTTP) }
 // streams end, and requests in progress have DrainTimeout to finish. Several calls with different listeners may run at once.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	srv := s.httpServer()
-	return s.serve(ctx, srv, func() error { return srv.Serve(s.listen(ln)) })
+	return s.serve(ctx, srv, func() error { return srv.Serve(s.listen(ln, false)) })
 }
 
 // ServeTLS is Serve for HTTPS and HTTP/2. Clients with a certificate that config verifies have its subject as an identity.
 func (s *Server) ServeTLS(ctx context.Context, ln net.Listener, config *tls.Config) error {
 	srv := s.httpServer()
 	srv.TLSConfig = config
-	return s.serve(ctx, srv, func() error { return srv.ServeTLS(s.listen(ln), "", "") })
+	return s.serve(ctx, srv, func() error { return srv.ServeTLS(s.listen(ln, true), "", "") })
 }
 
 func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error) error {

@@ -192,7 +192,7 @@ var errNoConnection = errors.New("no connection in time")
 // notSent reports whether an attempt failed before anything was sent.
 func notSent(err error) bool {
 	e, ok := errors.AsType[*net.OpError](err)
-	return ok && e.Op == "dial" || errors.Is(err, errNoConnection)
+	return ok && e.Op == "dial" || errors.Is(err, errNoConnection) || handshakeFailed(err)
 }
 
 // conclude returns the error of the request.

@@ -69,7 +69,7 @@ func (a *Answer) Zxid() (z Zxid) {
 func (c *config) httpClient(own func(ctx context.Context, network, addr string) (net.Conn, error)) *http.Client {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.DisableCompression = true
-	t.TLSClientConfig = c.tls
+	t.TLSClientConfig = c.tls.Clone() // the transport adds HTTP/2 to it, which a WebSocket can't use
 	if own != nil {
 		t.DialContext, t.Proxy = own, nil
 	}
@@ -137,6 +137,9 @@ func (c *config) roundTrip(req *http.Request) (*http.Response, error) {
 
 // answerError returns the error that the answer of an endpoint contains.
 func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []byte) *Error {
+	if expectsTLS(resp, body) {
+		return op.Errorf(op.Unsupported, "%s expects https, not http", at.Authority())
+	}
 	p := struct {
 		Code, Outcome, Path, Detail, Operation string
 		Zxid, Oldest                           Zxid

@@ -54,6 +54,8 @@ type Status struct {
 
 	Staleness time.Duration // upper bound of the state's age; negative if unknown
 	Uptime    time.Duration
+
+	CertificateExpires Time // of the TLS certificate, or of its CA if that is earlier; zero without TLS
 }
 
 // HistoryStatus describes the event history of a member.

@@ -103,6 +103,8 @@ type Status struct {
 	MemoryLimit int64    `json:"memory_limit" doc:"from this size on, writes are refused unless they delete something; 0 for no limit"`
 	OverQuota   int      `json:"over_quota" doc:"number of subtrees above a soft quota"`
 
+	CertificateExpires op.Time `json:"certificate_expires,omitzero" doc:"when the TLS certificate or its CA expires; absent without TLS"`
+
 	LogBytes        int64  `json:"log_bytes"`
 	CheckpointBytes int64  `json:"checkpoint_bytes"`
 	CheckpointIndex uint64 `json:"checkpoint_index"`
@@ -132,6 +134,7 @@ func (s *Status) Report(version string) *health.Report {
 		one := health.Member{Name: m.Name, Up: m.Up, Lag: m.Lag, Learner: m.Learner}
 		if m.Self {
 			one.Role, one.Ready, one.Zxid, one.Version = s.Role, s.Ready, fmt.Sprint(s.Zxid), version
+			one.CertificateExpires = s.CertificateExpires
 			one.State = health.OwnState(s.Ready, s.Reason, s.ReadOnly, s.Leader != "")
 		}
 		r.Members = append(r.Members, one)

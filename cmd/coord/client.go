@@ -37,6 +37,7 @@ type globals struct {
 	quiet       bool
 	verbose     bool
 	color       string
+	tls         clientTLS
 	password    string // from the environment or the context, because other users of the machine can see flags
 }
 
@@ -53,6 +54,7 @@ func newGlobals(io stdio) *globals {
 	f.BoolVarP(&g.quiet, "quiet", "q", false, "print only data and errors")
 	f.BoolVarP(&g.verbose, "verbose", "v", false, "print each request to standard error")
 	f.StringVar(&g.color, "color", "auto", "when to use colours: auto, always or never; NO_COLOR means never")
+	g.tls.register(f)
 	return g
 }
 
@@ -83,6 +85,9 @@ func (g *globals) prepare(c *cobra.Command) error {
 	}
 	g.password = os.Getenv("COORD_PASSWORD")
 	if err := g.applyContext(); err != nil {
+		return err
+	}
+	if err := g.tls.prepare(g); err != nil {
 		return err
 	}
 	if err := g.check(c); err != nil {
@@ -153,6 +158,7 @@ func (g *globals) dial(ctx context.Context, opts ...coord.Option) (*coord.Client
 
 // options returns those of a client, except for the endpoints.
 func (g *globals) options() (opts []coord.Option) {
+	opts = append(opts, coord.WithTLS(g.tls.config))
 	if g.user != "" {
 		opts = append(opts, coord.WithBasicAuth(g.user, g.password))
 	}

@@ -65,7 +65,7 @@ it. The data stays for the next start.`,
 	o.cfg.Register(f, "listen")
 	f.Lookup("listen").Usage = "address of the first member for clients; the others use the next ports"
 	f.StringVar(&o.dns, "dns-listen", "", "address at which the first member serves DNS, such as 127.0.0.1:7072")
-	o.cfg.Register(f, "allow-host", "allow-origin")
+	o.cfg.Register(f, "allow-host", "allow-origin", "insecure")
 	f.StringVar(&o.logLevel, "log-level", "warn", "debug, info, warn or error")
 	c.MarkFlagsMutuallyExclusive("data-dir", "memory")
 	return c

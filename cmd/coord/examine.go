@@ -35,7 +35,7 @@ func examine(ctx context.Context, cl *httpapi.Client, limit time.Duration) *heal
 	}
 	r := health.Judge(answers, silent)
 	if len(answers) == 0 {
-		r.Next = noServerHint
+		r.Next = unreachableHint(silent[0].Reason)
 	}
 	return r
 }

@@ -30,7 +30,7 @@ func failed(err error, what string, args ...any) error {
 	}
 	switch {
 	case errors.Is(err, coord.ErrUnreachable):
-		out.next = noServerHint
+		out.next = unreachableHint(out.why)
 	case errors.Is(err, context.Canceled):
 		out.why, out.next = "interrupted", "try again"
 	}

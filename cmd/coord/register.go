@@ -184,7 +184,7 @@ func (r *registering) name() string { return r.x.Service + "/" + r.x.ID }
 func (r *registering) run(ctx context.Context) error {
 	client, err := r.a.dial(ctx)
 	if err != nil {
-		return &exitError{code: exitUnavailable, err: errors.New("couldn't reach the service"), why: reason(err), next: noServerHint}
+		return &exitError{code: exitUnavailable, err: errors.New("couldn't reach the service"), why: reason(err), next: unreachableHint(reason(err))}
 	}
 	defer client.Close()
 	r.client, r.identity = client, "coord service register "+rand.Text()

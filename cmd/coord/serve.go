@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/internal/certs"
 	"github.com/coord-kv/coord/internal/config"
 	"github.com/coord-kv/coord/op"
 )
@@ -56,6 +57,12 @@ func serve(ctx context.Context, io stdio, cfg *config.Config) error {
 		log.Warn(w)
 	}
 	spec := memberSpec{name: cfg.Name, dir: cfg.DataDir, listen: cfg.Listen, dns: cfg.DNSListen, list: cfg.Members()}
+	if cfg.TLSDir != "" {
+		if spec.certs, err = certs.Open(cfg.TLSDir, cfg.Name, log); err != nil {
+			return tlsFilesError(exitOther, err) // not exitUsage: a restart may succeed, after a renewal or once the clock is set
+		}
+		spec.plain = cfg.PlainListen
+	}
 	if len(spec.list) > 1 {
 		if spec.peers, err = net.Listen("tcp", cfg.PeerListen); err != nil {
 			return explain(fmt.Errorf("couldn't listen for other members: %w", err))
@@ -63,7 +70,8 @@ func serve(ctx context.Context, io stdio, cfg *config.Config) error {
 	}
 	s := &server{log: log, cfg: cfg, members: []memberSpec{spec}}
 	s.ready = func() {
-		log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir)
+		log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
+			"tls", spec.certs != nil)
 		if err := notifyReady(); err != nil {
 			log.Warn("couldn't tell systemd that the service is ready", "error", err)
 		}

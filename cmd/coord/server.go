@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"os/signal"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/certs"
 	"github.com/coord-kv/coord/internal/config"
 	"github.com/coord-kv/coord/internal/dns"
 	"github.com/coord-kv/coord/internal/gcpace"
@@ -35,6 +38,8 @@ type memberSpec struct {
 	name, dir string
 	memory    bool
 	listen    string       // address for clients
+	plain     string       // second address for clients, without TLS; "" for none
+	certs     *certs.Store // nil without TLS
 	dns       string       // address for DNS; "" for none
 	peers     net.Listener // for other members; nil if there are none
 	list      []peer.Member
@@ -43,6 +48,9 @@ type memberSpec struct {
 // run serves until ctx ends. Then the front ends refuse new requests, the leadership is handed over, requests in
 // progress are finished, and the members stop.
 func (s *server) run(ctx context.Context) error {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	s.limitConns()
 	var running []*running
 	for _, spec := range s.members {
@@ -61,7 +69,11 @@ func (s *server) run(ctx context.Context) error {
 	g.Go(func() error { gcpace.Run(life); return nil })
 	for _, r := range running {
 		g.Go(func() error { return r.member.Run(life) })
+		if r.certs != nil {
+			g.Go(func() error { r.certs.Run(life); return nil })
+		}
 	}
+	g.Go(func() error { reloadOn(life, hangups, running); return nil })
 	g.Go(func() error {
 		defer stop()
 		return s.serveFrontends(ctx, life, running)
@@ -70,6 +82,20 @@ func (s *server) run(ctx context.Context) error {
 		s.ready()
 	}
 	return explain(g.Wait())
+}
+
+// reloadOn reloads the members after each signal, until ctx ends.
+func reloadOn(ctx context.Context, signals <-chan os.Signal, all []*running) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-signals:
+			for _, r := range all {
+				r.reload()
+			}
+		}
+	}
 }
 
 // limitConns reduces the number of connections, so that enough open files are left for the members themselves.
@@ -94,7 +120,10 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 	defer stopServing()
 	var g errgroup.Group
 	for _, r := range all {
-		g.Go(func() error { return r.http.Serve(serving, r.listener) })
+		g.Go(func() error { return r.serve(serving) })
+		if r.plain != nil {
+			g.Go(func() error { return r.http.Serve(serving, r.plain) })
+		}
 		if r.dns != nil {
 			g.Go(func() error { return r.dns.Run(serving) })
 		}
@@ -126,7 +155,23 @@ type running struct {
 	member   *member.Member
 	http     *api.Server
 	listener net.Listener
-	dns      *dns.Server // nil if there is none
+	dns      *dns.Server  // nil if there is none
+	plain    net.Listener // nil without plain-listen
+	certs    *certs.Store // nil without TLS
+}
+
+func (r *running) serve(ctx context.Context) error {
+	if r.certs != nil {
+		return r.http.ServeTLS(ctx, r.listener, r.certs.HTTPS())
+	}
+	return r.http.Serve(ctx, r.listener)
+}
+
+// reload opens the files again that an operator may have replaced. It is called on SIGHUP.
+func (r *running) reload() {
+	if r.certs != nil {
+		r.certs.Reload()
+	}
 }
 
 func (s *server) open(spec memberSpec) (*running, error) {
@@ -147,13 +192,20 @@ func (s *server) open(spec memberSpec) (*running, error) {
 	http, err := api.New(api.Config{
 		Backend: m, Name: spec.name, Version: buildVersion(), Logger: log, Metrics: metrics,
 		AllowedHosts: s.cfg.AllowHosts, AllowedOrigins: s.cfg.AllowOrigins, Super: s.cfg.Super, Limits: s.cfg.Limits,
-		Settings: s.settings(spec),
+		Settings:   s.settings(spec),
+		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
 	})
 	if err != nil {
 		ln.Close()
 		return nil, errors.Join(err, m.Close())
 	}
-	r := &running{member: m, http: http, listener: ln}
+	r := &running{member: m, http: http, listener: ln, certs: spec.certs}
+	if spec.plain != "" {
+		if r.plain, err = net.Listen("tcp", spec.plain); err != nil {
+			r.close()
+			return nil, fmt.Errorf("couldn't listen for clients without TLS: %w", err)
+		}
+	}
 	if spec.dns != "" {
 		r.dns, err = dns.Listen(spec.dns, dns.Config{Source: m, Logger: log, Observe: metrics.DNSQueryDone})
 		if err != nil {
@@ -188,6 +240,7 @@ func (s *server) memberConfig(spec memberSpec, log *slog.Logger, metrics *api.Me
 			Tick: s.cfg.Tick, ElectionTicks: s.cfg.ElectionTicks(), MinFreeSpace: s.cfg.SpaceMark, RequestTimeout: s.cfg.Limits.RequestTimeout,
 			RaiseAfter: s.cfg.RaiseLevelAfter, MaxData: s.maxData(),
 		},
+		TLS:  peer.TLS{Certs: spec.certs, Optional: s.cfg.PlainPeers()},
 		Disk: storage.Options{SegmentBytes: s.cfg.SegmentBytes},
 	}
 	if spec.memory {
@@ -203,6 +256,9 @@ func (s *server) maxData() int64 {
 
 func (r *running) close() {
 	r.listener.Close()
+	if r.plain != nil {
+		r.plain.Close()
+	}
 	if r.dns != nil {
 		r.dns.Close()
 	}

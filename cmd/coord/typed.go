@@ -127,7 +127,7 @@ func (l typedLine) sameService(c *cobra.Command, next string) string {
 	}
 	flags := ""
 	l.argument(c, len(l), func(f *pflag.Flag, value string) {
-		if f.Name == "endpoints" || f.Name == "context" || f.Name == "user" {
+		if f.Name == "endpoints" || f.Name == "context" || f.Name == "user" || isTLSFlag(f.Name) {
 			flags += " --" + f.Name + " " + pasteable(value)
 		}
 	})

@@ -329,7 +329,7 @@ func (w *wrapFlags) acquire(
 func notReached(err error, what string) error {
 	out := clientFailed(err, "%s", what).(*exitError)
 	if errors.Is(err, context.DeadlineExceeded) {
-		out.next = noServerHint
+		out.next = unreachableHint(out.why)
 	}
 	return out
 }

@@ -189,3 +189,10 @@ groups:
         annotations:
           summary: "The self-check {{ $labels.check }} of {{ $labels.job }} has failed."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinvariantviolated
+      - alert: CoordCertificateExpiring
+        expr: >-
+          (coord_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} expires within 14 days, or has expired."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring

@@ -328,3 +328,17 @@ tests:
             exp_annotations:
               summary: "10% of the requests to coord fail for reasons of the service."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
+  - name: a certificate expires in 14 days and 10 minutes, and a member has no TLS
+    interval: 1m
+    input_series:
+      - {series: 'coord_tls_certificate_expiry_timestamp_seconds{job="coord", instance="n1"}', values: "1210200+0x20"}
+      - {series: 'coord_tls_certificate_expiry_timestamp_seconds{job="plain", instance="n2"}', values: "0+0x20"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: CoordCertificateExpiring, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoordCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord, instance: n1}
+            exp_annotations:
+              summary: "The TLS certificate of n1 expires within 14 days, or has expired."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring

@@ -37,6 +37,11 @@ type Config struct {
 	DNSListen  string        // empty if DNS is off
 	Cluster    []peer.Member // empty for a single member; the ids aren't set
 
+	TLSDir      string // empty without TLS
+	TLSPeers    string // required or optional
+	PlainListen string // empty if there is no second address for clients
+	Insecure    bool
+
 	AllowHosts   []string
 	AllowOrigins []string
 	Super        string
@@ -62,7 +67,7 @@ type Config struct {
 func New() *Config {
 	return &Config{
 		Listen: endpoint.Default.Authority(), PeerListen: "127.0.0.1:7071",
-		LogLevel: "info", LogFormat: "text",
+		LogLevel: "info", LogFormat: "text", TLSPeers: "required",
 		Tick: replica.DefaultTick, ElectionTimeout: replica.DefaultElectionTicks * replica.DefaultTick,
 		HandOverTimeout: 5 * time.Second,
 		RaiseLevelAfter: replica.DefaultRaiseAfter,
@@ -97,6 +102,7 @@ func (c *Config) Options() []Option {
 				"log was truncated. Acknowledged writes may be lost: use it only if another voter is permanently gone"},
 		},
 		group("The member", c.memberOptions()),
+		group("TLS", c.tlsOptions()),
 		group("Access", c.accessOptions()),
 		group("Time", c.timeOptions()),
 		group("Disk and history", c.diskOptions()),
@@ -108,7 +114,7 @@ func (c *Config) memberOptions() []Option {
 	return []Option{
 		option("name", "this member's name in the cluster list; optional for a single member", name{&c.Name}),
 		option("data-dir", "directory that only this member uses; created if missing; required", path{&c.DataDir}),
-		option("listen", "address for clients (HTTP)", address{&c.Listen}),
+		option("listen", "address for clients (HTTP, or HTTPS with tls-dir)", address{&c.Listen}),
 		option("peer-listen", "address for the other members", address{&c.PeerListen}),
 		option("dns-listen", "address for DNS over UDP and TCP (default: no DNS)", address{&c.DNSListen}),
 		option("cluster", "all members as name=host:port, with their peer addresses, separated by commas; optional for a "+

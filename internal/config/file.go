@@ -222,7 +222,7 @@ func scalar(o Option, n *yaml.Node) (string, error) {
 		return "", errors.New("has an element that is not a single value")
 	case n.Tag == "!!null":
 		return "", errors.New("has no value; for the default, remove the key")
-	case n.Tag == "!!str", kind == "int":
+	case n.Tag == "!!str", kind == "int", kind == "bool":
 		return n.Value, nil
 	case n.Tag == "!!int" && (kind == "duration" || kind == "size"):
 		return n.Value, nil // the type asks for the unit

@@ -51,6 +51,9 @@ func (c *Config) Load(flags *pflag.FlagSet, env func(string) (string, bool)) err
 		}
 		return e
 	}
+	if err := c.needTLSDir(); err != nil {
+		return err
+	}
 	return c.check()
 }
 
@@ -130,6 +133,7 @@ func (c *Config) check() error {
 	if c.Listen == c.PeerListen {
 		add("peer-listen", "%s is also the address for clients (%s); use another one", c.PeerListen, c.origin("listen"))
 	}
+	c.checkTLS(add)
 	if ticks := c.ElectionTimeout / c.Tick; c.ElectionTimeout%c.Tick != 0 || ticks < 5 || ticks > 100 {
 		add("election-timeout", "%s must be 5 to 100 times the tick, %s (%s)", showDuration(c.ElectionTimeout),
 			showDuration(c.Tick), c.origin("tick"))
@@ -154,12 +158,7 @@ func (c *Config) origin(option string) string {
 // cluster allows.
 func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
-	if exposed(c.Listen) {
-		warn("clients connect to %s without encryption: make sure that only trusted machines can reach it", c.Listen)
-	}
-	if exposed(c.PeerListen) && len(c.Cluster) > 1 {
-		warn("members connect to %s without encryption or authentication: make sure that only members can reach it", c.PeerListen)
-	}
+	c.warnOfPlainPorts(warn)
 	if least := 8 * c.ElectionTimeout; least > minSession {
 		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", showDuration(least))
 	}

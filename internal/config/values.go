@@ -44,6 +44,7 @@ type boolean struct{ p *bool }
 
 func (v boolean) String() string { return strconv.FormatBool(*v.p) }
 func (v boolean) Type() string   { return "bool" }
+func (v boolean) bounds() string { return "" }
 func (v boolean) Set(s string) error {
 	b, err := strconv.ParseBool(s)
 	if err != nil {

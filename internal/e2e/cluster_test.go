@@ -53,9 +53,10 @@ const slowest = 2 * time.Minute
 // cluster is a cluster whose members are processes on free ports.
 type cluster struct {
 	t       *testing.T
-	env     []string // of the members, in addition to the environment of this process
-	under   []string // a command that runs each member, such as strace; empty for none. It must end with the member
-	program string   // program for new members; "" for the tested one
+	env     []string       // of the members, in addition to the environment of this process
+	under   []string       // a command that runs each member, such as strace; empty for none. It must end with the member
+	program string         // program for new members; "" for the tested one
+	prepare func(*process) // changes a new member before its start; may be nil
 	members []*process
 }
 
@@ -65,7 +66,9 @@ type process struct {
 	program     string // "" for the tested one
 	http, peers string
 	list        string
-	files       int // limit of open files; 0 for that of this process
+	flags       []string     // further flags of coord serve
+	https       *http.Client // nil without TLS
+	files       int          // limit of open files; 0 for that of this process
 	log         *bytes.Buffer
 	cmd         *exec.Cmd
 }
@@ -99,6 +102,9 @@ func (c *cluster) startMembers(t *testing.T, n int) *cluster {
 // add adds a member, but doesn't start it. Unless it gets a list of members, it is a cluster of its own.
 func (c *cluster) add(t *testing.T) *process {
 	p := &process{name: fmt.Sprintf("n%d", len(c.members)+1), program: c.program, http: freeAddr(t), peers: freeAddr(t), log: new(bytes.Buffer)}
+	if c.prepare != nil {
+		c.prepare(p)
+	}
 	p.dir, p.list = filepath.Join(t.TempDir(), p.name), p.name+"="+p.peers
 	c.members = append(c.members, p)
 	return p
@@ -121,6 +127,7 @@ func freeAddr(t *testing.T) string {
 func (c *cluster) start(p *process) {
 	args := []string{cmp.Or(p.program, binary), "serve", "--name", p.name, "--data-dir", p.dir, "--listen", p.http,
 		"--peer-listen", p.peers, "--cluster", p.list, "--log-level", "info"}
+	args = append(args, p.flags...)
 	if p.files > 0 {
 		args = append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, p.files), "sh"}, args...)
 	}
@@ -201,14 +208,18 @@ func (p *process) insist(ctx context.Context, method, path, body string, header 
 
 // do sends one request. It returns the code 0 if there was no answer.
 func (p *process) do(ctx context.Context, method, path, body string, header map[string]string) (int, string, http.Header) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.http+path, strings.NewReader(body))
+	scheme, client := "http://", http.DefaultClient
+	if p.https != nil {
+		scheme, client = "https://", p.https
+	}
+	req, err := http.NewRequestWithContext(ctx, method, scheme+p.http+path, strings.NewReader(body))
 	if err != nil {
 		panic(err)
 	}
 	for k, v := range header {
 		req.Header.Set(k, v)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return 0, err.Error(), nil
 	}

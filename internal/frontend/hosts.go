@@ -10,6 +10,7 @@ import (
 type hostList struct {
 	any   bool
 	names map[string]bool
+	also  func(name string) bool // may be nil
 }
 
 func newHostList(names []string) hostList {
@@ -29,8 +30,11 @@ func (f *Frontend) AllowsHost(host string) bool {
 		return true
 	}
 	name := HostName(host)
-	return name == "" || isLocalhost(name) || f.hosts.names[name] || isAddress(name)
+	return name == "" || isLocalhost(name) || f.hosts.names[name] || isAddress(name) || f.hosts.also != nil && f.hosts.also(name)
 }
+
+// AllowHostsBy also allows the names for which allowed returns true. Call it before the first request.
+func (f *Frontend) AllowHostsBy(allowed func(name string) bool) { f.hosts.also = allowed }
 
 // IsLoopback reports whether a host, which may have a port, is localhost, a loopback address or empty.
 func IsLoopback(host string) bool {

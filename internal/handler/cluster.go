@@ -18,7 +18,7 @@ func ShowCluster(st *op.Status) (*spec.Status, error) {
 		LogBytes: st.LogBytes, CheckpointBytes: st.CheckpointBytes, CheckpointIndex: st.CheckpointIndex,
 		FreeBytes: st.FreeBytes, ReadOnly: st.ReadOnly,
 		Pending: st.Pending, PendingBytes: st.PendingBytes, LeaderChanges: st.LeaderChanges, Sessions: st.Sessions,
-		Uptime: spec.Duration(st.Uptime),
+		Uptime: spec.Duration(st.Uptime), CertificateExpires: st.CertificateExpires,
 	}
 	if st.Staleness >= 0 {
 		out.Staleness = (*spec.Duration)(&st.Staleness)

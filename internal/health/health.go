@@ -10,6 +10,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/coord-kv/coord/op"
 )
 
 // Verdict says how a cluster is. Its value is the exit code of coord status.
@@ -73,6 +76,8 @@ type Member struct {
 	Lag      uint64 `json:"lag" doc:"log entries that it is behind the leader"`
 	Version  string `json:"version,omitempty" doc:"the release that it runs"`
 	Learner  bool   `json:"learner,omitempty"`
+
+	CertificateExpires op.Time `json:"certificate_expires,omitzero" doc:"when its TLS certificate expires; only the member itself reports it"`
 }
 
 // Silent is an endpoint that doesn't answer while others do.
@@ -87,6 +92,7 @@ func Judge(reports []*Report, silent []Silent) *Report {
 	r := &Report{Members: []Member{}}
 	r.merge(reports, silent)
 	r.judge(reports)
+	r.checkCertificates(time.Now())
 	return r
 }
 

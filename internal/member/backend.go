@@ -87,6 +87,9 @@ func (m *Member) Status() op.Status {
 	}
 	s.Cluster = m.intro.Load().Cluster
 	s.Name, s.Uptime, s.OverQuota = m.cfg.Name, time.Since(m.began), int(m.overQuota.Load())
+	if c := m.cfg.TLS.Certs; c != nil {
+		s.CertificateExpires = op.Time(c.Expires().UnixMilli())
+	}
 	st := m.store.Stats()
 	s.LogWritten = st.Log.Written
 	s.LogBytes, s.CheckpointBytes, s.FreeBytes = st.Log.Bytes, st.Checkpoint, free(m.store)

@@ -39,6 +39,7 @@ type Config struct {
 	Members  []peer.Member // the complete list, including this member; ids are ignored
 	Listener net.Listener  // for the other members; Run closes it; a single member needs none
 	Dial     peer.Dial     // connects to other members; default: over TCP
+	TLS      peer.TLS      // between members; default: none
 	Logger   *slog.Logger
 	Observe  Observer // may be nil
 
@@ -133,6 +134,7 @@ func (m *Member) prepare() (err error) {
 		NameOf:       m.nameOf,
 		Logger:       m.log,
 		Dial:         m.cfg.Dial,
+		TLS:          m.cfg.TLS,
 
 		RoundTrip: m.roundTrip,
 	})
@@ -312,7 +314,7 @@ func (m *Member) join(ctx context.Context) (first bool, err error) {
 	id := m.recovered.Identity
 	if first = id.ClusterID == 0; first {
 		roster, err := peer.Bootstrap(ctx, peer.BootstrapConfig{
-			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, Logger: m.log, Dial: m.cfg.Dial,
+			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, Logger: m.log, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
 			Announce: func(in peer.PeerInfo) { m.intro.Store(&in) },
 			Waiting:  func(w peer.Wait) { m.waiting.Store(&w) },
 		})

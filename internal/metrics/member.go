@@ -87,6 +87,8 @@ func (c *collector) describeStatus() {
 	gauge("watch_history_bytes", "Bytes of the events kept for resuming watches, packed.", func(s *op.Status) float64 { return float64(s.History.Bytes) })
 	gauge("watches_behind", "Watches that have not been sent everything yet.", func(s *op.Status) float64 { return float64(s.History.Behind) })
 	gauge("ready", "1 if this member serves, else 0.", func(s *op.Status) float64 { return truth(s.Ready) })
+	gauge("tls_certificate_expiry_timestamp_seconds", "Unix time at which the member's certificate or its CA expires; 0 without TLS.",
+		func(s *op.Status) float64 { return float64(s.CertificateExpires / 1000) })
 	counter := func(name, help string, of func(*op.Status) uint64) {
 		c.status = append(c.status, statusMetric{
 			desc(name, help), prometheus.CounterValue, func(s *op.Status) float64 { return float64(of(s)) },

@@ -33,6 +33,7 @@ type Metrics struct {
 	reads       *prometheus.CounterVec
 	staleness   *prometheus.HistogramVec
 	connections *prometheus.GaugeVec
+	byTLS       *prometheus.GaugeVec
 
 	watches       *prometheus.GaugeVec
 	watchEvents   *prometheus.CounterVec
@@ -108,6 +109,9 @@ func (m *Metrics) makeRequests() {
 		m.inFlight.WithLabelValues(string(t))
 		m.connections.WithLabelValues(string(t))
 	}
+	m.byTLS = m.gauges("client_connections", "Open client connections, by whether they use TLS (yes or no).", "tls")
+	m.AddConnections(false, 0)
+	m.AddConnections(true, 0)
 	m.fenced = m.counter("fencing_rejections_total", "Writes refused because their fencing token was stale.")
 	m.authFailures = preset(m.counters("auth_failures_total", "Authentication and authorization failures.", "reason"),
 		"bad_credentials", "bad_session_secret", "bad_hello", "denied")
@@ -212,6 +216,15 @@ func (m *Metrics) AuthFailed(reason string) { m.authFailures.WithLabelValues(rea
 // Connections sets the number of open connections.
 func (m *Metrics) Connections(t Transport, n int) {
 	m.connections.WithLabelValues(string(t)).Set(float64(n))
+}
+
+// AddConnections changes the number of open connections with or without TLS.
+func (m *Metrics) AddConnections(tls bool, n int) {
+	label := "no"
+	if tls {
+		label = "yes"
+	}
+	m.byTLS.WithLabelValues(label).Add(float64(n))
 }
 
 // ReadDone counts a read that was served from a view.
