@@ -37,6 +37,9 @@ func Ask[In, Out any](ctx context.Context, c *Client, r spec.Route[In, Out], in 
 		return nil, nil, err
 	}
 	out := new(Out)
+	if _, notJSON := any(out).(*spec.None); notJSON {
+		return out, a, nil
+	}
 	if err := json.Unmarshal(a.Body, out); err != nil {
 		return nil, nil, &Error{Code: op.Unsupported, Outcome: Unknown, Detail: fmt.Sprintf("the answer is not one of coord: %v", err)}
 	}
@@ -46,7 +49,8 @@ func Ask[In, Out any](ctx context.Context, c *Client, r spec.Route[In, Out], in 
 // newRequest returns the request for a route with the parameters of the structure in.
 func newRequest(i *spec.Info, in reflect.Value) *Request {
 	var args []string
-	q, body := url.Values{}, map[string]any{}
+	var body []spec.Field
+	q := url.Values{}
 	if i.Switch != "" {
 		q.Set(i.Switch, "")
 	}
@@ -55,11 +59,9 @@ func newRequest(i *spec.Info, in reflect.Value) *Request {
 		switch {
 		case f.Arg > 0:
 			args = append(args, v.String())
-		case v.IsZero() && !f.Required:
 		case f.Tag.Get("in") == "body":
-			name, value := member(f.Name, v.Interface())
-			body[name] = value
-		default:
+			body = append(body, f)
+		case isSent(&f, v):
 			q[f.Name] = texts(v)
 		}
 	}
@@ -67,9 +69,26 @@ func newRequest(i *spec.Info, in reflect.Value) *Request {
 	if x, ok := in.Addr().Interface().(interface{ Body() *[]byte }); ok {
 		r.Body = *x.Body()
 	} else if len(body) > 0 {
-		r.Body, _ = json.Marshal(body) // can't fail: the values are plain
+		r.Body, _ = json.Marshal(jsonObject(body, in)) // can't fail: the values are plain
 	}
 	return r
+}
+
+// isSent reports whether a request has a parameter with this value.
+func isSent(f *spec.Field, v reflect.Value) bool {
+	return !v.IsZero() || f.Required && v.Kind() != reflect.Pointer
+}
+
+// jsonObject returns parameters of the structure in as a JSON object.
+func jsonObject(fields []spec.Field, in reflect.Value) map[string]any {
+	object := map[string]any{}
+	for _, f := range fields {
+		if v := in.FieldByIndex(f.Index); isSent(&f, v) {
+			name, value := member(f.Name, v.Interface())
+			object[name] = value
+		}
+	}
+	return object
 }
 
 // member returns the name and value of a parameter in a JSON body.
@@ -77,6 +96,14 @@ func member(name string, v any) (string, any) {
 	switch x := v.(type) {
 	case time.Duration:
 		return name, x.String()
+	case []spec.Operation:
+		list := make([]map[string]any, len(x))
+		for i, o := range x {
+			in := reflect.ValueOf(o).Elem()
+			list[i] = jsonObject(spec.Fields(in.Type()), in)
+			list[i]["op"] = spec.Verb(o)
+		}
+		return name, list
 	case []byte:
 		if !utf8.Valid(x) {
 			return name + "_base64", x
@@ -94,8 +121,10 @@ func texts(v reflect.Value) []string {
 	switch x := v.Interface().(type) {
 	case []string:
 		return x
-	case bool: // true, because newRequest leaves out false
-		return []string{""}
+	case bool:
+		if x {
+			return []string{""}
+		}
 	}
 	return []string{fmt.Sprint(v.Interface())}
 }

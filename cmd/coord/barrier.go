@@ -13,7 +13,6 @@ import (
 	"github.com/coord-kv/coord/coord/barrier"
 	"github.com/coord-kv/coord/internal/child"
 	"github.com/coord-kv/coord/internal/errcode"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -138,7 +137,7 @@ func moveBarrier(g *globals, verb, short string, closed bool) *cobra.Command {
 			if closed {
 				r = spec.CloseBarrier
 			}
-			_, answer, err := httpapi.Ask(ctx, a.Client, r, &spec.Named{Name: args[0]})
+			_, answer, err := coord.Ask(ctx, a.Client, r, &spec.Named{Name: args[0]})
 			if err != nil {
 				return failed(err, "%s barrier %q", verb, args[0])
 			}
@@ -172,7 +171,7 @@ func showBarrier(g *globals) *cobra.Command {
 		Example: "  coord barriers show upgrade",
 		Args:    aName("barrier", 0),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			b, answer, err := httpapi.Ask(ctx, a.Client, spec.AwaitBarrier, &spec.AwaitNamed{Named: spec.Named{Name: args[0]}})
+			b, answer, err := coord.Ask(ctx, a.Client, spec.AwaitBarrier, &spec.AwaitNamed{Named: spec.Named{Name: args[0]}})
 			if err != nil {
 				return failed(err, "read barrier %q", args[0])
 			}
@@ -286,7 +285,7 @@ Exit code 4: it is set to another number.`,
 			if err != nil {
 				return err
 			}
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.SetLatch, &spec.LatchCount{Named: spec.Named{Name: args[0]}, Count: n})
+			l, answer, err := coord.Ask(ctx, a.Client, spec.SetLatch, &spec.LatchCount{Named: spec.Named{Name: args[0]}, Count: n})
 			if err != nil {
 				return withNextStep(failed(err, "set latch %q", args[0]), proposal("latch show", args[0]), op.NodeExists)
 			}
@@ -309,7 +308,7 @@ Exit code 3: the latch is not set.`,
 		Args:    aName("latch", 0),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
 			in.Name = args[0]
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.CountDown, &in)
+			l, answer, err := coord.Ask(ctx, a.Client, spec.CountDown, &in)
 			if err != nil {
 				return withNextStep(failed(err, "count latch %q down", args[0]), "set it first, such as: "+proposal("latch set", args[0], "3"), op.NoNode)
 			}
@@ -328,7 +327,7 @@ func showLatch(g *globals) *cobra.Command {
 		Example: "  coord latch show loaded",
 		Args:    aName("latch", 0),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.AwaitLatch, &spec.AwaitNamed{Named: spec.Named{Name: args[0]}})
+			l, answer, err := coord.Ask(ctx, a.Client, spec.AwaitLatch, &spec.AwaitNamed{Named: spec.Named{Name: args[0]}})
 			if err != nil {
 				return withNextStep(failed(err, "show latch %q", args[0]), "set it first, such as: "+proposal("latch set", args[0], "3"), op.NoNode)
 			}

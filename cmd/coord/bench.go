@@ -257,14 +257,13 @@ func (b *bench) read(ctx context.Context) (*tally, error) {
 
 // freshness returns the read option for --consistency.
 func (b *bench) freshness() coord.ReadOption {
-	o := b.globals.read()
-	switch o.Consistency {
+	switch b.globals.consistency {
 	case op.Eventual.String():
 		return coord.Eventual()
 	case op.Sequential.String():
 		return coord.Sequential()
 	}
-	if text, ok := strings.CutPrefix(o.Consistency, op.Bounded.String()+"; max="); ok {
+	if text, ok := strings.CutPrefix(b.globals.consistency, op.Bounded.String()+"; max="); ok {
 		oldest, _ := time.ParseDuration(text) // prepare has checked it
 		return coord.Bounded(oldest)
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/endpoint"
 	"github.com/coord-kv/coord/internal/errcode"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -94,7 +93,7 @@ func (g *globals) prepare(c *cobra.Command) error {
 		return usageError(c, err)
 	}
 	if _, set := os.LookupEnv("COORD_PASSWORD"); g.user != "" && g.password == "" && !set {
-		g.note("COORD_PASSWORD is not set: %s comes with an empty password", plain(g.user)) // who is another one than with a password
+		g.note("COORD_PASSWORD is not set: %s comes with an empty password", plain(g.user)) // a different identity
 	}
 	return nil
 }
@@ -135,21 +134,17 @@ func (g *globals) check(c *cobra.Command) error {
 	return nil
 }
 
-// read returns the requested consistency of reads.
-func (g *globals) read() httpapi.Read {
-	return httpapi.Read{Consistency: g.consistency, MinZxid: op.Zxid(g.minZxid)}
-}
-
-// client returns an HTTP client for the endpoints.
-func (g *globals) client(c *cobra.Command) (*httpapi.Client, error) {
+// client returns a client that hasn't connected yet. It replaces the endpoints with their URLs, each once.
+func (g *globals) client(c *cobra.Command) (*coord.Client, error) {
 	endpoints, err := checkEndpoints(c, g.endpoints)
 	if err != nil {
 		return nil, err
 	}
-	return httpapi.New(endpoints, g.options()...)
+	g.endpoints = endpoints
+	return coord.New(append(g.options(), coord.WithEndpoints(endpoints...))...)
 }
 
-// dial returns a Go client for the endpoints.
+// dial returns a client that is connected to a member.
 func (g *globals) dial(ctx context.Context, opts ...coord.Option) (*coord.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
@@ -207,9 +202,9 @@ func (g *globals) note(format string, args ...any) {
 // invocation is one run of a command: its flags, a client and the output.
 type invocation struct {
 	*globals
-	*httpapi.Client
-	c   *cobra.Command
-	out *printer
+	Client *coord.Client
+	c      *cobra.Command
+	out    *printer
 }
 
 // askFunc runs a command that needs a service.
@@ -271,7 +266,7 @@ func (a *invocation) topMissing(path string) string {
 	ctx, cancel := context.WithTimeout(a.c.Context(), a.timeout)
 	defer cancel()
 	for up := op.Parent(path); up != op.Root && up != ""; up = op.Parent(up) {
-		if _, err := a.Get(ctx, up, httpapi.Read{}); !errors.Is(err, &op.Error{Code: op.NoNode}) {
+		if _, _, err := a.readNode(ctx, up); !errors.Is(err, &op.Error{Code: op.NoNode}) {
 			break
 		}
 		path = up

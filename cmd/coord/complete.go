@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -32,8 +34,8 @@ func (g *globals) completePath(c *cobra.Command, args []string, typed string) ([
 	if i := strings.LastIndexByte(typed, '/'); i > 0 {
 		dir = typed[:i]
 	}
-	fast := httpapi.Read{Consistency: op.Eventual.String()}
-	l, err := cl.Children(ctx, dir, false, httpapi.Page{Limit: completionNames}, fast)
+	in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: dir}, NodePage: spec.NodePage{Limit: completionNames}}
+	l, _, err := coord.Ask(ctx, cl, spec.ReadChildren, in, http.Header{"Coord-Consistency": {op.Eventual.String()}})
 	if err != nil {
 		return nil, how
 	}

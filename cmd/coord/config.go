@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"os/user"
 	"slices"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/internal/settings"
 	"github.com/coord-kv/coord/internal/suggest"
 )
@@ -62,7 +62,7 @@ func configLs(g *globals) *cobra.Command {
 		Example: "  coord config ls",
 		Args:    noArgs,
 		RunE: g.asks(func(ctx context.Context, a *invocation, _ []string) error {
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.read())
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.read())
 			if err != nil {
 				return failed(err, "list the configurations")
 			}
@@ -98,7 +98,7 @@ code, so store the assignments in a variable first, as in the example.`,
 		Annotations: map[string]string{outputs: "env,yaml"},
 		Args:        appArgs(0, 1, ""),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			x, err := a.AppConfig(ctx, args[0], number, a.read())
+			x, err := a.readConfig(ctx, args[0], spec.AppVersion{Version: number}, a.read())
 			if err != nil {
 				return failed(err, "get the configuration of %s", args[0])
 			}
@@ -133,7 +133,7 @@ code, so store the assignments in a variable first, as in the example.`,
 }
 
 // unwritten reports whether x is the answer for an application without a configuration.
-func unwritten(x *httpapi.AppConfig) bool { return x.Version == 0 && len(x.Values) == 0 }
+func unwritten(x *appConfig) bool { return x.Version == 0 && len(x.Values) == 0 }
 
 // noConfig returns the error if there is no configuration. The name may be misspelt, so it looks for similar ones.
 func (a *invocation) noConfig(ctx context.Context, app, what string) error {
@@ -141,7 +141,7 @@ func (a *invocation) noConfig(ctx context.Context, app, what string) error {
 		code: exitNotFound, err: fmt.Errorf("there is no %s of %s", what, app), why: "nobody has written one",
 		next: "coord config ls",
 	}
-	if l, _, err := httpapi.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.read()); err == nil {
+	if l, _, err := coord.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.read()); err == nil {
 		if meant := suggest.Nearest(app, l.Apps); meant != "" {
 			e.why += "; did you mean " + plain(meant) + "?"
 		}
@@ -149,7 +149,7 @@ func (a *invocation) noConfig(ctx context.Context, app, what string) error {
 	return e
 }
 
-func (a *invocation) printConfig(x *httpapi.AppConfig) error {
+func (a *invocation) printConfig(x *appConfig) error {
 	switch a.output {
 	case "json":
 		if x.Body == nil {
@@ -204,8 +204,8 @@ func (o *committing) addTo(c *cobra.Command) {
 // set changes values. With merge, other keys keep their values.
 func (o *committing) set(ctx context.Context, a *invocation, app string, values map[string]*string, merge bool) error {
 	in := &spec.ConfigChange{AppName: spec.AppName{App: app}, Merge: merge, Values: values, ConfigAuthor: o.by(a)}
-	return o.commit(ctx, a, app, func(w httpapi.Write) (*spec.ConfigVersion, *coord.Answer, error) {
-		return httpapi.Ask(ctx, a.Client, spec.PutConfig, in, w)
+	return o.commit(ctx, a, app, func(w writeOptions) (*spec.ConfigVersion, *coord.Answer, error) {
+		return coord.Ask(ctx, a.Client, spec.PutConfig, in, w.header())
 	})
 }
 
@@ -215,11 +215,11 @@ func (o *committing) by(a *invocation) spec.ConfigAuthor {
 
 // commit makes a new version and prints it.
 func (o *committing) commit(
-	ctx context.Context, a *invocation, app string, change func(httpapi.Write) (*spec.ConfigVersion, *coord.Answer, error),
+	ctx context.Context, a *invocation, app string, change func(writeOptions) (*spec.ConfigVersion, *coord.Answer, error),
 ) error {
 	w, before := o.write(a.c), int64(-1) // unknown
 	if a.c.Flags().Changed("if-version") {
-		now, err := a.AppConfig(ctx, app, 0, httpapi.Read{})
+		now, err := a.readConfig(ctx, app, spec.AppVersion{})
 		if err != nil {
 			return failed(err, "look at the configuration of %s", app)
 		}
@@ -229,9 +229,9 @@ func (o *committing) commit(
 				why: fmt.Sprintf("version %d%s", now.Version, by(&now.ConfigVersion)), next: proposal("config diff", app),
 			}
 		}
-		w.Version, w.IfMatch, w.Absent, before = nil, now.ETag(), now.ETag() == "", now.Version
+		w.IfMatch, w.Absent, before = now.etag(), now.etag() == "", now.Version
 	} else if a.output != "json" && !a.quiet {
-		if now, err := a.AppConfig(ctx, app, 0, httpapi.Read{}); err == nil {
+		if now, err := a.readConfig(ctx, app, spec.AppVersion{}); err == nil {
 			before = now.Version
 		}
 	}
@@ -356,7 +356,7 @@ func configHistory(g *globals) *cobra.Command {
 			if len(args) == 2 {
 				key = args[1]
 			}
-			h, answer, err := httpapi.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: args[0]}, Key: given(key)}, a.read())
+			h, answer, err := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: args[0]}, Key: given(key)}, a.read())
 			if err != nil {
 				return failed(err, "list the versions of %s", args[0])
 			}
@@ -413,7 +413,7 @@ func versionArg(c *cobra.Command, s string) (int64, error) {
 
 // previous returns the version before the current one.
 func (a *invocation) previous(ctx context.Context, app string) (int64, error) {
-	h, _, err := httpapi.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: app}})
+	h, _, err := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: app}})
 	if err != nil {
 		return 0, failed(err, "list the versions of %s", app)
 	}
@@ -451,12 +451,31 @@ Exit code 3: the version is no longer stored.`,
 				return err
 			}
 			in := &spec.ConfigRollback{AppName: spec.AppName{App: args[0]}, Version: n, Keys: keys, ConfigAuthor: o.by(a)}
-			return o.commit(ctx, a, args[0], func(w httpapi.Write) (*spec.ConfigVersion, *coord.Answer, error) {
-				return httpapi.Ask(ctx, a.Client, spec.RollBackConfig, in, w)
+			return o.commit(ctx, a, args[0], func(w writeOptions) (*spec.ConfigVersion, *coord.Answer, error) {
+				return coord.Ask(ctx, a.Client, spec.RollBackConfig, in, w.header())
 			})
 		}),
 	}
 	c.Flags().StringArrayVar(&keys, "key", nil, "key to restore, instead of all; can be repeated")
 	o.addTo(c)
 	return g.command(c)
+}
+
+// appConfig is a configuration at one version, with the answer that contained it.
+type appConfig struct {
+	*coord.Answer
+	*spec.Config
+}
+
+// etag returns the ETag without its quotes; "" if there is no configuration.
+func (c *appConfig) etag() string { return strings.Trim(c.Header.Get("Etag"), `"`) }
+
+// readConfig reads the configuration of an application. which may select a version, or wait for a change.
+func (a *invocation) readConfig(ctx context.Context, app string, which spec.AppVersion, h ...http.Header) (*appConfig, error) {
+	which.App = app
+	x, answer, err := coord.Ask(ctx, a.Client, spec.ReadConfig, &which, h...)
+	if err != nil {
+		return nil, err
+	}
+	return &appConfig{answer, x}, nil
 }

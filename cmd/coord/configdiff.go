@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/config"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/internal/settings"
 	"github.com/coord-kv/coord/op"
 )
@@ -34,9 +34,9 @@ and FROM to the one before it. An argument that is a number is a version.`,
 				}
 			}
 			app := spec.AppName{App: args[0]}
-			d, answer, err := httpapi.Ask(ctx, a.Client, spec.DiffConfig, &spec.AppVersions{AppName: app, From: n[0], To: n[1], Key: given(key)}, a.read())
+			d, answer, err := coord.Ask(ctx, a.Client, spec.DiffConfig, &spec.AppVersions{AppName: app, From: n[0], To: n[1], Key: given(key)}, a.read())
 			if err != nil {
-				if h, _, unread := httpapi.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: app}); unread == nil && len(h.Versions) == 0 {
+				if h, _, unread := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: app}); unread == nil && len(h.Versions) == 0 {
 					return a.noConfig(ctx, args[0], "configuration")
 				}
 				return withNextStep(failed(err, "compare versions of %s", args[0]), proposal("config history", args[0]), op.NoNode)

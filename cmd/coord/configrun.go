@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/child"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/internal/settings"
 	"github.com/coord-kv/coord/internal/userfile"
 )
@@ -237,7 +237,7 @@ func valuesOf(values map[string]string) template.FuncMap {
 }
 
 // make returns the result of a version, without writing it.
-func (s *configRunner) make(x *httpapi.AppConfig) (*outcome, error) {
+func (s *configRunner) make(x *appConfig) (*outcome, error) {
 	out := &outcome{files: map[string][]byte{}}
 	list, err := settings.Variables(x.Values)
 	if err != nil {
@@ -293,7 +293,7 @@ var errRenewed = errors.New("the configuration has changed")
 // run runs the program, and restarts it after changes, until it ends by itself.
 func (s *configRunner) run(ctx context.Context) error {
 	first, cancel := context.WithTimeout(ctx, s.a.timeout)
-	x, err := s.a.AppConfig(first, s.app, 0, s.a.read())
+	x, err := s.a.readConfig(first, s.app, spec.AppVersion{}, s.a.read())
 	cancel()
 	if err != nil {
 		return failed(err, "get the configuration of %s", s.app)
@@ -312,7 +312,7 @@ func (s *configRunner) run(ctx context.Context) error {
 		}
 	}
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
-	changes, ended := make(chan *httpapi.AppConfig), make(chan struct{})
+	changes, ended := make(chan *appConfig), make(chan struct{})
 	go func() {
 		defer close(ended)
 		s.follow(following, x, changes)
@@ -340,7 +340,7 @@ func (s *configRunner) run(ctx context.Context) error {
 }
 
 // written prints a note if the application has no configuration. With --require, that is an error.
-func (s *configRunner) written(ctx context.Context, x *httpapi.AppConfig) error {
+func (s *configRunner) written(ctx context.Context, x *appConfig) error {
 	if !unwritten(x) {
 		return nil
 	}
@@ -355,7 +355,7 @@ func (s *configRunner) written(ctx context.Context, x *httpapi.AppConfig) error 
 	return nil
 }
 
-func (s *configRunner) start(x *httpapi.AppConfig, now *outcome) (*child.Process, error) {
+func (s *configRunner) start(x *appConfig, now *outcome) (*child.Process, error) {
 	return child.Start(child.Command{
 		Args: s.args, Stdin: s.a.io.in, Stdout: s.a.io.out, Stderr: s.a.io.err, Grace: s.grace,
 		Env: append(slices.Clone(now.env), "COORD_CONFIG_APP="+s.app, fmt.Sprintf("COORD_CONFIG_VERSION=%d", x.Version),
@@ -366,9 +366,9 @@ func (s *configRunner) start(x *httpapi.AppConfig, now *outcome) (*child.Process
 // oversee applies changes while the program runs. It returns the applied configuration when the program has ended or
 // was stopped for a restart.
 func (s *configRunner) oversee(
-	p *child.Process, x *httpapi.AppConfig, now *outcome, changes <-chan *httpapi.AppConfig,
-) (*httpapi.AppConfig, *outcome) {
-	var newest *httpapi.AppConfig
+	p *child.Process, x *appConfig, now *outcome, changes <-chan *appConfig,
+) (*appConfig, *outcome) {
+	var newest *appConfig
 	var due <-chan time.Time
 	wait, failure := burst{}, ""
 	for {
@@ -448,7 +448,7 @@ const (
 )
 
 // follow sends each configuration after x, until ctx ends.
-func (s *configRunner) follow(ctx context.Context, x *httpapi.AppConfig, changes chan<- *httpapi.AppConfig) {
+func (s *configRunner) follow(ctx context.Context, x *appConfig, changes chan<- *appConfig) {
 	for reached := true; ctx.Err() == nil; {
 		next, err := s.next(ctx, x, reached)
 		if err != nil {
@@ -466,7 +466,7 @@ func (s *configRunner) follow(ctx context.Context, x *httpapi.AppConfig, changes
 			s.a.note("the configuration of %s can be read again", s.app)
 		}
 		reached = true
-		different := next.ETag() != x.ETag() || !maps.Equal(next.Values, x.Values)
+		different := next.etag() != x.etag() || !maps.Equal(next.Values, x.Values)
 		if different && next.Version == 0 && x.Version > 0 {
 			s.a.note("the configuration of %s was deleted; the last version stays in use", s.app)
 			x.Next = next.Next
@@ -484,12 +484,13 @@ func (s *configRunner) follow(ctx context.Context, x *httpapi.AppConfig, changes
 
 // next waits for a change after x. If the service couldn't be reached before, it reads the current configuration
 // instead, because a different cluster may answer now, whose zxids can't be compared with that of x.
-func (s *configRunner) next(ctx context.Context, x *httpapi.AppConfig, reached bool) (*httpapi.AppConfig, error) {
+func (s *configRunner) next(ctx context.Context, x *appConfig, reached bool) (*appConfig, error) {
 	// The time is for all endpoints together.
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(s.a.endpoints))*(followWait+s.a.timeout))
 	defer cancel()
 	if !reached {
-		return s.a.AppConfig(ctx, s.app, 0, httpapi.Read{})
+		return s.a.readConfig(ctx, s.app, spec.AppVersion{})
 	}
-	return s.a.AwaitConfig(ctx, s.app, x.Next, followWait)
+	poll := spec.Poll{Since: &x.Next, Patience: spec.Patience{Wait: new(followWait)}}
+	return s.a.readConfig(ctx, s.app, spec.AppVersion{Poll: poll})
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -52,7 +51,7 @@ func getCounter(g *globals) *cobra.Command {
 		Example: "  coord counter get hits",
 		Args:    aName("counter", 0),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			v, answer, err := httpapi.Ask(ctx, a.Client, spec.ReadCounter, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.read())
+			v, answer, err := coord.Ask(ctx, a.Client, spec.ReadCounter, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.read())
 			if err != nil {
 				return failed(err, "read counter %q", args[0])
 			}
@@ -80,7 +79,7 @@ Exit code 4: the new value would be outside of --min and --max. Nothing was chan
 				}
 			}
 			in.Name = args[0]
-			v, answer, err := httpapi.Ask(ctx, a.Client, spec.AddToCounter, &in)
+			v, answer, err := coord.Ask(ctx, a.Client, spec.AddToCounter, &in)
 			if err != nil {
 				return withNextStep(failed(err, "add to counter %q", args[0]), proposal("counter get", args[0]), op.PreconditionFailed)
 			}
@@ -109,7 +108,7 @@ func setCounter(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			v, answer, err := httpapi.Ask(ctx, a.Client, spec.SetCounter, &spec.CounterValue{Named: spec.Named{Name: args[0]}, Value: n})
+			v, answer, err := coord.Ask(ctx, a.Client, spec.SetCounter, &spec.CounterValue{Named: spec.Named{Name: args[0]}, Value: n})
 			if err != nil {
 				return failed(err, "set counter %q", args[0])
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -77,7 +77,7 @@ leaders with the reason why each term ended. -o raw prints the leader's value.`,
 		Example: "  coord elections show scheduler",
 		Args:    recipeName("an election"),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			e, answer, err := httpapi.Ask(ctx, a.Client, spec.ReadElection, &spec.ObserveElection{ElectionName: spec.ElectionName{Name: args[0]}}, a.read())
+			e, answer, err := coord.Ask(ctx, a.Client, spec.ReadElection, &spec.ObserveElection{ElectionName: spec.ElectionName{Name: args[0]}}, a.read())
 			if err != nil {
 				return withNextStep(failed(err, "show election %q", args[0]), "coord elections ls", op.NoLock, op.NotHolder)
 			}
@@ -155,11 +155,11 @@ func (a *invocation) nextLeader(ctx context.Context, name string, term op.Zxid, 
 	if !first {
 		wait := observing
 		in.Since, in.Wait = &term, &wait
-		timeout += observing * time.Duration(len(a.Endpoints()))
+		timeout += observing * time.Duration(len(a.endpoints))
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	e, answer, err := httpapi.Ask(limited, a.Client, spec.ReadElection, &in, a.read())
+	e, answer, err := coord.Ask(limited, a.Client, spec.ReadElection, &in, a.read())
 	switch {
 	case first && errors.Is(err, &op.Error{Code: op.NoLock}):
 		return &spec.Election{Election: name}, []byte("{}"), nil
@@ -204,7 +204,7 @@ file that COORD_SESSION_SECRET_FILE names. coord elect sets these variables for 
 				return err
 			}
 			in := spec.ElectionTerm{ElectionName: spec.ElectionName{Name: args[0]}}
-			_, answer, err := httpapi.Ask(ctx, a.Client, spec.Resign, &in, w)
+			_, answer, err := coord.Ask(ctx, a.Client, spec.Resign, &in, w.header())
 			if err != nil {
 				return decided(err, "resign from election %q", args[0])
 			}
@@ -239,7 +239,7 @@ leader. The history shows who has transferred the leadership.`,
 				return err
 			}
 			in.Name, in.By = args[0], cmp.Or(in.By, a.somebody())
-			_, answer, err := httpapi.Ask(ctx, a.Client, spec.TransferElection, &in)
+			_, answer, err := coord.Ask(ctx, a.Client, spec.TransferElection, &in)
 			if err != nil {
 				return decided(err, "transfer election %q", args[0])
 			}

@@ -7,21 +7,22 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/health"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/op"
 )
 
 // examine asks all endpoints for their report at the same time, and merges the reports. The proof of a quorum takes at
 // most a third of the limit, so that there is time left for slow answers.
-func examine(ctx context.Context, cl *httpapi.Client, limit time.Duration) *health.Report {
+func examine(ctx context.Context, g *globals, limit time.Duration) *health.Report {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	endpoints := cl.Endpoints()
+	endpoints := g.endpoints
 	reports, errs := make([]*health.Report, len(endpoints)), make([]error, len(endpoints))
 	var wg sync.WaitGroup
 	for i, e := range endpoints {
-		wg.Go(func() { reports[i], errs[i] = examineEndpoint(ctx, cl, e, limit/3) })
+		wg.Go(func() { reports[i], errs[i] = examineEndpoint(ctx, g, e, limit/3) })
 	}
 	wg.Wait()
 	var answers []*health.Report
@@ -40,12 +41,12 @@ func examine(ctx context.Context, cl *httpapi.Client, limit time.Duration) *heal
 	return r
 }
 
-func examineEndpoint(ctx context.Context, cl *httpapi.Client, endpoint string, wait time.Duration) (*health.Report, error) {
+func examineEndpoint(ctx context.Context, g *globals, endpoint string, wait time.Duration) (*health.Report, error) {
 	asking, cancel := context.WithTimeout(ctx, 2*wait)
 	defer cancel()
-	r, err := cl.Health(asking, endpoint, wait)
+	r, err := askMember(asking, g, endpoint, spec.ShowHealth, &spec.HealthWait{Wait: wait.Truncate(time.Millisecond)})
 	if errors.Is(err, &op.Error{Code: op.Unsupported}) { // as members of the first release answer
-		r, err = examineOldMember(asking, cl, endpoint, wait)
+		r, err = examineOldMember(asking, g, endpoint, wait)
 	}
 	if err != nil {
 		return nil, err
@@ -59,19 +60,21 @@ func examineEndpoint(ctx context.Context, cl *httpapi.Client, endpoint string, w
 }
 
 // examineOldMember makes the report of a member whose release doesn't have /v1/cluster/health.
-func examineOldMember(ctx context.Context, cl *httpapi.Client, endpoint string, wait time.Duration) (*health.Report, error) {
-	c, err := cl.Cluster(ctx, endpoint)
+func examineOldMember(ctx context.Context, g *globals, endpoint string, wait time.Duration) (*health.Report, error) {
+	c, err := askMember(ctx, g, endpoint, spec.ShowCluster, &spec.None{})
 	if err != nil {
 		return nil, err
 	}
 	version := ""
-	if v, err := cl.Version(ctx, endpoint); err == nil {
+	if v, err := askMember(ctx, g, endpoint, spec.ShowVersion, &spec.None{}); err == nil {
 		version = v.Version
 	}
 	r := c.Report(version)
 	probing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if err := cl.Probe(probing, endpoint); err != nil {
+	// A linearizable read of the root proves a quorum, even if it is denied.
+	_, err = askMember(probing, g, endpoint, spec.ReadNode, &spec.NodeRead{})
+	if err != nil && !errors.Is(err, coord.ErrDenied) {
 		r.Unconfirmed = reason(err)
 	}
 	return r, nil
@@ -82,9 +85,9 @@ const pollInterval = 250 * time.Millisecond
 
 // await examines the cluster until it is healthy or ctx ends, and returns the last report. An examination may continue
 // for up to limit after the end of ctx, because an incomplete report would be less useful.
-func await(ctx context.Context, cl *httpapi.Client, limit time.Duration) *health.Report {
+func await(ctx context.Context, g *globals, limit time.Duration) *health.Report {
 	for {
-		r := examine(context.WithoutCancel(ctx), cl, limit)
+		r := examine(context.WithoutCancel(ctx), g, limit)
 		if r.Status == health.Healthy {
 			return r
 		}

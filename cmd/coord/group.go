@@ -11,7 +11,6 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/group"
-	"github.com/coord-kv/coord/internal/httpapi"
 )
 
 func newGroup(g *globals) *cobra.Command {
@@ -108,7 +107,7 @@ disappears from the list after a moment. -o raw prints names or ids.`,
 			if p != (spec.Page{}) {
 				return usageError(a.c, errors.New("--limit and --after are for the list of groups; a group is read as one state"))
 			}
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.ReadGroup, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.read())
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ReadGroup, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.read())
 			if err != nil {
 				return failed(err, "list group %q", args[0])
 			}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 )
 
 func newLimits(g *globals) *cobra.Command {
@@ -33,9 +34,13 @@ to administer the root node.`,
 				a.out.json(l.Body)
 				return nil
 			}
+			var values map[string]json.RawMessage // a newer member may have more limits than spec.Limits
+			if err := json.Unmarshal(l.Body, &values); err != nil {
+				return failed(err, "read the limits")
+			}
 			rows := [][]string{}
-			for _, name := range slices.Sorted(maps.Keys(l.Values)) {
-				rows = append(rows, []string{name, strings.Trim(string(l.Values[name]), `"`)})
+			for _, name := range slices.Sorted(maps.Keys(values)) {
+				rows = append(rows, []string{name, strings.Trim(string(values[name]), `"`)})
 			}
 			a.out.table(rows)
 			return nil
@@ -43,9 +48,10 @@ to administer the root node.`,
 	})
 }
 
-func (a *invocation) limits(ctx context.Context, args []string) (*httpapi.Limits, error) {
+func (a *invocation) limits(ctx context.Context, args []string) (*coord.Answer, error) {
 	if len(args) == 0 {
-		return a.Limits(ctx, a.read())
+		_, answer, err := coord.Ask(ctx, a.Client, spec.ShowLimits, &spec.None{}, a.read())
+		return answer, err
 	}
 	named := map[string]any{}
 	for _, arg := range args {
@@ -65,5 +71,5 @@ func (a *invocation) limits(ctx context.Context, args []string) (*httpapi.Limits
 	if err != nil {
 		return nil, err
 	}
-	return a.SetLimits(ctx, body, httpapi.Write{})
+	return a.sendJSON(ctx, spec.SetLimits.Info, body, writeOptions{})
 }

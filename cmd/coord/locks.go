@@ -15,7 +15,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
@@ -49,7 +48,7 @@ func recipeName(what string) cobra.PositionalArgs {
 // one.
 func allPages[T any](ctx context.Context, a *invocation, r spec.Route[spec.Page, T], next func(*T) string) (pages []*T, bodies [][]byte, err error) {
 	for in := (&spec.Page{}); ; {
-		page, answer, err := httpapi.Ask(ctx, a.Client, r, in, a.read())
+		page, answer, err := coord.Ask(ctx, a.Client, r, in, a.read())
 		if err != nil {
 			return nil, nil, err
 		}
@@ -165,7 +164,7 @@ why each one lost the lock.`,
 		Example: "  coord locks show nightly\n  coord locks show nightly -o json",
 		Args:    recipeName("a lock"),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: args[0]}, a.read())
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: args[0]}, a.read())
 			if err != nil {
 				return failed(err, "show lock %q", args[0])
 			}
@@ -263,7 +262,7 @@ moment: only writes with a fencing token are safe from it. This also ends a lock
 			ctx, cancel := context.WithTimeout(ctx, a.timeout)
 			defer cancel()
 			in.Name, in.By = args[0], cmp.Or(in.By, a.somebody())
-			b, answer, err := httpapi.Ask(ctx, a.Client, spec.BreakLock, &in)
+			b, answer, err := coord.Ask(ctx, a.Client, spec.BreakLock, &in)
 			if err != nil {
 				return withNextStep(failed(err, "break lock %q", args[0]), proposal("locks show", args[0]), op.NotHolder)
 			}
@@ -305,12 +304,12 @@ Exit code 4: the lock is held.`,
 			if err := checkParams(a.c, &in); err != nil {
 				return err
 			}
-			w := httpapi.Write{Session: sessionID(""), Secret: sessionSecret()}
+			w := writeOptions{Session: sessionID(""), Secret: sessionSecret()}
 			// One attempt at each endpoint may take as long as the wait.
-			ctx, cancel := context.WithTimeout(ctx, a.timeout+in.For(0)*time.Duration(len(a.Endpoints())))
+			ctx, cancel := context.WithTimeout(ctx, a.timeout+in.For(0)*time.Duration(len(a.endpoints)))
 			defer cancel()
 			in.Name = args[0]
-			got, answer, err := httpapi.Ask(ctx, a.Client, spec.AcquireLock, &in, w)
+			got, answer, err := coord.Ask(ctx, a.Client, spec.AcquireLock, &in, w.header())
 			if err != nil {
 				return lockHeld(failed(err, "acquire lock %q", args[0]), args[0])
 			}
@@ -361,7 +360,7 @@ func releaseLock(g *globals) *cobra.Command {
 				return err
 			}
 			in.Name = args[0]
-			_, answer, err := httpapi.Ask(ctx, a.Client, spec.ReleaseLock, &in, w)
+			_, answer, err := coord.Ask(ctx, a.Client, spec.ReleaseLock, &in, w.header())
 			if err != nil {
 				return lockHeld(failed(err, "release lock %q", args[0]), args[0])
 			}
@@ -376,8 +375,8 @@ func releaseLock(g *globals) *cobra.Command {
 }
 
 // acting returns the session from the environment.
-func (a *invocation) acting() (httpapi.Write, error) {
-	w := httpapi.Write{Session: sessionID(""), Secret: sessionSecret()}
+func (a *invocation) acting() (writeOptions, error) {
+	w := writeOptions{Session: sessionID(""), Secret: sessionSecret()}
 	switch {
 	case w.Session == "":
 		return w, usageError(a.c, errors.New("COORD_SESSION isn't set; it must be the session that holds the lock"))

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -30,7 +32,7 @@ func rootOr(args []string) string {
 // listing are the flags of coord ls.
 type listing struct {
 	recursive, long bool
-	httpapi.Page
+	spec.NodePage
 }
 
 func newLs(g *globals) *cobra.Command {
@@ -70,40 +72,50 @@ A long list is read in several pages. Each page is from one state, but a later p
 
 // pages are the pages of one list.
 type pages struct {
-	nodes  []httpapi.Node
+	nodes  []spec.Child
 	bodies [][]byte
 	next   string
 }
 
 // read reads one page if there is a limit, otherwise all pages.
 func (o *listing) read(ctx context.Context, a *invocation, path string) (*pages, error) {
-	p, r, all := o.Page, a.read(), &pages{}
+	p, r, all := o.NodePage, a.read(), &pages{}
 	for {
-		l, err := o.page(ctx, a, path, p, r)
+		l, answer, err := o.page(ctx, a, path, p, r)
 		if err != nil {
 			return nil, err
 		}
-		all.nodes = append(append(all.nodes, l.Children...), l.Nodes...)
+		all.nodes = append(all.nodes, l.Children...)
 		if all.next = l.Next; a.output == "json" {
-			all.bodies = append(all.bodies, l.Body)
+			all.bodies = append(all.bodies, answer.Body)
 		}
 		if p.Limit > 0 {
-			p.Limit -= len(l.Children) + len(l.Nodes)
+			p.Limit -= len(l.Children)
 		}
 		if l.Next == "" || o.Limit > 0 && p.Limit <= 0 {
 			return all, nil
 		}
-		p.After, r.MinZxid = l.Next, max(r.MinZxid, l.Zxid()) // no page may be older than the one before
+		p.After, r = l.Next, a.readFrom(answer.Zxid()) // no page may be older than the one before
 	}
 }
 
+// page reads one page. In a subtree, the name of each node is its whole path.
 func (o *listing) page(
-	ctx context.Context, a *invocation, path string, p httpapi.Page, r httpapi.Read,
-) (*httpapi.Listing, error) {
-	if o.recursive {
-		return a.Subtree(ctx, path, p, r)
+	ctx context.Context, a *invocation, path string, p spec.NodePage, h http.Header,
+) (*spec.Children, *coord.Answer, error) {
+	node := spec.NodePath{Path: path}
+	if !o.recursive {
+		return coord.Ask(ctx, a.Client, spec.ReadChildren, &spec.ChildrenPage{NodePath: node, NodePage: p, Stat: o.long || a.output == "json"}, h)
 	}
-	return a.Children(ctx, path, o.long || a.output == "json", p, r)
+	l, answer, err := coord.Ask(ctx, a.Client, spec.ReadSubtree, &spec.SubtreePage{NodePath: node, NodePage: p}, h)
+	if err != nil {
+		return nil, nil, err
+	}
+	out := &spec.Children{Next: l.Next}
+	for _, n := range l.Nodes {
+		out.Children = append(out.Children, spec.Child{Name: n.Path, NodeValue: n.NodeValue, Stat: &n.Stat})
+	}
+	return out, answer, nil
 }
 
 func (o *listing) print(a *invocation, path string, all *pages) error {
@@ -131,18 +143,15 @@ func (o *listing) print(a *invocation, path string, all *pages) error {
 	return nil
 }
 
-func (o *listing) printNames(a *invocation, path string, nodes []httpapi.Node) {
+func (o *listing) printNames(a *invocation, path string, nodes []spec.Child) {
 	var rows [][]string
 	if o.long && a.output == "table" {
 		rows = append(rows, []string{"KIND", "VERSION", "SIZE", "CHILDREN", "CHANGED", "NAME"})
 	}
 	for _, n := range nodes {
 		name := n.Name
-		if o.recursive {
-			if n.Path == path {
-				continue // read below
-			}
-			name = n.Path
+		if name == path { // a subtree begins with the node itself
+			continue
 		}
 		if !o.long {
 			a.out.line("%s", name)
@@ -154,11 +163,11 @@ func (o *listing) printNames(a *invocation, path string, nodes []httpapi.Node) {
 }
 
 // longCells describes a node. Without permission to read the node, there is no stat.
-func longCells(s *httpapi.Stat) []string {
+func longCells(s *spec.Stat) []string {
 	if s == nil {
 		return []string{"?", "?", "?", "?", "?"}
 	}
-	return []string{s.Kind, fmt.Sprint(s.Version), fmt.Sprint(s.DataLength), fmt.Sprint(s.NumChildren), stamp(s.Mtime)}
+	return []string{s.Kind.String(), fmt.Sprint(s.Version), fmt.Sprint(s.DataLength), fmt.Sprint(s.NumChildren), stamp(s.Mtime.Std())}
 }
 
 func newTree(g *globals) *cobra.Command {
@@ -198,18 +207,18 @@ type branch struct {
 
 // drawTree draws nodes, whose parents come first. Pages can be from different states, so a parent may be missing; its
 // children are then drawn at the top.
-func drawTree(out *printer, root string, nodes []httpapi.Node, values bool) {
+func drawTree(out *printer, root string, nodes []spec.Child, values bool) {
 	top := &branch{}
 	at := map[string]*branch{}
 	for i := range nodes {
 		n := &nodes[i]
-		b := &branch{label: op.Base(n.Path) + describe(n, values)}
-		parent, ok := at[op.Parent(n.Path)]
-		if n.Path == root || !ok {
-			parent, b.label = top, n.Path+describe(n, values)
+		b := &branch{label: op.Base(n.Name) + describe(n, values)}
+		parent, ok := at[op.Parent(n.Name)]
+		if n.Name == root || !ok {
+			parent, b.label = top, n.Name+describe(n, values)
 		}
 		parent.below = append(parent.below, b)
-		at[n.Path] = b
+		at[n.Name] = b
 	}
 	for _, b := range top.below {
 		out.line("%s", b.label)
@@ -228,10 +237,17 @@ func (b *branch) draw(out *printer, indent string) {
 	}
 }
 
-func describe(n *httpapi.Node, values bool) string {
+func describe(n *spec.Child, values bool) string {
 	var b strings.Builder
-	if s := n.Stat; s != nil && s.Kind != op.Persistent.String() {
-		b.WriteString("  (" + strings.TrimRight(s.Kind+" "+s.EphemeralOwner+s.TTL, " ") + ")")
+	if s := n.Stat; s != nil && s.Kind != op.Persistent {
+		b.WriteString("  (" + s.Kind.String())
+		if s.EphemeralOwner != nil {
+			b.WriteString(" " + s.EphemeralOwner.String())
+		}
+		if s.TTL != 0 {
+			b.WriteString(" " + s.TTL.String())
+		}
+		b.WriteString(")")
 	}
 	if data := n.Bytes(); values && len(data) > 0 {
 		b.WriteString("  " + cell(data))

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -67,7 +67,7 @@ func addPage(c *cobra.Command, p *spec.Page) {
 
 func listNames[T any](ctx context.Context, a *invocation, r spec.Route[spec.Page, T], names func(T) spec.Names, p spec.Page) error {
 	return a.listing(r.Tag(), p, [][]string{{"NAME"}}, func(p spec.Page) ([]byte, string, [][]string, error) {
-		l, answer, err := httpapi.Ask(ctx, a.Client, r, &p, a.read())
+		l, answer, err := coord.Ask(ctx, a.Client, r, &p, a.read())
 		if err != nil {
 			return nil, "", nil, failed(err, "list the %s", r.Tag())
 		}
@@ -87,7 +87,7 @@ func removeNamed(g *globals, what string, r spec.Route[spec.Named, spec.DeletedN
 		Example: "  " + example,
 		Args:    aName(what, 0),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			_, answer, err := httpapi.Ask(ctx, a.Client, r, &spec.Named{Name: args[0]})
+			_, answer, err := coord.Ask(ctx, a.Client, r, &spec.Named{Name: args[0]})
 			if err != nil {
 				return withNextStep(failed(err, "remove %s %q", what, args[0]), "coord "+what+" ls", op.NoNode)
 			}

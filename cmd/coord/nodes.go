@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -33,20 +33,20 @@ prints the node in the format of /v1/nodes: text as "data", other bytes as "data
 		Args:              pathArgs(0),
 		ValidArgsFunction: g.completePath,
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			n, err := a.Get(ctx, args[0], a.read())
+			n, answer, err := a.readNode(ctx, args[0], a.read())
 			if err != nil {
 				return failed(err, "get %s", args[0])
 			}
 			switch {
 			case a.output == "json":
-				a.out.json(n.Body)
+				a.out.json(answer.Body)
 			case raw || a.output == "raw":
 				a.out.Write(n.Bytes())
 			default:
 				a.out.value(n.Bytes())
 			}
 			if stat && a.output != "json" {
-				a.out.table(statRows(n.Path, n.Stat))
+				a.out.table(statRows(n.Path, &n.Stat))
 			}
 			return nil
 		}),
@@ -65,39 +65,39 @@ func newStat(g *globals) *cobra.Command {
 		Args:              pathArgs(0),
 		ValidArgsFunction: g.completePath,
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			n, err := a.Get(ctx, args[0], a.read())
+			n, answer, err := a.readNode(ctx, args[0], a.read())
 			if err != nil {
 				return failed(err, "stat %s", args[0])
 			}
 			if a.output == "json" {
 				form := map[string]json.RawMessage{}
-				if err := json.Unmarshal(n.Body, &form); err != nil {
+				if err := json.Unmarshal(answer.Body, &form); err != nil {
 					return err
 				}
 				delete(form, "data")
 				delete(form, "data_base64")
 				return a.out.encode(form)
 			}
-			a.out.table(statRows(n.Path, n.Stat))
+			a.out.table(statRows(n.Path, &n.Stat))
 			return nil
 		}),
 	})
 }
 
-func statRows(path string, s *httpapi.Stat) [][]string {
-	owner := s.EphemeralOwner
-	if owner == "" {
-		owner = "-"
+func statRows(path string, s *spec.Stat) [][]string {
+	owner := "-"
+	if s.EphemeralOwner != nil {
+		owner = s.EphemeralOwner.String()
 	}
 	rows := [][]string{
-		{"path", path}, {"kind", s.Kind}, {"etag", s.ETag}, {"version", fmt.Sprint(s.Version)},
+		{"path", path}, {"kind", s.Kind.String()}, {"etag", s.ETag}, {"version", fmt.Sprint(s.Version)},
 		{"data_length", fmt.Sprint(s.DataLength)}, {"num_children", fmt.Sprint(s.NumChildren)},
-		{"ephemeral_owner", owner}, {"ctime", stamp(s.Ctime)}, {"mtime", stamp(s.Mtime)},
+		{"ephemeral_owner", owner}, {"ctime", stamp(s.Ctime.Std())}, {"mtime", stamp(s.Mtime.Std())},
 		{"czxid", fmt.Sprint(s.Czxid)}, {"mzxid", fmt.Sprint(s.Mzxid)}, {"pzxid", fmt.Sprint(s.Pzxid)},
 		{"cversion", fmt.Sprint(s.Cversion)}, {"aversion", fmt.Sprint(s.Aversion)},
 	}
-	if s.TTL != "" {
-		rows = append(rows, []string{"ttl", s.TTL})
+	if s.TTL != 0 {
+		rows = append(rows, []string{"ttl", s.TTL.String()})
 	}
 	return rows
 }
@@ -121,13 +121,16 @@ func (w *writing) addTo(c *cobra.Command, conditional bool) {
 	}
 }
 
-func (w *writing) write(c *cobra.Command) httpapi.Write {
+func (w *writing) write(c *cobra.Command) writeOptions {
 	w.key = cmp.Or(w.key, rand.Text()) // an error can name it
-	out := httpapi.Write{Key: w.key, Fence: w.fence, IfMatch: strings.Trim(w.match, `"`)}
-	if c.Flags().Changed("if-version") {
-		out.Version = &w.version
+	return writeOptions{Key: w.key, Fence: w.fence, IfMatch: strings.Trim(w.match, `"`)}
+}
+
+func (w *writing) ifVersion(c *cobra.Command) spec.IfVersion {
+	if !c.Flags().Changed("if-version") {
+		return spec.IfVersion{}
 	}
-	return out
+	return spec.IfVersion{Version: new(int64(w.version))}
 }
 
 func (w *writing) conditional(c *cobra.Command) bool {
@@ -162,11 +165,13 @@ Exit code 4: the condition isn't met. Nothing was changed.`,
 			if err != nil {
 				return err
 			}
-			res, err := a.Set(ctx, args[0], data, httpapi.Create{Parents: parents}, w.write(a.c))
+			in := &spec.NodeWrite{IfVersion: w.ifVersion(a.c)}
+			in.Path, in.Bytes, in.Parents = args[0], data, parents
+			res, answer, err := coord.Ask(ctx, a.Client, spec.PutNode, in, w.write(a.c).header())
 			if err != nil {
 				return a.missingParent(failed(err, "set %s", args[0]), err, args[0])
 			}
-			a.wrote(res, fmt.Sprintf("%s version %d, etag %s", res.Path, res.Stat.Version, res.Stat.ETag))
+			a.wrote(res, answer, fmt.Sprintf("%s version %d, etag %s", res.Path, res.Stat.Version, res.Stat.ETag))
 			return nil
 		}),
 	}
@@ -192,10 +197,10 @@ func (a *invocation) missingParent(out, err error, node string) error {
 }
 
 // wrote prints the result of a write. For people it is one line, which --quiet omits.
-func (a *invocation) wrote(res *httpapi.Written, line string) {
+func (a *invocation) wrote(res *spec.Written, answer *coord.Answer, line string) {
 	switch {
 	case a.output == "json":
-		a.out.json(res.Body)
+		a.out.json(answer.Body)
 	case a.output == "raw":
 		a.out.line("%s", res.Path)
 	case !a.quiet:
@@ -206,7 +211,7 @@ func (a *invocation) wrote(res *httpapi.Written, line string) {
 // creation are the flags of coord create.
 type creation struct {
 	writing
-	httpapi.Create
+	spec.Creation
 	sequence   bool
 	hold       bool
 	session    string
@@ -265,12 +270,11 @@ alive, so the node is deleted or will be.`,
 	f.BoolVarP(&o.Ephemeral, "ephemeral", "e", false, "delete the node when its session ends")
 	f.BoolVarP(&o.sequence, "sequence", "s", false, "append the next number of the directory to the name")
 	f.BoolVarP(&o.Parents, "parents", "p", false, "create missing parents")
-	f.BoolVar(&o.Container, "container", false, "delete the node when its last child was deleted")
 	f.DurationVar(&o.TTL, "ttl", 0, "delete the node when it has no children and wasn't set for this time; with -e, keep it for this time after its session was lost")
-	f.StringArrayVar(&o.ACL, "acl", nil, "entry of the access control list, as scheme:id:permissions; can be repeated")
 	f.StringVar(&o.session, "session", "", "session of an ephemeral node (default: COORD_SESSION)")
 	f.BoolVar(&o.hold, "hold", false, "with -e: open a session, and keep it alive until interrupted")
 	f.DurationVar(&o.sessionTTL, "session-ttl", op.DefaultSessionTimeout, "with --hold: timeout of the session")
+	paramFlags(c, &o.Creation)
 	o.addTo(c, false)
 	c.SetFlagErrorFunc(valueFlagError)
 	exclusive(c, "ephemeral", "container")
@@ -303,24 +307,28 @@ func (o *creation) check(c *cobra.Command) error {
 }
 
 // create creates the node and prints its path.
-func (o *creation) create(ctx context.Context, a *invocation, node string, data []byte, w httpapi.Write) error {
+func (o *creation) create(ctx context.Context, a *invocation, node string, data []byte, w writeOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	var res *httpapi.Written
+	var res *spec.Written
+	var answer *coord.Answer
 	var err error
 	if o.sequence {
 		dir, prefix := path.Split(node)
 		if dir != op.Root {
 			dir = strings.TrimSuffix(dir, "/")
 		}
-		res, err = a.CreateSequence(ctx, dir, prefix, data, o.Create, w)
+		in := &spec.SequenceWrite{NodePath: spec.NodePath{Path: dir}, Prefix: &prefix, Creation: o.Creation, Data: spec.Data{Bytes: data}}
+		res, answer, err = coord.Ask(ctx, a.Client, spec.CreateSequence, in, w.header())
 	} else {
-		res, err = a.Create(ctx, node, data, o.Create, w)
+		w.Absent = true
+		in := &spec.NodeWrite{NodePath: spec.NodePath{Path: node}, Creation: o.Creation, Data: spec.Data{Bytes: data}}
+		res, answer, err = coord.Ask(ctx, a.Client, spec.PutNode, in, w.header())
 	}
 	if err != nil {
 		return a.missingParent(failed(err, "create %s", node), err, node)
 	}
-	a.wrote(res, res.Path)
+	a.wrote(res, answer, res.Path)
 	return nil
 }
 
@@ -351,6 +359,6 @@ func (o *creation) createHeld(ctx context.Context, a *invocation, node string, d
 func (a *invocation) hasEphemeral(ctx context.Context, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	n, err := a.Get(ctx, node, httpapi.Read{})
-	return err == nil && n.Stat.EphemeralOwner != ""
+	n, _, err := a.readNode(ctx, node)
+	return err == nil && n.Stat.EphemeralOwner != nil
 }

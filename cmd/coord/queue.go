@@ -13,7 +13,6 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/queue"
 	"github.com/coord-kv/coord/internal/child"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -47,7 +46,7 @@ from standard input.`,
 				return err
 			}
 			in.Name, in.Bytes = args[0], data
-			p, answer, err := httpapi.Ask(ctx, a.Client, spec.PushItem, &in, httpapi.Write{Key: key})
+			p, answer, err := coord.Ask(ctx, a.Client, spec.PushItem, &in, writeOptions{Key: key}.header())
 			if err != nil {
 				return failed(err, "push to queue %q", args[0])
 			}
@@ -215,7 +214,7 @@ NAME, list the items of this queue in the order in which they are received. -o r
 func (a *invocation) listQueues(ctx context.Context, p spec.Page) error {
 	rows := [][]string{{"QUEUE", "ITEMS", "TAKEN", "FAILED"}}
 	return a.listing("queues", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
-		l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListQueues, &p, a.read())
+		l, answer, err := coord.Ask(ctx, a.Client, spec.ListQueues, &p, a.read())
 		if err != nil {
 			return nil, "", nil, failed(err, "list the queues")
 		}
@@ -223,7 +222,7 @@ func (a *invocation) listQueues(ctx context.Context, p spec.Page) error {
 		for _, name := range l.Names {
 			row := []string{plain(name), "", "", ""}
 			if a.output == "table" {
-				q, _, err := httpapi.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.read())
+				q, _, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.read())
 				if errors.Is(err, &op.Error{Code: op.NoNode}) {
 					continue // it was deleted in the meantime
 				}
@@ -241,7 +240,7 @@ func (a *invocation) listQueues(ctx context.Context, p spec.Page) error {
 func (a *invocation) listItems(ctx context.Context, name string, p spec.Page) error {
 	rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "ITEM"}}
 	return a.listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
-		l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.read())
+		l, answer, err := coord.Ask(ctx, a.Client, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.read())
 		if err != nil {
 			return nil, "", nil, withNextStep(failed(err, "list queue %q", name), "coord queue ls", op.NoNode)
 		}

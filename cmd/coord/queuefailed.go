@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -27,7 +27,7 @@ ids.`,
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
 			rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "SET ASIDE", "ITEM"}}
 			return a.listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
-				l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListFailedItems, &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: p}, a.read())
+				l, answer, err := coord.Ask(ctx, a.Client, spec.ListFailedItems, &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: p}, a.read())
 				if err != nil {
 					return nil, "", nil, failed(err, "list what queue %q has set aside", args[0])
 				}
@@ -79,7 +79,7 @@ func settleFailed(
 		ids := args[1:]
 		for after := ""; all; {
 			in := &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: spec.Page{After: after}}
-			l, _, err := httpapi.Ask(ctx, a.Client, spec.ListFailedItems, in, a.read())
+			l, _, err := coord.Ask(ctx, a.Client, spec.ListFailedItems, in, a.read())
 			if err != nil {
 				return failed(err, "list what queue %q has set aside", args[0])
 			}
@@ -92,7 +92,7 @@ func settleFailed(
 		}
 		for _, id := range ids {
 			in := &spec.FailedName{Named: spec.Named{Name: args[0]}, ItemName: spec.ItemName{Item: id}}
-			_, answer, err := httpapi.Ask(ctx, a.Client, r, in)
+			_, answer, err := coord.Ask(ctx, a.Client, r, in)
 			if err != nil {
 				return withNextStep(failed(err, "%s item %s of queue %q", what, id, args[0]), proposal("queue failed", args[0]), op.NoNode)
 			}
@@ -118,7 +118,7 @@ exist.`,
 		Args:    aName("queue", 0),
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
 			name := spec.Named{Name: args[0]}
-			q, answer, err := httpapi.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: name}, a.read())
+			q, answer, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: name}, a.read())
 			set := items != 0 || bytes != 0 || attempts != 0
 			if set && errors.Is(err, &op.Error{Code: op.NoNode}) {
 				q, err = &spec.Queue{MaxItems: queue.DefaultItems, MaxBytes: queue.DefaultBytes}, nil
@@ -131,7 +131,7 @@ exist.`,
 				MaxAttempts: cmp.Or(attempts, q.MaxAttempts, queue.DefaultAttempts),
 			}
 			if set {
-				if _, answer, err = httpapi.Ask(ctx, a.Client, spec.ConfigureQueue, &in); err != nil {
+				if _, answer, err = coord.Ask(ctx, a.Client, spec.ConfigureQueue, &in); err != nil {
 					return failed(err, "set the limits of queue %q", args[0])
 				}
 			}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/coord"
 )
 
 func newQuotas(g *globals) *cobra.Command {
@@ -20,7 +20,7 @@ would exceed a hard limit are refused.`,
 		Example: `  coord quotas`,
 		Args:    noArgs,
 		RunE: g.asks(func(ctx context.Context, a *invocation, _ []string) error {
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListQuotas, &spec.None{}, a.read())
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ListQuotas, &spec.None{}, a.read())
 			if err != nil {
 				return failed(err, "list the quotas")
 			}

@@ -7,7 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -36,7 +37,7 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 			if recursive && !yes && !ask(a.io, "Delete "+path+" and everything below it?") {
 				return &exitError{code: exitOther, err: errors.New("nothing was deleted"), why: "the answer was not yes"}
 			}
-			n, err := remove(ctx, a, path, recursive, w.write(a.c))
+			n, err := remove(ctx, a, path, recursive, w.ifVersion(a.c), w.write(a.c))
 			if err != nil {
 				return failed(err, "delete %s", path)
 			}
@@ -57,14 +58,15 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 }
 
 // remove deletes a node or a subtree, and returns the number of deleted nodes.
-func remove(ctx context.Context, a *invocation, path string, recursive bool, w httpapi.Write) (int64, error) {
-	var res *httpapi.Deleted
+func remove(ctx context.Context, a *invocation, path string, recursive bool, v spec.IfVersion, w writeOptions) (int64, error) {
+	var res *spec.Deleted
 	err := within(ctx, a.timeout, func(ctx context.Context) (err error) {
-		res, err = a.Delete(ctx, path, recursive, w)
+		in := &spec.NodeDeletion{NodePath: spec.NodePath{Path: path}, IfVersion: v, Recursive: recursive}
+		res, _, err = coord.Ask(ctx, a.Client, spec.DeleteNode, in, w.header())
 		return err
 	})
 	if recursive && errors.Is(err, &op.Error{Code: op.TooLarge}) {
-		d := &subtreeDeleter{a: a, root: path, w: w}
+		d := &subtreeDeleter{a: a, root: path, cond: spec.If{IfVersion: v, IfMatch: w.IfMatch}, fence: w.Fence}
 		a.note("%s is too large for one request: it is deleted in steps, not at once", path)
 		if err := d.subtree(ctx, path); err != nil {
 			a.note("%s were deleted before this", plural(int(d.deleted), "node"))
@@ -90,7 +92,8 @@ func within(ctx context.Context, d time.Duration, f func(context.Context) error)
 type subtreeDeleter struct {
 	a       *invocation
 	root    string
-	w       httpapi.Write
+	cond    spec.If
+	fence   string
 	deleted int64
 }
 
@@ -101,9 +104,10 @@ const stepNodes = 1000
 // subtree deletes a node and everything below it.
 func (d *subtreeDeleter) subtree(ctx context.Context, path string) error {
 	for {
-		var page *httpapi.Listing
+		var page *spec.Children
 		err := within(ctx, d.a.timeout, func(ctx context.Context) (err error) {
-			page, err = d.a.Children(ctx, path, true, httpapi.Page{Limit: stepNodes}, httpapi.Read{})
+			in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: path}, Stat: true, NodePage: spec.NodePage{Limit: stepNodes}}
+			page, _, err = coord.Ask(ctx, d.a.Client, spec.ReadChildren, in)
 			return err
 		})
 		switch {
@@ -121,7 +125,7 @@ func (d *subtreeDeleter) subtree(ctx context.Context, path string) error {
 }
 
 // children deletes children of path: leaves together, and others one by one.
-func (d *subtreeDeleter) children(ctx context.Context, path string, list []httpapi.Node) error {
+func (d *subtreeDeleter) children(ctx context.Context, path string, list []spec.Child) error {
 	var leaves, others []string
 	for _, n := range list {
 		if child := op.Join(path, n.Name); n.Stat != nil && n.Stat.NumChildren == 0 {
@@ -150,16 +154,16 @@ func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 	if len(paths) == 0 {
 		return nil
 	}
-	t := httpapi.Txn{}
-	if d.w.Version != nil || d.w.IfMatch != "" {
-		t.Checks = []httpapi.Op{{Op: "check", Path: d.root, Version: d.w.Version, IfMatch: d.w.IfMatch}}
+	t := &spec.Txn{}
+	if d.cond != (spec.If{}) {
+		t.Checks = []spec.Operation{&spec.CheckOp{Target: spec.Target{Path: spec.Path(d.root)}, If: d.cond}}
 	}
 	for _, p := range paths {
-		t.Ops = append(t.Ops, httpapi.Op{Op: "delete", Path: p, Recursive: true})
+		t.Ops = append(t.Ops, &spec.DeleteOp{Target: spec.Target{Path: spec.Path(p)}, Recursive: true})
 	}
-	var res *httpapi.TxnResult
+	var res *spec.TxnAnswer
 	err := within(ctx, d.a.timeout, func(ctx context.Context) (err error) {
-		res, err = d.a.Txn(ctx, t.JSON(), httpapi.Write{Fence: d.w.Fence})
+		res, _, err = coord.Ask(ctx, d.a.Client, spec.RunTxn, t, writeOptions{Fence: d.fence}.header())
 		return err
 	})
 	switch gone := errors.Is(err, &op.Error{Code: op.NoNode}); {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/internal/registry"
 	"github.com/coord-kv/coord/op"
 )
@@ -38,7 +37,7 @@ func listServices(g *globals) *cobra.Command {
 		Example: "  coord services ls\n  coord services ls -o raw",
 		Args:    noArgs,
 		RunE: g.asks(func(ctx context.Context, a *invocation, _ []string) error {
-			l, answer, err := httpapi.Ask(ctx, a.Client, spec.ListServices, &spec.Poll{}, a.read())
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ListServices, &spec.Poll{}, a.read())
 			if err != nil {
 				return failed(err, "list the services")
 			}
@@ -101,7 +100,7 @@ Exit code 3: no instance matches.`,
 		Args:    nameArg,
 		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
 			in := &spec.Resolve{ServiceName: spec.ServiceName{Service: args[0]}, Matching: *m}
-			s, answer, err := httpapi.Ask(ctx, a.Client, spec.ResolveService, in, a.read())
+			s, answer, err := coord.Ask(ctx, a.Client, spec.ResolveService, in, a.read())
 			if err != nil {
 				return failed(err, "show the service %s", args[0])
 			}
@@ -203,10 +202,8 @@ func (f *following) until(ctx context.Context) error {
 
 // read prints the service if it has changed.
 func (f *following) read(ctx context.Context, at op.Zxid) error {
-	how := f.a.read()
-	how.MinZxid = max(how.MinZxid, at)
 	in := &spec.Resolve{ServiceName: spec.ServiceName{Service: f.name}, Matching: *f.Matching}
-	s, answer, err := httpapi.Ask(ctx, f.a.Client, spec.ResolveService, in, how)
+	s, answer, err := coord.Ask(ctx, f.a.Client, spec.ResolveService, in, f.a.readFrom(at))
 	if err != nil {
 		return err
 	}

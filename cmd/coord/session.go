@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -13,7 +15,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/httpapi"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -56,7 +57,7 @@ type sessionPage func(context.Context, *invocation, *spec.SessionPage) (*spec.Se
 
 func newSessionPage[T spec.Sessions | spec.Leases](r spec.Route[spec.SessionPage, T]) sessionPage {
 	return func(ctx context.Context, a *invocation, in *spec.SessionPage) (*spec.Sessions, []byte, error) {
-		l, answer, err := httpapi.Ask(ctx, a.Client, r, in, a.read())
+		l, answer, err := coord.Ask(ctx, a.Client, r, in, a.read())
 		if err != nil {
 			return nil, nil, err
 		}
@@ -131,8 +132,8 @@ func (f *sessionCommands) open(verb string) *cobra.Command {
 			if err := checkTTL("ttl", in.TTL); err != nil {
 				return usageError(a.c, err)
 			}
-			in.Secret, in.Previous = httpapi.NewSecret(), spec.Secret(os.Getenv("COORD_PREVIOUS_SECRET"))
-			s, answer, err := httpapi.Ask(ctx, a.Client, f.Open, &in)
+			in.Secret, in.Previous = newSecret(), spec.Secret(os.Getenv("COORD_PREVIOUS_SECRET"))
+			s, answer, err := coord.Ask(ctx, a.Client, f.Open, &in)
 			if err != nil {
 				return failed(err, "%s a %s", verb, f.noun)
 			}
@@ -162,7 +163,7 @@ func (f *sessionCommands) show() *cobra.Command {
 		Example: "  coord " + f.noun + " show s-5",
 		Args:    f.idArgs,
 		RunE: f.g.asks(func(ctx context.Context, a *invocation, args []string) error {
-			s, answer, err := httpapi.Ask(ctx, a.Client, f.Read, &spec.SessionName{ID: f.id(args)}, a.read())
+			s, answer, err := coord.Ask(ctx, a.Client, f.Read, &spec.SessionName{ID: f.id(args)}, a.read())
 			if err != nil {
 				return failed(err, "show %s", f.id(args))
 			}
@@ -333,7 +334,7 @@ func (f *sessionCommands) setTTL() *cobra.Command {
 				return noSecret(id)
 			}
 			in := spec.SessionTTL{SessionName: spec.SessionName{ID: id}, TTL: ttl}
-			alive, answer, err := httpapi.Ask(ctx, a.Client, f.Update, &in, httpapi.Write{Secret: sessionSecret()})
+			alive, answer, err := coord.Ask(ctx, a.Client, f.Update, &in, writeOptions{Secret: sessionSecret()}.header())
 			if err != nil {
 				return failed(err, "change the ttl of %s", id)
 			}
@@ -366,7 +367,7 @@ permission to administer the root. Nodes that were created with a ttl then stay 
 			} else if secret == "" {
 				return noSecret(id)
 			}
-			_, answer, err := httpapi.Ask(ctx, a.Client, f.Close, &spec.SessionName{ID: id}, httpapi.Write{Secret: secret})
+			_, answer, err := coord.Ask(ctx, a.Client, f.Close, &spec.SessionName{ID: id}, writeOptions{Secret: secret}.header())
 			if err != nil {
 				return failed(err, "end %s", id)
 			}
@@ -397,8 +398,8 @@ func (a *invocation) openKept(ctx context.Context, in *spec.OpenSession) (*keptS
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	start := time.Now()
-	in.Secret = httpapi.NewSecret()
-	s, _, err := httpapi.Ask(ctx, a.Client, spec.OfSessions.Open, in)
+	in.Secret = newSecret()
+	s, _, err := coord.Ask(ctx, a.Client, spec.OfSessions.Open, in)
 	if err != nil {
 		return nil, failed(err, "open a session")
 	}
@@ -424,7 +425,7 @@ func (l *keptSession) keepAlive(ctx context.Context) (*spec.Alive, *coord.Answer
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	start := time.Now()
-	alive, answer, err := httpapi.Ask(ctx, l.a.Client, l.KeepAlive, &spec.SessionName{ID: l.id}, httpapi.Write{Secret: l.secret})
+	alive, answer, err := coord.Ask(ctx, l.a.Client, l.KeepAlive, &spec.SessionName{ID: l.id}, writeOptions{Secret: l.secret}.header())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -476,9 +477,16 @@ const closing = 2 * time.Second
 func (l *keptSession) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closing)
 	defer cancel()
-	_, _, err := httpapi.Ask(ctx, l.a.Client, l.Close, &spec.SessionName{ID: l.id}, httpapi.Write{Secret: l.secret})
+	_, _, err := coord.Ask(ctx, l.a.Client, l.Close, &spec.SessionName{ID: l.id}, writeOptions{Secret: l.secret}.header())
 	gone := errors.Is(err, &op.Error{Code: op.SessionExpired}) || errors.Is(err, &op.Error{Code: op.NoSession})
 	if err != nil && !gone {
 		l.a.note("couldn't end %s: %s; it expires within %s", l.id, reason(err), l.ttl)
 	}
+}
+
+// newSecret returns a new secret for a session. A client that makes the secret can repeat the request that opens the session.
+func newSecret() spec.Secret {
+	var b [16]byte
+	rand.Read(b[:])
+	return spec.Secret(base64.RawURLEncoding.EncodeToString(b[:]))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/health"
 )
 
@@ -61,11 +62,11 @@ proves that there is a quorum.
 func examineOnce(ctx context.Context, a *invocation, wait string) (*health.Report, error) {
 	switch wait {
 	case "":
-		return examine(ctx, a.Client, a.timeout), nil
+		return examine(ctx, a.globals, a.timeout), nil
 	case "healthy":
 		ctx, cancel := context.WithTimeout(ctx, a.timeout)
 		defer cancel()
-		return await(ctx, a.Client, min(a.timeout, oneLook)), nil
+		return await(ctx, a.globals, min(a.timeout, oneLook)), nil
 	}
 	return nil, usageError(a.c, fmt.Errorf("--wait %q: only healthy is supported", wait))
 }
@@ -144,7 +145,7 @@ UNKNOWN.`,
 			if member {
 				return checkMember(ctx, a)
 			}
-			r := examine(ctx, a.Client, a.timeout)
+			r := examine(ctx, a.globals, a.timeout)
 			code := int(r.Status)
 			if format == "nagios" {
 				code = nagiosCodes[r.Status]
@@ -166,13 +167,13 @@ UNKNOWN.`,
 }
 
 func checkMember(ctx context.Context, a *invocation) error {
-	endpoints := a.Endpoints()
+	endpoints := a.endpoints
 	if len(endpoints) != 1 {
 		return usageError(a.c, errors.New("--member works only with one endpoint, and --endpoints has several"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout/3) // the same as for status
 	defer cancel()
-	if err := a.Ready(ctx, endpoints[0]); err != nil {
+	if _, err := askMember(ctx, a.globals, endpoints[0], spec.Readyz, &spec.Readiness{}); err != nil {
 		return &exitError{
 			code: exitOther, err: fmt.Errorf("%s does not serve", endpoints[0]), why: shortReason(endpoints[0], err), next: "coord status",
 		}

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/userfile"
 )
 
@@ -38,11 +40,15 @@ has changed, and the error names the operation.`,
 					return noSecret(req.Session)
 				}
 			}
-			res, err := a.Txn(ctx, body, req)
+			var res spec.TxnAnswer
+			answer, err := a.sendJSON(ctx, spec.RunTxn.Info, body, req)
+			if err == nil {
+				err = json.Unmarshal(answer.Body, &res)
+			}
 			if err != nil {
 				return failed(err, "do the transaction")
 			}
-			a.printTxn(res)
+			a.printTxn(&res, answer)
 			return nil
 		}),
 	}
@@ -71,10 +77,10 @@ func readTxn(a *invocation, file string) ([]byte, error) {
 	return body, nil
 }
 
-func (a *invocation) printTxn(res *httpapi.TxnResult) {
+func (a *invocation) printTxn(res *spec.TxnAnswer, answer *coord.Answer) {
 	switch a.output {
 	case "json":
-		a.out.json(res.Body)
+		a.out.json(answer.Body)
 		return
 	case "table":
 		a.note("done at zxid %d, the branch was %s", res.Zxid, strconv.Quote(res.Branch))
@@ -88,12 +94,12 @@ func (a *invocation) printTxn(res *httpapi.TxnResult) {
 }
 
 // resultCell describes the result of an operation in a few words.
-func resultCell(r *httpapi.OpResult) string {
+func resultCell(r *spec.OpResult) string {
 	switch {
 	case r.Exists != nil:
 		return strconv.FormatBool(*r.Exists)
 	case r.Rank != nil:
-		return "rank " + fmt.Sprint(*r.Rank)
+		return "rank " + fmt.Sprint(r.Rank.Position)
 	case r.Deleted != nil:
 		return plural(int(*r.Deleted), "node")
 	case r.Op == "get":

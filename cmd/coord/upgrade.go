@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/httpapi"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -29,7 +29,7 @@ to administer the root node.`,
 		Example: `  coord upgrade`,
 		Args:    noArgs,
 		RunE: g.asks(func(ctx context.Context, a *invocation, _ []string) error {
-			u, answer, err := httpapi.Ask(ctx, a.Client, spec.RaiseLevel, &spec.None{})
+			u, answer, err := coord.Ask(ctx, a.Client, spec.RaiseLevel, &spec.None{})
 			if err != nil {
 				return notUpgraded(err)
 			}

@@ -176,7 +176,7 @@ func (a *invocation) follow(ctx context.Context, path string, since *op.Zxid, op
 		limited, cancel := context.WithTimeout(ctx, a.timeout)
 		defer cancel()
 		// Dial would try for the whole timeout if no member runs.
-		if _, _, err := coord.Ask(limited, a.Client.Client, spec.WhoAmI, &spec.None{}); errors.Is(err, coord.ErrUnreachable) {
+		if _, _, err := coord.Ask(limited, a.Client, spec.WhoAmI, &spec.None{}); errors.Is(err, coord.ErrUnreachable) {
 			yield(coord.Event{}, err)
 			return
 		}

@@ -1,0 +1,19 @@
+package planted
+
+// Bugs in how requests are made from the structures of api/spec, and read into them.
+func init() {
+	bugs = append(bugs, []bug{
+		{"spec-acl-entry-selects", "PUT with an entry in ?acl is routed to the access control list", []edit{
+			{"internal/router/router.go", `value != "" && rt.Has(v.Switch)`, `value != "" && false`},
+		}, "api/spec"},
+		{"spec-etag-ignored", "operations ignore if_match", []edit{
+			{"api/spec/operations.go", `cond, _ := ParseETag(c.IfMatch)`, `cond := op.Always`},
+		}, "api/spec"},
+		{"spec-base64-skipped", "data_base64 is read only together with data", []edit{
+			{"internal/bind/bind.go", ` && f.Type != bytesType`, ``},
+		}, "api/spec"},
+		{"spec-false-sent-as-true", "Ask sends an optional flag that is false as true", []edit{
+			{"coord/ask.go", `if x {`, `if true {`},
+		}, "api/spec"},
+	}...)
+}
