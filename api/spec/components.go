@@ -47,7 +47,7 @@ var sharedParameters = object{
 	"idempotencyKey": header("Idempotency-Key", object{"type": "string", "minLength": 1, "maxLength": 255},
 		"makes a retry safe: the same request with the same key gets the first answer, and another request gets 422. The key "+
 			"belongs to the session, otherwise to the caller's identity. Anonymous callers share their keys"),
-	"fence": header("Coord-Fencing-Token", text, "`name=token`: write only if the exclusive lock /locks/name is held with that token. "+
+	"fencingToken": header("Coord-Fencing-Token", text, "`name=token`: write only if the exclusive lock /locks/name is held with that token. "+
 		"`term:name=token`: only if the leader of that term of /elections/name still leads. A name that begins with a slash is "+
 		"the directory itself. Commas separate several tokens. Names may be percent-encoded"),
 	"ifTag": header("If-Match", text, "the required ETag, or `*` for any"),

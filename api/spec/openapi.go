@@ -112,8 +112,15 @@ func (i *Info) body(schemas object) object {
 	if len(fields) == 0 {
 		return nil
 	}
-	return object{"application/json": object{"schema": requestSchema(fields, schemas)}}
+	s := requestSchema(fields, schemas)
+	if name := namedBodies[i.ID]; name != "" {
+		schemas[name], s = s, ref("schemas", name)
+	}
+	return object{"application/json": object{"schema": s}}
 }
+
+// namedBodies are the names of the schemas of some request bodies, by operationId. Generated clients have types with these names.
+var namedBodies = map[string]string{"txn": "Txn", "openSession": "Open", "openLease": "Open"}
 
 // requestSchema returns the schema of a JSON object with these parameters.
 func requestSchema(fields []Field, schemas object) object {

@@ -97,9 +97,9 @@ var (
 	// Reading is for requests that read one state.
 	Reading = Headers{Request: []string{"consistencyHeader", "consistency", "max", "minZxid"}, Answer: readAnswer}
 	// Writing is for writes that can be repeated without harm.
-	Writing = Headers{[]string{"inSession", "sessionSecret", "fence"}, writeAnswer, true}
+	Writing = Headers{[]string{"inSession", "sessionSecret", "fencingToken"}, writeAnswer, true}
 	// WritingOnce is for writes that need an idempotency key to be repeated.
-	WritingOnce = Headers{[]string{"inSession", "sessionSecret", "idempotencyKey", "fence"}, writeAnswer, false}
+	WritingOnce = Headers{[]string{"inSession", "sessionSecret", "idempotencyKey", "fencingToken"}, writeAnswer, false}
 	// ReadingIf and WritingIf are for what has an ETag.
 	ReadingIf = Headers{Request: append(slices.Clip(Reading.Request), "unlessTag"), Answer: append(slices.Clip(readAnswer), "ETag")}
 	WritingIf = Headers{
