@@ -244,7 +244,7 @@ func (o *lockFlags) notHeld(ctx context.Context, names []string, err error) erro
 		}
 	}
 	e.why += " at once"
-	if o.wait > 0 {
+	if o.wait > 0 && errors.Is(err, context.DeadlineExceeded) {
 		e.why = e.why[:len(e.why)-len(" at once")] + fmt.Sprintf(" after %s (--wait)", o.wait)
 	}
 	return e

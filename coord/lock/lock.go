@@ -51,6 +51,10 @@ func AtLeast(d time.Duration) Option { return func(s *recipe.Spec) { s.AtLeast =
 // d is in whole milliseconds of the cluster clock, up to 24 hours.
 func Delay(d time.Duration) Option { return func(s *recipe.Spec) { s.Delay = d } }
 
+// MaxAhead makes Lock return ErrHeld instead of waiting if more than n clients are ahead, including holders. It keeps
+// waiters from piling up behind a slow holder.
+func MaxAhead(n int) Option { return func(s *recipe.Spec) { s.MaxAhead = n } }
+
 // OnWait sets a function to call with the number of clients ahead in the wait queue, whenever it changes. 0 means that
 // only the minimum hold of the previous holder is left. The waiting goroutine calls it.
 func OnWait(f func(ahead int)) Option { return func(s *recipe.Spec) { s.Waiting = f } }

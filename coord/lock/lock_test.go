@@ -77,6 +77,23 @@ func TestReentrance(t *testing.T) {
 	})
 }
 
+// TestMaxAhead: with a limit of one, the first client behind the holder waits, and the second one fails at once.
+func TestMaxAhead(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, cancel := context.WithTimeout(w.Context(), time.Minute)
+		defer cancel()
+		held := clustertest.Must(lock.New(w.Session(), "x").Lock(ctx))
+		first, got := lock.New(w.Session(), "x", lock.MaxAhead(1)), make(chan *lock.Held)
+		go func() { got <- clustertest.Must(first.Lock(ctx)) }()
+		synctest.Wait()
+		if _, err := lock.New(w.Session(), "x", lock.MaxAhead(1)).Lock(ctx); !errors.Is(err, lock.ErrHeld) || ctx.Err() != nil {
+			t.Errorf("the second client: %v; its context: %v", err, ctx.Err())
+		}
+		held.Unlock(ctx)
+		(<-got).Unlock(ctx)
+	})
+}
+
 // TestGivingUp: when its context ends, a waiter leaves the wait queue.
 func TestGivingUp(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {

@@ -12,6 +12,9 @@ func init() {
 		{"spec-base64-skipped", "data_base64 is read only together with data", []edit{
 			{"internal/bind/bind.go", ` && f.Type != bytesType`, ``},
 		}, "api/spec"},
+		{"spec-max-ahead", "a client doesn't wait although exactly max_ahead others are ahead", []edit{
+			{"internal/recipe/lock.go", `> l.spec.MaxAhead`, `>= l.spec.MaxAhead`},
+		}, "coord/lock"},
 		{"spec-false-sent-as-true", "Ask sends an optional flag that is false as true", []edit{
 			{"coord/ask.go", `if x {`, `if true {`},
 		}, "api/spec"},

@@ -41,6 +41,8 @@ type Options struct {
 	Label
 	AtLeast time.Duration `json:"at_least" doc:"minimum time that an exclusive lock stays taken, even if it is released or its holder dies; up to 24h"`
 	Delay   time.Duration `json:"delay" doc:"if the session of an exclusive lock is lost, the time for which only a client with the same owner can acquire it; up to 24h"`
+
+	MaxAhead int `json:"max_ahead" min:"1" max:"1000000" doc:"don't wait if more clients than this are ahead, including holders (default: no limit)"`
 }
 
 // Label has the texts that a participant stores for people who look at the lock. The answers about participants have the
@@ -93,6 +95,8 @@ func (s *Spec) check() error {
 		return op.Errorf(op.BadRequest, "a minimum hold can be set only for an exclusive lock")
 	case s.Delay != 0 && (s.Mode == Read || s.Mode == Slot):
 		return op.Errorf(op.BadRequest, "a lock delay can be set only for an exclusive lock")
+	case s.MaxAhead < 0:
+		return op.Errorf(op.BadRequest, "the maximum number of clients ahead must be 1 or more, not %d", s.MaxAhead)
 	case s.Delay < 0 || s.Delay%time.Millisecond != 0 || s.Delay > maxDelay:
 		return op.Errorf(op.BadRequest, "the lock delay must be in whole milliseconds and up to %[2]s, not %[1]s", s.Delay, maxDelay)
 	case s.AtLeast < 0 || s.AtLeast%time.Millisecond != 0 || s.AtLeast > maxDelay:
@@ -166,6 +170,9 @@ func (l *Lock) acquire(ctx context.Context, wait bool) (*Grant, error) {
 	}
 	if l.first(p) && !p.minHold && l.spec.AtLeast == 0 {
 		return l.granted(p), nil
+	}
+	if l.spec.MaxAhead > 0 && int(p.rank.Position) > l.spec.MaxAhead {
+		wait = false
 	}
 	if err = l.waitForGrant(ctx, p, wait); err == nil {
 		return l.granted(p), nil
