@@ -13,9 +13,17 @@ const upgradePoll = 50 * time.Millisecond
 func (r *Replica) Upgrade(ctx context.Context) (older []uint64, err error) {
 	poll := time.NewTicker(upgradePoll)
 	defer poll.Stop()
+	// A member that has just started reports its version with its next tick. Until then, it looks as if it were down.
+	patience := time.Now().Add(min(10*r.opt.Config.Tick, 3*time.Second))
 	for {
 		asked := make(chan []uint64, 1)
-		r.enqueue(func(c *Core) { asked <- c.Upgrade() })
+		r.enqueue(func(c *Core) {
+			if !c.HeardAll() && time.Now().Before(patience) {
+				asked <- nil
+				return
+			}
+			asked <- c.Upgrade()
+		})
 		select {
 		case older = <-asked:
 		case <-r.done:

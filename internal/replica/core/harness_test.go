@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -18,6 +19,8 @@ import (
 // cluster has several cores with disks that never fail, and a network that a test can interrupt. Time passes only by
 // ticks.
 type cluster struct {
+	firstTicks int // that found lets pass; 0 for the default
+
 	t     *testing.T
 	cores map[uint64]*Core
 	disks map[uint64]*memDisk
@@ -69,7 +72,7 @@ func (c *cluster) found(n int, cfg Config) {
 		c.start(id)
 	}
 	c.cores[1].Campaign()
-	c.ticks(3)
+	c.ticks(cmp.Or(c.firstTicks, 3))
 	if c.cores[1].Leader() != 1 || !c.cores[uint64(n)].pub.Serving {
 		c.t.Fatal("the first member doesn't lead, or the last doesn't serve")
 	}

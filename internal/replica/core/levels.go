@@ -81,6 +81,9 @@ func (l *levels) raise(level uint32) {
 	l.c.requests.enqueueInternalFirst(&op.SetLevel{Level: level})
 }
 
+// HeardAll reports whether this member knows which state version each member supports.
+func (c *Core) HeardAll() bool { return c.levels.common() != 0 }
+
 // Upgrade asks the leader to raise the state to the highest version that this member supports. If connected members
 // don't support that version, it returns their ids and does nothing else. It ignores members that are down: otherwise a
 // cluster that has lost a member for good couldn't be upgraded. Upgrade may be called again, for the case that the
@@ -116,6 +119,7 @@ func (l *levels) upgradeRequest(payload []byte) error {
 
 // setInitial sets the state version of a new cluster, as soon as its first leader has heard from all members.
 func (l *levels) setInitial() {
+	l.newCluster = l.newCluster && l.c.machine.Level() < l.c.cfg.MaxLevel
 	if l.newCluster && l.c.isLeader() {
 		if common := l.common(); common > l.c.machine.Level() {
 			l.raise(common)

@@ -25,7 +25,7 @@ import (
 // order in which it came: answers and warnings. Time passes only during "ticks", and while a command waits. Raft draws
 // election timeouts at random, so scenarios wait for elections and don't count ticks for them.
 //
-//	cluster N [max-level=L]           a cluster of N members; the first one leads, and all serve
+//	cluster N [max-level=L] [ticks=T]    a cluster of N members after T ticks (3); the first one leads, and all serve
 //	ticks N                           advances the time by N ticks on all members
 //	stall DURATION                    time without ticks, as if all loops were blocked
 //	elect nX                          waits until nX leads
@@ -193,7 +193,7 @@ func memberID(t *testing.T, text string) uint64 {
 }
 
 func (s *scenario) found(w *words) {
-	s.c = &cluster{t: s.t, drop: s.lost, fact: s.warn}
+	s.c = &cluster{t: s.t, drop: s.lost, fact: s.warn, firstTicks: int(w.uint("ticks"))}
 	s.rules, s.held, s.calls = nil, nil, nil
 	s.c.found(w.number(0), Config{MaxLevel: uint32(w.uint("max-level"))})
 }
