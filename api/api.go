@@ -15,6 +15,7 @@ package api
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"time"
 
@@ -30,7 +31,8 @@ type Backend interface {
 	Do(ctx context.Context, r *op.Request) *op.Result
 	// View returns a state that is as fresh as o says. It waits for that until ctx ends. It must be cheap for Eventual.
 	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
-	// Watch returns a stream of the changes after from that match f. It never blocks.
+	// Watch returns a stream of the changes after from that match f. It never blocks. The stream must obey the rules of the
+	// state: see watch.History.SetRules.
 	Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error)
 	// KeepAlive keeps a session alive and returns once the leader has confirmed that. The session then lives at least for the
 	// returned timeout from the time of the call.
@@ -77,6 +79,12 @@ type Config struct {
 	AllowedOrigins []string
 	// Super is the digest identity ("user:base64(sha1(user:password))") that has all permissions; "" for none.
 	Super string
+	// Development lets every caller manage accounts and rules until there is a rule.
+	Development bool
+	// Audit gets the audit log, one line of JSON with each call of Write. The default discards it.
+	Audit io.Writer
+	// AuditWrites adds all writes to the audit log.
+	AuditWrites bool
 
 	// Endpoints are the URLs of the members. WebSocket clients get them, to connect to another member.
 	Endpoints []string
@@ -90,7 +98,7 @@ type Config struct {
 // Limits limit what clients can use of a member. A zero field stands for the default in DefaultLimits.
 //
 // A shared limit says how much one client alone may have. All clients together may have twice as much, and no client more than
-// what is still free. A client is an IP address, or a /64 network with IPv6.
+// what is still free. A client is an account, otherwise an IP address, or a /64 network with IPv6. Connections count by address.
 type Limits struct {
 	// Shared by all clients.
 	Conns             int   // connections

@@ -2,11 +2,7 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"crypto/subtle"
-	"net"
-	"net/http"
-	"net/netip"
 	"strings"
 
 	"github.com/coord-kv/coord/fsm"
@@ -15,42 +11,6 @@ import (
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/op"
 )
-
-// authenticate finds out who the caller is: by its address, its client certificate and Basic credentials.
-func (c *call) authenticate() error {
-	who := callerOf(c.r)
-	c.client, c.auth = who.Client, append(who.Auth, frontend.Certificate(c.r.TLS)...)
-	if len(c.r.Header["Authorization"]) == 0 {
-		return nil
-	}
-	user, password, ok := c.r.BasicAuth()
-	if !ok || user == "" {
-		c.s.metrics.AuthFailed("bad_credentials")
-		return op.Errorf(op.Unauthenticated, "Authorization must be Basic with a user name and a password")
-	}
-	c.auth = append(c.auth, c.s.frontend.Login(user, password)...)
-	return nil
-}
-
-// callerKey is the key of the *frontend.Caller in a connection's context. All requests of the connection share it.
-type callerKey struct{}
-
-func withCaller(ctx context.Context, conn net.Conn) context.Context {
-	return context.WithValue(ctx, callerKey{}, frontend.CallerAt(frontend.AddrOf(conn.RemoteAddr())))
-}
-
-func callerOf(r *http.Request) *frontend.Caller {
-	if known, ok := r.Context().Value(callerKey{}).(*frontend.Caller); ok {
-		return known
-	}
-	return frontend.CallerAt(remoteIP(r)) // another http.Server accepted the connection
-}
-
-// remoteIP returns the address of the other end of the connection. X-Forwarded-For doesn't count: anybody can send it.
-func remoteIP(r *http.Request) netip.Addr {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr)
-	return from.Addr().Unmap().WithZone("")
-}
 
 // session returns the session of the request, from Coord-Session and Coord-Session-Secret; 0 without them.
 func (c *call) session() (op.SessionID, error) {
@@ -80,15 +40,22 @@ func (c *call) owned(id op.SessionID, at op.Level) (fsm.Session, error) {
 	if err != nil {
 		return s, err
 	}
-	hash, ok := bind.HashSecret(c.header("Coord-Session-Secret"))
-	if !ok || subtle.ConstantTimeCompare(hash[:], s.Secret[:]) != 1 {
+	if !c.hasSecret(s) {
 		c.s.metrics.AuthFailed("bad_session_secret")
 		if c.header("Coord-Session-Secret") == "" {
 			return fsm.Session{}, op.Errorf(op.Unauthenticated, "Coord-Session-Secret is missing: the secret of session %s", id)
 		}
 		return fsm.Session{}, op.Errorf(op.Unauthenticated, "Coord-Session-Secret is not the secret of session %s", id)
 	}
+	if !s.UsableBy(c.who.Auth) {
+		return fsm.Session{}, op.Errorf(op.Denied, "an account has opened session %s; send a token of that account too", id)
+	}
 	return s, nil
+}
+
+func (c *call) hasSecret(s fsm.Session) bool {
+	hash, ok := bind.HashSecret(c.header("Coord-Session-Secret"))
+	return ok && subtle.ConstantTimeCompare(hash[:], s.Secret[:]) == 1
 }
 
 // findSession returns a session that is alive. Another member may have opened it a moment ago, so only a linearizable view can
@@ -134,8 +101,8 @@ func (c *call) actor(by string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	by = cmp.Or(by, c.userName(), frontend.Principal(session, c.auth))
-	for _, id := range c.auth {
+	by = cmp.Or(by, c.userName(), frontend.Principal(session, c.who.Auth))
+	for _, id := range c.who.Auth {
 		if by == frontend.Unproven && id.Scheme == "ip" {
 			by = id.ID
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/access"
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/deadline"
 	"github.com/coord-kv/coord/internal/encode"
@@ -30,7 +31,7 @@ type call struct {
 	s        *Server
 	w        http.ResponseWriter
 	r        *http.Request
-	number   uint64        // unique on this server
+	who      access.Caller
 	leader   *agedStatus   // the member's status when the request arrived
 	match    *router.Route // nil if no route matches
 	route    *route        // serves match
@@ -39,11 +40,9 @@ type call struct {
 	body     []byte
 	held     int64 // bytes of the body that are counted in the pool Bodies
 	counted  bool  // the request is counted in the pool Requests
-	client   frontend.Client
-	auth     []op.Identity
-	keyed    bool // the request carries an idempotency key
-	tested   bool // the handler checks the conditions of the request, see refuseConditions
-	weakTag  bool // If-Match has a weak ETag
+	keyed    bool  // the request carries an idempotency key
+	tested   bool  // the handler checks the conditions of the request, see refuseConditions
+	weakTag  bool  // If-Match has a weak ETag
 	waited   time.Duration
 	bodyOver bool // the body was read to its end, or timed out
 	replied  bool
@@ -57,7 +56,8 @@ type call struct {
 // serveHTTP serves a request. It does what all requests have in common: common headers, metrics and errors.
 func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	start := s.now()
-	c := &call{s: s, w: w, r: r, number: s.lastID.Add(1), leader: s.status.at(s, start)}
+	c := &call{s: s, w: w, r: r, leader: s.status.at(s, start)}
+	c.who = access.Caller{Caller: callerOf(r), Request: access.RequestID{Server: s.ids, Number: s.lastID.Add(1)}}
 	s.metrics.RequestBegan(metrics.HTTP)
 	defer s.metrics.RequestEnded(metrics.HTTP)
 	c.setCommonHeaders()
@@ -71,7 +71,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // id identifies the request in the log and in error answers.
-func (c *call) id() string { return c.s.ids + "-" + strconv.FormatUint(c.number, 10) }
+func (c *call) id() string { return c.who.Request.String() }
 
 func (c *call) setCommonHeaders() {
 	h := c.w.Header()
@@ -133,15 +133,21 @@ func (c *call) run() (err error) {
 	if err := c.authenticate(); err != nil {
 		return err
 	}
+	if err := c.authorize(); err != nil {
+		return err
+	}
 	defer c.releaseMemory()
 	if err := c.readBody(); err != nil {
 		return err
 	}
 	if !c.route.uncounted { // counted only after the body has arrived: a slow sender shouldn't use up the limit
-		if err := c.s.frontend.Requests.Take(c.client, 1); err != nil {
+		if err := c.s.frontend.Requests.Take(c.who.Client, 1); err != nil {
 			return err
 		}
 		c.counted = true
+	}
+	if c.route.lasts {
+		return cmp.Or(c.serveWhileAdmitted(), c.noRoom)
 	}
 	return cmp.Or(c.route.serve(c), c.noRoom)
 }
@@ -150,9 +156,9 @@ func (c *call) run() (err error) {
 // wait.
 func (c *call) releaseMemory() {
 	if c.counted {
-		c.s.frontend.Requests.Give(c.client, 1)
+		c.s.frontend.Requests.Give(c.who.Client, 1)
 	}
-	c.s.frontend.Bodies.Give(c.client, c.held)
+	c.s.frontend.Bodies.Give(c.who.Client, c.held)
 	c.counted, c.held, c.body = false, 0, nil
 }
 
@@ -164,6 +170,7 @@ func (c *call) finish(err error) op.Code {
 		return op.OK
 	}
 	e := problem.Of(err).What
+	c.s.guard.Failed(&c.who, c.action(), e)
 	level := slog.LevelDebug
 	if e.Code == op.Internal {
 		level = slog.LevelError
@@ -177,7 +184,7 @@ func (c *call) finish(err error) op.Code {
 
 // admit refuses requests to a host name that this server doesn't have, and changes that a web page of another site requests.
 func (c *call) admit() error {
-	if !c.checksHealth() && !c.s.frontend.AllowsHost(c.r.Host) {
+	if !c.checksHealth() && !c.s.frontend.AllowsHost(c.r.Host) && c.who.Client != frontend.Operator().Client {
 		return problem.WithHint(http.StatusMisdirectedRequest, op.Denied,
 			"Ask at localhost or at an IP address of the server, or start it with --allow-host and that name.",
 			"this server doesn't go by the name %.256q", frontend.HostName(c.r.Host))
@@ -236,10 +243,10 @@ func (c *call) readBody() error {
 	if limit = min(limit, c.s.frontend.Bodies.Alone()); c.r.ContentLength > limit {
 		return tooLarge(c.r.ContentLength, limit)
 	}
-	if err := c.s.frontend.Uploads.Take(c.client, 1); err != nil {
+	if err := c.s.frontend.Uploads.Take(c.who.Client, 1); err != nil {
 		return err
 	}
-	defer c.s.frontend.Uploads.Give(c.client, 1)
+	defer c.s.frontend.Uploads.Give(c.who.Client, 1)
 	c.body, err = c.readAll(limit)
 	return err
 }
@@ -316,7 +323,7 @@ type meteredBody struct {
 
 func (m meteredBody) Read(p []byte) (int, error) {
 	n, err := m.r.Read(p)
-	if full := m.c.s.frontend.Bodies.Take(m.c.client, int64(n)); full != nil {
+	if full := m.c.s.frontend.Bodies.Take(m.c.who.Client, int64(n)); full != nil {
 		return 0, full
 	}
 	m.c.held += int64(n)
@@ -349,12 +356,15 @@ func (c *call) respond(status int, contentType string, body []byte) {
 // respondBytes writes an answer that is JSON already. If the memory budget has no space for a large answer to a GET request, the
 // request fails. The answer to a write is always sent, because the write has been done.
 func (c *call) respondBytes(status int, body []byte) {
-	taken, err := c.s.frontend.TakeAnswer(c.client, len(body))
+	if c.route.lasts && c.r.Method == http.MethodGet && c.revoked() != nil {
+		return // serveWhileAdmitted answers
+	}
+	taken, err := c.s.frontend.TakeAnswer(c.who.Client, len(body))
 	if err != nil && c.r.Method == http.MethodGet {
 		c.noRoom = err
 		return
 	}
-	defer c.s.frontend.Answers.Give(c.client, taken)
+	defer c.s.frontend.Answers.Give(c.who.Client, taken)
 	c.write(status, jsonType, body)
 }
 
@@ -433,7 +443,7 @@ func (c *call) propose(session op.SessionID, o op.Op) (*op.Result, error) {
 	c.setKeyed(key)
 	ctx, cancel := c.withTimeout()
 	defer cancel()
-	res := c.s.backend.Do(ctx, &op.Request{Session: session, Key: key, Auth: c.auth, Op: handler.Fenced(checks, o)})
+	res := c.submit(ctx, &op.Request{Session: session, Key: key, Op: handler.Fenced(checks, o)})
 	if res.Err != nil {
 		return nil, problem.Located(c.withCurrent(res), o, len(checks))
 	}
@@ -452,7 +462,7 @@ func (c *call) withCurrent(res *op.Result) *op.Result {
 		return res
 	}
 	out, e := *res, *res.Err
-	e.Stat = v.Read(&op.Exists{Path: e.Path}, c.auth).Stat
+	e.Stat = v.Read(&op.Exists{Path: e.Path}, c.who.Auth).Stat
 	out.Err = &e
 	return &out
 }

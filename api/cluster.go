@@ -85,11 +85,11 @@ func (c *call) whoami(*spec.None) error {
 	if err := c.q.Done(); err != nil {
 		return err
 	}
-	out := spec.Caller{Identities: []spec.Identity{{Scheme: "world", ID: "anyone"}}, Principal: frontend.Principal(session, c.auth)}
+	out := spec.Caller{Identities: []spec.Identity{{Scheme: "world", ID: "anyone"}}, Principal: frontend.Principal(session, c.who.Auth)}
 	if session != 0 {
 		out.Session = &session
 	}
-	for _, id := range c.auth {
+	for _, id := range c.who.Auth {
 		out.Identities = append(out.Identities, spec.Identity(id))
 	}
 	c.respondJSON(spec.WhoAmI.Status, out)

@@ -55,7 +55,7 @@ func (c *call) ifMatch(path, list string) op.Cond {
 	}
 	if len(conds) > 1 {
 		if v, _, err := c.viewAt(op.ReadOptions{}); err == nil {
-			now := v.Read(&op.Get{Path: path}, c.auth).Stat
+			now := v.Read(&op.Get{Path: path}, c.who.Auth).Stat
 			for _, cond := range conds {
 				if now != nil && cond.Mzxid == now.Mzxid && cond.Version == now.Version {
 					return cond

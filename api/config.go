@@ -99,8 +99,8 @@ func (c *call) newChange(app string, by *spec.ConfigAuthor) settings.Change {
 
 // userName returns the name with which the caller has logged in, or "".
 func (c *call) userName() string {
-	for _, id := range c.auth {
-		if user, _, ok := strings.Cut(id.ID, ":"); ok && id.Scheme == "digest" {
+	for _, id := range c.who.Auth {
+		if user, _, _ := strings.Cut(id.ID, ":"); id.Scheme == "user" || id.Scheme == "digest" {
 			return user
 		}
 	}

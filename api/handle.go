@@ -16,12 +16,14 @@ import (
 
 // route is a route of package spec with the function that serves its requests.
 type route struct {
-	spec      *spec.Info
-	name      string // in metrics
-	body      bodyKind
-	serve     func(*call) error
-	message   ws.Message // nil if WebSocket clients can't send this request
-	uncounted bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
+	spec        *spec.Info
+	name        string // in metrics
+	body        bodyKind
+	serve       func(*call) error
+	message     ws.Message // nil if WebSocket clients can't send this request
+	uncounted   bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
+	lasts       bool       // it may wait for a long time, or hold something
+	unthrottled bool       // the rate of an account doesn't apply, because it keeps something alive or ends it
 }
 
 // bodyKind is the kind of body that the requests of a route have.
@@ -57,12 +59,17 @@ func uncounted(rt route) route {
 	return rt
 }
 
+func unthrottled(rt route) route {
+	rt.unthrottled = true
+	return rt
+}
+
 // The functions below make routes of the server. Each takes the description of a route in package spec, and a function
 // that answers its requests.
 
 // newRoute returns a route without its function serve.
 func newRoute(i *spec.Info, metric string) route {
-	rt := route{name: metric, spec: i, uncounted: i.Waits()}
+	rt := route{name: metric, spec: i, uncounted: i.Waits(), lasts: i.Waits() || i.Event != ""}
 	if i.Data != "" {
 		rt.body = rawBody
 	} else if len(bind.NewBinding(i).Body) > 0 {

@@ -27,12 +27,13 @@ import (
 
 // fixture is a server on the loopback interface, with the member behind it.
 type fixture struct {
-	t      testing.TB
-	m      *member
-	s      *Server
-	addr   string
-	stop   context.CancelFunc
-	served chan error
+	t       testing.TB
+	m       *member
+	s       *Server
+	addr    string
+	stop    context.CancelFunc
+	served  chan error
+	connect func() (net.Conn, error) // for exchange
 }
 
 func newFixture(t testing.TB, edit ...func(*Config)) *fixture {
@@ -59,6 +60,7 @@ func newFixture(t testing.TB, edit ...func(*Config)) *fixture {
 func (f *fixture) serve(ln net.Listener) {
 	ctx, stop := context.WithCancel(context.Background())
 	f.addr, f.stop, f.served = ln.Addr().String(), stop, make(chan error, 1)
+	f.connect = func() (net.Conn, error) { return net.Dial("tcp", f.addr) }
 	go func() { f.served <- f.s.Serve(ctx, ln) }()
 	f.t.Cleanup(f.close)
 }
@@ -89,7 +91,7 @@ func (r *response) code() string {
 func (f *fixture) exchange(text string) *response {
 	f.t.Helper()
 	wire := onWire(text)
-	conn, err := net.Dial("tcp", f.addr)
+	conn, err := f.connect()
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -126,7 +126,7 @@ func (c *call) key(session op.SessionID) *op.Key {
 		c.q.Faults.Add("Idempotency-Key", "must be 1 to %d visible ASCII characters", bind.MaxKeyBytes)
 		return nil
 	}
-	return &op.Key{Principal: frontend.Principal(session, c.auth), Key: s, Hash: c.requestHash()}
+	return &op.Key{Principal: frontend.Principal(session, c.who.Auth), Key: s, Hash: c.requestHash()}
 }
 
 // setKeyed records whether the request has a key, and sets the header that says how long the key is kept.

@@ -22,10 +22,10 @@ func (s *Server) scraper() func(*call, *spec.None) error {
 		EnableOpenMetrics: true, CoalesceGather: true, DisableCompression: true,
 	})
 	return func(c *call, _ *spec.None) error {
-		if err := c.s.frontend.Scrapes.Take(c.client, 1); err != nil {
+		if err := c.s.frontend.Scrapes.Take(c.who.Client, 1); err != nil {
 			return err
 		}
-		defer c.s.frontend.Scrapes.Give(c.client, 1)
+		defer c.s.frontend.Scrapes.Give(c.who.Client, 1)
 		c.replied = true
 		scrape.ServeHTTP(c.w, c.r)
 		return nil

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -94,7 +95,7 @@ func (w *heldStream) failed(err error) error {
 	if !w.c.replied {
 		return err
 	}
-	w.tell("failed", failedForm{w.c.newProblem(err)})
+	w.tell("failed", failedForm{w.c.newProblem(cmp.Or(w.c.revoked(), err))})
 	return nil
 }
 
@@ -110,7 +111,7 @@ func (w *heldStream) got(name string, form any, h *handler.Held) error {
 	if err == nil {
 		err = h.Lost(w.c.r.Context())
 	}
-	if reason, detail := w.lossReason(err); reason != "" {
+	if reason, detail := w.lossReason(cmp.Or(w.c.revoked(), err)); reason != "" {
 		w.tell("lost", lostForm{reason, detail})
 	}
 	if h.Outlives { // the client may still be working: otherwise it would have sent a release

@@ -94,6 +94,7 @@ func (m *member) apply(rs ...*op.Request) []op.Result {
 			m.metrics.Turn(t, m.wall, true)
 		}
 	}
+	m.history.SetRules(m.machine.Access())
 	m.history.Publish(done.Events, m.machine.Zxid())
 	m.show()
 	return done.Results

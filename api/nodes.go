@@ -54,7 +54,7 @@ func (c *call) read(o op.Op) (*op.Result, error) {
 }
 
 func (c *call) readFrom(v *fsm.View, o op.Op) (*op.Result, error) {
-	res := v.Read(o, c.auth)
+	res := v.Read(o, c.who.Auth)
 	if res.Err != nil {
 		return nil, res.Err
 	}
@@ -134,11 +134,11 @@ func (c *call) isAlready(o *op.Create) bool {
 	if err != nil {
 		return false
 	}
-	is := v.Read(&op.GetACL{Path: o.Path}, c.auth)
+	is := v.Read(&op.GetACL{Path: o.Path}, c.who.Auth)
 	if is.Err != nil || o.Kind != op.Persistent && (is.Stat.Kind != o.Kind || is.Stat.TTL != o.TTL || is.Stat.EphemeralOwner != owner) {
 		return false
 	}
-	list, ok := op.ResolveACL(o.ACL, c.auth)
+	list, ok := op.ResolveACL(o.ACL, c.who.Auth)
 	return o.ACL == nil || ok && slices.Equal(list, is.ACL)
 }
 

@@ -43,7 +43,7 @@ func (c *call) topMissing(path string) string {
 	if err != nil || op.CheckPath(path) != nil {
 		return path
 	}
-	for up := op.Parent(path); up != op.Root && up != "" && v.Read(&op.Exists{Path: up}, c.auth).Stat == nil; up = op.Parent(up) {
+	for up := op.Parent(path); up != op.Root && up != "" && v.Read(&op.Exists{Path: up}, c.who.Auth).Stat == nil; up = op.Parent(up) {
 		path = up
 	}
 	return path
@@ -60,6 +60,9 @@ func (c *call) writeProblem(err error) op.Code {
 	}
 	if p.Status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", `Basic realm="coord", charset="UTF-8"`)
+		if c.s.guard.Current().HasAccounts() {
+			h.Add("WWW-Authenticate", `Bearer realm="coord"`)
+		}
 	}
 	if p.Zxid != 0 {
 		h.Set("Coord-Zxid", strconv.FormatUint(uint64(p.Zxid), 10))

@@ -3,8 +3,10 @@ package api
 import (
 	"net/http"
 	"net/http/pprof"
+	"os"
 	runtimepprof "runtime/pprof"
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/frontend"
@@ -13,7 +15,7 @@ import (
 )
 
 // Profiles of the process for `go tool pprof`. They reveal what the process does, and taking one slows it down. Therefore, only
-// callers on this machine and the super user may take them.
+// administrators may take them, and without rules also callers on this machine.
 
 // mayProfile refuses all other callers. If a proxy on this machine forwards a request, the caller may be anywhere. If a browser
 // sends a request, a web page may have caused it. Browsers send the headers that show this only to localhost and loopback
@@ -24,7 +26,7 @@ func (c *call) mayProfile() error {
 	}
 	h := c.r.Header
 	passedOn := len(h["X-Forwarded-For"])+len(h["Forwarded"])+len(h["Via"]) > 0
-	if remoteIP(c.r).IsLoopback() && !passedOn && frontend.IsLoopback(c.r.Host) || slices.Contains(c.auth, op.Identity{Scheme: "super"}) {
+	if remoteIP(c.r).IsLoopback() && !passedOn && frontend.IsLoopback(c.r.Host) || c.s.guard.Current().Administers(c.who.Auth) {
 		return nil
 	}
 	return problem.WithHint(0, op.Denied, "Ask on that machine, or with the name and password that --super has.",
@@ -52,7 +54,8 @@ func (c *call) takeProfile(in *spec.Profile) error {
 	case in.Name == "trace":
 		serve = pprof.Trace
 	case in.Name == "cmdline":
-		serve = pprof.Cmdline
+		c.respondText(http.StatusOK, strings.Join(withoutSecrets(os.Args), "\x00"))
+		return nil
 	case runtimepprof.Lookup(in.Name) != nil:
 		serve = pprof.Handler(in.Name).ServeHTTP
 	default:
@@ -65,4 +68,17 @@ func (c *call) takeProfile(in *spec.Profile) error {
 		c.waited = c.s.now().Sub(start)
 	}
 	return nil
+}
+
+// withoutSecrets returns a command line without the value of --super, which is the hash of a password.
+func withoutSecrets(args []string) []string {
+	out := slices.Clone(args)
+	for i, arg := range args {
+		if strings.HasPrefix(arg, "--super=") {
+			out[i] = "--super=xxx"
+		} else if arg == "--super" && i+1 < len(args) {
+			out[i+1] = "xxx"
+		}
+	}
+	return out
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"iter"
 	"strconv"
 	"time"
 
@@ -76,6 +77,17 @@ func (x *requestConn) close() {}
 // State returns the state from which the connection reads.
 func (x *requestConn) State() *fsm.View { return x.state }
 
+// Auth returns the identities of the caller.
+func (x *requestConn) Auth() []op.Identity { return x.c.who.Auth }
+
+// Now returns the time of the server's clock.
+func (x *requestConn) Now() time.Time { return x.c.s.now() }
+
+// Names lists a directory in the connection's state.
+func (x *requestConn) Names(dir, after string) (iter.Seq2[string, bool], error) {
+	return x.state.Names(dir, after, x.c.who.Auth)
+}
+
 // Saw sets the header with the position of the state that the answer reflects.
 func (x *requestConn) Saw(z op.Zxid) { x.c.setZxid(max(x.wrote, z)) }
 
@@ -94,8 +106,8 @@ func (x *requestConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	if !o.Verb().InTxn() && o.Verb() != op.VerbTxn {
 		checks = nil // requests about sessions have no conditions
 	}
-	r := &op.Request{Session: x.session, Key: x.nextKey(), Auth: x.c.auth, Op: handler.Fenced(checks, o)}
-	res := x.c.s.backend.Do(ctx, r)
+	r := &op.Request{Session: x.session, Key: x.nextKey(), Op: handler.Fenced(checks, o)}
+	res := x.c.submit(ctx, r)
 	x.wrote = max(x.wrote, res.Zxid)
 	if res.Err != nil {
 		return nil, res.Err
@@ -131,7 +143,7 @@ func (x *requestConn) Read(_ context.Context, o op.Op, ro op.ReadOptions) (*op.R
 
 // Watch returns the events after from, as this member applies them.
 func (x *requestConn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
-	f.Auth = x.c.auth
+	f.Auth = x.c.who.Auth
 	return x.c.s.backend.Watch(f, from)
 }
 
@@ -161,15 +173,15 @@ func (c *call) pollReading(f watch.Filter, p *spec.Poll) (*requestConn, error) {
 // awaitChange waits for a change after since that f matches, and returns its position. It returns since if there is no change in
 // time, and 0 if the history doesn't go back to since.
 func (c *call) awaitChange(f watch.Filter, since op.Zxid, wait time.Duration) (op.Zxid, error) {
-	if err := c.s.frontend.Polls.Take(c.client, 1); err != nil {
+	if err := c.s.frontend.Polls.Take(c.who.Client, 1); err != nil {
 		return 0, err
 	}
-	defer c.s.frontend.Polls.Give(c.client, 1)
+	defer c.s.frontend.Polls.Give(c.who.Client, 1)
 	// This returns an error if the position belongs to another history.
 	if _, _, err := c.viewAt(op.ReadOptions{Level: op.Eventual, MinZxid: since}); err != nil {
 		return 0, err
 	}
-	f.Auth = c.auth
+	f.Auth = c.who.Auth
 	stream, err := c.s.backend.Watch(f, since)
 	if handler.PositionLost(err) {
 		return 0, nil

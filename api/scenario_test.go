@@ -14,6 +14,7 @@ import (
 // TestScenarios runs conversations: requests as they go over the wire, and the answers. Commands besides "http":
 //
 //	http [whole]        one request; whole shows stats too
+//	upgrade             the state gets version 2
 //	pass 5s             time passes
 //	refuse no_leader    writes and linearizable reads are refused; "refuse ok" ends that
 //	lagging on|off      this member shows an old state
@@ -35,6 +36,8 @@ func (f *fixture) command(t *testing.T, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "http":
 		return withNewline(f.exchange(d.Input).show(d.HasArg("whole")))
+	case "upgrade":
+		f.administer(&op.SetLevel{Level: 2})
 	case "pass":
 		dur, err := time.ParseDuration(d.CmdArgs[0].Key)
 		if err != nil {

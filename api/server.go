@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"hash/maphash"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/access"
+	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/metrics"
 	"github.com/coord-kv/coord/internal/ws"
@@ -24,6 +27,8 @@ type Server struct {
 	backend  Backend
 	name     string // of the member
 	frontend *frontend.Frontend
+	guard    *access.Guard
+	audit    *audit.Log
 	metrics  *metrics.Metrics
 	log      *slog.Logger
 	now      func() time.Time
@@ -70,6 +75,11 @@ func New(c Config) (*Server, error) {
 		Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: s.log, Refused: s.metrics.Rejected,
 	})
 	s.frontend.AllowHostsBy(c.AllowsHost)
+	s.audit = audit.New(cmp.Or(c.Audit, io.Discard), s.name)
+	s.guard = access.New(access.Config{
+		Member: s.backend, Frontend: s.frontend, Audit: s.audit, AuditWrites: c.AuditWrites, Development: c.Development,
+		Log: s.log, Now: s.now, Timeout: s.limits.RequestTimeout, Anonymous: s.metrics.AnonymousRequest,
+	})
 	for _, origin := range c.AllowedOrigins {
 		origin = canonicalOrigin(origin)
 		s.pages[origin] = true
@@ -84,7 +94,7 @@ func New(c Config) (*Server, error) {
 	s.routes = bySpec(routes)
 	s.ws = ws.New(ws.Config{
 		Backend: s.backend, Name: s.name, Status: s.lastStatus, Leader: s.leaderName, Frontend: s.frontend, Metrics: s.metrics,
-		Log: s.log, Now: s.now, Endpoints: c.Endpoints, Messages: newMessages(routes),
+		Guard: s.guard, Log: s.log, Now: s.now, Endpoints: c.Endpoints, Messages: newMessages(routes),
 		Limits: ws.Limits{
 			ConnRequests: s.limits.ConnRequests, ConnWatches: s.limits.ConnWatches, HeaderTimeout: s.limits.HeaderTimeout,
 			BodyTimeout: s.limits.BodyTimeout, RequestTimeout: s.limits.RequestTimeout, WriteTimeout: s.limits.WriteTimeout,
@@ -142,6 +152,7 @@ func (s *Server) shutdown(srv *http.Server) error {
 	s.StartDraining()
 	ctx, cancel := context.WithTimeout(context.Background(), s.limits.DrainTimeout)
 	defer cancel()
+	defer s.audit.Flush()
 	s.ws.Stop()
 	defer s.ws.Wait(ctx)
 	if err := srv.Shutdown(ctx); err != nil {

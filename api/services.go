@@ -138,7 +138,7 @@ func (x *requestConn) registerUnder(
 		return there, lease, nil
 	}
 	if i, err = r.Register(ctx, i, replace); err != nil { // end the lease now; if that fails too, it expires
-		x.c.s.backend.Do(ctx, &op.Request{Session: lease.ID, Auth: x.c.auth, Op: &op.CloseSession{Session: lease.ID}})
+		x.c.submit(ctx, &op.Request{Session: lease.ID, Op: &op.CloseSession{Session: lease.ID}})
 	}
 	return i, lease, err
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -67,7 +68,7 @@ func (x *sessionConn) Context() context.Context { return x.ctx }
 func (x *sessionConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
 	defer cancel()
-	res := x.c.s.backend.Do(ctx, &op.Request{Session: x.id, Auth: x.c.auth, Op: o})
+	res := x.c.submit(ctx, &op.Request{Session: x.id, Op: o})
 	if res.Err != nil {
 		return nil, res.Err
 	}
@@ -94,6 +95,16 @@ func (x *sessionConn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op
 	return x.c.readFrom(v, o)
 }
 
+// Names lists a directory in the newest state.
+func (x *sessionConn) Names(dir, after string) (iter.Seq2[string, bool], error) {
+	v, err := x.c.viewFor(op.Linearizable)
+	if err != nil {
+		return nil, err
+	}
+	x.saw(v.Zxid())
+	return v.Names(dir, after, x.c.who.Auth)
+}
+
 // Ephemerals returns the session's ephemeral nodes in a directory.
 func (x *sessionConn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
@@ -103,7 +114,7 @@ func (x *sessionConn) Ephemerals(ctx context.Context, dir string) ([]string, err
 
 // Watch returns the events after from, as this member applies them.
 func (x *sessionConn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
-	f.Auth = x.c.auth
+	f.Auth = x.c.who.Auth
 	s, err := x.c.s.backend.Watch(f, from)
 	if err != nil {
 		return nil, err
@@ -207,7 +218,7 @@ func (c *call) openFor(dir string, ttl time.Duration) (*sessionConn, error) {
 	secret := bind.NewSecret(&o.Secret)
 	ctx, cancel := c.withTimeout()
 	defer cancel()
-	res := c.s.backend.Do(ctx, &op.Request{Auth: c.auth, Op: o})
+	res := c.submit(ctx, &op.Request{Op: o})
 	if res.Err != nil {
 		return nil, res.Err
 	}
@@ -280,7 +291,7 @@ func (x *sessionConn) endSession(killed bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.c.r.Context()), x.c.s.limits.RequestTimeout)
 	defer cancel()
 	o := &op.CloseSession{Session: x.id, Killed: killed}
-	if res := x.c.s.backend.Do(ctx, &op.Request{Session: x.id, Auth: x.c.auth, Op: o}); res.Err != nil {
+	if res := x.c.submit(ctx, &op.Request{Session: x.id, Op: o}); res.Err != nil {
 		return res.Err
 	}
 	return nil
@@ -325,10 +336,10 @@ func (c *call) within(wait time.Duration) (context.Context, context.CancelFunc) 
 
 // long serves a request that may wait for a long time, and counts it as a poll.
 func (c *call) long(serve func() error) error {
-	if err := c.s.frontend.Polls.Take(c.client, 1); err != nil {
+	if err := c.s.frontend.Polls.Take(c.who.Client, 1); err != nil {
 		return err
 	}
-	defer c.s.frontend.Polls.Give(c.client, 1)
+	defer c.s.frontend.Polls.Give(c.who.Client, 1)
 	if c.s.frontend.IsDraining() {
 		return op.Errorf(op.Draining, "this member is stopping; retry on another one")
 	}

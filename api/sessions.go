@@ -31,8 +31,8 @@ func (r sessionResource) routes() []route {
 		native(r.Open, "session_open", r.open),
 		native(r.Read, "session_read", r.read),
 		native(r.Update, "session_update", r.update),
-		native(r.Close, "session_close", r.close),
-		uncounted(native(r.KeepAlive, "session_keepalive", r.keepAlive)),
+		unthrottled(native(r.Close, "session_close", r.close)),
+		uncounted(unthrottled(native(r.KeepAlive, "session_keepalive", r.keepAlive))),
 	}
 }
 
@@ -75,10 +75,10 @@ func (r sessionResource) read(c *call, in *spec.SessionName) error {
 		return err
 	}
 	s, ok := v.Session(id)
-	if !ok || r.leases && !s.Lease {
+	if !ok || r.leases && !s.Lease || !handler.MaySee(v, s, c.who.Auth) && !c.hasSecret(s) {
 		return op.Errorf(op.NoSession, "there is no %s, or not any more", id)
 	}
-	out := handler.ShowSession(v, s, c.auth)
+	out := handler.ShowSession(v, s, c.who.Auth)
 	ctx, cancel := c.withTimeout()
 	defer cancel()
 	out.TimeLeft = c.timeLeft(ctx, id)

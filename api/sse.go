@@ -204,11 +204,11 @@ func appendID(b []byte, z op.Zxid) []byte {
 // send writes and flushes messages. If the memory budget has no space for them, the stream ends. The client reconnects with its
 // position, and misses nothing.
 func (w *watching) send(b []byte) error {
-	taken, err := w.c.s.frontend.TakeAnswer(w.c.client, len(b))
+	taken, err := w.c.s.frontend.TakeAnswer(w.c.who.Client, len(b))
 	if err != nil {
 		return err
 	}
-	defer w.c.s.frontend.Answers.Give(w.c.client, taken)
+	defer w.c.s.frontend.Answers.Give(w.c.who.Client, taken)
 	w.c.allowWrite()
 	if _, err := w.c.w.Write(b); err != nil {
 		return err

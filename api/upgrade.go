@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -35,6 +36,7 @@ func (c *call) raiseLevel(*spec.None) error {
 		return op.Errorf(op.PreconditionFailed, "%s: an older release runs there, which doesn't support the new version of the state; "+
 			"replace it first", strings.Join(older, ", "))
 	}
+	c.s.guard.Record(&c.who, audit.Action{Op: "upgrade"}, &op.Result{})
 	st := c.s.backend.Status()
 	out := spec.Raised{StateLevel: st.Level, Down: []string{}}
 	for _, m := range st.Members {
@@ -52,8 +54,7 @@ func (c *call) mayAdminister() error {
 	if err != nil {
 		return err
 	}
-	root := v.Read(&op.GetACL{Path: op.Root}, []op.Identity{{Scheme: "super"}})
-	if !op.Permits(root.ACL, c.auth, op.Admin) {
+	if !v.May(op.Root, c.who.Auth, op.Admin) {
 		return op.Errorf(op.Denied, "this takes the permission to administer the root node")
 	}
 	return nil

@@ -48,10 +48,10 @@ func (c *call) watch(in *spec.Watching) error {
 
 func (w *watching) serve(sse bool) error {
 	c := w.c
-	if err := c.s.frontend.Polls.Take(c.client, 1); err != nil {
+	if err := c.s.frontend.Polls.Take(c.who.Client, 1); err != nil {
 		return err
 	}
-	defer c.s.frontend.Polls.Give(c.client, 1)
+	defer c.s.frontend.Polls.Give(c.who.Client, 1)
 	if sse && c.s.frontend.IsDraining() {
 		return op.Errorf(op.Draining, "no event stream is begun here any more")
 	}
@@ -75,7 +75,7 @@ const lastEventID = "Last-Event-ID"
 // newWatching reads the parameters of a watch. Last-Event-ID takes precedence over the URL, because an EventSource reconnects
 // with its original URL.
 func (c *call) newWatching(in *spec.Watching, sse bool) *watching {
-	w := &watching{c: c, filter: watch.Filter{Path: in.Path, Scope: in.Scope(), Auth: c.auth}}
+	w := &watching{c: c, filter: watch.Filter{Path: in.Path, Scope: in.Scope(), Auth: c.who.Auth}}
 	if w.initial = in.Initial; in.Since != nil {
 		w.from, w.since = "since", *in.Since
 	}

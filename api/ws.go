@@ -10,6 +10,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/access"
 	"github.com/coord-kv/coord/internal/frame"
 	"github.com/coord-kv/coord/internal/handler"
 	"github.com/coord-kv/coord/internal/problem"
@@ -18,7 +19,7 @@ import (
 )
 
 // wsBearer begins a subprotocol that contains credentials, because browsers can't set the Authorization header. It is
-// followed by a user name, a colon and a password, as base64url without padding.
+// followed by a token, or by a user name, a colon and a password as base64url without padding.
 const wsBearer = "coord.bearer."
 
 // webSocket upgrades the request to a WebSocket connection, and starts a goroutine that serves it.
@@ -35,7 +36,7 @@ func (c *call) webSocket(*spec.None) error {
 		return err
 	}
 	c.s.ws.Serve(conn, ws.Client{
-		ID: c.id(), Client: c.client, Auth: c.auth, RequestBytes: handler.StateLimits(c.r.Context(), c.s.backend).RequestBytes,
+		Caller: c.who, RequestBytes: handler.StateLimits(c.r.Context(), c.s.backend).RequestBytes,
 		Ended: c.s.conns.upgraded(),
 	})
 	return nil
@@ -69,14 +70,17 @@ func (c *call) authenticateBearer() error {
 		if !isBearer {
 			continue
 		}
-		plain, err := base64.RawURLEncoding.Strict().DecodeString(text)
-		user, password, ok := strings.Cut(string(plain), ":")
-		if err != nil || !ok || user == "" || !utf8.Valid(plain) {
-			c.s.metrics.AuthFailed("bad_credentials")
-			return op.Errorf(op.Unauthenticated,
-				"%s must be followed by a user name, a colon and a password, as base64url without padding", wsBearer)
+		if !spec.IsToken(text) {
+			plain, err := base64.RawURLEncoding.Strict().DecodeString(text)
+			if text = string(plain); err != nil || !utf8.Valid(plain) {
+				c.s.metrics.AuthFailed("bad_credentials")
+				return op.Errorf(op.Unauthenticated,
+					"%s must be followed by a token, or by a user name, a colon and a password as base64url without padding", wsBearer)
+			}
 		}
-		c.auth = append(c.auth, c.s.frontend.Login(user, password)...)
+		if err := c.login(access.Split(text)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

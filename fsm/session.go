@@ -476,3 +476,11 @@ func (m *Machine) removeEphemeral(id op.SessionID, path string) {
 	s.ephemerals, _ = s.ephemerals.Delete(&m.epoch, path)
 	s.endBytes -= eventBytes(path)
 }
+
+// Owner returns the session of the ephemeral node at path, or 0 if there is no such node.
+func (s *state) Owner(path string) op.SessionID {
+	if n, ok := s.nodes.Get(path); ok {
+		return n.extra().owner
+	}
+	return 0
+}

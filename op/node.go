@@ -118,6 +118,10 @@ type Node struct {
 	Stat Stat
 }
 
+// Unreadable reports whether a listing with stats has only the path of the node, because the caller may not read it.
+// /zookeeper/quota is the only node whose real stat can be zero.
+func (n *Node) Unreadable() bool { return n.Stat == Stat{} && n.Path != "/zookeeper/quota" }
+
 // Quota limits the subtree of a node, including the node. A limit of 0 means no limit. Exceeding a soft limit is only
 // reported; writes that exceed a hard limit are rejected.
 type Quota struct {

@@ -11,7 +11,7 @@ type ACL []ACLEntry
 
 // ACLEntry grants permissions to an identity.
 type ACLEntry struct {
-	Scheme string `json:"scheme" doc:"world, auth, digest, ip or x509"`
+	Scheme string `json:"scheme" doc:"world, auth, user, digest, ip or x509"`
 	ID     string `json:"id,omitempty"`
 	Perms  Perms  `json:"perms" schema:"Perms" doc:"letters of cdrwa: create, delete, read, write, admin"`
 }

@@ -48,6 +48,7 @@ var (
 type Barriers struct {
 	Names []string `json:"barriers"`
 	Next  string   `json:"next,omitempty"`
+	Omitted
 }
 
 // AwaitNamed has the parameters of a request that waits for something to happen.
@@ -125,6 +126,7 @@ var (
 type Latches struct {
 	Names []string `json:"latches"`
 	Next  string   `json:"next,omitempty"`
+	Omitted
 }
 
 // LatchCount has the parameters of SetLatch.

@@ -11,33 +11,33 @@ import (
 // The routes of the cluster. The first five answer at any time from what the member knows.
 var (
 	ShowCluster = newRoute[None, Status](Info{
-		Method: "GET", Path: "/v1/cluster", ID: "showCluster",
+		Method: "GET", Path: "/v1/cluster", ID: "showCluster", Needs: SignedIn,
 		Summary: "Show what this member knows about itself and its cluster", Answer: "The state now.",
 	})
 	ShowHealth = newRoute[HealthWait, health.Report](Info{
-		Method: "GET", Path: "/v1/cluster/health", ID: "showHealth",
+		Method: "GET", Path: "/v1/cluster/health", ID: "showHealth", Needs: SignedIn,
 		Summary: "Show whether the cluster works, what is wrong, and what that means",
 		Detail: "This is the verdict of `coord status`, from what this member knows. A linearizable read proves that there is a quorum. " +
 			"The status of the answer is always 200; load balancers need `/readyz`.",
 		Answer: "The verdict, and the reasons for it.",
 	})
 	ShowMembers = newRoute[None, Members](Info{
-		Method: "GET", Path: "/v1/cluster/members", ID: "showMembers",
+		Method: "GET", Path: "/v1/cluster/members", ID: "showMembers", Needs: SignedIn,
 		Summary: "Show the members, as this one sees them", Answer: "The state now.",
 	})
 	ShowLeader = newRoute[None, LeaderStatus](Info{
-		Method: "GET", Path: "/v1/cluster/leader", ID: "showLeader",
+		Method: "GET", Path: "/v1/cluster/leader", ID: "showLeader", Needs: SignedIn,
 		Summary: "Show the leader", Answer: "The leader, as far as this member knows.",
 	})
 	ShowSettings = newRoute[None, Settings](Info{
-		Method: "GET", Path: "/v1/cluster/config", ID: "showSettings",
+		Method: "GET", Path: "/v1/cluster/config", ID: "showSettings", Needs: AdministratorIfRules,
 		Summary: "Show how this member is configured",
 		Detail: "The options of `coord serve` that are in effect. Members may differ in them. What is the same on all members is at " +
 			"`/v1/cluster/limits`.",
 		Answer: "All options.",
 	})
 	RaiseLevel = newRoute[None, Raised](Info{
-		Method: "POST", Path: "/v1/cluster/level", ID: "raiseLevel", Headers: Headers{Repeatable: true},
+		Method: "POST", Path: "/v1/cluster/level", ID: "raiseLevel", Needs: AdministratorIfRules, Headers: Headers{Repeatable: true},
 		Summary: "Upgrade the state to the newest version",
 		Detail: "The state has a version of its own. It rises automatically when all members have run the new release for " +
 			"`raise-level-after` (24 h unless configured otherwise), or at once by this request. **Afterwards the old release can't start " +
@@ -46,11 +46,11 @@ var (
 		Answer: "The state has the newest version that the member supports.",
 	})
 	ShowLimits = newRoute[None, Limits](Info{
-		Method: "GET", Path: "/v1/cluster/limits", ID: "showLimits", Headers: Reading,
+		Method: "GET", Path: "/v1/cluster/limits", ID: "showLimits", Needs: SignedIn, Headers: Reading,
 		Summary: "Show the limits of requests, which are the same on all members", Answer: "All limits.",
 	})
 	SetLimits = newRoute[Limits, Limits](Info{
-		Method: "PUT", Path: "/v1/cluster/limits", ID: "setLimits",
+		Method: "PUT", Path: "/v1/cluster/limits", ID: "setLimits", Needs: AdministratorIfRules,
 		Headers: Headers{Request: []string{"inSession", "sessionSecret", "idempotencyKey"}},
 		Summary: "Set limits",
 		Detail: "The others stay as they are. What exceeds a new limit already isn't affected. This needs the permission to administer " +
@@ -62,7 +62,7 @@ var (
 		Summary: "List the quotas, and how much of each is used", Answer: "The quotas of nodes that the caller may read, by path.",
 	})
 	WhoAmI = newRoute[None, Caller](Info{
-		Method: "GET", Path: "/v1/whoami", ID: "whoami", Headers: InSession,
+		Method: "GET", Path: "/v1/whoami", ID: "whoami", Needs: Public, Headers: InSession,
 		Summary: "Show the identities that the caller has proven", Answer: "The identities.",
 	})
 )

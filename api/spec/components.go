@@ -16,7 +16,9 @@ The {path} of a node is the rest of the URL path: its percent-encoded names, joi
 
 Unknown parameters and fields are refused.`
 
-var securitySchemes = object{"digest": object{
+var securitySchemes = object{"token": object{
+	"type": "http", "scheme": "bearer", "description": "A token of an account proves the identity `user:ACCOUNT`.",
+}, "digest": object{
 	"type": "http", "scheme": "basic",
 	"description": "ZooKeeper's digest scheme: a user name and password prove the identity `digest:user:base64(sha1(user:password))`.",
 }}
@@ -56,7 +58,7 @@ var sharedParameters = object{
 	"preferWait":  header("Prefer", text, "`wait=30`: the wait in seconds (RFC 7240)"),
 	"lastEventID": header("Last-Event-ID", text, "the id of the last message that the client has received"),
 	"subprotocols": header("Sec-WebSocket-Protocol", text, "the client's subprotocols. A browser, which can't set Authorization, "+
-		"adds `coord.bearer.` followed by `user:password` as base64url without padding"),
+		"adds `coord.bearer.` followed by a token, or by `user:password` as base64url without padding"),
 }
 
 // answerHeaders are the headers that Headers.Answer can name.

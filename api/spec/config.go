@@ -113,6 +113,7 @@ type AppVersions struct {
 // Apps are the names of applications.
 type Apps struct {
 	Apps []string `json:"apps"`
+	Omitted
 }
 
 // ConfigVersion describes a version of a configuration.

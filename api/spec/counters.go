@@ -34,6 +34,7 @@ var (
 type Counters struct {
 	Names []string `json:"counters"`
 	Next  string   `json:"next,omitempty"`
+	Omitted
 }
 
 // PollNamed has the parameters of a request that reads something, or waits for a change of it.

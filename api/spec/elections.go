@@ -129,6 +129,7 @@ type Transferred struct {
 type Elections struct {
 	Elections []Election `json:"elections"`
 	Next      string     `json:"next,omitempty" doc:"there are more elections: send this as after"`
+	Omitted
 }
 
 // Election is the state of an election.

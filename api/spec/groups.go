@@ -34,6 +34,7 @@ var (
 type Groups struct {
 	Names []string `json:"groups"`
 	Next  string   `json:"next,omitempty"`
+	Omitted
 }
 
 // GroupMemberName names a member of a group.

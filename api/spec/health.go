@@ -10,35 +10,35 @@ var (
 // The routes for probes and operators.
 var (
 	Livez = newRoute[None, None](Info{
-		Method: "GET", Path: "/livez", ID: "livez", Group: "health",
+		Method: "GET", Path: "/livez", ID: "livez", Needs: Public, Group: "health",
 		Summary: "Check that the process serves HTTP", Answer: "The text `ok`.", Formats: plainText,
 	})
 	Readyz = newRoute[Readiness, None](Info{
-		Method: "GET", Path: "/readyz", ID: "readyz", Group: "health",
+		Method: "GET", Path: "/readyz", ID: "readyz", Needs: Public, Group: "health",
 		Summary: "Check that clients should use this member", Answer: "The text `ok`.", Formats: plainText, Also: failedChecks,
 	})
 	Startupz = newRoute[None, None](Info{
-		Method: "GET", Path: "/startupz", ID: "startupz", Group: "health",
+		Method: "GET", Path: "/startupz", ID: "startupz", Needs: Public, Group: "health",
 		Summary: "Check that the member has been ready once", Answer: "The text `ok`.", Formats: plainText, Also: failedChecks,
 	})
 	ShowMetrics = newRoute[None, None](Info{
-		Method: "GET", Path: "/metrics", ID: "metrics", Group: "health", Summary: "Read the Prometheus metrics",
+		Method: "GET", Path: "/metrics", ID: "metrics", Needs: SignedIn, Group: "health", Summary: "Read the Prometheus metrics",
 		Answer: "The metrics, in the text or the OpenMetrics format.", Formats: []string{"text/plain", "application/openmetrics-text"},
 	})
 	ListProfiles = newRoute[None, None](Info{
-		Method: "GET", Path: "/debug/pprof/", ID: "listProfiles", Group: "health",
+		Method: "GET", Path: "/debug/pprof/", ID: "listProfiles", Needs: AdministratorIfRules, Group: "health",
 		Summary: "List the profiles of the process", Detail: whoMayProfile, Answer: "A page with links.", Formats: []string{"text/html"},
 	})
 	TakeProfile = newRoute[Profile, None](Info{
-		Method: "GET", Path: "/debug/pprof/{profile}", ID: "takeProfile", Group: "health",
+		Method: "GET", Path: "/debug/pprof/{profile}", ID: "takeProfile", Needs: AdministratorIfRules, Group: "health",
 		Summary: "Take a profile of the process, for go tool pprof", Detail: whoMayProfile,
 		Answer: "The profile.", Formats: []string{string(Raw), "text/plain"},
 	})
 	ShowVersion = newRoute[None, Build](Info{
-		Method: "GET", Path: "/version", ID: "version", Group: "health", Summary: "Show the member's release", Answer: "The release.",
+		Method: "GET", Path: "/version", ID: "version", Needs: Public, Group: "health", Summary: "Show the member's release", Answer: "The release.",
 	})
 	ShowOpenAPI = newRoute[None, map[string]any](Info{
-		Method: "GET", Path: "/openapi.json", ID: "openapi", Group: "health",
+		Method: "GET", Path: "/openapi.json", ID: "openapi", Needs: Public, Group: "health",
 		Summary: "Read the description of this API", Answer: "An OpenAPI 3.1 document.",
 	})
 )

@@ -140,6 +140,7 @@ type Locks struct {
 	Locks     []Lock   `json:"locks"`
 	Next      string   `json:"next,omitempty" doc:"there are more locks: send this as after"`
 	Deadlocks [][]Wait `json:"deadlocks" doc:"each participant waits for the next, and the last for the first"`
+	Omitted
 }
 
 // Wait is a participant that waits for another one, within a deadlock.

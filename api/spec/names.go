@@ -16,6 +16,12 @@ func (n Named) Called() string { return n.Name }
 type Names struct {
 	Names []string `json:"names"`
 	Next  string   `json:"next,omitempty" doc:"there are more names: send this as after"`
+	Omitted
+}
+
+// Omitted is part of a listing that has only what the caller may read.
+type Omitted struct {
+	Hidden int `json:"hidden,omitempty" doc:"number of entries that are left out because the caller may not read them"`
 }
 
 // DeletedName confirms that something was deleted.

@@ -195,7 +195,8 @@ func (v *NodeValue) Bytes() []byte { return (*Value)(v).Bytes() }
 type Node struct {
 	Path string `json:"path"`
 	NodeValue
-	Stat Stat `json:"stat"`
+	Stat       Stat `json:"stat"`
+	Unreadable bool `json:"unreadable,omitempty" doc:"in a subtree: the caller may not read the node, so data and stat are empty and the nodes below it are left out"`
 }
 
 // Children is a page of the children of a node.

@@ -43,6 +43,7 @@ var (
 type OnceNames struct {
 	Names []string `json:"once"`
 	Next  string   `json:"next,omitempty"`
+	Omitted
 }
 
 // Begin has the parameters of BeginOnce.

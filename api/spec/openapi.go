@@ -50,7 +50,7 @@ func OpenAPI() []byte {
 			"title": "coord", "version": "1", "description": overview, "license": object{"name": "Apache-2.0", "identifier": "Apache-2.0"},
 		},
 		"servers":  []any{object{"url": "/", "description": "Any member can answer any request."}},
-		"security": []any{object{}, object{"digest": []any{}}},
+		"security": []any{object{}, object{"digest": []any{}}, object{"token": []any{}}},
 		"paths":    paths,
 		"components": object{
 			"securitySchemes": securitySchemes, "parameters": sharedParameters, "headers": headers, "schemas": schemas,
@@ -97,7 +97,7 @@ func (i *Info) operation(schemas object) object {
 		"parameters": i.parameters(), "responses": responses,
 	}
 	if body := i.body(schemas); body != nil {
-		o["requestBody"] = object{"required": i.Data == "", "content": body}
+		o["requestBody"] = object{"required": i.Data == "" && !i.OptionalBody, "content": body}
 	}
 	return o
 }

@@ -74,6 +74,7 @@ var (
 type Queues struct {
 	Names []string `json:"queues"`
 	Next  string   `json:"next,omitempty"`
+	Omitted
 }
 
 // QueueLimits has the parameters of ConfigureQueue.

@@ -91,6 +91,7 @@ type InstanceStatus struct {
 type Services struct {
 	Services []Service `json:"services"`
 	Next     op.Zxid   `json:"next" doc:"send this as since to wait for a change"`
+	Omitted
 }
 
 // Service counts the instances of a service by their status.

@@ -110,12 +110,14 @@ type Opened struct {
 type Sessions struct {
 	Sessions []Session    `json:"sessions"`
 	Next     op.SessionID `json:"next,omitempty" doc:"there are more: send this as after"`
+	Omitted
 }
 
 // Leases is a page of leases.
 type Leases struct {
 	Sessions []Session    `json:"leases"`
 	Next     op.SessionID `json:"next,omitempty" doc:"there are more: send this as after"`
+	Omitted
 }
 
 // Session is a session or a lease.

@@ -43,8 +43,10 @@ type Info struct {
 	Group        string // section of the documents, if it isn't the segment after /v1
 	Summary      string
 	Detail       string // optional, in Markdown
+	Needs        Right
 	Headers      Headers
 	Data         string        // what the body is, if it is bytes
+	OptionalBody bool          // an empty body stands for {}
 	Status       int           // of success
 	Answer       string        // what success means
 	Also         Response      // another kind of success
@@ -143,6 +145,7 @@ func newRoute[In, Out any](i Info) Route[In, Out] {
 	for n := range i.In {
 		i.In[n].Arg = 1 + slices.Index(variables, "{"+i.In[n].Tag.Get("path")+"}")
 	}
+	i.Detail = strings.TrimSpace(i.Detail + " " + i.Needs.Doc())
 	if i.Status == 0 {
 		i.Status = 200
 	}

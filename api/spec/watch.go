@@ -26,7 +26,7 @@ var (
 		Answer: "The events; none if the wait is over.", Formats: []string{"text/event-stream"},
 	})
 	WebSocket = newRoute[None, None](Info{
-		Method: "GET", Path: "/v1/ws", ID: "webSocket", Group: "watch", Headers: Headers{Request: []string{"subprotocols"}},
+		Method: "GET", Path: "/v1/ws", ID: "webSocket", Needs: Public, Group: "watch", Headers: Headers{Request: []string{"subprotocols"}},
 		Summary: "Open a WebSocket connection for requests, watches and a session",
 		Detail: "The subprotocols are `coord.v1.json`, the default, and `coord.v1.bin`. docs/websocket.md describes their messages and " +
 			"close codes. There is no compression. Pages of other origins are refused.",

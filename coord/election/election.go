@@ -247,7 +247,7 @@ func Inspect(ctx context.Context, via Via, name string) (*Info, error) {
 // Names yields the names of the elections below /elections that have candidates, or had some a moment ago, in byte
 // order. If it yields an error, that is the last element.
 func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
-	return recipe.Names(ctx, via.Conn(), recipe.ElectionsDir, "")
+	return recipe.Names(ctx, via.Conn(), recipe.ElectionsDir)
 }
 
 // Transfer makes another candidate the leader: the one whose id is to. The history names by as the one who did this. The

@@ -58,7 +58,7 @@ func Inspect(ctx context.Context, via Via, name string) (*Info, error) {
 // Names yields the names of the locks below /locks that have holders or waiters, or had some a moment ago, in byte
 // order. If it yields an error, that is the last element.
 func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
-	return recipe.Names(ctx, via.Conn(), recipe.LocksDir, "")
+	return recipe.Names(ctx, via.Conn(), recipe.LocksDir)
 }
 
 // Break takes a lock away from the holder with this token, or from the first holder if the token is 0. The history then

@@ -103,10 +103,13 @@ type Binding struct {
 	Query []spec.Field
 	Body  []spec.Field
 	JSON  []spec.Field // over WebSocket
+
+	optionalBody bool
 }
 
 // NewBinding returns the binding of a route.
 func NewBinding(i *spec.Info) (b Binding) {
+	b.optionalBody = i.OptionalBody
 	for _, f := range i.In {
 		switch {
 		case f.Arg > 0:
@@ -137,7 +140,7 @@ func (b *Binding) Read(in any, args string, q *Query, body []byte) error {
 		*x.Body() = body
 	}
 	Fill(in, b.Query, q)
-	if len(b.Body) == 0 {
+	if len(b.Body) == 0 || len(body) == 0 && b.optionalBody {
 		Check(in, q)
 		return nil
 	}

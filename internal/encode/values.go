@@ -126,6 +126,9 @@ func appendOwner(b []byte, id op.SessionID) []byte {
 // appendNode appends a node with its data and stat.
 func appendNode(b []byte, n *op.Node) []byte {
 	b = AppendString(append(b, `{"path":`...), n.Path)
+	if n.Unreadable() {
+		b = append(b, `,"unreadable":true`...)
+	}
 	b = AppendValue(append(b, ','), "data", n.Data)
 	return append(AppendStat(append(b, `,"stat":`...), &n.Stat), '}')
 }

@@ -82,14 +82,14 @@ var table = map[op.Code]Info{
 	},
 	op.Unauthenticated: {
 		Title: "The credentials are missing or wrong", Status: 401, Exit: 6, ZooKeeper: -115,
-		HTTP:    "Send Authorization: Basic, or for a session the Coord-Session-Secret that its creation answered.",
-		Command: "set COORD_SESSION_SECRET, or --user and COORD_PASSWORD",
+		HTTP:    "Send Authorization: Bearer with a valid token, and for a session the Coord-Session-Secret that its creation answered.",
+		Command: "set COORD_TOKEN to a valid token, and for a session also COORD_SESSION_SECRET",
 		Go:      "Check the credentials that WithBasicAuth or WithToken gives.",
 	},
 	op.Denied: {
 		Title: "Not permitted", Status: 403, Exit: 6, ZooKeeper: -102,
-		HTTP:    "GET /v1/nodes{path}?acl shows the permissions, and GET /v1/whoami your identities.",
-		Command: "set --user and COORD_PASSWORD",
+		HTTP:    "GET /v1/nodes{path}?acl shows the permissions, and GET /v1/whoami your identities. If there are rules, they must allow it too.",
+		Command: "coord whoami",
 		Go:      "Ask an administrator of the node for the permission, or connect as a user who has it.",
 	},
 	op.NoNode: {
@@ -208,7 +208,7 @@ var table = map[op.Code]Info{
 	},
 	op.InvalidACL: {
 		Title: "The access control list is not valid", Status: 422, Exit: 2, ZooKeeper: -114,
-		HTTP: "Give each entry a scheme (world, auth, digest, ip, x509), an id of that scheme, and permissions of the letters " +
+		HTTP: "Give each entry a scheme (world, auth, user, digest, ip, x509), an id of that scheme, and permissions of the letters " +
 			"cdrwa.",
 		Command: "write each entry as scheme:id:permissions, such as world:anyone:r",
 		Go:      "Give each entry a scheme, an id of that scheme, and at least one permission.",

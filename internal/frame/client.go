@@ -15,7 +15,7 @@ import (
 type Hello struct {
 	ID          uint64
 	Client      string // name and version of the client program, for people; up to op.MaxLabel bytes
-	Credentials string // "user:password" as in HTTP Basic; may be empty
+	Credentials string // a token, or "user:password" as in HTTP Basic; may be empty
 	Open        *Open
 	Resume      *Resume // not together with Open
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Client is the unit whose use of a member's capacity is counted together: an IP address, or a network with IPv6.
+// Client is the unit whose use of a member's capacity is counted together: an account, otherwise an IP address, or a network
+// with IPv6.
 type Client = unique.Handle[string]
 
 // ClientAt returns the client with an address. All addresses of an IPv6 network of 64 bits are one client, because a machine
@@ -41,6 +42,11 @@ func CallerAt(ip netip.Addr) *Caller {
 		c.Auth = []op.Identity{{Scheme: "ip", ID: ip.Unmap().WithZone("").String()}}
 	}
 	return c
+}
+
+// Operator returns the caller on the administration socket.
+func Operator() *Caller {
+	return &Caller{Client: unique.Make("the administration socket"), Auth: []op.Identity{op.Super}}
 }
 
 // AddrOf returns the IP address of a TCP address, in the form that access control lists use.

@@ -17,9 +17,9 @@ func NewConfigVersion(app string, v settings.Version) spec.ConfigVersion {
 }
 
 // ListConfigs answers spec.ListConfigs.
-func ListConfigs(ctx context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
-	apps, err := settings.New(x).Apps(ctx, op.ReadOptions{})
-	return &spec.Apps{Apps: apps}, err
+func ListConfigs(_ context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
+	all, err := readableNames(x, settings.Dir, spec.Page{})
+	return &spec.Apps{Apps: all.Names, Omitted: all.Omitted}, err
 }
 
 // ReadConfigHistory lists the versions, or those that have changed a key.

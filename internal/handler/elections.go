@@ -118,7 +118,7 @@ func electionOf(ctx context.Context, x Session, i *recipe.ElectionInfo) *spec.El
 // ListElections lists the elections that have candidates.
 func ListElections(ctx context.Context, x Session, in *spec.Page) (*spec.Elections, error) {
 	out := &spec.Elections{Elections: []spec.Election{}}
-	next, err := eachName(ctx, x, recipe.ElectionsDir, in, func(name string) error {
+	page, err := eachName(x, recipe.ElectionsDir, *in, func(name string) error {
 		i, err := recipe.InspectElection(ctx, x, name)
 		if err == nil && len(i.Holders)+len(i.Waiters) > 0 {
 			i.History = nil
@@ -126,6 +126,6 @@ func ListElections(ctx context.Context, x Session, in *spec.Page) (*spec.Electio
 		}
 		return err
 	})
-	out.Next = next
+	out.Next, out.Omitted = page.Next, page.Omitted
 	return out, err
 }

@@ -5,6 +5,7 @@ package handler
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -16,12 +17,22 @@ import (
 // Request is the connection of a request that reads one state, or writes.
 type Request interface {
 	recipe.Conn
-	// State returns the state that reads are from. Only requests that read have one.
+	Lister
+	// Auth returns the identities of the caller.
+	Auth() []op.Identity
+	// Now returns the time by this member's clock.
+	Now() time.Time
+	// State returns the state that reads are from. Only requests that read or administer have one.
 	State() *fsm.View
 	// Saw tells the client that the answer reflects the state at z, besides everything that the request wrote.
 	Saw(z op.Zxid)
 	// DropSession ends a session if it was made for what is in dir.
 	DropSession(id op.SessionID, dir string)
+}
+
+// Lister lists the directory of a recipe for the caller; see fsm.View.Names.
+type Lister interface {
+	Names(dir, after string) (iter.Seq2[string, bool], error)
 }
 
 // Claimant is the session of a client that acquires something, or releases it.
@@ -45,6 +56,7 @@ type Claimant interface {
 // Session is the session of a request for as long as it is answered. Requests that only read, or use force, have none.
 type Session interface {
 	Claimant
+	Lister
 	// Confirm keeps the session alive, and returns its timeout once the leader has confirmed that.
 	Confirm(ctx context.Context) (time.Duration, error)
 	// TimeLeft returns when a session expires without a keep-alive; nil if that is unknown.

@@ -100,7 +100,7 @@ func ReadLock(ctx context.Context, x Session, in *spec.LockName) (*spec.Lock, er
 func ListLocks(ctx context.Context, x Session, in *spec.Page) (*spec.Locks, error) {
 	out := &spec.Locks{Locks: []spec.Lock{}, Deadlocks: [][]spec.Wait{}}
 	var infos []*recipe.Info
-	next, err := eachName(ctx, x, recipe.LocksDir, in, func(name string) error {
+	page, err := eachName(x, recipe.LocksDir, *in, func(name string) error {
 		i, err := recipe.Inspect(ctx, x, name)
 		if err == nil && (len(i.Holders)+len(i.Waiters) > 0 || i.MinHoldOf != 0 || i.Delayed != nil) {
 			i.History = nil
@@ -111,7 +111,7 @@ func ListLocks(ctx context.Context, x Session, in *spec.Page) (*spec.Locks, erro
 	if err != nil {
 		return nil, err
 	}
-	out.Next = next
+	out.Next, out.Omitted = page.Next, page.Omitted
 	for _, circle := range recipe.Deadlocks(infos) {
 		var waits []spec.Wait
 		for _, w := range circle {

@@ -13,25 +13,47 @@ import (
 
 // What the small recipes have in common: each thing has a name, and is a node in the directory of its recipe.
 
+// readableNames returns a page of the names in the directory of a recipe; all of them if its limit is 0. Names that the caller
+// may not read are only counted, and never serve as the start of the next page.
+func readableNames(x Lister, dir string, p spec.Page) (spec.Names, error) {
+	out := spec.Names{Names: []string{}}
+	all, err := x.Names(dir, p.After)
+	if err != nil {
+		return out, err
+	}
+	for name, readable := range all {
+		switch {
+		case p.Limit > 0 && len(out.Names) == p.Limit:
+			out.Next = out.Names[p.Limit-1]
+			return out, nil
+		case readable:
+			out.Names = append(out.Names, name)
+		default:
+			out.Hidden++
+		}
+	}
+	return out, nil
+}
+
+// eachName calls show for each name of readableNames. It skips what has disappeared or become unreadable meanwhile.
+func eachName(x Lister, dir string, p spec.Page, show func(name string) error) (spec.Names, error) {
+	page, err := readableNames(x, dir, p)
+	for _, name := range page.Names {
+		switch err := show(name); {
+		case errors.Is(err, &op.Error{Code: op.Denied}):
+			page.Hidden++
+		case err != nil && !errors.Is(err, &op.Error{Code: op.NoLock}):
+			return page, err
+		}
+	}
+	return page, err
+}
+
 // listNames lists the names in the directory of a recipe.
 func listNames[Out any](dir string, answer func(spec.Names) Out) func(context.Context, Request, *spec.Page) (*Out, error) {
-	return func(ctx context.Context, x Request, in *spec.Page) (*Out, error) {
-		res, err := x.Read(ctx, &op.Children{Path: dir, After: in.After, Limit: int32(in.Limit)}, op.ReadOptions{})
-		if errors.Is(err, &op.Error{Code: op.NoNode}) {
-			res, err = &op.Result{}, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		all := spec.Names{Names: []string{}}
-		for _, n := range res.Nodes {
-			all.Names = append(all.Names, op.Base(n.Path))
-		}
-		if res.More {
-			all.Next = all.Names[len(all.Names)-1]
-		}
-		out := answer(all)
-		return &out, nil
+	return func(_ context.Context, x Request, in *spec.Page) (*Out, error) {
+		page, err := readableNames(x, dir, *in)
+		return new(answer(page)), err
 	}
 }
 

@@ -2,7 +2,6 @@ package handler
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -63,24 +62,4 @@ func participants(ctx context.Context, x Session, i *recipe.Info) (holders, wait
 		past = append(past, p)
 	}
 	return holders, waiters, past
-}
-
-// eachName calls show for each lock or election of a page, and returns where the next page begins. It skips those that
-// disappear meanwhile.
-func eachName(ctx context.Context, x recipe.Conn, base string, p *spec.Page, show func(name string) error) (next string, err error) {
-	last, left := "", p.Limit
-	for name, err := range recipe.Names(ctx, x, base, p.After) {
-		switch {
-		case err != nil:
-			return "", err
-		case left == 0:
-			return last, nil
-		}
-		if err := show(name); err != nil && !errors.Is(err, &op.Error{Code: op.NoLock}) {
-			return "", err
-		}
-		last = name
-		left--
-	}
-	return "", nil
 }

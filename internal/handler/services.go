@@ -53,17 +53,18 @@ func NewInstance(x registry.Instance) *spec.Instance {
 
 // ListServices answers spec.ListServices.
 func ListServices(ctx context.Context, x Request, _ *spec.Poll) (*spec.Services, error) {
-	list, _, err := registry.New(x).Services(ctx, op.ReadOptions{})
-	if err != nil {
-		return nil, err
-	}
 	out := &spec.Services{Services: []spec.Service{}, Next: x.State().Zxid()}
-	for _, s := range list {
-		out.Services = append(out.Services, spec.Service{
-			Name: s.Name, Passing: s.Passing, Warning: s.Warning, Critical: s.Critical, Tags: append([]string{}, s.Tags...),
-		})
-	}
-	return out, nil
+	all, err := eachName(x, registry.Dir, spec.Page{}, func(name string) error {
+		s, err := registry.New(x).Count(ctx, name, op.ReadOptions{})
+		if s.Passing+s.Warning+s.Critical > 0 {
+			out.Services = append(out.Services, spec.Service{
+				Name: s.Name, Passing: s.Passing, Warning: s.Warning, Critical: s.Critical, Tags: append([]string{}, s.Tags...),
+			})
+		}
+		return err
+	})
+	out.Omitted = all.Omitted
+	return out, err
 }
 
 // ResolveService answers spec.ResolveService.

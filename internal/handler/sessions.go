@@ -18,20 +18,20 @@ func newSession(s fsm.Session) spec.Session {
 // ListSessions answers spec.ListSessions.
 func ListSessions(_ context.Context, x Request, in *spec.SessionPage) (*spec.Sessions, error) {
 	page := spec.Sessions{Sessions: []spec.Session{}}
-	addSessions(x.State(), &page, in, false)
+	addSessions(x, &page, in, false)
 	return &page, nil
 }
 
 // ListLeases answers spec.ListLeases.
 func ListLeases(_ context.Context, x Request, in *spec.SessionPage) (*spec.Leases, error) {
 	page := spec.Sessions{Sessions: []spec.Session{}}
-	addSessions(x.State(), &page, in, true)
+	addSessions(x, &page, in, true)
 	return (*spec.Leases)(&page), nil
 }
 
 // addSessions adds sessions to a page until it is full.
-func addSessions(v *fsm.View, page *spec.Sessions, in *spec.SessionPage, leases bool) {
-	for s := range v.Sessions(in.After) {
+func addSessions(x Request, page *spec.Sessions, in *spec.SessionPage, leases bool) {
+	for s := range x.State().Sessions(in.After) {
 		if leases && !s.Lease {
 			continue
 		}
@@ -39,8 +39,17 @@ func addSessions(v *fsm.View, page *spec.Sessions, in *spec.SessionPage, leases 
 			page.Next = page.Sessions[n-1].ID
 			return
 		}
+		if !MaySee(x.State(), s, x.Auth()) {
+			page.Hidden++
+			continue
+		}
 		page.Sessions = append(page.Sessions, newSession(s))
 	}
+}
+
+// MaySee reports whether a session is shown to the caller. If there are rules, only administrators see those of others.
+func MaySee(v *fsm.View, s fsm.Session, auth []op.Identity) bool {
+	return !v.Access().HasRules() || s.OpenedBy(auth) || v.Access().Administers(auth)
 }
 
 // ShowSession describes a session with its ephemeral nodes. Nodes that the caller may not read are only counted.

@@ -55,6 +55,7 @@ type Metrics struct {
 
 	fenced       prometheus.Counter
 	authFailures *prometheus.CounterVec
+	anonymous    prometheus.Counter
 	dnsQueries   *prometheus.CounterVec
 
 	syncs         prometheus.Observer
@@ -115,6 +116,7 @@ func (m *Metrics) makeRequests() {
 	m.fenced = m.counter("fencing_rejections_total", "Writes refused because their fencing token was stale.")
 	m.authFailures = preset(m.counters("auth_failures_total", "Authentication and authorization failures.", "reason"),
 		"bad_credentials", "bad_session_secret", "bad_hello", "denied")
+	m.anonymous = m.counter("anonymous_requests_total", "Requests without a token or client certificate, except those that need none.")
 	m.dnsQueries = m.counters("dns_queries_total", "DNS queries by type and result.", "type", "result")
 }
 
@@ -209,6 +211,9 @@ func (m *Metrics) Rejected(reason string) { m.rejected.WithLabelValues(reason).I
 
 // FencingRejected counts a write that was refused because of its fencing token.
 func (m *Metrics) FencingRejected() { m.fenced.Inc() }
+
+// AnonymousRequest counts a request without an account or a client certificate.
+func (m *Metrics) AnonymousRequest() { m.anonymous.Inc() }
 
 // AuthFailed counts a failed authentication: "bad_credentials", "bad_session_secret" or "bad_hello".
 func (m *Metrics) AuthFailed(reason string) { m.authFailures.WithLabelValues(reason).Inc() }

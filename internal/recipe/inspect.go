@@ -316,11 +316,11 @@ func childrenAfter(ctx context.Context, r Reader, o *op.Children) iter.Seq2[op.N
 	}
 }
 
-// Names yields the names of the locks below LocksDir, or the elections below ElectionsDir, that come after the name
-// after, in byte order. They have participants, or had some a moment ago.
-func Names(ctx context.Context, r Reader, base, after string) iter.Seq2[string, error] {
+// Names yields the names of the locks below LocksDir, or the elections below ElectionsDir, in byte order.
+// They have participants, or had some a moment ago.
+func Names(ctx context.Context, r Reader, base string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		for n, err := range childrenAfter(ctx, r, &op.Children{Path: base, After: after}) {
+		for n, err := range childrenAfter(ctx, r, &op.Children{Path: base}) {
 			if errors.Is(err, &op.Error{Code: op.NoNode}) {
 				return
 			}

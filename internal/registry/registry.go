@@ -193,47 +193,17 @@ type Service struct {
 	Critical int
 }
 
-// Services lists the services that have instances, sorted by name, and the position of the state that was read.
-func (r *Registry) Services(ctx context.Context, o op.ReadOptions) ([]Service, op.Zxid, error) {
-	var all []Service
-	var at op.Zxid
-	for after := ""; ; {
-		res, err := r.conn.Read(ctx, &op.Subtree{Path: Dir, Depth: 2, After: after}, o)
-		if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
-			return nil, e.Zxid, nil
-		}
-		if err != nil {
-			return nil, 0, err
-		}
-		if at == 0 {
-			at = res.Zxid
-		}
-		for i := range res.Nodes {
-			all = count(all, &res.Nodes[i])
-		}
-		if !res.More {
-			return all, at, nil
-		}
-		after = res.Nodes[len(res.Nodes)-1].Path
-		o = op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid}
+// Count counts the instances of a service. A name that no service can have has none.
+func (r *Registry) Count(ctx context.Context, service string, o op.ReadOptions) (Service, error) {
+	s := Service{Name: service}
+	if CheckName(service) != nil {
+		return s, nil
 	}
-}
-
-// count adds a node below Dir to the list. The instances of a service are adjacent.
-func count(all []Service, n *op.Node) []Service {
-	dir := op.Parent(n.Path)
-	if op.Parent(dir) != Dir {
-		return all
+	list, _, err := r.Resolve(ctx, service, Query{}, o)
+	for i := range list {
+		s.add(&list[i])
 	}
-	x, err := instance(op.Base(dir), group.Member{ID: op.Base(n.Path), Data: n.Data, Stat: n.Stat})
-	if err != nil {
-		return all
-	}
-	if len(all) == 0 || all[len(all)-1].Name != x.Service {
-		all = append(all, Service{Name: x.Service})
-	}
-	all[len(all)-1].add(&x)
-	return all
+	return s, err
 }
 
 func (s *Service) add(x *Instance) {

@@ -73,11 +73,11 @@ func (p *play) command(t *testing.T, d *datadriven.TestData) string {
 		return fmt.Sprintln(registry.New(p.conns[arg(0)]).Deregister(ctx, arg(1), arg(2), d.HasArg("mine")))
 	case "resolve":
 		return showList(registry.New(p.w.Guest()).Resolve(ctx, arg(0), query(d), op.ReadOptions{}))
-	case "services":
-		list, at, err := registry.New(p.w.Guest()).Services(ctx, op.ReadOptions{})
-		s := fmt.Sprintln("at", at, err)
-		for _, x := range list {
-			s += fmt.Sprintf("%s passing=%d warning=%d critical=%d %v\n", x.Name, x.Passing, x.Warning, x.Critical, x.Tags)
+	case "count":
+		s := ""
+		for i := range d.CmdArgs {
+			x, err := registry.New(p.w.Guest()).Count(ctx, arg(i), op.ReadOptions{})
+			s += fmt.Sprintf("%s passing=%d warning=%d critical=%d %v %v\n", x.Name, x.Passing, x.Warning, x.Critical, x.Tags, err)
 		}
 		return s
 	case "watch":

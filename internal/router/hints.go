@@ -71,6 +71,17 @@ var recipeHints = map[string]map[op.Code]string{
 		op.NodeExists: "Omit If-None-Match to replace the configuration, or send its ETag as If-Match to change the version that you have read.",
 		op.BadVersion: "Read GET /v1/config/{id} again, and send the new ETag, which is in current, as If-Match.",
 	},
+	"/v1/accounts": {
+		op.NoNode:        "GET /v1/accounts lists the accounts and their tokens. PUT /v1/accounts/{id} creates an account.",
+		op.NodeExists:    "Choose another name for the token. GET /v1/accounts/{id} lists the existing ones.",
+		op.QuotaExceeded: "Remove accounts or tokens that are no longer used.",
+	},
+	"/v1/rules": {
+		op.NoNode:             "GET /v1/rules lists the rules.",
+		op.PreconditionFailed: "GET /v1/rules lists the rules, and GET /v1/accounts the accounts and their tokens.",
+		op.InvalidACL:         `Write entries such as {"scheme":"user","id":"shop","perms":"cdrw"}. GET /v1/accounts lists the accounts.`,
+		op.QuotaExceeded:      "Remove rules that are no longer used.",
+	},
 	"/v1/leases": {
 		op.NoSession:      "GET /v1/leases lists the leases. POST /v1/leases opens one.",
 		op.SessionExpired: "Open a new lease with POST /v1/leases, and create its nodes again.",

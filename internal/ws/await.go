@@ -20,7 +20,7 @@ func (c *wsConn) startAwait(r *wsRequest, f *frame.Await) {
 	}
 	r.op = f.Op
 	w := &wsWatch{id: f.ID, await: r, pos: f.Since}
-	w.filter = watch.Filter{Path: f.Path, Scope: f.Scope, Types: f.Types, Auth: c.read.auth}
+	w.filter = watch.Filter{Path: f.Path, Scope: f.Scope, Types: f.Types, Auth: c.who().Auth}
 	if err := c.reserve(w); err != nil {
 		c.finishWith(r, err)
 		return

@@ -11,8 +11,8 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/access"
 	"github.com/coord-kv/coord/internal/frame"
-	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/problem"
 	"github.com/coord-kv/coord/op"
 )
@@ -31,9 +31,8 @@ type wsConn struct {
 	s     *Server
 	ws    *websocket.Conn
 	codec wsCodec
-	id    string // for the log
 
-	client frontend.Client // whose limits apply
+	caller atomic.Pointer[access.Caller] // hello replaces it if it has credentials
 
 	limit int64         // maximum size of a message in bytes
 	seen  atomic.Uint64 // the latest state that the client has seen
@@ -69,7 +68,6 @@ type wsConn struct {
 // wsReader has the fields that only the reader uses.
 type wsReader struct {
 	greeted bool
-	auth    []op.Identity
 	resumed bool          // the client has resumed its session
 	handed  bool          // the member may have requests that need to be driven
 	sending bool          // the reader is the sender, and will flush its output before it waits
@@ -109,14 +107,15 @@ type wsRequest struct {
 	op      op.Op // of a read or write
 	start   time.Duration
 	msg     *wsMessage
-	bytes   int64       // counted in wsConn.held
-	repeat  bool        // the request may be a retry, so an earlier copy may have taken effect
-	abandon func() bool // gives the request up; guarded by wsConn.mu; nil if it can't be given up
-	watch   *wsWatch    // the watch to start
-	parked  bool        // an await that has waited; it no longer counts in wsConn.count
-	active  bool        // counts in wsConn.active
-	shared  bool        // counts as one of the client's pipelined requests
-	ended   *wsWatch    // the watch that this request ends
+	bytes   int64         // counted in wsConn.held
+	repeat  bool          // the request may be a retry, so an earlier copy may have taken effect
+	abandon func() bool   // gives the request up; guarded by wsConn.mu; nil if it can't be given up
+	watch   *wsWatch      // the watch to start
+	parked  bool          // an await that has waited; it no longer counts in wsConn.count
+	active  bool          // counts in wsConn.active
+	shared  bool          // counts as one of the client's pipelined requests
+	audit   *access.Write // nil if the audit log needs no record
+	ended   *wsWatch      // the watch that this request ends
 
 	res  *op.Result
 	view *fsm.View
@@ -128,23 +127,27 @@ type wsRequest struct {
 // wsMessage is a message. Its memory is used until all of its requests are answered.
 type wsMessage struct {
 	c       *wsConn
+	who     *access.Caller // when the message arrived
 	bytes   int64
 	counted int64 // bytes that count in the client's share
 	refs    atomic.Int32
 }
 
 func (m *wsMessage) release() {
-	if m.refs.Add(-1) == 0 {
-		m.c.s.frontend.Bodies.Give(m.c.client, m.counted)
+	if m.refs.Add(-1) == 0 && m.counted > 0 {
+		m.c.s.frontend.Bodies.Give(m.who.Client, m.counted)
 	}
 }
 
-func newWSConn(s *Server, ws *websocket.Conn, id string, who frontend.Client, auth []op.Identity, requestBytes int64) *wsConn {
+func (c *wsConn) who() *access.Caller { return c.caller.Load() }
+
+func newWSConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes int64) *wsConn {
 	c := &wsConn{
-		s: s, ws: ws, id: id, client: who, receivedAt: s.uptime(), read: wsReader{auth: auth, stop: func() {}},
+		s: s, ws: ws, receivedAt: s.uptime(), read: wsReader{stop: func() {}},
 		sweep: wsSweep{next: &nextOfNone},
 	}
 	c.room.L = &c.mu
+	c.caller.Store(&who)
 	if s, ok := ws.NetConn().(*wsSocket); ok {
 		s.reader = c
 	}
@@ -174,7 +177,10 @@ func (c *wsConn) serve() {
 	c.ws.Close()
 	c.read.stop()
 	c.hangUp()
-	c.abandonAll()
+	c.s.guard.Unfollow(c.who())
+	for _, r := range c.abandonAll() {
+		r.audit.End(r.result())
+	}
 	c.dropWatches() // the reader may have added some after the writer ended
 }
 
@@ -376,7 +382,7 @@ func (c *wsConn) readMessage() (*wsMessage, []byte, error) {
 		c.fail(frame.CloseProtocol, wrong)
 		return nil, nil, nil
 	}
-	m := &wsMessage{c: c}
+	m := &wsMessage{c: c, who: c.who()}
 	m.refs.Store(1)
 	p, err := c.readAll(m, r)
 	if err != nil || p == nil {
@@ -411,7 +417,7 @@ func (c *wsConn) readInto(p []byte, m *wsMessage, r io.Reader) ([]byte, error) {
 		n, err := r.Read(p[len(p):cap(p)])
 		p = p[:len(p)+n]
 		m.bytes += int64(n)
-		full := c.s.frontend.Bodies.Take(c.client, int64(n))
+		full := c.s.frontend.Bodies.Take(c.who().Client, int64(n))
 		if full == nil {
 			m.counted += int64(n)
 		}

@@ -2,6 +2,7 @@ package ws
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/access"
+	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/frame"
 	"github.com/coord-kv/coord/internal/frontend"
@@ -29,6 +32,8 @@ type emptyMember struct{ Backend }
 func (emptyMember) Do(context.Context, *op.Request) *op.Result {
 	return &op.Result{Session: &op.SessionInfo{ID: 1, Epoch: 1, NextSeq: 1, Timeout: ttl.Milliseconds()}}
 }
+
+func (emptyMember) Access() *fsm.Access { return nil }
 
 func (emptyMember) DoLater(*op.Request, func(*op.Result)) (abandon func() bool) {
 	return func() bool { return true }
@@ -57,6 +62,9 @@ func newServer() *Server {
 		Frontend: frontend.New(frontend.Config{
 			Conns: 10, Requests: 10, Polls: 10, Watches: 10, PipelinedRequests: 10, BodyBytes: 1 << 20, AnswerBytes: 1 << 20,
 			Logger: slog.New(slog.DiscardHandler), Refused: func(string) {},
+		}),
+		Guard: access.New(access.Config{
+			Member: emptyMember{}, Frontend: frontend.New(frontend.Config{}), Audit: audit.New(io.Discard, "n1"), Now: time.Now, Anonymous: func() {},
 		}),
 		Metrics: metrics.New(), Log: slog.New(slog.DiscardHandler), Now: time.Now,
 		Limits: Limits{

@@ -58,7 +58,6 @@ type lockRequests struct {
 // recipeConn gives recipes access to the session of the connection.
 type recipeConn struct {
 	c       *wsConn
-	auth    []op.Identity
 	resumed bool
 	ctx     context.Context // ends with the session; recipes can still clean up after the connection has ended
 	end     context.CancelCauseFunc
@@ -77,7 +76,7 @@ func (c *wsConn) recipeConn() *recipeConn {
 	defer c.mu.Unlock()
 	x := c.locks.conn
 	if x == nil {
-		x = &recipeConn{c: c, auth: c.read.auth, resumed: c.read.resumed}
+		x = &recipeConn{c: c, resumed: c.read.resumed}
 		x.ctx, x.end = context.WithCancelCause(context.Background())
 		x.wait, x.hangUp = context.WithCancel(x.ctx)
 		c.locks.conn, c.locks.open = x, make(map[*lockRequest]bool)
@@ -98,7 +97,7 @@ func (x *recipeConn) Context() context.Context { return x.ctx }
 func (x *recipeConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
 	defer cancel()
-	res := x.c.s.backend.Do(ctx, &op.Request{Session: x.Session(), Auth: x.auth, Op: o})
+	res := x.c.s.guard.Do(ctx, x.c.who(), &op.Request{Session: x.Session(), Op: o})
 	if res.Err != nil {
 		return nil, res.Err
 	}
@@ -114,7 +113,7 @@ func (x *recipeConn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.
 	if err != nil {
 		return nil, handler.ReadError(err)
 	}
-	res := v.Read(o, x.auth)
+	res := v.Read(o, x.c.who().Auth)
 	if res.Err != nil {
 		return nil, res.Err
 	}
@@ -130,7 +129,7 @@ func (x *recipeConn) Ephemerals(ctx context.Context, dir string) ([]string, erro
 
 // Watch follows the changes on this member.
 func (x *recipeConn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
-	f.Auth = x.auth
+	f.Auth = x.c.who().Auth
 	s, err := x.c.s.backend.Watch(f, from)
 	if err != nil {
 		return nil, err
@@ -218,7 +217,9 @@ func (c *wsConn) admit(k *lockRequest) error {
 	most := wsMaxLockRequests
 	if !k.claims {
 		most *= 2
-	} else if err := c.s.frontend.Polls.Take(c.client, 1); err != nil {
+	} else if err := c.s.guard.Throttle(c.who()); err != nil {
+		return err
+	} else if err := c.s.frontend.Polls.Take(c.who().Client, 1); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -228,7 +229,7 @@ func (c *wsConn) admit(k *lockRequest) error {
 		return nil
 	}
 	if k.claims {
-		c.s.frontend.Polls.Give(c.client, 1)
+		c.s.frontend.Polls.Give(c.who().Client, 1)
 	}
 	return &op.Error{
 		Code: op.Overloaded, Limit: wsMaxLockRequests,
@@ -240,7 +241,7 @@ func (c *wsConn) admit(k *lockRequest) error {
 func (c *wsConn) dismiss(k *lockRequest) {
 	k.cancel()
 	if k.claims {
-		c.s.frontend.Polls.Give(c.client, 1)
+		c.s.frontend.Polls.Give(c.who().Client, 1)
 	}
 }
 
@@ -261,7 +262,7 @@ func (c *wsConn) runLockRequest(ctx context.Context, x *recipeConn, k *lockReque
 			c.lose(k, "broken", e.Detail)
 			return
 		}
-		c.s.log.Debug("couldn't find out whether a lock is held", "connection", c.id, "error", err)
+		c.s.log.Debug("couldn't find out whether a lock is held", "connection", c.who().Request.String(), "error", err)
 		select { // assume that the lock is still held, and retry
 		case <-time.After(time.Second):
 		case <-x.wait.Done():

@@ -106,7 +106,7 @@ var found = sync.Pool{New: func() any { return new(op.Result) }}
 func (c *wsConn) appendFound(r *wsRequest, o op.Op) *op.Error {
 	res := found.Get().(*op.Result)
 	err := c.appendLarge(handler.Listed(r.view, o), func() {
-		*res = r.view.Read(o, c.read.auth)
+		*res = r.view.Read(o, c.who().Auth)
 		c.appendReply(r, r.info, res)
 	})
 	if err == nil {
@@ -124,7 +124,7 @@ func (c *wsConn) appendFound(r *wsRequest, o op.Op) *op.Error {
 func (c *wsConn) appendLarge(size int, f func()) *op.Error {
 	from := len(c.write.buf)
 	c.s.frontend.CatchUp(size, f)
-	taken, err := c.s.frontend.TakeAnswer(c.client, len(c.write.buf)-from)
+	taken, err := c.s.frontend.TakeAnswer(c.who().Client, len(c.write.buf)-from)
 	if err != nil {
 		c.write.buf = bytes.Clone(c.write.buf[:from]) // frees the large buffer
 		return problem.Of(err).What

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/frame"
 	"github.com/coord-kv/coord/internal/frontend"
@@ -121,7 +122,7 @@ func (c *wsConn) begin(m *wsMessage, f any) *wsRequest {
 // share.
 func (c *wsConn) enterActiveLocked(r *wsRequest) bool {
 	if c.active > 0 {
-		if !c.s.frontend.Pipelined.TryTake(c.client, 1) {
+		if !c.s.frontend.Pipelined.TryTake(c.who().Client, 1) {
 			return false
 		}
 		r.shared = true
@@ -139,7 +140,7 @@ func (c *wsConn) leaveActiveLocked(r *wsRequest) {
 	}
 	if r.shared {
 		r.shared = false
-		c.s.frontend.Pipelined.Give(c.client, 1)
+		c.s.frontend.Pipelined.Give(c.who().Client, 1)
 	}
 }
 
@@ -251,7 +252,7 @@ func (r *wsRequest) endable() bool {
 func (r *wsRequest) withoutAnswer() *wsRequest {
 	return &wsRequest{
 		frame: r.frame, op: r.op, start: r.start, parked: r.parked, active: r.active, shared: r.shared, msg: r.msg, bytes: r.bytes,
-		repeat: r.repeat, watch: r.watch,
+		repeat: r.repeat, watch: r.watch, audit: r.audit,
 	}
 }
 
@@ -268,22 +269,30 @@ func (c *wsConn) tooLate(r *wsRequest, surely bool) *op.Error {
 	return op.Errorf(op.NoQuorum, "the leader couldn't reach a majority of the members before the timeout")
 }
 
-// abandonAll gives up all requests after the connection and its writer have ended.
-func (c *wsConn) abandonAll() {
+// abandonAll gives up all requests after the connection and its writer have ended. It returns those that the audit log
+// still needs.
+func (c *wsConn) abandonAll() (audited []*wsRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range c.pending {
 		if r.abandon != nil {
 			r.abandon()
 		}
+		if r.audit != nil {
+			audited = append(audited, &wsRequest{audit: r.audit, err: &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}})
+		}
 		c.leaveActiveLocked(r)
 		r.drop()
 	}
 	for _, r := range c.done {
+		if r.audit != nil {
+			audited = append(audited, r)
+		}
 		c.leaveActiveLocked(r)
 		r.drop()
 	}
 	c.pending, c.done, c.direct = nil, nil, nil
+	return audited
 }
 
 // drop releases what a request uses. A request that couldn't be decoded uses nothing.
@@ -303,22 +312,26 @@ func (c *wsConn) startWrite(r *wsRequest, w *frame.Write) {
 		return
 	}
 	r.op = w.Op
-	req := &op.Request{Session: c.session.id, Auth: c.read.auth, Op: w.Op}
+	req := &op.Request{Session: c.session.id, Op: w.Op}
 	switch {
 	case w.Seq != 0:
 		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.epoch
 		r.repeat = w.Seq <= c.read.seq
-		c.read.seq = max(c.read.seq, w.Seq)
 	case w.Key != "":
-		req.Key = wsKey(frontend.Principal(c.session.id, c.read.auth), w)
+		req.Key = wsKey(frontend.Principal(c.session.id, c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
 	}
+	if err := c.s.guard.Throttle(c.who()); err != nil {
+		c.finishWith(r, err)
+		return
+	}
+	c.read.seq = max(c.read.seq, w.Seq)
 	c.doLater(r, req)
 }
 
 // doLater submits a write, which is answered when it was decided.
 func (c *wsConn) doLater(r *wsRequest, req *op.Request) {
-	c.read.handed = true
+	c.read.handed, r.audit = true, c.s.guard.Begin(c.who(), req)
 	c.abandonable(r, c.s.backend.DoLater(req, func(res *op.Result) {
 		r.res = res
 		c.finish(r)
@@ -379,8 +392,10 @@ func (c *wsConn) appendDone(r *wsRequest) {
 	from := len(c.write.buf)
 	verb, err := c.appendAnswer(r)
 	code := op.OK
-	if err != nil {
-		code = problem.Of(err).What.Code
+	if c.s.guard.Count(c.who()); err != nil {
+		e := problem.Of(err).What
+		code = e.Code
+		c.s.guard.Failed(c.who(), audit.Action{Op: verb}, e)
 	}
 	// Several short answers that are sent together share one reading of the clock.
 	if c.write.at == 0 || len(c.write.buf)-from > wsShort {
@@ -423,11 +438,17 @@ func (c *wsConn) appendAnswer(r *wsRequest) (verb string, err error) {
 	panic("api: unknown type of request")
 }
 
-func (c *wsConn) appendWritten(r *wsRequest) error {
-	res := r.res
+// result returns the result of a write that is finished.
+func (r *wsRequest) result() *op.Result {
 	if r.err != nil {
-		res = &op.Result{Err: problem.Of(handler.ReadError(r.err)).What}
+		return &op.Result{Err: problem.Of(handler.ReadError(r.err)).What}
 	}
+	return r.res
+}
+
+func (c *wsConn) appendWritten(r *wsRequest) error {
+	res := r.result()
+	r.audit.End(res)
 	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
 		e := *res.Err // an earlier copy may have taken effect
 		e.Outcome = op.Unknown
@@ -458,5 +479,5 @@ func (c *wsConn) bye(r *wsRequest) {
 	c.mu.Lock()
 	c.session.leaving = true
 	c.mu.Unlock()
-	c.doLater(r, &op.Request{Session: c.session.id, Auth: c.read.auth, Op: &op.CloseSession{Session: c.session.id}})
+	c.doLater(r, &op.Request{Session: c.session.id, Op: &op.CloseSession{Session: c.session.id}})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/access"
 	"github.com/coord-kv/coord/internal/frame"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/metrics"
@@ -26,7 +27,6 @@ const JSON = "coord.v1.json"
 
 // Backend is the member. api.Backend describes the methods.
 type Backend interface {
-	Do(ctx context.Context, r *op.Request) *op.Result
 	DoLater(r *op.Request, done func(*op.Result)) (abandon func() bool)
 	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
 	ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool)
@@ -50,6 +50,7 @@ type Config struct {
 	Status    func() *op.Status // may be a little old
 	Leader    func() string     // name of the leader, "" if none is known
 	Frontend  *frontend.Frontend
+	Guard     *access.Guard
 	Metrics   *metrics.Metrics
 	Log       *slog.Logger
 	Now       func() time.Time
@@ -71,6 +72,7 @@ type Server struct {
 	status    func() *op.Status
 	leader    func() string
 	frontend  *frontend.Frontend
+	guard     *access.Guard
 	metrics   *metrics.Metrics
 	log       *slog.Logger
 	now       func() time.Time
@@ -88,7 +90,7 @@ type Server struct {
 func New(c Config) *Server {
 	s := &Server{
 		backend: c.Backend, name: c.Name, status: c.Status, leader: c.Leader, frontend: c.Frontend, metrics: c.Metrics, log: c.Log,
-		now: c.Now, limits: c.Limits, endpoints: c.Endpoints, messages: c.Messages, sockets: newSockets(), born: c.Now().Add(-1),
+		guard: c.Guard, now: c.Now, limits: c.Limits, endpoints: c.Endpoints, messages: c.Messages, sockets: newSockets(), born: c.Now().Add(-1),
 	}
 	if b, ok := s.backend.(keepAliveHearer); ok {
 		s.heard = b.KeepAliveHeard
@@ -133,11 +135,9 @@ func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request, header http.Hea
 
 // Client describes the client of a connection.
 type Client struct {
-	ID           string // of the connection, for the log
-	Client       frontend.Client
-	Auth         []op.Identity
-	RequestBytes int64  // maximum size of a request
-	Ended        func() // called when the connection has ended
+	Caller       access.Caller // not admitted yet, because hello may have credentials too
+	RequestBytes int64         // maximum size of a request
+	Ended        func()        // called when the connection has ended
 }
 
 // Serve serves a connection in a new goroutine, or closes it if the server is stopping.
@@ -145,7 +145,7 @@ type Client struct {
 // The goroutine has a small stack. The stack, buffers and other memory of the HTTP request are freed when its handler returns.
 // That saves 40 % of the memory of an idle session.
 func (s *Server) Serve(conn *websocket.Conn, with Client) {
-	c := newWSConn(s, conn, with.ID, with.Client, with.Auth, with.RequestBytes)
+	c := newWSConn(s, conn, with.Caller, with.RequestBytes)
 	if !s.enterSocket(c) {
 		conn.Close()
 		with.Ended()

@@ -5,13 +5,15 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/access"
+	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/bind"
 	"github.com/coord-kv/coord/internal/errcode"
 	"github.com/coord-kv/coord/internal/frame"
@@ -94,6 +96,7 @@ func (c *wsConn) failHello(id uint64, err error) {
 	case op.Denied, op.Unauthenticated:
 		code = frame.CloseDenied
 		c.s.metrics.AuthFailed("bad_hello")
+		c.s.guard.Failed(c.who(), audit.Action{Op: "hello"}, e)
 	case op.BadRequest, op.UnknownField, op.TooLarge:
 		code = frame.CloseProtocol
 	}
@@ -120,6 +123,9 @@ func (c *wsConn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.s.limits.RequestTimeout)
 	defer cancel()
+	if err := c.signIn(ctx, f.Credentials); err != nil {
+		return nil, err
+	}
 	st := c.s.status()
 	limits := handler.StateLimits(ctx, c.s.backend)
 	w := &frame.Welcome{
@@ -136,7 +142,7 @@ func (c *wsConn) greet(f *frame.Hello) (*frame.Welcome, error) {
 		w.Zxid = v.Zxid()
 		return w, nil
 	}
-	res := c.s.backend.Do(ctx, &op.Request{Auth: c.read.auth, Op: o})
+	res := c.s.guard.Do(ctx, c.who(), &op.Request{Op: o})
 	if res.Err != nil {
 		return nil, explainHello(res.Err, f)
 	}
@@ -153,13 +159,13 @@ func (c *wsConn) greet(f *frame.Hello) (*frame.Welcome, error) {
 
 func explainHello(err error, f *frame.Hello) error {
 	if f.Resume != nil {
-		return errcode.Explain(err, op.Denied, "that is not the secret of session %s", f.Resume.Session)
+		return errcode.Explain(err, op.Denied, "that is not the secret of session %s, or another account has opened it", f.Resume.Session)
 	}
 	return errcode.Explain(err, op.Denied, "a live session has the identity %q; send its secret as previous_secret, or the "+
 		"credentials of whoever opened it", f.Open.Identity)
 }
 
-// checkHello refuses an invalid hello, and authenticates the client.
+// checkHello refuses an invalid hello.
 func (c *wsConn) checkHello(f *frame.Hello) error {
 	switch {
 	case f.ID == 0:
@@ -170,14 +176,25 @@ func (c *wsConn) checkHello(f *frame.Hello) error {
 		return op.Errorf(op.BadRequest, "a session's secret must have %d bytes", bind.SecretBytes)
 	case f.Resume != nil && (len(f.Resume.Secret) != bind.SecretBytes || f.Resume.Nonce == 0 || f.Resume.Session == 0):
 		return op.Errorf(op.BadRequest, "to resume a session, send its id, its secret of %d bytes, and a nonce above 0", bind.SecretBytes)
-	case f.Credentials == "":
-		return nil
 	}
-	user, password, ok := strings.Cut(f.Credentials, ":")
-	if !ok || user == "" {
-		return op.Errorf(op.Unauthenticated, "credentials must be a user name, a colon and a password")
+	return nil
+}
+
+// signIn checks the credentials of hello, and makes sure that the connection lasts only as long as its client is admitted.
+func (c *wsConn) signIn(ctx context.Context, credentials string) error {
+	if credentials != "" {
+		who := *c.who()
+		user, secret := access.Split(credentials)
+		if err := c.s.guard.Login(ctx, &who, user, secret); err != nil {
+			return handler.ReadError(err)
+		}
+		c.caller.Store(&who)
 	}
-	c.read.auth = append(c.read.auth, c.s.frontend.Login(user, password)...)
+	c.s.guard.Count(c.who())
+	if err := c.s.guard.Admit(ctx, c.who(), spec.ByRules); err != nil {
+		return err
+	}
+	c.s.guard.Follow(c.who(), func(err *op.Error) { c.fail(frame.CloseDenied, err) })
 	return nil
 }
 

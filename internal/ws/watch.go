@@ -34,7 +34,7 @@ type wsWatch struct {
 // startWatch adds the watch, and waits for the state at which it starts.
 func (c *wsConn) startWatch(r *wsRequest, f *frame.Watch) {
 	w := &wsWatch{id: f.ID, data: f.Data}
-	w.filter = watch.Filter{Path: f.Path, Scope: f.Scope, Types: f.Types, Auth: c.read.auth}
+	w.filter = watch.Filter{Path: f.Path, Scope: f.Scope, Types: f.Types, Auth: c.who().Auth}
 	if err := c.reserve(w); err != nil {
 		c.finishWith(r, err)
 		return
@@ -57,7 +57,7 @@ func (c *wsConn) reserve(w *wsWatch) error {
 			Detail: "too many watches on this connection; watch a subtree instead of each node, or end some",
 		}
 	}
-	if err := c.s.frontend.Watches.Take(c.client, 1); err != nil {
+	if err := c.s.frontend.Watches.Take(c.who().Client, 1); err != nil {
 		return err
 	}
 	if c.watches == nil {
@@ -84,7 +84,7 @@ func (c *wsConn) takeOutLocked(w *wsWatch) bool {
 		return false
 	}
 	delete(c.watches, w.id)
-	c.s.frontend.Watches.Give(c.client, 1)
+	c.s.frontend.Watches.Give(c.who().Client, 1)
 	return true
 }
 
@@ -287,7 +287,7 @@ func (c *wsConn) endWatch(w *wsWatch, err error) error {
 	case handler.PositionLost(err):
 		c.s.metrics.SlowConsumer()
 	case e.Code != op.Overloaded:
-		c.s.log.Warn("watch ended with an error", "connection", c.id, "error", err)
+		c.s.log.Warn("watch ended with an error", "connection", c.who().Request.String(), "error", err)
 	}
 	c.remove(w)
 	c.write.buf = c.codec.append(c.write.buf, &frame.Ended{Watch: w.id, Pos: w.pos, Err: e})

@@ -47,7 +47,7 @@ func (c *wsConn) writeFailed(err error) {
 	case isTimeout(err):
 		c.s.metrics.SlowConsumer()
 	case err != nil && !errors.Is(err, net.ErrClosed):
-		c.s.log.Debug("WebSocket connection lost", "connection", c.id, "error", err)
+		c.s.log.Debug("WebSocket connection lost", "connection", c.who().Request.String(), "error", err)
 	}
 	if err != nil {
 		c.ws.Close() // the reader then gets an error
@@ -82,7 +82,7 @@ func (c *wsConn) restLocked() {
 var writers = sync.Pool{New: func() any { return new(wsWriter) }}
 
 func (c *wsConn) panicked(p any) {
-	c.s.log.Error("panic in a connection", "connection", c.id, "panic", p, "stack", string(debug.Stack()))
+	c.s.log.Error("panic in a connection", "connection", c.who().Request.String(), "panic", p, "stack", string(debug.Stack()))
 	c.end(wsEnd{code: websocket.CloseInternalServerErr, text: "internal"})
 }
 
@@ -237,7 +237,7 @@ func (c *wsConn) flush() error {
 
 // freeRoom returns the memory budget of answers that were sent or dropped.
 func (c *wsConn) freeRoom() {
-	c.s.frontend.Answers.Give(c.client, c.write.taken)
+	c.s.frontend.Answers.Give(c.who().Client, c.write.taken)
 	c.write.taken = 0
 }
 

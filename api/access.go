@@ -1,0 +1,145 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/access"
+	"github.com/coord-kv/coord/internal/audit"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/op"
+)
+
+// callerKey is the key of the *frontend.Caller in a connection's context. All requests of the connection share it.
+type callerKey struct{}
+
+func withCaller(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, callerKey{}, frontend.CallerAt(frontend.AddrOf(conn.RemoteAddr())))
+}
+
+// callerOf returns what the connection proves about the sender of a request: its address and its client certificate.
+func callerOf(r *http.Request) frontend.Caller {
+	who, ok := r.Context().Value(callerKey{}).(*frontend.Caller)
+	if !ok { // another http.Server accepted the connection
+		who = frontend.CallerAt(remoteIP(r))
+	}
+	return frontend.Caller{Client: who.Client, Auth: append(slices.Clip(who.Auth), frontend.Certificate(r.TLS)...)}
+}
+
+// remoteIP returns the address of the other end of the connection. X-Forwarded-For doesn't count: anybody can send it.
+func remoteIP(r *http.Request) netip.Addr {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return from.Addr().Unmap().WithZone("")
+}
+
+// ServeAdmin is Serve for a listener on which every caller is an administrator, such as a Unix socket that only the owner of
+// the data directory can open. Its connections don't count for any limit, so it works when all others are taken.
+func (s *Server) ServeAdmin(ctx context.Context, ln net.Listener) error {
+	srv := s.httpServer()
+	srv.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+		return context.WithValue(ctx, callerKey{}, frontend.Operator())
+	}
+	return s.serve(ctx, srv, func() error { return srv.Serve(ln) })
+}
+
+// authenticate checks the Authorization header.
+func (c *call) authenticate() error {
+	if len(c.r.Header["Authorization"]) == 0 {
+		return nil
+	}
+	if user, password, ok := c.r.BasicAuth(); ok {
+		return c.login(user, password)
+	}
+	if scheme, token, _ := strings.Cut(c.r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return c.login("", strings.TrimSpace(token))
+	}
+	c.s.metrics.AuthFailed("bad_credentials")
+	return op.Errorf(op.Unauthenticated, "Authorization must be Bearer with a token, or Basic with a user name and a password")
+}
+
+func (c *call) login(user, secret string) error {
+	err := c.s.guard.Login(c.r.Context(), &c.who, user, secret)
+	if err != nil && errors.Is(err, &op.Error{Code: op.Unauthenticated}) {
+		c.s.metrics.AuthFailed("bad_credentials")
+	}
+	return handler.ReadError(err)
+}
+
+// authorize refuses callers that lack the right of the route, and writes above the rate of their account.
+func (c *call) authorize() error {
+	needs := c.route.spec.Needs
+	if needs == spec.Public {
+		return nil
+	}
+	c.s.guard.Count(&c.who)
+	switch err := c.s.guard.Admit(c.r.Context(), &c.who, needs); {
+	case err == access.ErrNoAdministrator:
+		return &problem.Error{What: access.ErrNoAdministrator, Hint: "Send the token of an account to which the rule of / grants a, " +
+			"or use the socket admin.sock in a member's data directory."}
+	case err != nil:
+		return err
+	case needs == spec.ByRules && c.route.spec.Method != http.MethodGet && !c.route.unthrottled:
+		return c.s.guard.Throttle(&c.who)
+	}
+	return nil
+}
+
+// serveWhileAdmitted serves a request that may last, and ends it when its caller is no longer admitted.
+func (c *call) serveWhileAdmitted() error {
+	ctx, cancel := context.WithCancelCause(c.r.Context())
+	defer cancel(nil)
+	defer func(r *http.Request) { c.r = r }(c.r)
+	c.r = c.r.WithContext(ctx)
+	c.s.guard.Follow(&c.who, func(err *op.Error) { cancel(err) })
+	defer c.s.guard.Unfollow(&c.who)
+	err := c.route.serve(c)
+	if c.replied {
+		return err
+	}
+	return cmp.Or(c.revoked(), err)
+}
+
+// revoked returns the error with which serveWhileAdmitted has ended the request, or nil.
+func (c *call) revoked() error {
+	if err, ok := context.Cause(c.r.Context()).(*op.Error); ok {
+		return err
+	}
+	return nil
+}
+
+// submit sends a request with the identities of the caller. All writes go through it.
+func (c *call) submit(ctx context.Context, r *op.Request) *op.Result {
+	return c.s.guard.Do(ctx, &c.who, r)
+}
+
+// action describes the request for the audit log.
+func (c *call) action() audit.Action {
+	if c.route == nil {
+		return audit.Action{Op: c.r.Method}
+	}
+	return audit.Action{Op: c.r.Method + " " + c.route.spec.Path, Path: c.arg}
+}
+
+// administering returns a connection for a change of the cluster itself, with the newest state.
+func (c *call) administering() (*requestConn, error) {
+	c.fenceNothing()
+	x, err := c.writingOnce()
+	if err != nil {
+		return nil, err
+	}
+	if x.state, err = c.viewFor(op.Linearizable); err == nil && x.state.Level() < fsm.AccessLevel {
+		err = problem.WithHint(0, op.Unsupported, "POST /v1/cluster/level upgrades the state.",
+			"this needs state version %d; run coord upgrade once all members have this release", fsm.AccessLevel)
+	}
+	return x, err
+}

@@ -1,0 +1,246 @@
+package api
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+)
+
+// tokenOf returns the token "a" of an account of newClosed; "" for "".
+func tokenOf(account string) string {
+	if account == "" {
+		return ""
+	}
+	return "coord-" + account + strings.Repeat("0", 43-len(account))
+}
+
+func as(account string) string { return "Authorization: Bearer " + tokenOf(account) }
+
+func only(account string) []op.ACL { return []op.ACL{{Perms: op.AllPerm, Scheme: "user", ID: account}} }
+
+func addToken(account string, expires op.Time) op.Op {
+	return &op.AddToken{Account: account, Token: op.Token{Name: "a", Hash: sha256.Sum256([]byte(tokenOf(account))), Expires: expires}}
+}
+
+// newClosed returns a server with the accounts ops, shop and eve. Its only rule makes ops an administrator.
+func newClosed(t testing.TB, edit ...func(*Config)) *fixture {
+	f := newFixture(t, append(edit, func(c *Config) { c.Backend = upgraded{c.Backend.(*member)} })...)
+	f.administer(&op.SetLevel{Level: fsm.AccessLevel})
+	for _, account := range []string{"ops", "shop", "eve"} {
+		f.administer(&op.SetAccount{Name: account}, addToken(account, 0))
+	}
+	f.administer(&op.SetRule{Path: "/", ACL: only("ops")})
+	return f
+}
+
+// upgraded is a member whose state has the newest version.
+type upgraded struct{ *member }
+
+func (upgraded) Upgrade(context.Context) ([]string, error) { return nil, nil }
+
+// try executes an operation as the super identity.
+func (m *member) try(o op.Op) *op.Result {
+	return m.Do(context.Background(), &op.Request{Auth: []op.Identity{op.Super}, Op: o})
+}
+
+func (f *fixture) administer(ops ...op.Op) {
+	f.t.Helper()
+	for _, o := range ops {
+		if err := f.m.try(o).Err; err != nil {
+			f.t.Fatalf("%+v: %v", o, err)
+		}
+	}
+}
+
+// dialAs connects as a browser does, with the token as a subprotocol.
+func (f *fixture) dialAs(account string) *websocket.Conn {
+	d := websocket.Dialer{Subprotocols: []string{wsJSON, wsBearer + tokenOf(account)}}
+	conn, _, err := d.Dial("ws://"+f.addr+"/v1/ws", nil)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { conn.Close() })
+	f.converse(conn, `{"id":1,"op":"hello"}`)
+	return conn
+}
+
+// TestScenariosInClosedCluster runs the scenarios over TLS with the token of an administrator. The answers are the same, except
+// for the name of the caller. A scenario ends where it turns to other callers or to ACLs, which don't stop an administrator.
+func TestScenariosInClosedCluster(t *testing.T) {
+	caller := regexp.MustCompile(`"(by|author)": ?"[^"]*",?|by (ops|127\.0\.0\.1)| \| Bearer .*|\{"identities".*`)
+	others := regexp.MustCompile(`Authorization:|PUT \S+[?&]acl|/v1/accounts|a live session has`)
+	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
+		f, ended := newClosed(t), false
+		f.m.tell(func() { // the scenarios expect that nothing has happened yet
+			fresh := newMember()
+			*(*op.Zxid)(reflect.ValueOf(f.m.machine).Elem().FieldByName("zxid").Addr().UnsafePointer()) = 0
+			f.m.machine.Apply(&op.Batch{})
+			f.m.history, f.m.wall, f.m.hurried = fresh.history, fresh.wall, true
+		})
+		server := httptest.NewTLSServer(f.s.Handler())
+		defer server.Close()
+		f.connect = func() (net.Conn, error) {
+			return tls.Dial("tcp", server.Listener.Addr().String(), server.Client().Transport.(*http.Transport).TLSClientConfig)
+		}
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			if ended = ended || others.MatchString(d.Input + d.Expected); ended {
+				return d.Expected
+			}
+			first, rest, _ := strings.Cut(d.Input, "\n")
+			d.Input = first + "\n" + as("ops") + "\n" + rest
+			if got := f.command(t, d); caller.ReplaceAllString(got, "") != caller.ReplaceAllString(d.Expected, "") {
+				t.Errorf("%s: got\n%s\nwant\n%s", d.Pos, got, d.Expected)
+			}
+			return d.Expected
+		})
+	})
+}
+
+// TestRevocation: WebSockets, event streams, held locks and long polls end when their caller is no longer admitted.
+func TestRevocation(t *testing.T) {
+	for name, revoke := range map[string]op.Op{
+		"token removed": &op.RemoveToken{Account: "shop", Name: "a"}, "account removed": &op.RemoveAccount{Name: "shop"},
+		"token expired": nil, "cluster closed": &op.RemoveRule{Path: "/locks"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var ahead atomic.Int64
+			f := newClosed(t, func(c *Config) { c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) } })
+			f.administer(&op.SetRule{Path: "/locks", ACL: op.OpenACL}, addToken("shop", op.Time(time.Now().Add(time.Hour).UnixMilli())))
+			token := tokenOf("shop")
+			if name == "cluster closed" {
+				token = ""
+			}
+			conn := f.dial(wsJSON)
+			f.converse(conn, `{"id":1,"op":"hello","credentials":"`+token+`"}`)
+			ended := make(chan string, 3)
+			for _, request := range []string{"GET /v1/watch/locks text/event-stream", "POST /v1/locks/a?hold */*", "GET /v1/watch/locks/b?wait=5m */*"} {
+				go func() { ended <- f.readToEnd(token, strings.Fields(request)) }()
+			}
+			for f.s.frontend.Polls.Usage().Used < 3 || f.m.try(&op.Exists{Path: "/locks/a"}).Stat == nil {
+				f.must("GET", "/livez", "")
+			}
+			if revoke == nil {
+				ahead.Store(int64(time.Hour))
+			} else {
+				f.administer(revoke)
+			}
+			if last := f.converse(conn, ""); !strings.Contains(last, `"code":"unauthenticated"`) {
+				t.Errorf("the last message is %s", last)
+			}
+			if all := <-ended + <-ended + <-ended; !strings.Contains(all, `"status":401`) || revoke == nil && !strings.Contains(all, "expired at") {
+				t.Errorf("the answers are %s", all)
+			}
+		})
+	}
+}
+
+// readToEnd sends a request with a method, a URL and an Accept header.
+func (f *fixture) readToEnd(token string, request []string) string {
+	req, _ := http.NewRequest(request[0], "http://"+f.addr+request[1], nil)
+	if req.Header.Set("Accept", request[2]); token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	var body []byte
+	resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
+	if err == nil {
+		defer resp.Body.Close()
+		body, err = io.ReadAll(resp.Body)
+	}
+	if err != nil {
+		f.t.Errorf("%s: %v", request, err)
+	}
+	return string(body)
+}
+
+func TestRunningWatchObeysNewRule(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetRule{Path: "/a", ACL: only("shop")}, &op.SetRule{Path: "/b", ACL: only("shop")})
+	conn := f.dialAs("shop")
+	f.converse(conn, `{"id":2,"op":"watch","path":"/","recursive":true}`)
+	f.administer(&op.RemoveRule{Path: "/a"}, &op.Create{Path: "/a"}, &op.Create{Path: "/b"})
+	for got := ""; !strings.Contains(got, `"/b"`); {
+		if got = f.converse(conn, ""); strings.Contains(got, `"/a"`) {
+			t.Fatal(got)
+		}
+	}
+}
+
+// TestNewTokenAtLaggingMember: a client gives up after a 401, so a member that may only be behind must not send one.
+func TestNewTokenAtLaggingMember(t *testing.T) {
+	f := newClosed(t)
+	f.m.tell(func() { f.m.lagging, f.m.hurried = true, true })
+	f.administer(&op.SetAccount{Name: "new"}, addToken("new", 0))
+	if r := f.send("GET", "/v1/whoami", "", as("new")); r.code() != "timeout" {
+		t.Errorf("%s", r.body)
+	}
+	f.must("GET", "/v1/cluster", "", as("shop"))
+}
+
+// TestRate: HTTP and WebSocket share the rate of an account. It limits neither reads nor other accounts.
+func TestRate(t *testing.T) {
+	var seconds atomic.Int64
+	f := newClosed(t, func(c *Config) { c.Now = func() time.Time { return time.Unix(1e9+seconds.Load(), 0) } })
+	f.administer(&op.SetRule{Path: "/a", ACL: op.OpenACL}, &op.SetAccount{Name: "shop", Rate: 2})
+	conn := f.dial(wsJSON)
+	f.converse(conn, `{"id":1,"op":"hello","credentials":"shop:`+tokenOf("shop")+`"}`)
+	for range 2 {
+		f.must("PUT", "/v1/nodes/a", "", as("shop"))
+		for _, want := range []string{`"ok"`, `"rate_limited"`} {
+			if got := f.converse(conn, `{"id":2,"op":"set","path":"/a","data":""}`); !strings.Contains(got, want) {
+				t.Errorf("want %s: %s", want, got)
+			}
+		}
+		if r := f.send("PUT", "/v1/nodes/a", "", as("shop")); r.StatusCode != 429 || r.Header.Get("Retry-After") == "" {
+			t.Errorf("%v %s", r.Header, r.body)
+		}
+		f.must("GET", "/v1/nodes/a", "", as("shop"))
+		f.must("PUT", "/v1/nodes/a", "", as("eve"))
+		seconds.Add(1)
+	}
+}
+
+// TestSharesByAccount: two accounts at one address have a share each.
+func TestSharesByAccount(t *testing.T) {
+	f := newClosed(t, func(c *Config) { c.Limits.Subscriptions = 1 })
+	for _, try := range [][2]string{{"shop", `"ok"`}, {"shop", "user:shop has used up"}, {"eve", `"ok"`}} {
+		conn := f.dial(wsJSON)
+		f.converse(conn, `{"id":1,"op":"hello","credentials":"`+tokenOf(try[0])+`"}`)
+		if got := f.converse(conn, `{"id":2,"op":"watch","path":"/a"}`); !strings.Contains(got, try[1]) {
+			t.Errorf("%s: %s", try, got)
+		}
+	}
+}
+
+func TestAudit(t *testing.T) {
+	var log lockedBuffer
+	f := newClosed(t, func(c *Config) { c.Audit = &log })
+	f.must("PUT", "/v1/rules/locks", `{"acl":[{"scheme":"user","id":"shop","perms":"cdrw"}]}`, as("ops"))
+	f.must("PUT", "/v1/accounts/shop/tokens/b", "", as("ops"))
+	f.must("POST", "/v1/locks/a", "", as("shop"))
+	f.must("DELETE", "/v1/locks/a?force", "", as("ops"))
+	f.send("PUT", "/v1/nodes/a", "value", as("eve"))
+	f.send("GET", "/v1/nodes/"+tokenOf("ops"), "", as("gone"))
+	conn := f.dialAs("shop")
+	f.converse(conn, `{"id":2,"op":"delete","path":"/locks","recursive":true}`)
+	f.converse(conn, `{"id":3,"op":"get","path":"/a"}`)
+	datadriven.RunTest(t, "testdata/audit.txt", func(*testing.T, *datadriven.TestData) string {
+		return regexp.MustCompile(`"(time|request)":"[^"]+"`).ReplaceAllString(log.String(), `"$1":"…"`)
+	})
+}

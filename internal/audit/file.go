@@ -1,0 +1,56 @@
+package audit
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+)
+
+// File is a file of records that tools such as logrotate may move away. It is safe for concurrent use.
+type File struct {
+	Path     string
+	Fallback io.Writer // gets the records that can't be written to the file
+	Log      *slog.Logger
+
+	mu      sync.Mutex
+	file    *os.File
+	failing bool
+}
+
+// Open opens or creates the file at Path. If that fails, a file that was open before stays in use.
+func (f *File) Open() error {
+	file, err := os.OpenFile(f.Path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return fmt.Errorf("couldn't open the audit log: %w", err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.file != nil {
+		f.file.Close()
+	}
+	f.file = file
+	return nil
+}
+
+// Write appends one record.
+func (f *File) Write(record []byte) (int, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	n, err := f.file.Write(record)
+	if err != nil && !f.failing {
+		f.Log.Error("couldn't write the audit log; its records go to this log instead", "error", err)
+	}
+	if f.failing = err != nil; f.failing {
+		return f.Fallback.Write(record)
+	}
+	return n, nil
+}
+
+// Close closes the file.
+func (f *File) Close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.file.Close()
+}
