@@ -106,7 +106,7 @@ func (o *devOptions) server(io stdio) (*server, error) {
 	for _, w := range o.cfg.Warnings(op.DefaultLimits().SessionMin) {
 		log.Warn(w)
 	}
-	s := &server{log: log, cfg: o.cfg, ready: func() { o.welcome(io) }}
+	s := &server{log: log, cfg: o.cfg, dev: true, ready: func() { o.welcome(io) }}
 	if s.members, err = o.specs(); err != nil {
 		return nil, err
 	}

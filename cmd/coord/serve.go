@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/certs"
 	"github.com/coord-kv/coord/internal/config"
 	"github.com/coord-kv/coord/op"
@@ -69,6 +70,18 @@ func serve(ctx context.Context, io stdio, cfg *config.Config) error {
 		}
 	}
 	s := &server{log: log, cfg: cfg, members: []memberSpec{spec}}
+	switch {
+	case cfg.Audit == "off":
+	case cfg.AuditLog == "":
+		s.audit = io.messages()
+	default:
+		file := &audit.File{Path: cfg.AuditLog, Fallback: io.messages(), Log: log}
+		if err := file.Open(); err != nil {
+			return &exitError{code: exitOther, err: err, why: "audit-log must be in an existing directory that this user can write to"}
+		}
+		defer file.Close()
+		s.audit = file
+	}
 	s.ready = func() {
 		log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
 			"tls", spec.certs != nil)

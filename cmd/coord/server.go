@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/certs"
 	"github.com/coord-kv/coord/internal/config"
 	"github.com/coord-kv/coord/internal/dns"
@@ -30,7 +32,9 @@ type server struct {
 	log     *slog.Logger
 	cfg     *config.Config // options for all members
 	members []memberSpec
-	ready   func() // called when all front ends are listening; may be nil
+	audit   io.Writer // of the audit log; nil for none
+	dev     bool      // coord dev
+	ready   func()    // called when all front ends are listening; may be nil
 }
 
 // memberSpec describes one member.
@@ -73,7 +77,7 @@ func (s *server) run(ctx context.Context) error {
 			g.Go(func() error { r.certs.Run(life); return nil })
 		}
 	}
-	g.Go(func() error { reloadOn(life, hangups, running); return nil })
+	g.Go(func() error { s.reloadOn(life, hangups, running); return nil })
 	g.Go(func() error {
 		defer stop()
 		return s.serveFrontends(ctx, life, running)
@@ -84,8 +88,8 @@ func (s *server) run(ctx context.Context) error {
 	return explain(g.Wait())
 }
 
-// reloadOn reloads the members after each signal, until ctx ends.
-func reloadOn(ctx context.Context, signals <-chan os.Signal, all []*running) {
+// reloadOn reloads the members and reopens the audit log after each signal, until ctx ends.
+func (s *server) reloadOn(ctx context.Context, signals <-chan os.Signal, all []*running) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -93,6 +97,11 @@ func reloadOn(ctx context.Context, signals <-chan os.Signal, all []*running) {
 		case <-signals:
 			for _, r := range all {
 				r.reload()
+			}
+			if file, ok := s.audit.(*audit.File); ok {
+				if err := file.Open(); err != nil {
+					s.log.Error("the old audit log stays in use", "error", err)
+				}
 			}
 		}
 	}
@@ -123,6 +132,9 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 		g.Go(func() error { return r.serve(serving) })
 		if r.plain != nil {
 			g.Go(func() error { return r.http.Serve(serving, r.plain) })
+		}
+		if r.admin != nil {
+			g.Go(func() error { return r.http.ServeAdmin(serving, r.admin) })
 		}
 		if r.dns != nil {
 			g.Go(func() error { return r.dns.Run(serving) })
@@ -157,6 +169,7 @@ type running struct {
 	listener net.Listener
 	dns      *dns.Server  // nil if there is none
 	plain    net.Listener // nil without plain-listen
+	admin    net.Listener // nil if there is no administration socket
 	certs    *certs.Store // nil without TLS
 }
 
@@ -192,7 +205,7 @@ func (s *server) open(spec memberSpec) (*running, error) {
 	http, err := api.New(api.Config{
 		Backend: m, Name: spec.name, Version: buildVersion(), Logger: log, Metrics: metrics,
 		AllowedHosts: s.cfg.AllowHosts, AllowedOrigins: s.cfg.AllowOrigins, Super: s.cfg.Super, Limits: s.cfg.Limits,
-		Settings:   s.settings(spec),
+		Settings: s.settings(spec), Audit: s.audit, AuditWrites: s.cfg.Audit == "writes", Development: s.dev,
 		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
 	})
 	if err != nil {
@@ -200,6 +213,11 @@ func (s *server) open(spec memberSpec) (*running, error) {
 		return nil, errors.Join(err, m.Close())
 	}
 	r := &running{member: m, http: http, listener: ln, certs: spec.certs}
+	if !spec.memory {
+		if r.admin, err = listenAdmin(spec.dir); err != nil && !s.dev {
+			log.Warn("there is no administration socket", "error", err)
+		}
+	}
 	if spec.plain != "" {
 		if r.plain, err = net.Listen("tcp", spec.plain); err != nil {
 			r.close()
@@ -255,9 +273,10 @@ func (s *server) maxData() int64 {
 }
 
 func (r *running) close() {
-	r.listener.Close()
-	if r.plain != nil {
-		r.plain.Close()
+	for _, ln := range []net.Listener{r.listener, r.plain, r.admin} {
+		if ln != nil {
+			ln.Close()
+		}
 	}
 	if r.dns != nil {
 		r.dns.Close()

@@ -45,6 +45,8 @@ type Config struct {
 	AllowHosts   []string
 	AllowOrigins []string
 	Super        string
+	Audit        string // security, writes or off
+	AuditLog     string // empty for standard error
 
 	LogLevel  string
 	LogFormat string
@@ -67,7 +69,7 @@ type Config struct {
 func New() *Config {
 	return &Config{
 		Listen: endpoint.Default.Authority(), PeerListen: "127.0.0.1:7071",
-		LogLevel: "info", LogFormat: "text", TLSPeers: "required",
+		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security",
 		Tick: replica.DefaultTick, ElectionTimeout: replica.DefaultElectionTicks * replica.DefaultTick,
 		HandOverTimeout: 5 * time.Second,
 		RaiseLevelAfter: replica.DefaultRaiseAfter,
@@ -131,6 +133,9 @@ func (c *Config) accessOptions() []Option {
 		option("allow-origin", "other web origins (https://host) whose pages may use the API",
 			list{&c.AllowOrigins, checkOrigin}),
 		option("super", "administrator with all permissions, as user:base64(sha1(user:password))", digest{&c.Super}),
+		option("audit", "what the audit log records: administration and refused requests (security), all writes as well, or nothing",
+			choice{&c.Audit, []string{"security", "writes", "off"}}),
+		option("audit-log", "file for the audit log, opened again on SIGHUP (default: standard error)", path{&c.AuditLog}),
 	}
 }
 

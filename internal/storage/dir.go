@@ -48,7 +48,7 @@ func HasLog(dir string) bool {
 func isOwnFile(name string) bool {
 	name = strings.TrimSuffix(name, tempSuffix)
 	switch name {
-	case lockName, markName, manifestName, reserveName, receiveName:
+	case lockName, markName, manifestName, reserveName, receiveName, AdminSocket:
 		return true
 	}
 	return segmentName.MatchString(name) || checkpointName.MatchString(name)
@@ -185,3 +185,6 @@ func openAndRead(fsys vfs.FS, name string, buf []byte) (vfs.File, []byte, error)
 	}
 	return f, buf, nil
 }
+
+// AdminSocket is the name of a socket that the running member creates in its directory.
+const AdminSocket = "admin.sock"
