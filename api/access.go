@@ -132,7 +132,7 @@ func (c *call) action() audit.Action {
 
 // administering returns a connection for a change of the cluster itself, with the newest state.
 func (c *call) administering() (*requestConn, error) {
-	c.fenceNothing()
+	c.refuseFencing()
 	x, err := c.writingOnce()
 	if err != nil {
 		return nil, err

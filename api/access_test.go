@@ -99,7 +99,7 @@ func TestScenariosInClosedCluster(t *testing.T) {
 			return tls.Dial("tcp", server.Listener.Addr().String(), server.Client().Transport.(*http.Transport).TLSClientConfig)
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			if ended = ended || others.MatchString(d.Input + d.Expected); ended {
+			if ended = ended || others.MatchString(d.Input+d.Expected); ended {
 				return d.Expected
 			}
 			first, rest, _ := strings.Cut(d.Input, "\n")

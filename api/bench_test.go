@@ -17,7 +17,7 @@ func (w nothing) Header() http.Header         { return w.h }
 func (w nothing) Write(p []byte) (int, error) { return len(p), nil }
 func (w nothing) WriteHeader(int)             {}
 
-// BenchmarkHandler is the door without the network: what a request costs over a null handler.
+// BenchmarkHandler measures the front end without the network, and compares it with a null handler.
 func BenchmarkHandler(b *testing.B) {
 	m := newMember()
 	s, err := New(Config{Backend: m, Name: "n1"})

@@ -28,26 +28,26 @@ import (
 
 // call is one HTTP request. It belongs to the goroutine that serves the request.
 type call struct {
-	s        *Server
-	w        http.ResponseWriter
-	r        *http.Request
-	who      access.Caller
-	leader   *agedStatus   // the member's status when the request arrived
-	match    *router.Route // nil if no route matches
-	route    *route        // serves match
-	arg      string        // the node's path, or the variables of the URL, such as {id}, joined by slashes
-	q        bind.Query
-	body     []byte
-	held     int64 // bytes of the body that are counted in the pool Bodies
-	counted  bool  // the request is counted in the pool Requests
-	keyed    bool  // the request carries an idempotency key
-	tested   bool  // the handler checks the conditions of the request, see refuseConditions
-	weakTag  bool  // If-Match has a weak ETag
-	waited   time.Duration
-	bodyOver bool // the body was read to its end, or timed out
-	replied  bool
-	broken   bool  // the request failed after its answer had begun
-	noRoom   error // why the answer didn't fit into the memory budget
+	s          *Server
+	w          http.ResponseWriter
+	r          *http.Request
+	who        access.Caller
+	leader     *agedStatus   // the member's status when the request arrived
+	match      *router.Route // nil if no route matches
+	route      *route        // serves match
+	arg        string        // the node's path, or the variables of the URL, such as {id}, joined by slashes
+	q          bind.Query
+	body       []byte
+	held       int64 // bytes of the body that are counted in the pool Bodies
+	counted    bool  // the request is counted in the pool Requests
+	keyed      bool  // the request carries an idempotency key
+	tested     bool  // the handler checks the conditions of the request, see refuseConditions
+	weakTag    bool  // If-Match has a weak ETag
+	waited     time.Duration
+	bodyOver   bool // the body was read to its end, or timed out
+	replied    bool
+	broken     bool  // the request failed after its answer had begun
+	overBudget error // why the answer didn't fit into the memory budget
 
 	values    [6]string // of the answer's headers, see setHeader
 	ownValues int       // number of values in use
@@ -147,9 +147,9 @@ func (c *call) run() (err error) {
 		c.counted = true
 	}
 	if c.route.lasts {
-		return cmp.Or(c.serveWhileAdmitted(), c.noRoom)
+		return cmp.Or(c.serveWhileAdmitted(), c.overBudget)
 	}
-	return cmp.Or(c.route.serve(c), c.noRoom)
+	return cmp.Or(c.route.serve(c), c.overBudget)
 }
 
 // releaseMemory releases the body, and stops counting the request. Requests that may wait for a long time call it before they
@@ -186,8 +186,8 @@ func (c *call) finish(err error) op.Code {
 func (c *call) admit() error {
 	if !c.checksHealth() && !c.s.frontend.AllowsHost(c.r.Host) && c.who.Client != frontend.Operator().Client {
 		return problem.WithHint(http.StatusMisdirectedRequest, op.Denied,
-			"Ask at localhost or at an IP address of the server, or start it with --allow-host and that name.",
-			"this server doesn't go by the name %.256q", frontend.HostName(c.r.Host))
+			"Use localhost or an IP address of the server, or start it with --allow-host and that name.",
+			"this server doesn't accept the host name %.256q", frontend.HostName(c.r.Host))
 	}
 	if err := c.s.origins.Check(c.r); err != nil {
 		return foreignOrigin("change anything", err)
@@ -270,7 +270,7 @@ func (c *call) bodyLimit() (int64, error) {
 			"the body is encoded as %.64q", enc)
 	}
 	if len(c.r.Header["Content-Range"]) > 0 {
-		return 0, op.Errorf(op.BadRequest, "the body is a part of something (Content-Range), and only all of it can be written")
+		return 0, op.Errorf(op.BadRequest, "partial writes (Content-Range) aren't supported; send the whole body")
 	}
 	if strings.HasPrefix(strings.ToLower(c.r.Header.Get("Content-Type")), "multipart/") {
 		return 0, problem.WithHint(http.StatusUnsupportedMediaType, op.BadRequest,
@@ -279,7 +279,7 @@ func (c *call) bodyLimit() (int64, error) {
 	limit := handler.StateLimits(c.r.Context(), c.s.backend).RequestBytes
 	switch c.route.body {
 	case noBody:
-		return 0, op.Errorf(op.BadRequest, "%s has no body here; parameters stand in the URL, behind a ?", c.r.Method)
+		return 0, op.Errorf(op.BadRequest, "%s has no body here; put the parameters into the query of the URL", c.r.Method)
 	case jsonBody:
 		limit *= 2 // escapes and base64
 	}
@@ -338,7 +338,7 @@ func (c *call) bodyError(err error) error {
 		return err
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return problem.WithHint(http.StatusRequestTimeout, op.Timeout, "Send it again, all of it within that time, or have --body-timeout raised.",
+		return problem.WithHint(http.StatusRequestTimeout, op.Timeout, "Send the whole body within that time, or raise --body-timeout.",
 			"the body did not come within %s", c.s.limits.BodyTimeout)
 	}
 	return op.Errorf(op.BadRequest, "the body could not be read: %s", err)
@@ -361,7 +361,7 @@ func (c *call) respondBytes(status int, body []byte) {
 	}
 	taken, err := c.s.frontend.TakeAnswer(c.who.Client, len(body))
 	if err != nil && c.r.Method == http.MethodGet {
-		c.noRoom = err
+		c.overBudget = err
 		return
 	}
 	defer c.s.frontend.Answers.Give(c.who.Client, taken)

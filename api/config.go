@@ -81,7 +81,7 @@ func (c *call) rollBackConfig(in *spec.ConfigRollback) error {
 // newChange returns a change without its values: the author, the comment and the condition.
 func (c *call) newChange(app string, by *spec.ConfigAuthor) settings.Change {
 	x := settings.Change{Author: cmp.Or(by.Author, c.userName()), Comment: by.Comment}
-	c.q.None("is no condition here; send the configuration's ETag as If-Match", "version")
+	c.q.None("isn't supported here; send the configuration's ETag as If-Match", "version")
 	cond, conditional := c.condition(op.Join(settings.Dir, app), spec.IfVersion{})
 	switch {
 	case c.createOnly():

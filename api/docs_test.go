@@ -41,7 +41,7 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// TestDocsTable: the page has the codes as they are.
+// TestDocsTable: the page lists each error code with its status and title.
 func TestDocsTable(t *testing.T) {
 	page, err := os.ReadFile(docs)
 	if err != nil {
@@ -55,7 +55,7 @@ func TestDocsTable(t *testing.T) {
 	}
 }
 
-// TestDocsHeaders: every header that the API has for itself is on the page, and the other way round.
+// TestDocsHeaders: the page and the OpenAPI document have the same Coord- headers.
 func TestDocsHeaders(t *testing.T) {
 	page, err := os.ReadFile(docs)
 	if err != nil {
@@ -163,7 +163,7 @@ func pattern(s string) *regexp.Regexp {
 	return regexp.MustCompile(`^` + strings.ReplaceAll(regexp.QuoteMeta(s), "…", "(?s:.*)") + `$`)
 }
 
-// curl is one command of it.
+// curl is one curl command of the page.
 type curl struct {
 	method, target, body string
 	headers              []string

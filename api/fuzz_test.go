@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// FuzzRequest sends any request through the whole door. Whatever it is, the answer is no 5xx but those that say to try
-// elsewhere or later, it is as the API is described, and the member still works.
+// FuzzRequest sends arbitrary requests. Each answer must match the OpenAPI document, a 5xx must be retryable, and the member
+// must keep working.
 func FuzzRequest(f *testing.F) {
 	for _, s := range []string{
 		"GET /v1/nodes/a?consistency=bounded&max=1s HTTP/1.1\nHost: localhost\nCoord-Min-Zxid: 0\n\n",
@@ -30,13 +30,13 @@ func FuzzRequest(f *testing.F) {
 	} {
 		f.Add([]byte(strings.ReplaceAll(s, "\n", "\r\n")))
 	}
-	door := newFuzzedDoor(f)
-	f.Fuzz(func(t *testing.T, wire []byte) { door.ask(t, wire) })
+	server := newFuzzedServer(f)
+	f.Fuzz(func(t *testing.T, wire []byte) { server.ask(t, wire) })
 }
 
 // FuzzQuery gives every operation any query. The same holds as for any request.
 func FuzzQuery(f *testing.F) {
-	door := newFuzzedDoor(f)
+	server := newFuzzedServer(f)
 	for i, s := range []string{
 		"raw", "children&stat&data&limit=2&after=a", "depth=1", "consistency=bounded&max=500ms", "version=-1&parents&ttl=1s&container",
 		"acl=world:anyone:cdrwa&acl=ip:::1:r", "sequence=job-&ephemeral=true", "recursive=false", "since=0&wait=1ms", "children&initial",
@@ -47,7 +47,7 @@ func FuzzQuery(f *testing.F) {
 		f.Add(uint8(i), s)
 	}
 	f.Fuzz(func(t *testing.T, which uint8, query string) {
-		rt := door.routes[int(which)%len(door.routes)]
+		rt := server.routes[int(which)%len(server.routes)]
 		target := regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(rt.spec.Path, "a") + "?" + query
 		if strings.ContainsAny(target, " \r\n") || rt.name == "profile" {
 			return // that is the end of the request's line; and a profile takes its time
@@ -56,26 +56,26 @@ func FuzzQuery(f *testing.F) {
 		if rt.body == jsonBody {
 			body = "{}"
 		}
-		door.ask(t, fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", rt.spec.Method, target, len(body), body))
+		server.ask(t, fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", rt.spec.Method, target, len(body), body))
 	})
 }
 
-// fuzzedDoor is a server that is asked anything.
-type fuzzedDoor struct {
+// fuzzedServer is a server for fuzz tests.
+type fuzzedServer struct {
 	s      *Server
 	routes []route
 }
 
-func newFuzzedDoor(f *testing.F) *fuzzedDoor {
+func newFuzzedServer(f *testing.F) *fuzzedServer {
 	s, err := New(Config{Backend: newMember(), Name: "n1", Limits: Limits{RequestTimeout: time.Second, PollMax: 5 * time.Millisecond}})
 	if err != nil {
 		f.Fatal(err)
 	}
-	return &fuzzedDoor{s, s.newRoutes()}
+	return &fuzzedServer{s, s.newRoutes()}
 }
 
-// ask sends what it takes for a request.
-func (d *fuzzedDoor) ask(t *testing.T, wire []byte) {
+// ask sends the bytes if they can be parsed as a request.
+func (d *fuzzedServer) ask(t *testing.T, wire []byte) {
 	req, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(wire)))
 	if err != nil {
 		return

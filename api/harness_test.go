@@ -86,8 +86,8 @@ func (r *response) code() string {
 	return p.Code
 }
 
-// exchange sends one request, written as it goes over the wire but for the Host, the Content-Length and the ends of lines, and
-// checks both it and the answer against the description of the API.
+// exchange sends one request in wire format, to which it adds Host, Content-Length and CRLF. It validates the request and the
+// answer against the OpenAPI document.
 func (f *fixture) exchange(text string) *response {
 	f.t.Helper()
 	wire := onWire(text)
@@ -155,7 +155,7 @@ func (f *fixture) must(method, target, body string, headers ...string) *response
 	return r
 }
 
-// The description of the API, and what it is held against.
+// Validation against the OpenAPI document.
 
 var openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
 	doc, err := openapi3.NewLoader().LoadFromData(openAPI())
@@ -165,7 +165,7 @@ var openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
 	return doc, doc.Validate(context.Background(), openapi3.IsOpenAPI31OrLater())
 })
 
-// conform checks an answer, and unless it says that the request was a bad one also the request, against the description.
+// conform validates an answer against the OpenAPI document, and also the request unless it was refused.
 func conform(t testing.TB, s *Server, req *http.Request, reqBody []byte, resp *http.Response, body []byte) {
 	t.Helper()
 	doc, err := openAPIDoc()
@@ -217,7 +217,7 @@ func requestInput(doc *openapi3.T, rt *route, arg string, req *http.Request, bod
 	}
 }
 
-// pathParams returns what stands for the variables of a pattern.
+// pathParams returns the values of the variables of a pattern.
 func pathParams(pattern, arg string) map[string]string {
 	params := map[string]string{}
 	args := strings.Split(arg, "/")
@@ -228,7 +228,7 @@ func pathParams(pattern, arg string) map[string]string {
 	return params
 }
 
-// pathParam returns what stands for {path}. Templates don't know an empty one, which is the root.
+// pathParam returns the value of {path}. OpenAPI allows no empty value, so the root is a slash.
 func pathParam(path string) string {
 	if path == "/" {
 		return "%2F"
@@ -236,7 +236,7 @@ func pathParam(path string) string {
 	return url.PathEscape(strings.TrimPrefix(path, "/"))
 }
 
-// checkProblem checks the answer to what no operation describes.
+// checkProblem validates the answer to a request that matches no route.
 func checkProblem(t testing.TB, doc *openapi3.T, resp *http.Response, body []byte) {
 	t.Helper()
 	if resp.Header.Get("Content-Type") != "application/problem+json" || len(body) == 0 {
@@ -255,8 +255,8 @@ func checkProblem(t testing.TB, doc *openapi3.T, resp *http.Response, body []byt
 
 // How scenarios show answers.
 
-// dull are headers that are the same in every answer; a test of its own is about them.
-var dull = []string{
+// commonHeaders are headers that are the same in every answer. TestEveryAnswer checks them.
+var commonHeaders = []string{
 	"Date", "Content-Length", "Coord-Served-By", "Coord-Leader", "Cache-Control", "X-Content-Type-Options", "Connection",
 }
 
@@ -275,7 +275,7 @@ func (r *response) show(whole bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", r.Status)
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
-		if !slices.Contains(dull, name) {
+		if !slices.Contains(commonHeaders, name) {
 			fmt.Fprintf(&b, "%s: %s\n", name, strings.Join(r.Header[name], " | "))
 		}
 	}

@@ -49,8 +49,8 @@ type (
 	}
 )
 
-// tell sends an event immediately.
-func (w *heldStream) tell(name string, form any) error {
+// sendEvent sends an event immediately.
+func (w *heldStream) sendEvent(name string, form any) error {
 	w.c.allowWrite()
 	if !w.c.replied {
 		w.c.replied = true
@@ -68,7 +68,7 @@ func (w *heldStream) tell(name string, form any) error {
 // Waiting sends the position in the wait queue. It ignores errors: if the client has disconnected, the request's context ends.
 func (w *heldStream) Waiting(ahead int) {
 	if w.hold {
-		w.tell("waiting", positionForm{ahead})
+		w.sendEvent("waiting", positionForm{ahead})
 	}
 }
 
@@ -95,7 +95,7 @@ func (w *heldStream) failed(err error) error {
 	if !w.c.replied {
 		return err
 	}
-	w.tell("failed", failedForm{w.c.newProblem(cmp.Or(w.c.revoked(), err))})
+	w.sendEvent("failed", failedForm{w.c.newProblem(cmp.Or(w.c.revoked(), err))})
 	return nil
 }
 
@@ -106,13 +106,13 @@ func (w *heldStream) got(name string, form any, h *handler.Held) error {
 		w.c.respondJSON(http.StatusCreated, form)
 		return nil
 	}
-	w.beaten = func() error { return w.tell("alive", nil) }
-	err := w.tell(name, form)
+	w.onKeepAlive = func() error { return w.sendEvent("alive", nil) }
+	err := w.sendEvent(name, form)
 	if err == nil {
 		err = h.Lost(w.c.r.Context())
 	}
 	if reason, detail := w.lossReason(cmp.Or(w.c.revoked(), err)); reason != "" {
-		w.tell("lost", lostForm{reason, detail})
+		w.sendEvent("lost", lostForm{reason, detail})
 	}
 	if h.Outlives { // the client may still be working: otherwise it would have sent a release
 		w.leave()

@@ -33,7 +33,7 @@ func (f *fixture) followed(t *testing.T, method, target string) *holder {
 	return &holder{t: t, conn: conn}
 }
 
-// next returns the next event but alive, as "event token position reason".
+// next returns the next event other than alive, as "event token position reason".
 func (h *holder) next() string {
 	h.t.Helper()
 	h.conn.SetReadDeadline(time.Now().Add(wsPatience))
@@ -89,7 +89,7 @@ func (f *fixture) until(t *testing.T, target, text string) {
 	t.Fatalf("%s never had %s, but %s", target, text, r.body)
 }
 
-// TestHold: a lock is held as long as a connection lives, and waited for as long as one does.
+// TestHold: a client holds a lock, or waits for it, until its connection ends.
 func TestHold(t *testing.T) {
 	f := newFixture(t)
 	a := f.follow(t, "/v1/locks/x?hold&owner=a")
@@ -130,8 +130,8 @@ func (h *holder) acquires() {
 	}
 }
 
-// TestHoldWithDelay: a connection that ends is no release of a lock with a delay. The same owner goes before who waits,
-// and a release ends it all.
+// TestHoldWithDelay: the end of a connection starts the lock delay. The same owner can reclaim the lock ahead of waiters, and a
+// release causes no delay.
 func TestHoldWithDelay(t *testing.T) {
 	f := newFixture(t)
 	a := f.follow(t, "/v1/locks/x?hold&owner=a&delay=1h")
@@ -148,7 +148,7 @@ func TestHoldWithDelay(t *testing.T) {
 	b.acquires()
 }
 
-// TestHoldEnds: what ends a hold beside its client, and what a wait that ended is told.
+// TestHoldEnds: the events that a client gets when its grant or its wait ends.
 func TestHoldEnds(t *testing.T) {
 	f := newFixture(t)
 	a := f.follow(t, "/v1/locks/x?hold&owner=a")
@@ -188,7 +188,7 @@ func TestWaitEndsWithSession(t *testing.T) {
 	f.until(t, "/v1/locks/x", `"waiters":[]`)
 }
 
-// TestHoldKeepsAlive: who holds, and who waits, is kept alive by that.
+// TestHoldKeepsAlive: holding or waiting keeps the session alive.
 func TestHoldKeepsAlive(t *testing.T) {
 	f := newFixture(t)
 	a := f.follow(t, "/v1/locks/x?hold&ttl=4s")

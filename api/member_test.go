@@ -13,8 +13,8 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// member is a cluster of one, without consensus and disks: the real state machine, event history and session tracker
-// behind one mutex. What goes wrong in a cluster can be made to go wrong here.
+// member is a cluster of one, without consensus and disks: the real state machine, event history and session tracker behind one
+// mutex. Tests can inject the faults of a cluster.
 type member struct {
 	mu      sync.Mutex
 	machine *fsm.Machine
@@ -63,7 +63,7 @@ func newMember() *member {
 	return m
 }
 
-// tell changes the member while nobody looks.
+// tell changes the member under its mutex.
 func (m *member) tell(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -71,7 +71,7 @@ func (m *member) tell(f func()) {
 	m.show()
 }
 
-// apply decides requests as one batch and publishes what came of it.
+// apply applies requests as one batch and publishes the results.
 func (m *member) apply(rs ...*op.Request) []op.Result {
 	done := m.machine.Apply(&op.Batch{Wall: m.wall, Age: m.age, Requests: rs})
 	m.age = 0
@@ -109,7 +109,7 @@ func (m *member) show() {
 	m.changed = make(chan struct{})
 }
 
-// pass lets time pass: on the age clock, and tick by tick for the sessions.
+// pass advances the cluster clock, and the ticks of sessions.
 func (m *member) pass(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -178,7 +178,7 @@ func (m *member) wait(ctx context.Context) error {
 	}
 }
 
-// over is closed when a request's time is. Only a request that has a limit can be hurried. The caller holds mu.
+// over is closed when a request times out. Tests can cause that only for requests with a deadline. The caller holds mu.
 func (m *member) over(ctx context.Context) <-chan struct{} {
 	if _, limited := ctx.Deadline(); limited && m.hurried {
 		now := make(chan struct{})
@@ -240,7 +240,7 @@ func (m *member) Status() op.Status {
 	return st
 }
 
-// The ways without a wait. What is refused, silent or unproven is so here too.
+// The asynchronous methods. Injected faults apply to them too.
 
 func (m *member) DoLater(r *op.Request, done func(*op.Result)) func() bool {
 	m.mu.Lock()
@@ -315,7 +315,7 @@ func (m *member) FollowSession(id op.SessionID, told func(fsm.SessionChange)) fu
 	}
 }
 
-// follower is who follows a session.
+// follower is a callback of FollowSession.
 type follower struct {
 	id   op.SessionID
 	told func(fsm.SessionChange)

@@ -13,9 +13,9 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// TestAnswerRoom: answers that nobody takes hold no more memory than there is room for. Those that find none are refused,
-// small ones are not, and when one has been taken there is room again.
-func TestAnswerRoom(t *testing.T) {
+// TestAnswerBudget: unread answers stay within the memory budget. Beyond it, large answers are refused and small ones are sent.
+// Reading an answer frees its memory.
+func TestAnswerBudget(t *testing.T) {
 	inBubble(t, Limits{AnswerBytes: 2 * frontend.LargeAnswer}, func(b *bubble) {
 		b.write(set("/app/large", strings.Repeat("x", frontend.LargeAnswer)), set("/app/small", "x"))
 		slow := b.ask("/v1/nodes/app?depth=0").head()
@@ -46,9 +46,9 @@ func TestAnswerRoom(t *testing.T) {
 	})
 }
 
-// TestAnswerRoomOfSockets: on a WebSocket connection, an answer that finds no room is an error, and the connection goes on.
-// What has left gives its room back.
-func TestAnswerRoomOfSockets(t *testing.T) {
+// TestAnswerBudgetOfSockets: on a WebSocket connection, an answer that exceeds the budget becomes an error, and the connection
+// stays open. Sent answers free their memory.
+func TestAnswerBudgetOfSockets(t *testing.T) {
 	f := newFixture(t)
 	for i := range 2 {
 		f.must("PUT", fmt.Sprintf("/v1/nodes/app/n%d?parents", i), strings.Repeat("x", frontend.LargeAnswer))
@@ -78,9 +78,9 @@ func TestAnswerRoomOfSockets(t *testing.T) {
 	eventually(t, "all room given back", func() bool { return f.s.frontend.Answers.Usage().Used == 0 })
 }
 
-// TestAnswerRoomOfWatches: what a watch has next and finds no room ends the watch, not the connection. Begun again where it
-// was, it has missed nothing.
-func TestAnswerRoomOfWatches(t *testing.T) {
+// TestAnswerBudgetOfWatches: an event that exceeds the budget ends the watch, but not the connection. The watch can resume
+// without a gap.
+func TestAnswerBudgetOfWatches(t *testing.T) {
 	f := newFixture(t)
 	b := f.dialBin()
 	b.plain()

@@ -74,8 +74,8 @@ func exercise(f *fixture) {
 	m.Heartbeat(time.Second)
 }
 
-// TestMetricNames: a metric's name, type and labels are what dashboards and alerts are written for. Changing one is a
-// decision: run with -update.
+// TestMetricNames: dashboards and alerts depend on the name, type and labels of each metric. To change one on purpose, run with
+// -update.
 func TestMetricNames(t *testing.T) {
 	f := newFixture(t)
 	exercise(f)
@@ -144,7 +144,7 @@ func TestMetricsEndpoint(t *testing.T) {
 	}
 }
 
-// TestCardinality: hostile traffic can't make metrics without end.
+// TestCardinality: clients can't create an unlimited number of time series.
 func TestCardinality(t *testing.T) {
 	f := newFixture(t)
 	exercise(f)

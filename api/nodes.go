@@ -219,7 +219,7 @@ func (c *call) deleteNode(in *spec.NodeDeletion) error {
 	}
 	res, err := c.do(&op.Delete{Path: in.Path, If: cond, Recursive: in.Recursive})
 	if err != nil {
-		return errcode.Explain(err, op.BadPath, "%s is always there and can't be deleted", c.arg)
+		return errcode.Explain(err, op.BadPath, "%s is built in and can't be deleted", c.arg)
 	}
 	c.respondJSON(http.StatusOK, spec.Deleted{Path: in.Path, Deleted: res.Count})
 	return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 )
 
-// TestOpenAPIIsValid: the description is a valid one, as it is written and as it is served.
+// TestOpenAPIIsValid: the document that a member serves is valid OpenAPI 3.1.
 func TestOpenAPIIsValid(t *testing.T) {
 	if _, err := openAPIDoc(); err != nil {
 		t.Fatal(err)
@@ -40,8 +40,8 @@ func TestEveryRouteIsServed(t *testing.T) {
 	}
 }
 
-// TestOpenAPIUsesWhatItHas: nothing is described that nothing refers to.
-func TestOpenAPIUsesWhatItHas(t *testing.T) {
+// TestOpenAPIHasNoUnusedComponents: every component of the document is referenced.
+func TestOpenAPIHasNoUnusedComponents(t *testing.T) {
 	var doc struct {
 		Components map[string]map[string]json.RawMessage
 	}

@@ -100,7 +100,7 @@ func (w *watching) await() ([]op.Event, error) {
 // complete returns an error if the initial state doesn't fit into one answer.
 func (w *watching) complete() error {
 	if w.page.More {
-		return op.Errorf(op.TooLarge, "the state has more nodes than one answer takes; watch it with Accept: text/event-stream")
+		return op.Errorf(op.TooLarge, "the state has too many nodes for one answer; watch it with Accept: text/event-stream")
 	}
 	return nil
 }

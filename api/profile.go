@@ -29,7 +29,7 @@ func (c *call) mayProfile() error {
 	if remoteIP(c.r).IsLoopback() && !passedOn && frontend.IsLoopback(c.r.Host) || c.s.guard.Current().Administers(c.who.Auth) {
 		return nil
 	}
-	return problem.WithHint(0, op.Denied, "Ask on that machine, or with the name and password that --super has.",
+	return problem.WithHint(0, op.Denied, "Send the request from that machine, or with the credentials of --super.",
 		"profiles are for callers on the member's own machine, and for the super user")
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/internal/frontend"
 )
 
-// TestProfiles: they are had on the member's own machine and by the super user, and by nobody else.
+// TestProfiles: only local callers and the super user can take profiles.
 func TestProfiles(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Super = frontend.Digest("super", "secret") })
 	gzip := []byte{0x1f, 0x8b}
@@ -44,7 +44,7 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-// TestProfilesOfPages: a web page that is open on the member's machine can't start a profile, whatever name it finds for it.
+// TestProfilesOfPages: a web page that is open on the member's machine can't start a profile, with any host name.
 func TestProfilesOfPages(t *testing.T) {
 	f := newFixture(t, func(c *Config) {
 		c.AllowedHosts = []string{"*"}

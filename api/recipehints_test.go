@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestRecipeHints provokes what recipes refuse. What to do next is about the recipe, not about nodes or other recipes.
+// TestRecipeHints provokes errors of recipes. Each hint must be about its recipe.
 func TestRecipeHints(t *testing.T) {
 	f := newFixture(t)
 	session := func() []string {
@@ -35,8 +35,8 @@ func TestRecipeHints(t *testing.T) {
 	}{
 		{"GET", "/v1/locks/none", "no_lock", "POST /v1/locks/none", nil},
 		{"POST", "/v1/locks/a", "lock_held", "GET /v1/locks/a shows", theirs},
-		{"POST", "/v1/locks/a?wait=1s", "lock_held", "Give it back before", mine},
-		{"POST", "/v1/elections/e?wait=1s", "lock_held", "Give it back before", mine},
+		{"POST", "/v1/locks/a?wait=1s", "lock_held", "Release it before", mine},
+		{"POST", "/v1/elections/e?wait=1s", "lock_held", "Release it before", mine},
 		{"POST", "/v1/locks/a?limit=3", "mixed_dialect", "GET /v1/locks/a shows", theirs},
 		{"DELETE", "/v1/locks/a", "not_holder", "GET /v1/locks/a shows the holder", theirs},
 		{"DELETE", "/v1/locks/b%20c", "session_expired", "Acquire the lock again with POST /v1/locks/b%20c", ended},

@@ -9,7 +9,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// instancesIn returns those of an answer, as "id status".
+// instancesIn returns the instances of an answer, as "id status".
 func instancesIn(answer string) (all []string) {
 	for _, part := range strings.Split(answer, `"service":"web","id":"`)[1:] {
 		id, rest, _ := strings.Cut(part, `"`)
@@ -20,8 +20,8 @@ func instancesIn(answer string) (all []string) {
 	return all
 }
 
-// TestServicePoll: who polls with the position of the last answer hears of each change as soon as it comes, of no
-// other service's, and gets the state as it is when the wait is over.
+// TestServicePoll: a poll returns when its service changes, and ignores other services. When the wait is over, it returns the
+// current state.
 func TestServicePoll(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		start, next := time.Now(), ""
@@ -72,7 +72,7 @@ func TestServicesPoll(t *testing.T) {
 	})
 }
 
-// TestHoldInstance: an instance is there as long as its connection, whatever becomes of its status.
+// TestHoldInstance: an instance stays registered until its connection ends, even if its status changes.
 func TestHoldInstance(t *testing.T) {
 	f := newFixture(t)
 	put := func(target string) *holder {
@@ -103,15 +103,16 @@ func TestHoldInstance(t *testing.T) {
 	}
 }
 
-// TestHoldTakesNoPlace: those who hold something are none of the requests that are served.
-func TestHoldTakesNoPlace(t *testing.T) {
+// TestHoldIsNotCounted: requests with hold don't count against the limit of requests.
+func TestHoldIsNotCounted(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Requests = 2 })
 	for _, id := range []string{"a", "b", "c", "d"} {
 		f.followed(t, "PUT", "/v1/services/web/instances/"+id+"?hold\n\n"+`{"address":"10.0.0.1","port":80}`).want("registered")
 	}
 }
 
-// TestHoldInstanceInSession: with a session of the caller's own, the instance goes with the connection, and the session stays.
+// TestHoldInstanceInSession: in the caller's own session, the end of the connection deregisters the instance, and the session
+// stays.
 func TestHoldInstanceInSession(t *testing.T) {
 	f := newFixture(t)
 	f.must("POST", "/v1/sessions", `{"ttl":"30s","secret":"AAAAAAAAAAAAAAAAAAAAAA"}`)

@@ -19,16 +19,16 @@ import (
 // sessionConn is the connection of a recipe that waits in a session while a request is served. Waiting keeps the session alive: a
 // keep-alive is sent after each third of its timeout.
 type sessionConn struct {
-	c      *call
-	id     op.SessionID // 0 for none
-	ttl    time.Duration
-	secret string // if the session was opened for this request
-	ctx    context.Context
-	end    context.CancelCauseFunc
-	stop   func()
-	beat   time.Time // time of the next keep-alive
-	beaten func() error
-	seen   op.Zxid // the newest state that was read or written
+	c           *call
+	id          op.SessionID // 0 for none
+	ttl         time.Duration
+	secret      string // if the session was opened for this request
+	ctx         context.Context
+	end         context.CancelCauseFunc
+	stop        func()
+	due         time.Time // time of the next keep-alive
+	onKeepAlive func() error
+	seen        op.Zxid // the newest state that was read or written
 }
 
 var (
@@ -41,7 +41,7 @@ var (
 // The context of the connection doesn't end with the request, because a recipe must also clean up after a client that has
 // disconnected.
 func (c *call) connect(id op.SessionID, ttl time.Duration) *sessionConn {
-	x := &sessionConn{c: c, id: id, ttl: ttl, beat: time.Now().Add(ttl / 3), stop: func() {}}
+	x := &sessionConn{c: c, id: id, ttl: ttl, due: time.Now().Add(ttl / 3), stop: func() {}}
 	x.ctx, x.end = context.WithCancelCause(context.WithoutCancel(c.r.Context()))
 	if id != 0 {
 		x.stop = c.s.backend.FollowSession(id, func(s fsm.SessionChange) {
@@ -130,8 +130,8 @@ type waiting struct {
 
 // Next waits for events, or until the server drains.
 func (w *waiting) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
-	beat := time.NewTimer(time.Until(w.conn.beat))
-	defer beat.Stop()
+	due := time.NewTimer(time.Until(w.conn.due))
+	defer due.Stop()
 	for {
 		events, pos, err := w.Take(handler.TakeEvents)
 		if len(events) > 0 || err != nil {
@@ -139,11 +139,11 @@ func (w *waiting) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 		}
 		select {
 		case <-w.Ready():
-		case <-beat.C:
+		case <-due.C:
 			if err := w.conn.keepAlive(ctx); err != nil {
 				return nil, pos, err
 			}
-			beat.Reset(time.Until(w.conn.beat))
+			due.Reset(time.Until(w.conn.due))
 		case <-w.conn.c.s.frontend.Draining():
 			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
 		case <-ctx.Done():
@@ -154,9 +154,9 @@ func (w *waiting) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 
 // keepAlive sends a keep-alive. It ignores errors other than the end of the session, because the next keep-alive may succeed.
 func (x *sessionConn) keepAlive(ctx context.Context) error {
-	x.beat = time.Now().Add(x.ttl / 3)
+	x.due = time.Now().Add(x.ttl / 3)
 	if x.id == 0 {
-		x.beat = time.Now().Add(time.Hour)
+		x.due = time.Now().Add(time.Hour)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, x.ttl/3)
@@ -166,8 +166,8 @@ func (x *sessionConn) keepAlive(ctx context.Context) error {
 		x.end(handler.ErrSessionEnded)
 		return err
 	}
-	if err == nil && x.beaten != nil {
-		return x.beaten()
+	if err == nil && x.onKeepAlive != nil {
+		return x.onKeepAlive()
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (c *call) join(dir string, ttl time.Duration) (*sessionConn, error) {
 		c.q.Faults.Add("Idempotency-Key",
 			"can't be used here; to repeat this request safely, send it in your own session, and check first what the session has")
 	}
-	c.fenceNothing()
+	c.refuseFencing()
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}
@@ -202,8 +202,8 @@ func (c *call) join(dir string, ttl time.Duration) (*sessionConn, error) {
 	return c.connect(id, s.Timeout), nil
 }
 
-// fenceNothing refuses fencing tokens and conditions, for requests that don't check them.
-func (c *call) fenceNothing() {
+// refuseFencing refuses fencing tokens and conditions, for requests that don't check them.
+func (c *call) refuseFencing() {
 	if len(c.fence()) > 0 {
 		c.q.Faults.Add("Coord-Fencing-Token", "has no effect on this request")
 	}
@@ -306,7 +306,7 @@ func (c *call) owner() (*sessionConn, error) {
 	if id == 0 {
 		c.q.Faults.Add("Coord-Session", "is required, with its secret; both are in the answer to the first request")
 	}
-	c.fenceNothing()
+	c.refuseFencing()
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}
@@ -319,7 +319,7 @@ func (c *call) owner() (*sessionConn, error) {
 
 // anonymous returns a connection without a session. All parameters must have been read before.
 func (c *call) anonymous() (*sessionConn, error) {
-	c.fenceNothing()
+	c.refuseFencing()
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}

@@ -166,7 +166,7 @@ func (r sessionResource) close(c *call, in *spec.SessionName) error {
 		actor, o.Killed = id, false
 	}
 	if _, err := c.propose(actor, o); err != nil {
-		return errcode.Explain(err, op.Denied, "to end %s takes its secret, or the permission to administer the root", id)
+		return errcode.Explain(err, op.Denied, "to end %s requires its secret, or the permission to administer the root", id)
 	}
 	c.respondJSON(r.Close.Status, spec.Closed{ID: id, Closed: true})
 	return nil

@@ -105,7 +105,7 @@ func (w *watching) stopped(err error) error {
 		w.c.s.metrics.SlowConsumer()
 	case errors.Is(err, &op.Error{Code: op.Overloaded}): // the memory budget has counted it
 	case err != nil && w.c.r.Context().Err() == nil:
-		w.c.s.log.Warn("an event stream broke off", "request", w.c.id(), "error", err)
+		w.c.s.log.Warn("an event stream failed", "request", w.c.id(), "error", err)
 	}
 	return nil
 }

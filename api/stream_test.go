@@ -207,7 +207,7 @@ func TestEventStream(t *testing.T) {
 	})
 }
 
-// TestResume: Last-Event-ID goes before what the URL says, and nothing is lost or told twice.
+// TestResume: Last-Event-ID overrides the URL, and no event is lost or repeated.
 func TestResume(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		for i := range 5 {
@@ -224,7 +224,7 @@ func TestResume(t *testing.T) {
 	})
 }
 
-// TestBookmarks: in silence the position is told every five seconds, so that it never grows old.
+// TestBookmarks: a stream without events sends its position every five seconds, so that the position stays within the history.
 func TestBookmarks(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		c := b.events("/v1/watch/quiet")
@@ -275,8 +275,7 @@ func TestInitialState(t *testing.T) {
 	})
 }
 
-// TestLostPosition: a client that connects again is told in the stream to begin anew, and forgets its position; one that
-// asks for the first time gets the problem.
+// TestLostPosition: a client that reconnects gets a reset event, which clears its position. A new client gets an error status.
 func TestLostPosition(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		for i := range 1000 {
@@ -300,8 +299,8 @@ func TestLostPosition(t *testing.T) {
 	})
 }
 
-// TestSlowReader: somebody who doesn't read is told so when he does, if history has gone on; and is cut off if he never
-// does. The writer doesn't wait for him in either case.
+// TestSlowReader: a slow reader gets a reset if the history no longer has its position. A client that never reads is
+// disconnected. Neither delays writes.
 func TestSlowReader(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		c := b.events("/v1/watch/n")
@@ -364,7 +363,7 @@ func TestStopWithWatches(t *testing.T) {
 	})
 }
 
-// TestLongPoll: it waits as long as it was told, or until something happens.
+// TestLongPoll: a poll returns with the next event, or when its wait is over.
 func TestLongPoll(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		start := time.Now()
@@ -394,7 +393,8 @@ func TestLongPoll(t *testing.T) {
 	})
 }
 
-// TestPacing: who polls more than 20 times a second gets several changes in one answer; who doesn't waits for nothing.
+// TestPacing: a client that polls more than 20 times a second gets several changes in one answer. Slower clients aren't
+// delayed.
 func TestPacing(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		done := make(chan struct{})
@@ -419,7 +419,7 @@ func TestPacing(t *testing.T) {
 	})
 }
 
-// TestAbandonedWatches: when clients go, nothing of theirs stays.
+// TestAbandonedWatches: the watches of disconnected clients are released.
 func TestAbandonedWatches(t *testing.T) {
 	inBubble(t, Limits{Conns: 1000, ConnsPerIP: 1000, Watches: 300}, func(b *bubble) {
 		var open []*conversation

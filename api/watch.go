@@ -53,7 +53,7 @@ func (w *watching) serve(sse bool) error {
 	}
 	defer c.s.frontend.Polls.Give(c.who.Client, 1)
 	if sse && c.s.frontend.IsDraining() {
-		return op.Errorf(op.Draining, "no event stream is begun here any more")
+		return op.Errorf(op.Draining, "this member is stopping; open the event stream on another one")
 	}
 	err := w.begin()
 	if err == nil {

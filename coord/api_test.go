@@ -431,8 +431,8 @@ func TestDialFails(t *testing.T) {
 	}
 }
 
-// TestAnotherCluster: where the cluster is replaced by another one, at the same addresses, watches end, and what is asked
-// from then on is of the new one. A position of the old one would be waited for in vain.
+// TestAnotherCluster: if another cluster replaces the first one at the same addresses, watches end. Later requests go to the
+// new cluster, and don't wait for a position of the old one.
 func TestAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, fresh := coordtest.Start(t, 1, coordtest.InMemory()), coordtest.Start(t, 1, coordtest.InMemory())
@@ -475,7 +475,7 @@ func TestAnotherCluster(t *testing.T) {
 	})
 }
 
-// TestSync: whoever has the position of a Sync sees what was written before it, at whichever member and level.
+// TestSync: a read with the position of a Sync sees all earlier writes, on any member and at any consistency level.
 func TestSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster, ctx := coordtest.Start(t, 3, coordtest.InMemory()), t.Context()

@@ -22,7 +22,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// fakeEndpoint is a server that answers as a test says, request by request; the last answer stands for all that follow.
+// fakeEndpoint is a server with scripted answers. It repeats the last one.
 type fakeEndpoint struct {
 	*httptest.Server
 	mu      sync.Mutex
@@ -108,8 +108,7 @@ func writeRequest(key string) *Request {
 
 func isCode(err error, code op.Code) bool { return errors.Is(err, &op.Error{Code: code}) }
 
-// TestFailover: an endpoint that can't be reached, and one that can't serve, are passed over; the one that has answered is
-// asked first from then on.
+// TestFailover: endpoints that are unreachable or can't serve are skipped. The endpoint that answered is tried first next time.
 func TestFailover(t *testing.T) {
 	starting := newEndpoint(t, trouble(503, op.Starting, op.Refused))
 	serving := newEndpoint(t, good(`{"path":"/x","data":"1"}`))
@@ -125,7 +124,7 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestAgain: endpoints are asked again until one has a leader.
+// TestAgain: a request is retried until an endpoint has a leader.
 func TestAgain(t *testing.T) {
 	e := newEndpoint(t, trouble(503, op.NoLeader, op.Refused), trouble(503, op.NoLeader, op.Refused), good(`{}`))
 	if _, err := newClient(t, e.URL).Do(t.Context(), writeRequest("k")); err != nil {
@@ -168,7 +167,7 @@ func TestPlainOnce(t *testing.T) {
 	}
 }
 
-// TestOutcomes: what a write is answered with in the end, by what its attempts were answered.
+// TestOutcomes: the outcome of a write follows from the answers to all its attempts.
 func TestOutcomes(t *testing.T) {
 	for _, test := range []struct {
 		name    string
@@ -330,8 +329,8 @@ func TestRefusedEverywhere(t *testing.T) {
 	})
 }
 
-// TestTimeOver: where the time ends while an attempt waits for a connection, nothing was sent, and what an earlier attempt
-// has found is what is told. Where it ends after that, nobody knows what became of a write.
+// TestTimeOver: if the deadline passes before there is a connection, nothing was sent, and the error is that of an earlier
+// attempt. If it passes later, the outcome of a write is unknown.
 func TestTimeOver(t *testing.T) {
 	refused := func() (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Err: errors.New("connect: connection refused")}
@@ -380,7 +379,7 @@ func TestTimeOver(t *testing.T) {
 	}
 }
 
-// TestProxyIsNamed: what a proxy does wrong isn't said of the member behind it.
+// TestProxyIsNamed: an error of a proxy names the proxy.
 func TestProxyIsNamed(t *testing.T) {
 	closed := nobody(t)
 	for _, test := range []struct{ proxy, want string }{

@@ -9,8 +9,8 @@ import (
 	"github.com/coord-kv/coord/coord/coordtest"
 )
 
-// The benchmarks say what client, door and state machine cost together in one process, with a disk in memory. How many
-// calls are under way at once is in their names.
+// The benchmarks measure client, front end and state machine together in one process, with a disk in memory. Their names have
+// the number of concurrent calls.
 
 func benchmark(b *testing.B, under int, call func(i int) error) {
 	b.Helper()

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Every block of Go in the documentation of the client stands in the examples, line by line. Package doctest runs those that
-// are whole programs.
+// Every Go block in the client's documentation is also in the examples. Package doctest runs the blocks that are whole
+// programs.
 func TestTour(t *testing.T) {
 	page, err := os.ReadFile("../docs/go-client.md")
 	if err != nil {

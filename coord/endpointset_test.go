@@ -47,7 +47,7 @@ func TestRoundsResolve(t *testing.T) {
 	}
 }
 
-// What is learned never lowers the guard.
+// Endpoints that are learned from members never weaken the security of connections.
 func TestLearnsNoPlainEndpoints(t *testing.T) {
 	e, _ := endpoint.Parse("https://a", false)
 	f := &endpointSet{configured: []endpoint.Endpoint{e}, float: randomFloat}

@@ -176,7 +176,7 @@ func ExampleClient_Watch_resume() {
 	jobs := 0
 	for event, err := range client.Watch(ctx, "/jobs", coord.Recursive(), coord.Since(position)) {
 		if errors.Is(err, coord.ErrHistoryGone) {
-			log.Fatal("it was too long ago: begin anew, WithInitial")
+			log.Fatal("the history is gone: start again with WithInitial")
 		}
 		fmt.Println(event.Type, event.Path)
 		if !event.More { // the whole transaction has come

@@ -14,10 +14,10 @@ import (
 	"github.com/coord-kv/coord/coord/coordtest"
 )
 
-// grid is what all times are multiples of: things then happen at once, and requests are under way when members fall.
+// grid is the unit of all times, so that events coincide and members fail during requests.
 const grid = 50 * time.Millisecond
 
-// disturb lets everything happen to members, one at a time so that a majority stays, until done is closed.
+// disturb injects faults until done is closed, into one member at a time so that a majority remains.
 func disturb(cluster *coordtest.Cluster, done chan struct{}) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for round := 0; ; round++ {
@@ -47,8 +47,8 @@ func disturb(cluster *coordtest.Cluster, done chan struct{}) {
 	}
 }
 
-// Members are killed, paused and cut off. What a session writes takes effect once and in order, also where the answer
-// was lost; what a keyed request writes, once; and a watch sees all of it, in the order in which it happened.
+// Members are killed, paused and cut off. Writes of a session take effect once and in order, even if an answer is lost. Writes
+// with a key take effect once. A watch sees all of them in order.
 func TestFailover(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) { testFailover(t, cluster, 200) })
 }
@@ -103,7 +103,7 @@ func testFailover(t *testing.T, cluster *coordtest.Cluster, rounds int) {
 	checkWatch(t, c, start, 3*rounds)
 }
 
-// writers write beside each other, and count by path what was acknowledged.
+// writers write concurrently, and count acknowledged writes by path.
 type writers struct {
 	sync.WaitGroup
 	t      *testing.T
@@ -128,7 +128,7 @@ func (w *writers) run(write func(i int) (*coord.Node, error)) {
 	})
 }
 
-// plainWrite writes without session and key: what it does may remain unknown, but what is acknowledged is there.
+// plainWrite writes without a session or key. Its outcome may be unknown, but an acknowledged write must exist.
 func plainWrite(t *testing.T, c *coord.Client, path string) (*coord.Node, error) {
 	n, err := c.Create(t.Context(), path, nil)
 	if errors.Is(err, coord.ErrOutcomeUnknown) {
@@ -143,7 +143,7 @@ func plainWrite(t *testing.T, c *coord.Client, path string) (*coord.Node, error)
 	return n, nil
 }
 
-// checkWatch sees what has happened again.
+// checkWatch replays the changes with a watch.
 func checkWatch(t *testing.T, c *coord.Client, since coord.Zxid, writes int) {
 	var seq []string
 	counted := 0
@@ -202,8 +202,7 @@ func TestWatchAcrossKills(t *testing.T) {
 	})
 }
 
-// A session is not lost while a majority is up, whatever happens to the member that it is connected to, and nothing
-// else than the loss of the majority takes it from its holder; that does after the timeout, not before.
+// A session survives any failure of its member while a majority is up. Without a majority, it is lost after its timeout.
 func TestMajorityLost(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) {
 		c := cluster.Client(t)
@@ -228,8 +227,7 @@ func TestMajorityLost(t *testing.T) {
 	})
 }
 
-// Held up for less than its timeout a session goes on; for longer, it is lost on both sides, first on that of its
-// holder.
+// A session survives a pause below its timeout. After a longer one it is lost, first for the client and then for the cluster.
 func TestPauseSession(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) {
 		c := cluster.Client(t)

@@ -18,8 +18,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// service is a stand-in for a cluster: it admits sequenced requests as the state machine does, remembers what took
-// effect, and does to connections whatever its faults say. Its nodes are one list of the paths that were created.
+// service is a fake cluster. It admits numbered requests as the state machine does, records their effects, and injects faults
+// into connections. Its state is the list of created paths.
 type service struct {
 	mu      sync.Mutex
 	rng     *rand.Rand

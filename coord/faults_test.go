@@ -34,7 +34,7 @@ func forSeeds(t *testing.T, test func(t *testing.T, s *service)) {
 	}
 }
 
-// Writes of a session take effect once each, in the order of the calls, and each gets the answer to itself.
+// Writes of a session take effect once, in the order of the calls, and each gets its own answer.
 func TestSessionWritesOnce(t *testing.T) {
 	forSeeds(t, func(t *testing.T, s *service) {
 		c := s.client()
@@ -70,7 +70,7 @@ func TestSessionWritesOnce(t *testing.T) {
 	})
 }
 
-// A session's caller that gives up learns whether its write may take effect, and disturbs nobody else's.
+// A cancelled write of a session reports whether it may take effect, and doesn't affect other writes.
 func TestSessionWritesAbandoned(t *testing.T) {
 	forSeeds(t, func(t *testing.T, s *service) {
 		c := s.client()
@@ -133,7 +133,7 @@ func TestPlainWritesAtMostOnce(t *testing.T) {
 	})
 }
 
-// With a key it is asked again until the answer is known.
+// With a key, a write is retried until its outcome is known.
 func TestKeyedWritesOnce(t *testing.T) {
 	forSeeds(t, func(t *testing.T, s *service) {
 		c := s.client()
@@ -217,7 +217,7 @@ func TestAwaitMissesNothing(t *testing.T) {
 	})
 }
 
-// The state that a watch begins with comes whole, once, and what comes after follows on it.
+// A watch delivers its complete initial state once, and then all later changes.
 func TestWatchInitial(t *testing.T) {
 	forSeeds(t, func(t *testing.T, s *service) {
 		c := s.client()
@@ -260,7 +260,7 @@ func TestHistoryGone(t *testing.T) {
 	})
 }
 
-// A decided no is an answer, not a reason to stop what is behind it.
+// A write that the state machine rejects doesn't stop later writes.
 func TestDecidedNo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newService(1).client()
@@ -274,7 +274,7 @@ func TestDecidedNo(t *testing.T) {
 	})
 }
 
-// What a server would not take is refused here, and its number is used by the next one.
+// The client refuses a request that a server wouldn't accept, and uses its number for the next one.
 func TestTooLarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newService(1).client()

@@ -10,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// pipe is a pipeline by hand: requests have names, and what is sent is told in words.
+// pipe drives a pipeline step by step. Requests have names, and sent frames are shown as text.
 type pipe struct {
 	t     *testing.T
 	p     *pipeline
@@ -76,7 +76,7 @@ func (x *pipe) answered(name string, code op.Code) {
 	}
 }
 
-// Numbers are not given out anew before everything behind a refusal has been answered.
+// Numbers aren't reused until all requests after a refused one have been answered.
 func TestRefusalWaitsForThoseBehind(t *testing.T) {
 	x := newPipe(t)
 	x.write("a", "b", "c")
@@ -96,7 +96,7 @@ func TestRefusalWaitsForThoseBehind(t *testing.T) {
 	x.sends("e=5 ack 3")
 }
 
-// What nobody waits for any more still has its number while it is under way.
+// An abandoned request keeps its number while it is in progress.
 func TestOrphanKeepsItsNumber(t *testing.T) {
 	x := newPipe(t)
 	x.write("a", "b")
@@ -111,7 +111,7 @@ func TestOrphanKeepsItsNumber(t *testing.T) {
 	x.sends("a=1 ack 1, c=2 ack 1")
 }
 
-// What was refused for good gives its number to the next.
+// After a final refusal, the next request gets the number.
 func TestRefusedForGood(t *testing.T) {
 	x := newPipe(t)
 	x.write("a", "b")
@@ -125,7 +125,7 @@ func TestRefusedForGood(t *testing.T) {
 	}
 }
 
-// On a new connection what was decided is asked for under its number, and the rest follows from the next one.
+// On a new connection, applied requests are retried with their numbers, and the others get the following numbers.
 func TestAttachmentTellsWhatWasDecided(t *testing.T) {
 	x := newPipe(t)
 	x.write("a", "b", "c", "d")

@@ -11,8 +11,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// A cut connection suspends the session; it is known to live until its timeout, less a hundredth, has passed since
-// the last confirmed sign of life was sent. At that moment, and not before, it is given up.
+// A broken connection suspends the session. The client gives it up exactly when 99% of its timeout have passed since it sent
+// the last confirmed keep-alive.
 func TestSessionLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -58,7 +58,7 @@ func TestSessionLost(t *testing.T) {
 	})
 }
 
-// A member that is connected but whose signs of life no leader confirms proves nothing.
+// A connection doesn't keep a session valid unless a leader confirms the keep-alives.
 func TestSessionUnconfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -78,7 +78,7 @@ func TestSessionUnconfirmed(t *testing.T) {
 	})
 }
 
-// A session comes back from a short loss of its connection, with what was asked for meanwhile.
+// A session survives a short loss of its connection, and sends the requests that were made in the meantime.
 func TestSessionResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -109,8 +109,8 @@ func TestSessionResumes(t *testing.T) {
 	})
 }
 
-// While nobody answered, the session was proven alive only when it first tried to come back. It is confirmed anew as soon as
-// a member answers, not at the next regular keep-alive.
+// After an outage, the session counts as confirmed only from its first attempt to reconnect. The client therefore sends a
+// keep-alive as soon as a member answers.
 func TestSessionConfirmedAfterOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -133,7 +133,7 @@ func TestSessionConfirmedAfterOutage(t *testing.T) {
 	})
 }
 
-// While the machine sleeps its clock stands still, but not the time of the session.
+// The time for which the machine sleeps counts against the session, although the monotonic clock stops.
 func TestSessionSleeps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -177,7 +177,7 @@ func TestSessionEnded(t *testing.T) {
 	})
 }
 
-// Attached elsewhere, by an attempt to connect that was given up, the session is attached anew.
+// If an abandoned attempt to connect has attached the session elsewhere, the client attaches it again.
 func TestSessionSuperseded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -194,7 +194,7 @@ func TestSessionSuperseded(t *testing.T) {
 	})
 }
 
-// A goaway moves the client on, after what is under way has been answered.
+// After a goaway, the client changes members once its requests in progress have been answered.
 func TestGoaway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -216,7 +216,7 @@ func TestGoaway(t *testing.T) {
 	})
 }
 
-// Calls respect their contexts while nobody can be reached, and say what stands in the way.
+// While no member is reachable, calls end with their contexts, and the error has the cause.
 func TestNobodyThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)

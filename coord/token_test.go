@@ -7,7 +7,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 )
 
-// TestParseToken: what String writes, ParseToken reads; nothing else is a token.
+// TestParseToken: ParseToken accepts only the format of String.
 func TestParseToken(t *testing.T) {
 	for text, token := range map[string]coord.Token{
 		"nightly=41":         {Dir: "/locks/nightly", Zxid: 41},

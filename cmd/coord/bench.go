@@ -45,8 +45,8 @@ source: see docs/performance.md.`,
 		g.newBenchOf("read", "Read nodes, as fresh as --consistency says", "--consistency eventual --connections 64", (*bench).read),
 		g.newBenchOf("watch", "Change a node, and wait until the last of all watchers knows", "--connections 20 --in-flight 500",
 			(*bench).watch),
-		g.newBenchOf("lock", "Take and release locks that nobody else wants", "--connections 16 --in-flight 1", (*bench).lock),
-		g.newBenchOf("handover", "Take and release one lock that all want, in turn", "--connections 32 --in-flight 1",
+		g.newBenchOf("lock", "Acquire and release uncontended locks", "--connections 16 --in-flight 1", (*bench).lock),
+		g.newBenchOf("handover", "Acquire and release one contended lock", "--connections 32 --in-flight 1",
 			(*bench).handOver),
 	)
 	return c

@@ -32,12 +32,12 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-var update = flag.Bool("update", false, "write docs/cli.md anew")
+var update = flag.Bool("update", false, "write docs/cli.md again")
 
-// slowest is how long something may take on a machine that does much else.
+// slowest is the time limit of each step, long enough for a busy machine.
 const slowest = 2 * time.Minute
 
-// TestMain takes the user's own settings away, and gives commands the time that a slow machine takes.
+// TestMain hides the user's settings, and sets a timeout that suits a slow machine.
 func TestMain(m *testing.M) {
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "COORD_") {
@@ -66,7 +66,7 @@ func startMemberWith(t *testing.T, history watch.Limits) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	door, err := api.New(api.Config{
+	frontEnd, err := api.New(api.Config{
 		Backend: m, Name: "n1", Version: "v0-test", Logger: log, Metrics: api.NewMetrics(), Limits: api.Limits{HeaderTimeout: slowest},
 	})
 	if err != nil {
@@ -79,7 +79,7 @@ func startMemberWith(t *testing.T, history watch.Limits) string {
 	ctx, stop := context.WithCancel(context.Background())
 	var g errgroup.Group
 	g.Go(func() error { return m.Run(ctx) })
-	g.Go(func() error { return door.Serve(ctx, ln) })
+	g.Go(func() error { return frontEnd.Serve(ctx, ln) })
 	t.Cleanup(func() {
 		stop()
 		if err := g.Wait(); err != nil && !errors.Is(err, context.Canceled) {
@@ -93,7 +93,7 @@ func startMemberWith(t *testing.T, history watch.Limits) string {
 	return url
 }
 
-// result is what one command line has come to.
+// result is the output and exit code of a command.
 type result struct {
 	out, err string
 	code     int
@@ -227,7 +227,7 @@ func TestCodes(t *testing.T) {
 	})
 }
 
-// TestNotCoord: an answer that is none of coord's has an exit code by its status.
+// TestNotCoord: if an answer isn't from coord, its HTTP status determines the exit code.
 func TestNotCoord(t *testing.T) {
 	for status, want := range map[int]int{401: 6, 403: 6, 404: 3, 405: 1, 500: 1} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
@@ -363,7 +363,7 @@ func TestLargeRemoval(t *testing.T) {
 	}
 }
 
-// TestFlagsAnywhere: global flags can stand before the command and behind it, and -e means what it means there.
+// TestFlagsAnywhere: global flags work before and after the command. The meaning of -e depends on its position.
 func TestFlagsAnywhere(t *testing.T) {
 	url := startMember(t)
 	for _, args := range [][]string{
@@ -384,7 +384,7 @@ func TestFlagsAnywhere(t *testing.T) {
 	}
 }
 
-// TestSources: the command line wins over the environment, that over the context, that over the default.
+// TestSources: flags override the environment, which overrides the context, which overrides the defaults.
 func TestSources(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	asked := func(args ...string) string {
@@ -453,7 +453,7 @@ func TestContextsFile(t *testing.T) {
 	}
 }
 
-// TestSeparateExec: what stands behind the program belongs to it.
+// TestSeparateExec: arguments after the program are passed to it.
 func TestSeparateExec(t *testing.T) {
 	for line, want := range map[string]string{
 		"watch /x --exec cmd -e --now":    "watch /x --exec=cmd -- -e --now",

@@ -33,7 +33,7 @@ func TestConfigRunFiles(t *testing.T) {
 	}
 }
 
-// TestBurst: changes that follow each other are taken up together, after a random delay that is the same for all of them.
+// TestBurst: changes in quick succession are applied together, after one random delay.
 func TestBurst(t *testing.T) {
 	const settle, spread = time.Second, time.Minute
 	begin := time.Unix(0, 0)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestForeignHome: su and the tools that start services leave HOME as it is. What another user keeps there is no obstacle.
+// TestForeignHome: su and service managers leave HOME unchanged. Another user's files there cause no error.
 func TestForeignHome(t *testing.T) {
 	if os.Geteuid() == 0 {
 		t.Skip("root may read everything")

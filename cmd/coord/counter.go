@@ -94,7 +94,7 @@ Exit code 4: the new value would be outside of --min and --max. Nothing was chan
 
 // numberFlagError returns the error for a negative number, which looks like a flag.
 func numberFlagError(c *cobra.Command, err error) error {
-	return dashError(c, err, "a negative number stands behind --, such as: "+c.CommandPath()+" seats -- -1")
+	return dashError(c, err, "put -- before a negative number, such as: "+c.CommandPath()+" seats -- -1")
 }
 
 func setCounter(g *globals) *cobra.Command {

@@ -53,7 +53,7 @@ func newDocs(io stdio) *cobra.Command {
 func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	m := &markdown{}
 	m.printf("# The command\n\n")
-	m.printf("This page is made from the command itself by `coord docs markdown`; a test holds that it is up to date. ")
+	m.printf("This page is made from the command itself by `coord docs markdown`; a test checks that it is up to date. ")
 	m.printf("What a\ncommand prints is data on standard output; everything else goes to standard error.\n\n")
 	visit(root, func(c *cobra.Command) {
 		if c.Runnable() && c != root {
@@ -89,7 +89,7 @@ func (m *markdown) printf(format string, args ...any) { fmt.Fprintf(m, format, a
 
 func (m *markdown) globalFlags(root *cobra.Command) {
 	m.printf("\n## Flags of every command that asks a service\n\n")
-	m.printf("They stand before the command or behind it. Each can be given in the environment too.\n\n")
+	m.printf("They can be given before or after the command. Each can be given in the environment too.\n\n")
 	m.printf("| flag | environment | |\n|---|---|---|\n")
 	root.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Name != "help" {

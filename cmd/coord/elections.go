@@ -18,7 +18,7 @@ func newElections(g *globals) *cobra.Command {
 	c := parent(&cobra.Command{
 		Use:   "elections",
 		Short: "Show elections, and transfer leadership",
-		Long:  "Show who leads and who stands for election. To run a program while leading, there is coord elect.",
+		Long:  "Show leaders and candidates. To run a program while leading, use coord elect.",
 	})
 	c.AddCommand(listElections(g), showElection(g), watchElection(g), resign(g), transfer(g))
 	return c

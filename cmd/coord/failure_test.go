@@ -13,7 +13,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// TestClientFailed: what to do next is said in terms of the command, not of the Go client that it uses.
+// TestClientFailed: hints refer to the command, not to the Go client.
 func TestClientFailed(t *testing.T) {
 	goNames := regexp.MustCompile(`[a-z][A-Z]|\bWith|\bIfMatch|\bOrSet|\bParents\b|\bRecursive\b|\bcontext\b|\bSession\b`)
 	for _, code := range op.Codes() {
@@ -28,7 +28,7 @@ func TestClientFailed(t *testing.T) {
 	}
 }
 
-// TestOutOfTouch: a command that stood still doesn't blame the service.
+// TestOutOfTouch: a command that was paused doesn't report a failure of the service.
 func TestOutOfTouch(t *testing.T) {
 	if got := outOfTouch(-5 * time.Second).Error(); !regexp.MustCompile(`service could not be reached.* soon$`).MatchString(got) {
 		t.Errorf("in time: %s", got)
@@ -38,7 +38,7 @@ func TestOutOfTouch(t *testing.T) {
 	}
 }
 
-// TestHeldBy: of a semaphore it is said how many hold it.
+// TestHeldBy: the error for a busy semaphore shows the number of holders.
 func TestHeldBy(t *testing.T) {
 	at := time.Now().Add(time.Hour) // so that it is held for 0s
 	two := &lock.HeldError{Info: &lock.Info{Holders: []coord.Contender{{Owner: "a", Token: 3, Since: at}, {Owner: "b", Token: 4, Since: at}}}}

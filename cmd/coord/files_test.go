@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-// TestMaxConns: the members of a process keep files for themselves, and share what is left for their clients.
+// TestMaxConns: the members of a process reserve file descriptors, and share the rest for client connections.
 func TestMaxConns(t *testing.T) {
 	for _, test := range []struct{ may, members, files, want int }{
 		{16384, 1, 1 << 20, 16384},

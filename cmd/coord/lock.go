@@ -236,7 +236,7 @@ func (o *lockFlags) notHeld(ctx context.Context, names []string, err error) erro
 	case !held && o.try:
 		return clientFailed(err, "ask for %s", what)
 	}
-	e.err, e.why = fmt.Errorf("%s was not got", what), "gave up"
+	e.err, e.why = fmt.Errorf("couldn't acquire %s", what), "gave up"
 	if held {
 		e.err = fmt.Errorf("lock %q %s", name, heldBy(h))
 		if n := h.Info; n != nil && len(n.Waiters)+n.Others > 0 {
@@ -265,7 +265,7 @@ func heldBy(h *lock.HeldError) string {
 	case h.Info != nil && h.Info.KeptAfter != 0:
 		return fmt.Sprintf("is kept for a while after its last holder, token %d (--at-least)", h.Info.KeptAfter)
 	}
-	return "is held by somebody, or others stand before you"
+	return "is held, or other clients are ahead in the wait queue"
 }
 
 // age rounds a duration for people.

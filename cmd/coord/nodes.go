@@ -183,7 +183,7 @@ Exit code 4: the condition isn't met. Nothing was changed.`,
 
 // valueFlagError returns the error for a value that begins with a dash and looks like a flag.
 func valueFlagError(c *cobra.Command, err error) error {
-	return dashError(c, err, "a value that begins with - stands behind --, such as: "+c.CommandPath()+" /x -- -5")
+	return dashError(c, err, "put -- before a value that begins with -, such as: "+c.CommandPath()+" /x -- -5")
 }
 
 // missingParent adds a next step to the error if the node's parent doesn't exist.
@@ -350,7 +350,7 @@ func (o *creation) createHeld(ctx context.Context, a *invocation, node string, d
 	if err := a.out.flush(); err != nil {
 		return err
 	}
-	a.note("held by session %s until you interrupt this command (Ctrl-C); then the node goes", l.id)
+	a.note("held by session %s until you interrupt this command (Ctrl-C); then the node is deleted", l.id)
 	return l.keep(ctx)
 }
 

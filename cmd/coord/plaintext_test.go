@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestPlainText: no text steers a terminal, however it is split into writes, and colours get through.
+// TestPlainText: text can't control a terminal, however it is split into writes. Colours still work.
 func TestPlainText(t *testing.T) {
 	for in, want := range map[string]string{
 		"plain\ttext\n":           "plain\ttext\n",
@@ -37,7 +37,7 @@ func TestPlainText(t *testing.T) {
 	}
 }
 
-// TestMessagesArePlain: what others call themselves can't steer the terminal of who meets them.
+// TestMessagesArePlain: names chosen by other clients can't control the user's terminal.
 func TestMessagesArePlain(t *testing.T) {
 	service := startMember(t)
 	name := url.QueryEscape("x\x1b]0;title\x07\nfake: line\x1b[31m")
@@ -62,7 +62,7 @@ func TestMessagesArePlain(t *testing.T) {
 	}
 }
 
-// TestLogsArePlain: whoever reads a log in a terminal can't be deceived by what clients call themselves. Its JSON stays valid.
+// TestLogsArePlain: names chosen by clients can't control a terminal that shows the log. The JSON stays valid.
 func TestLogsArePlain(t *testing.T) {
 	const name = "x\x1b[31m\nlevel=ERROR \u202e\u009b31m\U000e0001 \"q\""
 	for _, format := range []string{"text", "json"} {

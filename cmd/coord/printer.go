@@ -50,7 +50,7 @@ func isTerminal(stream any) bool {
 func (p *printer) flush() error {
 	if err := p.Flush(); err != nil {
 		return &exitError{code: exitOther, err: fmt.Errorf("couldn't write to standard output"), why: err.Error(),
-			next: "make room where it goes to; whatever the command was to change is changed"}
+			next: "free space for the output; the command's changes have taken effect"}
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func TestReplaceFiles(t *testing.T) {
 	}
 }
 
-// TestRestore: what has been replaced before another file fails gets its old text back.
+// TestRestore: if one file can't be replaced, the files before it are restored.
 func TestRestore(t *testing.T) {
 	dir := t.TempDir()
 	old, fresh := filepath.Join(dir, "old"), filepath.Join(dir, "fresh")

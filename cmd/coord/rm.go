@@ -32,7 +32,7 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 		RunE: g.asksForever(func(ctx context.Context, a *invocation, args []string) error {
 			path := args[0]
 			if path == op.Root {
-				return usageError(a.c, errors.New("/ is always there and can't be deleted"))
+				return usageError(a.c, errors.New("/ is built in and can't be deleted"))
 			}
 			if recursive && !yes && !ask(a.io, "Delete "+path+" and everything below it?") {
 				return &exitError{code: exitOther, err: errors.New("nothing was deleted"), why: "the answer was not yes"}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// An instance is there while its program runs, as its check finds it, and gone when that ends.
+// An instance is registered while its program runs, with the status of its check.
 func TestRegister(t *testing.T) {
 	url := startMember(t)
 	var down atomic.Bool
@@ -62,7 +62,8 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-// Interrupted, it is deregistered at once. Taken away by others, it says so, and its program is stopped.
+// An interrupt deregisters the instance at once. If another client deregisters it, the command reports that and stops the
+// program.
 func TestRegisterEnds(t *testing.T) {
 	url := startMember(t)
 	registered := func(args ...string) *process {
@@ -113,7 +114,7 @@ func TestRegisterHangs(t *testing.T) {
 	}
 }
 
-// Who loses the session goes on, and registers again.
+// After losing its session, the command registers the instance again.
 func TestRegisterAgain(t *testing.T) {
 	url := startMember(t)
 	end := filepath.Join(t.TempDir(), "end")

@@ -39,7 +39,7 @@ func sessionSecret() string {
 func noSecret(id string) error {
 	return &exitError{
 		code: exitDenied, err: fmt.Errorf("the secret of session %s is missing", id),
-		why:  "whoever acts in a session proves that it is theirs",
+		why:  "requests in a session need its secret",
 		next: "set COORD_SESSION_SECRET to what coord session open printed",
 	}
 }
@@ -455,7 +455,7 @@ func (l *keptSession) keep(ctx context.Context) error {
 			return out
 		default:
 			wait = min(wait, time.Second)
-			l.a.note("no sign of life of %s got through: %s; trying again", l.id, reason(err))
+			l.a.note("couldn't send a keep-alive for %s: %s; trying again", l.id, reason(err))
 		}
 	}
 }

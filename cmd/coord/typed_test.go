@@ -10,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// What a command proposes has all words that were typed, and asks the same service.
+// A suggested command keeps all arguments, and uses the same service.
 func TestProposals(t *testing.T) {
 	url := startMember(t)
 	for _, test := range []struct{ typed, proposed string }{

@@ -24,10 +24,10 @@ func readCounter(ctx context.Context, x Request, n *counter.Counter, in *spec.Po
 }
 
 // Counters changes counters.
-type Counters struct{ turns turns }
+type Counters struct{ mu stripedMutex }
 
 // NewCounters returns the Counters of a front end.
-func NewCounters() Counters { return Counters{newTurns()} }
+func NewCounters() Counters { return Counters{newStripedMutex()} }
 
 // Add answers spec.AddToCounter.
 func (c Counters) Add(ctx context.Context, x Request, in *spec.Addition) (*spec.Counter, error) {
@@ -53,33 +53,33 @@ func (c Counters) change(
 	if err != nil {
 		return nil, err
 	}
-	over, err := c.turns.take(ctx, name)
+	unlock, err := c.mu.lock(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	defer over()
+	defer unlock()
 	v, err := change(n)
 	return &spec.Counter{Counter: name, Value: v.N}, err
 }
 
-// turns lets one request at a time change a counter. If several tried at once, all but one would have to try again. Counters
+// stripedMutex lets one request at a time change a counter. If several tried at once, all but one would have to try again. Counters
 // with the same hash wait for each other.
-type turns []chan struct{}
+type stripedMutex []chan struct{}
 
-func newTurns() turns {
-	t := make(turns, 256)
+func newStripedMutex() stripedMutex {
+	t := make(stripedMutex, 256)
 	for i := range t {
 		t[i] = make(chan struct{}, 1)
 	}
 	return t
 }
 
-// take waits until a request may change the counter. The request must call over when it has.
-func (t turns) take(ctx context.Context, name string) (over func(), err error) {
-	place := t[crc32.ChecksumIEEE([]byte(name))%uint32(len(t))]
+// lock waits until a request may change the counter. The request must call unlock afterwards.
+func (t stripedMutex) lock(ctx context.Context, name string) (unlock func(), err error) {
+	stripe := t[crc32.ChecksumIEEE([]byte(name))%uint32(len(t))]
 	select {
-	case place <- struct{}{}:
-		return func() { <-place }, nil
+	case stripe <- struct{}{}:
+		return func() { <-stripe }, nil
 	case <-ctx.Done():
 		return nil, op.Errorf(op.Timeout, "too many requests change %s at once", name)
 	}

@@ -28,7 +28,7 @@ func addHolder(p *spec.Problem, i *recipe.Info) {
 }
 
 // OwnHint is the hint for a session that requests what it already holds.
-const OwnHint = "It is this session's already: a GET of it shows its token. Give it back before you ask for it again."
+const OwnHint = "This session already holds it; GET shows the token. Release it before you request it again."
 
 // New describes err. keyed says that the request has an idempotency key, so that a retry is safe even if the outcome is unknown.
 func New(err error, keyed bool) *spec.Problem {

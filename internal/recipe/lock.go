@@ -202,23 +202,23 @@ func (l *Lock) join() (*queuePosition, error) {
 	if err != nil {
 		return nil, err
 	}
-	kin := l.spec.Mode.defaultScheme(l.spec.Slots)
-	prefix, _ := l.spec.Mode.prefix(kin, id, l.spec.Slots)
+	scheme := l.spec.Mode.defaultScheme(l.spec.Slots)
+	prefix, _ := l.spec.Mode.prefix(scheme, id, l.spec.Slots)
 	var leave []op.Op
 	for range 3 {
 		p, err := l.enter(prefix, l.record(0), leave...)
 		if err != nil {
 			return nil, err
 		}
-		other := incompatibleNode(p, kin)
+		other := incompatibleNode(p, scheme)
 		if other == "" {
 			return p, nil
 		}
 		next, ok := l.spec.Mode.prefix(namingScheme(p.rank.First), id, l.spec.Slots)
-		if !ok || namingScheme(p.rank.First) == kin {
+		if !ok || namingScheme(p.rank.First) == scheme {
 			return nil, errors.Join(mixedError(l.dir, other), l.leave(p))
 		}
-		prefix, kin, leave = next, namingScheme(p.rank.First), l.leaving(p)
+		prefix, scheme, leave = next, namingScheme(p.rank.First), l.leaving(p)
 	}
 	return nil, op.Errorf(op.MixedDialect, "the naming scheme of the clients in %s keeps changing; try again", l.dir)
 }
@@ -226,9 +226,9 @@ func (l *Lock) join() (*queuePosition, error) {
 // incompatibleNode returns the name of a node before p with another naming scheme, or "". It checks only the nodes that
 // p knows. Each new participant checks the first node and the one before its own, so an incompatible one is always
 // detected by the next.
-func incompatibleNode(p *queuePosition, kin string) string {
+func incompatibleNode(p *queuePosition, scheme string) string {
 	for _, name := range [...]string{p.rank.First, p.rank.Predecessor, p.rank.Writer} {
-		if name != "" && name != p.name() && namingScheme(name) != kin {
+		if name != "" && name != p.name() && namingScheme(name) != scheme {
 			return name
 		}
 	}

@@ -62,11 +62,11 @@ func (l *waitQueue) do(o op.Op) (*op.Result, error) { return l.conn.Do(l.conn.Co
 // transaction. The operations of before leave an earlier position in the same transaction. If that position no longer
 // exists, the error is not_holder. A missing directory is created as a container, which is deleted when it is empty.
 // The same applies to the directory of the history.
-func (l *waitQueue) enter(prefix string, tenure []byte, before ...op.Op) (*queuePosition, error) {
-	o := l.enterTxn(prefix, tenure, before)
+func (l *waitQueue) enter(prefix string, record []byte, before ...op.Op) (*queuePosition, error) {
+	o := l.enterTxn(prefix, record, before)
 	res, err := l.do(o)
 	if errors.Is(err, &op.Error{Code: op.SequenceExhausted}) {
-		return l.recreate(prefix, tenure, before...)
+		return l.recreate(prefix, record, before...)
 	}
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
 		return nil, removedByOther(e.Path) // createDirs creates everything else that may be missing
@@ -76,18 +76,18 @@ func (l *waitQueue) enter(prefix string, tenure []byte, before ...op.Op) (*queue
 	}
 	p := l.parseEntered(o, res)
 	if seq, _ := locknode.Number(p.name()); seq >= recreateFrom && p.rank.Len == 1 && !p.minHold {
-		if q, err := l.recreate(prefix, tenure, l.leaving(p)...); err == nil {
+		if q, err := l.recreate(prefix, record, l.leaving(p)...); err == nil {
 			return q, nil
 		}
 	}
 	return p, nil
 }
 
-func (l *waitQueue) enterTxn(prefix string, tenure []byte, before []op.Op) *op.Txn {
+func (l *waitQueue) enterTxn(prefix string, record []byte, before []op.Op) *op.Txn {
 	return &op.Txn{
 		If:   []op.Op{&op.Check{Path: l.dir, If: op.Always}},
-		Then: l.enterOps(prefix, tenure, before),
-		Else: l.enterOps(prefix, tenure, slices.Concat(before, l.createDirs())),
+		Then: l.enterOps(prefix, record, before),
+		Else: l.enterOps(prefix, record, slices.Concat(before, l.createDirs())),
 	}
 }
 
@@ -100,14 +100,14 @@ func (l *waitQueue) createDirs() []op.Op {
 }
 
 // enterOps returns the operations that enter the wait queue, after those of before. The last ones are always the same.
-func (l *waitQueue) enterOps(prefix string, tenure []byte, before []op.Op) []op.Op {
+func (l *waitQueue) enterOps(prefix string, record []byte, before []op.Op) []op.Op {
 	ops := slices.Concat(before, []op.Op{
 		&op.Create{Path: op.Join(l.dir, prefix), Data: l.data, Kind: op.Ephemeral, TTL: l.delay, Sequence: true},
 		&op.Rank{Of: int32(len(before) + 1)},
 		&op.Exists{Path: l.minHoldPath()},
 	})
-	if tenure != nil {
-		ops = append(ops, l.recordOp(tenure))
+	if record != nil {
+		ops = append(ops, l.recordOp(record))
 	}
 	return ops
 }
@@ -129,9 +129,9 @@ func (l *waitQueue) parseEntered(o *op.Txn, res *op.Result) *queuePosition {
 }
 
 // recreate deletes the directory and enters the new one. It fails if the directory isn't empty.
-func (l *waitQueue) recreate(prefix string, tenure []byte, before ...op.Op) (*queuePosition, error) {
+func (l *waitQueue) recreate(prefix string, record []byte, before ...op.Op) (*queuePosition, error) {
 	again := append(before, &op.Delete{Path: l.dir, If: op.Always})
-	o := &op.Txn{Then: l.enterOps(prefix, tenure, append(again, l.createDirs()...))}
+	o := &op.Txn{Then: l.enterOps(prefix, record, append(again, l.createDirs()...))}
 	res, err := l.do(o)
 	if err != nil {
 		return nil, err

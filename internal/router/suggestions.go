@@ -44,7 +44,7 @@ func instead(resource, rest string) string {
 		url = byName[suggest.Nearest(name, slices.Sorted(maps.Keys(byName)))]
 	}
 	if url != "" && len(rest) <= maxEcho {
-		return "Is " + url + rest + " meant? /openapi.json describes all that there is."
+		return "Is " + url + rest + " meant? /openapi.json describes all routes."
 	}
 	return "There are " + strings.Join(slices.Sorted(maps.Values(byName)), ", ") + "; /openapi.json describes them."
 }
@@ -70,7 +70,7 @@ func (rt *Route) NoParameter(name string) string {
 	all := parameters()
 	here := all[rt.Method+" "+rt.Path]
 	if slices.Contains(here, name) {
-		return "needs another parameter, or can't stand beside one that is given"
+		return "needs another parameter, or can't be combined with one that is given"
 	}
 	if methods := methodsWith(all, rt.Path, name); len(methods) > 0 {
 		return fmt.Sprintf("belongs to %s, not to %s", strings.Join(methods, " and "), rt.Method)

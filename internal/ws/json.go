@@ -173,7 +173,7 @@ func readWatch(id uint64, o *bind.Object) frame.Frame {
 func readAwait(id uint64, o *bind.Object) frame.Frame {
 	f := &frame.Await{ID: id, Path: o.Path("path"), Scope: o.Scope(), Types: o.Types("types")}
 	if !o.Has("since") {
-		o.Fault("since", "is required: the position, or the zxid of an answer, behind which something is to happen")
+		o.Fault("since", "is required: the position, or the zxid of an answer, after which to wait for a change")
 	}
 	f.Since = o.Zxid("since")
 	raw := o.Take("read")

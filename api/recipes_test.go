@@ -33,7 +33,7 @@ func TestHoldBarrier(t *testing.T) {
 	f.until(t, "/v1/sessions", `"sessions":[]`)
 }
 
-// TestWaiting: who waits for a barrier or a latch is answered when it comes to that.
+// TestWaiting: a waiting request returns when the barrier or latch opens.
 func TestWaiting(t *testing.T) {
 	f := newFixture(t)
 	f.must("PUT", "/v1/barriers/upgrade", "")
@@ -52,7 +52,7 @@ func TestWaiting(t *testing.T) {
 	}
 }
 
-// TestHoldMembership: a member is there as long as its connection.
+// TestHoldMembership: a member stays in its group until its connection ends.
 func TestHoldMembership(t *testing.T) {
 	f := newFixture(t)
 	a := f.followed(t, "PUT", "/v1/groups/workers/members/a?hold")
@@ -71,8 +71,8 @@ func TestHoldMembership(t *testing.T) {
 	f.until(t, "/v1/sessions", `"sessions":[]`)
 }
 
-// TestItemLease: an item that is received without a session is returned when its lease ends, which it does at the end of
-// the receipt at the latest; who goes away while it waits leaves nothing behind.
+// TestItemLease: an item that is received without a session gets a lease, which ends with the receipt at the latest. The item
+// is returned when the lease ends. A client that disconnects while it waits leaves no lease.
 func TestItemLease(t *testing.T) {
 	f := newFixture(t)
 	f.must("POST", "/v1/queues/jobs/items", "one")
@@ -103,8 +103,7 @@ func TestItemLease(t *testing.T) {
 	f.until(t, "/v1/queues/jobs", `"length":0`)
 }
 
-// TestOnceLease: a run that is begun without a session lives by a lease, which ends with it; who has nothing to do leaves
-// nothing behind.
+// TestOnceLease: a run without a session gets a lease, which ends with the run. If there is nothing to run, no lease remains.
 func TestOnceLease(t *testing.T) {
 	f := newFixture(t)
 	var in struct {
@@ -146,7 +145,7 @@ func TestOnceLease(t *testing.T) {
 	f.until(t, "/v1/sessions", `"sessions":[]`)
 }
 
-// Every answer says how long it is, whoever counts it.
+// Every answer has a Content-Length, from this package or from net/http.
 func TestContentLength(t *testing.T) {
 	f := newFixture(t)
 	for _, n := range []int{0, 1, countedBody - 1, countedBody, countedBody + 1, 3 * countedBody} {

@@ -54,7 +54,7 @@ func TestUnwantedBody(t *testing.T) {
 	}
 }
 
-// TestSilentUploads: a client whose uploads all stand still keeps nobody else from uploading.
+// TestSilentUploads: a client whose uploads have stalled doesn't block the uploads of others.
 func TestSilentUploads(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Requests, c.Limits.BodyTimeout = 4, wsPatience })
 	upload := func(from string) net.Conn {

@@ -70,8 +70,8 @@ func TestEveryAnswer(t *testing.T) {
 	}
 }
 
-// TestHosts: a request must not have a name that isn't the server's, as that of a page that was made to point here would. An
-// address is none, and health checks may have any.
+// TestHosts: an unknown host name is refused, to prevent DNS rebinding. IP addresses are allowed, and health checks may use any
+// name.
 func TestHosts(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.AllowedHosts = []string{"coord.example.com"} })
 	for host, want := range map[string]int{
@@ -151,8 +151,7 @@ func TestOrigins(t *testing.T) {
 	}
 }
 
-// TestSlowBody: a client whose body doesn't come is told so in time. Until then it takes neither memory nor a place among
-// the requests in progress from others.
+// TestSlowBody: a request whose body doesn't arrive times out. Until then it uses no memory budget and no request slot.
 func TestSlowBody(t *testing.T) {
 	f := newFixture(t, func(c *Config) {
 		c.Limits.BodyTimeout, c.Limits.BodyBytes, c.Limits.Requests = 200*time.Millisecond, 100, 1
@@ -172,7 +171,7 @@ func TestSlowBody(t *testing.T) {
 	resp.Body.Close()
 }
 
-// TestBodyBudget: a body that could never have enough memory is too large; any other has to wait for those before.
+// TestBodyBudget: a body that exceeds the whole budget is too large. Other bodies must wait until memory is free.
 func TestBodyBudget(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.BodyBytes = 100 })
 	if r := f.send("PUT", "/v1/nodes/a", strings.Repeat("x", 101)); r.code() != "too_large" {
@@ -186,7 +185,7 @@ func TestBodyBudget(t *testing.T) {
 	}
 }
 
-// TestSlowHeader: a connection that never says what it wants is closed.
+// TestSlowHeader: a connection that sends no complete header is closed.
 func TestSlowHeader(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.HeaderTimeout = 50 * time.Millisecond })
 	conn, err := net.Dial("tcp", f.addr)
@@ -201,7 +200,7 @@ func TestSlowHeader(t *testing.T) {
 	}
 }
 
-// TestConnectionLimits: those that are too many are told so, and closed ones make room.
+// TestConnectionLimits: connections above the limit get an error and are closed. Closing a connection frees its slot.
 func TestConnectionLimits(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Conns, c.Limits.ConnsPerIP = 10, 3 })
 	dial := func() net.Conn {
@@ -249,7 +248,7 @@ func TestConnectionLimits(t *testing.T) {
 	}
 }
 
-// eventually waits for something that another goroutine is about to bring about.
+// eventually waits until another goroutine has made a condition true.
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(wsPatience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
@@ -260,7 +259,7 @@ func eventually(t *testing.T, what string, is func() bool) {
 	t.Fatalf("there never was %s", what)
 }
 
-// TestRequestLimit: with as many requests at work as may be, others are refused, and probes are not.
+// TestRequestLimit: at the limit of requests in progress, other requests are refused, but probes are answered.
 func TestRequestLimit(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Requests = 1 })
 	f.m.tell(func() { f.m.lagging = true })
@@ -336,7 +335,7 @@ func TestPanic(t *testing.T) {
 	f.must("GET", "/v1/cluster", "")
 }
 
-// TestAbandonedRequests: when the client goes, its request stops waiting.
+// TestAbandonedRequests: when the client disconnects, its request stops waiting.
 func TestAbandonedRequests(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.RequestTimeout = time.Hour })
 	f.m.tell(func() { f.m.silent = true })
@@ -441,7 +440,7 @@ func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-// TestForwardedFor: who says that he comes from elsewhere still comes from where he comes.
+// TestForwardedFor: X-Forwarded-For doesn't change the caller's identity.
 func TestForwardedFor(t *testing.T) {
 	f := newFixture(t)
 	r := f.must("GET", "/v1/whoami", "", "X-Forwarded-For: 10.1.2.3", "Forwarded: for=10.1.2.3", "X-Real-IP: 10.1.2.3")
@@ -466,7 +465,7 @@ func TestServeFails(t *testing.T) {
 	}
 }
 
-// TestSecretsStayHidden: what a caller knows and others must not is in no log, metric or answer.
+// TestSecretsStayHidden: secrets appear in no log, metric or answer.
 func TestSecretsStayHidden(t *testing.T) {
 	var log lockedBuffer
 	f := newFixture(t, func(c *Config) { c.Logger = newDebugLogger(&log) })

@@ -15,8 +15,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 )
 
-// TestBadInput sends what no client of good will sends. Each gets a 4xx or the end of its connection, and the next one is
-// served as if nothing had been.
+// TestBadInput sends malformed requests. Each gets a 4xx or a closed connection, and the next request is served normally.
 func TestBadInput(t *testing.T) {
 	f := newFixture(t, func(c *Config) {
 		c.Limits.BodyTimeout, c.Limits.HeaderTimeout = 100*time.Millisecond, 200*time.Millisecond
@@ -106,7 +105,7 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// byNetHTTP is what net/http says by itself to some of it.
+// byNetHTTP has the answers that net/http gives by itself.
 var byNetHTTP = map[string]int{
 	"HTTP/9.9": 505, "h2c preface": 505, "length and chunks": 501,
 	"folded header": 200, // as RFC 9112 allows: the fold is a space
@@ -141,7 +140,7 @@ func (f *fixture) raw(wire string) int {
 	}
 }
 
-// TestBadAnswersAreProblems: where the door itself answers, it does so in its own form.
+// TestBadAnswersAreProblems: the errors of this package are problem documents.
 func TestBadAnswersAreProblems(t *testing.T) {
 	f := newFixture(t)
 	for _, test := range []struct {
@@ -167,8 +166,8 @@ func TestBadAnswersAreProblems(t *testing.T) {
 	}
 }
 
-// TestWhatToDoNext: where a code alone would give advice that is beside the point, the hint is about what happened.
-func TestWhatToDoNext(t *testing.T) {
+// TestSpecificHints: if the general hint of a code doesn't fit, the error has a specific one.
+func TestSpecificHints(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.BodyTimeout = 50 * time.Millisecond })
 	for request, want := range map[string]string{
 		"GET /v1/nodes/\nHost: evil.example.com":           "--allow-host",
@@ -176,7 +175,7 @@ func TestWhatToDoNext(t *testing.T) {
 		"PUT /v1/nodes/a\nContent-Encoding: gzip\n\nx":     "without Content-Encoding",
 		"PUT /v1/nodes/a\nContent-Type: multipart/x\n\nx":  "--data-binary",
 		"PUT /v1/nodes/a\nContent-Length: 9\n\nx":          "--body-timeout",
-		"GET /debug/pprof/\nX-Forwarded-For: 10.1.2.3":     "on that machine",
+		"GET /debug/pprof/\nX-Forwarded-For: 10.1.2.3":     "from that machine",
 		"PUT /v1/nodes/\nIf-Match: W/\"1.0\"\n\nx":         "A proxy that compresses",
 		"GET /v1/nonsense":                                 "/openapi.json",
 		"GET /v1/nodes/?a;b":                               "%3B",
@@ -191,8 +190,8 @@ func TestWhatToDoNext(t *testing.T) {
 	}
 }
 
-// TestInstead: who is nearly right is told what is.
-func TestInstead(t *testing.T) {
+// TestSuggestions: a request that is almost right gets a suggestion.
+func TestSuggestions(t *testing.T) {
 	f := newFixture(t)
 	for request, want := range map[string]string{
 		"GET /":                            "/v1/nodes, ",

@@ -12,7 +12,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// counted is a fixture whose member tells its metrics what it applies.
+// counted is a fixture whose member reports lock events to its metrics.
 func counted(t testing.TB) *fixture {
 	f := newFixture(t)
 	f.m.tell(func() { f.m.metrics = f.s.metrics })
@@ -37,7 +37,7 @@ func (f *fixture) wantMetrics(t *testing.T, wants ...string) {
 	}
 }
 
-// TestLockCounters: how locks were got and lost is counted, whoever did it and by whatever request.
+// TestLockCounters: grants of locks and their ends are counted, for any client and request.
 func TestLockCounters(t *testing.T) {
 	f := counted(t)
 	f.must("POST", "/v1/locks/a?owner=one", "")
@@ -56,7 +56,7 @@ func TestLockCounters(t *testing.T) {
 		`coord_lock_hold_duration_seconds_count 3`)
 }
 
-// TestElectionCounters: terms are counted, and so are elections in which somebody stands.
+// TestElectionCounters: terms are counted, and so are elections with candidates.
 func TestElectionCounters(t *testing.T) {
 	f := counted(t)
 	a := f.follow(t, "/v1/elections/e?hold&candidate=a")
@@ -80,23 +80,23 @@ func TestServiceGauge(t *testing.T) {
 	f.wantMetrics(t, `coord_service_instances{state="passing"} 2`, `coord_service_instances{state="critical"} 1`, `coord_service_instances{state="warning"} 0`)
 }
 
-// TestOthersTurns: what came through another member is counted there, and known here.
-func TestOthersTurns(t *testing.T) {
+// TestLockEventsOfOtherMembers: lock events of requests to another member are tracked here, but counted there.
+func TestLockEventsOfOtherMembers(t *testing.T) {
 	f := newFixture(t)
 	m := f.s.metrics
-	turn := func(kind fsm.LockEventKind, at op.Time, mine bool) {
+	report := func(kind fsm.LockEventKind, at op.Time, mine bool) {
 		m.Turn(fsm.LockEvent{Kind: kind, Path: "/locks/x/a-lock-0000000001", Came: 1000, Why: fsm.Expired}, at, mine)
 	}
-	turn(fsm.LockGranted, 2000, false)
-	turn(fsm.GrantEnded, 5000, true)
-	turn(fsm.WaitEnded, 5000, false)
+	report(fsm.LockGranted, 2000, false)
+	report(fsm.GrantEnded, 5000, true)
+	report(fsm.WaitEnded, 5000, false)
 	m.Turn(fsm.LockEvent{Kind: fsm.LockGranted, Path: "/queues/x/a-lock-0000000001"}, 1, true)
 	m.Turn(fsm.LockEvent{Kind: fsm.TermBegan, Path: "/locks/x"}, 1, true)
 	f.wantMetrics(t, `coord_lock_acquisitions_total{result="acquired"} 0`, `coord_lock_acquisitions_total{result="session_expired"} 0`,
 		`coord_lock_hold_duration_seconds_sum 3`, `coord_lock_lost_total{reason="session_expired"} 1`, `coord_election_leader_changes_total 0`)
 }
 
-// TestDeliveryTimes: an event that a watch was there for is measured, over every transport; one from before isn't.
+// TestDeliveryTimes: the delivery time of live events is measured for every transport. Events from the history aren't measured.
 func TestDeliveryTimes(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		b.m.tell(func() { b.m.metrics = b.s.metrics })

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestContestMetrics: who holds and who waits is counted from the tree, whoever put it there.
-func TestContestMetrics(t *testing.T) {
+// TestLockGauges: holders and waiters are counted from the tree, whichever client created their nodes.
+func TestLockGauges(t *testing.T) {
 	f := newFixture(t)
 	f.must("PUT", "/v1/nodes/locks/a?parents", "")
 	f.must("PUT", "/v1/nodes/locks/rw?parents", "")
@@ -70,7 +70,7 @@ func TestAlertsAndDashboards(t *testing.T) {
 	t.Run("promtool", func(t *testing.T) { checkWithPromtool(t, expressions) })
 }
 
-// knownMetrics are the names in the golden list, which TestMetricNames holds against the registry.
+// knownMetrics are the names in the golden list, which TestMetricNames compares with the registry.
 func knownMetrics(t *testing.T) map[string]bool {
 	names := map[string]bool{}
 	for line := range strings.Lines(read(t, "testdata/metrics.txt")) {
