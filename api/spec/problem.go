@@ -14,17 +14,17 @@ type Problem struct {
 	ZKCode      int          `json:"zk_code,omitempty" doc:"the code that a ZooKeeper client gets"`
 	Retryable   bool         `json:"retryable" doc:"the same request may succeed later"`
 	RetryAfter  int          `json:"retry_after,omitempty" doc:"in seconds"`
-	Path        string       `json:"path,omitempty"`
+	Path        string       `json:"path,omitempty" doc:"the node"`
 	Operation   string       `json:"operation,omitempty" doc:"the operation of a transaction that failed, such as ops[2]"`
-	Zxid        op.Zxid      `json:"zxid,omitempty"`
-	Current     *Current     `json:"current,omitempty" doc:"the node or configuration whose condition failed"`
+	Zxid        op.Zxid      `json:"zxid,omitempty" doc:"the position of the decision"`
+	Current     *Current     `json:"current,omitempty" doc:"the node or configuration whose condition failed, or which exists already"`
 	Oldest      op.Zxid      `json:"oldest,omitempty" doc:"the oldest position from which a watch can continue"`
-	Limit       int64        `json:"limit,omitempty"`
-	Have        int64        `json:"have,omitempty"`
+	Limit       int64        `json:"limit,omitempty" doc:"the limit that was exceeded"`
+	Have        int64        `json:"have,omitempty" doc:"the value that exceeds the limit"`
 	Leader      string       `json:"leader,omitempty"`
 	Holder      *LockHolder  `json:"holder,omitempty" doc:"the holder of the lock, or the leader of the election"`
 	Waiters     *int         `json:"waiters,omitempty" doc:"number of waiters for the lock"`
-	FieldErrors []FieldError `json:"field_errors,omitempty"`
+	FieldErrors []FieldError `json:"field_errors,omitempty" doc:"each invalid field, parameter or header"`
 	Hint        string       `json:"hint" doc:"what to do next"`
 }
 
