@@ -48,7 +48,7 @@ func HasLog(dir string) bool {
 func isOwnFile(name string) bool {
 	name = strings.TrimSuffix(name, tempSuffix)
 	switch name {
-	case lockName, markName, manifestName, reserveName, receiveName, AdminSocket:
+	case lockName, markName, manifestName, reserveName, receiveName:
 		return true
 	}
 	return segmentName.MatchString(name) || checkpointName.MatchString(name)
@@ -89,7 +89,7 @@ func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
 		return refuseAccess(dir, err)
 	}
 	for _, i := range infos {
-		if isSystemFile(i.Name) {
+		if isSystemFile(i.Name) || i.Name == AdminSocket {
 			continue
 		}
 		if err := checkFile(dir, i); err != nil {
