@@ -311,3 +311,19 @@ func TestGoBackToAMajoritysCheckpoint(t *testing.T) {
 		t.Errorf("checkpoint %d, log %s, commit %d, %v", r.Checkpoint.Index, show(r.Entries), r.HardState.GetCommit(), err)
 	}
 }
+
+// Two leaders send the same checkpoint. Discarding one copy must not delete the file of the other.
+func TestCheckpointReceivedTwice(t *testing.T) {
+	s := newStore(t, newDisk())
+	defer s.Close()
+	info, content := snapshotFor(t, 64, 2)
+	first, err := receive(s, info, content)
+	must(t, err)
+	second, err := receive(s, info, content)
+	must(t, err)
+	must(t, s.Discard(first, nil))
+	must(t, s.InstallSnapshot(second, nil))
+	if got, err := loadCheckpoint(s); err != nil || got != contentAt(64, 2) {
+		t.Errorf("the checkpoint has %d bytes: %v", len(got), err)
+	}
+}

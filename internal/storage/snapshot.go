@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/coord-kv/coord/internal/vfs"
 )
@@ -98,6 +99,9 @@ func writeCheckpoint(w io.Writer, h *Header, fill func(io.Writer) error) (*Info,
 func (s *Store) nameCheckpoint(temp string, info *Info) (*Info, error) {
 	named := *info
 	named.File = checkpointFile(info.Index, info.Sum)
+	s.mu.Lock()
+	s.pending = append(s.pending, &named)
+	s.mu.Unlock()
 	if err := s.fs.Rename(temp, s.path(named.File)); err != nil {
 		return nil, s.fatal(fmt.Errorf("couldn't rename %s: %w", temp, err))
 	}
@@ -139,19 +143,28 @@ func (s *Store) makeCurrent(info *Info, change ChunkChange) error {
 	}
 	old := s.current
 	s.current = info
-	if old != nil && old.File != info.File {
-		s.remove(s.path(old.File))
+	s.release(info)
+	if old != nil {
+		s.release(old)
 	}
 	return nil
+}
+
+// release deletes the file of a checkpoint, unless the current or another pending checkpoint has the same file. That
+// happens when a checkpoint is received twice, or both received and written. The caller must hold s.mu.
+func (s *Store) release(info *Info) {
+	s.pending = slices.DeleteFunc(s.pending, func(p *Info) bool { return p == info })
+	same := func(p *Info) bool { return p != nil && p.File == info.File }
+	if !same(s.current) && !slices.ContainsFunc(s.pending, same) {
+		s.remove(s.path(info.File))
+	}
 }
 
 // Discard deletes a checkpoint file that won't become current, and the staged history that belongs to it.
 func (s *Store) Discard(info *Info, history []ChunkInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current == nil || s.current.File != info.File {
-		s.remove(s.path(info.File))
-	}
+	s.release(info)
 	return s.unstage(history)
 }
 

@@ -73,7 +73,8 @@ type Store struct {
 	mu       sync.Mutex
 	identity Identity
 	boot     uint64
-	current  *Info // the checkpoint
+	current  *Info   // the checkpoint
+	pending  []*Info // complete checkpoints that are neither current nor discarded yet
 	closed   bool
 
 	walMu sync.Mutex
