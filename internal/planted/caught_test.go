@@ -43,6 +43,9 @@ func TestCaught(t *testing.T) {
 			}
 			for _, p := range packages {
 				out, err := gotool("test", overlay, "-vet=off", "-count=1", "-short", "-failfast", "./"+p)
+				if strings.Contains(out, "[build failed]") || strings.Contains(out, "[setup failed]") {
+					t.Fatalf("the tests don't build:\n%s", out)
+				}
 				if err != nil {
 					t.Logf("caught by %s %s", p, failed.FindString(out))
 					return
