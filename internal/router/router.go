@@ -43,6 +43,8 @@ func (rt *Route) Select(q *bind.Query) *Route {
 		case value != "" && rt.Has(v.Switch): // a parameter of the route itself, as in PUT ?acl=world:anyone:r
 		case v.Has(v.Switch), q.Flag(v.Switch):
 			return v
+		case v.Switch == "quota" && v.Method != http.MethodGet: // DELETE ?quota=false must not delete the node
+			q.Fault(v.Switch, "has no value; to change the node itself, leave it out")
 		}
 	}
 	return rt
