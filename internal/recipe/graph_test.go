@@ -140,8 +140,7 @@ func TestFence(t *testing.T) {
 	}
 }
 
-// TestRemake checks that an empty wait queue starts at 0 again when its numbers are nearly used up. If it isn't empty,
-// it continues.
+// TestRemake checks that an empty wait queue starts at 0 again when its numbers are nearly used up. With an ACL, it continues.
 func TestRemake(t *testing.T) {
 	defer func(n uint64) { recreateFrom = n }(recreateFrom)
 	recreateFrom = 3
@@ -149,7 +148,13 @@ func TestRemake(t *testing.T) {
 	c := w.open()
 	var names []string
 	var last op.Zxid
-	for range 6 {
+	for i := range 8 {
+		if i == 6 {
+			acl := []op.ACL{{Perms: op.AllPerm &^ op.Admin, Scheme: "world", ID: "anyone"}}
+			if _, err := c.Do(t.Context(), &op.SetACL{Path: "/locks/x", ACL: acl, Version: op.AnyVersion}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		l, _ := NewLock(c, Spec{Name: "x", Rand: w})
 		g, err := l.Acquire(t.Context())
 		if err != nil {
@@ -164,7 +169,7 @@ func TestRemake(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := strings.Join(names, ""); got != "012012" {
+	if got := strings.Join(names, ""); got != "01201234" {
 		t.Errorf("the numbers were %s", got)
 	}
 }

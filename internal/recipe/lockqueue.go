@@ -128,8 +128,16 @@ func (l *waitQueue) parseEntered(o *op.Txn, res *op.Result) *queuePosition {
 	return p
 }
 
-// recreate deletes the directory and enters the new one. It fails if the directory isn't empty.
+// recreate deletes the directory and enters the new one. It fails if the directory isn't empty, or has an ACL, which
+// would be lost.
 func (l *waitQueue) recreate(prefix string, record []byte, before ...op.Op) (*queuePosition, error) {
+	dir, err := l.conn.Read(l.conn.Context(), &op.GetACL{Path: l.dir}, op.ReadOptions{Level: op.Linearizable})
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Equal(dir.ACL, op.OpenACL) {
+		return nil, op.Errorf(op.SequenceExhausted, "%s has no numbers left; delete it while it is free, and set its ACL again", l.dir)
+	}
 	again := append(before, &op.Delete{Path: l.dir, If: op.Always})
 	o := &op.Txn{Then: l.enterOps(prefix, record, append(again, l.createDirs()...))}
 	res, err := l.do(o)
