@@ -64,6 +64,9 @@ func (c *Client) Close() error {
 	}
 	c.e.close()
 	c.cfg.http.CloseIdleConnections()
+	for _, client := range c.cfg.sockets {
+		client.CloseIdleConnections()
+	}
 	return nil
 }
 

@@ -54,14 +54,15 @@ func (f *endpointSet) answered(e endpoint.Endpoint) {
 }
 
 // learn adds endpoints of other members that a member has sent. They are tried after the configured ones. If those use
-// TLS, learn ignores endpoints without TLS, because learned endpoints get the credentials too.
+// TLS, learn ignores endpoints without TLS, because learned endpoints get the credentials too. A client of an
+// administration socket stays there, because it has no rights elsewhere.
 func (f *endpointSet) learn(urls []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, u := range urls {
 		e, err := endpoint.Parse(u, f.configured[0].Secure)
 		known := slices.Contains(f.configured, e) || slices.Contains(f.learned, e)
-		if err != nil || known || f.configured[0].Secure && !e.Secure || len(f.learned) == maxLearned {
+		if err != nil || known || e.Socket != "" || f.configured[0].Socket != "" || f.configured[0].Secure && !e.Secure || len(f.learned) == maxLearned {
 			continue
 		}
 		f.learned = append(f.learned, e)

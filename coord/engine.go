@@ -148,7 +148,7 @@ func (e *engine) connect() transport {
 		if e.life.Err() != nil {
 			return nil
 		}
-		if ends(err) {
+		if ends(err) || e.cfg.account && errors.Is(err, ErrUnauthenticated) { // a member refuses a token only after asking the leader
 			e.fail(err)
 			return nil
 		}

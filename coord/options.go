@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/endpoint"
 )
 
@@ -28,16 +29,18 @@ type config struct {
 	tls         *tls.Config
 	credentials string // "user:password"
 	header      string // value of the Authorization header; may be empty
+	account     bool   // the credentials have the token of an account
 	log         *slog.Logger
 	dialer      func(ctx context.Context, network, addr string) (net.Conn, error)
 	proxyFor    func(*http.Request) (*url.URL, error) // returns the proxy for a connection; may be nil
 
-	finder *endpointSet
-	dial   func(ctx context.Context, t target, alive func()) (transport, error)
-	http   *http.Client // for Ask
-	once   bool         // see WithSingleAttempt
-	float  func() float64
-	asleep func() time.Duration // total time that the machine has slept; may be nil
+	finder  *endpointSet
+	dial    func(ctx context.Context, t target, alive func()) (transport, error)
+	http    *http.Client            // for Ask
+	sockets map[string]*http.Client // for Ask at Unix sockets, by path
+	once    bool                    // see WithSingleAttempt
+	float   func() float64
+	asleep  func() time.Duration // total time that the machine has slept; may be nil
 
 	counters *counters
 }
@@ -47,7 +50,7 @@ type Option func(*config)
 
 // WithEndpoints adds the endpoints of members: "host", "host:port" or "http[s]://host[:port]". The default port is
 // 7070. A name can have several addresses, and is resolved again for each attempt to connect. One reachable member is
-// enough.
+// enough. "unix:PATH" is the administration socket in a member's data directory.
 func WithEndpoints(endpoints ...string) Option {
 	return func(c *config) { c.endpoints = append(c.endpoints, endpoints...) }
 }
@@ -67,13 +70,20 @@ func WithTLS(t *tls.Config) Option { return func(c *config) { c.tls = t } }
 // and the password has this identity. Use TLS for connections beyond loopback.
 func WithBasicAuth(user, password string) Option {
 	return func(c *config) {
-		c.credentials = user + ":" + password
+		c.credentials, c.account = user+":"+password, spec.IsToken(password)
 		c.header = "Basic " + base64.StdEncoding.EncodeToString([]byte(c.credentials))
 	}
 }
 
-// WithToken sends a bearer token, for a proxy or a member that requires one.
-func WithToken(token string) Option { return func(c *config) { c.header = "Bearer " + token } }
+// WithToken sends the token of an account, or a bearer token for a proxy. An empty token has no effect. Use TLS for
+// connections beyond loopback. Once an account's token is removed or has expired, calls fail with ErrUnauthenticated.
+func WithToken(token string) Option {
+	return func(c *config) {
+		if token := strings.TrimSpace(token); token != "" {
+			c.header, c.account = "Bearer "+token, spec.IsToken(token)
+		}
+	}
+}
 
 // WithDialer sets the function that opens connections to members, for tunnels and tests. The default is a net.Dialer.
 // The function gets the host and port of an endpoint as configured, and must resolve names itself.
@@ -90,7 +100,7 @@ func WithProxy(proxy func(*http.Request) (*url.URL, error)) Option {
 
 // newConfig applies the options, then the defaults.
 func newConfig(opts []Option) (*config, error) {
-	c := &config{float: randomFloat, asleep: asleep, counters: newCounters()}
+	c := &config{float: randomFloat, asleep: asleep, counters: newCounters(), sockets: map[string]*http.Client{}}
 	for _, o := range opts {
 		o(c)
 	}
@@ -115,6 +125,9 @@ func newConfig(opts []Option) (*config, error) {
 	for _, s := range c.endpoints {
 		e, err := endpoint.Parse(s, c.tls != nil)
 		errs = append(errs, err)
+		if e.Socket != "" {
+			c.sockets[e.Socket] = c.httpClient(func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dialer(ctx, "unix", e.Socket) })
+		}
 		if !slices.Contains(c.finder.configured, e) {
 			c.finder.configured = append(c.finder.configured, e)
 		}

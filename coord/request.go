@@ -2,6 +2,7 @@ package coord
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -47,9 +48,9 @@ func (r *Request) hedge() time.Duration {
 
 func (r *Request) url(e endpoint.Endpoint) string {
 	if len(r.Query) == 0 {
-		return e.String() + r.Path
+		return e.URL() + r.Path
 	}
-	return e.String() + r.Path + "?" + r.Query.Encode()
+	return e.URL() + r.Path + "?" + r.Query.Encode()
 }
 
 // Answer is the answer to a request of the HTTP API, as the member sent it.
@@ -101,7 +102,7 @@ func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) 
 		req.Header.Set("Authorization", c.header)
 	}
 	req.Header.Set("User-Agent", clientName)
-	resp, err := c.roundTrip(req)
+	resp, err := roundTrip(cmp.Or(c.sockets[e.Socket], c.http), req)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +120,7 @@ func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) 
 }
 
 // roundTrip is like http.Client.Do, but returns errNoConnection if the context ended before there was a connection.
-func (c *config) roundTrip(req *http.Request) (*http.Response, error) {
+func roundTrip(client *http.Client, req *http.Request) (*http.Response, error) {
 	if req.Context().Err() != nil {
 		return nil, errNoConnection
 	}
@@ -128,7 +129,7 @@ func (c *config) roundTrip(req *http.Request) (*http.Response, error) {
 		GetConn: func(string) { waits.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	}
-	resp, err := c.http.Do(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	resp, err := client.Do(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
 	if err != nil && req.Context().Err() != nil && waits.Load() && !connected.Load() {
 		return nil, errNoConnection
 	}

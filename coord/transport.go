@@ -44,6 +44,9 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (tra
 			if addr == t.Authority() { // not the address of a proxy
 				addr = t.addr
 			}
+			if t.Socket != "" {
+				network, addr = "unix", t.Socket
+			}
 			conn, err := c.dialer(ctx, network, addr)
 			if err == nil {
 				dialed = context.AfterFunc(ctx, func() { conn.Close() }) // the handshake ignores the end of ctx
@@ -54,6 +57,9 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (tra
 		Subprotocols:    []string{frame.Subprotocol},
 		ReadBufferSize:  32 << 10,
 		WriteBufferSize: 32 << 10,
+	}
+	if t.Socket != "" {
+		d.Proxy = nil
 	}
 	scheme := "ws"
 	if t.Secure {

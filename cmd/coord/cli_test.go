@@ -67,7 +67,7 @@ func startMemberWith(t *testing.T, history watch.Limits) string {
 		t.Fatal(err)
 	}
 	frontEnd, err := api.New(api.Config{
-		Backend: m, Name: "n1", Version: "v0-test", Logger: log, Metrics: api.NewMetrics(), Limits: api.Limits{HeaderTimeout: slowest},
+		Backend: m, Name: "n1", Version: "v0-test", Development: true, Logger: log, Metrics: api.NewMetrics(), Limits: api.Limits{HeaderTimeout: slowest},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -167,6 +167,7 @@ func TestScenarios(t *testing.T) {
 		t.Setenv("COORD_ENDPOINTS", startMember(t))
 		t.Setenv("COORD_TIMEOUT", slowest.String())
 		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+		t.Setenv("COORD_TOKEN", "")
 		secret := ""
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/endpoint"
 	"github.com/coord-kv/coord/internal/errcode"
@@ -38,6 +39,7 @@ type globals struct {
 	color       string
 	tls         clientTLS
 	password    string // from the environment or the context, because other users of the machine can see flags
+	token       string // from the same places
 }
 
 func newGlobals(io stdio) *globals {
@@ -45,7 +47,7 @@ func newGlobals(io stdio) *globals {
 	f := g.flags
 	f.StringSliceVarP(&g.endpoints, "endpoints", "e", []string{endpoint.Default.String()}, "members of the cluster; the next one is used if one fails")
 	f.StringVarP(&g.context, "context", "c", "", "context to use instead of the current one; see coord context")
-	f.StringVar(&g.user, "user", "", "user name; the password is read from COORD_PASSWORD")
+	f.StringVar(&g.user, "user", "", "user name for the password in COORD_PASSWORD; accounts use COORD_TOKEN instead")
 	f.DurationVar(&g.timeout, "timeout", 10*time.Second, "maximum time to wait for an answer")
 	f.StringVarP(&g.output, "output", "o", "table", "output format: table, json or raw")
 	f.StringVar(&g.consistency, "consistency", "", "consistency of reads: linearizable (default), sequential, bounded:500ms or eventual")
@@ -82,9 +84,15 @@ func (g *globals) prepare(c *cobra.Command) error {
 	if err := fromEnvironment(g.flags); err != nil {
 		return usageError(c, err)
 	}
-	g.password = os.Getenv("COORD_PASSWORD")
+	g.password, g.token = os.Getenv("COORD_PASSWORD"), envToken()
 	if err := g.applyContext(); err != nil {
 		return err
+	}
+	if g.hasDefaultEndpoint() && g.token == "" && g.user == "" { // with credentials, the caller wants their rights and no more
+		g.endpoints = []string{cmp.Or(localEndpoint(), g.endpoints[0])}
+	}
+	if len(g.endpoints) == 1 && strings.HasPrefix(g.endpoints[0], "unix:") {
+		g.token = "" // the socket needs none, and must work for an operator whose token is no longer valid
 	}
 	if err := g.tls.prepare(g); err != nil {
 		return err
@@ -92,10 +100,17 @@ func (g *globals) prepare(c *cobra.Command) error {
 	if err := g.check(c); err != nil {
 		return usageError(c, err)
 	}
-	if _, set := os.LookupEnv("COORD_PASSWORD"); g.user != "" && g.password == "" && !set {
+	if _, set := os.LookupEnv("COORD_PASSWORD"); g.user != "" && g.password == "" && g.token == "" && !set {
 		g.note("COORD_PASSWORD is not set: %s comes with an empty password", plain(g.user)) // a different identity
 	}
 	return nil
+}
+
+// envToken returns COORD_TOKEN without the line end or byte order mark of a file that it was read from.
+func envToken() string { return strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\ufeff") }
+
+func (g *globals) hasDefaultEndpoint() bool {
+	return !g.flags.Changed("endpoints") && slices.Equal(g.endpoints, []string{endpoint.Default.String()})
 }
 
 // outputs is the annotation with additional output formats of a command.
@@ -117,6 +132,9 @@ func (g *globals) check(c *cobra.Command) error {
 	}
 	if name, _, more := strings.Cut(g.user, ":"); more { // the rest may be a password, so don't print it
 		return fmt.Errorf("--user %q contains a password; use only the name, and set COORD_PASSWORD", name)
+	}
+	if g.token != "" && !spec.IsToken(g.token) {
+		return fmt.Errorf("COORD_TOKEN is not a token: %s", spec.TokenForm)
 	}
 	if g.consistency == "" {
 		return nil
@@ -155,7 +173,9 @@ func (g *globals) dial(ctx context.Context, opts ...coord.Option) (*coord.Client
 func (g *globals) options() (opts []coord.Option) {
 	opts = append(opts, coord.WithTLS(g.tls.config))
 	if g.user != "" {
-		opts = append(opts, coord.WithBasicAuth(g.user, g.password))
+		opts = append(opts, coord.WithBasicAuth(g.user, cmp.Or(g.password, g.token)))
+	} else {
+		opts = append(opts, coord.WithToken(g.token))
 	}
 	if g.verbose {
 		opts = append(opts, coord.WithLogger(slog.New(&requestLog{g})))

@@ -66,6 +66,7 @@ func configLs(g *globals) *cobra.Command {
 			if err != nil {
 				return failed(err, "list the configurations")
 			}
+			a.noteHidden(answer.Body)
 			if a.output == "json" {
 				a.out.json(answer.Body)
 				return nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +31,8 @@ type aContext struct {
 	Endpoints []string `yaml:"endpoints"`
 	User      string   `yaml:"user,omitempty"`
 	Password  string   `yaml:"password,omitempty"`
+	Token     string   `yaml:"token,omitempty"`
+	TLSDir    string   `yaml:"tls-dir,omitempty"`
 }
 
 // forFile is the next step if the file is invalid.
@@ -148,8 +151,8 @@ func lockContexts() (name string, unlock func() error, err error) {
 	return name, f.Close, nil
 }
 
-// applyContext takes values from the context that are set neither on the command line nor in the environment. The user
-// and password of a context are only used for its own endpoints.
+// applyContext takes values from the context that are set neither on the command line nor in the environment. The
+// credentials of a context are only used for its own endpoints.
 func (g *globals) applyContext() error {
 	if g.flags.Changed("endpoints") && !g.flags.Changed("context") {
 		return nil
@@ -176,8 +179,9 @@ func (g *globals) applyContext() error {
 		return nil
 	}
 	g.endpoints = cx.Endpoints
-	if !g.flags.Changed("user") {
-		g.user = cx.User
+	g.tls.files.Dir = cmp.Or(g.tls.files.Dir, cx.TLSDir)
+	if !g.flags.Changed("user") && g.token == "" {
+		g.user, g.token = cx.User, cx.Token
 		if g.password == "" {
 			g.password = cx.Password
 		}
@@ -194,7 +198,8 @@ func newContext(g *globals) *cobra.Command {
 this file.
 
 A command uses the first endpoints that are set: --endpoints, COORD_ENDPOINTS, the context of --context or
-COORD_CONTEXT, the current context. The default is ` + endpoint.Default.String() + `.`,
+COORD_CONTEXT, the current context. The default is the socket admin.sock in COORD_DATA_DIR if a member listens
+there and no credentials are set, otherwise ` + endpoint.Default.String() + `.`,
 	})
 	c.AddCommand(contextLs(g.io), contextAdd(g.io), contextUse(g.io), contextRm(g.io))
 	return c
@@ -271,7 +276,7 @@ func contextAdd(io stdio) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME --endpoints URL,...",
 		Short: "Add a context, or replace it",
-		Long:  "Add a context, or replace it. The first one becomes the current one. A password is read from COORD_PASSWORD.",
+		Long:  "Add a context, or replace it. The first one becomes the current one. It stores the token in COORD_TOKEN, or with\n--user the password in COORD_PASSWORD.",
 		Example: `  coord context add prod --endpoints http://n1:7070,http://n2:7070,http://n3:7070 --use
   COORD_PASSWORD=secret coord context add staging -e http://s1:7070 --user ann`,
 		Args: oneName,
@@ -282,6 +287,11 @@ func contextAdd(io stdio) *cobra.Command {
 		}
 		if cx.User != "" {
 			cx.Password = os.Getenv("COORD_PASSWORD")
+		} else {
+			cx.Token = envToken()
+		}
+		if dir, err := filepath.Abs(cx.TLSDir); err == nil && cx.TLSDir != "" {
+			cx.TLSDir = dir
 		}
 		all.Contexts[name] = cx
 		if use || all.Current == "" {
@@ -292,6 +302,7 @@ func contextAdd(io stdio) *cobra.Command {
 	f := c.Flags()
 	f.StringSliceVarP(&cx.Endpoints, "endpoints", "e", nil, "members of the cluster")
 	f.StringVar(&cx.User, "user", "", "user name for this cluster")
+	pathVar(f, &cx.TLSDir, "tls-dir", "", "", "directory with ca.crt, and optionally the client's tls.crt and tls.key")
 	f.BoolVar(&use, "use", false, "make this the current context")
 	return c
 }

@@ -55,6 +55,7 @@ func (a *invocation) elections(all []*spec.Elections, bodies [][]byte) error {
 			rows = append(rows, row)
 		}
 	}
+	a.noteHidden(bodies...)
 	switch a.output {
 	case "json":
 		whole, err := merge(bodies, "elections")

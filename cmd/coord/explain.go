@@ -49,13 +49,6 @@ func (g *globals) explain(said map[string]string) error {
 		name = g.context
 	}
 	used := name != "" && said["endpoints"] == ""
-	password := "default"
-	switch {
-	case os.Getenv("COORD_PASSWORD") != "":
-		password = "COORD_PASSWORD"
-	case g.password != "":
-		password = "context " + name
-	}
 	p := newPrinter(g)
 	rows := [][]string{{"SETTING", "VALUE", "FROM"}}
 	form := map[string]map[string]string{}
@@ -67,8 +60,10 @@ func (g *globals) explain(said map[string]string) error {
 		value, from := f.Value.String(), said[f.Name]
 		switch {
 		case from != "":
-		case used && f.Name == "endpoints", used && f.Name == "user" && g.user != "":
+		case used && f.Name == "endpoints", used && (f.Name == "user" || f.Name == "tls-dir") && value != "":
 			from = "context " + name
+		case f.Name == "endpoints" && strings.HasPrefix(g.endpoints[0], "unix:"):
+			from = "COORD_DATA_DIR"
 		case f.Name == "context" && name != "":
 			from = "coord context use"
 		default:
@@ -82,11 +77,18 @@ func (g *globals) explain(said map[string]string) error {
 		}
 		add(f.Name, value, from)
 	})
-	secret := ""
-	if g.password != "" {
-		secret = "(set)"
+	addSecret := func(what, value string) {
+		switch env := config.EnvName(what); {
+		case value == "":
+			add(what, "", "default")
+		case os.Getenv(env) != "":
+			add(what, "(set)", env)
+		default:
+			add(what, "(set)", "context "+name)
+		}
 	}
-	add("password", secret, password)
+	addSecret("password", g.password)
+	addSecret("token", g.token)
 	if g.output == "json" {
 		err = p.encode(form)
 	} else {

@@ -90,6 +90,7 @@ func (a *invocation) locks(all []*spec.Locks, bodies [][]byte, sort string) erro
 	for _, page := range all {
 		locks, circles = append(locks, page.Locks...), append(circles, page.Deadlocks...)
 	}
+	a.noteHidden(bodies...)
 	if a.output == "json" {
 		whole, err := merge(bodies, "locks")
 		if err != nil {

@@ -112,8 +112,17 @@ func (o *listing) page(
 		return nil, nil, err
 	}
 	out := &spec.Children{Next: l.Next}
+	unreadable := 0
 	for _, n := range l.Nodes {
-		out.Children = append(out.Children, spec.Child{Name: n.Path, NodeValue: n.NodeValue, Stat: &n.Stat})
+		child := spec.Child{Name: n.Path, NodeValue: n.NodeValue, Stat: &n.Stat}
+		if n.Unreadable {
+			child.Stat = nil
+			unreadable++
+		}
+		out.Children = append(out.Children, child)
+	}
+	if unreadable > 0 {
+		a.note("no permission to read %d of the nodes: their data and the nodes below them are left out", unreadable)
 	}
 	return out, answer, nil
 }
@@ -238,8 +247,11 @@ func (b *branch) draw(out *printer, indent string) {
 }
 
 func describe(n *spec.Child, values bool) string {
+	if n.Stat == nil {
+		return "  (unreadable)"
+	}
 	var b strings.Builder
-	if s := n.Stat; s != nil && s.Kind != op.Persistent {
+	if s := n.Stat; s.Kind != op.Persistent {
 		b.WriteString("  (" + s.Kind.String())
 		if s.EphemeralOwner != nil {
 			b.WriteString(" " + s.EphemeralOwner.String())

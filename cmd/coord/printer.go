@@ -12,6 +12,8 @@ import (
 	"text/tabwriter"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/coord-kv/coord/api/spec"
 )
 
 // printer writes the data of a command to standard output.
@@ -167,6 +169,9 @@ func merge(pages [][]byte, name string) (map[string]json.RawMessage, error) {
 		}
 	}
 	delete(whole, "next")
+	if n := hidden(pages); n > 0 {
+		whole["hidden"] = fmt.Append(nil, n)
+	}
 	list, err := json.Marshal(all)
 	if err != nil {
 		return nil, err
@@ -175,6 +180,23 @@ func merge(pages [][]byte, name string) (map[string]json.RawMessage, error) {
 		whole[name] = list
 	}
 	return whole, nil
+}
+
+// hidden returns how many entries the pages of a list leave out, because the caller may not read them.
+func hidden(pages [][]byte) (n int) {
+	for _, page := range pages {
+		var o spec.Omitted
+		json.Unmarshal(page, &o) // the client has decoded the page before
+		n += o.Hidden
+	}
+	return n
+}
+
+// noteHidden tells the user that a list isn't complete.
+func (g *globals) noteHidden(pages ...[]byte) {
+	if n := hidden(pages); n > 0 {
+		g.note("%d more not shown: no permission to read", n)
+	}
 }
 
 // ask asks the user for confirmation. Without a terminal it returns true, because nobody can answer.

@@ -267,6 +267,7 @@ func (a *invocation) listing(
 			break
 		}
 	}
+	a.noteHidden(bodies...)
 	switch a.output {
 	case "json":
 		form, err := merge(bodies, name)

@@ -41,6 +41,7 @@ func listServices(g *globals) *cobra.Command {
 			if err != nil {
 				return failed(err, "list the services")
 			}
+			a.noteHidden(answer.Body)
 			if a.output == "json" {
 				a.out.json(answer.Body)
 				return nil

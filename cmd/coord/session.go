@@ -228,6 +228,7 @@ func (f *sessionCommands) list() *cobra.Command {
 			if err != nil {
 				return failed(err, "list the %ss", f.noun)
 			}
+			a.noteHidden(bodies...)
 			if a.output == "json" {
 				form, err := merge(bodies, f.noun+"s")
 				if err != nil {

@@ -39,7 +39,7 @@ func (t *clientTLS) prepare(g *globals) (err error) {
 	if t.config, err = t.files.Config(); err != nil {
 		return tlsFilesError(exitUsage, err)
 	}
-	if !g.flags.Changed("endpoints") && slices.Equal(g.endpoints, []string{endpoint.Default.String()}) {
+	if g.hasDefaultEndpoint() {
 		g.endpoints = []string{localMember(os.Getenv("COORD_LISTEN"))}
 	}
 	for i, text := range g.endpoints {
@@ -74,6 +74,10 @@ func tlsFilesError(code int, err error) error {
 // client reports the failures of all endpoints as one text.
 func unreachableHint(reason string) string {
 	switch {
+	case strings.Contains(reason, "unauthenticated"):
+		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate"
+	case strings.Contains(reason, "unix"):
+		return "is the member running, and is this its data directory? Only its user and root can use the socket"
 	case strings.Contains(reason, "signed by unknown authority"), strings.Contains(reason, "expects https"):
 		return "name the cluster's CA with --cacert, --tls-dir or COORD_TLS_DIR, and use https:// in --endpoints"
 	case strings.Contains(reason, "HTTP response to HTTPS client"):

@@ -5,7 +5,8 @@
 // says how it is run:
 //
 //	```sh                      as a script; if a command fails, so does the test
-//	```console                 each line after "$ " is a command, and must print the lines that follow; "…" matches any text
+//	```console                 each line after "$ " is a command, and must print the lines that follow; "…" matches any text;
+//	                           an export applies to the rest of the page
 //	```sh terminals            each command in the background, until the end of the page; these are the members of a cluster,
 //	                           which replaces the first member, and the test waits until all are ready
 //	```sh no-run: REASON       not run, for this reason

@@ -3,6 +3,7 @@ package doctest
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	_ "embed"
 	"fmt"
 	"net"
@@ -100,6 +101,8 @@ func blocks(text string) (all []block) {
 
 // page is a page while its blocks are run.
 type page struct {
+	exports string // the export commands of console blocks so far
+
 	t          *testing.T
 	dir, notes string
 	ports      map[string]int // maps ports of the page to those that are used
@@ -148,6 +151,9 @@ func (p *page) console(b block) {
 		}
 		want = strings.TrimRight(want, "\n")
 		out, err := p.shell(command+"\n", 1+strings.Count(want, "\n"))
+		if strings.HasPrefix(command, "export ") {
+			p.exports += command + "\n"
+		}
 		refused := announced(command)
 		if m := regexp.MustCompile(`^HTTP/1.1 ([45]..)|"status":([45]..)`).FindStringSubmatch(want); m != nil {
 			refused = []string{m[1] + m[2]}
@@ -187,7 +193,7 @@ func (p *page) shell(script string, lines int) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", preamble+p.move(script))
+	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", preamble+p.move(p.exports+script))
 	p.prepare(cmd)
 	cmd.Env = append(cmd.Env, "DOC="+p.notes, fmt.Sprint("LINES_SHOWN=", max(lines, 1)))
 	var out bytes.Buffer
@@ -298,13 +304,17 @@ func (p *page) terminals(b block) {
 			}
 		})
 		if m := regexp.MustCompile(`--listen \S*:(7[0-9]{3})`).FindStringSubmatch(line); m != nil {
-			ready = append(ready, m[1])
+			scheme := map[bool]string{false: "http", true: "https"}[strings.Contains(line, "--tls-dir")]
+			ready = append(ready, fmt.Sprintf("%s://127.0.0.1:%d/readyz", scheme, p.port(m[1])))
 		}
 	}
-	for _, shown := range ready {
-		p.await(fmt.Sprintf("http://127.0.0.1:%d/readyz", p.port(shown)))
+	for _, url := range ready {
+		p.await(url)
 	}
 }
+
+// prober accepts the certificates that a page has created, as the probes of Kubernetes do.
+var prober = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 
 // await waits until the URL answers with status 200.
 func (p *page) await(url string) {
@@ -312,7 +322,7 @@ func (p *page) await(url string) {
 	defer cancel()
 	for {
 		req, _ := http.NewRequestWithContext(ctx, "GET", url, nil)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := prober.Do(req)
 		if err == nil {
 			resp.Body.Close()
 			if resp.StatusCode == 200 {

@@ -18,13 +18,22 @@ const DefaultPort = 7070
 type Endpoint struct {
 	Secure     bool // HTTPS
 	Host, Port string
+	Socket     string // path of a Unix socket, to connect to instead of Host and Port
 }
 
 // Default is the endpoint of a member on this machine.
 var Default = Endpoint{Host: "127.0.0.1", Port: strconv.Itoa(DefaultPort)}
 
-// String returns the URL.
-func (e Endpoint) String() string { return scheme(e.Secure) + e.Authority() }
+// String returns the form that Parse reads.
+func (e Endpoint) String() string {
+	if e.Socket != "" {
+		return "unix:" + e.Socket
+	}
+	return e.URL()
+}
+
+// URL returns what the URLs of requests begin with.
+func (e Endpoint) URL() string { return scheme(e.Secure) + e.Authority() }
 
 func scheme(secure bool) string {
 	if secure {
@@ -36,9 +45,12 @@ func scheme(secure bool) string {
 // Authority returns host:port, which requests name as their host.
 func (e Endpoint) Authority() string { return net.JoinHostPort(e.Host, e.Port) }
 
-// Parse reads "host", "host:port" or "http[s]://host[:port]". Without a scheme, secure says whether it is HTTPS.
+// Parse reads "host", "host:port", "http[s]://host[:port]" or "unix:PATH". Without a scheme, secure says whether it is HTTPS.
 func Parse(s string, secure bool) (Endpoint, error) {
 	s = strings.TrimSpace(s)
+	if path, ok := strings.CutPrefix(s, "unix:"); ok && strings.Trim(path, "0123456789") != "" { // unix:7070 is a host
+		return Endpoint{Host: Default.Host, Port: Default.Port, Socket: strings.TrimPrefix(path, "//")}, nil
+	}
 	text := s
 	if !strings.Contains(s, "://") {
 		text = scheme(secure) + s

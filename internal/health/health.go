@@ -192,6 +192,10 @@ func (r *Report) judge(reports []*Report) {
 	switch {
 	case len(reports) == 0:
 		r.Status, r.Voters, r.Needed = Unclear, 0, 0
+		if slices.ContainsFunc(r.Silent, func(s Silent) bool { return strings.HasPrefix(s.Reason, "unauthenticated") }) {
+			r.say("the cluster shows its status only to callers with a valid token or certificate")
+			break
+		}
 		r.say("no endpoint answers: the service is down, or not at these addresses")
 	case differ(reports):
 		r.Status = Unclear
