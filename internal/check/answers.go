@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -58,11 +59,15 @@ func answers(h *History) (byTag map[op.Tag][]*Decision, first map[onceID]*Decisi
 	return byTag, first
 }
 
+func inLiveSession(d *Decision) bool {
+	return d.Result.Err == nil || d.Result.Err.Code != op.SessionExpired
+}
+
 func answered(c *Call, a Attempt, byTag map[op.Tag][]*Decision, first map[onceID]*Decision) error {
 	decided := byTag[a.Tag]
 	refused := a.Result.Err != nil && a.Result.Err.Outcome == op.Refused
-	if id, _ := idOf(c.Request); len(decided) == 0 && !refused && first[id] != nil {
-		decided = []*Decision{first[id]}
+	if id, _ := idOf(c.Request); !refused && first[id] != nil && !slices.ContainsFunc(decided, inLiveSession) {
+		decided = append(slices.Clip(decided), first[id]) // the member may have taken the answer from a snapshot
 	}
 	if len(decided) == 0 && !refused {
 		return fmt.Errorf("%v was answered with zxid %d, but is not in the log", c, a.Result.Zxid)
