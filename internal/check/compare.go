@@ -23,7 +23,7 @@ func differ(got, want *op.Result) string {
 		return fmt.Sprintf("path %q, not %q", got.Path, want.Path)
 	case !sameData(got.Data, want.Data):
 		return fmt.Sprintf("data %q, not %q", got.Data, want.Data)
-	case got.Count != want.Count || got.Else != want.Else || got.More != want.More:
+	case got.Count != want.Count || got.Else != want.Else || got.More != want.More && want.ACL == nil: // with an ACL, More depends on the state version, which has no zxid
 		return fmt.Sprintf("count %d, else %t, more %t; not %d, %t, %t", got.Count, got.Else, got.More, want.Count, want.Else, want.More)
 	}
 	for _, part := range [][2]any{{got.Stat, want.Stat}, {got.Rank, want.Rank}, {got.Session, want.Session}} {

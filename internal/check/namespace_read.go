@@ -2,7 +2,6 @@ package check
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -54,11 +53,8 @@ func (n *Namespace) acl(path string) op.Result {
 	if n.missing(path) {
 		return no(op.NoNode)
 	}
-	return op.Result{ACL: op.OpenACL, Stat: n.stat(path), More: n.level >= 2 && recipeNode.MatchString(path)}
+	return op.Result{ACL: op.OpenACL, Stat: n.stat(path)}
 }
-
-// recipeNode matches the nodes whose ACL also covers the nodes below them.
-var recipeNode = regexp.MustCompile(`^/(locks|elections|fences|queues|barriers|double-barriers|latches|counters|groups|once|services|config)/[^/]+$`)
 
 func (n *Namespace) check(x *op.Check) op.Result {
 	at, ok := n.nodes[x.Path]
