@@ -13,7 +13,8 @@ import (
 // Each system reports in its own way whether a member is the leader. Clients connect to the leader of each system.
 
 func (s *service) leads() bool {
-	resp, err := http.Get("http://" + s.addr + "/readyz?leader")
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: s.tls, DisableKeepAlives: true}}
+	resp, err := client.Get(s.scheme("http") + s.addr + "/readyz?leader")
 	if err != nil {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -16,9 +17,13 @@ import (
 )
 
 // service is coord, with a client that sends frames directly.
-type service struct{ addr string }
+type service struct {
+	variant, addr string
+	tls           *tls.Config // nil without TLS
+	socket, token string      // empty without rules
+}
 
-func (s *service) name() string { return "coord" }
+func (s *service) name() string { return s.variant }
 
 type coordConn struct {
 	ws      *websocket.Conn
@@ -41,8 +46,9 @@ func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
 	net := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/1000))}}
 	d := websocket.Dialer{
 		Subprotocols: []string{"coord.v1.bin"}, ReadBufferSize: 4096, WriteBufferSize: 4096, NetDialContext: net.DialContext,
+		TLSClientConfig: s.tls,
 	}
-	ws, _, err := d.DialContext(context.Background(), "ws://"+s.addr+"/v1/ws", nil)
+	ws, _, err := d.DialContext(context.Background(), s.scheme("ws")+s.addr+"/v1/ws", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +56,7 @@ func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
 	rand.Read(secret)
 	c := &coordConn{ws: ws, value: make([]byte, 100), self: i}
 	c.id++
-	c.put(&frame.Hello{ID: c.id, Client: "bench", Open: &frame.Open{Secret: secret, TTL: ttl}})
+	c.put(&frame.Hello{ID: c.id, Client: "bench", Credentials: s.token, Open: &frame.Open{Secret: secret, TTL: ttl}})
 	if err := c.flush(); err != nil {
 		return nil, err
 	}
@@ -202,6 +208,9 @@ func (c *coordConn) lock() error {
 }
 
 func (s *service) prepare(n int) error {
+	if err := s.setRules(); err != nil {
+		return err
+	}
 	c, err := s.connect(0, 10*time.Second)
 	if err != nil {
 		return err

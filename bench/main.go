@@ -57,8 +57,9 @@ type options struct {
 func main() {
 	o := options{}
 	coord := flag.String("coord", "coord", "the coord binary")
+	old := flag.String("old", "", "another coord binary, for the system coord-old")
 	etcdBinary := flag.String("etcd", "etcd", "the etcd binary")
-	flag.StringVar(&o.systems, "systems", "coord,"+peers, "which systems; the first is compared with the others")
+	flag.StringVar(&o.systems, "systems", "coord,"+peers, "which systems, also coord-old, coord-tls and coord-rules; the first is compared with the others")
 	flag.StringVar(&o.only, "only", "", "what to measure: goals (P3) or parts of names (read), with commas between them; everything if empty")
 	list := flag.Bool("list", false, "say what there is to measure, and measure nothing")
 	flag.DurationVar(&o.took, "time", 3*time.Second, "of each measurement")
@@ -68,7 +69,7 @@ func main() {
 	childOf := flag.String("child", "", "be a server to compare with: echo or net/http; used by this program itself")
 	listen := flag.String("listen", "", "where that listens")
 	flag.Parse()
-	o.binaries = map[string]string{"coord": *coord, "etcd": *etcdBinary}
+	o.binaries = map[string]string{"coord": *coord, "coord-tls": *coord, "coord-rules": *coord, "coord-old": *old, "etcd": *etcdBinary}
 	var err error
 	switch {
 	case *childOf != "":
@@ -77,7 +78,7 @@ func main() {
 		for _, w := range workloads {
 			fmt.Printf("%s\t%s\n", w.goal, w.id)
 		}
-		fmt.Printf("%s\tidle sessions and leases\n", sessionsGoal)
+		fmt.Printf("%s\tidle sessions and leases\n\t%s\n", sessionsGoal, greedyID)
 	default:
 		err = run(o)
 	}
@@ -107,7 +108,7 @@ func run(o options) error {
 		}
 	}
 	sessions := o.wants(sessionsGoal, "idle sessions and leases")
-	if len(wanted) == 0 && !sessions {
+	if len(wanted) == 0 && !sessions && !o.wants("", greedyID) {
 		return fmt.Errorf("there is no workload %q; see -list", o.only)
 	}
 	dir, err := os.MkdirTemp(".", "bench-data")
@@ -127,6 +128,11 @@ func run(o options) error {
 			return err
 		}
 	}
+	if o.wants("", greedyID) {
+		if err := o.greedy(dir); err != nil {
+			return err
+		}
+	}
 	if sessions {
 		return o.idleSessions(dir)
 	}
@@ -140,7 +146,7 @@ func (o *options) compareAll(wanted []workload, dir string, members int) error {
 	for _, w := range wanted {
 		var servers []*server
 		for name := range strings.SplitSeq(o.systems+",echo,net/http", ",") {
-			if name != "coord" && !slices.Contains(strings.Split(w.systems, ","), name) {
+			if !strings.HasPrefix(name, "coord") && !slices.Contains(strings.Split(w.systems, ","), name) {
 				continue
 			}
 			if running[name] == nil {
@@ -209,7 +215,7 @@ func show(t *table, w workload, name string, all []sample, first *sample) *sampl
 		first = m
 	case m.ops == 0 || first.ops == 0:
 	default:
-		ratio = fmt.Sprintf("%.1f x as many", first.rate()/m.rate())
+		ratio = fmt.Sprintf("%.2f x as many", first.rate()/m.rate())
 		if w.byTime() {
 			ratio = fmt.Sprintf("%.2f x the time", float64(first.quantile(.5))/float64(m.quantile(.5)))
 		}

@@ -111,9 +111,19 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 	data := filepath.Join(dir, "data")
 	addr, peer := loopback(all[i].client), loopback(all[i].peer)
 	switch name {
-	case "coord":
-		return &service{addr}, exec.Command(binary, "serve", "--name", memberName(i), "--data-dir", data, "--listen", addr, "--peer-listen", peer,
-			"--cluster", memberList(all, ""), "--log-level", "warn"), nil
+	case "coord", "coord-old", "coord-tls", "coord-rules":
+		s := &service{variant: name, addr: addr}
+		cmd := exec.Command(binary, "serve", "--name", memberName(i), "--data-dir", data, "--listen", addr, "--peer-listen", peer,
+			"--cluster", memberList(all, ""), "--log-level", "warn")
+		switch name {
+		case "coord-rules":
+			s.socket = filepath.Join(data, "admin.sock")
+		case "coord-tls":
+			options, err := s.useTLS(binary, dir, memberName(i))
+			cmd.Args = append(cmd.Args, options...)
+			return s, cmd, err
+		}
+		return s, cmd, nil
 	case "zookeeper":
 		cmd, err := zookeeperCommand(dir, all, i)
 		return &zookeeper{addr}, cmd, err
@@ -129,7 +139,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		}
 		return &null{addr}, cmd, nil
 	}
-	return nil, nil, fmt.Errorf("unknown system %q; use coord, zookeeper or etcd", name)
+	return nil, nil, fmt.Errorf("unknown system %q; use coord, coord-old, coord-tls, coord-rules, zookeeper or etcd", name)
 }
 
 func memberName(i int) string { return fmt.Sprintf("n%d", i+1) }

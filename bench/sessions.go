@@ -138,13 +138,13 @@ type httpLease struct {
 }
 
 func (l *httpLease) ping() error {
-	fmt.Fprintf(l.out, "PUT /v1/leases/%s/keepalive HTTP/1.1\r\nHost: localhost\r\nCoord-Session-Secret: %s\r\nContent-Length: 0\r\n\r\n", l.ID, l.Secret)
+	fmt.Fprintf(l.out, "PUT /v1/leases/%s/keepalive HTTP/1.1\r\n%s\r\nCoord-Session-Secret: %s\r\nContent-Length: 0\r\n\r\n", l.ID, l.headers, l.Secret)
 	return l.flush()
 }
 
 func (l *httpLease) open() error {
 	body := fmt.Sprintf(`{"ttl":"%v"}`, sessionTimeout)
-	fmt.Fprintf(l.out, "POST /v1/leases HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	fmt.Fprintf(l.out, "POST /v1/leases HTTP/1.1\r\n%s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", l.headers, len(body), body)
 	if err := l.flush(); err != nil {
 		return err
 	}

@@ -71,10 +71,11 @@ func serveNull(ln net.Listener) error {
 
 // webConn is a kept-alive connection. It writes requests itself, which takes less CPU time than net/http's client.
 type webConn struct {
-	w   web
-	nc  net.Conn
-	in  *bufio.Reader
-	out *bufio.Writer
+	w       web
+	nc      net.Conn
+	in      *bufio.Reader
+	out     *bufio.Writer
+	headers string // of every request
 }
 
 func dialWeb(w web) (conn, error) {
@@ -82,12 +83,18 @@ func dialWeb(w web) (conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &webConn{w, nc, bufio.NewReaderSize(nc, 4096), bufio.NewWriterSize(nc, 4096)}, nil
+	headers := "Host: localhost"
+	if s, ok := w.(*service); ok {
+		if nc = s.secure(nc); s.token != "" {
+			headers += "\r\nAuthorization: Bearer " + s.token
+		}
+	}
+	return &webConn{w, nc, bufio.NewReaderSize(nc, 4096), bufio.NewWriterSize(nc, 4096), headers}, nil
 }
 
 func (c *webConn) send(o operation, i int) error {
 	method, target, body := c.w.webRequest(o, i)
-	_, err := fmt.Fprintf(c.out, "%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", method, target, len(body), body)
+	_, err := fmt.Fprintf(c.out, "%s %s HTTP/1.1\r\n%s\r\nContent-Length: %d\r\n\r\n%s", method, target, c.headers, len(body), body)
 	return err
 }
 
