@@ -397,7 +397,7 @@ func (s *configRunner) oversee(
 			}
 		}
 		if err != nil {
-			if why := fmt.Sprintf("can't apply version %d of %s, so version %d stays in use: %v%s",
+			if why := fmt.Sprintf("version %d of %s can't be used, so version %d stays in use: %v%s",
 				newest.Version, s.app, x.Version, err, retry); why != failure {
 				s.a.note("%s", why)
 				failure = why

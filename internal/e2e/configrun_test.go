@@ -107,9 +107,9 @@ trap 'cat "$0"' HUP; trap 'exit 6' USR1; cat "$0"; while :; do sleep 0.05; done`
 	}
 	expect("max=1")
 	c.configured(`{"limt":"2"}`)
-	expect("can't apply version 2 of shop, so version 1 stays in use", `there is no key "limit"`)
+	expect("version 2 of shop can't be used, so version 1 stays in use", `there is no key "limit"`)
 	c.configured(`{"a.b":"1","a-b":"2","limit":"3"}`)
-	expect("can't apply version 3 of shop, so version 1 stays in use", `"a-b" and "a.b" both become the environment variable A_B`)
+	expect("version 3 of shop can't be used, so version 1 stays in use", `"a-b" and "a.b" both become the environment variable A_B`)
 	if code, text, _ := c.members[0].do(t.Context(), "DELETE", "/v1/nodes/config/shop?recursive", "", nil); code != 200 {
 		t.Fatal(code, text)
 	}
@@ -146,7 +146,7 @@ trap 'cat "$0"/?/x.conf' HUP; trap 'exit 6' USR1; cat "$0"/?/x.conf; while :; do
 	expect("max=1")
 	os.Rename(at("b"), at("away"))
 	c.configured(`{"limit":"2"}`)
-	expect("can't apply version 2 of shop, so version 1 stays in use: couldn't write " + at("b/x.conf") + ": no such file or directory; trying again")
+	expect("version 2 of shop can't be used, so version 1 stays in use: couldn't write " + at("b/x.conf") + ": no such file or directory; trying again")
 	if text, _ := os.ReadFile(at("a/x.conf")); string(text) != "max=1\n" {
 		t.Errorf("the other file has %q", text)
 	}
