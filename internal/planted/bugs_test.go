@@ -34,7 +34,7 @@ var bugs = []bug{
 	}, ""},
 	{"driver-no-sync", "the loop that drives the core never asks the disk to sync", []edit{
 		{"internal/replica/replica.go", `w.Entries, w.Sync)`, `w.Entries, false)`},
-	}, "internal/replica"},
+	}, "internal/replica/..."},
 	{"log-dropped-early", "a log file is deleted although the checkpoint lacks its last entry", []edit{
 		{"internal/storage/log.go", `w.files[n].max <= index`, `w.files[n].max-1 <= index`},
 	}, "internal/storage"},
@@ -48,7 +48,7 @@ var bugs = []bug{
 
 	// Raft and its log.
 	{"ack-early", "a follower acknowledges entries before its log is synced", []edit{
-		{"internal/replica/frames.go", `case raftpb.MsgApp:`, `case raftpb.MsgApp, raftpb.MsgAppResp:`},
+		{"internal/replica/core/frames.go", `case raftpb.MsgApp:`, `case raftpb.MsgApp, raftpb.MsgAppResp:`},
 	}, ""},
 	{"driver-ack-early", "the loop that drives the core answers other members before it writes the log", []edit{
 		{"internal/replica/replica.go", `if w.HardState != nil || len(w.Entries) > 0 {`, `for _, m := range w.Messages {
@@ -58,59 +58,59 @@ var bugs = []bug{
 			if w.HardState != nil || len(w.Entries) > 0 {`},
 	}, ""},
 	{"vote-not-synced", "a vote without entries is sent before it is synced", []edit{
-		{"internal/replica/core.go", `c.ready.MustSync`, `c.ready.MustSync && len(c.ready.Entries) > 0`},
-	}, "internal/replica"},
+		{"internal/replica/core/core.go", `c.ready.MustSync`, `c.ready.MustSync && len(c.ready.Entries) > 0`},
+	}, "internal/replica/..."},
 	{"torn-votes", "a member with a truncated log votes like any other", []edit{
-		{"internal/replica/truncatedlog.go", `func (t *truncatedLog) permits(id uint64, end logEnd) bool {`, `func (t *truncatedLog) permits(id uint64, end logEnd) bool {
+		{"internal/replica/core/truncatedlog.go", `func (t *truncatedLog) permits(id uint64, end logEnd) bool {`, `func (t *truncatedLog) permits(id uint64, end logEnd) bool {
 			if true { return true }`},
-	}, "internal/replica"},
+	}, "internal/replica/..."},
 	{"no-check-quorum", "a leader without a quorum doesn't step down", []edit{
-		{"internal/replica/core.go", `CheckQuorum: true`, `CheckQuorum: false`},
-	}, "internal/replica"},
+		{"internal/replica/core/core.go", `CheckQuorum: true`, `CheckQuorum: false`},
+	}, "internal/replica/..."},
 	{"no-prevote", "a returning member deposes a healthy leader", []edit{
-		{"internal/replica/core.go", `PreVote: true`, `PreVote: false`},
-	}, "internal/replica"},
+		{"internal/replica/core/core.go", `PreVote: true`, `PreVote: false`},
+	}, "internal/replica/..."},
 	{"digest-blind", "members never compare their states", []edit{
-		{"internal/replica/digests.go", `if !ok || !slices.Contains(d.c.conf`, `if true || !ok || !slices.Contains(d.c.conf`},
+		{"internal/replica/core/digests.go", `if !ok || !slices.Contains(d.c.conf`, `if true || !ok || !slices.Contains(d.c.conf`},
 	}, ""},
 	{"checkpoint-short", "a checkpoint has the state from before the last turn", []edit{
-		{"internal/replica/checkpoints.go", `View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),`,
+		{"internal/replica/core/checkpoints.go", `View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),`,
 			`View: q.c.pub.View, Zxid: q.c.pub.View.Zxid(), Digest: q.c.pub.View.Digest(),`},
 	}, ""},
 
 	// Requests.
 	{"resend-plain-snapshot", "a plain write is sent again although a snapshot has replaced its answer", []edit{
-		{"internal/replica/requests.go", `case k.resendable():`, `case true:`},
+		{"internal/replica/core/requests.go", `case k.resendable():`, `case true:`},
 	}, ""},
 	{"abandon-refused", "a write that was sent and then given up is reported as refused instead of unknown", []edit{
-		{"internal/replica/requests.go", `case k.state.CompareAndSwap(callSent, callGivenUp):`, `case k.state.CompareAndSwap(callSent, callGivenUp):
+		{"internal/replica/core/requests.go", `case k.state.CompareAndSwap(callSent, callGivenUp):`, `case k.state.CompareAndSwap(callSent, callGivenUp):
 			return true`},
-	}, "internal/replica"},
+	}, "internal/replica/..."},
 	{"doubt-forgotten", "a keyed write that a snapshot may already contain is reported as refused when it is given up", []edit{
-		{"internal/replica/requests.go", `return !k.maybeApplied.Load()`, `return true`},
-	}, "internal/replica"},
+		{"internal/replica/core/requests.go", `return !k.maybeApplied.Load()`, `return true`},
+	}, "internal/replica/..."},
 	{"given-up-resent", "a write is sent again after its client was told that the outcome is unknown", []edit{
-		{"internal/replica/requests.go", `case k.state.CompareAndSwap(callSent, callQueued):`, `case k.state.CompareAndSwap(callSent, callQueued), k.state.CompareAndSwap(callGivenUp, callQueued):`},
-	}, "internal/replica"},
+		{"internal/replica/core/requests.go", `case k.state.CompareAndSwap(callSent, callQueued):`, `case k.state.CompareAndSwap(callSent, callQueued), k.state.CompareAndSwap(callGivenUp, callQueued):`},
+	}, "internal/replica/..."},
 	{"order-unsend", "requests that a member sends again aren't put back in order", []edit{
-		{"internal/replica/requests.go", `return cmp.Compare(a.id, b.id)`, `return 0 * cmp.Compare(a.id, b.id)`},
-	}, "internal/replica"},
+		{"internal/replica/core/requests.go", `return cmp.Compare(a.id, b.id)`, `return 0 * cmp.Compare(a.id, b.id)`},
+	}, "internal/replica/..."},
 	{"order-forwarded", "a leader processes the requests of one forwarded frame in reverse", []edit{
-		{"internal/replica/forward.go", `f.heads[from] = number`, `f.heads[from] = number
+		{"internal/replica/core/forward.go", `f.heads[from] = number`, `f.heads[from] = number
 			slices.Reverse(items)`},
-	}, "internal/replica"},
+	}, "internal/replica/..."},
 	{"old-term-forward", "a leader accepts requests that were addressed to it in an earlier term", []edit{
-		{"internal/replica/forward.go", `case !c.isLeader() || term != c.term:`, `case !c.isLeader() || term > c.term:`},
-	}, "internal/replica"},
+		{"internal/replica/core/forward.go", `case !c.isLeader() || term != c.term:`, `case !c.isLeader() || term > c.term:`},
+	}, "internal/replica/..."},
 	{"answers-swapped", "two plain sets in one batch get each other's answers on the member that sent them", []edit{
-		{"internal/replica/apply.go", `c.requests.answer(r.Tag.Call, &done.Results[i])`, `j := i
+		{"internal/replica/core/apply.go", `c.requests.answer(r.Tag.Call, &done.Results[i])`, `j := i
 			if o := i ^ 1; o < len(batch.Requests) && r.Seq+batch.Requests[o].Seq == 0 && r.Op.Verb() == op.VerbSet && batch.Requests[o].Op.Verb() == op.VerbSet {
 				j = o
 			}
 			c.requests.answer(r.Tag.Call, &done.Results[j])`},
 	}, ""},
 	{"boot-ignored", "the answer to a request from before a member's restart goes to a new call", []edit{
-		{"internal/replica/apply.go", ` && tag.Boot == c.cfg.Boot`, ``},
+		{"internal/replica/core/apply.go", ` && tag.Boot == c.cfg.Boot`, ``},
 	}, ""},
 	{"client-resend", "the Go client sends a plain write again after its connection broke", []edit{
 		{"coord/pipeline.go", `case c.read != nil || c.key != "":`, `case true:`},
@@ -118,22 +118,22 @@ var bugs = []bug{
 
 	// Reads.
 	{"read-lease", "a linearizable read is served without a round if the last round is at most 20 ms old", []edit{
-		{"internal/replica/reads.go", `		fresh = false`, `		fresh = fresh && info.Staleness >= 0 && info.Staleness <= 20*time.Millisecond`},
+		{"internal/replica/core/reads.go", `		fresh = false`, `		fresh = fresh && info.Staleness >= 0 && info.Staleness <= 20*time.Millisecond`},
 	}, ""},
 	{"read-joins-round", "a linearizable read joins a round that began before the read", []edit{
-		{"internal/replica/reads.go", `told := freshness{rs.Index, r.start}`, `told := freshness{rs.Index, r.start}
+		{"internal/replica/core/reads.go", `told := freshness{rs.Index, r.start}`, `told := freshness{rs.Index, r.start}
 			r.reads, q.waiting = append(r.reads, q.waiting...), nil`},
 	}, ""},
 	{"read-same-ctx", "a retried round has the same number", []edit{
-		{"internal/replica/reads.go", `q.next++`, ``},
+		{"internal/replica/core/reads.go", `q.next++`, ``},
 	}, ""},
 	{"read-new-leader", "a new leader serves linearizable reads before it has applied an entry of its term", []edit{
-		{"internal/replica/reads.go", `q.c.isLeader() && !q.c.leading || `, ``},
+		{"internal/replica/core/reads.go", `q.c.isLeader() && !q.c.leading || `, ``},
 	}, ""},
 	{"min-zxid-early", "a read with a minimum zxid is answered one zxid too early", []edit{
-		{"internal/replica/reads.go", `o.MinZxid <= info.Zxid`, `o.MinZxid <= info.Zxid+1`},
-		{"internal/replica/reads.go", `min > v.Zxid()`, `min > v.Zxid()+1`},
-	}, "internal/replica"},
+		{"internal/replica/core/reads.go", `o.MinZxid <= info.Zxid`, `o.MinZxid <= info.Zxid+1`},
+		{"internal/replica/core/reads.go", `min > v.Zxid()`, `min > v.Zxid()+1`},
+	}, "internal/replica/..."},
 
 	// Sessions.
 	{"epoch-forgotten", "a numbered request from an older attachment of the session is accepted", []edit{
@@ -157,14 +157,14 @@ var bugs = []bug{
 			t.place(e)`},
 	}, ""},
 	{"expiry-no-round", "a leader also expires sessions that became due after the start of the round that confirms it", []edit{
-		{"internal/replica/keepalives.go", `l.tracker.Due(r.began, expiryBatch)`, `l.tracker.Due(l.tracker.Now(), expiryBatch)`},
-	}, "internal/replica"},
+		{"internal/replica/core/keepalives.go", `l.tracker.Due(r.began, expiryBatch)`, `l.tracker.Due(l.tracker.Now(), expiryBatch)`},
+	}, "internal/replica/..."},
 	{"alive-no-round", "a leader confirms a keep-alive without a round", []edit{
-		{"internal/replica/keepalives.go", `l.pendingRound.confirms = append(l.pendingRound.confirms, c)`, `l.endRound(&keepaliveRound{confirms: []confirm{c}})`},
-	}, "internal/replica"},
+		{"internal/replica/core/keepalives.go", `l.pendingRound.confirms = append(l.pendingRound.confirms, c)`, `l.endRound(&keepaliveRound{confirms: []confirm{c}})`},
+	}, "internal/replica/..."},
 	{"deadline-not-removed", "a leader confirms a keep-alive before the log has removed the recorded deadline of the session", []edit{
-		{"internal/replica/deadlines.go", `return recorded`, `return false`},
-	}, "internal/replica"},
+		{"internal/replica/core/deadlines.go", `return recorded`, `return false`},
+	}, "internal/replica/..."},
 	{"deadline-after-attach", "the recorded deadline of a session stays when a client attaches to the session again", []edit{
 		{"fsm/session.go", `a.epoch+1, x.Nonce })
 		m.setDeadline(s, 0)`, `a.epoch+1, x.Nonce })`},
@@ -173,8 +173,8 @@ var bugs = []bug{
 		{"session/tracker.go", `e.heard -= e.deadline - deadline`, ``},
 	}, "session"},
 	{"deadline-old-release", "a leader records deadlines although members of the old release can't decode them", []edit{
-		{"internal/replica/deadlines.go", `deadlineLevel = 2`, `deadlineLevel = 1`},
-	}, "internal/replica"},
+		{"internal/replica/core/deadlines.go", `deadlineLevel = 2`, `deadlineLevel = 1`},
+	}, "internal/replica/..."},
 	{"ephemeral-left", "ephemeral nodes stay when a session is taken over", []edit{
 		{"fsm/session.go", `if len(keep) > 0 && keep[0] == path {`, `if why == TakenOver {
 				break
@@ -245,7 +245,7 @@ var bugs = []bug{
 	}, "fsm"},
 
 	{"age-wall", "the cluster clock, which TTLs and keys depend on, follows the wall clock", []edit{
-		{"internal/replica/requests.go", `func (q *requests) sinceBatch() uint64 { return q.c.now.Mono - q.lastBatch }`, `
+		{"internal/replica/core/requests.go", `func (q *requests) sinceBatch() uint64 { return q.c.now.Mono - q.lastBatch }`, `
 			var lastWall = map[*requests]op.Time{}
 
 			func (q *requests) sinceBatch() uint64 {
@@ -281,11 +281,11 @@ var bugs = []bug{
 
 	// Versions of the state, and settings for all clients.
 	{"raised-early", "the state gets the version of the new release while a member runs the old one", []edit{
-		{"internal/replica/levels.go", `level = min(level, m.Speaks)`, `level = max(level, m.Speaks)`},
-	}, "internal/replica"},
+		{"internal/replica/core/levels.go", `level = min(level, m.Speaks)`, `level = max(level, m.Speaks)`},
+	}, "internal/replica/..."},
 	{"upgrade-older", "an operator can finish an upgrade while a member runs the old release", []edit{
-		{"internal/replica/levels.go", `case len(older) > 0 || c.machine.Level() >= level:`, `case c.machine.Level() >= level:`},
-	}, "internal/replica"},
+		{"internal/replica/core/levels.go", `case len(older) > 0 || c.machine.Level() >= level:`, `case c.machine.Level() >= level:`},
+	}, "internal/replica/..."},
 	{"shares-early", "clients are told apart before all members know how", []edit{
 		{"fsm/shares.go", `return s.level >= 2`, `return s.level >= 1`},
 	}, "fsm"},
@@ -293,6 +293,6 @@ var bugs = []bug{
 		{"fsm/shares.go", `return limit - (total-own)/2`, `return 2*limit - (total - own)`},
 	}, "fsm"},
 	{"memory-own", "a member with less memory than the others is given more data than it can hold", []edit{
-		{"internal/replica/memory.go", `n < m.limit)`, `false)`},
-	}, "internal/replica"},
+		{"internal/replica/core/memory.go", `n < m.limit)`, `false)`},
+	}, "internal/replica/..."},
 }
