@@ -104,6 +104,8 @@ func (m *Machine) write(c *caller, o op.Op, allowed allowance) op.Result {
 	switch x := o.(type) {
 	case *op.OpenSession:
 		return m.open(c, x)
+	case *op.SetMember, *op.RemoveMember, *op.TakeSeat:
+		return m.changeMembers(c, o)
 	case *op.Attach:
 		return m.attach(c, x)
 	case *op.SetTimeout:
@@ -144,6 +146,8 @@ func (m *Machine) internal(o op.Op) op.Result {
 		return m.expire(x)
 	case *op.Reap:
 		return m.reap(x)
+	case *op.InitMembers:
+		return m.initMembers(x)
 	case *op.SetLevel:
 		return m.setLevel(x)
 	case *op.SetDeadlines:

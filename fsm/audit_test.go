@@ -145,6 +145,9 @@ func audit(t *testing.T, m *Machine) {
 		all.add(hash(tagQuota, appendQuota(nil, path, q)))
 		auditExists(t, s, path)
 	}
+	for record := range s.memberRecords() {
+		all.add(hash(tagMembers, record))
+	}
 	for x := range s.access.Accounts() {
 		all.add(hash(tagAccount, x.record()))
 	}

@@ -50,6 +50,7 @@ func rich(t testing.TB) *Machine {
 		{Session: id, Seq: 2, Epoch: 1, Op: &op.Lead{Dir: "/el", Node: "n-0000000000"}, Auth: super},
 		{Session: id, Seq: 3, Epoch: 1, Op: &op.Get{Path: "/"}, Auth: super},
 		{Op: &op.SetLevel{Level: AccessLevel}},
+		{Op: initialMembers(2)},
 		{Op: &op.SetAccount{Name: "ann", Rate: 5}, Auth: super},
 		{Op: &op.SetAccount{Name: "ops"}, Auth: super},
 		{Op: &op.AddToken{Account: "ops", Token: op.Token{Name: "a", Hash: op.Hash{1}}}, Auth: super},

@@ -40,6 +40,7 @@ type state struct {
 	limits  op.Limits
 	lastACL uint64 // the highest number of an ACL
 
+	members  *Membership // nil until the initial members are recorded
 	nodes    tree.Map[string, *node]
 	acls     tree.Map[uint64, acl]
 	quotas   tree.Map[string, op.Quota]
@@ -181,6 +182,7 @@ func (m *Machine) Rebase(floor op.Zxid) {
 	for b, ok := m.keysByAge.Min(); ok; b, ok = m.keysByAge.Min() {
 		m.deleteKey(b)
 	}
+	m.putMembers(nil) // the new history belongs to a new cluster
 	m.zxid, m.floor = floor, floor
 	m.done = Applied{}
 }

@@ -23,6 +23,7 @@ const (
 	tagDeadline
 	tagAccount
 	tagRule
+	tagMembers
 )
 
 // part is a part of the state: how its records are written to a checkpoint and loaded. The hashes of the records are
@@ -47,6 +48,7 @@ var parts = [...]part{
 	{tagDeadline, "deadlines", (*state).deadlineRecords, (*loader).deadline},
 	{tagAccount, "accounts", (*state).accountRecords, (*loader).account},
 	{tagRule, "rules", (*state).ruleRecords, (*loader).rule},
+	{tagMembers, "members", (*state).memberRecords, (*loader).members},
 }
 
 // recordsOf yields the record of each value.

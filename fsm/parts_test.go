@@ -19,6 +19,7 @@ var changes = map[string][]*op.Request{
 	"level":    {{Op: &op.SetLevel{Level: 1}}},
 	"limits":   {{Op: &op.SetLimits{Limits: func() op.Limits { l := op.DefaultLimits(); l.TxnOps++; return l }()}}},
 	"lastACL":  {{Op: &op.Create{Path: "/x", ACL: readWrite}}, {Op: &op.Delete{Path: "/x", If: op.Always}}},
+	"members":  {{Op: &op.SetLevel{Level: 2}}, {Op: initialMembers(3)}},
 	"nodes":    {{Op: &op.Set{Path: "/zookeeper", Data: []byte("x"), If: op.Always}}},
 	"acls":     {{Op: &op.SetACL{Path: "/zookeeper", ACL: readWrite, Version: op.AnyVersion}}},
 	"quotas":   {{Op: &op.SetQuota{Path: "/zookeeper", Quota: op.Quota{HardCount: 5}}}},

@@ -16,6 +16,7 @@ var valueConfig = rapid.MakeConfig{
 		reflect.TypeFor[[]ACL]():         rapid.OneOf(rapid.Just[[]ACL](nil), rapid.SliceOfN(anyACL, 0, 3)).AsAny(),
 		reflect.TypeFor[time.Duration](): anyDuration.AsAny(),
 		reflect.TypeFor[NodeKind]():      rapid.Map(rapid.ByteMax(byte(numNodeKinds)-1), func(b byte) NodeKind { return NodeKind(b) }).AsAny(),
+		reflect.TypeFor[MemberRole]():    rapid.SampledFrom([]MemberRole{NoRole, Learner, Voter}).AsAny(),
 		reflect.TypeFor[Code]():          rapid.Map(rapid.ByteMax(byte(numCodes)-1), func(b byte) Code { return Code(b) }).AsAny(),
 		reflect.TypeFor[Outcome]():       rapid.Map(rapid.ByteMax(byte(Unknown)), func(b byte) Outcome { return Outcome(b) }).AsAny(),
 		reflect.TypeFor[[]Identity]():    orNil(rapid.SliceOfN(rapid.Make[Identity](), 1, 3)).AsAny(),
@@ -115,6 +116,14 @@ func draw(t *rapid.T, x Op) {
 		*x = value[Expire](t)
 	case *Reap:
 		*x = value[Reap](t)
+	case *SetMember:
+		*x = value[SetMember](t)
+	case *RemoveMember:
+		*x = value[RemoveMember](t)
+	case *TakeSeat:
+		*x = value[TakeSeat](t)
+	case *InitMembers:
+		*x = value[InitMembers](t)
 	case *SetLevel:
 		*x = value[SetLevel](t)
 	case *SetDeadlines:

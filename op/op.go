@@ -37,6 +37,10 @@ const (
 	VerbRemoveToken
 	VerbSetRule
 	VerbRemoveRule
+	VerbSetMember
+	VerbRemoveMember
+	VerbTakeSeat
+	VerbInitMembers
 	numVerbs
 )
 
@@ -49,6 +53,7 @@ var verbNames = [numVerbs]string{
 	VerbSetLimits: "set_limits", VerbSetDeadlines: "set_deadlines",
 	VerbSetAccount: "set_account", VerbRemoveAccount: "remove_account", VerbAddToken: "add_token",
 	VerbRemoveToken: "remove_token", VerbSetRule: "set_rule", VerbRemoveRule: "remove_rule",
+	VerbSetMember: "set_member", VerbRemoveMember: "remove_member", VerbTakeSeat: "take_seat", VerbInitMembers: "init_members",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -69,7 +74,9 @@ func Verbs() []Verb {
 }
 
 // Internal reports whether only the leader itself may propose the verb.
-func (v Verb) Internal() bool { return v >= VerbExpire && v <= VerbSetLevel || v == VerbSetDeadlines }
+func (v Verb) Internal() bool {
+	return v >= VerbExpire && v <= VerbSetLevel || v == VerbSetDeadlines || v == VerbInitMembers
+}
 
 // Administrative reports whether the verb changes the cluster itself, not its data. Such verbs need state version 2.
 func (v Verb) Administrative() bool { return v >= VerbSetAccount && v < numVerbs }
@@ -356,6 +363,14 @@ func newOp(v Verb) Op {
 		return new(Expire)
 	case VerbReap:
 		return new(Reap)
+	case VerbSetMember:
+		return new(SetMember)
+	case VerbRemoveMember:
+		return new(RemoveMember)
+	case VerbTakeSeat:
+		return new(TakeSeat)
+	case VerbInitMembers:
+		return new(InitMembers)
 	case VerbSetLevel:
 		return new(SetLevel)
 	case VerbSetLimits:
