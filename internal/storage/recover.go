@@ -325,6 +325,20 @@ func (s *Store) fill(r *Recovered, log *replay) {
 		r.ConfState = c.ConfState
 		r.HardState = hardState(log.state.GetTerm(), log.state.GetVote(), max(log.state.GetCommit(), c.Index))
 	}
+	r.HardState = hardState(r.HardState.GetTerm(), r.HardState.GetVote(), max(r.HardState.GetCommit(), lastChangeButOne(log.entries)))
+}
+
+// lastChangeButOne returns the index of the last configuration change but one, or 0. That change is committed, because
+// a leader applies a change before it proposes the next. But a power failure can keep the entries and lose the commit
+// index. With a configuration that is two changes old, the member could be elected beside another leader.
+func lastChangeButOne(entries []*pb.Entry) uint64 {
+	var previous, last uint64
+	for _, e := range entries {
+		if e.GetType() != pb.EntryNormal {
+			previous, last = last, e.GetIndex()
+		}
+	}
+	return previous
 }
 
 // repair makes the files match the recovered state.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,10 @@ type Options struct {
 	Manifest     ManifestOpener // default: OpenBolt
 	SegmentBytes int64          // size of a log file, at least 1 KiB; default: DefaultSegmentBytes
 	Logger       *slog.Logger   // may be nil
+
+	// RandomBoot makes NextBoot add a random step instead of 1, so that a directory and its copy are unlikely to start
+	// with the same boot number.
+	RandomBoot bool
 
 	// ObserveSync is called with the duration of each sync of the log, and ObserveCommit with that of each commit to
 	// the manifest. Both may be nil. They need Now, a monotonic clock.
@@ -150,15 +155,19 @@ func (s *Store) put(key string, value []byte) error {
 	return s.values.commit(map[string][]byte{key: value}, nil)
 }
 
-// NextBoot returns the number of this start of the member, which is one higher than the previous one. It is durable
+// NextBoot returns the number of this start of the member, which is higher than the previous one. It is durable
 // when the method returns.
 func (s *Store) NextBoot() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.put(bootKey, encodeBoot(s.boot+1)); err != nil {
+	next := s.boot + 1
+	if s.opt.RandomBoot && next < 1<<23 { // replicas use 24 bits, and a crash loop must not use them up
+		next += rand.Uint64N(1 << 10)
+	}
+	if err := s.put(bootKey, encodeBoot(next)); err != nil {
 		return 0, err
 	}
-	s.boot++
+	s.boot = next
 	return s.boot, nil
 }
 
