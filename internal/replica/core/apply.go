@@ -14,15 +14,16 @@ func (c *Core) apply(e *raftpb.Entry) {
 	if c.fatal != nil {
 		return
 	}
-	if e.GetType() != raftpb.EntryNormal {
-		c.fail("entry %d changes the members of the cluster, which this release doesn't support; start a newer one", e.GetIndex())
-		return
-	}
 	if e.GetIndex() != c.committed+1 {
 		panic("replica: an entry was applied out of order")
 	}
+	if isChange(e) {
+		if c.commitChange(e); c.fatal != nil {
+			return
+		}
+	}
 	c.committed = e.GetIndex()
-	if c.isLeader() && e.GetTerm() == c.term && len(e.GetData()) > 0 {
+	if c.isLeader() && e.GetTerm() == c.term && isBatch(e) {
 		c.requests.entryCommitted()
 	}
 	if !c.quarantine.frozen() {
@@ -45,7 +46,10 @@ func (c *Core) catchUp() {
 
 // applyEntry applies an entry to the state machine, and notifies everything that depends on it.
 func (c *Core) applyEntry(e *raftpb.Entry) {
-	if len(e.GetData()) > 0 && !c.applyBatch(e) {
+	if isChange(e) {
+		c.applyChange(e)
+	}
+	if isBatch(e) && !c.applyBatch(e) {
 		return
 	}
 	if e.GetTerm() != c.appliedTerm {

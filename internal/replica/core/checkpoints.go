@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -68,8 +69,12 @@ type checkpoints struct {
 	size       int64  // bytes of the last checkpoint
 	index      uint64 // index of the last checkpoint
 	busy       bool
-	wanted     bool            // write a checkpoint at the next possible index
-	sending    map[uint64]bool // members that receive a checkpoint which Raft hasn't asked for
+	wanted     bool              // write a checkpoint at the next possible index
+	conf       *raftpb.ConfState // as of the last checkpoint
+	busyConf   *raftpb.ConfState // as of the checkpoint that is being written
+	sending    map[uint64]uint64 // by member: index of the checkpoint that it receives
+	newcomers  []uint64          // members that need a checkpoint, but joined after the last one
+	pause      int               // ticks until another checkpoint is requested for them
 	next       *Checkpoint
 	installing *ReceivedSnapshot   // the snapshot that is being installed, between Ready and Persisted
 	incoming   []*ReceivedSnapshot // received since the last iteration; Raft accepts at most one of them
@@ -77,7 +82,7 @@ type checkpoints struct {
 
 func (q *checkpoints) init(c *Core, s Start) {
 	q.c, q.min, q.tailMax, q.index = c, minCheckpointBytes, maxTailBytes, s.Index
-	q.sending = map[uint64]bool{}
+	q.conf, q.sending = s.ConfState, map[uint64]uint64{}
 }
 
 // SetCheckpointBytes sets how many bytes of log are between two checkpoints. A quarter of that is kept before a checkpoint.
@@ -90,12 +95,48 @@ func (q *checkpoints) applied(n int) {
 	if q.busy || q.c.quarantine.halted() || q.c.applied%CheckpointEvery != 0 || !q.wanted && q.since < q.within() {
 		return
 	}
-	q.busy, q.wanted, q.since = true, false, 0
+	if q.c.applied < q.c.confIndex {
+		return // the state was frozen, and the configuration is ahead of it
+	}
+	q.busy, q.busyConf, q.wanted, q.since = true, q.c.conf, false, 0
 	q.c.history.Cut()
 	q.next = &Checkpoint{
 		Index: q.c.applied, Term: q.c.appliedTerm, Conf: q.c.conf,
 		View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),
 		Within: int64(q.within()),
+	}
+}
+
+// send sends the checkpoint that a message describes. Raft ignores a snapshot whose configuration lacks the receiver,
+// so such a member waits for the next checkpoint. Other members must not wait: their votes may be needed to get there.
+func (q *checkpoints) send(m *raftpb.Message, payload []byte) {
+	to, at := m.GetTo(), m.GetSnapshot().GetMetadata()
+	if !inConf(at.GetConfState(), to) {
+		q.newcomers = append(q.newcomers, to)
+		return
+	}
+	q.sending[to] = at.GetIndex()
+	q.c.out = append(q.c.out, Message{To: to, Kind: FrameSnapshot, Payload: payload, Index: at.GetIndex()})
+}
+
+// tick requests a checkpoint for new members until there is one, and then makes Raft try again.
+func (q *checkpoints) tick() {
+	c := q.c
+	if q.pause = max(0, q.pause-1); len(q.newcomers) == 0 || q.busy {
+		return
+	}
+	last, err := c.log.Snapshot()
+	c.must(err)
+	q.newcomers = slices.DeleteFunc(q.newcomers, func(id uint64) bool {
+		over := !c.isLeader() || !c.isMember(id) || inConf(last.GetMetadata().GetConfState(), id)
+		if over {
+			c.raft.ReportSnapshot(id, raftSnapshotFailed)
+		}
+		return over
+	})
+	if len(q.newcomers) > 0 && q.pause == 0 && !c.quarantine.halted() {
+		q.wanted, q.pause = true, c.cfg.ElectionTicks
+		c.pad()
 	}
 }
 
@@ -116,11 +157,15 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 		c.cfg.Log(Warn, "checkpoint postponed", "error", err)
 		return
 	}
-	if _, err := c.log.CreateSnapshot(index, c.conf, nil); err != nil {
+	if _, err := c.log.CreateSnapshot(index, c.checkpoints.busyConf, nil); err != nil {
 		return // a snapshot from the leader has replaced it
 	}
-	c.checkpoints.size, c.checkpoints.index = size, index
-	if keep := c.checkpoints.tail(index); keep > 0 {
+	c.checkpoints.size, c.checkpoints.index, c.checkpoints.conf = size, index, c.checkpoints.busyConf
+	keep := c.checkpoints.tail(index)
+	for _, sent := range c.checkpoints.sending {
+		keep = min(keep, sent) // otherwise the receiver would need another snapshot right away
+	}
+	if keep > 0 {
 		c.log.Compact(keep)
 	}
 }
@@ -222,6 +267,7 @@ func (q *checkpoints) installed(s *raftpb.Snapshot) {
 	c.quarantine.resume()
 	c.replaceState(in, s.GetMetadata().GetIndex(), s.GetMetadata().GetTerm())
 	c.committed = c.applied
+	c.conf, c.confIndex = q.conf, c.applied
 	c.requests.installed()
 	c.keepalives.installed()
 }
@@ -230,6 +276,7 @@ func (q *checkpoints) installed(s *raftpb.Snapshot) {
 func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
 	c.machine, c.applied, c.appliedTerm = in.Machine, index, term
 	c.checkpoints.since, c.checkpoints.next, c.checkpoints.index = 0, nil, index
+	c.checkpoints.conf = in.Message.GetSnapshot().GetMetadata().GetConfState()
 	c.digests.reset()
 	c.replaceHistory(in.History)
 	c.decide(in, nil)

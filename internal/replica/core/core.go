@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -34,7 +35,13 @@ type Config struct {
 	MaxLevel       uint32        // highest state version that this member supports; fsm.MaxLevel by default
 	RaiseAfter     time.Duration // how long all members must have supported a higher state version before it is used; 24 h by default
 
-	Name func(id uint64) string // returns the name of a member; nil to use ids
+	Name func(id uint64) string // returns the name of a member that isn't in the state; nil to use ids
+	// Addr returns the peer address of an initial member. If it is nil, this member doesn't record the initial members in
+	// the state, and without that record the membership can't change.
+	Addr func(id uint64) string
+	// OnMembers is called after a new membership or a new list of removed members was published. May be nil. It must not
+	// block.
+	OnMembers func()
 
 	CheckpointBytes int // minimum size of the log between two checkpoints; 64 MiB by default
 
@@ -75,6 +82,10 @@ type Published struct {
 	View    *fsm.View
 	Serving bool   // the member has caught up with a leader since it started
 	FreshAt uint64 // Clock.Mono at the start of the last ReadIndex round that View reflects; 0 if there was none
+
+	// Removed has the ids whose removal a majority of the voters has applied. Only these members may be refused and told
+	// to stop. After a start, the list is empty until a majority has reported.
+	Removed []uint64
 }
 
 // Core is a member without I/O: Raft, the state machine, the session tracker, and the requests in progress. It takes
@@ -98,7 +109,8 @@ type Core struct {
 	committed   uint64 // index of the last committed entry
 	applied     uint64 // index of the last entry in the state; behind committed only while the member is quarantined or suspect
 	appliedTerm uint64
-	conf        *raftpb.ConfState
+	conf        *raftpb.ConfState // as of committed
+	confIndex   uint64            // of the entry or checkpoint that conf comes from
 	pub         Published
 	answers     []reply // to be given after the view is published
 	spare       []reply // the array of earlier answers, to be reused
@@ -111,6 +123,8 @@ type Core struct {
 	digests          digests
 	levels           levels
 	memory           memory
+	membership       membership
+	contacts         contacts
 	quarantine       quarantine
 	snapshotCheck    snapshotCheck
 	truncatedLog     truncatedLog
@@ -152,7 +166,7 @@ func New(cfg Config, start Start) (*Core, error) {
 	c := &Core{
 		cfg: cfg, machine: start.Machine, history: start.History,
 		committed: start.Index, applied: start.Index, appliedTerm: start.Term, conf: start.ConfState,
-		logRoom: math.MaxInt64,
+		confIndex: start.Index, logRoom: math.MaxInt64,
 	}
 	if c.checkLevel(start.Index); c.fatal != nil {
 		return nil, c.fatal
@@ -171,6 +185,9 @@ func New(cfg Config, start Start) (*Core, error) {
 	c.digests.init(c)
 	c.levels = levels{c: c, newCluster: start.Index == 0 && len(start.Entries) == 0}
 	c.memory.init(c)
+	c.membership.c = c
+	c.membership.stored(start.Entries, nil)
+	c.contacts = contacts{c: c, last: map[uint64]contact{}}
 	c.quarantine.c, c.snapshotCheck.c = c, c
 	c.truncatedLog.init(c)
 	c.checkpoints.init(c, start)
@@ -269,6 +286,7 @@ type Work struct {
 func (c *Core) SetClock(now Clock) {
 	if c.now.Mono == 0 {
 		c.requests.lastBatch = now.Mono // the time since the last batch before the start is unknown
+		c.contacts.started = now.Mono
 	}
 	c.now = now
 }
@@ -285,6 +303,7 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 	c.truncatedLog.iterate()
 	c.keepalives.iterate()
 	c.levels.setInitial()
+	c.membership.iterate()
 	c.requests.iterate()
 	c.reads.iterate()
 	c.ticked = false
@@ -295,6 +314,10 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 		c.ready = c.raft.Ready()
 		w.HardState, w.Entries, w.Sync = c.ready.HardState, c.ready.Entries, c.ready.MustSync
 		c.requests.stored(w.Entries, c.ready.Snapshot)
+		c.membership.stored(w.Entries, c.ready.Snapshot)
+		if slices.ContainsFunc(c.ready.CommittedEntries, isChange) { // a restart must not go back to the old configuration
+			w.HardState, w.Sync = c.raft.BasicStatus().HardState, true
+		}
 		for _, m := range c.ready.Messages {
 			c.sendRaft(m)
 		}
@@ -354,9 +377,13 @@ func (c *Core) must(err error) {
 // so that a client that has seen a zxid can also read the events up to it.
 func (c *Core) settle() {
 	c.reads.settle()
-	if c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level() || c.pub.Serving != c.reads.serving || c.pub.FreshAt != c.reads.freshAt {
-		c.pub = Published{View: c.machine.View(), Serving: c.reads.serving, FreshAt: c.reads.freshAt}
+	members := c.pub.View.Membership() != c.machine.Membership() || len(c.pub.Removed) != len(c.contacts.removed)
+	if members || c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level() || c.pub.Serving != c.reads.serving || c.pub.FreshAt != c.reads.freshAt {
+		c.pub = Published{View: c.machine.View(), Serving: c.reads.serving, FreshAt: c.reads.freshAt, Removed: c.contacts.removed}
 		c.cfg.Publish(c.pub)
+	}
+	if members && c.cfg.OnMembers != nil {
+		c.cfg.OnMembers()
 	}
 	c.reads.answer()
 	answers := c.answers
@@ -381,6 +408,9 @@ func (c *Core) Tick() {
 	c.snapshotCheck.tick()
 	c.levels.tick()
 	c.memory.tick()
+	c.contacts.tick()
+	c.membership.tick()
+	c.checkpoints.tick()
 	c.fastElection.tick()
 }
 
@@ -416,6 +446,9 @@ func (c *Core) noticeLeader() {
 func (c *Core) Name(id uint64) string {
 	if id == 0 {
 		return ""
+	}
+	if m := c.machine.Membership().ByID(id); m != nil {
+		return m.Name
 	}
 	if c.cfg.Name != nil {
 		if name := c.cfg.Name(id); name != "" {

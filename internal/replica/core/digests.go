@@ -1,7 +1,7 @@
 package core
 
 import (
-	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/coord-kv/coord/fsm"
@@ -122,12 +122,17 @@ func (d *digests) tick() {
 	c.sendOthers(FrameMemberState, b.encode())
 }
 
-// sendOthers sends an urgent frame to all other voters.
+// forgetFormerVoters drops the comparisons with members that no longer count towards a majority.
+func (d *digests) forgetFormerVoters() {
+	former := func(id, _ uint64) bool { return !d.c.isVoter(id) }
+	maps.DeleteFunc(d.same, former)
+	maps.DeleteFunc(d.differ, former)
+}
+
+// sendOthers sends an urgent frame to all other members.
 func (c *Core) sendOthers(kind uint8, payload []byte) {
-	for _, id := range c.conf.GetVoters() {
-		if id != c.cfg.Self {
-			c.send(id, true, kind, payload)
-		}
+	for _, id := range c.contacts.others() {
+		c.send(id, true, kind, payload)
 	}
 }
 
@@ -138,9 +143,7 @@ func (d *digests) receive(from uint64, payload []byte) error {
 	if err != nil {
 		return err
 	}
-	if !d.c.isMember(from) {
-		return fmt.Errorf("state of member %x, which isn't in this cluster", from)
-	}
+	d.c.contacts.receive(from, &b)
 	d.states[from] = b
 	d.c.cfg.OnPeerApplied(from, b.Index)
 	d.c.truncatedLog.receive(from, &b)
@@ -224,14 +227,17 @@ func (d *digests) compare(from uint64, index uint64, digest fsm.Digest) {
 	d.c.quarantine.judge()
 }
 
-// agreeing returns the number of voters, including this one, that have had the same state as this member since the
+// agreeing returns the number of voters, this member among them, that have had the same state as this member since the
 // first difference.
 func (d *digests) agreeing() int {
 	first := ^uint64(0)
 	for _, index := range d.differ {
 		first = min(first, index)
 	}
-	n := 1
+	n := 0
+	if d.c.isVoter(d.c.cfg.Self) {
+		n++
+	}
 	for _, index := range d.same {
 		if index >= first {
 			n++

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -73,13 +74,13 @@ func (c *Core) HandOver() bool {
 	if !c.isLeader() || c.successor() == 0 {
 		return false
 	}
-	c.requests.transferTicks = 2 * c.cfg.ElectionTicks
+	c.requests.transferTicks, c.requests.transferTo = 2*c.cfg.ElectionTicks, 0
 	return true
 }
 
 func (c *Core) transfer() {
 	if c.raft.BasicStatus().LeadTransferee == 0 && c.isLeader() {
-		c.raft.TransferLeader(c.successor())
+		c.raft.TransferLeader(cmp.Or(c.requests.transferTo, c.successor()))
 	}
 }
 

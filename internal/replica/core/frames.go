@@ -27,6 +27,7 @@ const (
 	FrameTimed                                // FrameForward with deadlines, see forwarder.send; needs state version 2
 	FrameUpgrade                              // asks the leader to raise the state version; needs state version 2
 	FrameMemory                               // bytes of state that the sender has memory for; needs state version 2
+	FrameTransfer                             // asks the leader to transfer leadership: term, member; needs state version 2
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.
@@ -59,7 +60,7 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 		panic(fmt.Sprintf("replica: raft made a message that can't be encoded: %v", err))
 	}
 	if m.GetType() == raftpb.MsgSnap {
-		c.out = append(c.out, Message{To: m.GetTo(), Kind: FrameSnapshot, Payload: payload, Index: m.GetSnapshot().GetMetadata().GetIndex()})
+		c.checkpoints.send(m, payload)
 		return
 	}
 	switch m.GetType() {
@@ -107,6 +108,8 @@ func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
 		return c.quarantine.stateRequest(from, payload)
 	case FrameUpgrade:
 		return c.levels.upgradeRequest(payload)
+	case FrameTransfer:
+		return c.transferFrame(payload)
 	case FrameMemory:
 		return c.memory.receive(from, payload)
 	}

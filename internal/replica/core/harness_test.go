@@ -29,6 +29,8 @@ type cluster struct {
 	drop  func(envelope) bool // reports whether a message is lost; may be nil
 	now   Clock
 	fact  func(id uint64, l LogLevel, what string) // receives the log; may be nil
+
+	slowCut func(*Checkpoint) // receives checkpoints instead of the disk; may be nil
 }
 
 type envelope struct {
@@ -50,6 +52,7 @@ type memDisk struct {
 type saved struct {
 	index, term uint64
 	state       []byte
+	conf        *raftpb.ConfState
 }
 
 func newCluster(t *testing.T, n int) *cluster {
@@ -92,7 +95,7 @@ func (c *cluster) start(id uint64) {
 	hard := proto.Clone(d.hard).(*raftpb.HardState)
 	hard.Commit = new(max(hard.GetCommit(), d.checkpoint.index))
 	core, err := New(cfg, Start{
-		HardState: hard, ConfState: d.conf, Index: d.checkpoint.index, Term: d.checkpoint.term,
+		HardState: hard, ConfState: cmp.Or(d.checkpoint.conf, d.conf), Index: d.checkpoint.index, Term: d.checkpoint.term,
 		Base: d.base.index, BaseTerm: d.base.term, Entries: slices.Clone(d.entries),
 		Machine: m, History: watch.New(watch.Limits{}, nil, 0, m.Zxid()),
 	})
@@ -136,7 +139,7 @@ func (c *cluster) cut(id uint64, cut *Checkpoint) {
 		c.t.Fatal(err)
 	}
 	d := c.disks[id]
-	d.checkpoint = saved{cut.Index, cut.Term, state.Bytes()}
+	d.checkpoint = saved{cut.Index, cut.Term, state.Bytes(), cut.Conf}
 	c.cores[id].CheckpointDone(cut.Index, int64(state.Len()), nil)
 	if base := c.cores[id].FirstIndex() - 1; base > d.base.index {
 		e := d.entries[base-d.base.index-1]
@@ -180,13 +183,18 @@ func (c *cluster) iterate(id uint64) {
 		if h, had := w.HardState, c.disks[id].hard; h != nil && !w.Sync && (h.GetTerm() != had.GetTerm() || h.GetVote() != had.GetVote()) {
 			c.t.Errorf("%d doesn't sync its term and vote before it sends them", id)
 		}
+		if slices.ContainsFunc(core.ready.CommittedEntries, isChange) && (!w.Sync || w.HardState == nil) {
+			c.t.Errorf("%d doesn't sync its commit index before it applies a change", id)
+		}
 		c.checkVerbs(id, w.Entries)
 		c.disks[id].write(w)
 		for _, m := range w.Messages {
 			c.queue = append(c.queue, envelope{id, m})
 		}
 		core.Persisted()
-		if w.Checkpoint != nil {
+		if w.Checkpoint != nil && c.slowCut != nil {
+			c.slowCut(w.Checkpoint)
+		} else if w.Checkpoint != nil {
 			c.cut(id, w.Checkpoint)
 		}
 	}

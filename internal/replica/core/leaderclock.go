@@ -35,8 +35,8 @@ func (k *leaderClock) send() {
 	if !k.c.isLeader() {
 		return
 	}
-	for _, id := range k.c.conf.GetVoters() {
-		if id != k.c.cfg.Self && k.c.digests.states[id].Speaks >= timedLevel {
+	for _, id := range k.c.contacts.others() {
+		if k.c.digests.states[id].Speaks >= timedLevel {
 			k.c.send(id, true, FrameClock, wire.Uint(wire.Uint(nil, k.c.term), k.c.now.Mono))
 		}
 	}

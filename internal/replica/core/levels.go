@@ -58,6 +58,9 @@ func (l *levels) next() (level uint32, in time.Duration) {
 
 // tick raises the state version when it is time. If a member is down for a while, the day doesn't start again.
 func (l *levels) tick() {
+	if len(l.c.machine.Membership().Members) > 0 {
+		l.newCluster = false // a member that joins has an empty log too
+	}
 	if l.holdsRequests() {
 		l.heldTicks++
 	}

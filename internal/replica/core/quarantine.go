@@ -124,6 +124,8 @@ func (q *quarantine) requestDigests() {
 func (q *quarantine) tick() {
 	c := q.c
 	switch {
+	case q.health == Suspect:
+		q.judge() // the voters may have changed
 	case q.health != Quarantined:
 	case !c.isLeader():
 		q.fetch()
@@ -184,10 +186,8 @@ func (q *quarantine) stateRequest(from uint64, payload []byte) error {
 	}
 	c := q.c
 	switch {
-	case !c.isMember(from):
-		return fmt.Errorf("member %x isn't in this cluster, and asks for a state", from)
-	case !c.isLeader() || q.halted() || c.checkpoints.busy || c.checkpoints.sending[from]:
-	case c.checkpoints.index == 0 || c.checkpoints.index < base:
+	case !c.isLeader() || q.halted() || c.checkpoints.busy || c.checkpoints.sending[from] != 0 || !c.isMember(from):
+	case c.checkpoints.index == 0 || c.checkpoints.index < base || !inConf(c.checkpoints.conf, from):
 		c.checkpoints.wanted = true
 		c.pad()
 	default:
@@ -204,25 +204,25 @@ func (c *Core) sendCheckpoint(to uint64) {
 		return // Raft has installed a newer one
 	}
 	m := &raftpb.Message{
-		Type: raftpb.MsgSnap.Enum(), From: &c.cfg.Self, To: &to, Term: &c.term, Snapshot: snapshotAt(index, term, c.conf),
+		Type: raftpb.MsgSnap.Enum(), From: &c.cfg.Self, To: &to, Term: &c.term, Snapshot: snapshotAt(index, term, c.checkpoints.conf),
 	}
 	payload, err := proto.Marshal(m)
 	if err != nil {
 		panic(fmt.Sprintf("replica: a snapshot's header can't be encoded: %v", err))
 	}
-	c.checkpoints.sending[to] = true
-	c.out = append(c.out, Message{To: to, Kind: FrameSnapshot, Payload: payload, Index: index})
+	c.checkpoints.send(m, payload)
 }
 
 // pad adds empty entries to an idle log until an index is reached at which a checkpoint is possible.
 func (c *Core) pad() {
 	last := c.lastIndex()
-	if c.applied != last {
+	if c.applied != last || c.membership.holdsProposals() || c.logRoom < CheckpointEvery*entryOverhead {
 		return
 	}
 	for range CheckpointEvery - last%CheckpointEvery {
 		if err := c.raft.Propose(nil); err != nil {
 			return // leadership is being transferred
 		}
+		c.logRoom -= entryOverhead
 	}
 }

@@ -4,13 +4,15 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
 )
 
 // TestRaftLogNamesMembers: in Raft's log messages, ids of members are replaced by names, and other numbers stay.
 func TestRaftLogNamesMembers(t *testing.T) {
 	const id = 0x93caf19203a1b2c3
 	var got string
-	c := &Core{conf: &raftpb.ConfState{Voters: []uint64{id}}, cfg: Config{
+	c := &Core{machine: fsm.New(), conf: &raftpb.ConfState{Voters: []uint64{id}}, cfg: Config{
 		Name: func(uint64) string { return "n1" },
 		Log:  func(_ LogLevel, what string, _ ...any) { got = what },
 	}}

@@ -139,6 +139,8 @@ type requests struct {
 	inFlight      []int  // the size of each of these entries
 	lastBatch     uint64 // Clock.Mono when the last batch in the log was proposed or, if another leader did that, stored
 	transferTicks int    // ticks for which nothing is proposed, because leadership is being transferred
+	transferTo    uint64 // the chosen successor; 0 for the best one
+	nextTransfer  uint64 // Clock.Mono from which on a successor may be chosen again
 	sweep         int    // ticks since the last clean
 }
 
@@ -151,7 +153,7 @@ func (q *requests) init(c *Core) {
 // Submit takes a request of a client. If too many requests are waiting, it refuses the request immediately.
 func (c *Core) Submit(k *Call) {
 	q := &c.requests
-	if err := q.admit(k.Request.Op, len(k.Body)); err != nil {
+	if err := cmp.Or(q.admit(k.Request.Op, len(k.Body)), c.membership.admit(k.Request)); err != nil {
 		c.answerCall(k, &op.Result{Err: err})
 		return
 	}
@@ -169,6 +171,8 @@ func (q *requests) admit(o op.Op, size int) *op.Error {
 		return &op.Error{Code: op.TooLarge, Have: int64(size), Limit: limit}
 	case len(q.pending) >= maxPending || q.bytes+size > maxPendingBytes:
 		return op.Errorf(op.Overloaded, "this member has %d requests waiting; try again, or another member", len(q.pending))
+	case q.c.membership.removed():
+		return op.Errorf(op.Draining, "this member was removed from the cluster; ask another one")
 	case q.c.missing() != nil:
 		return q.c.missing()
 	case int64(size)+entryOverhead > q.c.logRoom:
@@ -308,7 +312,7 @@ func (q *requests) leaderChanged() {
 	}
 	q.queue, q.queueBytes = nil, 0
 	q.sortUnsent()
-	q.uncommitted, q.inFlight, q.transferTicks = 0, nil, 0
+	q.uncommitted, q.inFlight, q.transferTicks, q.nextTransfer = 0, nil, 0, 0
 	q.forward.leaderChanged()
 	q.forward.clock.send()
 }
@@ -344,6 +348,7 @@ func (q *requests) answer(id uint64, r *op.Result) {
 		ended.Outcome = op.Unknown
 		r = &op.Result{Zxid: r.Zxid, Err: &ended}
 	}
+	q.c.membership.explain(k.Request, r)
 	q.c.answerCall(k, r)
 }
 
@@ -393,7 +398,7 @@ func sortedKeys[V any](m map[uint64]V) []uint64 {
 
 // propose proposes the queued requests in as few log entries as possible.
 func (q *requests) propose() {
-	if q.c.raft.BasicStatus().LeadTransferee != 0 {
+	if q.c.raft.BasicStatus().LeadTransferee != 0 || q.c.membership.holdsProposals() {
 		return
 	}
 	for proposed := 0; len(q.queue) > 0 && proposed < maxIterationBytes && q.uncommitted < maxUncommitted; {
@@ -472,7 +477,7 @@ func (q *requests) sinceBatch() uint64 { return q.c.now.Mono - q.lastBatch }
 
 // stored is called before entries or a snapshot are written to the log.
 func (q *requests) stored(entries []*raftpb.Entry, snapshot *raftpb.Snapshot) {
-	if !raft.IsEmptySnap(snapshot) || slices.ContainsFunc(entries, func(e *raftpb.Entry) bool { return len(e.GetData()) > 0 }) {
+	if !raft.IsEmptySnap(snapshot) || slices.ContainsFunc(entries, isBatch) {
 		q.lastBatch = q.c.now.Mono
 	}
 }

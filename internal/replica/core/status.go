@@ -35,6 +35,8 @@ func (c *Core) serves() (bool, string) {
 	switch {
 	case c.fatal != nil:
 		return false, c.fatal.Error()
+	case c.membership.removed():
+		return false, "this member was removed from the cluster"
 	case c.lead == 0 && c.truncatedLog.reason() != "":
 		return false, c.truncatedLog.reason()
 	case c.quarantine.halted():
@@ -43,6 +45,8 @@ func (c *Core) serves() (bool, string) {
 		return false, "no leader is known yet"
 	case !c.reads.serving:
 		return false, "catching up with the leader"
+	case c.membership.joining():
+		return false, "joining the cluster: this member doesn't have its final role yet"
 	case c.memory.full():
 		return true, "writes are refused: " + c.memory.why()
 	case c.digests.lowSpace():

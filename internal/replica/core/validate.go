@@ -25,8 +25,6 @@ func (c *Core) check(from uint64, m *raftpb.Message) error {
 		return fmt.Errorf("it names member %x as its sender, but member %x has sent it", m.GetFrom(), from)
 	case m.GetTo() != c.cfg.Self:
 		return fmt.Errorf("it is for member %x", m.GetTo())
-	case !c.isMember(from):
-		return fmt.Errorf("member %x isn't in this cluster", from)
 	case !slices.Contains(fromPeers, m.GetType()):
 		return errors.New("its type is internal to raft")
 	case m.GetTerm() == 0 && m.GetType() != raftpb.MsgReadIndex:
@@ -58,10 +56,6 @@ func (c *Core) check(from uint64, m *raftpb.Message) error {
 	return nil
 }
 
-func (c *Core) isMember(id uint64) bool {
-	return slices.Contains(c.conf.GetVoters(), id) || slices.Contains(c.conf.GetLearners(), id)
-}
-
 // checkAppend checks that entries are consecutive, that their terms don't decrease, and that they don't contradict
 // committed entries. Entries of a deposed leader may contradict them: Raft ignores those because of their term.
 func (c *Core) checkAppend(m *raftpb.Message) error {
@@ -72,10 +66,13 @@ func (c *Core) checkAppend(m *raftpb.Message) error {
 			return fmt.Errorf("it has entry %d in the place of entry %d", e.GetIndex(), m.GetIndex()+1+uint64(i))
 		case e.GetTerm() < term || e.GetTerm() > m.GetTerm():
 			return fmt.Errorf("entry %d has term %d", e.GetIndex(), e.GetTerm())
-		case e.GetType() != raftpb.EntryNormal:
-			return fmt.Errorf("entry %d is a change of membership", e.GetIndex())
 		case m.GetTerm() >= c.raft.BasicStatus().GetTerm() && e.GetIndex() <= c.applied && c.contradicts(e):
 			return fmt.Errorf("entry %d contradicts a committed entry", e.GetIndex())
+		}
+		if isChange(e) {
+			if _, err := DecodeChange(e); err != nil {
+				return fmt.Errorf("entry %d: %w", e.GetIndex(), err)
+			}
 		}
 		term = e.GetTerm()
 	}
@@ -124,10 +121,18 @@ func (c *Core) checkSnapshot(m *raftpb.Message) error {
 	switch {
 	case raft.IsEmptySnap(s) || meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm():
 		return errors.New("it is empty")
-	case !slices.Contains(meta.GetConfState().GetVoters(), c.cfg.Self) && !slices.Contains(meta.GetConfState().GetLearners(), c.cfg.Self):
+	case !inConf(meta.GetConfState(), c.cfg.Self):
 		return errors.New("its cluster doesn't have this member")
-	case meta.GetConfState().Equivalent(c.conf) != nil:
-		return errors.New("its membership differs from this member's")
+	case !validConf(meta.GetConfState()):
+		return errors.New("its membership is impossible")
 	}
 	return nil
+}
+
+// validConf reports whether a configuration has a voter, has each id once, and isn't a joint one.
+func validConf(conf *raftpb.ConfState) bool {
+	ids := slices.Concat(conf.GetVoters(), conf.GetLearners())
+	slices.Sort(ids)
+	joint := len(conf.GetVotersOutgoing()) > 0 || len(conf.GetLearnersNext()) > 0 || conf.GetAutoLeave()
+	return !joint && len(conf.GetVoters()) > 0 && ids[0] != 0 && len(slices.Compact(ids)) == len(ids)
 }
