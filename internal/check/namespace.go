@@ -136,6 +136,8 @@ func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 		return n.txn(r, x)
 	case *op.OpenSession:
 		return n.open(r, x)
+	case *op.SetMember, *op.RemoveMember, *op.TakeSeat: // they take a zxid; Membership checks their effect
+		return op.Result{}
 	case *op.Attach:
 		return n.attach(x)
 	case *op.SetTimeout:

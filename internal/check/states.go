@@ -22,6 +22,8 @@ type Final struct {
 	Zxid     op.Zxid
 	Nodes    []op.Node // parents before their children, siblings in order
 	Sessions []op.SessionID
+	Members  []op.Member              // in its state
+	Roles    map[uint64]op.MemberRole // in its Raft configuration, by id
 }
 
 // Replicas checks that members that have applied the same entries have the same state.

@@ -122,7 +122,9 @@ func (d slowDisk) Flush() error { return d.write(true, d.Disk.Flush) }
 func (d slowDisk) Install(in *replica.ReceivedSnapshot) error {
 	d.l.batchAt = d.l.w.now
 	d.l.replaced = &replacement{in, d.l.w.wrongStates[in.Machine.Digest()]}
-	return d.write(true, func() error { return d.Disk.Install(in) })
+	err := d.write(true, func() error { return d.Disk.Install(in) })
+	d.l.installFailed = err != nil
+	return err
 }
 
 // Discard implements replica.Disk.

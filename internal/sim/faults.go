@@ -89,14 +89,14 @@ func (w *world) fill(m *member) {
 // one of them gets a wrong state.
 func (w *world) healthy() bool {
 	low, high := uint64(math.MaxUint64), uint64(0)
-	for i, m := range w.members {
+	for _, m := range w.members {
 		l := m.process
-		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[i], true) {
+		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[m.index], true) {
 			return false
 		}
 		low, high = min(low, l.core.Applied()), max(high, l.core.Applied())
 	}
-	return len(w.members) > 1 && high-low <= 16
+	return len(w.members) > 1 && w.profile.MinVoters != 1 && high-low <= 16
 }
 
 // tooMuch reports whether a fault isn't allowed now. While a member has a wrong state, the others must remain a

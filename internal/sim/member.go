@@ -24,6 +24,11 @@ type member struct {
 	disk    *disk
 	process *process // nil while the process isn't running
 
+	name       string        // in the cluster; a successor has the same one
+	gone       bool          // it was removed or has lost its disk, and never starts again
+	distance   time.Duration // additional latency of its frames
+	acceptsCut bool          // it starts with --accept-cut-tail
+
 	drift float64       // relative error of its monotonic clock
 	wall  time.Duration // error of its wall clock
 
@@ -82,6 +87,8 @@ type process struct {
 	noted    uint64        // index up to which entries are in the history
 	batchAt  time.Duration // time when it last wrote a batch to its log, or when it started
 	lead     uint64
+
+	installFailed bool
 }
 
 // replacement is a received state. It may be wrong.
@@ -98,7 +105,7 @@ const (
 
 // start starts the process. If the process ends while it reads the disk, it is started again.
 func (m *member) start() {
-	if m.process != nil {
+	if m.process != nil || m.gone {
 		return
 	}
 	if m.level != 0 && m.w.chance(40) {
@@ -135,12 +142,12 @@ func (l *process) open() error {
 	if found.Truncated.Bytes > 0 {
 		l.w.count.TornTails++
 	}
-	if found.Fresh {
+	if found.Identity.ClusterID == 0 {
 		if err := l.found(store, found); err != nil {
 			return err
 		}
 	}
-	l.logTruncated = found.LogTruncated
+	l.logTruncated = found.LogTruncated && !l.m.acceptsCut
 	if l.boot, err = store.NextBoot(); err != nil {
 		return err
 	}
@@ -162,11 +169,13 @@ func (l *process) open() error {
 func (l *process) found(store *storage.Store, found *storage.Recovered) error {
 	l.access.counts = false
 	conf := &raftpb.ConfState{}
-	for _, m := range l.w.members {
+	for _, m := range l.w.all[:l.w.profile.Members] { // a new member also begins with the initial configuration
 		conf.Voters = append(conf.Voters, m.id)
 	}
-	if err := store.Identify(l.m.id, l.m.String()); err != nil {
-		return err
+	if found.Fresh { // otherwise the disk had no space for the log
+		if err := store.Identify(l.m.id, l.m.name); err != nil {
+			return err
+		}
 	}
 	found.HardState, found.ConfState = &raftpb.HardState{}, conf
 	return store.SetCluster(clusterID, conf)
@@ -180,6 +189,7 @@ func (l *process) makeReplica(begin replica.Start) error {
 		Config: replica.Config{
 			Self: l.m.id, Boot: l.boot, LogTruncated: l.logTruncated, Tick: l.w.profile.Tick, ElectionTicks: l.w.profile.ElectionTicks,
 			MaxLevel: l.m.level, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: requestTimeout,
+			Name: func(id uint64) string { return l.w.memberOf(id).name }, Addr: l.w.addresses(), OnMembers: l.membersChanged,
 		},
 		Start: begin, Disk: slowDisk{l.disk, l}, Network: l, Now: l.clock, Logger: slog.New(noting{l}),
 	})
@@ -290,6 +300,8 @@ func (l *process) failed(err error) {
 		l.w.count.CrashesInWrite++
 	case errors.Is(err, storage.ErrDisk):
 		l.w.count.DiskErrors++
+	case errors.Is(err, storage.ErrNoSpace) && l.installFailed: // the disk became full after Raft had accepted a snapshot
+		l.w.count.DiskErrors++
 	default:
 		l.w.fail("%v stops: %v", l.m, err)
 	}
@@ -321,11 +333,12 @@ func (w *world) decided(m *member, e *raftpb.Entry) {
 		w.note("%v decides entry %d of term %d, %d bytes", m, index, e.GetTerm(), len(e.GetData()))
 		p := w.proposed[proposal{e.GetTerm(), index}]
 		w.history.Log = append(log, check.Entry{
-			Index: index, Term: e.GetTerm(), Data: e.GetData(), Proposed: p.at, Since: p.since, Applied: w.moment(),
+			Index: index, Term: e.GetTerm(), Data: batchOf(e), Proposed: p.at, Since: p.since, Applied: w.moment(),
 		})
+		w.noteChange(e)
 	case index > uint64(len(log)):
 		w.fail("%v applies entry %d, but no member has applied %d", m, index, len(log)+1)
-	case log[index-1].Term != e.GetTerm() || string(log[index-1].Data) != string(e.GetData()):
+	case log[index-1].Term != e.GetTerm() || string(log[index-1].Data) != string(batchOf(e)):
 		w.fail("%v applies another entry %d, of term %d, than was decided before, of term %d", m, index, e.GetTerm(), log[index-1].Term)
 	}
 }
@@ -400,7 +413,7 @@ func (l *process) Send(m replica.Message) bool {
 }
 
 func (w *world) memberOf(id uint64) *member {
-	for _, m := range w.members {
+	for _, m := range w.all {
 		if m.id == id {
 			return m
 		}

@@ -53,16 +53,16 @@ type frame struct {
 	payload []byte
 }
 
-func (n *network) connect(members []*member) {
-	n.streams = make([][][2]*stream, len(members))
-	n.cut = make([][]bool, len(members))
-	for i, a := range members {
-		n.streams[i] = make([][2]*stream, len(members))
-		n.cut[i] = make([]bool, len(members))
-		for j, b := range members {
-			for class := range 2 {
-				n.streams[i][j][class] = &stream{n: n, from: a, to: b, class: class}
-			}
+// connect adds the streams of the newest member.
+func (n *network) connect(m *member) {
+	n.streams, n.cut = append(n.streams, nil), append(n.cut, nil)
+	add := func(a, b *member) {
+		n.streams[a.index] = append(n.streams[a.index], [2]*stream{{n: n, from: a, to: b, class: urgent}, {n: n, from: a, to: b, class: bulk}})
+		n.cut[a.index] = append(n.cut[a.index], false)
+	}
+	for _, other := range n.w.all {
+		if add(m, other); other != m {
+			add(other, m)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (s *stream) dial() {
 	s.n.w.after(s.n.w.between(s.backoff/2, s.backoff), func() {
 		s.dialling = false
 		switch {
-		case s.open || s.sending || s.from.process == nil:
+		case s.open || s.sending || s.from.process == nil || s.to.gone:
 		case s.to.process == nil || s.cutOff():
 			s.dial()
 		default:
@@ -156,7 +156,7 @@ func (s *stream) send(kind uint8, payload []byte) bool {
 
 func (s *stream) push(kind uint8, payload []byte) {
 	w := s.n.w
-	delay := w.between(w.profile.DelayLow, w.profile.DelayHigh)
+	delay := w.between(w.profile.DelayLow, w.profile.DelayHigh) + max(s.from.distance, s.to.distance)
 	if s.class == bulk {
 		delay += time.Duration(len(payload)) * 10 * time.Nanosecond
 	}

@@ -36,6 +36,10 @@ type Profile struct {
 	Configurers         int           // clients that change a configuration
 	Flood               bool          // a client sends many writes without waiting
 	Upgrade             bool          // the members start with state version 1, and are upgraded one by one
+
+	MinVoters int           // if not 0, an operator changes the members, and keeps at least so many voters
+	Observers int           // learners that join before the clients start
+	Distance  time.Duration // additional latency of frames to and from them
 }
 
 // spaceMark is the free space below which a member's disk counts as nearly full.

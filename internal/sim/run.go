@@ -21,7 +21,8 @@ import (
 type Report struct {
 	Profile Profile
 	Count   Counters
-	Trace   uint64 // hash of all events
+	Changes map[string]int // how often the operator's actions and their effects happened
+	Trace   uint64         // hash of all events
 	Lines   int
 	Failed  error // the violated guarantee or other error; nil if there is none
 }
@@ -48,11 +49,11 @@ func Run(p Profile, out io.Writer) Report {
 		}
 	}()
 	w.populate()
-	w.run(p.Active, nil)
+	w.run(w.now+p.Active, nil)
 	w.stopFaults()
 	w.recover()
 	w.finish()
-	r := Report{Profile: p, Count: w.count, Trace: w.trace.sum.Sum64(), Lines: w.trace.lines, Failed: w.failed}
+	r := Report{Profile: p, Count: w.count, Changes: w.operator.count, Trace: w.trace.sum.Sum64(), Lines: w.trace.lines, Failed: w.failed}
 	for _, c := range check.Checkers() {
 		if r.Failed != nil {
 			break
@@ -64,20 +65,28 @@ func Run(p Profile, out io.Writer) Report {
 	return r
 }
 
+// newMember returns a member with an empty disk that isn't part of the cluster yet.
+func (w *world) newMember(r *rand.Rand) *member {
+	m := &member{w: w, index: len(w.all), id: r.Uint64() | 1, entries: map[uint64]*raftpb.Entry{}, drift: (r.Float64() - 0.5) / 5000}
+	m.name, m.disk = m.String(), newDisk(w)
+	w.all = append(w.all, m)
+	w.net.connect(m)
+	return m
+}
+
 func (w *world) populate() {
 	r := rand.New(rand.NewPCG(w.profile.Seed, 1))
-	for i := range w.profile.Members {
-		m := &member{w: w, index: i, id: r.Uint64() | 1, entries: map[uint64]*raftpb.Entry{}, drift: (r.Float64() - 0.5) / 5000}
-		m.disk = newDisk(w)
+	for range w.profile.Members {
+		m := w.newMember(r)
 		if w.profile.Upgrade {
 			m.level = 1
 		}
 		w.members = append(w.members, m)
 	}
-	w.net.connect(w.members)
 	for _, m := range w.members {
 		w.after(w.between(0, 100*time.Millisecond), m.start)
 	}
+	w.startOperator()
 	w.spawn(func(t *task) {
 		c := w.newClient(t, 0)
 		for {
@@ -154,6 +163,9 @@ func (w *world) recover() {
 
 // equal reports whether all members are running, agree on the leader and the index, and have the right state.
 func (w *world) equal() bool {
+	if w.operator.busy {
+		return false
+	}
 	first := w.members[0].process
 	for _, m := range w.members {
 		l := m.process
@@ -174,7 +186,7 @@ func (w *world) finish() {
 			continue
 		}
 		s := m.process.core.Machine()
-		f := check.Final{Member: m.id, Index: m.process.core.Applied(), Zxid: s.Zxid()}
+		f := check.Final{Member: m.id, Index: m.process.core.Applied(), Zxid: s.Zxid(), Members: s.Membership().Members, Roles: m.process.roles()}
 		for after, more := "", true; more && w.failed == nil; {
 			res := s.Read(&op.Subtree{Path: "/", After: after}, []op.Identity{{Scheme: "super"}})
 			if more = res.More && len(res.Nodes) > 0; more {

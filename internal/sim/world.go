@@ -25,13 +25,15 @@ type world struct {
 	queue   queue
 	trace   trace
 
-	members []*member
-	net     *network
-	tasks   []*task
-	history *check.History
-	count   Counters
-	failed  error // why the run has failed, or nil
-	ending  bool  // the active phase is over, so clients should end
+	members  []*member // without those that are gone
+	all      []*member // by index
+	operator operator
+	net      *network
+	tasks    []*task
+	history  *check.History
+	count    Counters
+	failed   error // why the run has failed, or nil
+	ending   bool  // the active phase is over, so clients should end
 
 	wrongStates map[fsm.Digest]bool // digests of checkpoints with a wrong state
 
@@ -65,7 +67,7 @@ func (l *process) notePropose(entries []*raftpb.Entry) {
 		if l.w.proposed[p].at.Never() {
 			l.w.proposed[p] = proposed{l.w.moment(), l.batchAt}
 		}
-		if len(e.GetData()) > 0 {
+		if len(batchOf(e)) > 0 {
 			l.batchAt = l.w.now
 		}
 	}
