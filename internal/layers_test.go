@@ -16,7 +16,7 @@ import (
 
 const module = "github.com/coord-kv/coord/"
 
-// pkg is what go list says of a package.
+// pkg is the output of go list for a package.
 type pkg struct {
 	ImportPath string
 	Dir        string
@@ -26,7 +26,7 @@ type pkg struct {
 	Standard   bool
 }
 
-// name is the path within the module; another module's stays whole.
+// name is the path within the module; packages of other modules keep their full path.
 func name(path string) string { return strings.TrimPrefix(path, module) }
 
 // packages lists the module's packages and all that they depend on.
@@ -54,11 +54,11 @@ func within(path string, names ...string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return path == n || strings.HasPrefix(path, n+"/") })
 }
 
-// What decides: the same input must give the same state on every member, and in a simulation.
+// The deterministic core: the same input must give the same state on every member, and in a simulation.
 var core = []string{"op", "op/wire", "fsm", "fsm/tree", "session", "internal/locknode"}
 
-// TestCoreDependsOnNothing: what decides sees the standard library and what is further in, no clock, no file, no network
-// and no randomness, but for the seed of a hash whose order nobody sees.
+// TestCoreDependsOnNothing: the core imports only the standard library and inner packages. It uses no clock, files, network
+// or randomness, except for the seed of a hash map, whose order has no effect.
 func TestCoreDependsOnNothing(t *testing.T) {
 	inward := map[string][]string{
 		"op/wire": {}, "fsm/tree": {}, "internal/locknode": {},
@@ -78,7 +78,7 @@ func TestCoreDependsOnNothing(t *testing.T) {
 				t.Errorf("%s depends on %s", each, d)
 			}
 		}
-		for _, dep := range p.Imports { // fmt itself needs os: what counts is who asks for it
+		for _, dep := range p.Imports { // only direct imports count, because fmt itself imports os
 			if within(dep, world...) && dep != "net/netip" {
 				t.Errorf("%s imports %s", each, dep)
 			}
@@ -86,7 +86,7 @@ func TestCoreDependsOnNothing(t *testing.T) {
 	}
 }
 
-// TestCoreHasNoClock: time is an input to what decides, and it starts nothing.
+// TestCoreHasNoClock: the core takes time as an input, and starts no goroutine.
 func TestCoreHasNoClock(t *testing.T) {
 	clock := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker", "Local", "LoadLocation"}
 	all := packages(t)
@@ -118,8 +118,8 @@ func parse(t *testing.T, file string) *ast.File {
 	return f
 }
 
-// TestLayers: each part knows only those further in. A door knows views and streams and nothing of consensus; storage and
-// streams between members know nothing of the state; the checkers judge by a model of their own.
+// TestLayers: dependencies point inward. Front ends don't import consensus, storage and peer streams don't import the state
+// machine, and the checkers use their own model.
 func TestLayers(t *testing.T) {
 	const raft, bbolt = "go.etcd.io/raft/v3", "go.etcd.io/bbolt"
 	consensus := []string{
@@ -156,7 +156,7 @@ func TestLayers(t *testing.T) {
 	}
 }
 
-// TestOneHome: each of the libraries that a member stands on is known to few.
+// TestOneHome: only a few packages import each of the main libraries.
 func TestOneHome(t *testing.T) {
 	home := map[string][]string{
 		"go.etcd.io/bbolt":     {"internal/storage"},

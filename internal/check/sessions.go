@@ -66,7 +66,7 @@ func Expiry(h *History) error {
 	for _, l := range h.Lives {
 		due := max(l.Last.At, h.Recovery.Healed.At) + l.Timeout + h.Recovery.Expiry
 		if ns.sessions[l.Session] != nil && due < h.Recovery.End.At {
-			return fmt.Errorf("%v is still alive at %v, although it last gave a sign of life at %v and its timeout is %v", l.Session, h.Recovery.End.At, l.Last.At, l.Timeout)
+			return fmt.Errorf("%v is still alive at %v, although its last keep-alive was at %v and its timeout is %v", l.Session, h.Recovery.End.At, l.Last.At, l.Timeout)
 		}
 	}
 	return nil

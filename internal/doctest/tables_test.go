@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table of metrics in docs/operations.md anew")
+var update = flag.Bool("update", false, "write the table of metrics in docs/operations.md again")
 
 const operations = "../../docs/operations.md"
 

@@ -68,12 +68,12 @@ func TestLevelsOfALaggingMember(t *testing.T) {
 			func(lagging) op.ReadOptions { return op.ReadOptions{Level: op.Bounded} },
 		},
 		{
-			"who has seen nothing yet is not owed the newest, unless he asks for it",
+			"a new client may read an old state, unless it asks for the newest",
 			op.ReadOptions{Level: op.Sequential},
 			func(lagging) op.ReadOptions { return op.ReadOptions{Level: op.Linearizable} },
 		},
 		{
-			"who was told of a write by its writer doesn't see it, unless he was told its position",
+			"a client doesn't see another client's write, unless it has its position",
 			op.ReadOptions{Level: op.Sequential},
 			func(c lagging) op.ReadOptions { return op.ReadOptions{Level: op.Sequential, MinZxid: c.after} },
 		},

@@ -17,7 +17,7 @@ func TestHighSequences(t *testing.T) {
 		core.announce(&op.Batch{}, &fsm.Applied{High: []string{"/s/n-1932735283", "/s/n-1932735284"}}, core.machine.Zxid())
 	}
 	if n := core.Status().HighSequences; n != 6 || said != 1 {
-		t.Errorf("%d are counted, and it is said %d times", n, said)
+		t.Errorf("%d counted, %d logged", n, said)
 	}
 	core.now.Mono += sequenceWarningInterval
 	core.announce(&op.Batch{}, &fsm.Applied{High: []string{"/s/n-1932735285"}}, core.machine.Zxid())
