@@ -14,8 +14,9 @@ type Status struct {
 
 	Leader  uint64 // member id; 0 if no leader is known
 	Term    uint64
-	Role    string // "leader", "follower", "candidate", "learner"
-	Members []MemberStatus
+	Role    string         // "leader", "follower", "candidate", "learner"
+	Members []MemberStatus // Raft's configuration; the name of a member whose successor is in it too has a suffix
+	Plan    Plan           // also has open seats; empty until the data is loaded
 
 	Committed uint64 // highest Raft index known to be committed
 	Applied   uint64 // Raft index of the state
@@ -80,4 +81,8 @@ type MemberStatus struct {
 	Sent     uint64        // bytes sent to the member
 	Received uint64        // bytes received from the member
 	Dropped  uint64        // frames that were dropped before sending
+	Snapshot Transfer      // that the reporting member is sending to the member; zero for none
 }
+
+// Transfer is the progress of a snapshot, in bytes.
+type Transfer struct{ Sent, Size int64 }

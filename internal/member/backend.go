@@ -1,7 +1,9 @@
 package member
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -81,7 +83,9 @@ func (m *Member) Status() op.Status {
 	var s op.Status
 	if r := m.replica.Load(); r != nil {
 		s = r.Status()
+		s.Plan, _ = r.Plan(context.Background()) // fails only if the replica has stopped
 		m.describe(s.Members)
+		m.applyPlan(&s)
 	} else {
 		s = op.Status{Member: m.id, Boot: m.boot, Staleness: -1, Reason: m.whyNot(), Members: m.listed()}
 	}
@@ -99,6 +103,9 @@ func (m *Member) Status() op.Status {
 // whyNot returns the reason why the member doesn't serve before its replica runs.
 func (m *Member) whyNot() string {
 	if w := m.waiting.Load(); w != nil && m.intro.Load().Fresh {
+		if w.Refused {
+			return "waiting to join: " + strings.Join(w.Why, "; ")
+		}
 		return "waiting for the other members of the new cluster: " + strings.Join(w.Why, "; ")
 	}
 	return "loading data"
@@ -139,14 +146,42 @@ func (m *Member) describe(members []op.MemberStatus) {
 	for i := range members {
 		s := &members[i]
 		s.Name = m.peers[s.ID].Name
-		j := slices.IndexFunc(m.cfg.Members, func(p peer.Member) bool { return p.Name == s.Name })
-		if j >= 0 && m.cfg.Listener != nil { // a single member may have no peer address
-			s.PeerAddr = m.cfg.Members[j].Addr
-		}
+		s.PeerAddr, s.Snapshot = m.configuredAddr(s.Name), m.copies[s.ID]
 		s.Up = s.Self
 		if j := slices.IndexFunc(stats.Peers, func(p peer.PeerStats) bool { return p.ID == s.ID }); j >= 0 {
 			p := stats.Peers[j]
 			s.Up, s.RTT, s.Sent, s.Received, s.Dropped = p.Up, p.RTT, p.SentBytes, p.ReceivedBytes, p.Drops
 		}
 	}
+}
+
+// applyPlan adds the names and addresses of the state. It keeps the names unique, because they are labels of metrics.
+func (m *Member) applyPlan(s *op.Status) {
+	latest := map[string]*op.MemberStatus{}
+	for _, p := range s.Plan.Members { // oldest first
+		i := slices.IndexFunc(s.Members, func(x op.MemberStatus) bool { return x.ID == p.ID })
+		if i < 0 {
+			continue
+		}
+		if old := latest[p.Name]; old != nil {
+			old.Name = fmt.Sprintf("%s (old, %06x)", p.Name, old.ID>>40)
+		}
+		x := &s.Members[i]
+		if x.Name, latest[p.Name] = p.Name, x; m.cfg.Listener != nil {
+			x.PeerAddr = cmp.Or(p.Addr, x.PeerAddr)
+		}
+	}
+	if m.removed.Load() { // it may never receive the entry that says so
+		s.Ready, s.Reason = false, peer.ErrRemoved.Error()
+		s.Plan = op.Plan{Members: slices.DeleteFunc(s.Plan.Members, func(p op.MemberProgress) bool { return p.ID == m.id })}
+	}
+}
+
+// TransferTo makes the named member the leader, and waits until it leads.
+func (m *Member) TransferTo(ctx context.Context, name string) error {
+	r, err := m.running()
+	if err != nil {
+		return err
+	}
+	return r.TransferTo(ctx, name)
 }

@@ -36,12 +36,16 @@ type Config struct {
 	Name     string
 	Dir      string
 	Memory   bool          // keep all data in memory, or in Disk.FS if that is set; Dir isn't used
-	Members  []peer.Member // the complete list, including this member; ids are ignored
+	Members  []peer.Member // for the first start and for addresses; includes this member; ids are ignored
 	Listener net.Listener  // for the other members; Run closes it; a single member needs none
 	Dial     peer.Dial     // connects to other members; default: over TCP
 	TLS      peer.TLS      // between members; default: none
 	Logger   *slog.Logger
 	Observe  Observer // may be nil
+
+	// ReplaceAfter is how long a member must have been silent until one with its name and an empty directory replaces
+	// it automatically; 0 for never.
+	ReplaceAfter time.Duration
 
 	// AcceptCutTail makes a member with a truncated log vote without restrictions. Otherwise, such a member waits for
 	// every voter. With it, acknowledged writes can be lost: those that all remaining voters have lost, and that only
@@ -75,9 +79,15 @@ type Member struct {
 	intro   atomic.Pointer[peer.PeerInfo]
 	waiting atomic.Pointer[peer.Wait] // what the first start waits for, until the cluster exists
 
-	mu    sync.Mutex
-	peers map[uint64]storage.Peer // all members, by id
-	saved map[uint64]storage.Peer // as stored on disk
+	mu     sync.Mutex
+	peers  map[uint64]storage.Peer // all members, by id
+	saved  map[uint64]storage.Peer // as stored on disk
+	told   map[uint64]string       // addresses from introductions
+	copies map[uint64]op.Transfer  // snapshots that are being sent, by receiver
+
+	updating sync.Mutex    // held by updatePeers
+	changed  chan struct{} // has a token if the members may have changed
+	removed  atomic.Bool   // this member has left the cluster for good
 
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
@@ -92,7 +102,10 @@ type Observer interface {
 
 // Open opens the data directory, or creates it. Call Run or Close afterwards.
 func Open(cfg Config) (*Member, error) {
-	m := &Member{cfg: cfg, log: cfg.Logger, began: time.Now()}
+	m := &Member{
+		cfg: cfg, log: cfg.Logger, began: time.Now(),
+		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1),
+	}
 	opt := cfg.Disk
 	opt.Dir, opt.Logger = cfg.Dir, cfg.Logger
 	if cfg.Memory && opt.FS == nil {
@@ -136,7 +149,9 @@ func (m *Member) prepare() (err error) {
 		Dial:         m.cfg.Dial,
 		TLS:          m.cfg.TLS,
 
-		RoundTrip: m.roundTrip,
+		RoundTrip:    m.roundTrip,
+		Introduction: m.introduction,
+		Removed:      func() { m.removed.Store(true); m.membersChanged() },
 	})
 	m.announceKnown()
 	return err
@@ -167,7 +182,7 @@ func (m *Member) identify() error {
 	for id, p := range m.peers {
 		m.acked.heard(id, p.Acked)
 	}
-	return m.knownMembers()
+	return m.checkList()
 }
 
 // spaceMark returns the free space below which writes are refused, or 0 without a disk.
@@ -197,22 +212,19 @@ func (m *Member) checkVolume() error {
 	return nil
 }
 
-// knownMembers checks that the configured list matches the cluster in the directory.
-func (m *Member) knownMembers() error {
-	if m.recovered.Identity.ClusterID == 0 {
-		return nil
+// checkList compares the configured list with the cluster in the directory. They differ while members are added or
+// removed.
+func (m *Member) checkList() error {
+	var names []string
+	for _, p := range m.known(m.id) {
+		names = append(names, p.Name)
 	}
-	var had, have []string
-	for _, p := range m.peers {
-		had = append(had, p.Name)
-	}
-	for _, p := range m.cfg.Members {
-		have = append(have, p.Name)
-	}
-	slices.Sort(had)
-	slices.Sort(have)
-	if !slices.Equal(had, have) {
-		return m.refuse(fmt.Sprintf("it belongs to a cluster with the members %q, but the configured ones are %q", had, have), "configure the members with which the cluster was created")
+	switch {
+	case m.recovered.Identity.ClusterID == 0:
+	case len(names) > 1 && len(m.cfg.Members) == 1 && m.cfg.Listener == nil:
+		return m.refuse(fmt.Sprintf("it belongs to a cluster with the members %q, but this member is configured to run alone", names), "list the members in --cluster")
+	case slices.ContainsFunc(m.cfg.Members, func(p peer.Member) bool { return !slices.Contains(names, p.Name) }):
+		m.log.Warn("the cluster list has names that aren't members; `coord members add` adds them", "members", names)
 	}
 	return nil
 }
@@ -270,6 +282,8 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	cfg.Self, cfg.Boot = m.id, m.boot
 	cfg.OnPeerApplied = m.acked.heard
 	cfg.MinFreeSpace, cfg.Name = m.spaceMark(), m.names()
+	cfg.Addr = func(id uint64) string { return m.configuredAddr(cfg.Name(id)) }
+	cfg.OnMembers = m.membersChanged
 	if !m.cfg.Memory {
 		m.disk.Reserve = spaceReserve
 	}
@@ -291,13 +305,14 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	g.Go(func() error { return r.Run(ctx) })
 	g.Go(func() error { return m.watchQuotas(ctx) })
 	voters := begin.ConfState.GetVoters()
-	if len(voters) == 1 || first && slices.Min(voters) == m.id {
+	if (first || len(voters) == 1) && slices.Min(voters) == m.id {
 		r.Campaign()
 	}
-	if len(voters) > 1 {
-		return m.network.Run(ctx)
+	if m.cfg.Listener == nil {
+		return nil
 	}
-	return nil
+	g.Go(func() error { return m.followMembers(ctx, r) })
+	return m.network.Run(ctx)
 }
 
 // torn reports whether the member has to vote with restrictions because its log was truncated.
@@ -309,7 +324,7 @@ func (m *Member) torn() (bool, error) {
 	return false, m.store.LogComplete()
 }
 
-// join joins the cluster. first is true if the cluster was just created.
+// join joins the cluster. first is true if the member had none.
 func (m *Member) join(ctx context.Context) (first bool, err error) {
 	id := m.recovered.Identity
 	if first = id.ClusterID == 0; first {
@@ -318,6 +333,9 @@ func (m *Member) join(ctx context.Context) (first bool, err error) {
 			Announce: func(in peer.PeerInfo) { m.intro.Store(&in) },
 			Waiting:  func(w peer.Wait) { m.waiting.Store(&w) },
 		})
+		if errors.Is(err, peer.ErrRemoved) {
+			return false, m.removedError()
+		}
 		if err != nil {
 			return false, err
 		}
@@ -325,7 +343,11 @@ func (m *Member) join(ctx context.Context) (first bool, err error) {
 			return false, err
 		}
 		id.ClusterID = roster.Cluster
-		m.log.Info("cluster created", "cluster", fmt.Sprintf("%x", roster.Cluster), "members", len(roster.Members))
+		what := "joining the cluster"
+		if slices.Contains(roster.Voters, m.id) {
+			what = "cluster created"
+		}
+		m.log.Info(what, "cluster", fmt.Sprintf("%x", roster.Cluster), "members", len(roster.Members))
 	}
 	return first, m.network.Join(id.ClusterID, m.addrs())
 }
@@ -334,7 +356,7 @@ func (m *Member) join(ctx context.Context) (first bool, err error) {
 func (m *Member) take(r peer.Membership) error {
 	m.mu.Lock()
 	for _, p := range r.Members {
-		m.peers[p.ID] = storage.Peer{Name: p.Name}
+		m.peers[p.ID], m.told[p.ID] = storage.Peer{Name: p.Name}, p.Addr
 	}
 	m.mu.Unlock()
 	if err := m.rememberPeers(); err != nil {
@@ -345,12 +367,12 @@ func (m *Member) take(r peer.Membership) error {
 		return err
 	}
 	m.recovered.ConfState, m.recovered.HardState = conf, &raftpb.HardState{}
-	m.recovered.Identity.ClusterID = r.Cluster
+	m.recovered.Identity.ClusterID, m.recovered.Identity.ConfState = r.Cluster, conf
 	m.announceKnown()
 	return nil
 }
 
-// announceKnown sets the answer to members that start for the first time.
+// announceKnown sets how this member describes itself to others.
 func (m *Member) announceKnown() {
 	in := peer.PeerInfo{Name: m.cfg.Name, Member: m.id, Fresh: true, Members: slices.Clone(m.cfg.Members)}
 	for i := range in.Members {
@@ -360,10 +382,8 @@ func (m *Member) announceKnown() {
 		}
 	}
 	if m.recovered.Identity.ClusterID != 0 {
-		in.Fresh, in.Cluster, in.Voters = false, m.recovered.Identity.ClusterID, m.recovered.ConfState.GetVoters()
-		for i := range in.Members {
-			in.Members[i].ID = m.idOf(in.Members[i].Name)
-		}
+		in.Fresh, in.Cluster, in.Voters = false, m.recovered.Identity.ClusterID, m.recovered.Identity.ConfState.GetVoters()
+		in.Members = m.known(m.id)
 	}
 	m.intro.Store(&in)
 }
@@ -388,26 +408,6 @@ func (m *Member) names() func(id uint64) string {
 	defer m.mu.Unlock()
 	peers := maps.Clone(m.peers)
 	return func(id uint64) string { return peers[id].Name }
-}
-
-func (m *Member) idOf(name string) uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for id, p := range m.peers {
-		if p.Name == name {
-			return id
-		}
-	}
-	return 0
-}
-
-// addrs returns the peer addresses by id. The ids are stored, the addresses are configured.
-func (m *Member) addrs() map[uint64]string {
-	addrs := map[uint64]string{}
-	for _, p := range m.cfg.Members {
-		addrs[m.idOf(p.Name)] = p.Addr
-	}
-	return addrs
 }
 
 func (m *Member) boots() map[uint64]uint64 {

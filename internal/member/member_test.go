@@ -66,15 +66,8 @@ func (l *lines) count(words string) int {
 // newCluster creates n members that write a checkpoint every CutEvery entries and then delete the log before it.
 func newCluster(t *testing.T, n int) *cluster {
 	c := &cluster{t: t}
-	for i := range n {
-		x := &node{c: c, log: new(lines), addr: freeAddr(t)}
-		x.cfg = Config{
-			Name: fmt.Sprintf("n%d", i+1), Dir: "/data", Logger: slog.New(slog.NewTextHandler(x.log, nil)),
-			Replica: replica.Config{CheckpointBytes: 1, MinFreeSpace: 1},
-			Disk:    storage.Options{FS: vfs.NewMem(), Manifest: storage.NewMemManifest().Open, SegmentBytes: 16 << 10},
-		}
-		c.nodes = append(c.nodes, x)
-		c.list = append(c.list, peer.Member{Name: x.cfg.Name, Addr: x.addr})
+	for range n {
+		c.add()
 	}
 	t.Cleanup(func() {
 		for _, x := range c.nodes {
@@ -85,6 +78,19 @@ func newCluster(t *testing.T, n int) *cluster {
 		}
 	})
 	return c
+}
+
+// add adds a member to the list, but doesn't start it.
+func (c *cluster) add() *node {
+	x := &node{c: c, log: new(lines), addr: freeAddr(c.t)}
+	x.cfg = Config{
+		Name: fmt.Sprintf("n%d", len(c.nodes)+1), Dir: "/data", Logger: slog.New(slog.NewTextHandler(x.log, nil)),
+		Replica: replica.Config{CheckpointBytes: 1, MinFreeSpace: 1},
+		Disk:    storage.Options{FS: vfs.NewMem(), Manifest: storage.NewMemManifest().Open, SegmentBytes: 16 << 10},
+	}
+	c.nodes = append(c.nodes, x)
+	c.list = append(slices.Clone(c.list), peer.Member{Name: x.cfg.Name, Addr: x.addr})
+	return x
 }
 
 func (c *cluster) start() *cluster {
@@ -388,15 +394,15 @@ func (c *cluster) leader() (lead *node) {
 	return lead
 }
 
-// A directory belongs to one member of one cluster. Opening it with another name or list fails and changes nothing.
+// A directory belongs to one member of one cluster. Opening it with another name or alone fails and changes nothing.
 func TestForeignDirectories(t *testing.T) {
-	c := newCluster(t, 1).start()
+	c := newCluster(t, 3).start()
 	x := c.nodes[0]
 	x.create("/a")
 	x.halt()
 	for what, cfg := range map[string]func(*Config){
 		"another name": func(c *Config) { c.Name = "n2" },
-		"another list": func(c *Config) { c.Members = []peer.Member{{Name: "n1"}, {Name: "n2"}} },
+		"no list":      func(c *Config) { c.Members = []peer.Member{{Name: "n1"}} },
 	} {
 		other := x.cfg
 		cfg(&other)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/peer"
 	"github.com/coord-kv/coord/internal/replica"
+	"github.com/coord-kv/coord/op"
 )
 
 // Send sends a frame to another member.
@@ -26,7 +27,16 @@ func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {
 	}
 	defer s.Close()
 	m.log.Info("sending a snapshot", "peer", m.nameOf(msg.To), "index", msg.Index, "bytes", s.Size, "chunks", s.Chunks())
-	return m.network.SendSnapshot(ctx, msg.To, s.Header(msg.Payload), s.Size, s, nil)
+	defer func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.copies, msg.To)
+	}()
+	return m.network.SendSnapshot(ctx, msg.To, s.Header(msg.Payload), s.Size, s, func(offset int64) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.copies[msg.To] = op.Transfer{Sent: offset, Size: s.Size}
+	})
 }
 
 // handler handles the calls of the network.
@@ -89,6 +99,3 @@ func (h handler) StreamDown(id uint64, class peer.Class) {
 		r.StreamBroken(id)
 	}
 }
-
-// PeerInfo answers a member that starts for the first time.
-func (h handler) PeerInfo(peer.PeerInfo) peer.PeerInfo { return *h.m.intro.Load() }

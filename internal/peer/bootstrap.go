@@ -37,6 +37,7 @@ type BootstrapConfig struct {
 type Wait struct {
 	Why      []string // descriptions for people: which answers are missing, and which are incomplete
 	Answered []string // names of the members that answered the last request
+	Refused  bool     // Why has the reasons for which other members refuse this one
 }
 
 func (c BootstrapConfig) validate() error {
@@ -55,8 +56,8 @@ func (c BootstrapConfig) validate() error {
 }
 
 // Bootstrap asks every member on the list for its state, until it is certain that this member may start, and in which
-// cluster. This is either a new cluster, which all members create together now, or one that the others have created
-// while this member was waiting. The caller must make the Membership durable before the first vote. An error, unless it
+// cluster. This is either a new cluster, which all members create together now, or an existing one that has a seat
+// for this member. The caller must make the Membership durable before the first vote. An error, unless it
 // comes from ctx, is for the operator: it describes the problem and what to do.
 //
 // Bootstrap is for a member whose directory has an id but no configuration. The Network must be serving during the
@@ -143,9 +144,16 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 		case v.membership != nil:
 			return *v.membership, nil
 		}
-		b.reportWaiting(v.waiting)
+		refusals := b.refusals()
+		if len(refusals) > 0 {
+			v.waiting = refusals
+		}
+		b.reportWaiting(Wait{Why: v.waiting, Refused: len(refusals) > 0})
 		select {
 		case h := <-b.results:
+			if errors.Is(h.err, ErrRemoved) {
+				return Membership{}, h.err
+			}
 			b.learn(h)
 		case <-report.C:
 			b.report(v.waiting)
@@ -161,6 +169,9 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 func (b *bootstrap) learn(h meetResult) {
 	if h.err != nil {
 		b.failures[h.name] = h.err
+		if _, refused := errors.AsType[*RefusedError](h.err); refused { // it may have a cluster without this member
+			delete(b.answers, h.name)
+		}
 		return
 	}
 	delete(b.failures, h.name)
@@ -184,11 +195,21 @@ func (b *bootstrap) info() PeerInfo {
 	return b.mine
 }
 
-func (b *bootstrap) reportWaiting(why []string) {
+// refusals returns the different reasons for which the last requests were refused.
+func (b *bootstrap) refusals() (reasons []string) {
+	for _, err := range b.failures {
+		if refused, ok := errors.AsType[*RefusedError](err); ok {
+			reasons = append(reasons, refused.Reason)
+		}
+	}
+	slices.Sort(reasons)
+	return slices.Compact(reasons)
+}
+
+func (b *bootstrap) reportWaiting(w Wait) {
 	if b.cfg.Waiting == nil {
 		return
 	}
-	w := Wait{Why: why}
 	for _, m := range others(b.mine, b.answers) {
 		if b.failures[m.Name] == nil {
 			w.Answered = append(w.Answered, m.Name)

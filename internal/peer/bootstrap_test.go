@@ -60,7 +60,7 @@ func startFirst(t *testing.T, sim *simnet, d *disk, members []Member) *process {
 			d.roster = &roster
 		}
 		announce(PeerInfo{Name: d.name, Member: d.id, Cluster: d.roster.Cluster, Members: d.roster.Members, Voters: d.roster.Voters})
-		check(t, n.Join(d.roster.Cluster, d.roster.Addrs()))
+		check(t, n.Join(d.roster.Cluster, addrsOf(*d.roster)))
 		check(t, n.Run(ctx))
 	})
 	p.stop = func() { cancel(); running.Wait() }
@@ -147,6 +147,7 @@ func TestMembersOfDifferentListsMustNotStart(t *testing.T) {
 		sim := newSimnet()
 		all, members := disks(3)
 		p1, p2 := startFirst(t, sim, all[0], members), startFirst(t, sim, all[1], members[:2])
+		startFirst(t, sim, all[2], members)
 		for _, p := range []*process{p1, p2} {
 			if err := <-p.failed; err == nil || !strings.Contains(err.Error(), "has n3") {
 				t.Errorf("%v", err)

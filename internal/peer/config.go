@@ -72,9 +72,9 @@ type Handler interface {
 	StreamUp(id uint64, class Class)
 	StreamDown(id uint64, class Class)
 
-	// PeerInfo returns the state of this member to one that starts for the first time. The identity in m isn't
-	// verified.
-	PeerInfo(m PeerInfo) PeerInfo
+	// PeerInfo answers a member that starts for the first time or introduces itself. Only its name is verified, and only
+	// with TLS. The other member gets an error as a RefusedError, except for ErrRemoved.
+	PeerInfo(ctx context.Context, theirs PeerInfo) (PeerInfo, error)
 }
 
 // QueueLimit limits the frames that wait in an outgoing stream or are being written.
@@ -83,11 +83,15 @@ type QueueLimit struct {
 	Frames int
 }
 
+// Addrs has the known addresses (host:port) by member id. They are resolved and tried in turn for each connection. The
+// entry for this member is ignored.
+type Addrs map[uint64][]string
+
 // Config is the configuration of a Network. Self, Handler and (with Self.Cluster) Addrs are required. Zero values of
 // other fields mean the default.
 type Config struct {
 	Self    Identity
-	Addrs   map[uint64]string // host:port by member id, resolved for each connection; an entry for this member is ignored
+	Addrs   Addrs             // of the other members, until SetPeers
 	Boots   map[uint64]uint64 // highest known boot number of each member from before this start; may be nil
 	Handler Handler
 
@@ -101,6 +105,11 @@ type Config struct {
 	// true. Lost may be nil.
 	LogTruncated bool
 	Lost         func(id, last uint64)
+
+	// Introduction returns what this member sends to members with which it lacks a stream. Removed is called if one of
+	// them answers with ErrRemoved. Set both or neither.
+	Introduction func() PeerInfo
+	Removed      func()
 
 	Logger *slog.Logger
 	NameOf func(id uint64) string // returns the name of another member, for the log and for TLS; default: its id

@@ -8,20 +8,11 @@ import (
 	"strings"
 )
 
-// Membership describes a cluster when it is created.
+// Membership describes the cluster that a member creates or joins.
 type Membership struct {
 	Cluster uint64
-	Voters  []uint64 // sorted
-	Members []Member // sorted by name; includes every voter with its id
-}
-
-// Addrs returns the addresses by member id, as Config needs them.
-func (r Membership) Addrs() map[uint64]string {
-	addrs := make(map[uint64]string, len(r.Members))
-	for _, m := range r.Members {
-		addrs[m.ID] = m.Addr
-	}
-	return addrs
+	Voters  []uint64 // the initial voters, sorted
+	Members []Member // sorted by name; all have ids
 }
 
 // ClusterID returns a hash of the first members' names and ids. If members disagree about these, they are in different
@@ -51,16 +42,26 @@ type verdict struct {
 //     no new one must be created. All members must therefore have answered and be fresh.
 //   - All members must also know each other by the same ids. Otherwise, a member that lost its directory between two
 //     answers could make the others create two clusters.
-//   - If a started member lists this one as a voter, it joins that cluster: the others have created it while this
-//     member was waiting, and a fresh member has never voted.
+//   - If a started member lists this one's id, it joins that cluster: the others have created it while this member was
+//     waiting, or have given it a seat. A fresh member has never voted.
 //   - If a started member doesn't list this one, it must not start, whatever the others answer. It may be a voter that
-//     has lost its directory, and could vote a second time in the same term.
+//     has lost its directory, and could vote a second time in the same term. Only a release that can't change
+//     members answers like that; later ones refuse the request.
 func decide(self PeerInfo, answers map[string]PeerInfo) verdict {
 	if err := misconfigured(self, answers); err != nil {
 		return verdict{failure: err}
 	}
 	if roster, err := started(self, answers); roster != nil || err != nil {
 		return verdict{membership: roster, failure: err}
+	}
+	for _, m := range others(self, answers) {
+		if diff := difference(self.Members, answers[m.Name].Members); diff != "" {
+			err := fmt.Errorf("the member lists of %s and %s differ (%s): give every member the same list", self.Name, m.Name, diff)
+			if len(answers) < len(self.Members)-1 { // both may be about to join the cluster of a member that hasn't answered
+				return verdict{waiting: []string{err.Error()}}
+			}
+			return verdict{failure: err}
+		}
 	}
 	if waiting := incomplete(self, answers); len(waiting) > 0 {
 		return verdict{waiting: waiting}
@@ -83,9 +84,6 @@ func misconfigured(self PeerInfo, answers map[string]PeerInfo) error {
 				other, m.Name, answer.Member)
 		}
 		holder[answer.Member] = m.Name
-		if diff := difference(self.Members, answer.Members); diff != "" {
-			return fmt.Errorf("the member lists of %s and %s differ (%s): give every member the same list", self.Name, m.Name, diff)
-		}
 	}
 	return nil
 }
@@ -97,11 +95,12 @@ func started(self PeerInfo, answers map[string]PeerInfo) (*Membership, error) {
 		answer := answers[m.Name]
 		switch {
 		case answer.Fresh:
-		case !slices.Contains(answer.Voters, self.Member):
+		case !slices.Contains(ids(answer.Members), self.Member):
 			return nil, fmt.Errorf("%s (%s) belongs to cluster %x, which runs already and in which this member (%s, id %x) is no voter: "+
 				"this data directory is empty, was wiped, or isn't the one with which the cluster was created. "+
 				"A voter can't come back without its data, because it could vote a second time. "+
-				"Restore this member's data directory, or start a new cluster with empty data directories on all members",
+				"Restore this member's data directory, upgrade the cluster and run `coord members replace`, "+
+				"or start a new cluster with empty data directories on all members",
 				m.Name, m.Addr, answer.Cluster, self.Name, self.Member)
 		case found != nil && (found.Cluster != answer.Cluster || !sameSet(found.Voters, answer.Voters)):
 			return nil, fmt.Errorf("%s belongs to cluster %x with voters %x, %s to cluster %x with voters %x: these clusters were not created together",
@@ -116,16 +115,18 @@ func started(self PeerInfo, answers map[string]PeerInfo) (*Membership, error) {
 	return join(self, *found)
 }
 
-// join returns the cluster, voters and ids of a started member, with the addresses from this member's list.
+// join returns the cluster, voters and ids of a started member, preferring the addresses in this member's list.
 func join(self PeerInfo, from PeerInfo) (*Membership, error) {
 	members := byName(from.Members)
 	for i, m := range members {
-		members[i].Addr = self.Members[indexOf(self.Members, m.Name)].Addr
+		if m.ID == 0 {
+			return nil, fmt.Errorf("%s, a member of cluster %x, reports %s without an id", from.Name, from.Cluster, m.Name)
+		}
+		if j := indexOf(self.Members, m.Name); j >= 0 {
+			members[i].Addr = self.Members[j].Addr
+		}
 	}
 	voters := slices.Sorted(slices.Values(from.Voters))
-	if known := ids(members); !slices.Equal(known, voters) {
-		return nil, fmt.Errorf("%s, a member of cluster %x, reports the voters %x and the members %x, which should be the same", from.Name, from.Cluster, voters, known)
-	}
 	return &Membership{Cluster: from.Cluster, Voters: voters, Members: members}, nil
 }
 

@@ -116,21 +116,21 @@ func TestDecide(t *testing.T) {
 			self: freshMember(1, all...), answers: answersOf(startedMember(2, 66, all...), startedMember(3, 66, 10, 20, 31)),
 			failure: []string{"not created together"},
 		},
-		"started, but its list and voters differ": {
+		"started, but its list lacks an id": {
 			self: freshMember(1, all...), answers: answersOf(listing(startedMember(2, 66, all...), list(10, 20, 0))),
-			failure: []string{"n2, a member of cluster 42, reports the voters"},
+			failure: []string{"n2, a member of cluster 42, reports n3 without an id"},
 		},
 		"another list": {
-			self: freshMember(1, all...), answers: answersOf(listing(freshMember(2, all...), four)),
+			self: freshMember(1, all...), answers: answersOf(listing(freshMember(2, all...), four), freshMember(3, all...)),
 			failure: []string{"n1 and n2 differ", "only the second has n4"},
 		},
-		"a shorter list": {
+		"a shorter list, and n3 may have a cluster": {
 			self: freshMember(1, all...), answers: answersOf(listing(freshMember(2, all...), list(10, 20))),
-			failure: []string{"only the first has n3"},
+			waiting: []string{"the member lists of n1 and n2 differ (only the first has n3): give every member the same list"},
 		},
-		"another list of one that began": {
-			self: freshMember(1, all...), answers: answersOf(listing(startedMember(2, 66, all...), four)),
-			failure: []string{"only the second has n4"},
+		"a seat in a cluster with another list": {
+			self: freshMember(1, 11, 20, 0), answers: answersOf(listing(startedMember(2, 66, all...), list(11, 20, 30, 40))),
+			cluster: 66,
 		},
 		"other addresses are no difference": {
 			self:    freshMember(1, 10, 20),
@@ -186,7 +186,7 @@ func TestRosterOfAFoundation(t *testing.T) {
 	if !reflect.DeepEqual(founded, want) {
 		t.Errorf("founded %+v", founded)
 	}
-	if addrs := founded.Addrs(); !maps.Equal(addrs, map[uint64]string{30: "n1:7071", 10: "n2:7071", 20: "n3:7071"}) {
+	if addrs := addrsOf(*founded); !maps.EqualFunc(addrs, Addrs{30: {"n1:7071"}, 10: {"n2:7071"}, 20: {"n3:7071"}}, slices.Equal) {
 		t.Errorf("addresses %v", addrs)
 	}
 	// A member that joins uses the ids of the cluster and the addresses of its own list.

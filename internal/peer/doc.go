@@ -26,6 +26,14 @@
 // [Meet], and creates the cluster only if all are fresh and know each other by the same ids. A Network answers these
 // requests at any time, also before it knows its cluster.
 //
+// If the cluster exists, its members refuse the request until they have given the new member a seat.
+//
+// # Changing members
+//
+// Only members that [Network.SetPeers] lists get streams. A member that was away has an outdated list. So each member
+// introduces itself, also by [Meet], to those with which it lacks a stream. Their Handler can then add its id and
+// address, or answer with [ErrRemoved].
+//
 // # Limitations
 //
 // Unless [TLS] is required, anyone who can connect can claim the id of a member with a high boot number, and thereby

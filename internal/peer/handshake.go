@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,11 +14,25 @@ import (
 // connect opens a connection to the peer for one role and makes the handshake. The connection is closed when ctx ends,
 // unless stop was called before.
 func (p *peer) connect(ctx context.Context, r role) (conn net.Conn, theirs Identity, stop func() bool, err error) {
+	addrs, first := *p.addrs.Load(), int(p.reached.Load())
+	var failures []error
+	for i := range addrs {
+		at := (first + i) % len(addrs)
+		if conn, theirs, stop, err = p.connectTo(ctx, addrs[at], r); err == nil {
+			p.reached.Store(int32(at))
+			return conn, theirs, stop, nil
+		}
+		failures = append(failures, err)
+	}
+	return nil, Identity{}, nil, cmp.Or(errors.Join(failures...), errors.New("its address is unknown; add it to the cluster list"))
+}
+
+func (p *peer) connectTo(ctx context.Context, addr string, r role) (conn net.Conn, theirs Identity, stop func() bool, err error) {
 	dialing, cancel := context.WithTimeout(ctx, p.net.cfg.DialTimeout)
 	defer cancel()
-	conn, err = p.net.cfg.TLS.dialer(p.net.cfg.Dial, p.net.nameOf(p.id))(dialing, p.addr)
+	conn, err = p.dialer()(dialing, addr)
 	if err != nil {
-		return nil, Identity{}, nil, fmt.Errorf("couldn't dial %s: %w", p.addr, err)
+		return nil, Identity{}, nil, fmt.Errorf("couldn't dial %s: %w", addr, err)
 	}
 	tune(conn)
 	stop = closeOn(ctx, conn)
@@ -25,7 +40,7 @@ func (p *peer) connect(ctx context.Context, r role) (conn net.Conn, theirs Ident
 	if err != nil {
 		stop()
 		conn.Close()
-		return nil, Identity{}, nil, fmt.Errorf("couldn't open the %v stream to %s: %w", r, p.addr, err)
+		return nil, Identity{}, nil, fmt.Errorf("couldn't open the %v stream to %s: %w", r, addr, err)
 	}
 	return conn, theirs, stop, nil
 }
@@ -78,9 +93,12 @@ func (n *Network) admit(ctx context.Context, raw net.Conn) {
 	var g hello
 	conn, o, err := n.cfg.TLS.accept(raw)
 	if err == nil {
-		p, g, err = n.acceptHandshake(conn, o)
+		p, g, err = n.acceptHandshake(ctx, conn, o)
 	}
 	n.pending.remove(raw)
+	if p != nil {
+		defer closeOn(p.life, raw)()
+	}
 	switch {
 	case err == io.EOF: // closed without sending anything, like a port check
 	case ctx.Err() != nil:
@@ -88,7 +106,7 @@ func (n *Network) admit(ctx context.Context, raw net.Conn) {
 		n.log.Debug("refused a connection on the peer port", "remote", conn.RemoteAddr().String(), "error", err)
 	case err != nil:
 		n.logRefused(raw, err)
-	case p == nil: // a request of a member that starts for the first time was answered
+	case p == nil: // a Meet was answered
 	case g.role == roleSnapshot:
 		p.receiveSnapshot(ctx, conn)
 	default:
@@ -96,11 +114,10 @@ func (n *Network) admit(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// acceptHandshake is the acceptor's part of the handshake. It returns no peer if the request came from a member that
-// starts for the first time.
-func (n *Network) acceptHandshake(conn net.Conn, o opening) (*peer, hello, error) {
+// acceptHandshake is the acceptor's part of the handshake. It returns no peer for a Meet.
+func (n *Network) acceptHandshake(ctx context.Context, conn net.Conn, o opening) (*peer, hello, error) {
 	if o.version == protocolVersion && o.kind == openMeet {
-		return nil, hello{}, n.answerMeet(conn, o.body)
+		return nil, hello{}, n.answerMeet(ctx, conn, o.body)
 	}
 	p, g, err := n.identify(conn, o)
 	if err != nil {
@@ -117,7 +134,7 @@ func (n *Network) acceptHandshake(conn net.Conn, o opening) (*peer, hello, error
 	return p, g, conn.SetDeadline(time.Time{})
 }
 
-func (n *Network) answerMeet(conn net.Conn, body []byte) error {
+func (n *Network) answerMeet(ctx context.Context, conn net.Conn, body []byte) error {
 	theirs, err := decodePeerInfo(body)
 	if err == nil {
 		err = n.cfg.TLS.verify(conn, theirs.Name)
@@ -126,7 +143,15 @@ func (n *Network) answerMeet(conn net.Conn, body []byte) error {
 		_ = refuse(conn, err.Error())
 		return err
 	}
-	mine := n.cfg.Handler.PeerInfo(theirs)
+	ctx, cancel := context.WithTimeout(ctx, meetTimeout/2)
+	defer cancel()
+	mine, err := n.cfg.Handler.PeerInfo(ctx, theirs)
+	switch {
+	case errors.Is(err, ErrRemoved):
+		return send(conn, openRemoved, nil)
+	case err != nil:
+		return refuse(conn, err.Error())
+	}
 	if err := mine.validate(); err != nil {
 		_ = refuse(conn, "this member can't describe itself")
 		return err

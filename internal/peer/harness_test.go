@@ -57,7 +57,18 @@ func (r *recorder) PeerUp(id, boot uint64)            { r.note("up %d boot %d", 
 func (r *recorder) PeerDown(id uint64)                { r.note("down %d", id) }
 func (r *recorder) StreamUp(id uint64, class Class)   { r.note("stream up %d %v", id, class) }
 func (r *recorder) StreamDown(id uint64, class Class) { r.note("stream down %d %v", id, class) }
-func (r *recorder) PeerInfo(theirs PeerInfo) PeerInfo { return r.onMeet(theirs) }
+
+func (r *recorder) PeerInfo(_ context.Context, theirs PeerInfo) (PeerInfo, error) {
+	return r.onMeet(theirs), nil
+}
+
+func addrsOf(r Membership) Addrs {
+	addrs := Addrs{}
+	for _, m := range r.Members {
+		addrs[m.ID] = []string{m.Addr}
+	}
+	return addrs
+}
 
 // await waits until cond is true.
 func (r *recorder) await(t testing.TB, what string, cond func() bool) {
@@ -133,9 +144,9 @@ func start(t testing.TB, m medium, id, boot uint64, others ...uint64) *node {
 }
 
 func config(id, boot uint64, others ...uint64) Config {
-	addrs := make(map[uint64]string)
+	addrs := Addrs{}
 	for _, other := range others {
-		addrs[other] = addrOf(other)
+		addrs[other] = []string{addrOf(other)}
 	}
 	return Config{
 		Self:    Identity{Cluster: testCluster, Member: id, Boot: boot, Name: fmt.Sprintf("n%d", id)},

@@ -32,8 +32,9 @@ const (
 	openGreeting = 1 + iota // from the dialler: both identities and the role
 	openWelcome             // the answer: the same from the other side's view
 	openRefusal             // the answer: the reason
-	openMeet                // from a member that starts for the first time, and the answer
+	openMeet                // from a member that starts for the first time or introduces itself, and the answer
 	openConfirm             // from the dialler after an accepted welcome, without a body; frames follow
+	openRemoved             // the answer to the openMeet of a removed member, without a body
 )
 
 // role is the purpose of a connection.
@@ -58,6 +59,9 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string { return "refused: " + e.Reason }
+
+// ErrRemoved is the answer to a member whose id has left the cluster for good.
+var ErrRemoved = errors.New("this member was removed from the cluster")
 
 type opening struct {
 	version uint8
@@ -108,6 +112,8 @@ func expect(r io.Reader, kind uint8) ([]byte, error) {
 		return nil, &RefusedError{Reason: clip(string(o.body))}
 	case o.version != protocolVersion:
 		return nil, fmt.Errorf("peer: the answer has protocol version %d, but this member supports %d", o.version, protocolVersion)
+	case o.kind == openRemoved:
+		return nil, ErrRemoved
 	case o.kind != kind:
 		return nil, fmt.Errorf("peer: the answer has type %d instead of %d", o.kind, kind)
 	}

@@ -11,9 +11,7 @@ func (p *peer) receive(conn net.Conn, class Class, boot uint64) {
 	if !p.addStream(s) {
 		return
 	}
-	for _, class := range classes {
-		signal(p.out[class].wake) // the peer has reached us, so we can probably reach it
-	}
+	p.wake() // the peer has reached us, so we can probably reach it
 	err := p.hand(newAnsweringWire(p.wire(conn), 2*p.net.cfg.PingInterval))
 	close(s.done)
 	p.removeStream(s)

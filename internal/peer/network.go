@@ -16,10 +16,12 @@ import (
 
 // Network manages the streams between this member and all others. Its methods are safe for concurrent use.
 type Network struct {
-	cfg     Config
-	log     *slog.Logger
-	began   time.Time
-	cluster atomic.Pointer[cluster] // nil until the cluster is known
+	cfg      Config
+	log      *slog.Logger
+	began    time.Time
+	cluster  atomic.Pointer[cluster] // nil until the cluster is known
+	changing sync.Mutex              // held while cluster is replaced
+	changed  chan struct{}           // has a token if there may be peers that Run hasn't started
 
 	pending    pendingConns
 	refused    atomic.Uint64
@@ -41,6 +43,7 @@ func New(cfg Config) (*Network, error) {
 	n := &Network{
 		cfg:        cfg,
 		log:        cfg.Logger,
+		changed:    make(chan struct{}, 1),
 		began:      time.Now(),
 		pending:    pendingConns{max: cfg.MaxPending},
 		refusalLog: rareLog(),
@@ -52,25 +55,49 @@ func New(cfg Config) (*Network, error) {
 }
 
 // Join sets the cluster of a Network that was created without one. Call it at most once, and before Run.
-func (n *Network) Join(id uint64, addrs map[uint64]string) error {
-	if id == 0 {
-		return errors.New("peer: a cluster's id can't be 0")
-	}
-	c := &cluster{self: n.cfg.Self, peers: make(map[uint64]*peer)}
-	c.self.Cluster = id
-	for member, addr := range addrs {
-		switch {
-		case member == c.self.Member:
-		case member == 0 || addr == "":
-			return fmt.Errorf("peer: member %x at address %q can't be reached", member, addr)
-		default:
-			c.peers[member] = newPeer(n, c.self, member, addr)
-		}
-	}
-	if !n.cluster.CompareAndSwap(nil, c) {
+func (n *Network) Join(id uint64, addrs Addrs) error {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	switch {
+	case id == 0 || addrs[0] != nil:
+		return errors.New("peer: the id of a cluster or a member can't be 0")
+	case n.cluster.Load() != nil:
 		return errors.New("peer: already part of a cluster")
 	}
+	c := &cluster{self: n.cfg.Self}
+	c.self.Cluster = id
+	n.setPeers(c, addrs)
 	return nil
+}
+
+// SetPeers replaces the other members. It starts streams to new members, and ends all connections with those that are
+// missing in addrs. Call it after Join.
+func (n *Network) SetPeers(addrs Addrs) {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	n.setPeers(n.cluster.Load(), addrs)
+}
+
+func (n *Network) setPeers(old *cluster, addrs Addrs) {
+	c := &cluster{self: old.self, peers: make(map[uint64]*peer)}
+	for id, list := range addrs {
+		if id == c.self.Member {
+			continue
+		}
+		if c.peers[id] = old.peers[id]; c.peers[id] == nil {
+			c.peers[id] = newPeer(n, c.self, id)
+		}
+		if before := c.peers[id].addrs.Swap(&list); before != nil && !slices.Equal(*before, list) {
+			c.peers[id].wake()
+		}
+	}
+	n.cluster.Store(c)
+	for id, p := range old.peers {
+		if c.peers[id] == nil {
+			p.drop()
+		}
+	}
+	signal(n.changed)
 }
 
 // Serve accepts connections from other members until ctx ends, and then returns nil. It closes ln and the accepted
@@ -104,18 +131,26 @@ func (n *Network) Serve(ctx context.Context, ln net.Listener) error {
 // Run keeps streams to the other members until ctx ends, and then returns nil. It returns when the handler calls of
 // these streams have ended.
 func (n *Network) Run(ctx context.Context) error {
-	c := n.cluster.Load()
-	if c == nil {
+	if n.cluster.Load() == nil {
 		return errors.New("peer: not part of a cluster yet")
 	}
-	var streams sync.WaitGroup
-	for _, p := range c.peers {
-		for _, class := range classes {
-			streams.Go(func() { p.out[class].run(ctx) })
+	var peers sync.WaitGroup
+	defer peers.Wait()
+	var started map[uint64]*peer
+	for {
+		all := n.cluster.Load().peers
+		for id, p := range all {
+			if started[id] != p {
+				peers.Go(func() { p.run(ctx) })
+			}
+		}
+		started = all
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-n.changed:
 		}
 	}
-	streams.Wait()
-	return nil
 }
 
 // Send queues a frame for another member. It returns false if no stream is open or the queue is full. An accepted frame

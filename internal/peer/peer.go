@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"sync"
@@ -15,9 +17,13 @@ type peer struct {
 	net  *Network
 	self Identity
 	id   uint64
-	addr string
 	log  *slog.Logger
 	out  [Bulk + 1]*outgoing // by class
+
+	addrs   atomic.Pointer[[]string]
+	reached atomic.Int32    // index of the address that worked last
+	life    context.Context // ends when SetPeers drops the member
+	drop    context.CancelFunc
 
 	received  atomic.Uint64
 	sent      atomic.Uint64
@@ -25,6 +31,7 @@ type peer struct {
 	rtt       atomic.Int64 // nanoseconds
 	boot      atomic.Uint64
 	up        atomic.Bool
+	open      atomic.Int32   // number of streams
 	streamLog rate.Sometimes // for streams that the peer has opened and that have ended
 
 	// handlerMu serializes the Handler's calls about this peer, except Receive, and is held during them. It guards
@@ -51,23 +58,63 @@ type stream struct {
 	done chan struct{} // closed when the stream accepts no frame from Send and passes none to the Handler any more
 }
 
-func newPeer(n *Network, self Identity, id uint64, addr string) *peer {
+func newPeer(n *Network, self Identity, id uint64) *peer {
 	p := &peer{
 		net:       n,
 		transfer:  make(chan struct{}, 1),
 		replace:   func() {},
 		self:      self,
 		id:        id,
-		addr:      addr,
 		log:       n.log.With("peer", n.nameOf(id)),
 		streams:   make(map[streamKey]*stream),
 		streamLog: rareLog(),
 	}
+	p.life, p.drop = context.WithCancel(context.Background())
 	p.boot.Store(n.cfg.Boots[id])
 	for _, class := range classes {
 		p.out[class] = newOutgoing(p, class)
 	}
 	return p
+}
+
+// run keeps the outgoing streams until ctx ends or the member is dropped.
+func (p *peer) run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.life, cancel)()
+	var tasks sync.WaitGroup
+	for _, class := range classes {
+		tasks.Go(func() { p.out[class].run(ctx) })
+	}
+	if p.net.cfg.Introduction != nil {
+		p.introduce(ctx)
+	}
+	tasks.Wait()
+}
+
+// introduce sends this member's introduction while a stream is missing. The other member may have missed that this one
+// has joined or moved, or it may have closed the streams because this one was removed.
+func (p *peer) introduce(ctx context.Context) {
+	cfg := &p.net.cfg
+	for pause(ctx, jitter(cfg.PingInterval)); ctx.Err() == nil; pause(ctx, jitter(cfg.PingInterval)) {
+		if int(p.open.Load()) == 2*len(classes) {
+			continue
+		}
+		for _, addr := range *p.addrs.Load() {
+			if _, err := Meet(ctx, p.dialer(), addr, cfg.Introduction()); errors.Is(err, ErrRemoved) {
+				cfg.Removed()
+			}
+		}
+	}
+}
+
+func (p *peer) dialer() Dial { return p.net.cfg.TLS.dialer(p.net.cfg.Dial, p.net.nameOf(p.id)) }
+
+// wake shortens the pause before the next attempts to connect.
+func (p *peer) wake() {
+	for _, class := range classes {
+		signal(p.out[class].wake)
+	}
 }
 
 // addStream adds s and reports it to the Handler. First it ends the previous stream with the same key, and all streams
@@ -88,6 +135,7 @@ func (p *peer) addStream(s *stream) bool {
 	}
 	first := len(p.streams) == 0 && !p.up.Swap(true)
 	p.streams[s.streamKey] = s
+	p.open.Add(1)
 	if first {
 		p.log.Info("peer is up", "boot", s.boot)
 		p.net.cfg.Handler.PeerUp(p.id, s.boot)
@@ -122,6 +170,7 @@ func (p *peer) end(s *stream) {
 	s.conn.Close()
 	<-s.done
 	delete(p.streams, s.streamKey)
+	p.open.Add(-1)
 	p.net.cfg.Handler.StreamDown(p.id, s.class)
 }
 

@@ -14,14 +14,14 @@ type Member struct {
 	Addr string // host:port for other members
 }
 
-// PeerInfo describes a member during a first start.
+// PeerInfo describes a member during a first start, or in an introduction.
 type PeerInfo struct {
 	Name    string
 	Member  uint64
 	Fresh   bool     // the member has never voted: its directory has an id but no configuration
 	Cluster uint64   // 0 if Fresh
-	Members []Member // the configured list with the ids learned so far; for a started member, every voter with its id
-	Voters  []uint64 // its configuration; empty if Fresh
+	Members []Member // the configured list with the ids learned so far; for a started member, itself or all that it knows
+	Voters  []uint64 // the initial voters of the cluster; empty if Fresh
 }
 
 func (in PeerInfo) validate() error {

@@ -28,6 +28,7 @@ func (n *Network) SendSnapshot(ctx context.Context, to uint64, header []byte, si
 		return err
 	}
 	defer stop()
+	defer closeOn(p.life, conn)()
 	if err := newSending(p.wire(conn), size, progress).run(header, r); err != nil {
 		return fmt.Errorf("couldn't send a snapshot to member %s: %w", n.nameOf(to), errors.Join(err, ctx.Err()))
 	}

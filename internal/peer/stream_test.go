@@ -724,7 +724,7 @@ func TestStreamsBeforeThereIsACluster(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), `this is member 1 ("n1"), not part of a cluster yet`) {
 			t.Errorf("%v", err)
 		}
-		if err := n.Join(testCluster, map[uint64]string{1: addrOf(1), 2: addrOf(2)}); err != nil {
+		if err := n.Join(testCluster, Addrs{1: {addrOf(1)}, 2: {addrOf(2)}}); err != nil {
 			t.Fatal(err)
 		}
 		b.awaitEvent(t, "stream up 1 bulk", 1)
@@ -751,8 +751,7 @@ func TestConfigThatCantWorkIsRefused(t *testing.T) {
 		"backoff":           func(c *Config) { c.MaxBackoff = time.Millisecond },
 		"negative time":     func(c *Config) { c.DialTimeout = -1 },
 		"negative pending":  func(c *Config) { c.MaxPending = -1 },
-		"zero peer":         func(c *Config) { c.Addrs[0] = "x" },
-		"peer nowhere":      func(c *Config) { c.Addrs[3] = "" },
+		"zero peer":         func(c *Config) { c.Addrs[0] = []string{"x"} },
 	} {
 		cfg := config(1, 1, 2)
 		spoil(&cfg)
