@@ -174,6 +174,9 @@ func (m *membership) admit(r *op.Request) *op.Error {
 	}
 	ms, err := c.machine.Membership(), c.machine.CheckMembers(r.Op, r.Auth)
 	if len(ms.Members) == 0 {
+		if !c.reads.serving { // its state version may be behind
+			return op.Errorf(op.Starting, "this member has not caught up with the leader yet")
+		}
 		return err
 	}
 	if x, ok := r.Op.(*op.RemoveMember); ok && err == nil {
