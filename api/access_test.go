@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -219,6 +220,7 @@ func TestRate(t *testing.T) {
 // TestSharesByAccount: two accounts at one address have a share each.
 func TestSharesByAccount(t *testing.T) {
 	f := newClosed(t, func(c *Config) { c.Limits.Subscriptions = 1 })
+	f.administer(&op.SetRule{Path: "/a", ACL: op.OpenACL})
 	for _, try := range [][2]string{{"shop", `"ok"`}, {"shop", "user:shop has used up"}, {"eve", `"ok"`}} {
 		conn := f.dial(wsJSON)
 		f.converse(conn, `{"id":1,"op":"hello","credentials":"`+tokenOf(try[0])+`"}`)
@@ -239,8 +241,40 @@ func TestAudit(t *testing.T) {
 	f.send("GET", "/v1/nodes/"+tokenOf("ops"), "", as("gone"))
 	conn := f.dialAs("shop")
 	f.converse(conn, `{"id":2,"op":"delete","path":"/locks","recursive":true}`)
-	f.converse(conn, `{"id":3,"op":"get","path":"/a"}`)
+	if got := f.converse(conn, `{"id":3,"op":"watch","path":"/a","recursive":false}`); !strings.Contains(got, "denied") {
+		t.Error(got)
+	}
+	f.must("POST", "/v1/txn", `{"ops":[{"op":"create","path":"/a"},{"op":"delete","path":"/a","recursive":true}]}`, as("ops")) // one node
 	datadriven.RunTest(t, "testdata/audit.txt", func(*testing.T, *datadriven.TestData) string {
 		return regexp.MustCompile(`"(time|request)":"[^"]+"`).ReplaceAllString(log.String(), `"$1":"…"`)
 	})
+}
+
+// TestAuditOfAbandonedWrites: a caller without rights doesn't escape the limit of the audit log by not waiting for answers.
+func TestAuditOfAbandonedWrites(t *testing.T) {
+	var log lockedBuffer
+	f := newClosed(t, func(c *Config) { c.Audit = &log })
+	f.m.tell(func() { f.m.silent, f.m.hurried = true, true })
+	for _, caller := range slices.Repeat([]string{"eve", "ops"}, 20) {
+		f.send("DELETE", "/v1/nodes/a?recursive", "", as(caller))
+	}
+	if eve, ops := strings.Count(log.String(), "user:eve"), strings.Count(log.String(), "user:ops"); eve != 10 || ops != 20 {
+		t.Errorf("%d lines of eve, %d of ops", eve, ops)
+	}
+}
+
+// TestHiddenRevealsNoName: paging doesn't show where the hidden names are.
+func TestHiddenRevealsNoName(t *testing.T) {
+	f := newClosed(t)
+	for _, name := range []string{"a", "b", "c", "d"} {
+		f.administer(&op.Create{Path: "/counters/" + name, Parents: true})
+	}
+	f.administer(&op.SetRule{Path: "/counters/a", ACL: only("eve")}, &op.SetRule{Path: "/counters/c", ACL: only("eve")})
+	for query, want := range map[string]string{
+		"limit=1": `{"counters":["a"],"next":"a","hidden":2}`, "limit=1&after=a": `{"counters":["c"]}`, "after=b": `{"counters":["c"]}`,
+	} {
+		if got := strings.TrimSpace(string(f.must("GET", "/v1/counters?"+query, "", as("eve")).body)); got != want {
+			t.Errorf("%s: %s", query, got)
+		}
+	}
 }

@@ -37,6 +37,9 @@ func (t tree) Exists(ctx context.Context, path string, opts ...ReadOption) (*Sta
 func (t tree) Sync(ctx context.Context) (Zxid, error) {
 	var info ReadInfo
 	_, err := t.Exists(ctx, op.Root, Linearizable(), Info(&info))
+	if e, ok := errors.AsType[*Error](err); ok && e.Code == op.Denied && e.Outcome == Decided { // decided in that state
+		return e.Zxid, nil
+	}
 	return info.Zxid, err
 }
 

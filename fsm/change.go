@@ -163,6 +163,9 @@ func (m *Machine) deletableSubtree(path string, n *node, auth []op.Identity) (al
 		if !m.access.Allows(p.path, auth, op.Remove) || !m.recipePermits(op.Parent(p.path), p.path, auth, op.Remove) {
 			return nil, &op.Error{Code: op.Denied} // without the path, which the caller may have no right to see
 		}
+		if _, ok := m.quotas.Get(p.path); ok && m.fixesQuota(p.path, auth) {
+			return nil, &op.Error{Code: op.Denied, Path: p.path}
+		}
 		if p.node.children() > 0 && !m.permits(p.path, p.node, auth, op.Remove) {
 			return nil, &op.Error{Code: op.Denied, Path: cmp.Or(m.recipeOf(p.path), p.path)}
 		}

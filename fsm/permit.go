@@ -89,10 +89,16 @@ func (s *state) quotaNode(path string, auth []op.Identity) (*node, *op.Error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.access.RuleFor(path).Path == path && !s.access.Allows(path, auth, op.Admin) || !s.aclPermits(n.acl(), auth, op.Admin) {
+	if s.fixesQuota(path, auth) || !s.aclPermits(n.acl(), auth, op.Admin) {
 		return nil, &op.Error{Code: op.Denied}
 	}
 	return n, nil
+}
+
+// fixesQuota reports whether a rule forbids the caller to change the quota at path, also by deleting the node.
+func (s *state) fixesQuota(path string, auth []op.Identity) bool {
+	rule := s.access.RuleFor(path).Path
+	return (rule == path || rule == path[shadowLen(path):]) && !s.access.Allows(path, auth, op.Admin)
 }
 
 // Names yields the names of the children of dir after the name after, each with whether the caller may read that child.

@@ -6,11 +6,15 @@ import "github.com/coord-kv/coord/op"
 // close, the caller must hold h.mu.
 
 // Subscribe opens a stream of the events after the position from that match the filter. The error is an *op.Error:
-// bad_path; cluster_changed for a position below the floor; future_zxid for a position above the current one;
+// bad_path; denied for a single node that the rules hide;
+// cluster_changed for a position below the floor; future_zxid for a position above the current one;
 // history_gone, with Oldest, if some events after from are no longer stored; overloaded if too many streams are open.
 func (h *History) Subscribe(f Filter, from op.Zxid) (*Stream, error) {
 	if err := f.check(); err != nil {
 		return nil, err
+	}
+	if rules, ok := h.rules.Load().(Rules); ok && f.Scope == Exact && !rules.Allows(f.Path, f.Auth, op.Read) {
+		return nil, &op.Error{Code: op.Denied, Path: f.Path}
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -24,13 +24,13 @@ func (g *Guard) Do(ctx context.Context, c *Caller, r *op.Request) *op.Result {
 type Write struct {
 	g               *Guard
 	caller          *Caller
-	then, otherwise []audit.Action
+	then, otherwise []audit.Step
 }
 
 // Begin gives a request the caller's identities. It returns nil if the request needs no record.
 func (g *Guard) Begin(c *Caller, r *op.Request) *Write {
 	r.Auth = c.Auth
-	var then, otherwise []audit.Action
+	var then, otherwise []audit.Step
 	if txn, ok := r.Op.(*op.Txn); ok {
 		then, otherwise = g.selector.Actions(r.Session, txn.Then...), g.selector.Actions(r.Session, txn.Else...)
 	} else {
@@ -62,7 +62,9 @@ func (w *Write) End(res *op.Result) {
 		actions = slices.Concat(w.then, w.otherwise)
 	}
 	for _, a := range actions {
-		w.g.Record(w.caller, a, res)
+		if !w.g.selector.Minor(a, res) {
+			w.g.Record(w.caller, a.Action, res)
+		}
 	}
 }
 
@@ -82,6 +84,11 @@ func (g *Guard) Record(c *Caller, a audit.Action, res *op.Result) {
 	}
 	if r.Caller = cmp.Or(r.Caller, "anyone"); c.token != nil {
 		r.Token = c.token.Name
+	}
+	if r.Err != nil && a.Path == "" {
+		r.Futile = !g.Current().Allows(op.Root, c.Auth, op.Admin)
+	} else if r.Err != nil {
+		r.Futile = !g.Current().Allows(a.Path, c.Auth, op.AllPerm&^op.Read)
 	}
 	g.cfg.Audit.Write(r)
 }

@@ -13,6 +13,20 @@ import (
 // Action is what a caller has done or tried.
 type Action struct{ Op, Path, Detail string }
 
+// Step is the action of one of several operations.
+type Step struct {
+	Action
+	Index int // of the operation
+}
+
+// Minor reports whether the result of a transaction shows that the step needs no record after all. Recipes delete single
+// nodes recursively, for example with each acknowledgement of a queue.
+func (s *Selector) Minor(step Step, txn *op.Result) bool {
+	return !s.Writes && step.Op == deleteRecursive && step.Index < len(txn.Results) && txn.Results[step.Index].Count == 1
+}
+
+const deleteRecursive = "delete_recursive"
+
 // Selector finds the operations of a request that are recorded.
 type Selector struct {
 	Writes bool                           // all writes, not only those that affect security or other clients
@@ -20,10 +34,10 @@ type Selector struct {
 }
 
 // Actions returns the actions among operations that are executed in a session, which may be 0.
-func (s *Selector) Actions(session op.SessionID, ops ...op.Op) (all []Action) {
-	for _, o := range ops {
+func (s *Selector) Actions(session op.SessionID, ops ...op.Op) (all []Step) {
+	for i, o := range ops {
 		if a, ok := s.action(session, o); ok {
-			all = append(all, a)
+			all = append(all, Step{a, i})
 		}
 	}
 	return all
@@ -76,7 +90,7 @@ func (s *Selector) deletion(session op.SessionID, x *op.Delete) (Action, bool) {
 		}
 	}
 	if x.Recursive {
-		return Action{Op: "delete_recursive", Path: x.Path}, true
+		return Action{Op: deleteRecursive, Path: x.Path}, true
 	}
 	return Action{Op: "delete", Path: x.Path}, s.Writes
 }

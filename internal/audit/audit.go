@@ -29,6 +29,8 @@ type Record struct {
 	Action
 	Err  *op.Error // nil for success
 	Zxid op.Zxid
+
+	Futile bool // the caller lacks the right, so an unknown outcome counts as a failure
 }
 
 // Limits for records of failed requests.
@@ -60,7 +62,7 @@ func (l *Log) Write(r Record) {
 	result, zxid := op.OK, ""
 	switch {
 	case r.Err == nil:
-	case r.Err.Outcome == op.Unknown:
+	case r.Err.Outcome == op.Unknown && !r.Futile:
 		result = op.OutcomeUnknown
 	case !l.countFailure(r.Address):
 		return

@@ -67,7 +67,11 @@ func TestActions(t *testing.T) {
 		{true, 7, "[{set /a } {delete_recursive /a } {delete /locks/a/lock-0000000001 } {close_session  s-7} " + always},
 	} {
 		s := Selector{Writes: test.writes, Owner: func(string) op.SessionID { return 7 }}
-		if got := fmt.Sprint(s.Actions(test.session, ops...)); got != test.want {
+		var actions []Action
+		for _, step := range s.Actions(test.session, ops...) {
+			actions = append(actions, step.Action)
+		}
+		if got := fmt.Sprint(actions); got != test.want {
 			t.Errorf("got  %s\nwant %s", got, test.want)
 		}
 	}

@@ -156,6 +156,9 @@ func TestGoClientWithToken(t *testing.T) {
 	if err := g.Wait(); err != nil {
 		t.Error(err)
 	}
+	if _, err := client.Sync(t.Context()); err != nil {
+		t.Errorf("Sync needs no right: %v", err)
+	}
 	p.admin(t, "accounts", "token", "remove", "shop", "first")
 	for err == nil {
 		_, err = client.Get(t.Context(), "/shop")

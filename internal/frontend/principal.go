@@ -3,6 +3,7 @@ package frontend
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -16,6 +17,9 @@ func Principal(session op.SessionID, auth []op.Identity) string {
 		if id.Scheme != "ip" && id.Scheme != "super" {
 			return Label(id.Scheme + ":" + id.ID)
 		}
+	}
+	if slices.Contains(auth, op.Super) { // on the administration socket
+		return op.Super.Scheme
 	}
 	return Unproven
 }

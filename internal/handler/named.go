@@ -14,7 +14,7 @@ import (
 // What the small recipes have in common: each thing has a name, and is a node in the directory of its recipe.
 
 // readableNames returns a page of the names in the directory of a recipe; all of them if its limit is 0. Names that the caller
-// may not read are only counted, and never serve as the start of the next page.
+// may not read are only counted, all of them on the first page: a count that depends on After would reveal them by bisection.
 func readableNames(x Lister, dir string, p spec.Page) (spec.Names, error) {
 	out := spec.Names{Names: []string{}}
 	all, err := x.Names(dir, p.After)
@@ -23,13 +23,15 @@ func readableNames(x Lister, dir string, p spec.Page) (spec.Names, error) {
 	}
 	for name, readable := range all {
 		switch {
-		case p.Limit > 0 && len(out.Names) == p.Limit:
-			out.Next = out.Names[p.Limit-1]
-			return out, nil
-		case readable:
+		case !readable && p.After == "":
+			out.Hidden++
+		case !readable:
+		case p.Limit == 0 || len(out.Names) < p.Limit:
 			out.Names = append(out.Names, name)
 		default:
-			out.Hidden++
+			if out.Next = out.Names[p.Limit-1]; p.After != "" {
+				return out, nil
+			}
 		}
 	}
 	return out, nil

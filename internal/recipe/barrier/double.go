@@ -123,7 +123,7 @@ func (d *Double) come(ctx context.Context) error {
 			&op.Create{Path: d.present(), Kind: op.Container, Replace: true}, &op.Create{Path: d.here(), Kind: op.Ephemeral},
 			&op.Exists{Path: d.members()},
 		},
-		Else: []op.Op{&op.Check{Path: op.Root, If: op.Always}},
+		Else: []op.Op{&op.Exists{Path: d.ready()}},
 	}
 	for {
 		r, _, err := d.Read(ctx, op.ReadOptions{Level: op.Linearizable})
