@@ -36,6 +36,8 @@ type Server struct {
 	status   statusCache
 	ws       *ws.Server
 
+	development bool // see Config.Development
+
 	version  string
 	servedBy []string // the member's name, as the value of a header
 	origins  *http.CrossOriginProtection
@@ -59,7 +61,7 @@ func New(c Config) (*Server, error) {
 	s := &Server{
 		backend: c.Backend, name: c.Name, log: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), now: c.Now,
 		limits: c.Limits.withDefaults(), version: c.Version, servedBy: []string{c.Name}, settings: c.Settings,
-		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
+		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8], development: c.Development,
 	}
 	if s.now == nil {
 		s.now = time.Now

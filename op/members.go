@@ -67,6 +67,11 @@ const (
 	KeepMember                        // cancel a replacement, or the removal of a voter
 )
 
+// String returns the name of the action in the audit log.
+func (a MemberAction) String() string {
+	return [...]string{"add_voter", "add_learner", "promote", "replace", "keep", "unknown"}[min(a, KeepMember+1)]
+}
+
 // SetMember changes the desired membership. The leader then changes Raft's configuration to match. The caller must be
 // an administrator.
 type SetMember struct {

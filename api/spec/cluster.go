@@ -133,6 +133,7 @@ func (s *Status) Report(version string) *health.Report {
 	for _, m := range s.Members {
 		one := health.Member{Name: m.Name, Up: m.Up, Lag: m.Lag, Learner: m.Learner}
 		if m.Self {
+			r.Member = m.Name // differs while it is being replaced
 			one.Role, one.Ready, one.Zxid, one.Version = s.Role, s.Ready, fmt.Sprint(s.Zxid), version
 			one.CertificateExpires = s.CertificateExpires
 			one.State = health.OwnState(s.Ready, s.Reason, s.ReadOnly, s.Leader != "")
@@ -151,7 +152,7 @@ type Upgrade struct {
 
 // Member is a member of the cluster, as another one sees it.
 type Member struct {
-	ID       string   `json:"id" doc:"empty for a member of a new cluster that hasn't answered yet"`
+	ID       string   `json:"id" doc:"empty for an open seat, and for a member of a new cluster that hasn't answered yet"`
 	Name     string   `json:"name"`
 	PeerAddr string   `json:"peer_addr"`
 	Learner  bool     `json:"learner"`
@@ -161,11 +162,6 @@ type Member struct {
 	Up       bool     `json:"up" doc:"it is connected"`
 	Lag      uint64   `json:"lag" doc:"number of log entries that it is behind; only the leader knows it"`
 	RTT      Duration `json:"rtt"`
-}
-
-// Members has the members of the cluster.
-type Members struct {
-	Members []Member `json:"members"`
 }
 
 // LeaderStatus is the leader of the cluster.

@@ -29,6 +29,8 @@ func newServe(io stdio) *cobra.Command {
 All members get the same --cluster list. A new cluster starts when all of its members run. After that, a majority is
 enough. After SIGTERM, the member hands over its leadership, finishes the requests in progress, and stops.
 
+If the cluster exists, a member with an empty directory waits for "coord members add" or "coord members replace".
+
 Each option can be set by a flag, an environment variable (COORD_ and its name in capitals: COORD_DATA_DIR), or in the
 YAML file that --config names (data-dir: /var/lib/coord). Flags override environment variables, which override the
 file. ` + "`coord check-config FILE`" + ` checks a file.`,

@@ -261,6 +261,9 @@ func (s *server) memberConfig(spec memberSpec, log *slog.Logger, metrics *api.Me
 		TLS:  peer.TLS{Certs: spec.certs, Optional: s.cfg.PlainPeers()},
 		Disk: storage.Options{SegmentBytes: s.cfg.SegmentBytes},
 	}
+	if s.cfg.AutoReplace {
+		c.ReplaceAfter = s.cfg.AutoReplaceAfter
+	}
 	if spec.memory {
 		c.Replica.MinFreeSpace = 0
 	}

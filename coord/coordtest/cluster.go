@@ -25,11 +25,13 @@ type Cluster struct {
 	cfg     config
 	net     *network
 	members []*node
+	voters  int // the first members; the others are observers
 }
 
 type config struct {
-	memory bool
-	log    *slog.Logger
+	memory    bool
+	log       *slog.Logger
+	observers int
 }
 
 // Option is an option of a Cluster.
@@ -52,7 +54,7 @@ func Start(t testing.TB, members int, opts ...Option) *Cluster {
 	if members != 1 && members != 3 {
 		t.Fatalf("coordtest: a cluster of %d members; it can have 1 or 3", members)
 	}
-	c := &Cluster{t: t, cfg: config{log: slog.New(slog.DiscardHandler)}}
+	c := &Cluster{t: t, voters: members, cfg: config{log: slog.New(slog.DiscardHandler)}}
 	for _, o := range opts {
 		o(&c.cfg)
 	}
@@ -62,18 +64,21 @@ func Start(t testing.TB, members int, opts ...Option) *Cluster {
 		c.stop()
 		accepting.Wait()
 	})
-	for i := range members {
+	for i := range members + c.cfg.observers {
 		n := &node{c: c, index: i, name: fmt.Sprintf("n%d", i+1), fs: vfs.NewMem(), manifest: storage.NewMemManifest()}
 		n.clients, n.peers = c.listen(i, true), c.listen(i, false)
 		accepting.Go(n.clients.serve)
 		accepting.Go(n.peers.serve)
 		c.members = append(c.members, n)
 	}
-	for _, n := range c.members {
+	for _, n := range c.members[:members] {
 		n.start()
 	}
-	for i := range c.members {
+	for i := range members {
 		c.awaitReady(i)
+	}
+	for _, n := range c.members[members:] {
+		c.addObserver(n)
 	}
 	return c
 }
@@ -131,13 +136,14 @@ func (c *Cluster) Kill(i int) { c.members[i].kill() }
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	c.members[i].start()
-	if c.running() > len(c.members)/2 {
+	if c.running() > c.voters/2 {
 		c.awaitReady(i)
 	}
 }
 
+// running returns the number of voters that run.
 func (c *Cluster) running() (n int) {
-	for _, m := range c.members {
+	for _, m := range c.members[:c.voters] {
 		if m.process() != nil {
 			n++
 		}
@@ -275,7 +281,7 @@ func (n *node) start() {
 	log := n.c.cfg.log.With("member", n.name)
 	metrics := api.NewMetrics()
 	m, err := member.Open(member.Config{
-		Name: n.name, Memory: true, Members: n.c.list(), Listener: n.peers.open(), Dial: n.c.net.dialMember(n.index),
+		Name: n.name, Memory: true, Members: n.c.list()[:max(n.c.voters, n.index+1)], Listener: n.peers.open(), Dial: n.c.net.dialMember(n.index),
 		Logger: log, Observe: metrics.Metrics, Disk: storage.Options{FS: n.fs, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
 	})
 	if err != nil {
@@ -306,7 +312,7 @@ func (l *process) run(n *node, what string, f func() error) {
 	})
 }
 
-// list returns the initial members of the cluster.
+// list returns the voters, then the observers.
 func (c *Cluster) list() []peer.Member {
 	var list []peer.Member
 	for _, n := range c.members {

@@ -37,6 +37,9 @@ type Config struct {
 	DNSListen  string        // empty if DNS is off
 	Cluster    []peer.Member // empty for a single member; the ids aren't set
 
+	AutoReplace      bool
+	AutoReplaceAfter time.Duration
+
 	TLSDir      string // empty without TLS
 	TLSPeers    string // required or optional
 	PlainListen string // empty if there is no second address for clients
@@ -71,13 +74,14 @@ func New() *Config {
 		Listen: endpoint.Default.Authority(), PeerListen: "127.0.0.1:7071",
 		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security",
 		Tick: replica.DefaultTick, ElectionTimeout: replica.DefaultElectionTicks * replica.DefaultTick,
-		HandOverTimeout: 5 * time.Second,
-		RaiseLevelAfter: replica.DefaultRaiseAfter,
-		SpaceMark:       256 << 20,
-		SegmentBytes:    storage.DefaultSegmentBytes,
-		History:         watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
-		Limits:          api.DefaultLimits(),
-		origins:         map[string]string{},
+		HandOverTimeout:  5 * time.Second,
+		RaiseLevelAfter:  replica.DefaultRaiseAfter,
+		AutoReplaceAfter: time.Minute,
+		SpaceMark:        256 << 20,
+		SegmentBytes:     storage.DefaultSegmentBytes,
+		History:          watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
+		Limits:           api.DefaultLimits(),
+		origins:          map[string]string{},
 	}
 }
 
@@ -121,6 +125,9 @@ func (c *Config) memberOptions() []Option {
 		option("dns-listen", "address for DNS over UDP and TCP (default: no DNS)", address{&c.DNSListen}),
 		option("cluster", "all members as name=host:port, with their peer addresses, separated by commas; optional for a "+
 			"single member", members{&c.Cluster}),
+		option("auto-replace", "let a member that comes back with an empty directory replace its old self, without coord members replace; "+
+			"set it on all members", boolean{&c.AutoReplace}),
+		option("auto-replace-after", "how long the old member must have been silent for auto-replace", duration{&c.AutoReplaceAfter, second, 24 * hour}),
 		option("log-level", "minimum level of log messages", choice{&c.LogLevel, []string{"debug", "info", "warn", "error"}}),
 		option("log-format", "format of the log on standard error", choice{&c.LogFormat, []string{"text", "json"}}),
 	}

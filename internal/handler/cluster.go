@@ -26,11 +26,6 @@ func ShowCluster(st *op.Status) (*spec.Status, error) {
 	return out, nil
 }
 
-// ShowMembers answers spec.ShowMembers.
-func ShowMembers(st *op.Status) (*spec.Members, error) {
-	return &spec.Members{Members: newMembers(st)}, nil
-}
-
 func newMembers(st *op.Status) []spec.Member {
 	out := make([]spec.Member, len(st.Members))
 	for i := range st.Members {

@@ -87,9 +87,9 @@ func (m *Member) Status() op.Status {
 		m.describe(s.Members)
 		m.applyPlan(&s)
 	} else {
-		s = op.Status{Member: m.id, Boot: m.boot, Staleness: -1, Reason: m.whyNot(), Members: m.listed()}
+		s = op.Status{Member: m.id, Staleness: -1, Reason: m.whyNot(), Members: m.listed()}
 	}
-	s.Cluster = m.intro.Load().Cluster
+	s.Cluster, s.Boot = m.intro.Load().Cluster, m.starts
 	s.Name, s.Uptime, s.OverQuota = m.cfg.Name, time.Since(m.began), int(m.overQuota.Load())
 	if c := m.cfg.TLS.Certs; c != nil {
 		s.CertificateExpires = op.Time(c.Expires().UnixMilli())

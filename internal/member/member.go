@@ -70,7 +70,8 @@ type Member struct {
 	store     *storage.Store
 	recovered *storage.Recovered
 	id        uint64
-	boot      uint64
+	boot      uint64 // grows by a random step, so that a copy of the directory gets another number
+	starts    uint64
 	network   *peer.Network
 	disk      *Disk
 	began     time.Time
@@ -107,7 +108,7 @@ func Open(cfg Config) (*Member, error) {
 		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1),
 	}
 	opt := cfg.Disk
-	opt.Dir, opt.Logger = cfg.Dir, cfg.Logger
+	opt.Dir, opt.Logger, opt.RandomBoot = cfg.Dir, cfg.Logger, true
 	if cfg.Memory && opt.FS == nil {
 		opt.FS, opt.Manifest = vfs.NewMem(), storage.NewMemManifest().Open
 	}
@@ -173,7 +174,7 @@ func (m *Member) identify() error {
 	if err != nil {
 		return err
 	}
-	m.id, m.boot, m.peers = id.MemberID, boot, m.recovered.Peers
+	m.id, m.boot, m.starts, m.peers = id.MemberID, boot, m.store.Starts(), m.recovered.Peers
 	m.disk = NewDisk(m.store, m.recovered)
 	if m.peers == nil {
 		m.peers = map[uint64]storage.Peer{}

@@ -255,7 +255,7 @@ func TestOlderDirectoryIsRefused(t *testing.T) {
 	newer := n3.cfg.Dir
 	n3.cfg.Dir = older
 	n3.start()
-	c.until("n1 refuses n3", func() bool { return n1.log.has("had acknowledged entry") })
+	c.until("n1 refuses n3", func() bool { return n1.log.has("an older copy") })
 	n1.create("/c")
 	if n3.Status().Ready {
 		t.Error("n3 serves")
@@ -282,7 +282,7 @@ func TestAcknowledgedIsRemembered(t *testing.T) {
 	if got := m.acked.of(id); got < acked {
 		t.Errorf("it remembers %d, and knew %d", got, acked)
 	}
-	if got := m.boots()[id]; got != 1 {
+	if got := m.boots()[id]; got != n2.boot {
 		t.Errorf("it remembers boot %d", got)
 	}
 }

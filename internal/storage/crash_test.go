@@ -113,7 +113,6 @@ func checkPoisoned(t *testing.T, what string, s *Store, first error) {
 		"Quiet":            s.Flush,
 		"NextBoot":         func() error { _, err := s.NextBoot(); return err },
 		"SavePeers":        func() error { return s.SavePeers(nil) },
-		"SaveConf":         func() error { return s.SaveConf(Conf{}) },
 		"CommitChunks":     func() error { return s.CommitChunks(ChunkChange{}) },
 		"Chunk":            func() error { _, err := s.Chunk(1); return err },
 		"WriteCheckpoint":  func() error { _, err := checkpointAt(s, 1, 1); return err },

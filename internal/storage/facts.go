@@ -15,7 +15,7 @@ import (
 const (
 	identityKey     = "identity"
 	bootKey         = "boot"
-	confKey         = "conf"
+	skippedKey      = "skipped" // boot numbers that RandomBoot has skipped; the first release ignores the key
 	peersKey        = "peers"
 	checkpointKey   = "checkpoint"
 	truncatedKey    = "torn"
@@ -86,22 +86,6 @@ func parseBoot(b []byte) (uint64, error) {
 	d := decoder{b: b}
 	n := d.u64()
 	return n, d.done()
-}
-
-// Conf is a configuration with the index of the entry that set it.
-type Conf struct {
-	Index     uint64
-	ConfState *pb.ConfState
-}
-
-func (c Conf) encode() []byte {
-	return appendConf(binary.LittleEndian.AppendUint64(nil, c.Index), c.ConfState)
-}
-
-func parseConf(b []byte) (Conf, error) {
-	d := decoder{b: b}
-	c := Conf{Index: d.u64(), ConfState: d.conf()}
-	return c, d.done()
 }
 
 func encodeCheckpoint(i *Info) []byte { return i.Append(appendBytes(nil, []byte(i.File))) }

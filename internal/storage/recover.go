@@ -26,7 +26,6 @@ type Recovered struct {
 
 	Checkpoint *Info // nil if there is none; OpenCheckpoint reads its content
 
-	Newest Conf            // from SaveConf; index 0 if there was none
 	Peers  map[uint64]Peer // from SavePeers
 	Chunks []ChunkInfo     // those whose first event isn't after the checkpoint, in order
 
@@ -154,7 +153,7 @@ func (s *Store) openManifest(files listing) error {
 
 // readManifest reads all values of the manifest except the data of chunks.
 func (s *Store) readManifest() (*Recovered, error) {
-	r := &Recovered{HardState: hardState(0, 0, 0), ConfState: &pb.ConfState{}, Newest: Conf{ConfState: &pb.ConfState{}}, Peers: map[uint64]Peer{}}
+	r := &Recovered{HardState: hardState(0, 0, 0), ConfState: &pb.ConfState{}, Peers: map[uint64]Peer{}}
 	if err := s.readIdentity(); err != nil {
 		return nil, err
 	}
@@ -163,7 +162,7 @@ func (s *Store) readManifest() (*Recovered, error) {
 		parse func([]byte) error
 	}{
 		{bootKey, func(b []byte) (err error) { s.boot, err = parseBoot(b); return err }},
-		{confKey, func(b []byte) (err error) { r.Newest, err = parseConf(b); return err }},
+		{skippedKey, func(b []byte) (err error) { s.skipped, err = parseBoot(b); return err }},
 		{peersKey, func(b []byte) (err error) { r.Peers, err = parsePeers(b); return err }},
 		{checkpointKey, func(b []byte) (err error) { s.current, err = parseCheckpoint(b); return err }},
 		{truncatedKey, func([]byte) error { r.LogTruncated = true; return nil }},

@@ -78,6 +78,7 @@ type Store struct {
 	mu       sync.Mutex
 	identity Identity
 	boot     uint64
+	skipped  uint64  // boot numbers
 	current  *Info   // the checkpoint
 	pending  []*Info // complete checkpoints that are neither current nor discarded yet
 	closed   bool
@@ -160,15 +161,28 @@ func (s *Store) put(key string, value []byte) error {
 func (s *Store) NextBoot() (uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := s.boot + 1
-	if s.opt.RandomBoot && next < 1<<23 { // replicas use 24 bits, and a crash loop must not use them up
-		next += rand.Uint64N(1 << 10)
+	set, skip := map[string][]byte{}, uint64(0)
+	if s.opt.RandomBoot && s.boot < 1<<23 { // replicas use 24 bits, and a crash loop must not use them up
+		skip = rand.Uint64N(1 << 10)
+		set[skippedKey] = encodeBoot(s.skipped + skip)
 	}
-	if err := s.put(bootKey, encodeBoot(next)); err != nil {
+	next := s.boot + 1 + skip
+	set[bootKey] = encodeBoot(next)
+	if err := s.room(manifestSpace); err != nil {
 		return 0, err
 	}
-	s.boot = next
+	if err := s.values.commit(set, nil); err != nil {
+		return 0, err
+	}
+	s.boot, s.skipped = next, s.skipped+skip
 	return s.boot, nil
+}
+
+// Starts returns how often NextBoot has succeeded in this directory.
+func (s *Store) Starts() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.boot - s.skipped
 }
 
 // LogComplete records that the log has all entries again after a truncation; see Recovered.LogTruncated.
@@ -177,9 +191,6 @@ func (s *Store) LogComplete() error {
 	defer s.mu.Unlock()
 	return s.values.commit(nil, []string{truncatedKey})
 }
-
-// SaveConf stores the latest configuration. After a restart it is then known before the log is applied.
-func (s *Store) SaveConf(c Conf) error { return s.put(confKey, c.encode()) }
 
 // SavePeers stores the given information about the other members, and replaces all that was stored before.
 func (s *Store) SavePeers(peers map[uint64]Peer) error { return s.put(peersKey, encodePeers(peers)) }

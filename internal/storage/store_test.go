@@ -55,7 +55,6 @@ func TestFacts(t *testing.T) {
 	peers := map[uint64]Peer{7: {Boot: 3, Acked: 1 << 40}, 1 << 63: {Boot: 1}}
 	must(t, s.SavePeers(map[uint64]Peer{9: {}}))
 	must(t, s.SavePeers(peers))
-	must(t, s.SaveConf(Conf{Index: 12, ConfState: voters(1, 2)}))
 	must(t, s.Append(hardState(4, 7, 2), entries(1, 3, 4, 10), true))
 	must(t, s.Close())
 
@@ -67,8 +66,8 @@ func TestFacts(t *testing.T) {
 	if err := r.ConfState.Equivalent(conf); err != nil {
 		t.Errorf("raft would start from %v", err)
 	}
-	if r.Boot != 3 || !maps.Equal(r.Peers, peers) || r.Newest.Index != 12 || !slices.Equal(r.Newest.ConfState.Voters, []uint64{1, 2}) {
-		t.Errorf("boot %d, peers %v, newest configuration %v", r.Boot, r.Peers, r.Newest)
+	if r.Boot != 3 || !maps.Equal(r.Peers, peers) {
+		t.Errorf("boot %d, peers %v", r.Boot, r.Peers)
 	}
 	if r.HardState.GetTerm() != 4 || r.HardState.GetVote() != 7 || r.HardState.GetCommit() != 2 || show(r.Entries) != "1-3@4" {
 		t.Errorf("%v and %s", r.HardState, show(r.Entries))

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/audit"
+	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/op"
+)
+
+// Transferrer is an optional interface of a [Backend], for a cluster whose leader can be chosen.
+type Transferrer interface {
+	// TransferTo makes the named member the leader, and waits until it leads.
+	TransferTo(ctx context.Context, name string) error
+}
+
+// changeMembers returns a route that performs the operation that f returns, and answers with the members.
+func changeMembers[In any](r spec.Route[In, spec.Members], f func(*op.Status, *In) (op.Op, error)) route {
+	return connected(r, "cluster", (*call).administering, func(ctx context.Context, x *requestConn, in *In) (*spec.Members, error) {
+		if x.c.s.development {
+			return x.c.members(op.Errorf(op.PreconditionFailed, "the members of coord dev are fixed; use coord serve"))
+		}
+		o, err := f(new(x.c.s.backend.Status()), in)
+		if err == nil {
+			_, err = x.Do(ctx, o)
+		}
+		return x.c.members(err)
+	})
+}
+
+func (c *call) putLeader(in *spec.NextLeader) error {
+	backend, ok := c.s.backend.(Transferrer)
+	if !ok {
+		return op.Errorf(op.Unsupported, "this service can't transfer leadership")
+	}
+	ctx, cancel := c.withTimeout()
+	defer cancel()
+	err := backend.TransferTo(ctx, in.Name)
+	failure, _ := errors.AsType[*op.Error](err)
+	c.s.guard.Record(&c.who, audit.Action{Op: "transfer_leadership", Detail: "name=" + in.Name}, &op.Result{Err: failure})
+	out, err := c.members(err)
+	if err == nil {
+		c.respondJSON(spec.PutLeader.Status, out)
+	}
+	return err
+}
+
+// members returns the answer to a change of the members that has ended with err.
+func (c *call) members(err error) (*spec.Members, error) {
+	if e, ok := err.(*op.Error); ok && (e.Code == op.PreconditionFailed || e.Code == op.ReconfigInProgress) {
+		return nil, &problem.Error{What: e, Hint: "GET /v1/cluster/members shows the members, and the change in progress."}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return handler.ShowMembers(new(c.s.backend.Status()))
+}
