@@ -109,6 +109,7 @@ func (s *Server) newRoutes() []route {
 		local(spec.PutLeader, "cluster", (*call).putLeader),
 		local(spec.ShowSettings, "cluster", (*call).showSettings),
 		local(spec.RaiseLevel, "upgrade", (*call).raiseLevel),
+		backupRoute(),
 		handle(spec.ShowLimits, "limits", (*call).reading, handler.ShowLimits),
 		native(spec.SetLimits, "set_limits", (*call).setLimits),
 		native(spec.WhoAmI, "info", (*call).whoami),

@@ -85,8 +85,15 @@ const (
 
 // Do sends a request to one endpoint after another until one succeeds, an error is final, or ctx ends.
 func (c *Client) Do(ctx context.Context, r *Request) (*Answer, error) {
+	return c.failOver(ctx, r, r.hedge(), c.cfg.send)
+}
+
+// failOver is Do with another function for one attempt. If hedge is 0, one attempt runs at a time.
+func (c *Client) failOver(
+	ctx context.Context, r *Request, hedge time.Duration, try func(context.Context, endpoint.Endpoint, *Request) (*Answer, error),
+) (*Answer, error) {
 	set := c.cfg.finder
-	if r.hedge() == 0 && len(set.configured) > 1 && set.unknown() {
+	if hedge == 0 && len(set.configured) > 1 && set.unknown() {
 		if err := c.findMember(ctx); err != nil {
 			return nil, err
 		}
@@ -98,9 +105,9 @@ func (c *Client) Do(ctx context.Context, r *Request) (*Answer, error) {
 		send := func(ctx context.Context, i int) (*Answer, error) {
 			ctx, cancel := context.WithTimeout(ctx, share(ctx, len(list)-i))
 			defer cancel()
-			return c.cfg.send(ctx, list[i], r)
+			return try(ctx, list[i], r)
 		}
-		for a := range race(ctx, len(list), r.hedge(), send, func(*Answer) {}) {
+		for a := range race(ctx, len(list), hedge, send, func(*Answer) {}) {
 			if a.err == nil {
 				set.answered(list[a.i])
 				return a.got, nil

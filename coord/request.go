@@ -90,7 +90,8 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 	return a, err
 }
 
-func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) (*Answer, error) {
+// begin sends a request, and waits for the header of the answer.
+func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.url(e), bytes.NewReader(r.Body))
 	if err != nil {
 		return nil, err
@@ -102,7 +103,11 @@ func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) 
 		req.Header.Set("Authorization", c.header)
 	}
 	req.Header.Set("User-Agent", clientName)
-	resp, err := roundTrip(cmp.Or(c.sockets[e.Socket], c.http), req)
+	return roundTrip(cmp.Or(c.sockets[e.Socket], c.http), req)
+}
+
+func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) (*Answer, error) {
+	resp, err := c.begin(ctx, e, r)
 	if err != nil {
 		return nil, err
 	}

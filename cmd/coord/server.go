@@ -16,6 +16,7 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/audit"
+	"github.com/coord-kv/coord/internal/backup"
 	"github.com/coord-kv/coord/internal/certs"
 	"github.com/coord-kv/coord/internal/config"
 	"github.com/coord-kv/coord/internal/dns"
@@ -73,6 +74,9 @@ func (s *server) run(ctx context.Context) error {
 	g.Go(func() error { gcpace.Run(life); return nil })
 	for _, r := range running {
 		g.Go(func() error { return r.member.Run(life) })
+		if r.backups != nil {
+			g.Go(func() error { r.backups.Run(life); return nil })
+		}
 		if r.certs != nil {
 			g.Go(func() error { r.certs.Run(life); return nil })
 		}
@@ -171,6 +175,8 @@ type running struct {
 	plain    net.Listener // nil without plain-listen
 	admin    net.Listener // nil if there is no administration socket
 	certs    *certs.Store // nil without TLS
+
+	backups *backup.Schedule // nil without backup-dir
 }
 
 func (r *running) serve(ctx context.Context) error {
@@ -212,7 +218,7 @@ func (s *server) open(spec memberSpec) (*running, error) {
 		ln.Close()
 		return nil, errors.Join(err, m.Close())
 	}
-	r := &running{member: m, http: http, listener: ln, certs: spec.certs}
+	r := &running{member: m, http: http, listener: ln, certs: spec.certs, backups: s.backupSchedule(m, metrics)}
 	if !spec.memory {
 		if r.admin, err = listenAdmin(spec.dir); err != nil && !s.dev {
 			log.Warn("there is no administration socket", "error", err)

@@ -51,6 +51,10 @@ type Config struct {
 	Audit        string // security, writes or off
 	AuditLog     string // empty for standard error
 
+	BackupDir   string // empty without scheduled backups
+	BackupEvery time.Duration
+	BackupKeep  int
+
 	LogLevel  string
 	LogFormat string
 
@@ -73,6 +77,7 @@ func New() *Config {
 	return &Config{
 		Listen: endpoint.Default.Authority(), PeerListen: "127.0.0.1:7071",
 		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security",
+		BackupEvery: 24 * hour, BackupKeep: 7,
 		Tick: replica.DefaultTick, ElectionTimeout: replica.DefaultElectionTicks * replica.DefaultTick,
 		HandOverTimeout:  5 * time.Second,
 		RaiseLevelAfter:  replica.DefaultRaiseAfter,
@@ -112,6 +117,7 @@ func (c *Config) Options() []Option {
 		group("Access", c.accessOptions()),
 		group("Time", c.timeOptions()),
 		group("Disk and history", c.diskOptions()),
+		group("Backups", c.backupOptions()),
 		group("Limits for clients", c.limitOptions()),
 	)
 }

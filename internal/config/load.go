@@ -134,6 +134,7 @@ func (c *Config) check() error {
 		add("peer-listen", "%s is also the address for clients (%s); use another one", c.PeerListen, c.origin("listen"))
 	}
 	c.checkTLS(add)
+	c.checkBackups(add)
 	if ticks := c.ElectionTimeout / c.Tick; c.ElectionTimeout%c.Tick != 0 || ticks < 5 || ticks > 100 {
 		add("election-timeout", "%s must be 5 to 100 times the tick, %s (%s)", showDuration(c.ElectionTimeout),
 			showDuration(c.Tick), c.origin("tick"))
@@ -159,6 +160,7 @@ func (c *Config) origin(option string) string {
 func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	c.warnOfPlainPorts(warn)
+	c.warnOfBackups(warn)
 	if least := 8 * c.ElectionTimeout; least > minSession {
 		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", showDuration(least))
 	}

@@ -108,6 +108,9 @@ func (m *Member) whyNot() string {
 		}
 		return "waiting for the other members of the new cluster: " + strings.Join(w.Why, "; ")
 	}
+	if names := m.oldCluster.Load(); names != nil {
+		return "restored from a backup, and waiting until these members of another cluster stop: " + *names
+	}
 	return "loading data"
 }
 

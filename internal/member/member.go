@@ -92,6 +92,8 @@ type Member struct {
 
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
+
+	oldCluster atomic.Pointer[string] // names of the members that delay the first start after a restore
 }
 
 // Observer gets measured durations, for metrics. Its methods must not block.
@@ -267,6 +269,9 @@ func (m *Member) Run(ctx context.Context) (err error) {
 
 // start joins or creates the cluster, and starts everything that needs one.
 func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
+	if err := m.awaitOldCluster(ctx); err != nil {
+		return err
+	}
 	first, err := m.join(ctx)
 	if err != nil {
 		return err

@@ -106,6 +106,8 @@ func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
 func checkFile(dir string, i vfs.Info) error {
 	name := path.Join(dir, i.Name)
 	switch {
+	case i.Name == restoringName:
+		return &RefusedError{dir, "a restore into this directory didn't finish", "empty the directory, and run coord restore again"}
 	case !isOwnFile(i.Name):
 		return &RefusedError{name, "this file doesn't belong to coord", "give coord a directory of its own, or move the file away"}
 	case !i.Mode.IsRegular():

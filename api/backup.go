@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/audit"
+	"github.com/coord-kv/coord/op"
+)
+
+// BackupWriter is an optional interface of a [Backend] that supports backups.
+type BackupWriter interface {
+	// WriteBackup writes a backup of a state that View has just returned.
+	WriteBackup(w io.Writer, v *fsm.View) error
+}
+
+// backupRoute sends one backup at a time, because each keeps an old version of the state in memory.
+func backupRoute() route {
+	var sending sync.Mutex
+	rt := local(spec.TakeBackup, "backup", func(c *call, _ *spec.None) error {
+		if !sending.TryLock() {
+			return op.Errorf(op.Overloaded, "this member is sending another backup")
+		}
+		defer sending.Unlock()
+		return c.sendBackup()
+	})
+	rt.lasts = true
+	return rt
+}
+
+func (c *call) sendBackup() error {
+	backend, ok := c.s.backend.(BackupWriter)
+	if !ok {
+		return op.Errorf(op.Unsupported, "this service doesn't support backups")
+	}
+	v, err := c.viewFor(op.Linearizable)
+	if err != nil {
+		return err
+	}
+	h := c.w.Header()
+	h["Content-Type"], h["Content-Disposition"] = octets, attachment
+	h.Set("Cache-Control", "no-store")
+	if c.replied = true; c.r.Method == http.MethodHead {
+		return nil
+	}
+	// The record comes first, because a download that breaks off has revealed data too.
+	c.s.guard.Record(&c.who, audit.Action{Op: "backup"}, &op.Result{Zxid: v.Zxid()})
+	start := c.s.now()
+	err = backend.WriteBackup(download{c}, v)
+	c.waited = c.s.now().Sub(start)
+	if err != nil {
+		return op.Errorf(op.Timeout, "the client didn't receive the whole backup: %s", err)
+	}
+	return nil
+}
+
+// download writes an answer of any length: WriteTimeout applies to each piece.
+type download struct{ c *call }
+
+func (d download) Write(p []byte) (int, error) {
+	if err := context.Cause(d.c.r.Context()); err != nil {
+		return 0, err
+	}
+	d.c.allowWrite()
+	return d.c.w.Write(p)
+}

@@ -1,0 +1,77 @@
+package backup
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+)
+
+type source struct{ isolated bool }
+
+func (source) Status() op.Status { return op.Status{Name: "db-1", Cluster: 7, Ready: true} }
+
+func (s source) View(_ context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error) {
+	if s.isolated && o.Level == op.Linearizable {
+		return nil, op.ReadInfo{}, &op.Error{Code: op.NoQuorum}
+	}
+	return sample().View(), op.ReadInfo{}, nil
+}
+
+func TestSchedule(t *testing.T) {
+	dir, status := t.TempDir(), source{}.Status()
+	start := func(from source) *Schedule {
+		return &Schedule{Source: from, Dir: dir, Every: time.Hour, Keep: 2, Log: slog.New(slog.DiscardHandler)}
+	}
+	s := start(source{})
+	at := func(minute int) time.Time {
+		return s.periodStart(status.Name, noon).Add(time.Duration(minute) * time.Minute)
+	}
+	name := func(of op.Status, minute int) string { return filepath.Join(dir, fileName(of, at(minute))) }
+	foreign := []string{name(op.Status{Name: "db", Cluster: 7}, -1), name(op.Status{Name: "db-1", Cluster: 8}, -1), name(status, 9999)}
+	for _, f := range append(foreign, name(status, -5)+partial+"1") {
+		must(Save(f, writeSample))
+	}
+	expect := func(what string, minute int, fails bool, newest int, files ...int) {
+		t.Helper()
+		err, want := s.step(t.Context(), status, at(minute)), slices.Clone(foreign)
+		for _, f := range files {
+			want = append(want, name(status, f))
+		}
+		slices.Sort(want)
+		wantTime := at(newest).Unix()
+		if len(files) == 0 {
+			wantTime = 0
+		}
+		if got := must(filepath.Glob(dir + "/*")); (err != nil) != fails || s.Newest() != wantTime || !slices.Equal(got, want) {
+			t.Fatalf("%s: error %v, newest %d (want %d), files\n%q, want\n%q", what, err, s.Newest(), wantTime, got, want)
+		}
+	}
+	expect("the first start", 30, false, 30, 30)
+	s = start(source{})
+	expect("a restart", 59, false, 30, 30)
+	expect("the next period", 60, false, 60, 30, 60)
+	expect("the oldest is deleted", 120, false, 120, 60, 120)
+	s.MinFree = math.MaxInt64 - 1<<30
+	expect("a full disk", 180, true, 120, 60, 120)
+	s = start(source{isolated: true})
+	expect("no majority", 181, true, 120, 60, 120)
+	must(0, os.Truncate(name(status, 120), 100))
+	expect("the newest is damaged", 182, true, 60, 60, 120)
+	s.Source = source{}
+	expect("a damaged backup displaces no good one", 183, false, 183, 60, 183)
+	s.Source = source{isolated: true}
+	must(0, os.Remove(name(status, 60)))
+	must(0, os.Remove(name(status, 183)))
+	expect("all are gone", 184, true, 0)
+	if s.periodStart("n1", noon).Equal(s.periodStart("n2", noon)) {
+		t.Error("two members have the same schedule")
+	}
+}
