@@ -58,6 +58,7 @@ func (c *call) readFrom(v *fsm.View, o op.Op) (*op.Result, error) {
 	if res.Err != nil {
 		return nil, res.Err
 	}
+	c.s.metrics.SampleRead(o, c.who.Client)
 	return &res, nil
 }
 

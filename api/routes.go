@@ -132,6 +132,8 @@ func (s *Server) newRoutes() []route {
 		uncounted(native(spec.ShowMetrics, "info", s.scraper())),
 		uncounted(local(spec.ListProfiles, "info", (*call).listProfiles)),
 		uncounted(local(spec.TakeProfile, "info", (*call).takeProfile)),
+		uncounted(local(spec.ShowVitals, "cluster", (*call).showVitals)),
+		uncounted(local(spec.ShowLog, "info", (*call).showLog)),
 		local(spec.ShowVersion, "info", (*call).showVersion),
 		local(spec.ShowOpenAPI, "info", (*call).showOpenAPI),
 	)

@@ -19,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/metrics"
+	"github.com/coord-kv/coord/internal/vitals"
 	"github.com/coord-kv/coord/internal/ws"
 )
 
@@ -30,6 +31,7 @@ type Server struct {
 	guard    *access.Guard
 	audit    *audit.Log
 	metrics  *metrics.Metrics
+	vitals   *vitals.Recorder
 	log      *slog.Logger
 	now      func() time.Time
 	limits   Limits
@@ -70,6 +72,7 @@ func New(c Config) (*Server, error) {
 		c.Metrics = NewMetrics()
 	}
 	s.metrics = c.Metrics.Metrics
+	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now}
 	s.frontend = frontend.New(frontend.Config{
 		Conns: s.limits.Conns, ConnsPerIP: s.limits.ConnsPerIP, Requests: s.limits.Requests, Polls: s.limits.Watches,
 		Watches: s.limits.Subscriptions, PipelinedRequests: s.limits.PipelinedRequests,
@@ -125,6 +128,7 @@ func (s *Server) ServeTLS(ctx context.Context, ln net.Listener, config *tls.Conf
 }
 
 func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error) error {
+	go s.vitals.Run(ctx)
 	done := make(chan error, 1)
 	stop := context.AfterFunc(ctx, func() { done <- s.shutdown(srv) })
 	err := accept()

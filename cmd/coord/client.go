@@ -40,7 +40,12 @@ type globals struct {
 	tls         clientTLS
 	password    string // from the environment or the context, because other users of the machine can see flags
 	token       string // from the same places
+
+	extra []coord.Option // see clientOptionsKey
 }
+
+// clientOptionsKey is the context key of further options for clients. Tests use it to reach members that run on virtual time.
+type clientOptionsKey struct{}
 
 func newGlobals(io stdio) *globals {
 	g := &globals{io: io, flags: pflag.NewFlagSet("global", pflag.ContinueOnError)}
@@ -78,6 +83,7 @@ func withoutShorthand(f *pflag.Flag) *pflag.Flag {
 
 // prepare completes and checks the flags. The command line overrides the environment, which overrides the context.
 func (g *globals) prepare(c *cobra.Command) error {
+	g.extra, _ = c.Context().Value(clientOptionsKey{}).([]coord.Option)
 	given := map[string]bool{}
 	c.Flags().VisitAll(func(f *pflag.Flag) { given[f.Name] = f.Changed }) // a copy without a letter isn't in g.flags
 	g.flags.VisitAll(func(f *pflag.Flag) { f.Changed = f.Changed || given[f.Name] })
@@ -180,7 +186,7 @@ func (g *globals) options() (opts []coord.Option) {
 	if g.verbose {
 		opts = append(opts, coord.WithLogger(slog.New(&requestLog{g})))
 	}
-	return opts
+	return append(opts, g.extra...)
 }
 
 // requestLog shows the log of the client on standard error, for --verbose: requests in a short form, all else with its attributes.
@@ -249,6 +255,7 @@ func (g *globals) asksForever(f askFunc) func(*cobra.Command, []string) error {
 		if err != nil {
 			return err
 		}
+		defer cl.Close()
 		a := &invocation{g, cl, c, newPrinter(g)}
 		if err := f(c.Context(), a, args); err != nil {
 			a.out.flush()

@@ -16,7 +16,7 @@ func addClient(root *cobra.Command, io stdio) {
 		newGet(g), newSet(g), newCreate(g), newRm(g), newStat(g), newLs(g), newTree(g), newWatch(g), newTxn(g),
 		newSession(g), newLease(g), newConfig(g), newServices(g), newStatus(g), newCheck(g), newUpgrade(g), newLimits(g), newQuotas(g), newBench(g),
 		newLock(g), newLocks(g), newElect(g), newElections(g), newOnce(g), newBarrier(g), newBarriers(g), newLatch(g), newCounter(g), newQueue(g), newGroup(g),
-		newAccounts(g), newRules(g), newWhoami(g), newMembers(g), newBackup(g),
+		newAccounts(g), newRules(g), newWhoami(g), newMembers(g), newBackup(g), newDoctor(g), newDebug(g),
 	} {
 		c.GroupID = "client"
 		root.AddCommand(c)

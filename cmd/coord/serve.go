@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/certs"
 	"github.com/coord-kv/coord/internal/config"
+	"github.com/coord-kv/coord/internal/vitals"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -155,9 +156,9 @@ func newLogger(io stdio, level, format string) (*slog.Logger, error) {
 	opts := &slog.HandlerOptions{Level: l}
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(io.err, opts)), nil
+		return vitals.KeepLog(slog.NewTextHandler(io.err, opts)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(io.messages(), opts)), nil
+		return vitals.KeepLog(slog.NewJSONHandler(io.messages(), opts)), nil
 	}
 	return nil, fmt.Errorf("--log-format %q: use text or json", format)
 }

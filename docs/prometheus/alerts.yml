@@ -13,7 +13,9 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberdown
       - alert: CoordQuorumAtRisk
         expr: >-
-          sum without (instance) (up{job=~".*coord.*"}) <= floor(count without (instance) (up{job=~".*coord.*"}) / 2) + 1 and count without (instance) (up{job=~".*coord.*"}) >= 3
+          sum without (instance) (up{job=~".*coord.*"} unless last_over_time(coord_raft_is_learner[1d]) == 1)
+          <= floor(count without (instance) (up{job=~".*coord.*"} unless last_over_time(coord_raft_is_learner[1d]) == 1) / 2) + 1
+          and count without (instance) (up{job=~".*coord.*"} unless last_over_time(coord_raft_is_learner[1d]) == 1) >= 3
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -96,7 +98,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} refuses writes because disks are nearly full."
+          summary: "{{ $labels.job }} refuses writes because its disks or its memory for data are full."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordreadonly
       - alert: CoordQuotaNearlyFull
         expr: >-
@@ -196,3 +198,20 @@ groups:
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} expires within 14 days, or has expired."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring
+      - alert: CoordMemoryNearlyFull
+        expr: >-
+          max without (instance) (coord_state_bytes / (coord_state_limit_bytes > 0)) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data of {{ $labels.job }} takes more than 80% of max-data."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemorynearlyfull
+      - alert: CoordBackupMissing
+        expr: >-
+          max without (instance) (coord_backup_last_success_timestamp_seconds) == 0
+          or time() - max without (instance) (coord_backup_last_success_timestamp_seconds) > 26 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has no backup from the last 26 hours."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordbackupmissing

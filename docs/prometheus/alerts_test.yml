@@ -278,7 +278,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: coord}
             exp_annotations:
-              summary: "coord refuses writes because disks are nearly full."
+              summary: "coord refuses writes because its disks or its memory for data are full."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordreadonly
   - name: the leader changes all the time
     interval: 1m
@@ -342,3 +342,42 @@ tests:
             exp_annotations:
               summary: "The TLS certificate of n1 expires within 14 days, or has expired."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring
+  - name: the data nears its limit
+    interval: 1m
+    input_series:
+      - {series: 'coord_state_bytes{job="coord", instance="n1"}', values: "85x20"}
+      - {series: 'coord_state_limit_bytes{job="coord", instance="n1"}', values: "100x20"}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: CoordMemoryNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "The data of coord takes more than 80% of max-data."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemorynearlyfull
+  - name: the newest backup is 25.5 hours old at time 0
+    interval: 1m
+    input_series:
+      - {series: 'coord_backup_last_success_timestamp_seconds{job="coord", instance="n1"}', values: "-91800x60"}
+      - {series: 'coord_backup_last_success_timestamp_seconds{job="coord", instance="n2"}', values: "-200000x60"}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: CoordBackupMissing, exp_alerts: []}
+      - eval_time: 50m
+        alertname: CoordBackupMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "coord has no backup from the last 26 hours."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordbackupmissing
+  - name: observers that are down don't endanger the quorum
+    interval: 1m
+    input_series:
+      - {series: 'up{job="coord", instance="n1"}', values: "1x20"}
+      - {series: 'up{job="coord", instance="n2"}', values: "1x20"}
+      - {series: 'up{job="coord", instance="n3"}', values: "1x20"}
+      - {series: 'up{job="coord", instance="o1"}', values: "1 0x19"}
+      - {series: 'coord_raft_is_learner{job="coord", instance="o1"}', values: "1 stale"}
+      - {series: 'up{job="coord", instance="o2"}', values: "1 0x19"}
+      - {series: 'coord_raft_is_learner{job="coord", instance="o2"}', values: "1 stale"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: CoordQuorumAtRisk, exp_alerts: []}

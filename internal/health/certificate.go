@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// certificateWarning is how long before the expiry of a certificate a report warns.
-const certificateWarning = 30 * 24 * time.Hour
+// CertificateWarning is how long before the expiry of a certificate a report warns.
+const CertificateWarning = 30 * 24 * time.Hour
 
 // checkCertificates warns of certificates that expire soon. An expired certificate degrades the cluster: open
 // connections still work, but new ones fail.
@@ -15,7 +15,7 @@ func (r *Report) checkCertificates(now time.Time) {
 		expires := time.UnixMilli(int64(m.CertificateExpires))
 		left, date := expires.Sub(now), expires.UTC().Format("2006-01-02 15:04 MST")
 		switch {
-		case m.CertificateExpires == 0 || left > certificateWarning:
+		case m.CertificateExpires == 0 || left > CertificateWarning:
 			continue
 		case left > 0:
 			r.say("the TLS certificate of %s expires on %s", m.Name, date)

@@ -80,6 +80,9 @@ type Member struct {
 	CertificateExpires op.Time `json:"certificate_expires,omitzero" doc:"when its TLS certificate expires; only the member itself reports it"`
 }
 
+// Answered reports whether the member itself has answered. Otherwise, the fields are what others know about it.
+func (m *Member) Answered() bool { return m.Zxid != "" }
+
 // Silent is an endpoint that doesn't answer while others do.
 type Silent struct {
 	Endpoint string `json:"endpoint"`
@@ -238,7 +241,9 @@ func (r *Report) withoutQuorum(why string) {
 		r.Next = "coord status --wait healthy"
 	case r.Up < r.Needed:
 		reads := "reads with --consistency eventual still work"
-		if !slices.ContainsFunc(r.Members, func(m Member) bool { return m.Ready }) {
+		// A member that has lost its leader isn't ready, but still answers from its state.
+		answers := func(m Member) bool { return m.Ready || strings.HasSuffix(m.State, "linearizable reads wait") }
+		if !slices.ContainsFunc(r.Members, answers) {
 			reads = "all other reads wait until a member has caught up with a leader"
 		}
 		r.say("%d of %s answer and %d are needed: writes and linearizable reads are refused; %s",

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"runtime"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -64,6 +65,10 @@ type Metrics struct {
 	readRounds    prometheus.Observer
 	snapshots     *prometheus.CounterVec
 	snapshotTimes *prometheus.HistogramVec
+
+	// For coord doctor.
+	hot                 hotPaths
+	allSyncs, slowSyncs atomic.Int64
 }
 
 // Transport is the protocol of a request.
@@ -245,7 +250,27 @@ func (m *Metrics) ReadDone(info op.ReadInfo, byLeader bool) {
 func (m *Metrics) DNSQueryDone(kind, result string) { m.dnsQueries.WithLabelValues(kind, result).Inc() }
 
 // SyncDone measures one fdatasync of the write-ahead log.
-func (m *Metrics) SyncDone(d time.Duration) { m.syncs.Observe(d.Seconds()) }
+func (m *Metrics) SyncDone(d time.Duration) {
+	m.syncs.Observe(d.Seconds())
+	m.allSyncs.Add(1)
+	if d >= 100*time.Millisecond {
+		m.slowSyncs.Add(1)
+	}
+}
+
+// Syncs returns the number of syncs, and of those that took 100 ms or more.
+func (m *Metrics) Syncs() (all, slow int64) { return m.allSyncs.Load(), m.slowSyncs.Load() }
+
+// LastBackup returns the time of the last scheduled backup, or 0 before the first, and whether the member has a schedule.
+func (m *Metrics) LastBackup() (at op.Time, scheduled bool) {
+	families, _ := m.registry.Gather() // after an error, it still returns the other metrics
+	for _, f := range families {
+		if f.GetName() == "coord_backup_last_success_timestamp_seconds" {
+			return op.Time(f.GetMetric()[0].GetGauge().GetValue() * 1000), true
+		}
+	}
+	return 0, false
+}
 
 // ProposalDone counts a proposal by its outcome, and measures the time from its arrival until this member applied it.
 func (m *Metrics) ProposalDone(d time.Duration, outcome op.Outcome) {

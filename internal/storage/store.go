@@ -86,6 +86,9 @@ type Store struct {
 	walMu sync.Mutex
 	wal   *wal // nil if the member has no cluster yet
 
+	statsMu  sync.Mutex
+	logStats LogStats // from before the operation that holds walMu, so that Stats needn't wait for a sync
+
 	reserved  atomic.Int64 // size in bytes
 	cut       int64        // bytes removed by the start
 	receiving atomic.Bool
@@ -243,6 +246,9 @@ func (s *Store) withLog(f func(*wal) error) error {
 	if s.wal == nil {
 		return errNoCluster
 	}
+	s.statsMu.Lock()
+	s.logStats = s.wal.snapshotStats()
+	s.statsMu.Unlock()
 	return f(s.wal)
 }
 
@@ -263,11 +269,15 @@ func (s *Store) Stats() Stats {
 		st.Checkpoint = s.current.Size
 	}
 	s.mu.Unlock()
-	s.walMu.Lock()
-	defer s.walMu.Unlock()
-	if s.wal != nil {
-		st.Log = s.wal.snapshotStats()
+	s.statsMu.Lock()
+	defer s.statsMu.Unlock()
+	if s.walMu.TryLock() {
+		if s.wal != nil {
+			s.logStats = s.wal.snapshotStats()
+		}
+		s.walMu.Unlock()
 	}
+	st.Log = s.logStats
 	return st
 }
 

@@ -95,6 +95,7 @@ func (c *wsConn) appendRead(r *wsRequest, o op.Op) error {
 	if err := c.appendFound(r, o); err != nil {
 		return err
 	}
+	c.s.metrics.SampleRead(o, c.who().Client)
 	return nil
 }
 

@@ -1,0 +1,47 @@
+package health
+
+import "github.com/coord-kv/coord/op"
+
+// Vitals are the recent measurements of one member.
+type Vitals struct {
+	Time      op.Time `json:"time" doc:"by the member's clock"`
+	ClockJump int64   `json:"clock_jump_ms" doc:"largest jump of that clock in the last hour, negative if backwards"`
+
+	Syncs     int64 `json:"syncs" doc:"number of syncs of the log in the last 5 minutes"`
+	SlowSyncs int64 `json:"slow_syncs" doc:"how many of them took 100 ms or more"`
+
+	DiskFree     int64 `json:"disk_free" doc:"free bytes on the disk, less the size of the next checkpoint"`
+	DiskGrowth   int64 `json:"disk_growth" doc:"bytes per hour by which the free space has been falling steadily"`
+	MemoryGrowth int64 `json:"memory_growth" doc:"bytes per hour by which the data has been growing steadily"`
+
+	Started    op.Time `json:"started" doc:"when the member started"`
+	BacksUp    bool    `json:"backs_up" doc:"the member writes backups on a schedule"`
+	LastBackup op.Time `json:"last_backup,omitzero" doc:"when the last scheduled backup succeeded"`
+
+	Largest      string        `json:"largest,omitempty" doc:"the deepest visible subtree with more than half of the data"`
+	HotPaths     []HotPath     `json:"hot_paths,omitempty" doc:"the nodes that were read most in the last one to two minutes"`
+	BusyLocks    []BusyLock    `json:"busy_locks,omitempty" doc:"the locks with the most waiters"`
+	Tokens       []TokenExpiry `json:"tokens,omitempty" doc:"the tokens that have an expiry time"`
+	TokensHidden bool          `json:"tokens_hidden,omitempty" doc:"there are accounts, but only administrators see their tokens"`
+}
+
+// HotPath is a node that clients read often.
+type HotPath struct {
+	Path    string   `json:"path,omitempty" doc:"absent if the caller may not read the node and its ancestors"`
+	Rate    int64    `json:"rate" doc:"reads per second, estimated from a sample"`
+	Clients []string `json:"clients,omitempty" doc:"some of the readers; only for administrators"`
+}
+
+// BusyLock is a lock with waiters.
+type BusyLock struct {
+	Name    string `json:"name,omitempty" doc:"absent if the caller may not read the lock"`
+	Waiters int    `json:"waiters"`
+}
+
+// TokenExpiry says when a token of an account expires.
+type TokenExpiry struct {
+	Account   string  `json:"account"`
+	Name      string  `json:"name"`
+	Expires   op.Time `json:"expires"`
+	Successor bool    `json:"successor" doc:"the account has a token that is valid for longer"`
+}
