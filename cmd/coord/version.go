@@ -1,39 +1,54 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
 )
 
-// version is set by the linker for a release.
-var version = ""
+// The linker sets these for a release.
+var version, revision string
 
 // buildVersion returns the release, or the module version or commit that the binary was built from.
 func buildVersion() string {
-	if version != "" {
-		return version
-	}
-	info, ok := debug.ReadBuildInfo()
+	recorded, _ := describeBuild(debug.ReadBuildInfo())
+	return cmp.Or(version, recorded)
+}
+
+// describeBuild returns the version and the git revision that the go command has recorded.
+func describeBuild(info *debug.BuildInfo, ok bool) (version, revision string) {
 	if !ok {
-		return "devel"
+		return "devel", "unknown"
 	}
-	if v := info.Main.Version; v != "" && v != "(devel)" {
-		return v
-	}
+	settings := map[string]string{}
 	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-			return "devel-" + s.Value[:12]
-		}
+		settings[s.Key] = s.Value
 	}
-	return "devel"
+	if info.Main.Version != "(devel)" {
+		version = info.Main.Version
+	}
+	if commit := settings["vcs.revision"]; len(commit) >= 12 {
+		revision = commit[:12]
+		if settings["vcs.modified"] == "true" {
+			revision += "+dirty"
+		}
+		return cmp.Or(version, "devel-"+revision), revision
+	}
+	// go install records only the module's version: a pseudo-version, which ends with the commit, or a tag.
+	if m := regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`).FindStringSubmatch(version); m != nil {
+		return version, m[1]
+	}
+	return cmp.Or(version, "devel"), cmp.Or(version, "unknown")
 }
 
 // versionLine is the output of `coord version` and `coord --version`.
 func versionLine() string {
-	return fmt.Sprintf("coord %s %s %s/%s", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	_, recorded := describeBuild(debug.ReadBuildInfo())
+	return fmt.Sprintf("coord %s %s %s/%s revision %s", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH, cmp.Or(revision, recorded))
 }
 
 func newVersion(io stdio) *cobra.Command {
