@@ -3,7 +3,7 @@ module github.com/coord-kv/coord/coord/discovery/grpcresolver
 go 1.26.0
 
 require (
-	github.com/coord-kv/coord v0.1.0
+	github.com/coord-kv/coord v0.0.0-20261130160625-220fabb77605
 	google.golang.org/grpc v1.83.2
 )
 
