@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/sys/unix"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
@@ -382,8 +381,7 @@ func closedInput(r io.Reader) bool {
 	if err != nil || err2 != nil || !os.SameFile(info, null) {
 		return false
 	}
-	flags, err := unix.FcntlInt(f.Fd(), unix.F_GETFL, 0)
-	return err == nil && flags&unix.O_ACCMODE == unix.O_RDWR
+	return isReadWrite(f)
 }
 
 func (a *invocation) readInput(name string, r io.Reader, limit int64) ([]byte, error) {

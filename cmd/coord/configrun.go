@@ -98,11 +98,6 @@ run; 125 if coord itself failed, or the first configuration can't be applied.`,
 	return g.wrapper(c)
 }
 
-var reloadSignals = map[string]syscall.Signal{
-	"HUP": syscall.SIGHUP, "USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2, "INT": syscall.SIGINT, "TERM": syscall.SIGTERM,
-	"QUIT": syscall.SIGQUIT, "WINCH": syscall.SIGWINCH,
-}
-
 // configRunner runs a program with a configuration, and applies changes.
 type configRunner struct {
 	*runFlags
@@ -133,7 +128,7 @@ func (s *configRunner) check() error {
 	}
 	if s.reload != "" {
 		if s.signal = reloadSignals[strings.TrimPrefix(strings.ToUpper(s.reload), "SIG")]; s.signal == 0 {
-			return usage("--reload %q: it is SIGHUP, SIGUSR1, SIGUSR2, SIGINT, SIGTERM, SIGQUIT or SIGWINCH", s.reload)
+			return usage("--reload %q: %s", s.reload, reloadHint)
 		}
 		s.reload = "SIG" + strings.TrimPrefix(strings.ToUpper(s.reload), "SIG")
 	}
@@ -193,6 +188,9 @@ const maxTemplate = 4 << 20
 // readTemplate reads the template of a flag FILE:DEST.
 func readTemplate(spec string) (m renderedFile, err error) {
 	at := strings.LastIndexByte(spec, ':')
+	if at > 2 && spec[at-2] == ':' && filepath.VolumeName(spec[at-1:]) != "" { // DEST has a drive letter
+		at -= 2
+	}
 	if at < 1 || at == len(spec)-1 {
 		return m, fmt.Errorf("%q: it is FILE:DEST", spec)
 	}

@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/sys/unix"
 
 	"github.com/coord-kv/coord/internal/endpoint"
 	"github.com/coord-kv/coord/internal/userfile"
+	"github.com/coord-kv/coord/internal/vfs"
 )
 
 // contexts is the file with the endpoints of a user's clusters.
@@ -72,7 +72,7 @@ func loadContexts() (*contexts, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
 		return all, nil
-	case err == nil && info.Mode().Perm()&0o077 != 0:
+	case err == nil && vfs.Mode(info)&0o077 != 0:
 		return nil, contextsError(name, fmt.Errorf("its mode is %o, and it may have passwords", info.Mode().Perm()),
 			"chmod 600 "+pasteable(name))
 	}
@@ -143,11 +143,10 @@ func lockContexts() (name string, unlock func() error, err error) {
 	if err = os.MkdirAll(dir, 0o700); err != nil {
 		return "", nil, contextsError(name, err, "may you write there?")
 	}
-	f, err := os.Open(dir)
+	f, err := lockDir(dir)
 	if err != nil {
 		return "", nil, contextsError(name, err, "may you read the directory?")
 	}
-	_ = unix.Flock(int(f.Fd()), unix.LOCK_EX) // some network file systems have no locks
 	return name, f.Close, nil
 }
 

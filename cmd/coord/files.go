@@ -1,10 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"math"
-	"syscall"
-)
+import "fmt"
 
 // ownFiles is the number of open files that are reserved for the members of this process: logs, checkpoints and
 // streams. A member that can't open a file stops, and clients must not be able to cause that by opening connections.
@@ -20,13 +16,4 @@ func maxConns(may, members, files int) (int, string) {
 	}
 	return room, fmt.Sprintf("at most %d connections are taken, not %d, because this process may open no more than %d files: "+
 		"raise that (ulimit -n, or LimitNOFILE= of systemd)", room, may, files)
-}
-
-// openFiles returns the limit of open files. Go has already raised it to the hard limit.
-func openFiles() int {
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {
-		return math.MaxInt32
-	}
-	return int(limit.Cur)
 }

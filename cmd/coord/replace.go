@@ -138,18 +138,6 @@ func (r *replacement) beside(text []byte) (name string, err error) {
 	return f.Name(), nil
 }
 
-func keepOwner(f *os.File, old fs.FileInfo) error {
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	was, is := old.Sys().(*syscall.Stat_t), info.Sys().(*syscall.Stat_t)
-	if was.Uid == is.Uid && was.Gid == is.Gid {
-		return nil
-	}
-	return f.Chown(int(was.Uid), int(was.Gid))
-}
-
 // commit replaces the file. A file that is a mount point, as in a container, can only be written in place.
 func (r *replacement) commit() error {
 	r.touched = true

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/child"
@@ -234,7 +233,7 @@ func ofSession(err error) bool {
 // signalError is the cause if a signal has interrupted the command.
 type signalError struct{ syscall.Signal }
 
-func (s signalError) Error() string { return "interrupted by " + unix.SignalName(s.Signal) }
+func (s signalError) Error() string { return "interrupted by " + signalName(s.Signal) }
 
 // untilSignal returns a context that ends with the first of these signals.
 func untilSignal(ctx context.Context, signals ...os.Signal) (context.Context, func()) {
@@ -368,7 +367,7 @@ func (w *wrapFlags) run(ctx context.Context, a *invocation, s *coord.Session, t 
 		return interrupted(ctx, "gave "+t.what+" back before anything ran")
 	}
 	if w.shell {
-		args = []string{"/bin/sh", "-c", strings.Join(args, " ")}
+		args = child.Shell(strings.Join(args, " "))
 	}
 	stdin := a.io.in
 	if t.stdin != nil {

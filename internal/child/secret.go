@@ -1,12 +1,11 @@
+//go:build unix
+
 package child
 
 import (
 	"errors"
 	"os"
-	"syscall"
 )
-
-const secretName = "coord-session-"
 
 // secretFile writes a secret to a file that only this user can read, for systems without files that have no directory
 // entry. The supervisor removes the file.
@@ -27,12 +26,4 @@ func removeSecret() {
 	if removeAtEnd != "" {
 		os.Remove(removeAtEnd)
 	}
-}
-
-// groupLeft returns the process group as one process if it still has processes.
-func groupLeft(group int) []process {
-	if syscall.Kill(-group, 0) != nil {
-		return nil
-	}
-	return []process{{group, group}}
 }

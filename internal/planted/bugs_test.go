@@ -20,7 +20,7 @@ var bugs = []bug{
 		{"internal/storage/space.go", `return max(room, 0)`, `return math.MaxInt64`},
 	}, "internal/member"},
 	{"os-no-syncdir", "the real file system's SyncDir does nothing", []edit{
-		{"internal/vfs/os.go", `return d.Sync()`, `return nil`},
+		{"internal/vfs/os_unix.go", `return d.Sync()`, `return nil`},
 	}, "internal/vfs"},
 	{"no-log-sync", "an append writes the log but never syncs it", []edit{
 		{"internal/storage/log.go", `return w.finish(sync)`, `return w.finish(false)`},

@@ -85,10 +85,10 @@ func openBolt(name string, flag int) (*boltManifest, error) {
 		m.db, err = bbolt.Open(name, 0o600, &bbolt.Options{
 			Timeout:         time.Second,
 			FreelistType:    bbolt.FreelistMapType,
-			InitialMmapSize: boltMap,
+			InitialMmapSize: min(boltMap, vfs.MaxSpareMapping),
 			NoStatistics:    true,
 			OpenFile: func(name string, given int, mode os.FileMode) (f *os.File, err error) {
-				file, err = os.OpenFile(name, given&^os.O_CREATE|flag|syscall.O_NOFOLLOW, mode)
+				file, err = os.OpenFile(name, given&^os.O_CREATE|flag|vfs.NoFollow, mode)
 				return file, err
 			},
 		})
@@ -101,7 +101,7 @@ func openBolt(name string, flag int) (*boltManifest, error) {
 	if file != nil {
 		// After a panic, bbolt doesn't close the file, and the memory mapping would keep the lock even of a closed
 		// file.
-		_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+		vfs.Unlock(file)
 		file.Close()
 	}
 	return nil, m.classify(err)

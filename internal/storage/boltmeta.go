@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"os"
-	"syscall"
+
+	"github.com/coord-kv/coord/internal/vfs"
 )
 
 // bbolt has two meta pages, which it writes in turn, and opens the newer one that is intact. If that one is damaged,
@@ -22,7 +23,7 @@ const (
 
 // checkMetas checks both meta pages of a bbolt file.
 func checkMetas(name string) error {
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW, 0)
+	f, err := os.OpenFile(name, os.O_RDONLY|vfs.NoFollow, 0)
 	if err != nil {
 		return err
 	}

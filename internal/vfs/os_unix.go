@@ -1,16 +1,86 @@
-//go:build unix && !linux
+//go:build unix
 
 package vfs
 
 import (
+	"io"
+	"io/fs"
+	"math"
+	"math/bits"
 	"os"
 
 	"golang.org/x/sys/unix"
 )
 
-func datasync(f *os.File) error { return f.Sync() }
+// NoFollow is the flag of os.OpenFile that refuses a symbolic link.
+const NoFollow = unix.O_NOFOLLOW
 
-// blockSize returns the unit of the block counts. These systems have a separate field for the best size for transfers.
-func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
+// MaxSpareMapping is how far a memory mapping may exceed its file without using disk space.
+const MaxSpareMapping = math.MaxInt
 
-func allocate(*os.File, int64, int64) error { return unix.EOPNOTSUPP }
+// Mode returns the mode of a file, with only those permissions that the system enforces.
+func Mode(i fs.FileInfo) fs.FileMode { return i.Mode() }
+
+// Unlock releases a lock on a file, which a memory mapping would keep even after Close.
+func Unlock(f *os.File) { _ = unix.Flock(int(f.Fd()), unix.LOCK_UN) }
+
+func openOS(name string, flag int) (File, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|unix.O_NOFOLLOW|flag, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	return osFile{f}, nil
+}
+
+func (osFS) SyncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return d.Sync()
+}
+
+func (osFS) Lock(name string) (io.Closer, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if err == nil {
+		return f, nil
+	}
+	f.Close()
+	if err == unix.EWOULDBLOCK {
+		err = ErrLocked
+	}
+	return nil, &fs.PathError{Op: "lock", Path: name, Err: err}
+}
+
+func (osFS) Free(dir string) (free, total int64, err error) {
+	var st unix.Statfs_t
+	if err := again(func() error { return unix.Statfs(dir, &st) }); err != nil {
+		return 0, 0, &fs.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	free, total = space(&st)
+	return free, total, nil
+}
+
+// space returns the number of bytes that an unprivileged process can store, now and in an empty file system.
+func space(st *unix.Statfs_t) (free, total int64) {
+	if st.Blocks == 0 { // some network and user-space file systems don't report sizes
+		return unlimited, unlimited
+	}
+	avail := uint64(max(0, int64(st.Bavail))) // on BSD the number is negative if only the reserve for root is left
+	reserved := uint64(st.Bfree) - min(uint64(st.Bfree), avail)
+	return blocks(avail, st), blocks(uint64(st.Blocks)-min(uint64(st.Blocks), reserved), st)
+}
+
+// blocks returns the size of n blocks in bytes, up to unlimited, because a file system without a limit may report the
+// highest number.
+func blocks(n uint64, st *unix.Statfs_t) int64 {
+	if high, low := bits.Mul64(n, blockSize(st)); high == 0 && low < unlimited {
+		return int64(low)
+	}
+	return unlimited
+}
