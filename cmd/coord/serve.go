@@ -40,6 +40,9 @@ file. ` + "`coord check-config FILE`" + ` checks a file.`,
       --listen 10.0.0.1:7070 --peer-listen 10.0.0.1:7071`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if err := canServe(); err != nil {
+				return err
+			}
 			if err := cfg.Load(c.Flags(), os.LookupEnv); err != nil {
 				return configError(c, err)
 			}
@@ -88,28 +91,11 @@ func serve(ctx context.Context, io stdio, cfg *config.Config) error {
 	s.ready = func() {
 		log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
 			"tls", spec.certs != nil)
-		if err := notifyReady(); err != nil {
+		if err := notifySystemd(systemdReady); err != nil {
 			log.Warn("couldn't tell systemd that the service is ready", "error", err)
 		}
 	}
 	return s.run(ctx)
-}
-
-// notifyReady tells systemd that this process has started, if the unit has Type=notify. A new cluster may still wait
-// for its other members then. If notifyReady waited for them as well, systemd couldn't start the members one after the
-// other.
-func notifyReady() error {
-	socket := os.Getenv("NOTIFY_SOCKET")
-	if socket == "" {
-		return nil
-	}
-	conn, err := net.Dial("unixgram", socket)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	_, err = conn.Write([]byte("READY=1"))
-	return err
 }
 
 func newCheckConfig(io stdio) *cobra.Command {

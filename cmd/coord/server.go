@@ -77,6 +77,7 @@ func (s *server) run(ctx context.Context) error {
 		if r.backups != nil {
 			g.Go(func() error { r.backups.Run(life); return nil })
 		}
+		g.Go(func() error { feedWatchdog(life, s.log, r.member.Ping); return nil })
 		if r.certs != nil {
 			g.Go(func() error { r.certs.Run(life); return nil })
 		}
