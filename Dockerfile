@@ -4,17 +4,18 @@ ARG BASE=scratch
 
 FROM golang:1.26 AS build
 ARG VERSION=
+ARG REVISION=
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/coord ./cmd/coord \
- && mkdir -m 700 /out/data
+RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION} -X main.revision=${REVISION}" -o /out/coord ./cmd/coord \
+ && mkdir -m 1777 /out/data
 
+# tools/release reads the settings of its image from this stage.
 FROM ${BASE}
-COPY --from=build /out/coord /coord
-# A named volume takes owner and mode of the directory that it is first mounted on.
-COPY --from=build --chown=65532:65532 /out/data /data
+# A named volume takes the mode of /data, so any user can create its private data directory there.
+COPY --from=build /out/ /
 USER 65532:65532
 VOLUME /data
 # Below the volume, because a volume's own directory may be open to others, or hold lost+found.
@@ -24,7 +25,7 @@ ENV COORD_LISTEN=:7070
 ENV COORD_PEER_LISTEN=:7071
 EXPOSE 7070 7071
 STOPSIGNAL SIGTERM
-# With TLS, set COORD_TLS_DIR instead of --tls-dir, so that the health check uses it too.
+# The check uses the socket in COORD_DATA_DIR, so it needs no address, certificate or token.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/coord", "check", "--member", "-q"]
 ENTRYPOINT ["/coord"]
 CMD ["serve"]

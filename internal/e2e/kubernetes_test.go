@@ -12,47 +12,18 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 )
-
-// manifest has the fields of docs/kubernetes.md that the test uses, of the members' Certificate and the StatefulSet.
-type manifest struct {
-	DNSNames    []string `yaml:"dnsNames"`
-	IPAddresses []string `yaml:"ipAddresses"`
-	Usages      []string
-	Template    struct {
-		Spec struct {
-			Containers []struct {
-				Env []struct{ Name, Value string }
-			}
-		}
-	}
-}
-
-func readManifest(t *testing.T) *manifest {
-	var all struct{ Spec manifest }
-	page := string(orPanic(os.ReadFile("../../docs/kubernetes.md")))
-	for _, block := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(page, -1) {
-		for doc := range strings.SplitSeq(block[1], "---\n") {
-			if err := yaml.Unmarshal([]byte(doc), &all); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	return &all.Spec
-}
 
 // mount issues the certificate and updates the volume as the kubelet does: each file is a link into ..data, which is a
 // link to a new directory.
 func (m *manifest) mount(volume, caDir string, key crypto.Signer, encoded *pem.Block, days int) *x509.Certificate {
 	ca := orPanic(tls.LoadX509KeyPair(caDir+"/ca.crt", caDir+"/ca.key"))
 	cert := &x509.Certificate{DNSNames: m.DNSNames, NotBefore: ca.Leaf.NotBefore, NotAfter: time.Now().AddDate(0, 0, days)}
+	cert.Subject.CommonName = m.CommonName
 	for _, ip := range m.IPAddresses {
 		cert.IPAddresses = append(cert.IPAddresses, net.ParseIP(ip))
 	}
@@ -78,15 +49,15 @@ func (m *manifest) mount(volume, caDir string, key crypto.Signer, encoded *pem.B
 	return cert
 }
 
-// TestKubernetesSecret runs the members of docs/kubernetes.md as processes that share one wildcard certificate, and
+// TestKubernetesSecret runs the members of deploy/kubernetes as processes that share one wildcard certificate, and
 // renews it with each key format of cert-manager.
 func TestKubernetesSecret(t *testing.T) {
 	t.Parallel()
-	m, ca, volume := readManifest(t), newCA(t), t.TempDir()
+	m, ca, volume := readManifests(t)["Certificate/coord-members"], newCA(t), t.TempDir()
 	rsaKey, ecKey := orPanic(rsa.GenerateKey(rand.Reader, 2048)), orPanic(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	cert := m.mount(volume, ca, rsaKey, &pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(rsaKey)}, 20)
 	var list []string
-	for _, v := range m.Template.Spec.Containers[0].Env {
+	for _, v := range readManifests(t)["StatefulSet/coord"].Template.Spec.Containers[0].Env {
 		if v.Name == "COORD_CLUSTER" {
 			list = strings.Split(v.Value, ",")
 		}

@@ -1,0 +1,94 @@
+# Three members, for the namespace coord; see docs/kubernetes.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: coord-members
+  labels: {app: coord, service: members}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # members must find each other to become ready
+  selector: {app: coord}
+  ports: [{name: https, port: 7070}, {name: peer, port: 7071}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: coord}
+spec:
+  selector: {app: coord}
+  ports: [{name: https, port: 7070}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: coord}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: coord}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: coord}
+spec:
+  serviceName: coord-members
+  replicas: 3
+  podManagementPolicy: Parallel # the first pod can't become ready alone; updates still go one by one
+  minReadySeconds: 30 # cached DNS answers may have a pod's old address
+  selector: {matchLabels: {app: coord}}
+  template:
+    metadata: {labels: {app: coord}}
+    spec:
+      enableServiceLinks: false # their variables would begin with COORD_ too
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 30 # more than hand-over-timeout and drain-timeout together
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: coord}}
+      containers:
+        - name: coord
+          image: registry.example.com/coord:VERSION
+          args: [serve]
+          ports: [{name: https, containerPort: 7070}, {name: peer, containerPort: 7071}]
+          env:
+            - name: COORD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: COORD_CLUSTER
+              value: coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071
+            - name: COORD_TLS_DIR
+              value: /tls
+          startupProbe: # ten minutes to read the data directory
+            httpGet: {scheme: HTTPS, port: 7070, path: /livez}
+            periodSeconds: 2
+            failureThreshold: 300
+          readinessProbe:
+            httpGet: {scheme: HTTPS, port: 7070, path: /readyz}
+            periodSeconds: 2
+          livenessProbe: # not /readyz: a restart doesn't bring back a majority
+            httpGet: {scheme: HTTPS, port: 7070, path: /livez}
+            timeoutSeconds: 5
+            failureThreshold: 12
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+            limits: {memory: 1Gi}
+          securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tls, mountPath: /tls, readOnly: true} # no subPath: such mounts aren't updated
+      volumes:
+        - name: tls
+          projected:
+            sources:
+              - configMap: {name: coord-trust}
+              - secret:
+                  name: coord-members
+                  items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 10Gi}}

@@ -1,0 +1,11 @@
+# Options of coord.service; "man coord-serve" lists them all. After a change:
+#   coord check-config /etc/coord.yaml && systemctl restart coord
+data-dir: /var/lib/coord
+
+# Without the options below, this is a single member that only this machine can reach.
+# For a cluster, set them before the first start.
+#name: n1
+#listen: ":7070"
+#peer-listen: ":7071"
+#cluster: n1=10.0.0.1:7071,n2=10.0.0.2:7071,n3=10.0.0.3:7071
+#tls-dir: /etc/coord/tls
