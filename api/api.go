@@ -17,6 +17,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
@@ -91,6 +92,9 @@ type Config struct {
 
 	// Settings are the member's options, for /v1/cluster/config.
 	Settings []Setting
+
+	// Lab serves the requests below /ui/lab, without this prefix, and the console links to it. It may be nil.
+	Lab http.Handler
 
 	Limits Limits
 }

@@ -220,6 +220,9 @@ func (c *call) find() (allowed string, err error) {
 		c.route = c.s.routes[c.match.Info]
 		return "", nil
 	}
+	if c.match = c.consoleRoute(); c.match != nil {
+		return "", nil
+	}
 	if e, ok := errors.AsType[*problem.Error](err); ok && e.Allow != "" {
 		allowed = e.Allow + ", " + http.MethodOptions
 	} else if c.r.Method == http.MethodOptions && c.asksServer() {

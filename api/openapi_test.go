@@ -35,7 +35,7 @@ func TestEveryRouteIsServed(t *testing.T) {
 			t.Errorf("%s %s %s is described, but missing in routes.go", i.Method, i.Path, i.Switch)
 		}
 	}
-	if len(s.newRoutes()) != len(s.routes) {
+	if len(s.newRoutes()) != len(s.routes)-len(s.console) {
 		t.Error("routes.go has a route twice")
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/internal/audit"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/metrics"
+	"github.com/coord-kv/coord/internal/router"
 	"github.com/coord-kv/coord/internal/vitals"
 	"github.com/coord-kv/coord/internal/ws"
 )
@@ -45,6 +46,7 @@ type Server struct {
 	origins  *http.CrossOriginProtection
 	pages    map[string]bool // origins whose pages may call the API
 	routes   map[*spec.Info]*route
+	console  map[string]*router.Route // by path
 	conns    connCounts
 	settings []Setting
 
@@ -97,6 +99,7 @@ func New(c Config) (*Server, error) {
 	s.metrics.Observe(s.backend, s.version, s.frontend.Pools())
 	routes := s.newRoutes()
 	s.routes = bySpec(routes)
+	s.addConsole(c.Lab)
 	s.ws = ws.New(ws.Config{
 		Backend: s.backend, Name: s.name, Status: s.lastStatus, Leader: s.leaderName, Frontend: s.frontend, Metrics: s.metrics,
 		Guard: s.guard, Log: s.log, Now: s.now, Endpoints: c.Endpoints, Messages: newMessages(routes),

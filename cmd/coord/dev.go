@@ -179,7 +179,8 @@ func (o *devOptions) welcome(io stdio) {
 	fmt.Fprintf(io.out, `coord %s: %s, for development, not for production
 
   API      %s
-  health   %s/readyz?verbose     metrics %[4]s/metrics
+  console  %s/ui/
+  health   %[4]s/readyz?verbose     metrics %[4]s/metrics
   data     %[5]s
 %[6]s
 Try:

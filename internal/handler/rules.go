@@ -33,21 +33,26 @@ func ReadRule(_ context.Context, x Request, in *spec.RuleQuery) (*spec.Rights, e
 	if err := checkIdentity(a, who[0].Scheme, who[0].ID); err != nil {
 		return nil, err
 	}
-	_, exists := v.Usage(in.Path)
-	var allowed, denied op.Perm
-	for perm := op.Read; perm <= op.Admin; perm <<= 1 {
-		if !a.Allows(in.Path, who, perm) {
-			continue
-		}
-		if allowed |= perm; exists && perm != op.Make && perm != op.Remove && !v.May(in.Path, who, perm) {
-			denied |= perm
-		}
-	}
+	allowed, denied := RightsAt(v, in.Path, who)
 	out := &spec.Rights{Path: in.Path, Administrator: a.Administers(who), Perms: allowed.String(), DeniedByACL: denied.String()}
 	if a.HasRules() {
 		out.Rule = newRule(a.RuleFor(in.Path))
 	}
 	return out, nil
+}
+
+// RightsAt returns what the rules allow at a path, and which of the rights to read, write and administer the node's ACL takes away.
+func RightsAt(v *fsm.View, path string, who []op.Identity) (allowed, denied op.Perm) {
+	_, exists := v.Usage(path)
+	for perm := op.Read; perm <= op.Admin; perm <<= 1 {
+		if !v.Access().Allows(path, who, perm) {
+			continue
+		}
+		if allowed |= perm; exists && perm != op.Make && perm != op.Remove && !v.May(path, who, perm) {
+			denied |= perm
+		}
+	}
+	return allowed, denied
 }
 
 // checkIdentity returns an error if a rule can't name the identity. The state machine decides that too, but gives no reason.

@@ -1,0 +1,102 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/console"
+	"github.com/coord-kv/coord/internal/console/view"
+	"github.com/coord-kv/coord/internal/router"
+	"github.com/coord-kv/coord/op"
+)
+
+// addConsole adds the routes of the web console. They pass the same checks as others, but aren't part of the API.
+func (s *Server) addConsole(lab http.Handler) {
+	s.console = map[string]*router.Route{}
+	add := func(rt route) { s.routes[rt.spec], s.console[rt.spec.Path] = &rt, &router.Route{Info: rt.spec} }
+	public := func(path string, serve func(*call) error) route {
+		return route{spec: &spec.Info{Method: http.MethodGet, Path: path, Needs: spec.Public}, name: "console", serve: serve}
+	}
+	add(public("/ui", mount(http.RedirectHandler(console.PagePath, http.StatusFound))))
+	add(public(console.PagePath, mount(console.Page())))
+	add(uncounted(public(console.SocketPath, (*call).consoleSocket)))
+	add(public(console.PulsePath, (*call).pulse))
+	for name, show := range view.All {
+		add(handle(spec.Route[view.Query, any]{Info: &spec.Info{
+			Method: http.MethodGet, Path: console.ViewsPath + name, Status: http.StatusOK, Headers: spec.Reading,
+			In: spec.Fields(reflect.TypeFor[view.Query]()),
+		}}, "console", (*call).reading, show.Answer))
+	}
+	if lab != nil {
+		rt := uncounted(public(console.LabPath, mount(http.StripPrefix("/ui/lab", lab))))
+		rt.body = rawBody
+		add(rt)
+	}
+}
+
+// consoleRoute returns the console's route for the request, or nil.
+func (c *call) consoleRoute() *router.Route {
+	switch path, routes := c.r.URL.Path, c.s.console; {
+	case strings.HasPrefix(path, console.LabPath):
+		return routes[console.LabPath]
+	case c.r.Method != http.MethodGet && c.r.Method != http.MethodHead:
+	case path == "/" && strings.Contains(c.r.Header.Get("Accept"), "text/html"):
+		c.vary("Accept")
+		return routes["/ui"]
+	case routes[path] != nil:
+		return routes[path]
+	case strings.HasPrefix(path, console.PagePath):
+		return routes[console.PagePath]
+	}
+	return nil
+}
+
+// mount lets h answer a request that has passed the checks.
+func mount(h http.Handler) func(*call) error {
+	return func(c *call) error {
+		start, r := c.s.now(), *c.r
+		r.Body, c.replied = io.NopCloser(bytes.NewReader(c.body)), true
+		h.ServeHTTP(c.w, &r)
+		c.waited = c.s.now().Sub(start)
+		return nil
+	}
+}
+
+func (c *call) consoleSocket() error {
+	if err := c.checkUpgrade(); err != nil {
+		return err
+	}
+	return mount(http.HandlerFunc(c.s.serveConsole))(c)
+}
+
+func (s *Server) serveConsole(w http.ResponseWriter, r *http.Request) {
+	u := websocket.Upgrader{HandshakeTimeout: s.limits.HeaderTimeout, CheckOrigin: func(*http.Request) bool { return true }} // see checkUpgrade
+	conn, err := u.Upgrade(w, r, nil)
+	if err != nil {
+		return // Upgrade has answered
+	}
+	defer s.conns.upgraded()()
+	socket := console.Socket{
+		API: s.Handler(), Conn: conn, Handshake: r,
+		IdleTimeout: s.limits.IdleTimeout, BodyTimeout: s.limits.BodyTimeout, WriteTimeout: s.limits.WriteTimeout,
+	}
+	socket.Serve(s.frontend.Draining())
+}
+
+func (c *call) pulse() error {
+	ctx, cancel := context.WithTimeout(c.r.Context(), 2*time.Second) // longer than an election
+	defer cancel()
+	_, _, err := c.s.backend.View(ctx, op.ReadOptions{Level: op.Linearizable})
+	c.respondJSON(http.StatusOK, console.Pulse{
+		Member: c.s.name, Now: c.s.now().UnixMilli(), Current: err == nil, Lab: c.s.console[console.LabPath] != nil,
+	})
+	return nil
+}

@@ -1,0 +1,202 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/console/view"
+	"github.com/coord-kv/coord/op"
+)
+
+// consoleConn sends requests as the console's page does.
+type consoleConn struct {
+	*websocket.Conn
+	t testing.TB
+}
+
+type consoleAnswer struct {
+	Status    int
+	Tag, Body string
+}
+
+func (f *fixture) dialConsole() consoleConn {
+	conn, _, err := websocket.DefaultDialer.Dial("ws://"+f.addr+"/ui/ws", http.Header{"Origin": {"http://" + f.addr}})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { conn.Close() })
+	return consoleConn{conn, f.t}
+}
+
+// ask sends "METHOD URL [BODY]", with further fields as names and values.
+func (c consoleConn) ask(account, request string, fields ...string) (a consoleAnswer) {
+	c.t.Helper()
+	parts := append(strings.SplitN(request, " ", 3), "")
+	head := map[string]string{"method": parts[0], "url": parts[1]}
+	if account != "" {
+		head["authorization"] = "Bearer " + tokenOf(account)
+	}
+	for i := 0; i < len(fields); i += 2 {
+		head[fields[i]] = fields[i+1]
+	}
+	line, _ := json.Marshal(head)
+	c.WriteMessage(websocket.TextMessage, fmt.Appendf(line, "\n%s", parts[2]))
+	_, message, err := c.ReadMessage()
+	first, body, _ := strings.Cut(string(message), "\n")
+	if a.Body = body; err != nil || json.Unmarshal([]byte(first), &a) != nil {
+		c.t.Fatalf("%.100s: %q, %v", request, message, err)
+	}
+	return a
+}
+
+func (c consoleConn) want(status int, account, request string, fields ...string) consoleAnswer {
+	c.t.Helper()
+	a := c.ask(account, request, fields...)
+	if a.Status != status {
+		c.t.Errorf("%.100s as %q: %+v, want status %d", request, account, a, status)
+	}
+	return a
+}
+
+func TestConsolePage(t *testing.T) {
+	plain, lab := newClosed(t), newFixture(t, func(c *Config) {
+		c.Lab = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			io.Copy(w, io.MultiReader(strings.NewReader(r.URL.Path+" "), r.Body))
+		})
+	})
+	for _, c := range []struct {
+		f                         *fixture
+		method, url, header, body string
+		status                    int
+		has                       string
+	}{
+		{plain, "GET", "localhost/", "Accept: text/html,*/*", "", 302, "Location:[/ui/]"},
+		{plain, "GET", "localhost/", "Accept: */*", "", 404, "problem+json"},
+		{plain, "GET", "localhost/ui", "", "", 302, "Location:[/ui/]"},
+		{plain, "GET", "localhost/ui/", "", "", 200, "frame-ancestors 'none'"},
+		{plain, "GET", "localhost/ui/shared/preact.js", "", "", 200, "text/javascript"},
+		{plain, "GET", "localhost/ui/../console.go", "", "", 404, ""},
+		{plain, "GET", "other.example/ui/", "", "", 421, ""},
+		{plain, "GET", "localhost/ui/lab/", "", "", 404, ""},
+		{lab, "GET", "localhost/ui/views/pulse", "", "", 200, `"lab":true`},
+		{lab, "PUT", "localhost/ui/lab/n1", "", "cut", 200, "/n1 cut"},
+		{lab, "PUT", "localhost/ui/lab/n1", "Origin: http://other.example", "cut", 403, ""},
+	} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, "http://"+c.url, strings.NewReader(c.body))
+		if name, value, ok := strings.Cut(c.header, ": "); ok {
+			r.Header.Set(name, value)
+		}
+		c.f.s.Handler().ServeHTTP(w, r)
+		if all := fmt.Sprint(w.Header(), w.Body); w.Code != c.status || !strings.Contains(all, c.has) {
+			t.Errorf("%s %s %s: %d %s", c.method, c.url, c.header, w.Code, all)
+		}
+	}
+	_, res, err := websocket.DefaultDialer.Dial("ws://"+plain.addr+"/ui/ws", http.Header{"Origin": {"http://other.example"}})
+	if res == nil || res.StatusCode != http.StatusForbidden {
+		t.Errorf("a page of another site connects: %v, %v", res, err)
+	}
+}
+
+func TestConsoleSocket(t *testing.T) {
+	var log lockedBuffer
+	f := newClosed(t, func(c *Config) { c.Audit, c.AuditWrites = &log, true })
+	c := f.dialConsole()
+	c.want(201, "ops", "PUT /v1/nodes/a one")
+	c.want(401, "", "PUT /v1/nodes/a two")
+	c.want(403, "eve", "PUT /v1/nodes/a two")
+	c.want(412, "ops", "PUT /v1/nodes/a two", "if_match", `"1.7"`)
+	c.want(413, "ops", "PUT /v1/nodes/a "+strings.Repeat("x", 9<<20))
+	tag := c.want(200, "ops", "GET /v1/nodes/a").Tag
+	if a := c.want(304, "ops", "GET /v1/nodes/a", "unless", tag); a.Body != "" {
+		t.Errorf("the same body was sent again: %s", a.Body)
+	}
+	c.want(200, "ops", "PUT /v1/nodes/a two")
+	c.want(200, "ops", "GET /v1/nodes/a", "unless", tag)
+	f.s.audit.Flush()
+	for _, want := range []string{"ops", "eve", "127.0.0.1"} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the audit log lacks %s: %s", want, &log)
+		}
+	}
+	for _, invalid := range []string{"", "{\n", `{"url":"/metrics"}` + "\n", strings.Repeat(" ", 40<<10) + `{"url":"/v1/whoami"}` + "\n"} {
+		other := f.dialConsole()
+		other.WriteMessage(websocket.TextMessage, []byte(invalid))
+		if _, answer, err := other.ReadMessage(); err == nil {
+			t.Errorf("%.30q is answered: %s", invalid, answer)
+		}
+	}
+	f.s.StartDraining()
+	if _, _, err := c.ReadMessage(); err == nil {
+		t.Error("the connection outlasts the server")
+	}
+}
+
+// TestConsoleViewsObeyRules: each view shows "private" to an administrator, and not to another account.
+func TestConsoleViewsObeyRules(t *testing.T) {
+	f := newClosed(t)
+	c := f.dialConsole()
+	var session struct{ ID, Zxid string }
+	json.Unmarshal([]byte(c.want(201, "ops", `POST /v1/sessions {"name":"private","ttl":"1h"}`).Body), &session)
+	for _, name := range []string{"x", "private"} {
+		c.want(201, "ops", "POST /v1/locks/"+name+"?owner=private&ttl=1h")
+		c.want(201, "ops", "POST /v1/elections/"+name+"?candidate=private&ttl=1h")
+		c.want(201, "ops", "POST /v1/queues/"+name+"/items private")
+		c.want(201, "ops", "PUT /v1/services/"+name+`/instances/private {"address":"a","port":1,"ttl":"1h"}`)
+		c.want(200, "ops", "PUT /v1/config/"+name+` {"values":{"k":"private"}}`)
+	}
+	f.administer(&op.SetRule{Path: "/config", ACL: only("eve")})
+	f.administer(&op.SetRule{Path: "/config/x", ACL: only("shop")}, &op.SetRule{Path: "/config/private", ACL: only("shop")})
+	queries := map[string]string{
+		"children": "name=/locks&from=private", "events": "name=/config/x&since=" + session.Zxid, "rights": "name=/x",
+		"search": "filter=priv", "session": "name=" + session.ID,
+	}
+	for name := range view.All {
+		query, secret := cmp.Or(queries[name], "name=x"), "private"
+		if name == "rights" {
+			secret = "cdrwa"
+		}
+		request := "GET /ui/views/" + name + "?" + query
+		c.want(401, "", request)
+		for account, sees := range map[string]bool{"ops": true, "eve": false} {
+			if a := c.ask(account, request); strings.Contains(a.Body, secret) != sees || a.Status >= 500 {
+				t.Errorf("%s as %s: %+v", request, account, a)
+			}
+		}
+	}
+	for _, filter := range []string{"priv", "other"} {
+		if a := c.ask("eve", "GET /ui/views/locks?filter="+filter); !strings.Contains(a.Body, `"hidden":2`) {
+			t.Errorf("the number of hidden locks depends on the filter: %s", a.Body)
+		}
+	}
+}
+
+func TestConsoleViewsCut(t *testing.T) {
+	c := newFixture(t).dialConsole()
+	var start struct{ Next string }
+	json.Unmarshal([]byte(c.ask("", "GET /ui/views/events?name=/").Body), &start)
+	for _, name := range []string{"a", "b", "c", "b"} {
+		c.want(201, "", "POST /v1/nodes/locks/"+name+"?parents&sequence=lock- "+strings.Repeat(name, 200))
+	}
+	for query, want := range map[string]string{
+		"locks?limit=1":                       `{"rows":[{"name":"b"`,
+		"locks?limit=2&offset=100":            `{"rows":[{"name":"c"`,
+		"locks?filter=+C":                     `{"rows":[{"name":"c"`,
+		"children?name=/locks&from=b&limit=1": `"next":"c"`,
+		"search?filter=locks/b":               `[{"screen":"tree","name":"/locks/b","label":"Node"}]`,
+		"events?name=/&since=99999999999":     "cluster_changed",
+
+		"events?name=/&limit=1&filter=lock-&since=" + start.Next: `bb…"}],"total":4`,
+	} {
+		if a := c.ask("", "GET /ui/views/"+query); !strings.Contains(a.Body, want) {
+			t.Errorf("%s lacks %s: %s", query, want, a.Body)
+		}
+	}
+}

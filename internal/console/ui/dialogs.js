@@ -1,0 +1,102 @@
+// Dialogs. Each keeps what it was opened with, so a user confirms exactly what the dialog shows.
+import { html, useLayoutEffect, useRef, useState } from './shared/preact.js'
+import { languages, offered } from './commands.js'
+import { refresh } from './live.js'
+import { Action, Choice, Copyable, Failure } from './parts.js'
+import { route } from './route.js'
+import { send } from './socket.js'
+import { Store } from './store.js'
+
+const current = new Store(/** @type {Content} */ (null))
+const message = new Store('')
+const close = () => document.querySelector('dialog')?.close()
+route.listeners.add(close)
+
+/** Confirms an action for a few seconds, also to screen readers. */
+export function announce(text = '') {
+  message.set(text)
+  setTimeout(() => message.value === text && message.set(''), 4000)
+  refresh()
+}
+
+export const Overlays = () => html`${current.use()}<div class="toast" role="status">${message.use()}</div>`
+
+/** @param {{title: string, kind?: string, children: Content}} props */
+function Dialog({ title, kind, children }) {
+  const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
+  useLayoutEffect(() => dialog.current?.showModal(), [])
+  return html`<dialog ref=${dialog} class=${kind} aria-labelledby="dialog-title"><h2 id="dialog-title">${title}</h2>${children}</dialog>`
+}
+
+const language = new Store('curl')
+
+/** @param {{commands: Command[]}} props */
+function Commands({ commands }) {
+  const write = languages[language.use()]
+  return html`
+    <${Dialog} kind="drawer" title="From a terminal or a program">
+      <div class="tools">
+        <${Choice} label="Language" options=${Object.keys(languages)} value=${language.value} onChange=${(l = '') => language.set(l)} />
+        <button class="btn quiet right" onClick=${close}>Close</button>
+      </div>
+      ${commands.map(c => write(c) && html`<section><h3>${c.title}</h3><${Copyable} text=${write(c)} /></section>`)}
+    <//>`
+}
+
+const showCommands = () => current.set(html`<${Commands} key=${{}} commands=${offered()} />`)
+
+/** @param {{children: Content}} props */
+export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1><button class="btn" onClick=${showCommands}>As command</button></div>`
+
+/**
+ * @typedef {object} Question
+ * @property {string} title
+ * @property {Content} text the consequences
+ * @property {string} button
+ * @property {string} done
+ * @property {Command | ((values: Record<string, string>) => Command)} command
+ * @property {('Name' | 'Data' | 'Comment')[]} [fields]
+ * @property {string} [retype] what the user must type before an action that can't be undone
+ * @property {(answer: any) => void} [onDone]
+ */
+
+/** Asks for a confirmation, and sends the command. */
+export const ask = (/** @type {Question} */ question) => current.set(html`<${Confirmation} key=${{}} ...${question} />`)
+
+/** @param {Question} q */
+function Confirmation(q) {
+  const [values, setValues] = useState({ Name: '', Data: '', Comment: '', retyped: '' })
+  const [state, setState] = useState(/** @type {{busy?: boolean, problem?: Problem}} */ ({}))
+  const command = typeof q.command === 'function' ? q.command(values) : q.command
+  const onInput = (/** @type {Typing} */ { currentTarget: { name, value } }) => setValues(old => ({ ...old, [name]: value }))
+  const visible = (text = '') => text.replace(/[\s\p{Cf}]/gu, '')
+
+  async function submit(/** @type {Event} */ e) {
+    e.preventDefault()
+    setState({ busy: true })
+    const dialog = document.querySelector('dialog')
+    const { data, problem } = await send(command)
+    setState({ problem })
+    if (problem) return dialog?.open || announce('Failed: ' + problem.detail)
+    dialog?.close()
+    announce(q.done)
+    q.onDone?.(data)
+  }
+
+  return html`
+    <${Dialog} title=${q.title}>
+      <form onSubmit=${submit} autocomplete="off">
+        <div class="dim">${q.text}</div>
+        ${q.fields?.map(name => html`<label>${name}
+          <${name === 'Data' ? 'textarea' : 'input'} class="input m" name=${name} required=${name === 'Name'} onInput=${onInput} />
+        </label>`)}
+        ${q.retype && html`<label>Type <bdi class="m">${q.retype}</bdi> to confirm<input class="input m" name="retyped" onInput=${onInput} /></label>`}
+        <${Copyable} text=${languages.coord(command)} />
+        ${state.problem && html`<div role="alert"><${Failure} problem=${state.problem} /></div>`}
+        <div class="tools">
+          <button type="button" class="btn quiet right" onClick=${close}>Cancel</button>
+          <${Action} kind=${q.retype ? 'danger' : 'main'} disabled=${state.busy || visible(q.retype) !== visible(values.retyped)}>${q.button}<//>
+        </div>
+      </form>
+    <//>`
+}

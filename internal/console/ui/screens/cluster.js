@@ -1,0 +1,153 @@
+import { html, useMemo, useRef } from '../shared/preact.js'
+import { coord, useCommands } from '../commands.js'
+import { Head } from '../dialogs.js'
+import { count, duration, milliseconds, plural, sentence, size } from '../format.js'
+import { isRefusal, oldSince, useLive, view } from '../live.js'
+import { Facts, Finding, Flag, Missing, Name, Section } from '../parts.js'
+import { Store } from '../store.js'
+import { Table } from '../table.js'
+import { LockFindings } from './locks.js'
+
+const verdicts = { healthy: 'Healthy', degraded: 'Degraded', no_quorum: 'No quorum', could_not_tell: 'Unclear' }
+const severity = (/** @type {Health} */ h) => (h.status === 'no_quorum' ? 'bad' : 'warn')
+const hostOf = (/** @type {Member | undefined} */ m) => m?.peer_addr.replace(/:\d+$/, '')
+
+/** Members don't know each other's client addresses, so these links assume that all hosts use the port of this page. */
+export const otherConsoles = new Store(/** @type {{name: string, url: string}[]} */ ([]))
+
+/** @param {Member[]} members */
+function rememberConsoles(members) {
+  const others = members.filter(m => hostOf(m) !== hostOf(members.find(x => x.self)))
+  otherConsoles.set(others.map(m => ({ name: m.name, url: `${location.protocol}//${hostOf(m)}:${location.port}/ui/` })))
+}
+
+/**
+ * A bar for each voter: the leader's is taller, that of a lost voter is an outline.
+ * @param {{members: Health['members'], leader?: string, without?: string}} props
+ */
+function Quorum({ members, leader, without }) {
+  const voters = members.filter(m => !m.learner)
+  return html`<svg class="sign" width=${voters.length * 7} height="14" aria-hidden="true">
+    ${voters.map((m, i) => m.up && m.name !== without
+      ? html`<rect x=${i * 7} y=${m.name === leader ? 0 : 4} width="5" height="14" fill="currentColor" />`
+      : html`<rect x=${i * 7 + 0.5} y="4.5" width="4" height="9" fill="none" stroke="currentColor" stroke-dasharray="2 1.5" />`)}
+  </svg>`
+}
+
+/** @param {Live<Health>} props */
+export function Verdict({ data, problem }) {
+  const old = oldSince.use() > 0
+  if (isRefusal(problem)) return html`<a class="verdict" href="#access">Sign in to see the cluster’s health</a>`
+  if (!data) return html`<span class="verdict dim">${problem?.detail ?? 'Checking the cluster…'}</span>`
+  const colour = data.status === 'healthy' ? '' : severity(data)
+  const unknown = old && data.status !== 'no_quorum'
+  return html`<a class="verdict" href="#cluster">
+    <span class=${colour || 'dim'}><${Quorum} ...${data} /></span>
+    <span class="cut">${unknown ? html`<b class="warn">Unknown:</b> was ${verdicts[data.status].toLowerCase()}` : html`<b class=${colour}>${verdicts[data.status]}:</b> ${data.meaning[0]}`}</span>
+  </a>`
+}
+
+/** @param {{health: Health, members: Member[]}} props */
+function HealthFindings({ health, members }) {
+  const meaning = health.meaning.slice(health.status === 'healthy' ? 1 : 0)
+  const down = members.filter(m => !m.up)
+  if (!meaning.length) return null
+  // Not restart: if this member is cut off, the others are a healthy majority.
+  const repairs = down.length
+    ? {
+        [`On ${[...new Set(down.map(hostOf))].join(' and ')}, if systemd runs coord`]: 'sudo systemctl start coord',
+        'If it stops again, see why': 'journalctl -u coord -n 30',
+        'Wait until it has caught up': coord('status', '--wait', 'healthy'),
+      }
+    : { 'The same in a terminal': coord('status') }
+  const title = down.length ? `${down.map(m => m.name).join(' and ')} ${down.length > 1 ? 'don’t' : 'doesn’t'} answer` : sentence(meaning.shift())
+  return html`<${Finding} kind=${severity(health)} title=${title} repairs=${repairs}>
+    ${meaning.map(text => html`<p class="dim">${sentence(text)}.</p>`)}
+    ${down.length > 0 && html`<p class="dim">If coord is running there, check the network to ${down.map(m => m.peer_addr).join(' and ')}.</p>`}
+    ${health.next && html`<p><b>Next:</b> ${health.next}</p>`}
+  <//>`
+}
+
+/** @param {{member: Member, status: Status}} props */
+function IfItFails({ member, status }) {
+  const voters = status.members.filter(m => !m.learner)
+  const spare = voters.filter(m => m.up).length - Math.floor(voters.length / 2) - 1
+  function outcome() {
+    if (!member.up) return 'It is down already.'
+    if (member.learner) return 'Nothing stops. It has no vote.'
+    if (voters.length === 1) return 'The service stops.'
+    if (spare < 0) return 'Writes have stopped already.'
+    if (spare === 0) return 'Writes stop. Eventual reads go on.'
+    return member.leader ? 'Writes pause for an election, about 1 s.' : 'Nothing stops.'
+  }
+  const critical = member.up && !member.learner && spare <= 0
+  return html`<span class="outcome ${critical ? 'warn' : 'dim'}"><${Quorum} members=${status.members} leader=${status.leader} without=${member.name} />${outcome()}</span>`
+}
+
+/** @type {(status: Status) => Column<Member>[]} */
+const columns = status => [
+  { title: 'Member', width: '16%', cell: m => html`<b><${Name} text=${m.name} /></b>` },
+  { title: 'Role', width: 90, cell: m => !m.up ? html`<${Flag} kind="warn">Down<//>` : m.leader ? html`<b>Leader</b>` : m.learner ? 'Learner' : 'Follower' },
+  { title: 'Peer address', width: '18%', class: 'm optional', cell: m => html`<${Name} text=${m.peer_addr || '–'} />` },
+  { title: 'Entries behind', width: 104, class: 'num', cell: m => (status.role === 'leader' ? count(m.lag) : '–') },
+  { title: 'Round trip', width: 90, class: 'num', cell: m => (m.up && !m.self ? milliseconds(m.rtt).toFixed(1) + ' ms' : '–') },
+  { title: 'Free disk', width: 90, class: 'num', cell: m => (!m.self ? '–' : status.free_bytes > 2 ** 59 ? 'In memory' : size(status.free_bytes)) },
+  { title: 'If it fails now', cell: m => html`<${IfItFails} member=${m} status=${status} />` },
+]
+
+/** @param {{title: string, values: number[], format?: (n?: number) => string}} props */
+function Figure({ title, values, format = count }) {
+  const top = Math.max(...values, 1)
+  const line = values.length > 1 ? values : [values[0] ?? 0, values[0] ?? 0]
+  const points = line.map((v, i) => `${(100 * i) / (line.length - 1)},${30 - (v / top) * 24}`).join(' ')
+  return html`<div>
+    <span class="note">${title}</span><b>${values.length ? format(values.at(-1)) : '–'}</b>
+    <svg viewBox="0 0 100 32" preserveAspectRatio="none" aria-hidden="true"><polygon points="0,32 ${points} 100,32" /><polyline points=${points} /></svg>
+  </div>`
+}
+
+/** @param {{status: Status}} props */
+function Load({ status }) {
+  const kept = useRef(/** @type {Status[]} */ ([]))
+  const all = useMemo(() => (kept.current = [...kept.current.filter(s => s.uptime !== status.uptime).slice(-900), status]), [status])
+  const rates = all.slice(1).map((s, i) => (1000 * (s.applied - all[i].applied)) / (milliseconds(s.uptime) - milliseconds(all[i].uptime)))
+  return html`<div class="box figures">
+    <${Figure} title="Log entries a second" values=${rates} />
+    <${Figure} title="Requests in progress" values=${all.map(s => s.pending)} />
+    <${Figure} title="Sessions" values=${all.map(s => s.sessions)} />
+    <${Figure} title="Data in memory" values=${all.map(s => s.memory_used)} format=${size} />
+  </div>`
+}
+
+/** @param {{health: Live<Health>}} props */
+export function Cluster({ health }) {
+  /** @type {Live<Status>} */
+  const { data: status, problem } = useLive('/v1/cluster')
+  const locks = useLive(status && view('locks', { limit: 5 })).data
+  useCommands(
+    { title: 'Show what is wrong', url: '/v1/cluster/health', coord: ['status'], go: 'report, _, err := coord.Ask(ctx, client, spec.ShowHealth, &spec.HealthWait{})' },
+    { title: 'Show the members as JSON', url: '/v1/cluster', coord: ['status', '-o', 'json'], go: 'status, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})' },
+  )
+  if (!status) return html`<div class="pane"><${Head}>Cluster<//><${Missing} problem=${problem} /></div>`
+  status.members.sort((a, b) => (a.name < b.name ? -1 : 1)) // as in the verdict
+  rememberConsoles(status.members)
+  const voters = status.members.filter(m => !m.learner).length
+  const facts = [
+    { Release: health.data?.members.find(m => m.name === status.name)?.version, 'Running for': duration(milliseconds(status.uptime)), 'State version': count(status.state_level) },
+    { Cluster: html`<code>${status.cluster}</code>`, Term: count(status.term), 'Leader changes': count(status.leader_changes) },
+    { 'Log on disk': size(status.log_bytes), Checkpoint: size(status.checkpoint_bytes), 'Memory for data': status.memory_limit ? size(status.memory_limit) : 'No limit' },
+  ]
+  return html`<div class="pane">
+    <${Head}>Cluster<//>
+    ${health.data && html`<${HealthFindings} health=${health.data} members=${status.members} />`}
+    ${locks && html`<${LockFindings} page=${locks} />`}
+    <${Section} title="Members">
+      ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. As ${status.name} sees them${status.role !== 'leader' && '; only the leader knows how far each is behind'}.
+    <//>
+    <${Table} label="Members" columns=${columns(status)} rows=${status.members} id=${(/** @type {Member} */ m) => m.name} />
+    <${Section} title="Load">Since you opened this screen<//>
+    <${Load} key=${status.boot} status=${status} />
+    <${Section} title="About ${status.name}" />
+    <div class="columns">${facts.map(of => html`<${Facts} of=${of} />`)}</div>
+  </div>`
+}

@@ -1,0 +1,100 @@
+// Edits the data of a node, and saves it by compare-and-set.
+import { html, useLayoutEffect, useMemo, useRef, useState } from '../shared/preact.js'
+import { golang } from '../commands.js'
+import { editable, tokensOf } from '../data.js'
+import { announce } from '../dialogs.js'
+import { escapePath } from '../live.js'
+import { Action, Failure, Finding, Flag } from '../parts.js'
+import { authorization, send } from '../socket.js'
+
+// A browser needs seconds to lay out a mebibyte of text.
+export const maxLines = 1000
+const maxCharacters = 80_000
+
+/**
+ * Unsaved edits by path. They outlast a visit to another node or screen.
+ * @type {Map<string, {base: TreeNode, text: string}>}
+ */
+export const drafts = new Map()
+authorization.listeners.add(() => drafts.clear())
+addEventListener('beforeunload', e => void (drafts.size && e.preventDefault()))
+
+/** @type {(node: TreeNode) => Command} */
+export const saving = ({ path, stat }) => ({
+  title: 'Change it if nobody else has', method: 'PUT', url: '/v1/nodes' + escapePath(path), if_match: `"${stat.etag}"`, stdin: true,
+  coord: ['set', path, '-', '--if-version', String(stat.version)],
+  go: golang`node, err = client.Set(ctx, ${path}, data, coord.IfMatch(node))`,
+})
+
+/**
+ * Numbered lines. With other, it begins near the first difference, and marks that line and all lines that other lacks.
+ * @param {{label: string, text: string, other?: string}} props
+ */
+export const Code = ({ label, text, other = text }) => useMemo(() => {
+  const [lines, others] = [text.split('\n'), other.split('\n')]
+  const known = new Set(others)
+  const differs = (lines.length > others.length ? lines : others).findIndex((_, i) => lines[i] !== others[i])
+  const start = Math.max(0, differs - 10)
+  const shown = lines.slice(start, start + maxLines).join('\n').slice(0, maxCharacters)
+  const marked = (line = '', i = 0) => !known.has(line) || (start + i === differs && lines.length >= others.length)
+  return html`
+    <div class="code m" tabindex="0" role="group" aria-label=${label} style=${{ counterReset: `line ${start}` }}>
+      ${shown.split('\n').map((line, i) => (marked(lines[start + i], i) ? html`<mark>${line}</mark>` : html`<div>${line}</div>`))}
+    </div>
+    ${shown.length < text.length && html`<p class="note pager">Only a part of the data is shown.</p>`}`
+}, [text, other])
+
+/** @param {{path: string, node: TreeNode, onClose: () => void}} props */
+export function Editor({ path, node, onClose }) {
+  const [base] = useState(drafts.get(path)?.base ?? node)
+  const form = useMemo(() => editable(base), [])
+  const wasJSON = useMemo(() => /^\s*[{[]/.test(form.text) && !!tokensOf(form.text), [])
+  const [text, setText] = useState(drafts.get(path)?.text ?? form.text)
+  // A save replaces only a version that the user has seen: base, or theirs after a conflict.
+  const [{ theirs, problem, busy }, setState] = useState(/** @type {{theirs?: TreeNode, problem?: Problem, busy?: boolean}} */ ({}))
+  const body = useMemo(() => form.encode(text), [text])
+  const area = useRef(document.body)
+  useLayoutEffect(() => area.current.focus(), [])
+
+  function onInput(/** @type {Typing} */ e) {
+    setText(e.currentTarget.value)
+    drafts.set(path, { base, text: e.currentTarget.value })
+  }
+  function close() {
+    drafts.delete(path)
+    onClose()
+  }
+  async function save() {
+    setState({ theirs, busy: true })
+    const command = saving(theirs ?? base)
+    const saved = await send({ ...command, body: body ?? '' })
+    if (saved.problem) {
+      const current = saved.status === 412 ? await send({ url: command.url }) : saved
+      return setState({ theirs: current.data ?? theirs, problem: current.problem })
+    }
+    announce(`Saved as version ${saved.data.stat.version}`)
+    close()
+  }
+
+  const theirText = useMemo(() => theirs && editable(theirs).text, [theirs])
+  return html`
+    <div role="alert">
+      ${problem && html`<${Failure} problem=${problem} />`}
+      ${theirs && html`<${Finding} kind="warn" title="Not saved: somebody else has changed this node">
+        <p class="dim">You began with version ${base.stat.version}. Add their changes to your text below, or discard yours.</p>
+      <//>`}
+    </div>
+    ${theirs && html`<div class="conflict">
+      <div><h2>Yours</h2><${Code} label="Yours" text=${text} other=${theirText} /></div>
+      <div><h2>In the cluster, version ${theirs.stat.version}</h2><${Code} label="Theirs" text=${theirText} other=${text} /></div>
+    </div>`}
+    <textarea ref=${area} class="input m editor" aria-label=${form.hex ? 'Data as hex' : 'Data'} spellcheck=${false} value=${text} onInput=${onInput} />
+    <div class="tools">
+      <${Action} kind="main" disabled=${busy || body === null} onClick=${save}>
+        ${theirs ? `Replace version ${theirs.stat.version}` : `Save if still version ${base.stat.version}`}
+      <//>
+      <button class="btn quiet" onClick=${close}>Discard</button>
+      ${body === null && html`<${Flag} kind="bad">Each byte needs two hex digits<//>`}
+      ${wasJSON && !tokensOf(text) && html`<${Flag} kind="warn">No longer valid JSON<//>`}
+    </div>`
+}

@@ -1,0 +1,84 @@
+import { html, useState } from '../shared/preact.js'
+import { coord, golang, useCommands } from '../commands.js'
+import { ask } from '../dialogs.js'
+import { count, date, duration } from '../format.js'
+import { clock, useLive, view } from '../live.js'
+import { Action, Flag, Missing, Name, Section } from '../parts.js'
+import { DetailsHead, ListScreen } from '../table.js'
+import { History, Holder, WaitQueue } from './contest.js'
+
+const urlOf = (name = '') => '/v1/elections/' + encodeURIComponent(name)
+
+/** @type {(name: string, to: string) => Command} */
+const transfer = (name, to) => ({
+  title: 'Make another candidate the leader', method: 'POST', url: `${urlOf(name)}/transfer?to=${encodeURIComponent(to)}`,
+  coord: ['elections', 'transfer', '--to', to, '--', name],
+  go: golang`err := election.Transfer(ctx, client, ${name}, ${to}, "your name")`,
+})
+
+/**
+ * The recorded terms, to scale. The end of an expired term isn't recorded, so it is dashed and reaches to the next.
+ * @param {{election: Contest}} props
+ */
+function Timeline({ election }) {
+  const now = clock.use()
+  const terms = [...election.holders.rows, ...(election.history ?? [])].reverse()
+  if (!terms.length) return null
+  const start = Date.parse(terms[0].since)
+  const percent = (time = '') => (time ? (100 * (Date.parse(time) - start)) / Math.max(now - start, 1000) : 100)
+  return html`<div class="line">
+    <div class="timeline" role="img" aria-label="Leaders, oldest first: ${terms.map(t => t.owner).join(', ')}">
+      ${terms.map((t, i) => {
+        const left = percent(t.since)
+        const width = percent(t.until ?? terms[i + 1]?.since) - left
+        return html`<span class=${t.ended === 'expired' ? 'expired' : t.ended ? '' : 'current'} title="${t.owner}, from ${date(t.since)}"
+          style=${{ left: `min(${left}%, 100% - 3px)`, width: `${width}%` }}>${width > 20 && t.owner}</span>`
+      })}
+    </div>
+    <span class="note num span">${duration(now - start)}</span>
+  </div>`
+}
+
+function Details({ name = '' }) {
+  const [offset, setOffset] = useState(0)
+  /** @type {Live<Contest>} */
+  const { data: election, problem } = useLive(view('election', { name, offset }))
+  const next = election?.waiters.rows[0]
+  useCommands(
+    { title: 'Show this election', url: urlOf(name), coord: ['elections', 'show', '--', name], go: golang`info, err := election.Inspect(ctx, client, ${name})` },
+    next && transfer(name, next.owner),
+  )
+  if (!election) return html`<${Missing} problem=${problem} />`
+  const [leader] = election.holders.rows
+  const confirm = (to = '') => ask({
+    title: `Make ${to} the leader?`,
+    text: 'The current term ends. The leader and the candidates in between go to the end of the wait queue.',
+    button: 'Transfer', done: 'Leadership transferred', command: transfer(name, to),
+  })
+  return html`
+    <${DetailsHead} name=${name} />
+    ${leader ? html`<${Holder} party=${leader} label="Leader" token="Term">${election.value && html`<code>${election.value}</code>`}<//>` : html`<p class="dim">There is no leader.</p>`}
+    <${Section} title="Timeline">A gap is time without a leader<//>
+    <${Timeline} election=${election} />
+    <${WaitQueue} title="Candidates" page=${election.waiters} onMove=${setOffset}
+      action=${(/** @type {Party} */ p) => html`<${Action} onClick=${() => confirm(p.owner)}>Make leader…<//>`} />
+    <${History} title="Earlier terms" history=${election.history} />`
+}
+
+/** @type {import('../table.js').List<Contest>} */
+const list = {
+  title: 'Elections', view: 'elections', order: 'by name', id: e => e.name,
+  columns: [
+    { title: 'Election', cell: e => html`<${Name} text=${e.name} />` },
+    { title: 'Leader', cell: e => e.holders.total ? html`<${Name} text=${e.holders.rows[0].owner} />` : html`<${Flag} kind="warn">None<//>` },
+    { title: 'Candidates', width: 88, class: 'num', cell: e => count(e.waiters.total) },
+    { title: 'Recent terms', width: '42%', class: 'optional', cell: e => html`<${Timeline} election=${e} />` },
+  ],
+  empty: { title: 'There is no election', command: coord('elect', 'scheduler') + ' -- sleep 60' },
+  Details,
+}
+
+export function Elections() {
+  useCommands({ title: 'List the elections', url: '/v1/elections', coord: ['elections', 'ls'], go: 'names := election.Names(ctx, client)' })
+  return html`<${ListScreen} ...${list} />`
+}

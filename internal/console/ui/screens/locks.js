@@ -1,0 +1,92 @@
+import { html, useState } from '../shared/preact.js'
+import { coord, golang, useCommands } from '../commands.js'
+import { ask } from '../dialogs.js'
+import { count, date } from '../format.js'
+import { clock, useLive, view } from '../live.js'
+import { Action, Age, Finding, Flag, Missing, Name } from '../parts.js'
+import { href } from '../route.js'
+import { DetailsHead, ListScreen } from '../table.js'
+import { History, Holder, WaitQueue } from './contest.js'
+
+const longWait = 10 * 60_000
+const urlOf = (name = '') => '/v1/locks/' + encodeURIComponent(name)
+const waitsLong = (/** @type {Contest} */ lock) => clock.value - Date.parse(lock.waiters.rows[0]?.since) > longWait
+const tokenOf = (/** @type {Contest} */ lock) => lock.holders.rows[0]?.token ?? lock.delayed?.token ?? lock.kept_after
+
+/** @type {(name: string, token: string) => Command} */
+const breaking = (name, token) => ({
+  title: 'Break this lock', method: 'DELETE', url: `${urlOf(name)}?force&token=${token}`,
+  coord: ['locks', 'break', '--token', token, '--', name],
+  go: golang`err := lock.Break(ctx, client, ${name}, ${BigInt(token)}, "your name")`,
+})
+
+/** @param {{page: LockPage}} props */
+export function LockFindings({ page: { rows, deadlock } }) {
+  clock.use()
+  const lock = deadlock ? rows.find(l => l.name === deadlock[0].lock) : rows.find(waitsLong)
+  if (!lock) return null
+  const link = (name = '') => html`<a href=${href('locks', name)}><bdi>${name}</bdi></a>`
+  const repairs = { [deadlock ? 'Break one of the locks' : 'If the holder hangs, break the lock']: coord(...breaking(lock.name, tokenOf(lock)).coord) }
+  return html`<${Finding} kind=${deadlock ? 'bad' : 'warn'} title=${deadlock ? 'Deadlock' : 'A long wait for a lock'} repairs=${repairs}>
+    ${deadlock?.map(w => html`<p class="dim"><bdi>${w.owner}</bdi> waits for ${link(w.lock)}.</p>`) ??
+      html`<p class="dim">${count(lock.waiters.total)} waiting for ${link(lock.name)}, for up to <${Age} since=${lock.waiters.rows[0].since} />.</p>`}
+  <//>`
+}
+
+function Break({ name = '', token = '' }) {
+  const confirm = () => ask({
+    title: `Break ${name}?`,
+    text: `The next waiter gets the lock, and writes with token ${token} are refused. Work that isn’t fenced may go on until the holder notices.`,
+    retype: name, button: 'Break the lock', done: 'Lock broken', command: breaking(name, token),
+  })
+  return html`<${Action} kind="danger" onClick=${confirm}>Break…<//>`
+}
+
+function Details({ name = '' }) {
+  const [offset, setOffset] = useState(0)
+  /** @type {Live<Contest>} */
+  const { data: lock, problem } = useLive(view('lock', { name, offset }))
+  const token = lock && tokenOf(lock)
+  useCommands(
+    { title: 'Show this lock', url: urlOf(name), coord: ['locks', 'show', '--', name], go: golang`info, err := lock.Inspect(ctx, client, ${name})` },
+    !!token && breaking(name, token),
+  )
+  if (!lock) return html`<${Missing} problem=${problem} />`
+  const { rows: holders, total } = lock.holders
+  return html`
+    <${DetailsHead} name=${name}>${token && total < 2 && html`<${Break} name=${name} token=${token} />`}<//>
+    ${lock.slots ? html`<p class="dim">A semaphore: ${count(total)} of ${count(lock.slots)} slots are taken.</p>` : total > 1 && html`<p class="dim">Shared by ${count(total)} readers.</p>`}
+    ${holders.map(p => html`<${Holder} party=${p} label="Held by" token="Token">${total > 1 && html`<${Break} name=${name} token=${p.token} />`}<//>`)}
+    ${lock.delayed ? html`<p>The session of <bdi>${lock.delayed.owner}</bdi> was lost. Its lock delay lasts until ${date(lock.delayed.until)}.</p>`
+      : !total && html`<p class="dim">${token ? `The minimum hold of token ${token} isn’t over.` : 'The lock is free.'}</p>`}
+    <${WaitQueue} title="Wait queue" page=${lock.waiters} onMove=${setOffset} />
+    <${History} title="Earlier holders" history=${lock.history} />`
+}
+
+/** @param {Contest} lock */
+function heldBy({ holders: { rows, total }, delayed, kept_after }) {
+  if (!total) return html`<span class="dim">${delayed ? 'Lock delay' : kept_after ? 'Minimum hold' : 'Nobody'}</span>`
+  return html`<${Name} text=${rows[0].owner + (total > 1 ? ` and ${count(total - 1)} more` : '')} />`
+}
+
+const age = (/** @type {Page<Party>} */ { rows }) => (rows.length ? html`<${Age} since=${rows[0].since} />` : '–')
+
+/** @type {import('../table.js').List<Contest>} */
+const list = {
+  title: 'Locks', view: 'locks', order: 'longest wait first', id: l => l.name,
+  columns: [
+    { title: 'Lock', width: '30%', cell: l => html`<${Name} text=${l.name} />` },
+    { title: 'Holder', cell: heldBy },
+    { title: 'Held for', width: 92, class: 'num optional', cell: l => age(l.holders) },
+    { title: 'Token', width: 96, class: 'num m optional', cell: tokenOf },
+    { title: 'Waiting', width: 68, class: 'num', cell: l => count(l.waiters.total) },
+    { title: 'Longest wait', width: 116, class: 'num', cell: l => html`<${Flag} kind=${waitsLong(l) && 'warn'}>${age(l.waiters)}<//>` },
+  ],
+  empty: { title: 'Nobody holds or waits for a lock', command: coord('lock', 'nightly') + ' -- sleep 60' },
+  Details, Findings: LockFindings,
+}
+
+export function Locks() {
+  useCommands({ title: 'List the locks', url: '/v1/locks', coord: ['locks', 'ls'], go: 'names := lock.Names(ctx, client)' })
+  return html`<${ListScreen} ...${list} />`
+}

@@ -1,0 +1,77 @@
+import { html } from '../shared/preact.js'
+import { coord, golang, useCommands } from '../commands.js'
+import { ask } from '../dialogs.js'
+import { count, plural } from '../format.js'
+import { useLive, view } from '../live.js'
+import { Action, Age, Flag, Meter, Missing, Name, Section, SessionLink } from '../parts.js'
+import { DetailsHead, ListScreen } from '../table.js'
+
+const urlOf = (name = '') => '/v1/queues/' + encodeURIComponent(name)
+
+/** @type {Record<'push' | 'retry' | 'drop', (name: string, item: string) => Command>} */
+const commands = {
+  push: (name, body) => ({
+    title: 'Push an item', method: 'POST', url: `${urlOf(name)}/items`, body, coord: ['queue', 'push', '--', name, body],
+    go: golang`id, err := queue.New(client, ${name}).Push(ctx, []byte(${body}))`,
+  }),
+  retry: (name, id) => ({
+    title: 'Retry a failed item', method: 'POST', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}/return`, coord: ['queue', 'retry', '--', name, id],
+    go: golang`err := queue.New(client, ${name}).Retry(ctx, ${id})`,
+  }),
+  drop: (name, id) => ({
+    title: 'Drop a failed item', method: 'DELETE', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}`, coord: ['queue', 'drop', '--', name, id],
+    go: golang`err := queue.New(client, ${name}).Drop(ctx, ${id})`,
+  }),
+}
+
+/** @param {{title: string, items: Item[], total: number, actions?: (id: string) => Content}} props */
+const Items = ({ title, items, total, actions }) => html`
+  <${Section} title=${title}>${items.length < total && `The first ${items.length} of `}${count(total)}<//>
+  <ol class="entries" aria-label=${title}>
+    ${items.map(i => html`<li key=${i.id}>
+      <div class="line"><code class="cut" title=${i.data}>${i.data || '(empty)'}</code><span class="right"><${Age} since=${i.pushed} /></span></div>
+      <div class="line">
+        <p class="note">${i.id}${i.priority > 0 && `, priority ${i.priority}`}${i.attempts && `, ${plural(i.attempts, 'attempt')}`}${i.session && ', received by '}<${SessionLink} id=${i.session} /></p>
+        ${actions?.(i.id)}
+      </div>
+    </li>`)}
+  </ol>`
+
+function Details({ name = '' }) {
+  /** @type {Live<{info: Queue, items: Item[], failed: Item[]}>} */
+  const { data, problem } = useLive(view('queue', { name }))
+  const failed = data?.failed[0]
+  useCommands(
+    { title: 'List the items', url: `${urlOf(name)}/items`, coord: ['queue', 'ls', '--', name], go: golang`items := queue.New(client, ${name}).Items(ctx)` },
+    commands.push(name, 'ITEM'), failed && commands.retry(name, failed.id), failed && commands.drop(name, failed.id),
+  )
+  if (!data) return html`<${Missing} problem=${problem} />`
+  const push = () => ask({ title: `Push an item to ${name}`, text: 'A consumer may receive it at once.', fields: ['Data'], button: 'Push', done: 'Item pushed', command: v => commands.push(name, v.Data) })
+  const retry = (id = '') => ask({ title: `Retry ${id}?`, text: 'The item goes back into the queue.', button: 'Retry', done: 'Item returned', command: commands.retry(name, id) })
+  const drop = (id = '') => ask({ title: `Drop ${id}?`, text: 'The item is deleted. This can’t be undone.', button: 'Drop', done: 'Item dropped', command: commands.drop(name, id) })
+  const actions = (id = '') => html`<${Action} kind="right" onClick=${() => retry(id)}>Retry…<//><${Action} kind="danger" onClick=${() => drop(id)}>Drop…<//>`
+  return html`
+    <${DetailsHead} name=${name}><${Action} onClick=${push}>Push…<//><//>
+    <p class="dim">Up to ${plural(data.info.max_items, 'item')}. An item fails after ${plural(data.info.max_attempts ?? 5, 'attempt')}.</p>
+    ${failed && html`<${Items} title="Failed" items=${data.failed} total=${data.info.failed} actions=${actions} />`}
+    <${Items} title="Items" items=${data.items} total=${data.info.length} />`
+}
+
+/** @type {import('../table.js').List<Queue>} */
+const list = {
+  title: 'Queues', view: 'queues', order: 'failing and longest first', id: q => q.queue,
+  columns: [
+    { title: 'Queue', cell: q => html`<${Name} text=${q.queue} />` },
+    { title: 'Items', width: 96, class: 'num', cell: q => html`<${Flag} kind=${q.length >= 0.8 * q.max_items && 'warn'}>${count(q.length)}<//>` },
+    { title: 'Of its limit', width: 160, class: 'optional', cell: q => html`<div class="line"><${Meter} part=${q.length / q.max_items} /><span class="note span">${count((100 * q.length) / q.max_items)} %</span></div>` },
+    { title: 'In progress', width: 96, class: 'num', cell: q => count(q.received) },
+    { title: 'Failed', width: 84, class: 'num', cell: q => html`<${Flag} kind=${q.failed && 'warn'}>${count(q.failed)}<//>` },
+  ],
+  empty: { title: 'There is no queue', command: coord('queue', 'push', 'jobs', 'hello') },
+  Details,
+}
+
+export function Queues() {
+  useCommands({ title: 'List the queues', url: '/v1/queues', coord: ['queue', 'ls'], go: 'page, _, err := coord.Ask(ctx, client, spec.ListQueues, &spec.Page{})' })
+  return html`<${ListScreen} ...${list} />`
+}

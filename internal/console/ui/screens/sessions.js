@@ -1,0 +1,61 @@
+import { html, useState } from '../shared/preact.js'
+import { coord, golang, useCommands } from '../commands.js'
+import { ask } from '../dialogs.js'
+import { count, date, duration, milliseconds, plural } from '../format.js'
+import { eventual, useLive, view } from '../live.js'
+import { Action, Age, Facts, Missing, Name, Section } from '../parts.js'
+import { go, href } from '../route.js'
+import { DetailsHead, ListScreen, Pager } from '../table.js'
+
+function Details({ name: id = '' }) {
+  const url = '/v1/sessions/' + encodeURIComponent(id)
+  const [offset, setOffset] = useState(0)
+  /** @type {Live<Session & {holds: Page<Hit>}>} */
+  const { data: session, problem } = useLive(view('session', { name: id, offset }))
+  // Only this route has the time left. It needs a leader, and lists all nodes of the session.
+  const left = useLive(session && session.ephemerals <= 50 && eventual(url)).data?.time_left
+  const end = {
+    title: 'End this session', method: 'DELETE', url, coord: ['session', 'close', '--kill', '--', id],
+    go: golang`_, _, err := coord.Ask(ctx, client, spec.OfSessions.Close, &spec.SessionName{ID: ${id}})`,
+  }
+  useCommands({ title: 'Show this session', url, coord: ['session', 'show', '--', id], go: golang`session, _, err := coord.Ask(ctx, client, spec.OfSessions.Read, &spec.SessionName{ID: ${id}})` }, end)
+  if (!session) return html`<${Missing} problem=${problem} />`
+  const confirm = () => ask({
+    title: `End session ${session.name || id}?`,
+    text: `This deletes ${plural(session.ephemerals, 'ephemeral node')}. The session’s locks and leaderships pass to the next waiters, and its service instances disappear.`,
+    retype: id, button: 'End the session', done: 'Session ended', command: end, onDone: () => go('sessions'),
+  })
+  const facts = {
+    ID: html`<code>${id}</code>`, Identity: session.identity, Opened: date(session.opened), Timeout: duration(milliseconds(session.ttl)),
+    'Expires without a keep-alive in': left ? duration(milliseconds(left)) : '–', Metadata: session.metadata,
+  }
+  return html`
+    <${DetailsHead} name=${session.name || id}><${Action} kind="danger" onClick=${confirm}>End…<//><//>
+    <${Facts} of=${facts} />
+    <${Section} title="What ends with it" />
+    ${!session.ephemerals && html`<p class="dim">It holds nothing.</p>`}
+    <ul class="entries">
+      ${session.holds.rows.map(h => html`<li class="line"><span class="note term">${h.label}</span><a class="cut" href=${href(h.screen, h.name)}><${Name} text=${h.name} /></a></li>`)}
+    </ul>
+    <${Pager} page=${session.holds} onMove=${setOffset} />`
+}
+
+/** @type {import('../table.js').List<Session>} */
+const list = {
+  title: 'Sessions', view: 'sessions', order: 'oldest first', id: s => s.id,
+  columns: [
+    { title: 'Session', width: 112, class: 'm', cell: s => s.id },
+    { title: 'Name', cell: s => html`<${Name} text=${s.name || '–'} />` },
+    { title: 'Kind', width: 80, class: 'optional', cell: s => (s.lease ? 'Lease' : 'Session') },
+    { title: 'Timeout', width: 88, class: 'num optional', cell: s => duration(milliseconds(s.ttl)) },
+    { title: 'Nodes', width: 72, class: 'num', cell: s => count(s.ephemerals) },
+    { title: 'Open for', width: 100, class: 'num', cell: s => html`<${Age} since=${s.opened} />` },
+  ],
+  empty: { title: 'No session is open', command: coord('session', 'open', '--ttl', '1m') },
+  Details,
+}
+
+export function Sessions() {
+  useCommands({ title: 'List the sessions', url: '/v1/sessions', coord: ['session', 'ls'], go: 'page, _, err := coord.Ask(ctx, client, spec.ListSessions, &spec.SessionPage{})' })
+  return html`<${ListScreen} ...${list} />`
+}

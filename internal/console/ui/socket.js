@@ -1,0 +1,78 @@
+// The page's only connection. It carries HTTP requests; socket.go describes the messages.
+import { Store } from './store.js'
+
+export const connected = new Store(false)
+export const position = new Store('')
+
+// The Authorization header of all requests. A cookie would also be sent to other ports of this host.
+export const authorization = new Store(sessionStorage.getItem('authorization') ?? '')
+authorization.listeners.add(value => sessionStorage.setItem('authorization', value))
+
+const maxSilence = 20_000 // ms without an answer after which the connection is replaced
+const maxRequestLine = 32 << 10
+
+/** @type {Map<number, (answer: Answer<any>) => void>} */
+const waiting = new Map()
+let lastID = 0
+let failures = 0
+let watchdog = 0
+let socket = connect()
+
+function connect() {
+  const s = new WebSocket(new URL('ws', location.href).href.replace(/^http/, 'ws'))
+  s.binaryType = 'arraybuffer'
+  s.onopen = () => connected.set(true)
+  s.onmessage = receive
+  s.onclose = reconnect
+  return s
+}
+
+function reconnect() {
+  socket.onclose = socket.onmessage = null
+  socket.close()
+  connected.set(false)
+  for (const resolve of waiting.values()) {
+    resolve(failure(0, 'outcome_unknown', 'The connection ended before the answer. Check whether the change has taken effect.'))
+  }
+  waiting.clear()
+  expectAnswer()
+  setTimeout(() => (socket = connect()), Math.min(250 * 2 ** failures++, 3000))
+}
+
+function expectAnswer() {
+  clearTimeout(watchdog)
+  if (waiting.size) watchdog = setTimeout(reconnect, maxSilence)
+}
+
+/** @type {(status: number, code: string, detail: string) => Answer<never>} */
+const failure = (status, code, detail) => ({ status, problem: { status, code, detail } })
+
+/** @param {MessageEvent<ArrayBuffer>} message */
+function receive(message) {
+  const text = new TextDecoder().decode(message.data)
+  const end = text.indexOf('\n') + 1
+  const { id, status, tag, zxid } = JSON.parse(text.slice(0, end))
+  const body = end < text.length ? JSON.parse(text.slice(end)) : undefined
+  if (zxid) position.set(zxid)
+  waiting.get(id)?.({ status, tag, [status < 400 ? 'data' : 'problem']: body })
+  waiting.delete(id)
+  failures = 0
+  expectAnswer()
+}
+
+/**
+ * Sends a request once. The status is 0 if the connection has failed.
+ * @param {Call} call
+ * @returns {Promise<Answer<any>>}
+ */
+export async function send({ body = '', ...call }) {
+  if (!connected.value) return failure(0, 'not_connected', 'There is no connection to the member. Nothing was sent.')
+  const fields = ['id', 'method', 'url', 'authorization', 'if_match', 'if_none_match', 'unless']
+  const line = JSON.stringify({ id: ++lastID, authorization: authorization.value, ...call }, fields) + '\n'
+  if (line.length > maxRequestLine) return failure(414, 'too_large', 'The input is too long.')
+  socket.send(typeof body === 'string' ? line + body : new Blob([line, body]))
+  return new Promise(resolve => {
+    waiting.set(lastID, resolve)
+    if (waiting.size === 1) expectAnswer()
+  })
+}
