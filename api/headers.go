@@ -89,7 +89,7 @@ func (c *call) consistency() (op.Level, time.Duration) {
 }
 
 const (
-	noLevelInQuery = "must be linearizable, sequential, eventual, or bounded with an age, as in consistency=bounded&max=500ms"
+	noLevelInQuery = "must be " + bind.Models + ", as in consistency=bounded&max=500ms"
 )
 
 // Fencing.
@@ -171,6 +171,9 @@ func (c *call) setHeader(name, value string) {
 
 func (c *call) setZxid(z op.Zxid) {
 	c.setHeader("Coord-Zxid", strconv.FormatUint(uint64(z), 10))
+	if next, ok := bind.NextPosition(c.r, z); ok {
+		c.setHeader("Coord-Min-Zxid", strconv.FormatUint(uint64(next), 10))
+	}
 }
 
 // setFreshness sets the headers that show how fresh the answer is.

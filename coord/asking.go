@@ -78,7 +78,7 @@ func (e *engine) submit(ctx context.Context, c *call) error {
 		return interrupt("", false, ErrClosed, nil)
 	}
 	if c.read != nil && c.read.Level == op.Sequential {
-		c.read.MinZxid = max(c.read.MinZxid, e.seen)
+		c.read.MinZxid = max(c.read.MinZxid, e.seen, Position(ctx))
 	}
 	e.p.add(c)
 	e.signal()

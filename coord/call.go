@@ -88,7 +88,8 @@ func Linearizable() interface {
 	return readWatchOption(func(o *op.ReadOptions) { o.Level = op.Linearizable })
 }
 
-// Sequential makes a read return no older state than this Client or Session has read, written or watched before.
+// Sequential makes a read return no older state than this Client or Session has read, written or watched before, and
+// no older state than the Position of the context.
 func Sequential() ReadOption {
 	return readOption(func(r *reading) { r.Level = op.Sequential })
 }

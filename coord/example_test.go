@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/http"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -283,6 +284,23 @@ func ExampleAtLeast() {
 	node, err := reader.Get(ctx, "/flag", coord.Eventual(), coord.AtLeast(position), coord.Info(&info))
 	fmt.Printf("%s %v %s\n", node.Data, err, info.Level)
 	// Output: on <nil> eventual
+}
+
+func ExampleCausal() {
+	ctx := context.Background()
+	writer, reader := dial(ctx), dial(ctx)
+	defer writer.Close()
+	defer reader.Close()
+
+	writer.Create(ctx, "/order", []byte("paid"))
+	request, _ := http.NewRequestWithContext(ctx, "POST", "http://shipping.example/ship", nil)
+	writer.SendPosition(ctx, request.Header)
+
+	// In the service that handles the request:
+	ctx = coord.ReceivePosition(ctx, request.Header)
+	node, err := reader.Get(ctx, "/order", coord.Causal())
+	fmt.Printf("%s %v\n", node.Data, err)
+	// Output: paid <nil>
 }
 
 func ExampleFenced() {

@@ -25,8 +25,19 @@ func (l Level) String() string {
 	return [...]string{"linearizable", "sequential", "bounded", "eventual"}[l]
 }
 
-// LevelOf returns the level with this name, and whether there is one.
+// LevelOf returns the level that provides the consistency model with this name, and whether there is one. It ignores
+// case, and accepts underscores and spaces for hyphens.
+//
+// All members apply writes in one order. So "causal", "session", "read-your-writes" and "monotonic-reads" are all served
+// as Sequential: they differ only in the position that the caller sends.
 func LevelOf(name string) (Level, bool) {
+	name = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "_", "-"), " ", "-")
+	switch name {
+	case "strong":
+		return Linearizable, true
+	case "causal", "session", "read-your-writes", "monotonic-reads":
+		return Sequential, true
+	}
 	for l := range numLevels {
 		if l.String() == name {
 			return l, true

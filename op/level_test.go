@@ -8,6 +8,8 @@ func TestCutLevel(t *testing.T) {
 		age   string
 	}{
 		"linearizable": {Linearizable, ""}, "sequential": {Sequential, ""}, " eventual ": {Eventual, ""},
+		"strong": {Linearizable, ""}, "causal": {Sequential, ""}, "Session": {Sequential, ""}, "read-your-writes": {Sequential, ""},
+		"monotonic-reads": {Sequential, ""}, "READ_YOUR_WRITES": {Sequential, ""}, "monotonic reads": {Sequential, ""},
 		"bounded; max=500ms": {Bounded, "500ms"}, "bounded;max=x": {Bounded, "x"}, "bounded&max=1s": {Bounded, "1s"}, "bounded:1s": {Bounded, "1s"},
 	} {
 		if level, age, ok := CutLevel(s); !ok || level != want.level || age != want.age {

@@ -38,8 +38,9 @@ func header(name string, schema object, doc string) object {
 
 // sharedParameters are the parameters that Headers.Request can name.
 var sharedParameters = object{
-	"consistencyHeader": header("Coord-Consistency", text, "`linearizable` (default): includes every acknowledged write. "+
-		"`sequential`: not older than Coord-Min-Zxid; linearizable without that header. `bounded; max=500ms` or `bounded:500ms`: "+
+	"consistencyHeader": header("Coord-Consistency", text, "`linearizable` (default) or `strong`: includes every acknowledged write. "+
+		"`sequential`, `causal`, `session`, `read-your-writes` or `monotonic-reads`: not older than Coord-Min-Zxid; "+
+		"linearizable without that header. `bounded; max=500ms` or `bounded:500ms`: "+
 		"not older than that. `eventual`: this member's current state"),
 	"consistency":   query("consistency", text, "the same as Coord-Consistency; `bounded` needs `max`, or the form `bounded:500ms`"),
 	"max":           query("max", ref("schemas", "Duration"), "with `consistency=bounded`, the maximum age of the state"),
@@ -69,6 +70,8 @@ var answerHeaders = map[string]struct {
 	doc      string
 }{
 	"Zxid": {"Coord-Zxid", true, zxid, "the state that the answer reflects. Send it as Coord-Min-Zxid to see nothing older"},
+	"MinZxid": {"Coord-Min-Zxid", false, zxid,
+		"the header to send with the next request, if this request names a consistency model that needs a position"},
 	"Consistency": {"Coord-Consistency", false,
 		object{"type": "string", "enum": []string{"linearizable", "sequential", "bounded", "eventual"}}, "the consistency of the read"},
 	"Staleness": {"Coord-Staleness", false, matching(`[0-9]+\.[0-9]{3}`), "upper bound of the state's age in seconds, if it is known"},

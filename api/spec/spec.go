@@ -91,8 +91,8 @@ type Headers struct {
 }
 
 var (
-	readAnswer  = []string{"Zxid", "Consistency", "Staleness", "ServedBy", "Leader"}
-	writeAnswer = []string{"Zxid", "ServedBy", "Leader", "IdempotencyWindow"}
+	readAnswer  = []string{"Zxid", "MinZxid", "Consistency", "Staleness", "ServedBy", "Leader"}
+	writeAnswer = []string{"Zxid", "MinZxid", "ServedBy", "Leader", "IdempotencyWindow"}
 
 	// InSession is for requests that act in a session, and neither read nor write by themselves.
 	InSession = Headers{Request: []string{"inSession", "sessionSecret"}}

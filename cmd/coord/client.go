@@ -54,7 +54,7 @@ func newGlobals(io stdio) *globals {
 	f.StringVar(&g.user, "user", "", "user name for the password in COORD_PASSWORD; accounts use COORD_TOKEN instead")
 	f.DurationVar(&g.timeout, "timeout", 10*time.Second, "maximum time to wait for an answer")
 	f.StringVarP(&g.output, "output", "o", "table", "output format: table, json or raw")
-	f.StringVar(&g.consistency, "consistency", "", "consistency of reads: linearizable (default), sequential, bounded:500ms or eventual")
+	f.StringVar(&g.consistency, "consistency", "", "consistency of reads: "+models+" (default: linearizable)")
 	f.Uint64Var(&g.minZxid, "min-zxid", 0, "oldest state that may be read")
 	f.BoolVarP(&g.quiet, "quiet", "q", false, "print only data and errors")
 	f.BoolVarP(&g.verbose, "verbose", "v", false, "print each request to standard error")
@@ -146,16 +146,20 @@ func (g *globals) check(c *cobra.Command) error {
 	}
 	level, age, ok := op.CutLevel(g.consistency)
 	if !ok {
-		return fmt.Errorf("--consistency %q: use linearizable, sequential, bounded:500ms or eventual", g.consistency)
+		return fmt.Errorf("--consistency %q: use %s", g.consistency, models)
 	}
 	if level == op.Bounded {
 		if _, err := time.ParseDuration(age); err != nil {
 			return fmt.Errorf("--consistency %q: %q is not a duration such as 500ms", g.consistency, age)
 		}
 		g.consistency = level.String() + "; max=" + age
+	} else {
+		g.consistency = level.String() // members of the first release accept only the names of levels
 	}
 	return nil
 }
+
+const models = "strong, linearizable, sequential, causal, session, read-your-writes, monotonic-reads, bounded:500ms or eventual"
 
 // client returns a client that hasn't connected yet. It replaces the endpoints with their URLs, each once.
 func (g *globals) client(c *cobra.Command) (*coord.Client, error) {

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -39,6 +40,28 @@ func ParseFence(s string) (op.Op, string) {
 		return &op.Term{Dir: dir, Token: token}, ""
 	}
 	return &op.Holder{Dir: dir, Token: token}, ""
+}
+
+// NextPosition returns the Coord-Min-Zxid for the next request of a client whose request r was answered at zxid z. It returns
+// false unless r names a consistency model that needs a position.
+func NextPosition(r *http.Request, z op.Zxid) (op.Zxid, bool) {
+	name := ""
+	if v := r.Header["Coord-Consistency"]; len(v) > 0 {
+		name = v[0]
+	} else if strings.Contains(r.URL.RawQuery, "consistency=") {
+		name = r.URL.Query().Get("consistency")
+	}
+	if name == "" {
+		return 0, false
+	}
+	if level, _, ok := op.CutLevel(name); !ok || level != op.Sequential {
+		return 0, false
+	}
+	var sent op.Zxid // can be higher than z: a repeated write gets the zxid of its first attempt
+	if sent.UnmarshalText([]byte(r.Header.Get("Coord-Min-Zxid"))) != nil {
+		return z, true
+	}
+	return max(z, sent), true
 }
 
 // PreferredWait returns the wait that Prefer asks for. Preferences that it can't read are ignored, as RFC 7240 requires.

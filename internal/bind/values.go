@@ -126,7 +126,10 @@ func ParseConsistency(s string) (op.Level, time.Duration, string) {
 }
 
 // NoLevel is the reason if a text is no consistency level.
-const NoLevel = "must be linearizable, sequential, eventual, or bounded with an age, as in bounded; max=500ms"
+const NoLevel = "must be " + Models + ", as in bounded; max=500ms"
+
+// Models lists the names of the consistency models, for messages.
+const Models = "strong, linearizable, sequential, causal, session, read-your-writes, monotonic-reads, eventual, or bounded with an age"
 
 // MaxKeyBytes is the maximum length of an idempotency key.
 const MaxKeyBytes = 255
