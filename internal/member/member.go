@@ -54,6 +54,9 @@ type Config struct {
 	Replica       replica.Config  // times; ids and callbacks are set by Open
 	Disk          storage.Options // FS and Manifest are for tests; the other fields are set by Open
 	History       watch.Limits    // of the event history
+
+	// Intercept may wrap the network and the clocks of the replica before it starts, to inject faults. It may be nil.
+	Intercept func(*replica.Options)
 }
 
 // spaceMark is the default free space below which writes are refused. It covers the next files of the log, the growth
@@ -302,6 +305,9 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	}
 	if m.cfg.Observe != nil {
 		opt.Observe = m.cfg.Observe
+	}
+	if m.cfg.Intercept != nil {
+		m.cfg.Intercept(&opt)
 	}
 	r, err := replica.NewReplica(opt)
 	if err != nil {

@@ -62,8 +62,10 @@ func (r *Replica) Drive() {
 
 // loop drives the core on every tick, and when no other goroutine does.
 func (r *Replica) loop(ctx context.Context) error {
-	ticker := time.NewTicker(r.opt.Config.Tick)
-	defer ticker.Stop()
+	ticks := r.opt.Ticks
+	if ticks == nil {
+		ticks = time.Tick(r.opt.Config.Tick)
+	}
 	r.setRunning(true)
 	defer r.setRunning(false)
 	for {
@@ -72,7 +74,7 @@ func (r *Replica) loop(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-r.inbox.wake:
-		case <-ticker.C: // the ticker holds at most one tick, so missed ticks aren't made up for
+		case <-ticks: // the ticker holds at most one tick, so missed ticks aren't made up for
 			tick = true
 		}
 		if err := r.step(tick); err != nil {

@@ -74,6 +74,7 @@ type Options struct {
 	Disk    Disk
 	Network Network
 	Now     func() Clock
+	Ticks   <-chan time.Time // default: a ticker with the period Config.Tick
 	Logger  *slog.Logger
 	Observe Observer // may be nil
 }

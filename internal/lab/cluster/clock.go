@@ -1,0 +1,63 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/coord-kv/coord/internal/replica"
+	"github.com/coord-kv/coord/op"
+)
+
+// clock is a monotonic clock whose speed can change.
+type clock struct {
+	start, changed time.Time
+	before         time.Duration // its reading at changed
+	speed          float64
+}
+
+func newClock() clock { return clock{start: time.Now(), changed: time.Now(), speed: 1} }
+
+func (k *clock) read() time.Duration {
+	return k.before + time.Duration(float64(time.Since(k.changed))*k.speed)
+}
+
+func (k *clock) setSpeed(speed float64) { k.before, k.changed, k.speed = k.read(), time.Now(), speed }
+
+// now blocks while the member is paused. The replica reads its clock before every step and every read, so this freezes it.
+func (p *process) now() (now replica.Clock) {
+	p.c.await(p.ctx, func() bool {
+		d := p.clock.read()
+		now = replica.Clock{Wall: op.Time(p.clock.start.Add(d).UnixMilli()), Mono: uint64(d.Milliseconds()) + 1}
+		return p.state.Process != Paused
+	})
+	return now
+}
+
+// tick sends ticks at the speed of the member's clock. They drive elections and the expiry of sessions.
+func (p *process) tick(ticks chan<- time.Time) {
+	for sleep(p.ctx, p.tickLength()) {
+		select {
+		case ticks <- time.Now():
+		default:
+		}
+	}
+}
+
+func (p *process) tickLength() time.Duration {
+	p.c.mu.Lock()
+	defer p.c.mu.Unlock()
+	if !p.c.started && p.name == Names[0] && p.state.Role != "leader" {
+		return replica.DefaultTick / 8 // shortens the wait for the first election
+	}
+	return time.Duration(float64(replica.DefaultTick) / p.clock.speed)
+}
+
+// sleep returns false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
