@@ -37,7 +37,7 @@ func newRoot(io stdio) *cobra.Command {
 		&cobra.Group{ID: "other", Title: "Other:"})
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")
-	root.AddCommand(newDev(io), newServe(io), newCheckConfig(io), newRestore(io), newTLS(io), newVersion(io), newExitCodes())
+	root.AddCommand(newDev(io), newLab(io), newServe(io), newCheckConfig(io), newRestore(io), newTLS(io), newVersion(io), newExitCodes())
 	addClient(root, io)
 	strictHelp(root)
 	return root
