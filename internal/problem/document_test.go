@@ -19,7 +19,7 @@ func TestProblems(t *testing.T) {
 		want spec.Problem
 	}{
 		{&op.Error{Code: op.BadVersion, Outcome: op.Decided, Path: "/a", Zxid: 12, Stat: stat},
-			spec.Problem{Status: 412, Code: "bad_version", Outcome: "decided", Path: "/a", Zxid: 12, Current: &spec.Current{"9.3", 3, 9},
+			spec.Problem{Status: 412, Code: "bad_version", Outcome: "decided", Path: "/a", Zxid: 12, Current: &spec.Current{ETag: "9.3", Version: 3, Zxid: 9},
 				Detail: `/a is at version 3, ETag "9.3"`}},
 		{&op.Error{Code: op.HistoryGone, Oldest: 5},
 			spec.Problem{Status: 410, Code: "history_gone", Outcome: "refused", Oldest: 5, Detail: "the oldest position kept is 5"}},
