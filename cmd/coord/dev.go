@@ -15,6 +15,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/config"
 	"github.com/coord-kv/coord/internal/endpoint"
+	"github.com/coord-kv/coord/internal/lab"
 	"github.com/coord-kv/coord/internal/peer"
 	"github.com/coord-kv/coord/internal/storage"
 	"github.com/coord-kv/coord/op"
@@ -54,6 +55,11 @@ it. The data stays for the next start.`,
 			s, err := o.server(io)
 			if err != nil {
 				return usageError(c, err)
+			}
+			if o.members == 3 {
+				l := lab.New()
+				defer l.Close()
+				s.lab = l
 			}
 			return s.run(c.Context())
 		},

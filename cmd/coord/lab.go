@@ -83,9 +83,12 @@ func serveLab(c *cobra.Command, io stdio, address string, browse bool) error {
 
 // openBrowser ignores errors, because the address is printed too.
 func openBrowser(page string) {
-	if runtime.GOOS == "darwin" {
+	switch {
+	case runtime.GOOS == "darwin":
 		exec.Command("open", page).Run()
-	} else if os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != "" {
+	case runtime.GOOS == "windows":
+		exec.Command("rundll32", "url.dll,FileProtocolHandler", page).Run()
+	case os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != "":
 		exec.Command("xdg-open", page).Run()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
@@ -33,9 +34,10 @@ type server struct {
 	log     *slog.Logger
 	cfg     *config.Config // options for all members
 	members []memberSpec
-	audit   io.Writer // of the audit log; nil for none
-	dev     bool      // coord dev
-	ready   func()    // called when all front ends are listening; may be nil
+	audit   io.Writer    // of the audit log; nil for none
+	dev     bool         // coord dev
+	lab     http.Handler // may be nil
+	ready   func()       // called when all front ends are listening; may be nil
 }
 
 // memberSpec describes one member.
@@ -209,17 +211,17 @@ func (s *server) open(spec memberSpec) (*running, error) {
 		ln.Close()
 		return nil, err
 	}
-	http, err := api.New(api.Config{
+	front, err := api.New(api.Config{
 		Backend: m, Name: spec.name, Version: buildVersion(), Logger: log, Metrics: metrics,
 		AllowedHosts: s.cfg.AllowHosts, AllowedOrigins: s.cfg.AllowOrigins, Super: s.cfg.Super, Limits: s.cfg.Limits,
-		Settings: s.settings(spec), Audit: s.audit, AuditWrites: s.cfg.Audit == "writes", Development: s.dev,
+		Settings: s.settings(spec), Audit: s.audit, AuditWrites: s.cfg.Audit == "writes", Development: s.dev, Lab: s.lab,
 		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
 	})
 	if err != nil {
 		ln.Close()
 		return nil, errors.Join(err, m.Close())
 	}
-	r := &running{member: m, http: http, listener: ln, certs: spec.certs, backups: s.backupSchedule(m, metrics)}
+	r := &running{member: m, http: front, listener: ln, certs: spec.certs, backups: s.backupSchedule(m, metrics)}
 	if !spec.memory {
 		if r.admin, err = listenAdmin(spec.dir); err != nil && !s.dev {
 			log.Warn("there is no administration socket", "error", err)
