@@ -61,6 +61,10 @@ spec:
               value: coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071
             - name: COORD_TLS_DIR
               value: /tls
+            - name: COORD_AUTO_REPLACE # a pod that has lost its volume joins again
+              value: "true"
+            - name: COORD_BACKUP_DIR
+              value: /data/backups
           startupProbe: # ten minutes to read the data directory
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             periodSeconds: 2

@@ -1,6 +1,7 @@
 # Options of coord.service; "man coord-serve" lists them all. After a change:
 #   coord check-config /etc/coord.yaml && systemctl restart coord
 data-dir: /var/lib/coord
+backup-dir: /var/backups/coord
 
 # Without the options below, this is a single member that only this machine can reach.
 # For a cluster, set them before the first start.
