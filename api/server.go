@@ -131,7 +131,9 @@ func (s *Server) ServeTLS(ctx context.Context, ln net.Listener, config *tls.Conf
 }
 
 func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error) error {
-	go s.vitals.Run(ctx)
+	recording, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go s.vitals.Run(recording)
 	done := make(chan error, 1)
 	stop := context.AfterFunc(ctx, func() { done <- s.shutdown(srv) })
 	err := accept()

@@ -11,7 +11,7 @@ var (
 		Summary: "Add, promote or replace a member",
 		Detail: "Without `learner` and `replace`, this opens a seat for a new voter. A member with this name takes the seat when it " +
 			"starts on an empty directory. One change runs at a time; another one fails with `reconfig_in_progress`.",
-		Answer: planAccepted,
+		Answer: planAccepted, OptionalBody: true,
 	})
 	DeleteMember = newRoute[MemberName, Members](Info{
 		Method: "DELETE", Path: "/v1/cluster/members/{id}", ID: "deleteMember", Needs: Administrator, Headers: administering,

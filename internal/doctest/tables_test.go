@@ -82,6 +82,7 @@ func TestOptionsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	help = append(help, " --endpoints --token "...) // of the client commands
 	for _, page := range []string{operations, "../../docs/consistency.md", "../../docs/configuration.md"} {
 		text, err := os.ReadFile(page)
 		if err != nil {
