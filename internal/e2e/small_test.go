@@ -74,7 +74,7 @@ func TestMembershipLost(t *testing.T) {
 		t.Errorf("the watch printed %q", come)
 	}
 	r.line()
-	c.command("group", "join", "workers", "--id", "w1", "--", "true").says(125, "w1 belongs to")
+	c.command("group", "join", "workers", "--id", "w1", "--ttl", "8s", "--", "true").says(125, "w1 belongs to")
 	c.command("group", "join", "workers", "--id", "w1", "--replace", "--", "true").says(0)
 	r.says(123, `the membership of "w1" in group "workers" was lost while sh ran`)
 	for watch.line() != "- w1" {

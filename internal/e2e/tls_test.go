@@ -101,6 +101,11 @@ func (p *process) meetAs(ctx context.Context, name string, config *tls.Config) e
 	}
 }
 
+// isAdmitted reports whether meetAs got past the check of the certificate. The cluster then finds that the directory is empty.
+func isAdmitted(err error) bool {
+	return err == nil || strings.Contains(err.Error(), "coord members replace")
+}
+
 // TestTLSCluster: three members run with the files of coord tls init.
 func TestTLSCluster(t *testing.T) {
 	t.Parallel()
@@ -143,7 +148,7 @@ func TestTLSCluster(t *testing.T) {
 	})
 
 	t.Run("peer port", func(t *testing.T) {
-		if err := p.meetAs(t.Context(), "n2", clientConfig(dir+"/n2")); err != nil {
+		if err := p.meetAs(t.Context(), "n2", clientConfig(dir+"/n2")); !isAdmitted(err) {
 			t.Errorf("n2 is refused: %v", err)
 		}
 		old, stranger := clientConfig(dir+"/n2"), clientConfig(foreign+"/n2")
@@ -152,7 +157,7 @@ func TestTLSCluster(t *testing.T) {
 			"a client's certificate": clientConfig(dir + "/ops"), "another member's certificate": clientConfig(dir + "/n3"),
 			"no certificate": clientConfig(dir), "another CA": stranger, "TLS 1.2": old, "plain TCP": nil,
 		} {
-			if p.meetAs(t.Context(), "n2", config) == nil {
+			if isAdmitted(p.meetAs(t.Context(), "n2", config)) {
 				t.Errorf("%s is accepted for n2", what)
 			}
 		}

@@ -78,8 +78,8 @@ func buildFirstRelease(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// -trimpath lets later runs use the build cache, although the directory has another name.
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", filepath.Join(dir, "coord-old"), "./cmd/coord")
+	// Optimization would take most of the test's time.
+	build := exec.Command("go", "build", "-gcflags=./...=-N -l", "-buildvcs=false", "-o", filepath.Join(dir, "coord-old"), "./cmd/coord")
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("couldn't build the first release: %v\n%s", err, out)
