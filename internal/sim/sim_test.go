@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 20, "how many seeds TestSeeds plays")
+	seeds     = flag.Int("seeds", 20, "number of seeds for TestSeeds and TestMembership")
 	firstSeed = flag.Uint64("first-seed", 1, "the first of them")
 	oneSeed   = flag.Uint64("seed", 0, "play this seed alone, with its trace on standard output")
 )
