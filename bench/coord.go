@@ -20,7 +20,8 @@ import (
 type service struct {
 	variant, addr string
 	tls           *tls.Config // nil without TLS
-	socket, token string      // empty without rules
+	dir           string      // of the data
+	token         string      // empty without rules
 }
 
 func (s *service) name() string { return s.variant }
@@ -140,8 +141,8 @@ func (c *coordConn) read(o op.Op, level op.Level) {
 
 func (c *coordConn) send(o operation, i int) error {
 	switch o {
-	case opCreate:
-		c.write(&op.Create{Path: fmt.Sprintf("/bench/%d-%d", time.Now().UnixNano(), i), Data: c.value})
+	case opCreate, opFill:
+		c.write(&op.Create{Path: newKey(o, i), Data: c.value})
 	case opSet:
 		c.write(&op.Set{Path: key(i), Data: c.value, If: op.Always})
 	case opGet:

@@ -8,16 +8,16 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.uber.org/zap"
 )
 
 // etcd is used through its own client, which takes a large part of the time. A simpler client would be faster.
 type etcd struct{ addr string }
 
-func (e *etcd) name() string           { return "etcd" }
-func (e *etcd) dial(int) (conn, error) { return nil, fmt.Errorf("etcd needs its own client") }
+func (e *etcd) name() string { return "etcd" }
 
 func (e *etcd) client() (*clientv3.Client, error) {
-	return clientv3.New(clientv3.Config{Endpoints: []string{e.addr}, DialTimeout: 5 * time.Second})
+	return clientv3.New(clientv3.Config{Endpoints: []string{e.addr}, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
 }
 
 func (e *etcd) prepare(n int) error {
@@ -64,7 +64,11 @@ func (e *etcd) loop(c *clientv3.Client, w workload, self int, until time.Time) (
 	}
 	defer stop()
 	for start, i := time.Now(), self; start.Before(until); start, i = time.Now(), i+w.conns*w.window {
-		if err := do(i); err != nil {
+		node, ok := w.node(i)
+		if !ok {
+			break
+		}
+		if err := do(node); err != nil {
 			r.errors, r.example = r.errors+1, err
 			return r
 		}
@@ -78,9 +82,9 @@ func (e *etcd) operation(c *clientv3.Client, w workload, self int) (do func(i in
 	ctx, value := context.Background(), string(make([]byte, 100))
 	stop = func() {}
 	switch w.op {
-	case opCreate:
+	case opCreate, opFill:
 		do = func(i int) error {
-			_, err := c.Put(ctx, fmt.Sprintf("/bench/%d-%d", time.Now().UnixNano(), i), value)
+			_, err := c.Put(ctx, newKey(w.op, i), value)
 			return err
 		}
 	case opSet:
@@ -105,3 +109,6 @@ func (e *etcd) operation(c *clientv3.Client, w workload, self int) (do func(i in
 	}
 	return do, stop, nil
 }
+
+// dial connects to the gateway, for measurements in which the cost of a request doesn't matter.
+func (e *etcd) dial(int) (conn, error) { return dialWeb(e) }

@@ -16,16 +16,16 @@ const greedyID = "beside a greedy client"
 const greedyConns = 3000
 
 // greedy measures one client alone, and while another one opens connections, polls, sessions and large bodies as fast as it can.
-func (o *options) greedy(dir string) error {
-	s, err := start("coord", o.binaries["coord"], dir, 1)
+func (b *bench) greedy() error {
+	s, err := b.start("coord", 1)
 	if err != nil {
 		return err
 	}
 	defer s.stop()
-	t := newTable(o.markdown, greedyID, "p50 alone", "beside it", "p99 alone", "beside it", "errors")
+	t := newTable(b.markdown, greedyID, "p50 alone", "beside it", "p99 alone", "beside it", "errors")
 	defer t.flush()
-	for _, w := range []workload{{"", "set 1x1", opSet, 1, 1, "", 1}, {"", "read 1x1", opGet, 1, 1, "", 1}} {
-		alone, _ := drive(s.system, w, o.took)
+	for _, w := range []workload{{"", "set 1x1", opSet, 1, 1, "", 1, goal{}, keys}, {"", "read 1x1", opGet, 1, 1, "", 1, goal{}, keys}} {
+		alone, _ := drive(s.system, w, b.took)
 		ctx, stop := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		for _, request := range []string{
@@ -36,7 +36,7 @@ func (o *options) greedy(dir string) error {
 		} {
 			wg.Go(func() { grab(ctx, s.system.(*service).addr, request) })
 		}
-		beside, _ := drive(s.system, w, o.took)
+		beside, _ := drive(s.system, w, b.took)
 		stop()
 		wg.Wait()
 		t.row(w.id, short(alone.quantile(.5)), short(beside.quantile(.5)), short(alone.quantile(.99)), short(beside.quantile(.99)),

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -12,9 +13,10 @@ type operation int
 
 const (
 	opCreate   operation = iota // create a node with 100 bytes
-	opSet                       // write 100 bytes to one of a thousand nodes
+	opFill                      // create all nodes of the workload that prepare hasn't created
+	opSet                       // write 100 bytes to one of the nodes
 	opGet                       // the cheapest read of the system
-	opGetFresh                  // a linearizable read; ZooKeeper has none and uses its normal read
+	opGetFresh                  // a linearizable read; ZooKeeper has none
 	opLock                      // acquire and release a lock that no other client wants
 	opHandover                  // acquire and release a lock that all clients want
 	opFan                       // change a node with watchers
@@ -71,6 +73,29 @@ type workload struct {
 	conns, window int
 	systems       string // systems that take part, in addition to coord
 	members       int    // number of members of each system
+	target        goal
+	nodes         int
+}
+
+// node returns the node of operation i, and false if there are no more operations. Successive nodes aren't neighbours.
+func (w *workload) node(i int) (int, bool) {
+	switch w.op {
+	case opCreate:
+		return i, true
+	case opFill:
+		return keys + i, keys+i < w.nodes
+	}
+	return i * 7919 % w.nodes, true
+}
+
+func key(i int) string { return "/bench/k" + strconv.Itoa(i) }
+
+// newKey returns the key for opCreate or opFill.
+func newKey(o operation, i int) string {
+	if o == opFill {
+		return key(i)
+	}
+	return "/bench/" + strconv.FormatInt(time.Now().UnixNano(), 10) + "-" + strconv.Itoa(i)
 }
 
 // byTime reports whether the result of a workload is a duration, not a rate.
@@ -104,6 +129,13 @@ func (r *result) quantile(q float64) time.Duration {
 	}
 	slices.Sort(r.waits)
 	return r.waits[min(len(r.waits)-1, int(q*float64(len(r.waits))))]
+}
+
+func (r *result) err() error {
+	if r.errors == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d errors, such as: %w", r.errors, r.example)
 }
 
 func (r *result) add(other result) {
@@ -183,7 +215,11 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 	next := 0
 	fill := func() error {
 		for len(sent) < w.window {
-			if err := c.send(w.op, self+next*w.conns); err != nil {
+			i, ok := w.node(self + next*w.conns)
+			if !ok {
+				break
+			}
+			if err := c.send(w.op, i); err != nil {
 				return err
 			}
 			next++
@@ -198,6 +234,9 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 	for {
 		if err := fill(); err != nil {
 			return fail(err)
+		}
+		if len(sent) == 0 {
+			return r
 		}
 		for first := true; len(sent) > 0 && (first || c.waiting()); first = false {
 			if err := c.receive(); err != nil {

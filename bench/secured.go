@@ -47,11 +47,11 @@ func (s *service) secure(c net.Conn) net.Conn {
 
 // setRules closes the cluster. The load has an account that only the rule of the root names, which is the longest search.
 func (s *service) setRules() error {
-	if s.socket == "" || s.token != "" {
+	if s.variant != "coord-rules" || s.token != "" {
 		return nil
 	}
 	ctx, token := context.Background(), spec.NewToken()
-	c, err := coord.New(coord.WithEndpoints("unix:" + s.socket))
+	c, err := coord.New(coord.WithEndpoints("unix:" + s.socket()))
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -13,9 +14,10 @@ import (
 
 // server is one system: its members are processes on loopback, each with a new directory on the same disk.
 type server struct {
-	system // the leader
-	cmds   []*exec.Cmd
-	logs   []string
+	system  // the leader
+	members []system
+	cmds    []*exec.Cmd
+	logs    []string
 }
 
 // ports are the ports of one member.
@@ -38,10 +40,10 @@ func freePorts(members int) ([]ports, error) {
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// start starts the members of a system in dir, and waits until they answer.
-func start(name, binary, dir string, members int) (*server, error) {
+// start starts the members of a system, and waits until they answer.
+func (b *bench) start(name string, members int) (*server, error) {
 	s := &server{}
-	if err := s.start(name, binary, dir, members); err != nil {
+	if err := s.start(name, cmp.Or(b.binaries[name], b.binaries["coord"]), b.dir, members); err != nil {
 		s.stop()
 		return nil, fmt.Errorf("couldn't start %s: %w", name, err)
 	}
@@ -54,6 +56,7 @@ func (s *server) start(name, binary, dir string, members int) error {
 		return err
 	}
 	systems := make([]system, members)
+	s.members = systems
 	for i := range systems {
 		own, err := os.MkdirTemp(dir, strings.ReplaceAll(name, "/", "-"))
 		if err != nil {
@@ -112,13 +115,10 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 	addr, peer := loopback(all[i].client), loopback(all[i].peer)
 	switch name {
 	case "coord", "coord-old", "coord-tls", "coord-rules":
-		s := &service{variant: name, addr: addr}
+		s := &service{variant: name, addr: addr, dir: data}
 		cmd := exec.Command(binary, "serve", "--name", memberName(i), "--data-dir", data, "--listen", addr, "--peer-listen", peer,
 			"--cluster", memberList(all, ""), "--log-level", "warn")
-		switch name {
-		case "coord-rules":
-			s.socket = filepath.Join(data, "admin.sock")
-		case "coord-tls":
+		if name == "coord-tls" {
 			options, err := s.useTLS(binary, dir, memberName(i))
 			cmd.Args = append(cmd.Args, options...)
 			return s, cmd, err
@@ -131,6 +131,8 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		url, peer := "http://"+addr, "http://"+peer
 		return &etcd{addr}, exec.Command(binary, "--name", memberName(i), "--data-dir", data, "--listen-client-urls", url, "--advertise-client-urls", url,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", memberList(all, "http://"), "--log-level", "error"), nil
+	case "consul":
+		return &consul{addr}, consulCommand(binary, data, all, i), nil
 	case "echo", "net/http":
 		self, _ := os.Executable()
 		cmd := exec.Command(self, "-child", name, "-listen", addr)
@@ -139,7 +141,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		}
 		return &null{addr}, cmd, nil
 	}
-	return nil, nil, fmt.Errorf("unknown system %q; use coord, coord-old, coord-tls, coord-rules, zookeeper or etcd", name)
+	return nil, nil, fmt.Errorf("unknown system %q; use coord, coord-old, coord-tls, coord-rules, zookeeper, etcd or consul", name)
 }
 
 func memberName(i int) string { return fmt.Sprintf("n%d", i+1) }
@@ -195,10 +197,26 @@ func zookeeperCommand(dir string, all []ports, i int) (*exec.Cmd, error) {
 }
 
 func (s *server) stop() {
-	for _, cmd := range s.cmds {
-		cmd.Process.Kill()
-		cmd.Wait()
+	for i := range s.cmds {
+		s.kill(i)
 	}
+}
+
+func (s *server) kill(i int) {
+	s.cmds[i].Process.Kill()
+	s.cmds[i].Wait()
+}
+
+// restart starts a killed member again.
+func (s *server) restart(i int) error {
+	old := s.cmds[i]
+	cmd := exec.Command(old.Path, old.Args[1:]...)
+	cmd.Stdout, cmd.Stderr = old.Stdout, old.Stderr
+	err := cmd.Start()
+	if err == nil {
+		s.cmds[i] = cmd
+	}
+	return err
 }
 
 // cpu returns the CPU time that the members have used.

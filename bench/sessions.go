@@ -3,12 +3,11 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -35,65 +34,49 @@ type leaser interface {
 	lease(n int) (keep func(until time.Time) error, stop func(), err error)
 }
 
-// idleSessions prints the cost of an idle session, with and without its own connection. Each is measured with a new
-// server.
-func (o *options) idleSessions(dir string) error {
-	t := newTable(o.markdown, "goal", fmt.Sprintf("%d of", o.sessions), "system", "memory each", "CPU of a core")
-	for _, kind := range []string{"sessions on their own connections", "leases without connections"} {
-		for name := range strings.SplitSeq(o.systems, ",") {
-			if err := o.idle(t, kind, name, dir); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-		}
-		t.flush()
+// idleSessions measures the cost of an idle session, with and without its own connection. Each gets a new server.
+func (b *bench) idleSessions() (err error) {
+	for _, name := range b.among("zookeeper") {
+		err = errors.Join(err, b.idle(name, "idle session", 5, "zookeeper", func(s system) (keeper, func(), error) {
+			return connections(s.(idler), b.sessions)
+		}))
 	}
-	return nil
+	for _, name := range b.among("etcd") {
+		err = errors.Join(err, b.idle(name, "lease", 1, "etcd", func(s system) (keeper, func(), error) { return s.(leaser).lease(b.sessions) }))
+	}
+	return err
 }
 
-func (o *options) idle(t *table, kind, name, dir string) error {
-	s, err := start(name, o.binaries[name], dir, 1)
+// keeper keeps sessions alive.
+type keeper = func(until time.Time) error
+
+func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(system) (keeper, func(), error)) error {
+	s, err := b.start(name, 1)
 	if err != nil {
 		return err
 	}
 	defer s.stop()
 	before := s.resident()
-	var keep func(time.Time) error
-	var stop func()
-	switch x := s.system.(type) {
-	case idler:
-		if kind[0] == 's' {
-			keep, stop, err = connections(x, o.sessions)
-			break
-		}
-		l, ok := x.(leaser)
-		if !ok {
-			return nil
-		}
-		keep, stop, err = l.lease(o.sessions)
-	case leaser:
-		if kind[0] == 's' {
-			return nil
-		}
-		keep, stop, err = x.lease(o.sessions)
-	}
+	keep, stop, err := open(s.system)
 	if err != nil {
 		return err
 	}
 	defer stop()
-	fmt.Fprintf(os.Stderr, "%s %s, %s: open\n", sessionsGoal, kind, name)
-	if err := keep(time.Now().Add(sessionTimeout / 3)); err != nil { // wait until the effects of opening them are over
+	if err := keep(time.Now().Add(sessionTimeout / 3)); err != nil { // until the effects of opening them are over
 		return err
 	}
 	cpu, begin := s.cpu(), time.Now()
-	if err := keep(begin.Add(2 * sessionTimeout / 3)); err != nil {
+	if err := keep(begin.Add(sessionTimeout / 3)); err != nil {
 		return err
 	}
-	spent := (s.cpu() - cpu).Seconds() / time.Since(begin).Seconds() * 100
-	t.row(sessionsGoal, kind, name, fmt.Sprintf("%.1f KiB", float64(s.resident()-before)/1024/float64(o.sessions)), fmt.Sprintf("%.1f %%", spent))
+	n := float64(b.sessions)
+	b.report.add(kind+": memory", "KiB", goal{goalKiB, ""}, name, float64(s.resident()-before)/1024/n)
+	b.report.add(kind+": CPU each second", "µs", goal{0.5, peer}, name, (s.cpu()-cpu).Seconds()/time.Since(begin).Seconds()*1e6/n)
+	b.profile(s, kind, func() { keep(time.Now().Add(profileTime)) })
 	return nil
 }
 
-func connections(x idler, n int) (keep func(time.Time) error, stop func(), err error) {
+func connections(x idler, n int) (keep keeper, stop func(), err error) {
 	sessions := make([]idleSession, n)
 	for i := range sessions {
 		if sessions[i], err = x.idle(i, sessionTimeout); err != nil {
@@ -166,7 +149,7 @@ func (l *httpLease) open() error {
 // leaseConns is the number of connections that the leases share.
 const leaseConns = 200
 
-func (s *service) lease(n int) (keep func(time.Time) error, stop func(), err error) {
+func (s *service) lease(n int) (keep keeper, stop func(), err error) {
 	conns := make([]*webConn, leaseConns)
 	for i := range conns {
 		c, err := dialWeb(s)
@@ -192,7 +175,7 @@ func (s *service) lease(n int) (keep func(time.Time) error, stop func(), err err
 }
 
 // lease uses the keep-alives of etcd's client, which it sends after a third of the timeout.
-func (e *etcd) lease(n int) (keep func(time.Time) error, stop func(), err error) {
+func (e *etcd) lease(n int) (keep keeper, stop func(), err error) {
 	const clients = 20
 	ctx, cancel := context.WithCancel(context.Background())
 	errs := make(chan error, clients)

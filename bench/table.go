@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -9,47 +10,40 @@ import (
 
 // table is printed as it grows, in columns or as Markdown.
 type table struct {
+	out      io.Writer
 	markdown bool
 	columns  []string
 	rows     [][]string
-	notes    []string
 	begun    bool
 }
 
 func newTable(markdown bool, columns ...string) *table {
-	return &table{markdown: markdown, columns: columns}
+	return &table{out: os.Stdout, markdown: markdown, columns: columns}
 }
 
 func (t *table) row(cells ...string) { t.rows = append(t.rows, cells) }
 
-func (t *table) note(format string, args ...any) {
-	t.notes = append(t.notes, fmt.Sprintf(format, args...))
-}
-
-// flush prints the rows since the last call, and then the notes.
+// flush prints the rows since the last call.
 func (t *table) flush() {
 	if t.markdown {
 		t.flushMarkdown()
 	} else {
-		w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+		w := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', 0)
 		for _, row := range append([][]string{t.columns}, t.rows...) {
 			fmt.Fprintln(w, strings.Join(row, "\t"))
 		}
 		w.Flush()
-		fmt.Println()
+		fmt.Fprintln(t.out)
 	}
-	for _, n := range t.notes {
-		fmt.Println("!", n)
-	}
-	t.rows, t.notes = nil, nil
+	t.rows = nil
 }
 
 func (t *table) flushMarkdown() {
 	if !t.begun {
 		t.begun = true
-		fmt.Printf("| %s |\n|%s\n", strings.Join(t.columns, " | "), strings.Repeat("---|", len(t.columns)))
+		fmt.Fprintf(t.out, "| %s |\n|%s\n", strings.Join(t.columns, " | "), strings.Repeat("---|", len(t.columns)))
 	}
 	for _, row := range t.rows {
-		fmt.Printf("| %s |\n", strings.Join(row, " | "))
+		fmt.Fprintf(t.out, "| %s |\n", strings.Join(row, " | "))
 	}
 }

@@ -2,11 +2,14 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 )
 
@@ -33,7 +36,7 @@ func (e *etcd) webAddr() string { return e.addr }
 // webRequest uses the gateway, which needs keys and values as base64 in JSON.
 func (e *etcd) webRequest(o operation, i int) (method, target, body string) {
 	k := base64.StdEncoding.EncodeToString([]byte(key(i)))
-	if o == opWebPut {
+	if o == opWebPut || o == opSet {
 		return "POST", "/v3/kv/put", fmt.Sprintf(`{"key":%q,"value":%q}`, k, base64.StdEncoding.EncodeToString([]byte(hundred)))
 	}
 	return "POST", "/v3/kv/range", fmt.Sprintf(`{"key":%q,"serializable":true}`, k)
@@ -93,7 +96,10 @@ func dialWeb(w web) (conn, error) {
 }
 
 func (c *webConn) send(o operation, i int) error {
-	method, target, body := c.w.webRequest(o, i)
+	return c.request(c.w.webRequest(o, i))
+}
+
+func (c *webConn) request(method, target, body string) error {
 	_, err := fmt.Fprintf(c.out, "%s %s HTTP/1.1\r\n%s\r\nContent-Length: %d\r\n\r\n%s", method, target, c.headers, len(body), body)
 	return err
 }
@@ -104,14 +110,35 @@ func (c *webConn) lock() error   { return fmt.Errorf("this program doesn't measu
 func (c *webConn) close()        { c.nc.Close() }
 
 func (c *webConn) receive() error {
-	resp, err := http.ReadResponse(c.in, nil)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode >= 300 {
-		return fmt.Errorf("%s: %s", resp.Status, body)
-	}
+	_, err := c.answer()
 	return err
+}
+
+func (c *webConn) call(method, target, body string) ([]byte, error) {
+	if err := errors.Join(c.request(method, target, body), c.flush()); err != nil {
+		return nil, err
+	}
+	return c.answer()
+}
+
+// answer returns the body of the next answer. http.ReadResponse would take about as much CPU time as the server.
+func (c *webConn) answer() ([]byte, error) {
+	line, err := c.in.ReadSlice('\n')
+	ok, size := bytes.HasPrefix(line, []byte("HTTP/1.1 2")), 0
+	for err == nil && len(line) > len("\r\n") {
+		if n, found := bytes.CutPrefix(line, []byte("Content-Length:")); found {
+			size, _ = strconv.Atoi(string(bytes.TrimSpace(n)))
+		} else if bytes.HasPrefix(line, []byte("Transfer-Encoding:")) {
+			return nil, errors.New("this client can't read a chunked answer")
+		}
+		line, err = c.in.ReadSlice('\n')
+	}
+	if err != nil {
+		return nil, err
+	}
+	body := make([]byte, size)
+	if _, err = io.ReadFull(c.in, body); err == nil && !ok {
+		err = fmt.Errorf("the request failed: %s", body)
+	}
+	return body, err
 }

@@ -40,7 +40,7 @@ func (z *zookeeper) connect(i int, timeout time.Duration) (*zkConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	nc.SetDeadline(time.Now().Add(5 * time.Second)) // a server that is starting may never answer an early request
+	nc.SetDeadline(time.Now().Add(2 * time.Second)) // a server that is starting may never answer an early request
 	c := &zkConn{nc: nc, in: bufio.NewReaderSize(nc, 4096), out: bufio.NewWriterSize(nc, 4096), value: make([]byte, 100), self: i}
 	var b []byte
 	b = binary.BigEndian.AppendUint32(b, 0) // protocol version
@@ -101,20 +101,18 @@ func (c *zkConn) create(path string, flags uint32) {
 
 func (c *zkConn) send(o operation, i int) error {
 	switch o {
-	case opCreate:
-		c.create(fmt.Sprintf("/bench/%d-%d", time.Now().UnixNano(), i), 0)
+	case opCreate, opFill:
+		c.create(newKey(o, i), 0)
 	case opSet:
 		c.request(zkSetData, func(b []byte) []byte {
 			b = zkBytes(zkBytes(b, []byte(key(i))), c.value)
 			return binary.BigEndian.AppendUint32(b, 0xffffffff)
 		})
-	case opGet, opGetFresh:
+	case opGet:
 		c.request(zkGetData, func(b []byte) []byte { return append(zkBytes(b, []byte(key(i))), 0) })
 	}
 	return nil
 }
-
-func key(i int) string { return fmt.Sprintf("/bench/k%d", i%keys) }
 
 func (c *zkConn) flush() error  { return c.out.Flush() }
 func (c *zkConn) waiting() bool { return c.in.Buffered() > 0 }

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// restTime is the time without load before memory is measured again.
+const restTime = 20 * time.Second
+
+// manyNodes measures memory, restart, growth and latency with a large tree.
+func (b *bench) manyNodes() error {
+	names := b.among("zookeeper,etcd")
+	if i := slices.Index(names, "zookeeper"); i > 0 {
+		names[0], names[i] = names[i], names[0]
+	}
+	common := 0.0 // half of ZooKeeper's peak load
+	for _, name := range names {
+		if err := b.largeTree(name, &common); err != nil {
+			return fmt.Errorf("large tree of %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func (b *bench) largeTree(name string, common *float64) error {
+	s, err := b.start(name, 1)
+	if err != nil {
+		return err
+	}
+	defer s.stop()
+	add := func(what, unit string, g goal, value float64) {
+		b.report.add(number(float64(b.nodes))+" nodes: "+what, unit, g, name, value)
+	}
+	w := workload{op: opFill, conns: 64, window: 16, nodes: b.nodes}
+	if r, _ := drive(s.system, w, time.Hour); r.errors > 0 {
+		return r.err()
+	}
+	add("memory, just written", "MiB", goal{}, float64(s.resident()>>20))
+	time.Sleep(restTime)
+	add("memory at rest", "MiB", goal{350, ""}, float64(s.resident()>>20))
+	b.profile(s, "large tree at rest", func() {})
+
+	s.kill(0)
+	start, reader := time.Now(), retrying{to: s.system}
+	defer reader.close()
+	if err := errors.Join(s.restart(0), reader.do(opGet, b.nodes-1)); err != nil {
+		return err
+	}
+	add("restart after kill -9", "s", goal{2, ""}, time.Since(start).Seconds())
+	if name == "etcd" {
+		return nil
+	}
+
+	w.op = opSet
+	peak, small, err := b.besideSmall(s, w)
+	if err != nil {
+		return err
+	}
+	add("sets", perSecond, goal{}, peak)
+	b.profile(s, "large tree", func() { drive(s.system, w, profileTime) })
+	if x, ok := s.system.(*service); ok {
+		add("loss of that rate against 1,000 nodes", "%", goal{15, ""}, 100-100*peak/small)
+		quiet, during := openLoop(x, w, peak/2, 10*b.took, x.writesCheckpoint)
+		if quiet.errors > 0 {
+			return quiet.err()
+		}
+		if quiet.ops > 0 && during.ops > 0 {
+			p99 := millis(quiet.quantile(.99))
+			add("p99 at half that rate, no checkpoint", "ms", goal{}, p99)
+			add("p99 at half that rate, during a checkpoint", "ms", goal{p99, ""}, millis(during.quantile(.99)))
+		}
+	} else {
+		*common = peak / 2
+	}
+	if *common == 0 {
+		return nil
+	}
+	r, _ := openLoop(s.system.(dialer), w, *common, 10*b.took, func() bool { return false })
+	add("p99 at half of ZooKeeper's rate", "ms", goal{0.5, "zookeeper"}, millis(r.quantile(.99)))
+	return r.err()
+}
+
+// besideSmall returns the mean rate of a workload, and that of a new server with few nodes.
+func (b *bench) besideSmall(s *server, w workload) (large, small float64, err error) {
+	other, err := b.start(s.name(), 1)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer other.stop()
+	few := w
+	few.nodes = keys
+	for n := range b.repeats + 1 {
+		x, _ := drive(s.system, w, b.took)
+		y, _ := drive(other.system, few, b.took)
+		if err = errors.Join(err, x.err(), y.err()); n > 0 {
+			large, small = large+x.rate(), small+y.rate()
+		}
+	}
+	return large / float64(b.repeats), small / float64(b.repeats), err
+}
+
+func (s *service) writesCheckpoint() bool {
+	files, _ := filepath.Glob(filepath.Join(s.dir, "checkpoint-*.tmp"))
+	return len(files) > 0
+}
+
+// openLoop sends operations at a fixed rate. A latency counts from the time at which the operation was due, so that a stall
+// counts for all operations that it delays. The results are divided by whether busy returned true within the last 200 ms.
+// quiet has all errors.
+func openLoop(s dialer, w workload, rate float64, d time.Duration, busy func() bool) (quiet, during result) {
+	var (
+		mu      sync.Mutex
+		wg      sync.WaitGroup
+		isBusy  atomic.Bool
+		start   = time.Now().Add(time.Second) // after all have connected
+		due     = func(i int) time.Time { return start.Add(time.Duration(float64(i) / rate * 1e9)) }
+		total   = int(rate * d.Seconds())
+		results = map[bool]*result{false: &quiet, true: &during}
+	)
+	record := func(in bool, r result) {
+		mu.Lock()
+		defer mu.Unlock()
+		results[in].add(r)
+	}
+	for self := range w.conns {
+		wg.Go(func() {
+			c, err := s.dial(self)
+			if err == nil {
+				defer c.close()
+			}
+			for sent, answered := self, self; sent < total && err == nil; {
+				time.Sleep(time.Until(due(sent)))
+				for now := time.Now(); !due(sent).After(now) && sent-answered < 64*w.conns; sent += w.conns {
+					node, _ := w.node(sent)
+					c.send(w.op, node)
+				}
+				for err = c.flush(); answered < sent && err == nil; answered += w.conns {
+					err = c.receive()
+					record(isBusy.Load(), result{ops: 1, waits: []time.Duration{time.Since(due(answered))}})
+				}
+			}
+			if err != nil {
+				record(false, result{errors: 1, example: err})
+			}
+		})
+	}
+	for last := (time.Time{}); time.Since(start) < d; time.Sleep(10 * time.Millisecond) {
+		if busy() {
+			last = time.Now()
+		}
+		isBusy.Store(time.Since(last) < 200*time.Millisecond)
+	}
+	wg.Wait()
+	return quiet, during
+}

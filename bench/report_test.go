@@ -1,0 +1,42 @@
+package main
+
+import (
+	"encoding/xml"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The best peer has the highest rate, or the lowest cost. Limits such as the echo server aren't peers.
+func TestPublish(t *testing.T) {
+	var r report
+	for system, v := range map[string]float64{"coord": 30_049, "etcd": 10_000, "consul": 20_000, "echo": 90_000} {
+		r.add("rate", perSecond, goal{2, bestPeer}, system, v)
+		r.add("rate & etcd", perSecond, goal{2, "etcd"}, system, v)
+		r.add("time", "ms", goal{40, ""}, system, v/1000)
+		r.add("no peer", "ms", goal{0.5, "zookeeper"}, system, v/1000)
+	}
+	docs := t.TempDir()
+	os.Mkdir(filepath.Join(docs, "images"), 0o700)
+	os.WriteFile(filepath.Join(docs, "performance.md"), []byte(beginMark+"outdated"+endMark+" kept"), 0o600)
+	if err := r.publish(docs); err != nil {
+		t.Fatal(err)
+	}
+	page, _ := os.ReadFile(filepath.Join(docs, "performance.md"))
+	want := `| rate | 1/s | 30,000 | 10,000 | 20,000 | 90,000 | 1.50 × best | 2 × | **no** |
+| rate & etcd | 1/s | 30,000 | 10,000 | 20,000 | 90,000 | 3.00 × etcd | 2 × | yes |
+| time | ms | 30 | 10 | 20 | 90 | 3.00 × best | 40 ms | yes |
+| no peer | ms | 30 | 10 | 20 | 90 |  |  |  |
+` + endMark + " kept"
+	if !strings.HasSuffix(string(page), want) || strings.Contains(string(page), "outdated") {
+		t.Errorf("got\n%s\nwant\n%s", page, want)
+	}
+	var plot struct {
+		Texts []string `xml:"text"`
+	}
+	svg, _ := os.ReadFile(filepath.Join(docs, "images", "performance.svg"))
+	if err := xml.Unmarshal(svg, &plot); err != nil || !strings.Contains(strings.Join(plot.Texts, "|"), "rate & etcd|1.5 ×|time|0.3 ×") {
+		t.Errorf("%v in\n%s", err, svg)
+	}
+}
