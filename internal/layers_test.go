@@ -161,7 +161,7 @@ func TestOneHome(t *testing.T) {
 	home := map[string][]string{
 		"go.etcd.io/bbolt":     {"internal/storage"},
 		"github.com/miekg/dns": {"internal/dns"},
-		"go.etcd.io/raft/v3":   {"internal/replica", "internal/replica/core", "internal/storage", "internal/member", "internal/backup", "internal/sim", "internal/lab/cluster"},
+		"go.etcd.io/raft/v3":   {"internal/replica", "internal/replica/core", "internal/replica/raftlog", "internal/storage", "internal/member", "internal/backup", "internal/sim", "internal/lab/cluster"},
 	}
 	for each, p := range packages(t) {
 		if !strings.HasPrefix(p.ImportPath, module) {

@@ -82,14 +82,8 @@ func runDrill(t *testing.T, members int, configure func(*drill, *drillNode), f f
 			defer n.halt()
 		}
 		d.startAll()
-		for tries := 0; d.leader() != d.nodes[0]; tries++ {
-			if tries == 100 {
-				t.Fatal("n1 doesn't become the leader")
-			}
-			d.leader().halt()
-			time.Sleep(15 * time.Second)
-			d.startAll()
-		}
+		d.check(d.leader().TransferTo(t.Context(), "n1"))
+		d.startAll()
 		f(d)
 	})
 }

@@ -61,6 +61,9 @@ func (d *Disk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) 
 	return d.Store.Append(hs, entries, sync)
 }
 
+// Entries reads from the log.
+func (d *Disk) Entries(lo, hi uint64) ([]*raftpb.Entry, error) { return d.Store.Entries(lo, hi) }
+
 // Flush makes the log durable in a tick without appends.
 func (d *Disk) Flush() error { return d.Store.Flush() }
 

@@ -5,8 +5,8 @@ func init() { bugs = append(bugs, memberBugs...) }
 // memberBugs are bugs in changes of the membership.
 var memberBugs = []bug{
 	{"members-empty-start", "a new member starts with an empty configuration", []edit{
-		{"internal/replica/core/core.go", `conf: s.ConfState}`, `conf: s.ConfState}
-			if !inConf(s.ConfState, c.cfg.Self) { c.log.conf = &raftpb.ConfState{} }`},
+		{"internal/replica/core/core.go", `raftlog.New(s.HardState, s.ConfState)`, `raftlog.New(s.HardState, s.ConfState)
+			if !inConf(s.ConfState, c.cfg.Self) { c.log = raftlog.New(s.HardState, &raftpb.ConfState{}) }`},
 	}, "internal/replica/core"},
 	{"members-snapshot-lacks", "a new member is sent a checkpoint from before it joined", []edit{
 		{"internal/replica/core/checkpoints.go", `if !inConf(at.GetConfState(), to) {`, `if false {`},
@@ -15,7 +15,7 @@ var memberBugs = []bug{
 		{"internal/replica/core/checkpoints.go", `if !inConf(at.GetConfState(), to) {`, `if at.GetIndex() < q.c.confIndex {`},
 	}, "internal/replica/core"},
 	{"members-checkpoint-conf", "a checkpoint gets the configuration of the time when it is complete", []edit{
-		{"internal/replica/core/checkpoints.go", `(index, c.checkpoints.busyConf, nil)`, `(index, c.conf, nil)`},
+		{"internal/replica/core/checkpoints.go", `(index, c.checkpoints.busyConf)`, `(index, c.conf)`},
 	}, "internal/replica/core"},
 	{"members-checkpoint-frozen", "a member that catches up writes a checkpoint with a later configuration", []edit{
 		{"internal/replica/core/checkpoints.go", `q.c.applied < q.c.confIndex`, `false`},

@@ -24,6 +24,8 @@ type Disk interface {
 	// Append writes entries and the hard state to the log. If sync is true, it makes everything durable that was
 	// written so far.
 	Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error
+	// Entries reads the entries from lo to before hi.
+	Entries(lo, hi uint64) ([]*raftpb.Entry, error)
 	// Flush makes everything durable that was written so far. It is called on every tick without a synced Append.
 	Flush() error
 	// WriteCheckpoint writes the state and the event history to disk, makes them the current checkpoint, and returns
@@ -100,6 +102,7 @@ func NewReplica(opt Options) (*Replica, error) {
 	r := &Replica{opt: opt, done: make(chan struct{}), history: opt.Start.History}
 	r.inbox.init()
 	r.driver.init()
+	opt.Config.ReadLog = opt.Disk.Entries
 	opt.Config.Publish = func(p Published) { r.pub.Store(&p) }
 	if o := opt.Observe; o != nil {
 		r.watch.observe = o
@@ -114,6 +117,7 @@ func NewReplica(opt Options) (*Replica, error) {
 	}
 	c.SetClock(opt.Now())
 	r.core, r.opt.Config = c, c.Config()
+	r.opt.Start = Start{} // it would keep the whole recovered log in memory
 	return r, nil
 }
 

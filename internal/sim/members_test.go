@@ -49,7 +49,7 @@ func TestMembership(t *testing.T) {
 }
 
 func TestReplayChanges(t *testing.T) {
-	if playChanges(t, 7, nil).Trace != playChanges(t, 7, nil).Trace {
+	if first, second := playChanges(t, 7, nil).Trace, playChanges(t, 7, nil).Trace; first != second {
 		t.Error("two runs of one seed differ")
 	}
 }

@@ -26,12 +26,14 @@ type wal struct {
 
 	// The current file.
 	f      vfs.File
-	size   int64  // preallocated
-	off    int64  // offset of the next record
-	synced int64  // offset up to which the file is durable
-	crc    uint32 // of the last record
-	buf    []byte // records that will be written at off
+	size   int64    // preallocated
+	off    int64    // offset of the next record
+	synced int64    // offset up to which the file is durable
+	crc    uint32   // of the last record
+	buf    []byte   // records that will be written at off
+	added  location // of the last record, without first
 
+	index logIndex
 	files []walFile // all files; the last one is the current one
 	last  Position  // of the last entry
 	first uint64    // index before the first entry of the log
@@ -77,6 +79,7 @@ func (w *wal) start(seq uint64, base Position, state *pb.HardState) error {
 // kernel's cache, where it can be read, but no later sync writes it: so this data is written again.
 func (w *wal) resume(r *replay) error {
 	w.files, w.state, w.last, w.first = r.files, r.state, r.last(), r.base.Index
+	w.index = r.index
 	if err := syncFailed(w.fs.SyncDir(w.dir)); err != nil {
 		return w.fatal(fmt.Errorf("couldn't sync %s: %w", w.dir, err))
 	}
@@ -152,6 +155,8 @@ func (w *wal) addEntries(entries []*pb.Entry) ([]*pb.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	w.added.first = entries[0].GetIndex()
+	w.index = w.index.with(w.added)
 	done := entries[:len(entries)-len(rest)]
 	end := done[len(done)-1]
 	w.last = Position{end.GetIndex(), end.GetTerm()}
@@ -165,6 +170,7 @@ func (w *wal) add(kind recordKind, fill func([]byte) []byte) error {
 	start := len(w.buf)
 	crc := w.crc
 	w.buf, w.crc = appendRecord(w.buf, w.crc, kind, w.synced, fill)
+	w.added = location{seq: w.seq(), off: w.off + int64(start), size: uint32(len(w.buf) - start), prev: crc}
 	if w.off+int64(len(w.buf)) <= w.size {
 		return nil
 	}
@@ -174,6 +180,7 @@ func (w *wal) add(kind recordKind, fill func([]byte) []byte) error {
 		w.buf = w.buf[:0]
 		return err
 	}
+	w.added.seq, w.added.off, w.added.prev = w.seq(), w.off, w.crc
 	w.buf = append(w.buf, rec...)
 	w.crc = seal(w.buf, w.crc, kind, w.synced)
 	return nil
@@ -378,6 +385,7 @@ func (w *wal) removeFiles(n int) (names []string) {
 		names = append(names, path.Join(w.dir, segmentFile(f.seq)))
 	}
 	w.files = w.files[n:]
+	w.index = w.index.fromFile(w.files[0].seq)
 	return names
 }
 

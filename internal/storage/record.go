@@ -35,11 +35,11 @@ const (
 )
 
 type record struct {
-	kind    recordKind
-	synced  int64
-	payload []byte
-	crc     uint32
-	end     int64 // offset of the next record
+	kind      recordKind
+	synced    int64
+	payload   []byte
+	crc, prev uint32 // its own, and that of the previous record
+	end       int64  // offset of the next record
 }
 
 // appendRecord appends a record with the payload that fill appends.
@@ -83,6 +83,7 @@ func parseRecord(buf []byte, off int64, prev uint32) (record, error) {
 		synced:  int64(binary.LittleEndian.Uint64(rec[8:])),
 		payload: rec[recordHeader:],
 		crc:     binary.LittleEndian.Uint32(rec),
+		prev:    prev,
 		end:     off + int64(len(rec)),
 	}
 	if recordSum(prev, rec) != r.crc {

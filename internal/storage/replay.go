@@ -18,6 +18,7 @@ type replay struct {
 	state   *pb.HardState
 	pending *Position // the log ends with the install of this snapshot
 
+	index logIndex
 	files []walFile
 	tail  *segment // the current file
 	buf   []byte   // its content
@@ -130,7 +131,7 @@ func (r *replay) applyRecord(rec record) error {
 	d := decoder{b: rec.payload}
 	switch rec.kind {
 	case kindEntries:
-		return r.applyEntries(rec.payload)
+		return r.applyEntries(rec)
 	case kindState:
 		r.state = d.hardState()
 	case kindInstall:
@@ -153,8 +154,8 @@ func (r *replay) resolve(took bool) {
 	r.pending = nil
 }
 
-func (r *replay) applyEntries(payload []byte) error {
-	entries, err := parseEntries(payload)
+func (r *replay) applyEntries(rec record) error {
+	entries, err := parseEntries(rec.payload)
 	if err != nil {
 		return err
 	}
@@ -164,6 +165,8 @@ func (r *replay) applyEntries(payload []byte) error {
 	}
 	f := &r.files[len(r.files)-1]
 	f.max = max(f.max, last)
+	size := recordHeader + len(rec.payload)
+	r.index = r.index.with(location{first, f.seq, rec.end - int64(size), uint32(size), rec.prev})
 	if first <= r.base.Index {
 		// The entries replace some in a file that is already deleted, so the term of the entry before them is unknown.
 		// The first of them takes the place of that entry. This is correct because the checkpoint includes it:

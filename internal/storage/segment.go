@@ -112,6 +112,9 @@ func parseSegment(name string, buf []byte) (*segment, error) {
 
 func (s *segment) parseRecords(buf []byte) {
 	s.used = int64(len(buf))
+	for s.used-s.end >= 64 && [64]byte(buf[s.used-64:]) == [64]byte{} { // most of the last file is usually empty
+		s.used -= 64
+	}
 	for s.used > s.end && buf[s.used-1] == 0 {
 		s.used--
 	}

@@ -35,7 +35,9 @@ func (c *Core) apply(e *raftpb.Entry) {
 func (c *Core) catchUp() {
 	for c.applied < c.committed && c.fatal == nil {
 		entries, err := c.log.Entries(c.applied+1, c.committed+1, maxApplyBytes)
-		c.must(err)
+		if c.fatal == nil {
+			c.must(err)
+		}
 		for _, e := range entries {
 			if c.fatal == nil {
 				c.applyEntry(e)

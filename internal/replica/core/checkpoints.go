@@ -19,6 +19,7 @@ const (
 	minCheckpointBytes = 64 << 20 // bytes of log between two checkpoints
 	maxTailBytes       = 32 << 20 // bytes of log before the checkpoint, for members that are a little behind
 	maxTailCount       = 20_000
+	cachedPart         = 64 // applied entries stay in memory up to this fraction of minCheckpointBytes
 )
 
 // EntryCost is the number of bytes that an entry costs in the log besides its data.
@@ -157,7 +158,7 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 		c.cfg.Log(Warn, "checkpoint postponed", "error", err)
 		return
 	}
-	if _, err := c.log.CreateSnapshot(index, c.checkpoints.busyConf, nil); err != nil {
+	if err := c.log.CreateSnapshot(index, c.checkpoints.busyConf); err != nil {
 		return // a snapshot from the leader has replaced it
 	}
 	c.checkpoints.size, c.checkpoints.index, c.checkpoints.conf = size, index, c.checkpoints.busyConf
@@ -177,9 +178,7 @@ func (q *checkpoints) tail(index uint64) uint64 {
 	q.c.must(err)
 	kept, count := 0, 0
 	for i := index; i >= first; i-- {
-		entries, err := q.c.log.Entries(i, i+1, 1)
-		q.c.must(err)
-		kept += len(entries[0].GetData()) + EntryCost
+		kept += q.c.log.Size(i) + EntryCost
 		if count++; kept > q.tailMax || count > maxTailCount {
 			return i
 		}

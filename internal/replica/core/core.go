@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/replica/raftlog"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/session"
 	"github.com/coord-kv/coord/watch"
@@ -44,6 +45,9 @@ type Config struct {
 	OnMembers func()
 
 	CheckpointBytes int // minimum size of the log between two checkpoints; 64 MiB by default
+
+	// ReadLog returns stored entries, from lo to before hi. If it is nil, all entries stay in memory.
+	ReadLog func(lo, hi uint64) ([]*raftpb.Entry, error)
 
 	// OnPeerApplied is called when another member reports the index up to which it has applied the log. May be nil. It
 	// must not block.
@@ -95,7 +99,7 @@ type Core struct {
 	cfg     Config
 	now     Clock
 	raft    *raft.RawNode
-	log     *memoryLog
+	log     *raftlog.Log
 	machine *fsm.Machine
 	history *watch.History
 	fatal   error // why the member must stop; nil if it needn't
@@ -223,19 +227,22 @@ func (c *Core) raftConfig() *raft.Config {
 		MaxSizePerMsg: maxMessageBytes, MaxCommittedSizePerReady: maxApplyBytes,
 		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
-		Logger: raftLog{c},
+		Logger: raftLogger{c},
 	}
 }
 
 func (c *Core) loadLog(s Start) error {
-	c.log = &memoryLog{MemoryStorage: raft.NewMemoryStorage(), conf: s.ConfState}
+	c.log = raftlog.New(s.HardState, s.ConfState)
+	if c.cfg.ReadLog != nil {
+		c.log.Read = c.readLog
+	}
 	last := s.Base + uint64(len(s.Entries))
 	if s.HardState.GetCommit() < s.Index || s.Base > s.Index || last < s.Index {
 		return fmt.Errorf("the state contains entry %d, but the log has entries %d to %d, and entry %d is the last committed one",
 			s.Index, s.Base+1, last, s.HardState.GetCommit())
 	}
 	if s.Base > 0 {
-		if err := c.log.ApplySnapshot(snapshotAt(s.Base, s.BaseTerm, s.ConfState)); err != nil {
+		if err := c.log.ApplySnapshot(raftlog.SnapshotAt(s.Base, s.BaseTerm, s.ConfState)); err != nil {
 			return fmt.Errorf("couldn't start the log after entry %d: %w", s.Base, err)
 		}
 	}
@@ -243,28 +250,21 @@ func (c *Core) loadLog(s Start) error {
 		return fmt.Errorf("couldn't load the log: %w", err)
 	}
 	if s.Index > s.Base {
-		if _, err := c.log.CreateSnapshot(s.Index, s.ConfState, nil); err != nil {
+		if err := c.log.CreateSnapshot(s.Index, s.ConfState); err != nil {
 			return fmt.Errorf("couldn't set the start of the log: %w", err)
 		}
 	}
-	return c.log.SetHardState(s.HardState)
+	return nil
 }
 
-// memoryLog is Raft's log in memory. Unlike MemoryStorage, it knows the members of the cluster before there is a
-// snapshot.
-type memoryLog struct {
-	*raft.MemoryStorage
-	conf *raftpb.ConfState
-}
-
-// InitialState implements raft.Storage.
-func (l *memoryLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
-	hs, _, err := l.MemoryStorage.InitialState()
-	return hs, l.conf, err
-}
-
-func snapshotAt(index, term uint64, conf *raftpb.ConfState) *raftpb.Snapshot {
-	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: conf, Index: &index, Term: &term}}
+// readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted.
+func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
+	entries, err := c.cfg.ReadLog(lo, hi)
+	if err != nil {
+		c.fail("couldn't read the log: %w", err)
+		return nil, raft.ErrCompacted
+	}
+	return entries, nil
 }
 
 // Work is what the driver must do for a core, in this order: install the snapshot, send the early messages, append the
@@ -345,6 +345,7 @@ func (c *Core) Persisted() {
 			c.apply(e)
 		}
 		c.raft.Advance(rd)
+		c.log.Evict(c.applied, c.checkpoints.min/cachedPart)
 		for _, rs := range rd.ReadStates {
 			c.reads.confirmed(rs)
 		}
@@ -362,9 +363,6 @@ func (c *Core) stable(rd raft.Ready) {
 		c.checkpoints.installed(rd.Snapshot)
 	}
 	c.must(c.log.Append(rd.Entries))
-	if rd.HardState != nil {
-		c.must(c.log.SetHardState(rd.HardState))
-	}
 }
 
 func (c *Core) must(err error) {

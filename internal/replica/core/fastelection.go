@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 )
 
@@ -21,9 +22,13 @@ type fastElection struct {
 	c     *Core
 	armed bool
 	ticks int
-	place int // position of this member among the possible candidates
+	term  uint64 // when it was armed
+	place int    // position of this member among the possible candidates
 	of    int
 	now   bool
+
+	ignored *raftpb.Message // a pre-vote that arrived since the last but one tick, while there was a leader
+	old     bool            // a tick has passed since
 }
 
 // PeerDown says that the last stream to or from a member has broken.
@@ -35,6 +40,29 @@ func (c *Core) PeerDown(id uint64) {
 	}
 	c.raft.ForgetLeader()
 	c.fastElection.arm(id)
+	if m := c.fastElection.ignored; m != nil { // its sender has noticed the failure first
+		c.fastElection.ignored = nil
+		c.fastElection.now = c.fastElection.now && (m.GetTerm() <= c.term || c.isAheadOf(m)) // two candidates would split the vote
+		c.stepChecked(m.GetFrom(), m)
+	}
+}
+
+// preVote takes note of another member's request for a pre-vote, so that the election needn't wait for the next tick.
+func (t *fastElection) preVote(m *raftpb.Message) {
+	switch {
+	case t.c.raft.BasicStatus().Lead != 0:
+		t.ignored, t.old = m, false
+	case t.armed && t.ticks == 0 && t.place == 1 && t.c.isAheadOf(m):
+		t.now = true // this member refuses the first candidate, and would be the next
+	}
+}
+
+// isAheadOf reports whether this member's log is more complete than that of a candidate.
+func (c *Core) isAheadOf(vote *raftpb.Message) bool {
+	last := c.lastIndex()
+	term, err := c.log.Term(last)
+	c.must(err)
+	return cmp.Or(cmp.Compare(term, vote.GetLogTerm()), cmp.Compare(last, vote.GetIndex())) > 0
 }
 
 // Campaign starts an election now. The only member of a cluster uses it, and the first leader of a new cluster.
@@ -43,17 +71,23 @@ func (c *Core) Campaign() { c.fastElection.arm(0) }
 func (t *fastElection) arm(dead uint64) {
 	others := slices.DeleteFunc(slices.Clone(t.c.conf.GetVoters()), func(id uint64) bool { return id == dead })
 	slices.Sort(others)
-	t.armed, t.ticks = true, 0
+	t.armed, t.ticks, t.term = true, 0, t.c.term
 	t.place, t.of = slices.Index(others, t.c.cfg.Self), max(1, len(others))
 	t.now = t.place == 0
 }
 
 func (t *fastElection) tick() {
+	if t.old {
+		t.ignored = nil
+	}
+	t.old = true
 	if !t.armed {
 		return
 	}
 	t.ticks++
-	t.now = t.now || t.ticks%t.of == t.place
+	// The first tick may follow at once. If this member has voted by then, it would only disturb the election.
+	voted := t.ticks == 1 && t.c.term != t.term
+	t.now = t.now || t.ticks%t.of == t.place && !voted
 	t.armed = t.ticks <= t.c.cfg.ElectionTicks
 }
 

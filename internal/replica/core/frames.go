@@ -137,6 +137,9 @@ func (c *Core) stepChecked(from uint64, m *raftpb.Message) error {
 	if !c.fitsLog(m) {
 		return nil // the leader will send them again
 	}
+	if m.GetType() == raftpb.MsgPreVote {
+		c.fastElection.preVote(m)
+	}
 	if c.fatal == nil {
 		c.raft.Step(m) // the errors of Step concern only local messages and proposals
 	}

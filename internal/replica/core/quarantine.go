@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/coord-kv/coord/internal/replica/raftlog"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -204,7 +205,7 @@ func (c *Core) sendCheckpoint(to uint64) {
 		return // Raft has installed a newer one
 	}
 	m := &raftpb.Message{
-		Type: raftpb.MsgSnap.Enum(), From: &c.cfg.Self, To: &to, Term: &c.term, Snapshot: snapshotAt(index, term, c.checkpoints.conf),
+		Type: raftpb.MsgSnap.Enum(), From: &c.cfg.Self, To: &to, Term: &c.term, Snapshot: raftlog.SnapshotAt(index, term, c.checkpoints.conf),
 	}
 	payload, err := proto.Marshal(m)
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 //
 //	cluster N [max-level=L] [ticks=T]    a cluster of N members after T ticks (3); the first one leads, and all serve
 //	ticks N                           advances the time by N ticks on all members
+//	run                               delivers all frames, without a tick
 //	stall DURATION                    time without ticks, as if all loops were blocked
 //	elect nX                          waits until nX leads
 //	leaves nX                         waits until another member than nX leads
@@ -119,6 +120,7 @@ func (s *scenario) run(cmd string, args []datadriven.CmdArg) {
 	f := map[string]func(*words){
 		"ticks":   func(w *words) { s.c.ticks(w.number(0)) },
 		"stall":   func(w *words) { s.c.now.Mono += uint64(w.duration(w.word(0)).Milliseconds()) },
+		"run":     func(*words) { s.c.run() },
 		"elect":   s.elect,
 		"leaves":  func(w *words) { s.c.another(w.member(0)) },
 		"kill":    s.kill,

@@ -16,7 +16,7 @@ func TestRaftLogNamesMembers(t *testing.T) {
 		Name: func(uint64) string { return "n1" },
 		Log:  func(_ LogLevel, what string, _ ...any) { got = what },
 	}}
-	raftLog{c}.Warningf("%x stepped down at term %d, index %d, unlike %x", uint64(id), 7, 1234567890123, uint64(id+1))
+	raftLogger{c}.Warningf("%x stepped down at term %d, index %d, unlike %x", uint64(id), 7, 1234567890123, uint64(id+1))
 	if want := "raft: n1 stepped down at term 7, index 1234567890123, unlike 93caf19203a1b2c4"; got != want {
 		t.Errorf("logged %q, want %q", got, want)
 	}

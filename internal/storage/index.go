@@ -1,0 +1,83 @@
+package storage
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"sort"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// logIndex locates the records with entries, by rising index. The entries of a record count up to the first entry of the next
+// one, which may have replaced the others.
+type logIndex []location
+
+type location struct {
+	first uint64 // index of the first entry
+	seq   uint64 // of the file
+	off   int64
+	size  uint32
+	prev  uint32 // crc of the previous record
+}
+
+func (x logIndex) with(l location) logIndex {
+	for len(x) > 0 && x[len(x)-1].first >= l.first {
+		x = x[:len(x)-1]
+	}
+	return append(x, l)
+}
+
+// fromFile returns the index without the files before seq.
+func (x logIndex) fromFile(seq uint64) logIndex {
+	return slices.Clone(x[sort.Search(len(x), func(i int) bool { return x[i].seq >= seq }):])
+}
+
+// Entries reads the entries from lo to before hi from the log's files, and verifies their checksums.
+func (s *Store) Entries(lo, hi uint64) (entries []*pb.Entry, err error) {
+	err = s.withLog(func(w *wal) error {
+		after := func(index uint64) int {
+			return sort.Search(len(w.index), func(i int) bool { return w.index[i].first > index })
+		}
+		if lo <= w.first || lo >= hi || hi > w.last.Index+1 || after(lo) == 0 {
+			return fmt.Errorf("the log has entries %d to %d, not %d to %d", w.first+1, w.last.Index, lo, hi-1)
+		}
+		records := w.index[after(lo)-1 : after(hi-1)]
+		all, err := w.read(records)
+		if err == nil {
+			entries = all[lo-records[0].first : hi-records[0].first]
+		}
+		return err
+	})
+	return entries, err
+}
+
+// read returns the entries of consecutive records, with one read for each file.
+func (w *wal) read(records logIndex) (entries []*pb.Entry, err error) {
+	for base := records[0].first; len(records) > 0; {
+		n := sort.Search(len(records), func(i int) bool { return records[i].seq > records[0].seq })
+		name, start, last := path.Join(w.dir, segmentFile(records[0].seq)), records[0].off, records[n-1]
+		buf := make([]byte, last.off+int64(last.size)-start)
+		f, err := w.fs.Open(name)
+		if err == nil {
+			_, err = f.ReadAt(buf, start)
+			f.Close()
+		}
+		if err != nil {
+			return nil, w.fatal(fmt.Errorf("couldn't read %s: %w", name, err))
+		}
+		for _, l := range records[:n] {
+			var some []*pb.Entry
+			rec, err := parseRecord(buf, l.off-start, l.prev)
+			if err == nil {
+				some, err = parseEntries(rec.payload)
+			}
+			if err != nil {
+				return nil, &CorruptError{name, l.off, err.Error()}
+			}
+			entries = append(entries[:l.first-base], some...)
+		}
+		records = records[n:]
+	}
+	return entries, nil
+}

@@ -1,0 +1,49 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// Entries returns what was appended last, across replaced entries, new files, snapshots and restarts.
+func TestEntries(t *testing.T) {
+	same := func(a, b *pb.Entry) bool {
+		return a.GetIndex() == b.GetIndex() && a.GetTerm() == b.GetTerm() && bytes.Equal(a.GetData(), b.GetData())
+	}
+	w := newWorkload(t, newDisk(), 1)
+	for step := range 2000 {
+		if w.run(1); w.failed != nil {
+			t.Fatal(w.failed)
+		}
+		if step%25 == 0 {
+			w.s.Close()
+			w.recoverAndCheck("restart")
+		}
+		m := w.now()
+		want := m.entries[m.checkpoint.Index-m.base.Index:]
+		if len(want) == 0 {
+			continue
+		}
+		want = want[w.rng.IntN(len(want)):]
+		want = want[:1+w.rng.IntN(len(want))]
+		lo := want[0].GetIndex()
+		if got, err := w.s.Entries(lo, lo+uint64(len(want))); err != nil || !slices.EqualFunc(got, want, same) {
+			t.Fatalf("step %d: got %v, %v; want %v", step, got, err, want)
+		}
+	}
+}
+
+func TestEntriesDetectsDamage(t *testing.T) {
+	s := newStore(t, newDisk())
+	if err := s.Append(nil, []*pb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Data: []byte("data")}}, true); err != nil {
+		t.Fatal(err)
+	}
+	s.wal.f.WriteAt([]byte("x"), s.wal.off-1)
+	if got, err := s.Entries(1, 2); !errors.As(err, new(*CorruptError)) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
