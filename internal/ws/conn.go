@@ -20,8 +20,8 @@ import (
 // wsConn is one WebSocket connection.
 //
 // The reader is a goroutine that reads requests and passes them to the member. Before it waits for more input, it
-// drives the member and sends what is ready. If something is ready while the reader waits, a writer goroutine is
-// started, which ends when nothing is left. An idle connection therefore has no writer. The sweep checks all
+// drives the member and sends what is ready. If something is ready while the reader waits, one of the senders
+// acts as the writer until nothing is left. An idle connection has no writer, and usually no reader (see idle.go). The sweep checks all
 // connections for timeouts and due work.
 //
 // The goroutine that drives the member delivers the answers. It only appends them to done and calls signal. The writer
@@ -40,6 +40,9 @@ type wsConn struct {
 	write *wsWriter // nil while nothing is sent
 	sweep wsSweep
 
+	nextToSend *wsConn // guarded by senders.mu
+	ended      func()  // see Client.Ended
+
 	mu           sync.Mutex
 	room         sync.Cond             // signalled when a request was answered, and when the connection or its writer has ended
 	atWork       bool                  // the reader is working, and will check for output before it waits
@@ -49,10 +52,9 @@ type wsConn struct {
 	pending      map[uint64]*wsRequest // by id; like all maps here, nil while it is empty
 	done         []*wsRequest          // requests whose answers aren't sent yet
 	direct       []frame.Frame
-	rest         []byte // of a message that was sent only in part
-	count        int    // number of requests that aren't answered yet
-	active       int    // number of those that don't wait for a lock or a change, without pings
-	held         int64  // total size of their messages
+	count        int   // number of requests that aren't answered yet
+	active       int   // number of those that don't wait for a lock or a change, without pings
+	held         int64 // total size of their messages
 	watches      map[uint64]*wsWatch
 	ready        []*wsWatch // watches that may have something to send
 	locks        lockRequests
@@ -67,14 +69,17 @@ type wsConn struct {
 
 // wsReader has the fields that only the reader uses.
 type wsReader struct {
-	greeted bool
-	resumed bool          // the client has resumed its session
-	handed  bool          // the member may have requests that need to be driven
-	sending bool          // the reader is the sender, and will flush its output before it waits
-	ending  bool          // the connection is ending; updated after each message
-	now     time.Duration // arrival time of the current input; 0 if the clock wasn't read yet
-	seq     uint64        // the highest sequence number that was sent to a leader
-	stop    func()        // stops following the session
+	greeted   bool
+	inMessage bool          // the rest of a message is expected
+	busy      bool          // the last message came soon after the one before
+	resumed   bool          // the client has resumed its session
+	handed    bool          // the member may have requests that need to be driven
+	sending   bool          // the reader is the sender, and will flush its output before it waits
+	ending    bool          // the connection is ending; updated after each message
+	now       time.Duration // arrival time of the current input; 0 if the clock wasn't read yet
+	messageAt time.Duration // arrival time of the previous message
+	seq       uint64        // the highest sequence number that was sent to a leader
+	stop      func()        // stops following the session
 }
 
 // wsWriter has the fields that only the sender uses. It is returned to a pool when nothing is left to send.
@@ -161,16 +166,20 @@ func newWSConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes in
 		c.pong = &data // RFC 6455 requires only an answer to the latest ping
 		c.signal()
 		c.mu.Unlock()
+		c.sleep()
 		return nil
 	})
-	ws.SetPongHandler(func(string) error { c.received(); return nil })
+	ws.SetPongHandler(func(string) error { c.received(); c.sleep(); return nil })
 	ws.SetCloseHandler(func(int, string) error { return nil }) // readFailed sends the answer
 	return c
 }
 
-// serve reads until the connection ends, and waits for all of its goroutines.
+// serve reads until the connection ends, and waits for all of its goroutines. If the connection is idle, the goroutine exits
+// within runReader, and another one calls serve later.
 func (c *wsConn) serve() {
 	c.runReader()
+	defer c.s.sockets.leave(c)
+	defer c.ended()
 	c.pause()
 	c.stopWaiting()
 	c.endWriting()
@@ -189,7 +198,7 @@ func (c *wsConn) signal() {
 	c.woken = true
 	if !c.writing && !c.written && !c.atWork {
 		c.writing = true
-		go c.runWriter()
+		c.s.senders.add(c)
 	}
 }
 
@@ -238,7 +247,7 @@ func (c *wsConn) stopSending() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.woken {
-		go c.runWriter()
+		c.s.senders.add(c)
 		return
 	}
 	c.restLocked()
@@ -321,9 +330,6 @@ func (c *wsConn) runReader() {
 			c.panicked(p)
 		}
 	}()
-	c.mu.Lock()
-	c.limitLocked(c.s.limits.BodyTimeout) // until the first message
-	c.mu.Unlock()
 	for {
 		msg, p, err := c.readMessage()
 		if err != nil {
@@ -336,6 +342,7 @@ func (c *wsConn) runReader() {
 		c.take(msg, p)
 		msg.release()
 		c.received()
+		c.sleepAfterMessage()
 	}
 }
 
@@ -370,6 +377,8 @@ func (c *wsConn) readMessage() (*wsMessage, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	c.read.inMessage = true
+	defer func() { c.read.inMessage = false }()
 	if c.read.ending {
 		_, err := io.Copy(io.Discard, r)
 		return nil, nil, err

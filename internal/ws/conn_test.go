@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -180,55 +181,29 @@ func TestKeepAliveAge(t *testing.T) {
 	}
 }
 
-// TestPongsToAFullSocket: if a client doesn't read, its pongs are sent later, and no other connection has to
-// wait.
-func TestPongsToAFullSocket(t *testing.T) {
-	c, client := connect(t)
-	socket := c.ws.NetConn().(*wsSocket)
-	socket.Conn.(*net.TCPConn).SetWriteBuffer(4 << 10)
-	client.ws.NetConn().(*net.TCPConn).SetReadBuffer(4 << 10)
-	var x wsPongs
-	sent := uint64(0)
-	pong := func() (full bool) {
-		sent++
-		c.mu.Lock()
-		c.count++
-		c.mu.Unlock()
-		x.answer(&wsKeepAlive{c: c, asked: []wsPing{{sent, c.s.uptime()}}, ttl: ttl})
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.writing
-	}
-	for !pong() {
-	}
-	for range 10 {
-		pong()
-	}
-	for id := range sent {
-		if p, ok := client.next().(*frame.Pong); !ok || p.ID != id+1 || p.TTL != ttl {
-			t.Fatalf("got %+v, want %d of %d", p, id+1, sent)
+// TestBlockedWriters: clients that don't read delay no other connection.
+func TestBlockedWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all senders
+		all.starting = true // until all are in the queue
+		clients := make([]*client, 5)
+		for i := range clients {
+			ln := make(pipes)
+			c, client := connectTo(t, ln, ln.dial)
+			synctest.Wait()
+			c.mu.Lock()
+			c.direct, c.woken, c.writing = []frame.Frame{&frame.Pong{ID: 7}}, true, true
+			c.mu.Unlock()
+			all.add(c)
+			clients[i] = client
 		}
-	}
-}
-
-// TestRest: after the first part of a message was sent, the rest is sent before anything else.
-func TestRest(t *testing.T) {
-	c, client := connect(t)
-	message := frame.Append(make([]byte, shortHeader), &frame.Pong{ID: 7, TTL: ttl})
-	putShortHeader(message, websocket.BinaryMessage)
-	if n := new(rawWrite).do(c.ws.NetConn().(*wsSocket).raw, message[:5]); n != 5 {
-		t.Fatalf("%d bytes were sent", n)
-	}
-	c.mu.Lock()
-	c.rest = message[5:]
-	c.direct = append(c.direct, &frame.Pong{ID: 8, TTL: ttl})
-	c.signal()
-	c.mu.Unlock()
-	for id := uint64(7); id <= 8; id++ {
-		if p, ok := client.next().(*frame.Pong); !ok || p.ID != id || p.TTL != ttl {
-			t.Errorf("got %+v, want %d", p, id)
+		go all.run()
+		for _, client := range slices.Backward(clients) {
+			if p, ok := client.next().(*frame.Pong); !ok || p.ID != 7 {
+				t.Errorf("got %+v", p)
+			}
 		}
-	}
+	})
 }
 
 // TestIdle: the sweep checks an idle connection only after a long silence, and one with a request in progress in each tick.

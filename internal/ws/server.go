@@ -81,7 +81,7 @@ type Server struct {
 	messages  map[string]Message
 
 	sockets *sockets
-	pongs   wsPongs
+	senders senders
 	born    time.Time
 	heard   func(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
 }
@@ -113,10 +113,10 @@ var writeBuffers sync.Pool
 // the origin.
 func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request, header http.Header) (conn *websocket.Conn, answered bool, err error) {
 	var refused error
-	// ReadBufferSize is minimal, because wsSocket has its own buffers. There is no compression, because a small message could
+	// Without a ReadBufferSize, the library uses socketTaker's buffer. There is no compression, because a small message could
 	// then decompress to a large one.
 	u := websocket.Upgrader{
-		HandshakeTimeout: s.limits.HeaderTimeout, ReadBufferSize: 1, WriteBufferSize: 4 << 10, WriteBufferPool: &writeBuffers,
+		HandshakeTimeout: s.limits.HeaderTimeout, WriteBufferSize: 4 << 10, WriteBufferPool: &writeBuffers,
 		Subprotocols: []string{frame.Subprotocol, JSON},
 		CheckOrigin:  func(*http.Request) bool { return true },
 		Error: func(_ http.ResponseWriter, _ *http.Request, status int, reason error) {
@@ -146,16 +146,14 @@ type Client struct {
 // That saves 40 % of the memory of an idle session.
 func (s *Server) Serve(conn *websocket.Conn, with Client) {
 	c := newWSConn(s, conn, with.Caller, with.RequestBytes)
+	c.ended = with.Ended
+	c.limitLocked(s.limits.BodyTimeout) // until the first message
 	if !s.enterSocket(c) {
 		conn.Close()
 		with.Ended()
 		return
 	}
-	go func() {
-		defer s.sockets.leave(c)
-		defer with.Ended()
-		c.serve()
-	}()
+	go c.serve()
 }
 
 // Stop asks all connections to end, and refuses new ones.

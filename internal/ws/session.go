@@ -388,11 +388,7 @@ func (b *wsKeepAlive) done(err error) {
 
 // confirm answers the pings. If the session has ended, the client is informed by another message.
 func (b *wsKeepAlive) confirm(ttl time.Duration, err error) {
-	if b.ttl = ttl; err == nil {
-		b.c.s.pongs.add(b)
-		return
-	}
-	if !errors.Is(err, &op.Error{Code: op.SessionExpired}) {
+	if b.ttl = ttl; err == nil || !errors.Is(err, &op.Error{Code: op.SessionExpired}) {
 		b.c.mu.Lock()
 		b.answerLocked(err)
 		b.c.mu.Unlock()

@@ -17,19 +17,26 @@ type wsSocket struct {
 	net.Conn
 	reader *wsConn         // set before the first read
 	raw    syscall.RawConn // nil if the data must be decoded first, as with TLS
+	poller *poller         // nil if the reader must stay while the connection is idle
 	buf    *[]byte         // shared; if raw is nil, the connection's own
 	left   []byte          // the unread part of buf
+	in     *bufio.Reader   // through which the WebSocket library reads
 	err    error           // set by receive at the end of the input
 
 	onReady func(fd uintptr) bool // the method receive, stored to avoid an allocation
 
-	mu      sync.Mutex
-	writeBy time.Time // write deadline
+	mu       sync.Mutex
+	writeBy  time.Time   // write deadline
+	asleep   bool        // there is no reader
+	deadline *time.Timer // wakes the reader at the read deadline; nil without one
+	closed   bool
 }
 
 const (
 	wsReadBytes = 4 << 10 // size of a shared buffer
 	wsOwnBytes  = 512     // size of the connection's own buffer
+
+	wsLibraryBytes = 257 // the smallest buffer that the WebSocket library uses instead of making its own
 )
 
 // readBuffers has the shared buffers, with wsReadBytes each.
@@ -44,7 +51,12 @@ func (t socketTaker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return newWSSocket(conn), rw, nil
+	s := newWSSocket(conn)
+	if rw.Reader.Buffered() > 0 {
+		return s, rw, nil // the library refuses a client that has sent data before the handshake's answer
+	}
+	s.in = bufio.NewReaderSize(s, wsLibraryBytes)
+	return s, bufio.NewReadWriter(s.in, rw.Writer), nil
 }
 
 func newWSSocket(conn net.Conn) *wsSocket {
@@ -77,7 +89,7 @@ func (s *wsSocket) SetWriteDeadline(t time.Time) error {
 
 // Read reads input. If p is large, it needs no buffer in between.
 //
-// An idle connection waits here. Requests can make the goroutine's stack grow to 8 KiB, and it shrinks again only if less
+// A connection with TLS waits here while it is idle. Requests can make the goroutine's stack grow to 8 KiB, and it shrinks again only if less
 // than 1,248 bytes are in use here. Almost that much already is. If you add local variables to this function or its
 // callers, measure the memory of idle connections.
 func (s *wsSocket) Read(p []byte) (n int, err error) {
@@ -137,24 +149,4 @@ func (s *wsSocket) receive(fd uintptr) bool {
 	}
 	s.err = err
 	return true
-}
-
-// rawWrite writes to sockets without blocking. It is reused to avoid allocations.
-type rawWrite struct {
-	p     []byte
-	n     int
-	write func(fd uintptr)
-}
-
-// do writes as much of p as possible without blocking, and returns the number of bytes. It ignores errors, because the
-// next write returns them again.
-func (w *rawWrite) do(raw syscall.RawConn, p []byte) int {
-	if w.write == nil {
-		w.write = func(fd uintptr) { w.n, _ = writeRaw(fd, w.p) }
-	}
-	w.p, w.n = p, 0
-	if raw.Control(w.write) != nil {
-		return 0
-	}
-	return max(w.n, 0)
 }

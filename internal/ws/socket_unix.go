@@ -15,13 +15,3 @@ func readRaw(fd uintptr, p []byte) (int, error) {
 		}
 	}
 }
-
-// writeRaw writes to a non-blocking file descriptor.
-func writeRaw(fd uintptr, p []byte) (int, error) {
-	for {
-		n, err := syscall.Write(int(fd), p)
-		if err != syscall.EINTR {
-			return n, err
-		}
-	}
-}

@@ -16,6 +16,7 @@ import (
 type sockets struct {
 	mu     sync.Mutex
 	open   wsSlots
+	poller *poller       // ends with the last connection; may be nil
 	none   chan struct{} // closed when the last open connection has ended
 	closed bool          // new connections are refused
 	ending chan struct{} // closed when the connections should end
@@ -39,6 +40,12 @@ func (s *Server) enterSocket(c *wsConn) bool {
 		x.none = make(chan struct{})
 		go s.sweep(x.none)
 	}
+	if socket, ok := c.ws.NetConn().(*wsSocket); ok && socket.raw != nil {
+		if x.poller == nil {
+			x.poller = newPoller()
+		}
+		socket.poller = x.poller
+	}
 	x.open.add(c)
 	return true
 }
@@ -51,6 +58,10 @@ func (s *sockets) leave(c *wsConn) {
 		return
 	}
 	close(s.none)
+	if s.poller != nil {
+		s.poller.close()
+		s.poller = nil
+	}
 	if s.closed {
 		close(s.empty)
 	}

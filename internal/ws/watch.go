@@ -328,9 +328,13 @@ func (c *wsConn) appendEvents(w *wsWatch, events []op.Event, pos op.Zxid) error 
 // viewAt returns a state that has reached z, or nil after a timeout. It may have to wait for a moment, because events
 // are published before the state that contains them.
 func (c *wsConn) viewAt(z op.Zxid) *fsm.View {
+	o := op.ReadOptions{Level: op.Eventual, MinZxid: z}
+	if v, _, _, ok := c.s.backend.ViewNow(o); ok {
+		return v
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.s.limits.RequestTimeout)
 	defer cancel()
-	v, _, err := c.s.backend.View(ctx, op.ReadOptions{Level: op.Eventual, MinZxid: z})
+	v, _, err := c.s.backend.View(ctx, o)
 	if err != nil {
 		return nil
 	}

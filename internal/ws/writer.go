@@ -88,7 +88,6 @@ func (c *wsConn) panicked(p any) {
 
 // wsWork is the output that is ready to be sent.
 type wsWork struct {
-	rest     []byte
 	direct   []frame.Frame
 	done     []*wsRequest
 	ready    []*wsWatch
@@ -124,9 +123,9 @@ func (c *wsConn) takeWorkLocked() wsWork {
 	c.woken = false
 	c.lendLocked()
 	c.write.at = 0
-	w := wsWork{c.rest, c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending}
+	w := wsWork{c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending}
 	c.locks.news, c.locks.notes = nil, nil
-	c.rest, c.direct, c.done, c.ready, c.pong, c.pingDue, c.bookmarksDue = nil, nil, nil, nil, nil, false, false
+	c.direct, c.done, c.ready, c.pong, c.pingDue, c.bookmarksDue = nil, nil, nil, nil, false, false
 	for _, watch := range w.ready {
 		watch.queued = false
 	}
@@ -135,12 +134,6 @@ func (c *wsConn) takeWorkLocked() wsWork {
 
 // writeRound sends w. It reports whether the connection has ended.
 func (c *wsConn) writeRound(w wsWork) (last bool, err error) {
-	if len(w.rest) > 0 {
-		c.ws.NetConn().SetWriteDeadline(c.writeDeadline())
-		if _, err := c.ws.NetConn().Write(w.rest); err != nil {
-			return false, err
-		}
-	}
 	for _, f := range w.direct {
 		c.append(f)
 	}

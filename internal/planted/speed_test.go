@@ -1,0 +1,22 @@
+package planted
+
+// Bugs in the code that saves time and memory.
+func init() {
+	bugs = append(bugs, []bug{
+		{"speed-replaced-entries", "entries that were replaced are read from the disk", []edit{
+			{"internal/storage/index.go", `append(entries[:l.first-base], some...)`, `append(entries[base-base:], some...)`},
+		}, "internal/storage"},
+		{"speed-evicts-unapplied", "entries leave memory before they are applied", []edit{
+			{"internal/replica/raftlog/log.go", ` && l.firstCached() <= upTo`, ``},
+		}, "internal/replica/raftlog"},
+		{"speed-sleeps-with-input", "a reader ends although a message is in its buffer", []edit{
+			{"internal/ws/idle.go", `len(s.left)+s.in.Buffered() > 0`, `len(s.left) > 0`},
+		}, "internal/ws"},
+		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
+			{"internal/ws/senders.go", "nil\n\t\ts.startLocked()", `nil`},
+		}, "internal/ws"},
+		{"speed-pre-vote-lost", "an early pre-vote is lost, and the election waits for a tick", []edit{
+			{"internal/replica/core/fastelection.go", `c.stepChecked(m.GetFrom(), m)`, ``},
+		}, "internal/replica/core"},
+	}...)
+}

@@ -1,0 +1,79 @@
+package ws
+
+import (
+	"runtime"
+	"time"
+)
+
+// The reader of an idle connection ends between two messages. A new one starts on anything that a waiting reader would have to
+// handle: input, a deadline, or Close.
+
+// idleAfter is the time between two messages from which a connection counts as idle.
+const idleAfter = time.Second
+
+// sleepAfterMessage ends the reader's goroutine if the connection is idle.
+func (c *wsConn) sleepAfterMessage() {
+	previous := c.read.messageAt
+	c.read.messageAt = c.arrived()
+	c.read.busy = previous != 0 && c.read.messageAt-previous < idleAfter
+	c.sleep()
+}
+
+// sleep is sleepAfterMessage for a ping or a pong. The WebSocket library doesn't return after those, so only Goexit can end
+// the goroutine. The library has consumed the frame by then, and holds no lock.
+func (c *wsConn) sleep() {
+	if c.read.inMessage || c.read.busy && c.arrived()-c.read.messageAt < idleAfter {
+		return
+	}
+	s, ok := c.ws.NetConn().(*wsSocket)
+	if !ok || s.poller == nil || len(s.left)+s.in.Buffered() > 0 {
+		return
+	}
+	c.pause()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.asleep = !s.closed && s.deadline == nil && s.poller.watch(s); s.asleep {
+		runtime.Goexit()
+	}
+}
+
+func (s *wsSocket) wake() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wakeLocked()
+}
+
+func (s *wsSocket) wakeLocked() {
+	if s.asleep {
+		s.asleep = false
+		go s.reader.serve()
+	}
+}
+
+// SetReadDeadline implements net.Conn.
+func (s *wsSocket) SetReadDeadline(t time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.deadline != nil {
+		s.deadline.Stop()
+		s.deadline = nil
+	}
+	if !t.IsZero() && s.poller != nil {
+		s.deadline = time.AfterFunc(time.Until(t), s.wake)
+	}
+	return s.Conn.SetReadDeadline(t)
+}
+
+// Close implements net.Conn.
+func (s *wsSocket) Close() error {
+	s.mu.Lock()
+	if s.closed = true; s.poller != nil {
+		s.poller.forget(s)
+	}
+	if s.deadline != nil {
+		s.deadline.Stop()
+	}
+	s.wakeLocked()
+	s.mu.Unlock()
+	return s.Conn.Close()
+}
