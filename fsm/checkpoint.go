@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -58,9 +59,7 @@ func (w *writer) write(p []byte) {
 }
 
 func (w *writer) record(tag byte, p []byte) {
-	var head [1 + binary.MaxVarintLen64]byte
-	head[0] = tag
-	w.write(head[:1+binary.PutUvarint(head[1:], uint64(len(p)))])
+	w.write(binary.AppendUvarint(append(w.w.AvailableBuffer(), tag), uint64(len(p))))
 	w.write(p)
 }
 
@@ -79,10 +78,12 @@ type loader struct {
 	m         *Machine
 	in        *bufio.Reader
 	buf       bytes.Buffer
-	tag       byte // of the previous record
+	record    wire.Reader // reads buf
+	tag       byte        // of the previous record
 	ancestors []ancestor
-	last      string // key of the previous record, in parts ordered by string
-	lastID    uint64 // key of the previous record, in parts ordered by number
+	nodes     tree.MapBuilder[string, *node] // until the last node is loaded
+	last      string                         // key of the previous record, in parts ordered by string
+	lastID    uint64                         // key of the previous record, in parts ordered by number
 }
 
 var errDigest = errors.New("the digest doesn't match the content")
@@ -90,7 +91,8 @@ var errDigest = errors.New("the digest doesn't match the content")
 // ancestor is an ancestor of the node that was loaded last, or that node itself.
 type ancestor struct {
 	treeNode
-	last string // name of its last child so far
+	last  string            // name of its last child so far
+	names tree.NamesBuilder // of its children
 }
 
 func newLoader(r io.Reader) *loader {
@@ -107,6 +109,10 @@ func (l *loader) run() error {
 	}
 	for {
 		tag, err := l.next()
+		if l.tag == tagNode && tag != tagNode {
+			l.ascend("")
+			l.nodes.MoveTo(&l.m.nodes)
+		}
 		switch {
 		case err != nil:
 			return err
@@ -129,6 +135,13 @@ func (l *loader) next() (tag byte, err error) {
 		return 0, err
 	}
 	l.buf.Reset()
+	if p, err := l.in.Peek(int(min(size, 1<<30))); err == nil {
+		l.buf.Write(p)
+		l.in.Discard(len(p))
+		return tag, nil
+	} else if err != bufio.ErrBufferFull {
+		return 0, unexpectedEOF(err)
+	}
 	// The length may be damaged too, so the buffer grows only with the data that arrives.
 	if _, err := io.CopyN(&l.buf, l.in, int64(min(size, 1<<40))); err != nil {
 		return 0, unexpectedEOF(err)
@@ -138,7 +151,7 @@ func (l *loader) next() (tag byte, err error) {
 
 // size reads the length of a record.
 func (l *loader) size() (uint64, error) {
-	var b []byte
+	b := l.buf.AvailableBuffer()
 	for len(b) == 0 || b[len(b)-1] >= 0x80 && len(b) < binary.MaxVarintLen64 {
 		c, err := l.in.ReadByte()
 		if err != nil {
@@ -170,7 +183,8 @@ func (l *loader) load(tag byte) error {
 		l.last, l.lastID = "", 0
 	}
 	l.tag = tag
-	r := wire.NewReader(l.buf.Bytes())
+	r := &l.record
+	*r = *wire.NewReader(l.buf.Bytes())
 	parts[i].load(l, r)
 	if err := r.Done(); err != nil {
 		return fmt.Errorf("%s: %w", parts[i].name, err)
@@ -318,10 +332,10 @@ func (l *loader) node(r *wire.Reader) {
 		r.Fail("%q %s", path, why)
 		return
 	}
-	m := l.m
-	m.insert(path, n)
+	l.nodes.Add(path, n)
+	l.m.count(path, n)
 	if n.kind == op.Ephemeral {
-		m.addEphemeral(n.rare.owner, path)
+		l.m.addEphemeral(n.rare.owner, path)
 	}
 	if len(l.ancestors) > 0 {
 		l.linkChild(path, n)
@@ -333,15 +347,25 @@ func (l *loader) node(r *wire.Reader) {
 func (l *loader) linkChild(path string, n *node) {
 	parent := &l.ancestors[len(l.ancestors)-1]
 	parent.last = op.Base(path)
-	l.m.unschedule(parent.path, parent.node)
+	parent.names.Add(parent.last)
 	if parent.node.dir() == nil {
 		parent.node.newDir(l.m.version)
 	}
-	parent.node.dir().addChild(l.m, path, n)
-	l.m.schedule(parent.path, parent.node)
+	parent.node.dir().sequence = parent.node.sequence().with(&l.m.epoch, path, n)
 	for _, s := range l.ancestors {
 		s.node.dir().nodes++
 		s.node.dir().bytes += int64(len(n.data))
+	}
+}
+
+// ascend removes the ancestors below dir, which have all their children.
+func (l *loader) ascend(dir string) {
+	for i := len(l.ancestors) - 1; i >= 0 && l.ancestors[i].path != dir; i-- {
+		if a := &l.ancestors[i]; a.last != "" {
+			l.m.unschedule(a.path, a.node) // only an empty node can be reaped
+			a.node.dir().names = a.names.Names()
+		}
+		l.ancestors = l.ancestors[:i]
 	}
 }
 
@@ -351,14 +375,12 @@ func (l *loader) misplaced(path string, n *node) string {
 		return "is not a path"
 	}
 	if path == op.Root {
-		if l.m.nodes.Len() > 0 || n.kind != op.Persistent {
+		if len(l.ancestors) > 0 || n.kind != op.Persistent {
 			return "is out of order"
 		}
 		return ""
 	}
-	for dir := op.Parent(path); len(l.ancestors) > 0 && l.ancestors[len(l.ancestors)-1].path != dir; {
-		l.ancestors = l.ancestors[:len(l.ancestors)-1]
-	}
+	l.ascend(op.Parent(path))
 	switch {
 	case len(l.ancestors) == 0:
 		return "has no parent"

@@ -49,7 +49,7 @@ func (l *loader) readNode(r *wire.Reader) (path string, n *node) {
 		x.dir = &dir{stamp: l.m.version, creates: creates, pzxid: pzxid, nodes: 1}
 	}
 	if x != (nodeExtra{}) || n.kind == op.Container || n.kind == op.TTL {
-		n.rare = &x
+		n.rare = new(x) // with &x, every node would allocate it
 	}
 	return path, n
 }

@@ -43,8 +43,12 @@ func (m *Machine) deleteSubtree(all []treeNode) {
 
 // insert adds the record of a node. erase deletes it, with the quota and the term of the node.
 func (m *Machine) insert(path string, n *node) {
-	n.cacheHash(path)
 	m.nodes.Set(path, n)
+	m.count(path, n)
+}
+
+func (m *Machine) count(path string, n *node) {
+	n.cacheHash(path)
 	m.addToDigest(path, n)
 	m.sum.add(n.dataHash(path))
 	m.kinds[n.kind]++
@@ -79,7 +83,8 @@ func (m *Machine) linkChild(path string, n *node, creates uint64) {
 	m.removeFromDigest(dir, p)
 	d.creates += creates
 	d.pzxid = m.zxid
-	d.addChild(m, path, n)
+	d.names, _ = d.names.Insert(&m.epoch, op.Base(path))
+	d.sequence = d.sequence.with(&m.epoch, path, n)
 	m.addToDigest(dir, p)
 	nodes, bytes := n.subtreeSize()
 	m.addSize(dir, nodes, bytes)
@@ -96,12 +101,6 @@ func (m *Machine) unlinkChild(path string, n *node) {
 	m.addToDigest(dir, p)
 	nodes, bytes := n.subtreeSize()
 	m.addSize(dir, -nodes, -bytes)
-}
-
-// addChild adds the name of the node at path to d.
-func (d *dir) addChild(m *Machine, path string, n *node) {
-	d.names, _ = d.names.Insert(&m.epoch, op.Base(path))
-	d.sequence = d.sequence.with(&m.epoch, path, n)
 }
 
 // removeFromDigest removes a node's stat from the digest and the reap index. Call it before the stat changes, and

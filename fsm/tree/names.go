@@ -42,7 +42,7 @@ func (s Names) After(name string) iter.Seq[string] {
 }
 
 // packed is a page of strings. Each string is its length as a uvarint, followed by its bytes. A search reads the page
-// from the start. With few short strings, this is as fast as a binary search and needs no table of offsets.
+// from the start. With few short strings, that needs no table of offsets.
 type packed string
 
 // leafBytes is the maximum size of a leaf. It is a size class of Go's allocator, so a full leaf wastes no memory.
@@ -79,14 +79,25 @@ func (p packed) tail(i int) packed {
 	return p
 }
 
+// find compares only every few strings until it has passed k, because skipping a string is much cheaper.
 func (p packed) find(k string) (i int, ok bool) {
-	for p != "" {
+	const stride = 5
+	for rest, skipped := p, 0; rest != ""; {
 		var s string
-		s, p = p.head()
-		if c := strings.Compare(s, k); c >= 0 {
-			return i, c == 0
+		s, rest = rest.head()
+		if skipped++; skipped < stride {
+			continue
 		}
-		i++
+		if s >= k {
+			break
+		}
+		p, i, skipped = rest, i+stride, 0
+	}
+	for ; p != ""; i++ {
+		var s string
+		if s, p = p.head(); s >= k {
+			return i, s == k
+		}
 	}
 	return i, false
 }

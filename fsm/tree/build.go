@@ -1,0 +1,82 @@
+package tree
+
+import "encoding/binary"
+
+// NamesBuilder makes a Names from ascending names. Unlike Insert, it neither searches nor copies a leaf for each name. The zero
+// value is ready to use.
+type NamesBuilder struct {
+	leaves []*node[string, packed]
+	page   []byte // of the next leaf
+	n      int    // names in page
+}
+
+// Add adds a name that is above all earlier ones.
+func (b *NamesBuilder) Add(name string) {
+	if len(b.page)+len(name) >= leafBytes {
+		b.endLeaf()
+	}
+	b.page = append(binary.AppendUvarint(b.page, uint64(len(name))), name...)
+	b.n++
+}
+
+func (b *NamesBuilder) endLeaf() {
+	if b.n > 0 {
+		b.leaves = append(b.leaves, &node[string, packed]{n: b.n, keys: packed(b.page)})
+		b.page, b.n = b.page[:0], 0
+	}
+}
+
+// Names returns the set, which belongs to the first epoch. The builder must not be used afterwards.
+func (b *NamesBuilder) Names() Names {
+	b.endLeaf()
+	level := b.leaves
+	for len(level) > 1 {
+		var above []*node[string, packed]
+		var parent *node[string, packed]
+		for _, child := range level {
+			bound := child.at(0)
+			if parent == nil || len(parent.children) == maxChildren || len(parent.children) >= 3 && len(parent.keys)+len(bound)+1 >= innerPages*leafBytes {
+				parent = new(node[string, packed])
+				above = append(above, parent)
+			} else {
+				parent.keys = parent.keys.insert(len(parent.children)-1, bound)
+			}
+			parent.children, parent.n = append(parent.children, child), parent.n+child.n
+		}
+		level = above
+	}
+	if len(level) == 0 {
+		return Names{}
+	}
+	return Names{level[0]}
+}
+
+// MapBuilder collects entries for a Map. A map that grows one entry at a time has to hash each key again several times. The zero
+// value is ready to use.
+type MapBuilder[K comparable, V any] struct{ runs [][]entry[K, V] }
+
+// Add adds an entry.
+func (b *MapBuilder[K, V]) Add(k K, v V) {
+	if n := len(b.runs); n == 0 || len(b.runs[n-1]) == cap(b.runs[n-1]) {
+		b.runs = append(b.runs, make([]entry[K, V], 0, 16<<min(n, 10)))
+	}
+	last := &b.runs[len(b.runs)-1]
+	*last = append(*last, entry[K, V]{k, v})
+}
+
+// MoveTo moves the entries to m.
+func (b *MapBuilder[K, V]) MoveTo(m *Map[K, V]) {
+	n := m.Len()
+	for _, run := range b.runs {
+		n += len(run)
+	}
+	for meanLoad*m.now.buckets < uint64(n) {
+		m.split()
+	}
+	for _, run := range b.runs {
+		for _, x := range run {
+			m.Set(x.key, x.val)
+		}
+	}
+	b.runs = nil
+}
