@@ -40,6 +40,9 @@ const (
 	// CPU.
 	periodPerByte = 50 * time.Nanosecond
 
+	// restAfter is the time with a low rate after which unused memory goes back to the system. Go would take minutes.
+	restAfter = 8 * time.Second
+
 	// smallest is the minimum heap size in Go's calculation.
 	smallest = 4 << 20
 )
@@ -60,6 +63,9 @@ func run(ctx context.Context, collected <-chan struct{}) {
 	look := time.NewTimer(interval)
 	defer look.Stop()
 	set, rate, before, at := 100, 0.0, allocated(), time.Now()
+	rest := time.NewTimer(restAfter)
+	defer rest.Stop()
+	released := uint64(0) // allocated bytes when memory was last returned
 	defer func() { debug.SetGCPercent(100) }()
 	for {
 		select {
@@ -67,6 +73,12 @@ func run(ctx context.Context, collected <-chan struct{}) {
 			return
 		case <-look.C:
 		case <-collected:
+		case <-rest.C:
+			if allocated()-released > roomMin+kept()/2 { // otherwise short bursts would cause many collections
+				debug.FreeOSMemory()
+				released = allocated()
+			}
+			continue
 		}
 		total, now := allocated(), time.Now()
 		rate = max(float64(total-before)/max(now.Sub(at), time.Millisecond).Seconds(), rate*decay)
@@ -78,6 +90,7 @@ func run(ctx context.Context, collected <-chan struct{}) {
 		}
 		if !least {
 			look.Reset(interval)
+			rest.Reset(restAfter)
 		}
 	}
 }

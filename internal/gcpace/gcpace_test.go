@@ -118,3 +118,22 @@ func TestRunDecided(t *testing.T) {
 		})
 	}
 }
+
+// Memory goes back to the system once after a load, and not during it.
+func TestRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const forced = "/gc/cycles/forced:gc-cycles"
+		before := sum(forced)
+		go run(t.Context(), nil)
+		for range 2 * restAfter / interval {
+			synctest.Wait()
+			allocate(2 << 20)
+			time.Sleep(interval)
+		}
+		during := sum(forced) - before
+		time.Sleep(10 * restAfter)
+		if all := sum(forced) - before; during != 0 || all != 1 {
+			t.Errorf("memory was returned %d times during the load, and %d times in all", during, all)
+		}
+	})
+}
