@@ -25,18 +25,22 @@ type bench struct {
 	connections, inFlight, keys, size int
 	duration                          time.Duration
 
-	dir   string
-	value []byte
-	done  atomic.Int64
+	control *coord.Client // for everything but the load
+	dir     string
+	value   []byte
+	done    atomic.Int64
 }
 
 func newBench(g *globals) *cobra.Command {
 	c := parent(&cobra.Command{
 		Use:   "bench",
 		Short: "Measure a cluster: writes, reads, watches and locks",
-		Long: `Measure a cluster with the Go client. The nodes are below /coord-bench, and are deleted at the end. The
+		Long: `Measure a cluster with the Go client: throughput, latencies, the limits of disk and network, and the
+bottleneck. The figures of the disk come from the metrics of one member, so name the leader first in --endpoints.
+
+The nodes are below /coord-bench, and are deleted at the end. The
 results include the cluster, the network and this program, which share the CPUs if they run on one machine.
-Compare only results of the same setup. The comparison with ZooKeeper and etcd is a separate program in the
+Compare only results of the same setup. The comparison with other services is a separate program in the
 source: see docs/performance.md.`,
 		Example: "  coord bench write\n  coord bench read --consistency eventual",
 	})
@@ -87,6 +91,7 @@ func (b *bench) measure(c *cobra.Command, name string, run benchRun) error {
 	if _, err := cl.Create(ctx, b.dir, nil, coord.Parents()); err != nil {
 		return benchError(c, err)
 	}
+	b.control = cl
 	defer b.cleanUp(c, cl)
 	stop := b.progress(name)
 	t, err := run(b, ctx)
@@ -149,6 +154,7 @@ type tally struct {
 	waits  []time.Duration
 	failed int
 	first  error // of those that failed
+	limits benchLimits
 }
 
 func (t *tally) quantile(q float64) time.Duration {
@@ -174,8 +180,9 @@ func (b *bench) loop(ctx context.Context, start func(ctx context.Context, cl *co
 			return nil, err
 		}
 	}
-	begin := time.Now()
 	var all tally
+	defer b.observe(ctx)(&all)
+	begin := time.Now()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for c, ask := range asks {
@@ -343,6 +350,7 @@ func (b *bench) watch(ctx context.Context) (*tally, error) {
 
 func (b *bench) changes(ctx context.Context, cl *coord.Client, told <-chan struct{}) (*tally, error) {
 	t := &tally{}
+	defer b.observe(ctx)(t)
 	for begin := time.Now(); t.took < b.duration; t.took = time.Since(begin) {
 		start := time.Now()
 		if _, err := cl.Set(ctx, b.key(0), b.value); err != nil {
@@ -361,27 +369,3 @@ func (b *bench) changes(ctx context.Context, cl *coord.Client, told <-chan struc
 	slices.Sort(t.waits)
 	return t, nil
 }
-
-func (b *bench) show(c *cobra.Command, name string, t *tally) error {
-	out := newPrinter(b.globals)
-	rate := float64(len(t.waits)) / t.took.Seconds()
-	if b.output == "json" {
-		ms := func(q float64) float64 { return float64(t.quantile(q).Microseconds()) / 1000 }
-		out.encode(map[string]any{
-			"what": name, "connections": b.connections, "in_flight": b.inFlight, "operations": len(t.waits), "failed": t.failed,
-			"seconds": t.took.Seconds(), "per_second": rate, "p50_ms": ms(.5), "p99_ms": ms(.99), "p999_ms": ms(.999), "max_ms": ms(1),
-		})
-		return out.flush()
-	}
-	out.table([][]string{
-		{"WHAT", "DONE", "FAILED", "PER SECOND", "P50", "P99", "P99.9", "MAX"},
-		{name, fmt.Sprint(len(t.waits)), fmt.Sprint(t.failed), fmt.Sprintf("%.0f", rate),
-			round(t.quantile(.5)), round(t.quantile(.99)), round(t.quantile(.999)), round(t.quantile(1))},
-	})
-	if err := out.flush(); err != nil || t.failed == 0 {
-		return err
-	}
-	return benchError(c, fmt.Errorf("%d requests failed, the first with: %w", t.failed, t.first))
-}
-
-func round(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }
