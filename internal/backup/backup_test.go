@@ -105,13 +105,14 @@ func TestFloor(t *testing.T) {
 		after             time.Duration
 		zxid, above, want op.Zxid // want is 0 for an error
 	}{
-		"by the clock":     {0, 5, 0, byClock},
-		"a second restore": {time.Second, 5, 0, byClock + 1<<32},
-		"by the backup":    {0, byClock, 0, byClock + 1<<32},
-		"by --above":       {-time.Hour, 5, byClock + 7, byClock + 1<<32},
-		"a low --above":    {0, 5, 1, byClock},
-		"clock behind":     {-time.Second, 5, 0, 0},
-		"overflow":         {0, 5, math.MaxUint64, 0},
+		"by the clock":         {0, 5, 0, byClock},
+		"a second restore":     {time.Second, 5, 0, byClock + 1<<32},
+		"by the backup":        {0, byClock, 0, byClock + 1<<32},
+		"by --above":           {-time.Hour, 5, byClock + 7, byClock + 1<<32},
+		"a low --above":        {0, 5, 1, byClock},
+		"clock behind":         {-time.Second, 5, 0, 0},
+		"after a high --above": {0, byClock + 9<<32, 0, 0},
+		"overflow":             {0, 5, math.MaxUint64, 0},
 	} {
 		got, err := Target{Now: noon.Add(c.after), Above: c.above}.floor(Info{Zxid: c.zxid, Time: noon})
 		if got != c.want || (err != nil) != (c.want == 0) {

@@ -73,6 +73,10 @@ func (t Target) floor(info Info) (op.Zxid, error) {
 			t.Now.UTC().Format(time.RFC3339), info.Time.Format(time.RFC3339))
 	}
 	seconds := op.Zxid(max(0, t.Now.Unix()-epochZero.Unix()))
+	if t.Above == 0 && info.Zxid>>32 > seconds+1 {
+		return 0, fmt.Errorf("the backup's zxid %d is ahead of the clock, so two restores would use the same zxids; "+
+			"give --above a zxid that no cluster with this data has reached", info.Zxid)
+	}
 	epoch := max(seconds, info.Zxid>>32, t.Above>>32) + 1
 	if epoch >= math.MaxInt32 {
 		return 0, fmt.Errorf("too few zxids would be left (limit %d); check the clock and --above", int64(math.MaxInt64))

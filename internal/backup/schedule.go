@@ -173,6 +173,9 @@ func (s *Schedule) newestValid(files []file) int64 {
 			if _, err = checkFile(f.name); err != nil {
 				s.Log.Error("a backup is unusable", "error", err)
 			}
+			if errors.As(err, new(*os.PathError)) {
+				continue // it may be readable next time
+			}
 			valid = err == nil
 		}
 		if s.valid[version] = valid; valid {

@@ -99,7 +99,7 @@ func TestNoSecretLeaks(t *testing.T) {
 	p.do(t.Context(), "GET", "/v1/nodes/shop", "", bearer(wrong))
 
 	places := map[string]string{}
-	for _, url := range strings.Fields(`/metrics /v1/cluster/config /v1/accounts /v1/sessions /debug/pprof/cmdline
+	for _, url := range strings.Fields(`/metrics /v1/cluster/backup /debug/log /v1/cluster/config /v1/accounts /v1/sessions /debug/pprof/cmdline
 		/debug/pprof/heap?debug=1 /debug/pprof/goroutine?debug=2`) {
 		places[url], _ = p.must(t, "GET", url, "", bearer(ops))
 	}
