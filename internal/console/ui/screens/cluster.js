@@ -57,9 +57,10 @@ function HealthFindings({ health, members }) {
     ? {
         [`On ${[...new Set(down.map(hostOf))].join(' and ')}, if systemd runs coord`]: 'sudo systemctl start coord',
         'If it stops again, see why': 'journalctl -u coord -n 30',
+        ...(2 * down.length < members.length && { 'If its machine or data is lost': coord('members', 'replace', down[0].name) }),
         'Wait until it has caught up': coord('status', '--wait', 'healthy'),
       }
-    : { 'The same in a terminal': coord('status') }
+    : { 'Causes and repairs': coord('doctor') }
   const title = down.length ? `${down.map(m => m.name).join(' and ')} ${down.length > 1 ? 'don’t' : 'doesn’t'} answer` : sentence(meaning.shift())
   return html`<${Finding} kind=${severity(health)} title=${title} repairs=${repairs}>
     ${meaning.map(text => html`<p class="dim">${sentence(text)}.</p>`)}
