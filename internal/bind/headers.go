@@ -48,8 +48,12 @@ func NextPosition(r *http.Request, z op.Zxid) (op.Zxid, bool) {
 	name := ""
 	if v := r.Header["Coord-Consistency"]; len(v) > 0 {
 		name = v[0]
-	} else if strings.Contains(r.URL.RawQuery, "consistency=") {
-		name = r.URL.Query().Get("consistency")
+	} else {
+		for pair := range strings.SplitSeq(r.URL.RawQuery, "&") { // URL.Query would take 3 % of a read
+			if v, ok := strings.CutPrefix(pair, "consistency="); ok {
+				name, _ = url.QueryUnescape(v)
+			}
+		}
 	}
 	if name == "" {
 		return 0, false
