@@ -35,18 +35,24 @@ func (e *etcd) prepare(n int) error {
 }
 
 // run uses one client for each connection, and one goroutine for each request in progress.
-func (e *etcd) run(w workload, until time.Time) (total result) {
+func (e *etcd) run(w workload, d time.Duration) (total result) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for i := range w.conns {
+	clients := make([]*clientv3.Client, w.conns)
+	for i := range clients {
 		c, err := e.client()
 		if err != nil {
 			return result{errors: 1, example: err}
 		}
 		defer c.Close()
+		c.Get(context.Background(), key(0)) // connects
+		clients[i] = c
+	}
+	start := time.Now()
+	for i, c := range clients {
 		for k := range w.window {
 			wg.Go(func() {
-				r := e.loop(c, w, i*w.window+k, until)
+				r := e.loop(c, w, i*w.window+k, start.Add(d))
 				mu.Lock()
 				defer mu.Unlock()
 				total.add(r)
@@ -54,6 +60,7 @@ func (e *etcd) run(w workload, until time.Time) (total result) {
 		}
 	}
 	wg.Wait()
+	total.took = time.Since(start)
 	return total
 }
 

@@ -52,7 +52,7 @@ type (
 	}
 	// runner has its own client instead of the closed loop below.
 	runner interface {
-		run(w workload, until time.Time) result
+		run(w workload, d time.Duration) result
 	}
 	contestant interface {
 		handover(contenders int, d time.Duration) result
@@ -170,10 +170,7 @@ func drive(s system, w workload, d time.Duration) (r result, ok bool) {
 		return result{}, false
 	}
 	if s, ok := s.(runner); ok {
-		start := time.Now()
-		r := s.run(w, start.Add(d))
-		r.took = time.Since(start)
-		return r, true
+		return s.run(w, d), true
 	}
 	if s, ok := s.(dialer); ok {
 		return closedLoop(s.dial, w, d), true

@@ -66,7 +66,12 @@ func (b *bench) largeTree(name string, common *float64) error {
 	b.profile(s, "large tree", func() { drive(s.system, w, profileTime) })
 	if x, ok := s.system.(*service); ok {
 		add("loss of that rate against 1,000 nodes", "%", goal{15, ""}, 100-100*peak/small)
-		quiet, during := openLoop(x, w, peak/2, 10*b.took, x.writesCheckpoint)
+		var quiet, during result
+		for tries := 0; tries < 12 && float64(min(quiet.ops, during.ops)) < 2*peak; tries++ { // until each has 4 seconds
+			q, d := openLoop(x, w, peak/2, 10*time.Second, x.writesCheckpoint)
+			quiet.add(q)
+			during.add(d)
+		}
 		if quiet.errors > 0 {
 			return quiet.err()
 		}

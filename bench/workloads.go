@@ -42,6 +42,11 @@ func (b *bench) compareAll(wanted []workload) error {
 				}
 				defer s.stop()
 				running[name] = s
+				if name == "zookeeper" { // until Java has compiled it
+					for _, o := range []operation{opGet, opSet, opLock} {
+						drive(s.system, workload{op: o, conns: 64, window: 4, nodes: keys}, 8*time.Second)
+					}
+				}
 			}
 			servers = append(servers, running[name])
 		}
