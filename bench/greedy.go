@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"time"
@@ -15,34 +18,51 @@ const greedyID = "beside a greedy client"
 // greedyConns limits the connections of each kind that the greedy client keeps open.
 const greedyConns = 3000
 
-// greedy measures one client alone, and while another one opens connections, polls, sessions and large bodies as fast as it can.
+// greedy measures one client alone, while another one opens connections, polls, sessions and large bodies as fast as it can,
+// and while that one holds them.
 func (b *bench) greedy() error {
 	s, err := b.start("coord", 1)
 	if err != nil {
 		return err
 	}
 	defer s.stop()
-	t := newTable(b.markdown, greedyID, "p50 alone", "beside it", "p99 alone", "beside it", "errors")
-	defer t.flush()
-	for _, w := range []workload{{"", "set 1x1", opSet, 1, 1, "", 1, goal{}, keys}, {"", "read 1x1", opGet, 1, 1, "", 1, goal{}, keys}} {
-		alone, _ := drive(s.system, w, b.took)
-		ctx, stop := context.WithCancel(context.Background())
-		var wg sync.WaitGroup
-		for _, request := range []string{
-			"",
-			"GET /v1/watch/quiet?wait=1m HTTP/1.1\r\nHost: localhost\r\n\r\n",
-			"POST /v1/sessions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}",
-			"PUT /v1/nodes/large HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n" + strings.Repeat("x", 999_999),
-		} {
-			wg.Go(func() { grab(ctx, s.system.(*service).addr, request) })
-		}
-		beside, _ := drive(s.system, w, b.took)
-		stop()
-		wg.Wait()
-		t.row(w.id, short(alone.quantile(.5)), short(beside.quantile(.5)), short(alone.quantile(.99)), short(beside.quantile(.99)),
-			fmt.Sprint(beside.errors))
-		time.Sleep(time.Second) // the member closes the connections
+	measure := func(when string, g goal) float64 {
+		r, _ := drive(s.system, workload{op: opSet, conns: 1, window: 1, nodes: keys}, b.took)
+		b.report.add("p99 of set 1x1, "+when, "ms", g, "coord", millis(r.quantile(.99)))
+		err = errors.Join(err, r.err())
+		return millis(r.quantile(.99))
 	}
+	twice := goal{2 * measure("alone", goal{}), ""}
+	self, _ := os.Executable()
+	other := exec.Command("nice", "-n19", self, "-child", "greedy", "-listen", s.system.(*service).addr) // in place of another machine
+	opened, _ := other.StdoutPipe()
+	if err := other.Start(); err != nil {
+		return err
+	}
+	defer other.Wait()
+	defer other.Process.Kill()
+	measure("while a greedy client connects", twice)
+	opened.Read(make([]byte, 1))
+	measure("while it holds all it got", twice)
+	return err
+}
+
+// beGreedy prints a line when it has opened everything.
+func beGreedy(addr string) error {
+	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
+	defer stop()
+	var wg sync.WaitGroup
+	for _, request := range []string{
+		"",
+		"GET /v1/watch/quiet?wait=1m HTTP/1.1\r\nHost: localhost\r\n\r\n",
+		"POST /v1/sessions HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n{}",
+		"PUT /v1/nodes/large HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n" + strings.Repeat("x", 999_999),
+	} {
+		wg.Go(func() { grab(ctx, addr, request) })
+	}
+	wg.Wait()
+	fmt.Println()
+	<-ctx.Done()
 	return nil
 }
 

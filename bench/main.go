@@ -64,11 +64,13 @@ func main() {
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
 	flag.BoolVar(&b.write, "write", false, "write the table of docs/performance.md, and docs/images/performance.svg")
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
-	childOf := flag.String("child", "", "run as the server echo or net/http; used by this program itself")
-	listen := flag.String("listen", "", "address of that server")
+	childOf := flag.String("child", "", "run as echo, net/http or greedy; used by this program itself")
+	listen := flag.String("listen", "", "address of the server, for -child")
 	flag.Parse()
 	var err error
 	switch {
+	case *childOf == "greedy":
+		err = beGreedy(*listen)
 	case *childOf != "":
 		err = child(*childOf, *listen)
 	case *list:

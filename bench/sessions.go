@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -78,10 +79,18 @@ func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(
 
 func connections(x idler, n int) (keep keeper, stop func(), err error) {
 	sessions := make([]idleSession, n)
-	for i := range sessions {
-		if sessions[i], err = x.idle(i, sessionTimeout); err != nil {
-			return nil, nil, fmt.Errorf("session %d: %w", i, err)
-		}
+	var wg sync.WaitGroup
+	errs := make([]error, 8) // one at a time, the first sessions could expire before the last one is open
+	for k := range errs {
+		wg.Go(func() {
+			for i := k; i < n && errs[k] == nil; i += len(errs) {
+				sessions[i], errs[k] = x.idle(i, sessionTimeout)
+			}
+		})
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return nil, nil, err
 	}
 	stop = func() {
 		for _, s := range sessions {
