@@ -25,6 +25,7 @@ func awaitSleep(c *wsConn) {
 func TestIdleConnectionAnswers(t *testing.T) {
 	c, client := connect(t)
 	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
+	client.ws.SetPingHandler(func(string) error { return nil }) // a pong would start a reader
 	for _, together := range []uint64{1, 1, 1, 2} { // the second of two messages is in a buffer when the first is done
 		awaitSleep(c)
 		var messages []byte
