@@ -126,7 +126,7 @@ var bugs = []bug{
 	}, ""},
 	{"read-same-ctx", "a retried round has the same number", []edit{
 		{"internal/replica/core/reads.go", `q.next++`, ``},
-	}, ""},
+	}, "internal/replica/core"},
 	{"read-new-leader", "a new leader serves linearizable reads before it has applied an entry of its term", []edit{
 		{"internal/replica/core/reads.go", `q.c.isLeader() && !q.c.leading || `, ``},
 	}, ""},

@@ -33,7 +33,7 @@ func TestCaught(t *testing.T) {
 			done++
 			overlay := b.overlay(t)
 			for _, e := range b.edits {
-				if out, err := gotool("build", overlay, "./"+filepath.Dir(e.file)); err != nil {
+				if out, err := gotool("build", overlay, "-o", os.DevNull, "./"+filepath.Dir(e.file)); err != nil {
 					t.Fatalf("the code doesn't build with it: %v\n%s", err, out)
 				}
 			}
