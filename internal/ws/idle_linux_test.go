@@ -26,7 +26,7 @@ func TestIdleConnectionAnswers(t *testing.T) {
 	c, client := connect(t)
 	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
 	client.ws.SetPingHandler(func(string) error { return nil }) // a pong would start a reader
-	for _, together := range []uint64{1, 1, 1, 2} { // the second of two messages is in a buffer when the first is done
+	for _, together := range []uint64{1, 1, 1, 2} {             // the second of two messages is in a buffer when the first is done
 		awaitSleep(c)
 		var messages []byte
 		for id := range together {
