@@ -49,15 +49,13 @@ func Start(c Command) (*Process, error) {
 	}
 	program.Env = append(os.Environ(), c.Env...)
 	p := &Process{terminal: terminalOf(c.Stdin, c.Stdout), signals: make(chan os.Signal, 16), done: make(chan struct{})}
-	group := 0
-	if in, ok := c.Stdin.(*os.File); ok && p.terminal == nil && keepsOrphans && isTerminal(in) {
-		group = unix.Getpgrp()
-	}
-	p.receiveSignals(group != 0)
-	err := p.supervise(&c)
+	in, isFile := c.Stdin.(*os.File)
+	together := isFile && p.terminal == nil && keepsOrphans && isTerminal(in)
+	p.receiveSignals(together)
+	err := p.supervise(&c, together)
 	if err == nil {
 		err = p.startProgram(&plan{
-			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.terminal != nil, Group: group, Grace: c.Grace,
+			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.terminal != nil, Together: together, Grace: c.Grace,
 			SecretName: c.SecretName, Secret: c.Secret,
 		})
 	}
@@ -86,8 +84,9 @@ func (p *Process) receiveSignals(together bool) {
 	}
 }
 
-// supervise starts the supervisor, in its own process group so that it doesn't receive signals sent to this one.
-func (p *Process) supervise(c *Command) error {
+// supervise starts the supervisor, in its own process group so that it doesn't receive signals sent to this one. If the
+// program is to stay in this group, the supervisor leaves it after it has started the program.
+func (p *Process) supervise(c *Command, together bool) error {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
 		return fmt.Errorf("couldn't make a connection to the supervisor: %w", err)
@@ -100,7 +99,7 @@ func (p *Process) supervise(c *Command) error {
 	p.control, p.in, p.out = ours, json.NewDecoder(ours), json.NewEncoder(ours)
 	p.supervisor = &exec.Cmd{
 		Path: self(), Args: []string{supervisorName, c.Args[0]}, Stdin: c.Stdin, Stdout: c.Stdout, Stderr: c.Stderr,
-		ExtraFiles: []*os.File{theirs}, SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
+		ExtraFiles: []*os.File{theirs}, SysProcAttr: &syscall.SysProcAttr{Setpgid: !together},
 		WaitDelay: c.Grace + time.Second, // a daemon may keep a pipe open
 	}
 	if err := startOwn(p.supervisor); err != nil {

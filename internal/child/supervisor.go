@@ -26,7 +26,7 @@ type plan struct {
 	Path      string
 	Args, Env [][]byte
 	Terminal  bool // standard input is a terminal, and the program is put in its foreground
-	Group     int  // process group that the program joins, or 0 for a new one
+	Together  bool // the program stays in the caller's process group
 	Grace     time.Duration
 
 	SecretName string // environment variable with the name of the secret's file; empty without a secret
@@ -128,7 +128,10 @@ func (s *supervisor) start(p *plan) report {
 	}
 	adoptOrphans()
 	a := attributes()
-	a.Pgid = p.Group
+	if p.Together { // it inherits the group, which has no id to join by if its leader is outside this PID namespace
+		a.Setpgid = false
+		defer syscall.Setpgid(0, 0)
+	}
 	if p.Terminal {
 		a.Foreground, a.Ctty = true, 0
 	}

@@ -35,10 +35,8 @@ func (s *supervisor) left() []process {
 	if err != nil {
 		return groupLeft(s.pid)
 	}
-	self, session := os.Getpid(), 0
-	if s.ends && s.why == byItself {
-		session, _ = unix.Getsid(0)
-	}
+	self, withDaemons := os.Getpid(), !s.ends || s.why != byItself
+	session, _ := unix.Getsid(0) // 0 if its leader is outside this PID namespace
 	type status struct {
 		process
 		runs    bool
@@ -65,7 +63,7 @@ func (s *supervisor) left() []process {
 	for next := []int{self}; len(next) > 0; next = next[1:] {
 		for _, c := range children[next[0]] {
 			next = append(next, c.pid)
-			if c.runs && (session == 0 || c.session == session) {
+			if c.runs && (withDaemons || c.session == session) {
 				list = append(list, c.process)
 			}
 		}

@@ -23,7 +23,7 @@ func terminalOf(in io.Reader, out io.Writer) *terminal {
 		return nil
 	}
 	t := &terminal{int(i.Fd())}
-	if !t.has(unix.Getpgrp()) {
+	if group := unix.Getpgrp(); group == 0 || !t.has(group) { // a group from another PID namespace couldn't take it back
 		return nil
 	}
 	return t

@@ -360,8 +360,7 @@ func TestOrphans(t *testing.T) {
 	r := c.command("lock", "nightly", "--", "sh", "-c", `
 for i in 1 2 3 4 5; do (true &); done
 until [ "$(ps -o stat= --ppid $PPID | grep -c Z)" = 0 ]; do sleep 0.01; done
-(setsid sh -c 'echo $$; exec sleep 1000 >/dev/null 2>&1' &)
-sleep 0.5`)
+echo $(setsid sh -c 'echo $$; exec sleep 1000 >/dev/null 2>&1' &)`)
 	daemon := r.pid()
 	r.says(0)
 	if !alive(daemon) {
