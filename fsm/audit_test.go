@@ -27,7 +27,7 @@ func dump(s *state) string {
 		id, _ := s.aclNumbers.Get(k)
 		fmt.Fprintf(&b, "acl %q is %d\n", k, id)
 	}
-	for _, path := range sorted(s.nodes.Snapshot().All()) {
+	for _, path := range sorted(s.nodes.All()) {
 		n, _ := s.nodes.Get(path)
 		nodes, bytes := n.subtreeSize()
 		fmt.Fprintf(&b, "node %s weighs %d %d, has %d:", path, nodes, bytes, n.children())
@@ -98,7 +98,7 @@ func audit(t *testing.T, m *Machine) {
 			all.add(n.hashData(p.path))
 		}
 		kinds[n.kind]++
-		data += int64(len(n.data))
+		data += int64(n.dataLen)
 		texts += int64(len(p.path))
 		seen++
 		refs[n.acl().ID]++
@@ -184,7 +184,7 @@ func auditDir(t *testing.T, s *state, p treeNode) {
 	var nodes, bytes int64
 	for q := range s.postorder(p.path, p.node) {
 		nodes++
-		bytes += int64(len(q.node.data))
+		bytes += int64(q.node.dataLen)
 	}
 	if haveNodes, haveBytes := p.node.subtreeSize(); nodes != haveNodes || bytes != haveBytes {
 		t.Errorf("%s weighs %d, %d; should weigh %d, %d", p.path, haveNodes, haveBytes, nodes, bytes)

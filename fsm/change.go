@@ -13,7 +13,7 @@ func (m *Machine) set(c *caller, x *op.Set) op.Result {
 		err = m.checkData(x.Data)
 	}
 	if err == nil {
-		err = m.checkQuota(c, x.Path, 0, int64(len(x.Data)-len(n.data)))
+		err = m.checkQuota(c, x.Path, 0, int64(len(x.Data))-int64(n.dataLen))
 	}
 	if err == nil {
 		err = m.checkCond(x.Path, n, x.If, c.auth)
@@ -46,7 +46,7 @@ func (s *state) checkCond(path string, n *node, c op.Cond, auth []op.Identity) *
 
 // setData replaces the data of n, which is at path, within the quota and the limits on one request.
 func (m *Machine) setData(c *caller, path string, n *node, data []byte) (*node, *op.Error) {
-	if err := m.checkQuota(c, path, 0, int64(len(data)-len(n.data))); err != nil {
+	if err := m.checkQuota(c, path, 0, int64(len(data))-int64(n.dataLen)); err != nil {
 		return nil, err
 	}
 	return m.putData(path, n, data)
@@ -56,8 +56,7 @@ func (m *Machine) putData(path string, old *node, data []byte) (*node, *op.Error
 	if err := m.checkBudget(1, eventBytes(path)); err != nil {
 		return nil, err
 	}
-	n := old.clone()
-	n.data, n.null = string(data), data == nil
+	n := old.clone().with(path, data)
 	n.mzxid, n.mtime, n.version = m.zxid, m.wall, nextVersion(n.version)
 	if n.kind == op.TTL {
 		n.rare.touched = m.age
@@ -65,7 +64,7 @@ func (m *Machine) putData(path string, old *node, data []byte) (*node, *op.Error
 	m.swap(path, old, n)
 	m.sum.sub(old.dataHash(path))
 	m.sum.add(n.dataHash(path))
-	grown := int64(len(n.data) - len(old.data))
+	grown := int64(n.dataLen) - int64(old.dataLen)
 	m.dataBytes += grown
 	m.addSize(path, 0, grown)
 	m.emit(op.Changed, path, n)

@@ -81,9 +81,9 @@ type loader struct {
 	record    wire.Reader // reads buf
 	tag       byte        // of the previous record
 	ancestors []ancestor
-	nodes     tree.MapBuilder[string, *node] // until the last node is loaded
-	last      string                         // key of the previous record, in parts ordered by string
-	lastID    uint64                         // key of the previous record, in parts ordered by number
+	nodes     tree.TableBuilder[string, *node] // until the last node is loaded
+	last      string                           // key of the previous record, in parts ordered by string
+	lastID    uint64                           // key of the previous record, in parts ordered by number
 }
 
 var errDigest = errors.New("the digest doesn't match the content")
@@ -319,20 +319,20 @@ func (l *loader) key(r *wire.Reader) {
 }
 
 func (l *loader) node(r *wire.Reader) {
-	path, n := l.readNode(r)
+	path, fields := l.readNode(r)
 	data := r.Bytes()
 	if r.Err() != nil {
 		return
 	}
-	n.data, n.null = string(data), data == nil
-	if d := n.dir(); d != nil {
-		d.bytes = int64(len(data))
-	}
-	if why := l.misplaced(path, n); why != "" {
+	if why := l.misplaced(path, &fields); why != "" {
 		r.Fail("%q %s", path, why)
 		return
 	}
-	l.nodes.Add(path, n)
+	n := fields.with(path, data)
+	if d := n.dir(); d != nil {
+		d.bytes = int64(len(data))
+	}
+	l.nodes.Add(n)
 	l.m.count(path, n)
 	if n.kind == op.Ephemeral {
 		l.m.addEphemeral(n.rare.owner, path)
@@ -349,12 +349,14 @@ func (l *loader) linkChild(path string, n *node) {
 	parent.last = op.Base(path)
 	parent.names.Add(parent.last)
 	if parent.node.dir() == nil {
+		parent.node = parent.node.clone()
 		parent.node.newDir(l.m.version)
+		l.nodes.Add(parent.node)
 	}
 	parent.node.dir().sequence = parent.node.sequence().with(&l.m.epoch, path, n)
 	for _, s := range l.ancestors {
 		s.node.dir().nodes++
-		s.node.dir().bytes += int64(len(n.data))
+		s.node.dir().bytes += int64(n.dataLen)
 	}
 }
 

@@ -154,10 +154,10 @@ func TestImpossibleStates(t *testing.T) {
 		"a persistent one of a session": func(m *Machine) { m.addInitial("/n", &node{rare: &nodeExtra{owner: m.byID.At(0)}}) },
 		"a TTL of nothing":              func(m *Machine) { m.addInitial("/n", &node{kind: op.TTL, rare: &nodeExtra{}}) },
 		"a container with a TTL":        func(m *Machine) { m.addInitial("/n", &node{kind: op.Container, rare: &nodeExtra{ttl: 1}}) },
-		"a kind of its own":             func(m *Machine) { m.kinds[0]++; m.nodes.Set("/rich", &node{kind: 9}) },
+		"a kind of its own":             func(m *Machine) { m.kinds[0]++; m.nodes.Put(node{kind: 9}.with("/rich", nil)) },
 		"a number that isn't one": func(m *Machine) {
-			m.insert("/n", &node{})
-			m.nodes.Set("/n", &node{numbered: true})
+			m.insert("/n", node{}.with("/n", nil))
+			m.nodes.Put(node{numbered: true}.with("/n", nil))
 			m.linkChild("/n", &node{}, 0)
 		},
 		"a quota of nothing":     func(m *Machine) { m.putQuota("/nope", op.Quota{HardCount: 1}) },

@@ -39,9 +39,9 @@ func (m *Machine) create(c *caller, x *op.Create) op.Result {
 		return failed(err, path)
 	}
 	for _, dir := range missing {
-		m.add(dir, m.newNode(op.Persistent, nil))
+		m.add(dir, m.newNode(op.Persistent).with(dir, nil))
 	}
-	n := m.newChild(c, x)
+	n := m.newChild(c, x).with(path, x.Data)
 	m.add(path, n)
 	if x.Sequence && path[len(path)-digits:] >= highSequence {
 		m.done.High = append(m.done.High, path)
@@ -165,16 +165,14 @@ func (m *Machine) checkNewPath(c *caller, x *op.Create, path string, parent tree
 	return m.checkBudget(nodes, bytes)
 }
 
-// newNode returns a node that is created by the current request.
-func (m *Machine) newNode(kind op.NodeKind, data []byte) *node {
-	return &node{
-		czxid: m.zxid, mzxid: m.zxid, ctime: m.wall, mtime: m.wall, data: string(data), null: data == nil, kind: kind,
-	}
+// newNode returns the fields of a node that is created by the current request.
+func (m *Machine) newNode(kind op.NodeKind) node {
+	return node{czxid: m.zxid, mzxid: m.zxid, ctime: m.wall, mtime: m.wall, kind: kind}
 }
 
-// newChild returns the node that x describes.
-func (m *Machine) newChild(c *caller, x *op.Create) *node {
-	n := m.newNode(x.Kind, x.Data)
+// newChild returns the fields of the node that x describes.
+func (m *Machine) newChild(c *caller, x *op.Create) node {
+	n := m.newNode(x.Kind)
 	n.numbered = x.Sequence
 	switch x.Kind {
 	case op.Ephemeral:

@@ -41,7 +41,7 @@ type state struct {
 	lastACL uint64 // the highest number of an ACL
 
 	members  *Membership // nil until the initial members are recorded
-	nodes    tree.Map[string, *node]
+	nodes    tree.Table[string, *node]
 	acls     tree.Map[uint64, acl]
 	quotas   tree.Map[string, op.Quota]
 	terms    tree.Map[string, term]
@@ -106,7 +106,7 @@ const (
 func New() *Machine {
 	m := empty()
 	m.level, m.limits = 1, op.DefaultLimits()
-	m.insert(op.Root, &node{})
+	m.insert(op.Root, node{}.with(op.Root, []byte{}))
 	m.addInitial("/zookeeper", &node{})
 	m.addInitial("/zookeeper/config", &node{version: -1, rare: &nodeExtra{aversion: -1, acl: m.intern(readOnly)}})
 	m.addInitial("/zookeeper/quota", &node{})
@@ -115,6 +115,7 @@ func New() *Machine {
 
 // addInitial adds a node that isn't created by a request.
 func (m *Machine) addInitial(path string, n *node) {
+	n = n.with(path, []byte{})
 	m.insert(path, n)
 	m.linkChild(path, n, 0)
 }
@@ -124,7 +125,7 @@ var readOnly = []op.ACL{{Perms: op.Read, Scheme: "world", ID: "anyone"}}
 // empty returns a machine without any node, not even the root.
 func empty() *Machine {
 	m := &Machine{version: 1}
-	m.nodes = *tree.NewMap[string, *node](&m.epoch)
+	m.nodes = tree.NewTable[string, *node](&m.epoch)
 	m.acls = *tree.NewMap[uint64, acl](&m.epoch)
 	m.quotas = *tree.NewMap[string, op.Quota](&m.epoch)
 	m.terms = *tree.NewMap[string, term](&m.epoch)

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"time"
-	"unsafe"
 
 	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/op"
@@ -14,11 +13,14 @@ import (
 type node struct {
 	czxid, mzxid op.Zxid
 	ctime, mtime op.Time
-	data         string     // "" if null; a string is one word shorter than a slice
+	text         *byte      // the path, then the data; see layout.go
 	rare         *nodeExtra // nil if it would be zero
 	version      int32
+	dataLen      uint32
+	pathLen      uint16
 	kind         op.NodeKind
 	null         bool
+	inline       bool
 	numbered     bool // the state machine has appended a sequence number to the name
 }
 
@@ -101,22 +103,8 @@ func (n *node) subtreeSize() (nodes, bytes int64) {
 	if d := n.dir(); d != nil {
 		return d.nodes, d.bytes
 	}
-	return 1, int64(len(n.data))
+	return 1, int64(n.dataLen)
 }
-
-// bytes returns the data without copying it. The caller must not change it.
-func (n *node) bytes() []byte {
-	switch {
-	case n.null:
-		return nil
-	case n.data == "":
-		return []byte{}
-	}
-	return bytesOf(n.data)
-}
-
-// bytesOf returns the bytes of s without copying them. The caller must not change them.
-func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
 func (n *node) stat() *op.Stat {
 	s := new(op.Stat)
@@ -130,27 +118,9 @@ func (n *node) describe(s *op.Stat) {
 	*s = op.Stat{
 		Czxid: n.czxid, Mzxid: n.mzxid, Pzxid: n.pzxid(), Ctime: n.ctime, Mtime: n.mtime,
 		Version: n.version, Cversion: int32(2*n.creates() - uint64(children)), Aversion: x.aversion,
-		EphemeralOwner: x.owner, DataLength: int32(len(n.data)), NumChildren: int32(children), Kind: n.kind,
+		EphemeralOwner: x.owner, DataLength: int32(n.dataLen), NumChildren: int32(children), Kind: n.kind,
 		TTL: time.Duration(x.ttl) * time.Millisecond,
 	}
-}
-
-// clone returns a copy of n that can be changed, including rare.
-func (n *node) clone() *node {
-	c := *n
-	if n.rare != nil {
-		x := *n.rare
-		c.rare = &x
-	}
-	return &c
-}
-
-// mutableExtra returns n.rare for writing. n must not be in the tree yet.
-func (n *node) mutableExtra() *nodeExtra {
-	if n.rare == nil {
-		n.rare = new(nodeExtra)
-	}
-	return n.rare
 }
 
 // nextVersion returns the version after v. It skips -1, which means "any" in conditions.

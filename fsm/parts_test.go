@@ -119,11 +119,12 @@ func checkSession(t *testing.T, m *Machine) {
 
 // Every field of a session or node changes the hash.
 func TestEveryFieldCounts(t *testing.T) {
-	base := node{czxid: 1, mzxid: 1, data: "d"}
+	base := node{czxid: 1, mzxid: 1}.with("/a", []byte("d"))
 	nodes := map[string]func(*node){
 		"czxid": func(n *node) { n.czxid++; n.mzxid++ }, "mzxid": func(n *node) { n.mzxid++ }, "ctime": func(n *node) { n.ctime++; n.mtime++ },
-		"mtime": func(n *node) { n.mtime++ }, "data": func(n *node) { n.data = "e" }, "version": func(n *node) { n.version++ },
-		"kind": func(n *node) { n.kind = op.Container }, "null": func(n *node) { n.data, n.null = "", true }, "numbered": func(n *node) { n.numbered = true },
+		"mtime": func(n *node) { n.mtime++ }, "text": func(n *node) { *n = *n.with("/a", []byte("e")) }, "version": func(n *node) { n.version++ },
+		"kind": func(n *node) { n.kind = op.Container }, "null": func(n *node) { n.dataLen, n.null = 0, true }, "numbered": func(n *node) { n.numbered = true },
+		"dataLen":       func(n *node) { n.dataLen = 0 },
 		"rare.acl":      func(n *node) { n.mutableExtra().acl = &op.ACLRef{ID: 7} },
 		"rare.owner":    func(n *node) { n.mutableExtra().owner++ },
 		"rare.ttl":      func(n *node) { n.mutableExtra().ttl++ },
@@ -132,7 +133,7 @@ func TestEveryFieldCounts(t *testing.T) {
 		"dir.creates":   func(n *node) { n.newDir(1).creates++ },
 		"dir.pzxid":     func(n *node) { n.newDir(1).pzxid++ },
 	}
-	covers(t, nodes, reflect.TypeFor[node](), "", "rare")
+	covers(t, nodes, reflect.TypeFor[node](), "", "rare", "pathLen", "inline")
 	covers(t, nodes, reflect.TypeFor[nodeExtra](), "rare.", "dir", "dataHash")
 	covers(t, nodes, reflect.TypeFor[dir](), "dir.", "stamp", "names", "nodes", "bytes", "sequence")
 	distinct(t, nodes, func(change func(*node)) sum {

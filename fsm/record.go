@@ -25,8 +25,8 @@ func (n *node) appendStat(b []byte, path string) []byte {
 }
 
 // readNode decodes what appendStat appended. The caller adds the names and the size of the subtree to its dir.
-func (l *loader) readNode(r *wire.Reader) (path string, n *node) {
-	path, n = r.String(), &node{kind: op.NodeKind(r.Byte()), numbered: r.Bool(), czxid: op.Zxid(r.Uint())}
+func (l *loader) readNode(r *wire.Reader) (path string, n node) {
+	path, n = r.String(), node{kind: op.NodeKind(r.Byte()), numbered: r.Bool(), czxid: op.Zxid(r.Uint())}
 	n.mzxid = n.czxid + op.Zxid(r.Int())
 	pzxid := n.czxid + op.Zxid(r.Int())
 	n.ctime = op.Time(r.Int())
@@ -35,7 +35,7 @@ func (l *loader) readNode(r *wire.Reader) (path string, n *node) {
 	x := nodeExtra{aversion: r.Int32()}
 	creates, acl := r.Uint(), r.Uint()
 	x.owner, x.ttl, x.touched = op.SessionID(r.Uint()), r.Uint(), r.Uint()
-	if !validExtra(n, &x) {
+	if !validExtra(&n, &x) {
 		r.Fail("impossible node %q", path)
 	}
 	if r.Err() == nil && acl != 0 {
@@ -78,20 +78,20 @@ func (n *node) dataHash(path string) sum {
 	switch {
 	case n.null:
 		return sum{}
-	case len(n.data) > inlineHash:
+	case n.dataLen > inlineHash:
 		return n.rare.dataHash
 	}
 	return n.hashData(path)
 }
 
 func (n *node) hashData(path string) sum {
-	return begin(tagData).absorb(bytesOf(path)).absorb(bytesOf(n.data)).end()
+	return begin(tagData).absorb(bytesOf(path)).absorb(n.bytes()).end()
 }
 
 // cacheHash stores the hash of long data, for a node whose data is new. n must not be in the tree yet.
 func (n *node) cacheHash(path string) {
 	switch {
-	case len(n.data) > inlineHash:
+	case n.dataLen > inlineHash:
 		n.mutableExtra().dataHash = n.hashData(path)
 	case n.rare != nil:
 		n.rare.dataHash = sum{}

@@ -43,7 +43,7 @@ func (m *Machine) deleteSubtree(all []treeNode) {
 
 // insert adds the record of a node. erase deletes it, with the quota and the term of the node.
 func (m *Machine) insert(path string, n *node) {
-	m.nodes.Set(path, n)
+	m.nodes.Put(n)
 	m.count(path, n)
 }
 
@@ -52,7 +52,7 @@ func (m *Machine) count(path string, n *node) {
 	m.addToDigest(path, n)
 	m.sum.add(n.dataHash(path))
 	m.kinds[n.kind]++
-	m.dataBytes += int64(len(n.data))
+	m.dataBytes += int64(n.dataLen)
 	m.textBytes += int64(len(path))
 }
 
@@ -61,7 +61,7 @@ func (m *Machine) erase(path string, n *node) {
 	m.removeFromDigest(path, n)
 	m.sum.sub(n.dataHash(path))
 	m.kinds[n.kind]--
-	m.dataBytes -= int64(len(n.data))
+	m.dataBytes -= int64(n.dataLen)
 	m.textBytes -= int64(len(path))
 	m.release(n.acl())
 	m.dropQuota(path)
@@ -72,7 +72,7 @@ func (m *Machine) erase(path string, n *node) {
 func (m *Machine) swap(path string, old, n *node) {
 	n.cacheHash(path)
 	m.removeFromDigest(path, old)
-	m.nodes.Set(path, n)
+	m.nodes.Put(n)
 	m.addToDigest(path, n)
 }
 
@@ -123,14 +123,14 @@ func (m *Machine) mutableDir(path string) (*node, *dir) {
 	}
 	n = n.clone()
 	d := n.newDir(m.version)
-	m.nodes.Set(path, n)
+	m.nodes.Put(n)
 	return n, d
 }
 
 // newDir gives n a new dir or a copy of its old one, with this version. n must not be in the tree yet.
 func (n *node) newDir(version uint64) *dir {
 	r := n.mutableExtra()
-	d := &dir{stamp: version, pzxid: n.czxid, nodes: 1, bytes: int64(len(n.data))}
+	d := &dir{stamp: version, pzxid: n.czxid, nodes: 1, bytes: int64(n.dataLen)}
 	if r.dir != nil {
 		*d = *r.dir
 		d.stamp = version

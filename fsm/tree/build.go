@@ -51,31 +51,31 @@ func (b *NamesBuilder) Names() Names {
 	return Names{level[0]}
 }
 
-// MapBuilder collects entries for a Map. A map that grows one entry at a time has to hash each key again several times. The zero
-// value is ready to use.
-type MapBuilder[K comparable, V any] struct{ runs [][]entry[K, V] }
+// TableBuilder collects entries for a Table. A table that grows one entry at a time has to hash each key again several times. The
+// zero value is ready to use.
+type TableBuilder[K comparable, E Keyed[K]] struct{ runs [][]E }
 
-// Add adds an entry.
-func (b *MapBuilder[K, V]) Add(k K, v V) {
+// Add adds an entry, which replaces an earlier one with its key.
+func (b *TableBuilder[K, E]) Add(x E) {
 	if n := len(b.runs); n == 0 || len(b.runs[n-1]) == cap(b.runs[n-1]) {
-		b.runs = append(b.runs, make([]entry[K, V], 0, 16<<min(n, 10)))
+		b.runs = append(b.runs, make([]E, 0, 16<<min(n, 10)))
 	}
 	last := &b.runs[len(b.runs)-1]
-	*last = append(*last, entry[K, V]{k, v})
+	*last = append(*last, x)
 }
 
-// MoveTo moves the entries to m.
-func (b *MapBuilder[K, V]) MoveTo(m *Map[K, V]) {
-	n := m.Len()
+// MoveTo moves the entries to t.
+func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
+	n := t.n
 	for _, run := range b.runs {
 		n += len(run)
 	}
-	for meanLoad*m.now.buckets < uint64(n) {
-		m.split()
+	for meanLoad*t.buckets < uint64(n) {
+		t.split()
 	}
 	for _, run := range b.runs {
 		for _, x := range run {
-			m.Set(x.key, x.val)
+			t.Put(x)
 		}
 	}
 	b.runs = nil

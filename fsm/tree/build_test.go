@@ -16,16 +16,16 @@ func TestBuilders(t *testing.T) {
 			var (
 				e       Epoch
 				names   NamesBuilder
-				entries MapBuilder[string, int]
+				entries TableBuilder[string, entry[string, int]]
 				want    []string
 			)
 			for i := range n {
 				want = append(want, fmt.Sprintf("%05d%s", i, strings.Repeat("x", r.IntN(longest))))
 				names.Add(want[i])
-				entries.Add(want[i], i)
+				entries.Add(entry[string, int]{want[i], i})
 			}
 			built, m := names.Names(), NewMap[string, int](&e)
-			entries.MoveTo(m)
+			entries.MoveTo(&m.now)
 			e.Bump()
 			s := built
 			for _, i := range r.Perm(n) {

@@ -2,10 +2,11 @@
 // number of readers use old ones, without locks or registration. The garbage collector frees a version when its last
 // reader drops it.
 //
+//   - [Table] is a hash table of entries that contain their key.
 //   - [Map] is a hash map; its published versions are [Snap]s.
 //   - [Names] is an ordered set of short strings: the names of a node's children.
 //   - [Set] is an ordered set of any type that knows the position of each key.
-//   - [Epoch] tells the other three what they may still change in place.
+//   - [Epoch] tells the others what they may still change in place.
 //
 // # Versions
 //

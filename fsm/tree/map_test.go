@@ -3,8 +3,10 @@ package tree
 import (
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
+	"unsafe"
 )
 
 // checkSnap fails the test unless s has exactly the content of want, with every way of reading.
@@ -32,7 +34,7 @@ func checkSnap(t *testing.T, s Snap[string, int], want map[string]int) {
 
 // checkShape fails the test unless every entry is in its bucket, no other entry is left, and the directory has no
 // unused nodes.
-func checkShape(t *testing.T, s *Snap[string, int]) {
+func checkShape(t *testing.T, s *Table[string, entry[string, int]]) {
 	t.Helper()
 	n := 0
 	for i := range s.buckets {
@@ -54,23 +56,16 @@ func checkShape(t *testing.T, s *Snap[string, int]) {
 	if n != s.n || uint64(n) > meanLoad*s.buckets || s.buckets > 1 && uint64(2*n) < meanLoad*s.buckets {
 		t.Fatalf("%d entries in %d buckets, counted %d", n, s.buckets, s.n)
 	}
-	mids, lows := 0, 0
-	for _, top := range s.root {
-		for _, mid := range top.children {
-			if mid == nil {
-				continue
-			}
-			mids++
-			for _, low := range mid.children {
-				if low != nil {
-					lows++
-				}
-			}
+	level := []unsafe.Pointer{s.dir.root}
+	for shift := s.dir.bits; shift > 0; shift -= fanBits {
+		if len(level) != int((s.buckets-1)>>shift)+1 || (s.buckets-1)>>(s.dir.bits-fanBits) == 0 {
+			t.Fatalf("%d nodes at bit %d of %d, for %d buckets", len(level), shift, s.dir.bits, s.buckets)
 		}
-	}
-	nodes := func(level int) int { return int((s.buckets-1)>>(level*fanBits)) + 1 }
-	if len(s.root) != nodes(3) || mids != nodes(2) || lows != nodes(1) {
-		t.Fatalf("directory of %d, %d and %d nodes for %d buckets", len(s.root), mids, lows, s.buckets)
+		var below []unsafe.Pointer
+		for _, p := range level {
+			below = append(below, (*radixNode)(p).children[:]...)
+		}
+		level = slices.DeleteFunc(below, func(p unsafe.Pointer) bool { return p == nil })
 	}
 }
 
@@ -124,21 +119,21 @@ func TestMapVersions(t *testing.T) {
 	}
 	for _, v := range versions {
 		checkSnap(t, v.snap, v.want)
-		checkShape(t, &v.snap)
+		checkShape(t, &v.snap.table)
 	}
 }
 
-// TestDirectoryGrowsAndShrinks grows the directory to all of its levels and shrinks it again.
+// TestDirectoryGrowsAndShrinks grows the directory to five levels and shrinks it again.
 func TestDirectoryGrowsAndShrinks(t *testing.T) {
-	const n = 2 * meanLoad << (3 * fanBits)
+	const n = (meanLoad + 1) << (4 * fanBits)
 	e := new(Epoch)
 	m := NewMap[string, int](e)
 	for i := range n {
 		m.Set(strconv.Itoa(i), i)
 	}
 	checkShape(t, &m.now)
-	if len(m.now.root) < 2 {
-		t.Fatalf("%d entries, and the root has %d children", n, len(m.now.root))
+	if m.now.dir.bits < 5*fanBits {
+		t.Fatalf("%d entries, and an index has %d bits", n, m.now.dir.bits)
 	}
 	full := m.Snapshot()
 	e.Bump()
@@ -151,7 +146,7 @@ func TestDirectoryGrowsAndShrinks(t *testing.T) {
 		}
 	}
 	checkShape(t, &m.now)
-	checkShape(t, &full)
+	checkShape(t, &full.table)
 	for i := range n {
 		if v, ok := full.Get(strconv.Itoa(i)); !ok || v != i {
 			t.Fatalf("old version: Get(%d) = %d, %v", i, v, ok)
@@ -168,20 +163,22 @@ func TestChainVersions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			type version struct {
-				first *bucket[int, int]
+				first *bucket[int, entry[int, int]]
 				want  map[int]int
 			}
 			e, rng := new(Epoch), rand.New(rand.NewPCG(11, 12))
-			var first *bucket[int, int]
+			var first *bucket[int, entry[int, int]]
 			model, versions := map[int]int{}, []version{}
-			check := func(first *bucket[int, int], want map[int]int) {
+			check := func(first *bucket[int, entry[int, int]], want map[int]int) {
 				t.Helper()
 				n := 0
-				for x := range first.all() {
-					if v, ok := want[x.key]; !ok || v != x.val {
-						t.Fatalf("chain has %d = %d, want %d, %v", x.key, x.val, v, ok)
+				for b := first; b != nil; b = b.next {
+					for _, x := range b.entries[:b.n] {
+						if v, ok := want[x.key]; !ok || v != x.val {
+							t.Fatalf("chain has %d = %d, want %d, %v", x.key, x.val, v, ok)
+						}
+						n++
 					}
-					n++
 				}
 				if n != len(want) {
 					t.Fatalf("chain has %d entries, want %d", n, len(want))
