@@ -1,12 +1,12 @@
 package main
 
 import (
-	"bytes"
+	"bufio"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
@@ -14,6 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/frame"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/op/wire"
 )
 
 // service is coord, with a client that sends frames directly.
@@ -27,11 +28,9 @@ type service struct {
 func (s *service) name() string { return s.variant }
 
 type coordConn struct {
-	ws      *websocket.Conn
+	ws      socket
 	out     []byte
-	message bytes.Buffer   // the latest one
-	in      *frame.Decoder // decodes message
-	ahead   frame.Frame    // decoded, but not yet returned by next
+	unread  []byte // of the latest message
 	id, seq uint64
 	// The number of answered writes, which are answered in order. In a workload that only reads, it counts the reads.
 	answered uint64
@@ -46,7 +45,7 @@ func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
 	// A member limits the connections of one address, so use several.
 	net := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/1000))}}
 	d := websocket.Dialer{
-		Subprotocols: []string{"coord.v1.bin"}, ReadBufferSize: 4096, WriteBufferSize: 4096, NetDialContext: net.DialContext,
+		Subprotocols: []string{"coord.v1.bin"}, NetDialContext: net.DialContext,
 		TLSClientConfig: s.tls,
 	}
 	ws, _, err := d.DialContext(context.Background(), s.scheme("ws")+s.addr+"/v1/ws", nil)
@@ -55,7 +54,7 @@ func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
 	}
 	secret := make([]byte, 16)
 	rand.Read(secret)
-	c := &coordConn{ws: ws, value: make([]byte, 100), self: i}
+	c := &coordConn{ws: socket{Conn: ws.NetConn(), in: bufio.NewReader(ws.NetConn())}, value: make([]byte, 100), self: i}
 	c.id++
 	c.put(&frame.Hello{ID: c.id, Client: "bench", Credentials: s.token, Open: &frame.Open{Secret: secret, TTL: ttl}})
 	if err := c.flush(); err != nil {
@@ -79,7 +78,7 @@ func (c *coordConn) flush() error {
 	if len(c.out) == 0 {
 		return nil
 	}
-	err := c.ws.WriteMessage(websocket.BinaryMessage, c.out)
+	err := c.ws.write(websocket.BinaryMessage, c.out)
 	c.out = c.out[:0]
 	if err != nil {
 		if f, last := c.next(); last == nil {
@@ -89,44 +88,30 @@ func (c *coordConn) flush() error {
 	return err
 }
 
-// next returns the next frame.
+// peek returns the kind and the body of the next frame, and the rest of its message.
+func (c *coordConn) peek() (kind frame.Kind, body, rest []byte, err error) {
+	if len(c.unread) == 0 {
+		if c.unread, err = c.ws.read(); err != nil {
+			return 0, nil, nil, err
+		}
+	}
+	size, n := binary.Uvarint(c.unread[1:])
+	p := c.unread[1+n:]
+	return frame.Kind(c.unread[0]), p[:size], p[size:], nil
+}
+
+// next decodes the next frame. A later one may overwrite its bytes, but not its strings.
 func (c *coordConn) next() (frame.Frame, error) {
-	for {
-		if f := c.ahead; f != nil {
-			c.ahead = nil
-			return f, nil
-		}
-		if c.in != nil {
-			if f, err := c.in.Next(); err != io.EOF {
-				return f, err
-			}
-		}
-		if err := c.receiveMessage(); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// receiveMessage reads the next message into the same buffer. That overwrites the bytes, but not the strings, of frames
-// that were decoded before.
-func (c *coordConn) receiveMessage() error {
-	_, r, err := c.ws.NextReader()
+	_, _, rest, err := c.peek()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	c.message.Reset()
-	_, err = c.message.ReadFrom(r)
-	c.in = frame.FromServer(c.message.Bytes())
-	return err
+	f, err := frame.FromServer(c.unread).Next()
+	c.unread = rest
+	return f, err
 }
 
-// waiting decodes the next frame of the message, and reports whether there is one.
-func (c *coordConn) waiting() bool {
-	if c.ahead == nil && c.in != nil {
-		c.ahead, _ = c.in.Next()
-	}
-	return c.ahead != nil
-}
+func (c *coordConn) waiting() bool { return len(c.unread) > 0 || c.ws.in.Buffered() > 0 }
 
 func (c *coordConn) write(o op.Op) {
 	c.id++
@@ -155,7 +140,23 @@ func (c *coordConn) send(o operation, i int) error {
 
 func (c *coordConn) close() { c.ws.Close() }
 
+// receive decodes only as much of an answer as shows that it is no error, like the clients for ZooKeeper and HTTP.
 func (c *coordConn) receive() error {
+	kind, body, rest, err := c.peek()
+	if err != nil {
+		return err
+	}
+	r := wire.NewReader(body)
+	_, _, _, _ = r.Uint(), r.Byte(), r.Uint(), r.Int() // id, consistency, zxid, staleness
+	if hasError := r.Byte()&1 != 0; kind != frame.KindReply || hasError {
+		return c.decodeAnswer()
+	}
+	c.unread = rest
+	c.answered++
+	return nil
+}
+
+func (c *coordConn) decodeAnswer() error {
 	for {
 		f, err := c.next()
 		if err != nil {
@@ -182,7 +183,7 @@ func (c *coordConn) call() (*op.Result, error) {
 	if err := c.flush(); err != nil {
 		return nil, err
 	}
-	if err := c.receive(); err != nil {
+	if err := c.decodeAnswer(); err != nil {
 		return nil, err
 	}
 	return c.reply.Result, nil

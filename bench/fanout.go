@@ -84,13 +84,13 @@ func (s *service) fan(conns, watches int, d time.Duration) result {
 		defer c.close()
 		wg.Go(func() {
 			for {
-				f, err := c.next()
+				kind, _, rest, err := c.peek()
 				if err != nil {
 					a.err <- err
 					return
 				}
-				if e, ok := f.(*frame.Events); ok {
-					a.told(len(e.Events))
+				if c.unread = rest; kind == frame.KindEvents {
+					a.told(1) // the next change waits for this one
 				}
 			}
 		})

@@ -211,7 +211,7 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 	var sent []time.Time // times of the requests in progress, oldest first
 	next := 0
 	fill := func() error {
-		for len(sent) < w.window {
+		for now := time.Now(); len(sent) < w.window; {
 			i, ok := w.node(self + next*w.conns)
 			if !ok {
 				break
@@ -220,7 +220,7 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 				return err
 			}
 			next++
-			sent = append(sent, time.Now())
+			sent = append(sent, now)
 		}
 		return c.flush()
 	}
@@ -235,15 +235,18 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 		if len(sent) == 0 {
 			return r
 		}
+		var now time.Time
 		for first := true; len(sent) > 0 && (first || c.waiting()); first = false {
 			if err := c.receive(); err != nil {
 				return fail(err)
 			}
-			now := time.Now()
+			if first {
+				now = time.Now()
+			}
 			if r.ops++; len(r.waits) < 100_000 {
 				r.waits = append(r.waits, now.Sub(sent[0]))
 			}
-			sent = sent[1:]
+			sent = slices.Delete(sent, 0, 1)
 			if now.After(until) {
 				return r
 			}

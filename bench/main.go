@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -54,7 +55,7 @@ func main() {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
 	flag.StringVar(&b.systems, "systems", allSystems, "which systems, also coord-old, coord-tls and coord-rules; the first is compared with the others")
-	flag.StringVar(&b.only, "only", "", "what to measure: goals (P3) or parts of names (read), with commas between them (default: all)")
+	flag.StringVar(&b.only, "only", "", "what to measure: goals (P3) or parts of names (read; $ is the end), with commas between them (default: all)")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 2*time.Second, "duration of each measurement")
 	flag.IntVar(&b.repeats, "repeats", 3, "number of measurements, of which the median counts")
@@ -91,7 +92,7 @@ func main() {
 
 func (b *bench) wants(goal, id string) bool {
 	return b.only == "" || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
-		return part != "" && (part == goal || strings.Contains(id, part))
+		return part != "" && (part == goal || strings.Contains(id+"$", part))
 	})
 }
 
@@ -119,6 +120,7 @@ func (b *bench) steps() (all []func(*bench) error) {
 }
 
 func (b *bench) run() error {
+	debug.SetGCPercent(800) // with its small heap, this program would collect many times a second
 	steps := b.steps()
 	switch {
 	case len(steps) == 0:

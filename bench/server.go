@@ -136,8 +136,11 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 	case "echo", "net/http":
 		self, _ := os.Executable()
 		cmd := exec.Command(self, "-child", name, "-listen", addr)
-		if name == "echo" {
-			return &echo{addr}, cmd, nil
+		if cmd.Dir = dir; name == "echo" {
+			for n := 1; i == 0 && n < len(all); n++ {
+				cmd.Args = append(cmd.Args, loopback(all[n].client))
+			}
+			return &echo{addr, i == 0}, cmd, nil
 		}
 		return &null{addr}, cmd, nil
 	}
