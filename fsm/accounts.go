@@ -109,7 +109,7 @@ func (m *Machine) putAccount(x Account) {
 	for _, t := range x.Tokens {
 		m.access.owners.Set(t.Hash, x.Name)
 	}
-	m.sum.add(hash(tagAccount, x.record()))
+	m.sum.Add(hash(tagAccount, x.record()))
 }
 
 func (m *Machine) dropAccount(name string) bool {
@@ -120,7 +120,7 @@ func (m *Machine) dropAccount(name string) bool {
 	for _, t := range x.Tokens {
 		m.access.owners.Delete(t.Hash)
 	}
-	m.sum.sub(hash(tagAccount, x.record()))
+	m.sum.Sub(hash(tagAccount, x.record()))
 	return true
 }
 

@@ -65,14 +65,14 @@ func (m *Machine) release(ref *op.ACLRef) {
 	m.acls.Delete(ref.ID)
 	m.aclNumbers.Delete(string(op.AppendACL(nil, ref.List)))
 	m.textBytes -= aclBytes(ref)
-	m.sum.sub(hash(tagACL, appendACL(nil, ref)))
+	m.sum.Sub(hash(tagACL, appendACL(nil, ref)))
 }
 
 func (m *Machine) putACLRef(ref *op.ACLRef) {
 	m.acls.Set(ref.ID, acl{ref: ref})
 	m.aclNumbers.Set(string(op.AppendACL(nil, ref.List)), ref.ID)
 	m.textBytes += aclBytes(ref)
-	m.sum.add(hash(tagACL, appendACL(nil, ref)))
+	m.sum.Add(hash(tagACL, appendACL(nil, ref)))
 }
 
 func appendACL(b []byte, ref *op.ACLRef) []byte { return op.AppendACL(wire.Uint(b, ref.ID), ref.List) }

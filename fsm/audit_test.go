@@ -93,9 +93,9 @@ func audit(t *testing.T, m *Machine) {
 	root, _ := s.nodes.Get(op.Root)
 	s.preorder(op.Root, root, func(p treeNode) bool {
 		n := p.node
-		all.add(n.statHash(p.path))
+		all.Add(n.statHash(p.path))
 		if !n.null {
-			all.add(n.hashData(p.path))
+			all.Add(n.hashData(p.path))
 		}
 		kinds[n.kind]++
 		data += int64(n.dataLen)
@@ -109,23 +109,23 @@ func audit(t *testing.T, m *Machine) {
 		return true
 	})
 	for _, a := range s.acls.Snapshot().All() {
-		all.add(hash(tagACL, appendACL(nil, a.ref)))
+		all.Add(hash(tagACL, appendACL(nil, a.ref)))
 		texts += aclBytes(a.ref)
 		if a.refs != refs[a.ref.ID] {
 			t.Errorf("ACL %d counts %d nodes, %d have it", a.ref.ID, a.refs, refs[a.ref.ID])
 		}
 	}
-	for id, x := range s.sessions.Snapshot().All() {
-		all.add(x.profileHash())
-		all.add(x.attachmentHash())
+	for id, x := range s.sessions.All() {
+		all.Add(x.profileHash())
+		all.Add(x.attachmentHash())
 		if x.deadline != 0 {
-			all.add(hash(tagDeadline, appendNumber(nil, id, x.deadline)))
+			all.Add(hash(tagDeadline, appendNumber(nil, id, x.deadline)))
 		}
 		if x.next-x.low != uint64(len(x.results)) {
 			t.Errorf("%s has %d results from %d to %d", id, len(x.results), x.low, x.next)
 		}
 		for i, r := range x.results {
-			all.add(resultHash(id, x.low+uint64(i), r))
+			all.Add(resultHash(id, x.low+uint64(i), r))
 			use(x.client, 0, answerBytes(r))
 		}
 		use(x.client, 1, 0)
@@ -137,25 +137,25 @@ func audit(t *testing.T, m *Machine) {
 		delete(ephemerals, id)
 	}
 	for id, a := range s.keys.Snapshot().All() {
-		all.add(hash(tagKey, appendKey(nil, id, a)))
+		all.Add(hash(tagKey, appendKey(nil, id, a)))
 		use(a.client, 0, keyBytes(id, a))
 		holders[keyOwner{id.principal, a.client}]++
 	}
 	for path, q := range s.quotas.Snapshot().All() {
-		all.add(hash(tagQuota, appendQuota(nil, path, q)))
+		all.Add(hash(tagQuota, appendQuota(nil, path, q)))
 		auditExists(t, s, path)
 	}
 	for record := range s.memberRecords() {
-		all.add(hash(tagMembers, record))
+		all.Add(hash(tagMembers, record))
 	}
 	for x := range s.access.Accounts() {
-		all.add(hash(tagAccount, x.record()))
+		all.Add(hash(tagAccount, x.record()))
 	}
 	for x := range s.access.Rules() {
-		all.add(hash(tagRule, x.record()))
+		all.Add(hash(tagRule, x.record()))
 	}
 	for dir, x := range s.terms.Snapshot().All() {
-		all.add(hash(tagTerm, appendTerm(nil, dir, x)))
+		all.Add(hash(tagTerm, appendTerm(nil, dir, x)))
 		auditExists(t, s, dir)
 	}
 	if have := maps.Collect(s.clients.Snapshot().All()); !maps.Equal(have, clients) {

@@ -75,6 +75,28 @@ func BenchmarkApplySet(b *testing.B) {
 	}
 }
 
+// BenchmarkApplyInSession applies what the Go client sends: requests with sequence numbers, here 16 at a time from 64 sessions.
+func BenchmarkApplyInSession(b *testing.B) {
+	for _, verb := range []string{"set", "create"} {
+		b.Run(verb, func(b *testing.B) {
+			m, paths := populate(b, 1000)
+			first, data := op.SessionID(m.zxid+1), make([]byte, 100)
+			for range 64 {
+				m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: MaxLevel}}, {Op: &op.OpenSession{Secret: op.Hash{1}}}}})
+			}
+			b.ResetTimer()
+			apply(b, m, 512, func(i int) *op.Request {
+				r := &op.Request{Session: first + op.SessionID(i/16%64), Epoch: 1, Ack: uint64(i/1024*16 + 1)}
+				r.Seq, r.Op = r.Ack+uint64(i%16), &op.Set{Path: paths[i*7919%len(paths)], Data: data, If: op.Always}
+				if verb == "create" {
+					r.Op = &op.Create{Path: fmt.Sprintf("/app/%026d", i), Data: data}
+				}
+				return r
+			})
+		})
+	}
+}
+
 func BenchmarkApplyCreate(b *testing.B) {
 	m, _ := populate(b, 100_000)
 	data := make([]byte, 100)

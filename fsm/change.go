@@ -62,8 +62,8 @@ func (m *Machine) putData(path string, old *node, data []byte) (*node, *op.Error
 		n.rare.touched = m.age
 	}
 	m.swap(path, old, n)
-	m.sum.sub(old.dataHash(path))
-	m.sum.add(n.dataHash(path))
+	m.sum.Sub(old.dataHash(path))
+	m.sum.Add(n.dataHash(path))
 	grown := int64(n.dataLen) - int64(old.dataLen)
 	m.dataBytes += grown
 	m.addSize(path, 0, grown)

@@ -1,66 +1,37 @@
 package fsm
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/fsm/internal/records"
 	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
 
-// A checkpoint consists of the magic and records. Each record is
-//
-//	tag (1 byte) | length (varint) | that many bytes
-//
-// The records follow the order of parts. The last one, with tagEnd, has the digest. Equal states have equal
-// checkpoints.
+// A checkpoint consists of the magic and records, which follow the order of parts. The last one, with tagEnd, has the digest.
+// Equal states have equal checkpoints.
 const magic = "coord state 1\n"
 
 // WriteTo writes the state and returns the number of bytes. It can take long, but doesn't delay the writer of the
 // state.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
-	out := &writer{w: bufio.NewWriterSize(w, 64<<10)}
-	out.write([]byte(magic))
+	out := records.NewWriter(w, magic)
 	for _, p := range parts {
 		for record := range p.records(&v.state) {
-			if out.record(p.tag, record); out.err != nil {
-				return out.n, out.err
+			if out.Record(p.tag, record) != nil {
+				return out.Flush()
 			}
 		}
 	}
 	d := v.Digest()
-	out.record(tagEnd, d[:])
-	if out.err == nil {
-		out.err = out.w.Flush()
-	}
-	return out.n, out.err
-}
-
-// writer counts the written bytes and keeps the first error.
-type writer struct {
-	w   *bufio.Writer
-	n   int64
-	err error
-}
-
-func (w *writer) write(p []byte) {
-	if w.err == nil {
-		var n int
-		n, w.err = w.w.Write(p)
-		w.n += int64(n)
-	}
-}
-
-func (w *writer) record(tag byte, p []byte) {
-	w.write(binary.AppendUvarint(append(w.w.AvailableBuffer(), tag), uint64(len(p))))
-	w.write(p)
+	out.Record(tagEnd, d[:])
+	return out.Flush()
 }
 
 // Restore reads a state that WriteTo has written, up to the end of r. It returns an error if the state is damaged,
@@ -76,10 +47,9 @@ func Restore(r io.Reader) (*Machine, error) {
 // loader builds a state from records.
 type loader struct {
 	m         *Machine
-	in        *bufio.Reader
-	buf       bytes.Buffer
-	record    wire.Reader // reads buf
-	tag       byte        // of the previous record
+	in        *records.Reader
+	record    wire.Reader
+	tag       byte // of the previous record
 	ancestors []ancestor
 	nodes     tree.TableBuilder[string, *node] // until the last node is loaded
 	last      string                           // key of the previous record, in parts ordered by string
@@ -96,19 +66,15 @@ type ancestor struct {
 }
 
 func newLoader(r io.Reader) *loader {
-	return &loader{m: empty(), in: bufio.NewReaderSize(r, 64<<10)}
+	return &loader{m: empty(), in: records.NewReader(r)}
 }
 
 func (l *loader) run() error {
-	head := make([]byte, len(magic))
-	if _, err := io.ReadFull(l.in, head); err != nil {
-		return unexpectedEOF(err)
-	}
-	if string(head) != magic {
-		return errors.New("unknown format")
+	if err := l.in.Start(magic); err != nil {
+		return err
 	}
 	for {
-		tag, err := l.next()
+		tag, record, err := l.in.Next()
 		if l.tag == tagNode && tag != tagNode {
 			l.ascend("")
 			l.nodes.MoveTo(&l.m.nodes)
@@ -117,62 +83,15 @@ func (l *loader) run() error {
 		case err != nil:
 			return err
 		case tag == tagEnd:
-			return l.end()
+			return l.end(bytes.Clone(record))
 		}
-		if err := l.load(tag); err != nil {
+		if err := l.load(tag, record); err != nil {
 			return err
 		}
 	}
 }
 
-// next reads a record into l.buf.
-func (l *loader) next() (tag byte, err error) {
-	if tag, err = l.in.ReadByte(); err != nil {
-		return 0, unexpectedEOF(err)
-	}
-	size, err := l.size()
-	if err != nil {
-		return 0, err
-	}
-	l.buf.Reset()
-	if p, err := l.in.Peek(int(min(size, 1<<30))); err == nil {
-		l.buf.Write(p)
-		l.in.Discard(len(p))
-		return tag, nil
-	} else if err != bufio.ErrBufferFull {
-		return 0, unexpectedEOF(err)
-	}
-	// The length may be damaged too, so the buffer grows only with the data that arrives.
-	if _, err := io.CopyN(&l.buf, l.in, int64(min(size, 1<<40))); err != nil {
-		return 0, unexpectedEOF(err)
-	}
-	return tag, nil
-}
-
-// size reads the length of a record.
-func (l *loader) size() (uint64, error) {
-	b := l.buf.AvailableBuffer()
-	for len(b) == 0 || b[len(b)-1] >= 0x80 && len(b) < binary.MaxVarintLen64 {
-		c, err := l.in.ReadByte()
-		if err != nil {
-			return 0, unexpectedEOF(err)
-		}
-		b = append(b, c)
-	}
-	r := wire.NewReader(b)
-	size := r.Uint()
-	return size, r.Done()
-}
-
-// unexpectedEOF returns err, but io.ErrUnexpectedEOF for io.EOF, which would mean a regular end.
-func unexpectedEOF(err error) error {
-	if errors.Is(err, io.EOF) {
-		return io.ErrUnexpectedEOF
-	}
-	return err
-}
-
-func (l *loader) load(tag byte) error {
+func (l *loader) load(tag byte, record []byte) error {
 	i := slices.IndexFunc(parts[:], func(p part) bool { return p.tag == tag })
 	switch {
 	case i < 0:
@@ -184,7 +103,7 @@ func (l *loader) load(tag byte) error {
 	}
 	l.tag = tag
 	r := &l.record
-	*r = *wire.NewReader(l.buf.Bytes())
+	*r = *wire.NewReader(record)
 	parts[i].load(l, r)
 	if err := r.Done(); err != nil {
 		return fmt.Errorf("%s: %w", parts[i].name, err)
@@ -193,8 +112,8 @@ func (l *loader) load(tag byte) error {
 }
 
 // end checks that the state is complete and has the digest that was written.
-func (l *loader) end() error {
-	if _, err := l.in.ReadByte(); err != io.EOF {
+func (l *loader) end(digest []byte) error {
+	if !l.in.AtEnd() {
 		return errors.New("data after the end")
 	}
 	if _, ok := l.m.nodes.Get(op.Root); !ok {
@@ -205,13 +124,13 @@ func (l *loader) end() error {
 			return fmt.Errorf("ACL %d is unused", a.ref.ID)
 		}
 	}
-	for id, s := range l.m.sessions.Snapshot().All() {
+	for id, s := range l.m.sessions.All() {
 		if s.next-s.low != uint64(len(s.results)) {
 			return fmt.Errorf("results of session %s are missing", id)
 		}
 	}
-	if d := l.m.Digest(); !bytes.Equal(d[:], l.buf.Bytes()) {
-		return fmt.Errorf("%w: %s, not %x", errDigest, d, l.buf.Bytes())
+	if d := l.m.Digest(); !bytes.Equal(d[:], digest) {
+		return fmt.Errorf("%w: %s, not %x", errDigest, d, digest)
 	}
 	return nil
 }
@@ -354,9 +273,9 @@ func (l *loader) linkChild(path string, n *node) {
 		l.nodes.Add(parent.node)
 	}
 	parent.node.dir().sequence = parent.node.sequence().with(&l.m.epoch, path, n)
-	for _, s := range l.ancestors {
-		s.node.dir().nodes++
-		s.node.dir().bytes += int64(n.dataLen)
+	for i := range l.ancestors {
+		d := l.ancestors[i].node.dir()
+		d.nodes, d.bytes = d.nodes+1, d.bytes+int64(n.dataLen)
 	}
 }
 

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
@@ -13,6 +12,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/coord-kv/coord/fsm/internal/records"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -62,8 +62,8 @@ func rich(t testing.TB) *Machine {
 
 var super = []op.Identity{{Scheme: "super"}}
 
-// records splits a checkpoint into records, without the magic.
-func records(t testing.TB, file []byte) (all [][]byte) {
+// splitRecords splits a checkpoint into records, without the magic.
+func splitRecords(t testing.TB, file []byte) (all [][]byte) {
 	for rest := file[len(magic):]; len(rest) > 0; {
 		size, n := binary.Uvarint(rest[1:])
 		end := 1 + n + int(size)
@@ -77,7 +77,7 @@ func joined(records [][]byte) []byte { return append([]byte(magic), bytes.Join(r
 
 func TestCheckpointHasEveryPart(t *testing.T) {
 	seen := map[byte]int{}
-	for _, r := range records(t, checkpoint(t, rich(t))) {
+	for _, r := range splitRecords(t, checkpoint(t, rich(t))) {
 		seen[r[0]]++
 	}
 	for _, p := range parts {
@@ -94,7 +94,7 @@ func TestCheckpointHasEveryPart(t *testing.T) {
 
 // Restore rejects a checkpoint in which any record is missing, duplicated, or swapped with the next one.
 func TestMissingRecords(t *testing.T) {
-	all := records(t, checkpoint(t, rich(t)))
+	all := splitRecords(t, checkpoint(t, rich(t)))
 	for i := range all {
 		if _, err := restore(joined(slices.Delete(slices.Clone(all), i, i+1))); err == nil {
 			t.Errorf("restored without record %d: %q", i, all[i])
@@ -178,11 +178,10 @@ func TestStateWithoutRoot(t *testing.T) {
 	m := empty()
 	m.limits = op.DefaultLimits()
 	var file bytes.Buffer
-	file.WriteString(magic)
-	out, d := &writer{w: bufio.NewWriter(&file)}, m.Digest()
-	out.record(tagValues, m.appendValues(nil))
-	out.record(tagEnd, d[:])
-	out.w.Flush()
+	out, d := records.NewWriter(&file, magic), m.Digest()
+	out.Record(tagValues, m.appendValues(nil))
+	out.Record(tagEnd, d[:])
+	out.Flush()
 	if _, err := restore(file.Bytes()); err == nil || errors.Is(err, errDigest) {
 		t.Error(err)
 	}

@@ -16,8 +16,10 @@ func (m *Machine) create(c *caller, x *op.Create) op.Result {
 	if err := m.checkCreate(c, x); err != nil {
 		return failed(err, x.Path)
 	}
-	if n, ok := m.nodes.Get(x.Path); ok && x.Replace {
-		return m.replace(c, x, n)
+	if x.Replace {
+		if n, ok := m.nodes.Get(x.Path); ok {
+			return m.replace(c, x, n)
+		}
 	}
 	parent, missing, err := m.findParent(x)
 	switch {

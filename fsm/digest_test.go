@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/coord-kv/coord/fsm/internal/records"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,7 +24,7 @@ func TestHashIsFrozen(t *testing.T) {
 		{1, "0123456789abcdefg", "554b638804f16a0f4e8fe4ec0308cf94"},
 		{2, "the quick brown fox jumps over the lazy dog", "aa0f077ab448be63ad1478fb6fe1a0c2"},
 	} {
-		if got := hash(c.tag, []byte(c.record)).digest().String(); got != c.want {
+		if got := Digest(hash(c.tag, []byte(c.record)).Bytes()).String(); got != c.want {
 			t.Errorf("%d %q: %s, not %s", c.tag, c.record, got, c.want)
 		}
 	}
@@ -48,7 +49,7 @@ func TestDigestIsFrozen(t *testing.T) {
 
 // The hash depends on where the pieces end. Changing any bit changes about half of the bits of the result.
 func TestHashMixes(t *testing.T) {
-	if begin(1).absorb([]byte("ab")).absorb([]byte("c")).end() == begin(1).absorb([]byte("a")).absorb([]byte("bc")).end() {
+	if records.Begin(1).Absorb([]byte("ab")).Absorb([]byte("c")).End() == records.Begin(1).Absorb([]byte("a")).Absorb([]byte("bc")).End() {
 		t.Error("where a piece ends makes no difference")
 	}
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -62,7 +63,7 @@ func TestHashMixes(t *testing.T) {
 			record[bit/8] ^= 1 << (bit % 8)
 			h := hash(3, record)
 			record[bit/8] ^= 1 << (bit % 8)
-			d := bits.OnesCount64(base.hi^h.hi) + bits.OnesCount64(base.lo^h.lo)
+			d := bits.OnesCount64(base.Hi^h.Hi) + bits.OnesCount64(base.Lo^h.Lo)
 			if d < 32 || d > 96 {
 				t.Errorf("%d bytes: bit %d flips %d of 128", n, bit, d)
 			}
@@ -79,10 +80,10 @@ func TestHashOfSimilarRecords(t *testing.T) {
 	seen := map[uint64]bool{}
 	for i := range 100_000 {
 		h := hash(tagNode, []byte{byte(i), byte(i >> 8), byte(i >> 16), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0})
-		if seen[h.hi] || seen[h.lo] {
+		if seen[h.Hi] || seen[h.Lo] {
 			t.Fatalf("record %d collides", i)
 		}
-		seen[h.hi], seen[h.lo] = true, true
+		seen[h.Hi], seen[h.Lo] = true, true
 	}
 }
 
@@ -91,13 +92,13 @@ func TestSumSubtracts(t *testing.T) {
 	var s sum
 	var terms []sum
 	for range 1000 {
-		x := sum{rnd.Uint64(), rnd.Uint64()}
+		x := sum{Hi: rnd.Uint64(), Lo: rnd.Uint64()}
 		terms = append(terms, x)
-		s.add(x)
+		s.Add(x)
 	}
 	rnd.Shuffle(len(terms), func(i, j int) { terms[i], terms[j] = terms[j], terms[i] })
 	for _, x := range terms {
-		s.sub(x)
+		s.Sub(x)
 	}
 	if s != (sum{}) {
 		t.Errorf("what is left is %x", s)

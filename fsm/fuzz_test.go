@@ -70,7 +70,7 @@ func FuzzRestore(f *testing.F) {
 // FuzzRestoreRecords computes the digest itself to get past that check. An accepted state must be valid like any other.
 func FuzzRestoreRecords(f *testing.F) {
 	for _, m := range []*Machine{New(), rich(f)} {
-		all := records(f, checkpoint(f, m))
+		all := splitRecords(f, checkpoint(f, m))
 		f.Add(bytes.Join(all[:len(all)-1], nil))
 	}
 	batches, _ := history(9, 5)

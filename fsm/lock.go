@@ -238,7 +238,7 @@ func (m *Machine) lead(c *caller, x *op.Lead) op.Result {
 
 func (m *Machine) putTerm(dir string, t term) {
 	m.terms.Set(dir, t)
-	m.sum.add(hash(tagTerm, appendTerm(nil, dir, t)))
+	m.sum.Add(hash(tagTerm, appendTerm(nil, dir, t)))
 }
 
 func (m *Machine) dropTerm(dir string) {
@@ -246,7 +246,7 @@ func (m *Machine) dropTerm(dir string) {
 		return
 	}
 	if t, ok := m.terms.Delete(dir); ok {
-		m.sum.sub(hash(tagTerm, appendTerm(nil, dir, t)))
+		m.sum.Sub(hash(tagTerm, appendTerm(nil, dir, t)))
 	}
 }
 

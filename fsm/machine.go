@@ -45,7 +45,7 @@ type state struct {
 	acls     tree.Map[uint64, acl]
 	quotas   tree.Map[string, op.Quota]
 	terms    tree.Map[string, term]
-	sessions tree.Map[op.SessionID, *session]
+	sessions tree.Table[op.SessionID, *session]
 	keys     tree.Map[keyID, *answer]
 	access   *Access
 
@@ -129,7 +129,7 @@ func empty() *Machine {
 	m.acls = *tree.NewMap[uint64, acl](&m.epoch)
 	m.quotas = *tree.NewMap[string, op.Quota](&m.epoch)
 	m.terms = *tree.NewMap[string, term](&m.epoch)
-	m.sessions = *tree.NewMap[op.SessionID, *session](&m.epoch)
+	m.sessions = tree.NewTable[op.SessionID, *session](&m.epoch)
 	m.keys = *tree.NewMap[keyID, *answer](&m.epoch)
 	m.aclNumbers = *tree.NewMap[string, uint64](&m.epoch)
 	m.identities = *tree.NewMap[string, op.SessionID](&m.epoch)

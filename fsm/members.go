@@ -297,11 +297,11 @@ func (ms *Membership) valid() bool {
 // putMembers replaces the membership. next may be nil.
 func (m *Machine) putMembers(next *Membership) {
 	for record := range m.memberRecords() {
-		m.sum.sub(hash(tagMembers, record))
+		m.sum.Sub(hash(tagMembers, record))
 	}
 	m.members = next
 	for record := range m.memberRecords() {
-		m.sum.add(hash(tagMembers, record))
+		m.sum.Add(hash(tagMembers, record))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/coord-kv/coord/fsm/internal/records"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -47,18 +48,22 @@ func (m *Machine) sequenced(r *op.Request) op.Result {
 	case r.Seq > s.next:
 		return m.refuse(op.OutOfOrder, op.Refused)
 	}
-	s = m.acknowledge(s.id, r.Ack)
+	s = m.mutable(s)
+	m.acknowledge(s, r.Ack)
 	free := m.freeAnswerBytes(s.client)
 	if m.fair() && administers(r.Op) {
 		free = math.MaxInt64
 	}
 	if int64(s.next-s.low) >= m.limits.SeqWindow || free < minAnswerBytes {
+		m.recount(s)
 		return m.refuse(op.WindowFull, op.Refused)
 	}
 	res, encoded := m.decideAndEncode(r, min(m.limits.SessionResults-s.answerBytes, free)-answerOverhead)
-	if m.Alive(r.Session) {
-		m.putResult(m.mutableSession(r.Session), encoded)
-		m.changeAttachment(r.Session, func(a *attachment) { a.next++ })
+	if s, alive := m.sessions.Get(r.Session); alive {
+		s = m.mutable(s)
+		m.putResult(s, encoded)
+		s.next++
+		m.recount(s)
 	}
 	return res
 }
@@ -98,25 +103,24 @@ func answerBound(o op.Op) int64 {
 	return fields
 }
 
-// acknowledge deletes the session's answers below the sequence number ack, and returns the updated session.
-func (m *Machine) acknowledge(id op.SessionID, ack uint64) *session {
-	s := m.mutableSession(id)
+// acknowledge deletes the session's answers below the sequence number ack. s must be mutable, and needs a recount.
+func (m *Machine) acknowledge(s *session, ack uint64) {
 	ack = min(ack, s.next)
 	if ack <= s.low {
-		return s
+		return
 	}
-	n := ack - s.low
+	n, freed := ack-s.low, int64(0)
 	for i, encoded := range s.results[:n] {
-		m.sum.sub(resultHash(id, s.low+uint64(i), encoded))
-		m.addAnswerBytes(s, -answerBytes(encoded))
+		m.sum.Sub(resultHash(s.id, s.low+uint64(i), encoded))
+		freed += answerBytes(encoded)
 	}
-	s.results = s.results[n:]
-	return m.changeAttachment(id, func(a *attachment) { a.low = ack })
+	m.addAnswerBytes(s, -freed)
+	s.results, s.low = s.results[n:], ack
 }
 
 // putResult stores the session's next answer. s must be mutable.
 func (m *Machine) putResult(s *session, encoded string) {
-	m.sum.add(resultHash(s.id, s.low+uint64(len(s.results)), encoded))
+	m.sum.Add(resultHash(s.id, s.low+uint64(len(s.results)), encoded))
 	s.results = append(s.results, encoded)
 	m.addAnswerBytes(s, answerBytes(encoded))
 }
@@ -124,7 +128,7 @@ func (m *Machine) putResult(s *session, encoded string) {
 // dropResults deletes the answers of a session that has ended.
 func (m *Machine) dropResults(s *session) {
 	for i, encoded := range s.results {
-		m.sum.sub(resultHash(s.id, s.low+uint64(i), encoded))
+		m.sum.Sub(resultHash(s.id, s.low+uint64(i), encoded))
 	}
 	m.addUsage(s.client, 0, -s.answerBytes)
 }
@@ -138,7 +142,7 @@ func answerBytes(encoded string) int64 { return int64(len(encoded)) + answerOver
 
 func resultHash(id op.SessionID, seq uint64, encoded string) sum {
 	var head [2 * binary.MaxVarintLen64]byte
-	return begin(tagResult).absorb(appendNumber(head[:0], id, seq)).absorb(bytesOf(encoded)).end()
+	return records.Begin(tagResult).Absorb(appendNumber(head[:0], id, seq)).Absorb(bytesOf(encoded)).End()
 }
 
 func appendNumber(b []byte, id op.SessionID, seq uint64) []byte {
@@ -230,7 +234,7 @@ func (m *Machine) putKey(id keyID, a *answer) {
 	n, _ := m.keyCounts.Get(of)
 	m.keyCounts.Set(of, n+1)
 	m.addUsage(a.client, 0, keyBytes(id, a))
-	m.sum.add(hash(tagKey, appendKey(nil, id, a)))
+	m.sum.Add(hash(tagKey, appendKey(nil, id, a)))
 }
 
 func (m *Machine) deleteKey(b keyAge) {
@@ -243,7 +247,7 @@ func (m *Machine) deleteKey(b keyAge) {
 		m.keyCounts.Delete(of)
 	}
 	m.addUsage(a.client, 0, -keyBytes(b.id, a))
-	m.sum.sub(hash(tagKey, appendKey(nil, b.id, a)))
+	m.sum.Sub(hash(tagKey, appendKey(nil, b.id, a)))
 }
 
 // deleteOldKeys deletes some of the outdated keys. It runs before every request, so the result doesn't depend on the

@@ -140,7 +140,7 @@ func TestEveryFieldCounts(t *testing.T) {
 		n := *base.clone()
 		change(&n)
 		s := n.statHash("/a")
-		s.add(n.dataHash("/a"))
+		s.Add(n.dataHash("/a"))
 		return s
 	})
 	sessions := map[string]func(*session){
@@ -156,7 +156,7 @@ func TestEveryFieldCounts(t *testing.T) {
 		s := &session{profile: &profile{}}
 		change(s)
 		sum := s.profileHash()
-		sum.add(s.attachmentHash())
+		sum.Add(s.attachmentHash())
 		return sum
 	})
 }

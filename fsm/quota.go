@@ -42,7 +42,7 @@ func (m *Machine) setQuota(c *caller, x *op.SetQuota) op.Result {
 
 func (m *Machine) putQuota(path string, q op.Quota) {
 	m.quotas.Set(path, q)
-	m.sum.add(hash(tagQuota, appendQuota(nil, path, q)))
+	m.sum.Add(hash(tagQuota, appendQuota(nil, path, q)))
 }
 
 func (m *Machine) dropQuota(path string) {
@@ -50,7 +50,7 @@ func (m *Machine) dropQuota(path string) {
 		return
 	}
 	if q, ok := m.quotas.Delete(path); ok {
-		m.sum.sub(hash(tagQuota, appendQuota(nil, path, q)))
+		m.sum.Sub(hash(tagQuota, appendQuota(nil, path, q)))
 	}
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/coord-kv/coord/fsm/internal/records"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -85,7 +86,7 @@ func (n *node) dataHash(path string) sum {
 }
 
 func (n *node) hashData(path string) sum {
-	return begin(tagData).absorb(bytesOf(path)).absorb(n.bytes()).end()
+	return records.Begin(tagData).Absorb(bytesOf(path)).Absorb(n.bytes()).End()
 }
 
 // cacheHash stores the hash of long data, for a node whose data is new. n must not be in the tree yet.

@@ -101,14 +101,14 @@ func (m *Machine) putRule(r Rule) {
 	m.dropRule(r.Path)
 	m.access.rules.Set(r.Path, r.ACL)
 	m.access.countEntries(r.ACL, 1)
-	m.sum.add(hash(tagRule, r.record()))
+	m.sum.Add(hash(tagRule, r.record()))
 }
 
 func (m *Machine) dropRule(path string) bool {
 	list, ok := m.access.rules.Delete(path)
 	if ok {
 		m.access.countEntries(list, -1)
-		m.sum.sub(hash(tagRule, Rule{path, list}.record()))
+		m.sum.Sub(hash(tagRule, Rule{path, list}.record()))
 	}
 	return ok
 }

@@ -55,6 +55,7 @@ type session struct {
 	stamp uint64
 	*profile
 	attachment
+	counted     sum      // the hash of the attachment that is in the digest
 	results     []string // encoded answers to the sequence numbers from low to next-1
 	answerBytes int64    // memory used by results
 	ephemerals  tree.Names
@@ -108,6 +109,9 @@ func (s *session) profileHash() sum {
 	return hash(tagSession, appendClient(s.profile.append(nil), s.client))
 }
 
+// Key implements tree.Keyed.
+func (s *session) Key() op.SessionID { return s.id }
+
 func (s *session) attachmentHash() sum {
 	var buf [64]byte
 	return hash(tagAttachment, s.attachment.append(buf[:0], s.id))
@@ -159,11 +163,15 @@ func (s *state) Alive(id op.SessionID) bool {
 // mutableSession returns an existing session, which can be changed in place.
 func (m *Machine) mutableSession(id op.SessionID) *session {
 	s, _ := m.sessions.Get(id)
+	return m.mutable(s)
+}
+
+func (m *Machine) mutable(s *session) *session {
 	if s.stamp != m.version {
 		c := *s
 		c.stamp = m.version
 		s = &c
-		m.sessions.Set(id, s)
+		m.sessions.Put(s)
 	}
 	return s
 }
@@ -171,17 +179,23 @@ func (m *Machine) mutableSession(id op.SessionID) *session {
 // changeAttachment changes the attachment of a session and updates the digest.
 func (m *Machine) changeAttachment(id op.SessionID, change func(*attachment)) *session {
 	s := m.mutableSession(id)
-	m.sum.sub(s.attachmentHash())
 	change(&s.attachment)
-	m.sum.add(s.attachmentHash())
+	m.recount(s)
 	return s
+}
+
+// recount updates the digest after the attachment of s, which must be mutable, has changed.
+func (m *Machine) recount(s *session) {
+	m.sum.Sub(s.counted)
+	s.counted = s.attachmentHash()
+	m.sum.Add(s.counted)
 }
 
 // setDeadline changes the deadline of a session, which must be mutable.
 func (m *Machine) setDeadline(s *session, deadline uint64) {
-	m.sum.sub(s.deadlineHash())
+	m.sum.Sub(s.deadlineHash())
 	s.deadline = deadline
-	m.sum.add(s.deadlineHash())
+	m.sum.Add(s.deadlineHash())
 }
 
 func (s *session) deadlineHash() sum {
@@ -276,7 +290,7 @@ func (m *Machine) clampTimeout(timeout time.Duration) int64 {
 
 func (m *Machine) putSession(s *session) {
 	s.stamp = m.version
-	m.sessions.Set(s.id, s)
+	m.sessions.Put(s)
 	m.byID, _ = m.byID.Insert(&m.epoch, s.id)
 	if s.identity != "" {
 		m.identities.Set(s.identity, s.id)
@@ -286,8 +300,8 @@ func (m *Machine) putSession(s *session) {
 	}
 	m.addUsage(s.client, 1, 0)
 	m.textBytes += s.profile.texts()
-	m.sum.add(s.profileHash())
-	m.sum.add(s.attachmentHash())
+	m.sum.Add(s.profileHash())
+	m.recount(s)
 }
 
 // reportSession adds c to the session changes, with the values of s.
@@ -396,9 +410,9 @@ func (m *Machine) end(id op.SessionID, why EndReason) {
 	if s.lease {
 		m.leases--
 	}
-	m.sum.sub(s.profileHash())
-	m.sum.sub(s.attachmentHash())
-	m.sum.sub(s.deadlineHash())
+	m.sum.Sub(s.profileHash())
+	m.sum.Sub(s.counted)
+	m.sum.Sub(s.deadlineHash())
 	m.dropResults(s)
 	m.addUsage(s.client, -1, 0)
 	m.textBytes -= s.profile.texts()

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -50,7 +51,7 @@ func (m *Machine) insert(path string, n *node) {
 func (m *Machine) count(path string, n *node) {
 	n.cacheHash(path)
 	m.addToDigest(path, n)
-	m.sum.add(n.dataHash(path))
+	m.sum.Add(n.dataHash(path))
 	m.kinds[n.kind]++
 	m.dataBytes += int64(n.dataLen)
 	m.textBytes += int64(len(path))
@@ -59,7 +60,7 @@ func (m *Machine) count(path string, n *node) {
 func (m *Machine) erase(path string, n *node) {
 	m.nodes.Delete(path)
 	m.removeFromDigest(path, n)
-	m.sum.sub(n.dataHash(path))
+	m.sum.Sub(n.dataHash(path))
 	m.kinds[n.kind]--
 	m.dataBytes -= int64(n.dataLen)
 	m.textBytes -= int64(len(path))
@@ -106,12 +107,12 @@ func (m *Machine) unlinkChild(path string, n *node) {
 // removeFromDigest removes a node's stat from the digest and the reap index. Call it before the stat changes, and
 // addToDigest afterwards.
 func (m *Machine) removeFromDigest(path string, n *node) {
-	m.sum.sub(n.statHash(path))
+	m.sum.Sub(n.statHash(path))
 	m.unschedule(path, n)
 }
 
 func (m *Machine) addToDigest(path string, n *node) {
-	m.sum.add(n.statHash(path))
+	m.sum.Add(n.statHash(path))
 	m.schedule(path, n)
 }
 
@@ -195,14 +196,23 @@ func (s *state) walk(path string, n *node, before, after func(treeNode) bool) bo
 	if !before(treeNode{path, n}) {
 		return false
 	}
-	if d := n.dir(); d != nil {
-		for name := range d.names.After("") {
-			child := op.Join(path, name)
-			c, _ := s.nodes.Get(child)
-			if !s.walk(child, c, before, after) {
+	return (n.children() == 0 || s.walkChildren(path, n.dir().names, before, after)) && after(treeNode{path, n})
+}
+
+func (s *state) walkChildren(dir string, names tree.Names, before, after func(treeNode) bool) bool {
+	left := names.Len()
+	next := make([]string, 0, min(left, tree.PrefetchKeys))
+	for name := range names.After("") {
+		if next, left = append(next, op.Join(dir, name)), left-1; left > 0 && len(next) < tree.PrefetchKeys {
+			continue
+		}
+		s.nodes.Prefetch(next)
+		for _, path := range next {
+			if n, _ := s.nodes.Get(path); !s.walk(path, n, before, after) {
 				return false
 			}
 		}
+		next = next[:0]
 	}
-	return after(treeNode{path, n})
+	return true
 }

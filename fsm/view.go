@@ -24,8 +24,8 @@ func (s *state) Age() uint64 { return s.age }
 // Digest returns the hash of everything that results depend on. It takes constant time.
 func (s *state) Digest() Digest {
 	all := s.sum
-	all.add(hash(tagValues, s.appendValues(nil)))
-	return all.digest()
+	all.Add(hash(tagValues, s.appendValues(nil)))
+	return all.Bytes()
 }
 
 // Counts has the numbers of nodes, sessions and other parts of a state.

@@ -6,6 +6,7 @@ import "slices"
 type page[K, P any] interface {
 	find(k K) (i int, ok bool) // number of keys below k, and whether k is in the page
 	at(i int) K
+	startsBelow(k K) bool
 	each(from int, yield func(K) bool) bool // returns false if yield does
 	insert(i int, k K) P
 	remove(i int) P
@@ -77,7 +78,10 @@ func (n *node[K, P]) insert(e *Epoch, k K, last bool) (left, right *node[K, P], 
 	if n.children == nil {
 		return n.insertLeaf(e, k, last)
 	}
-	i := n.child(k)
+	i := len(n.children) - 1
+	if !last || !n.children[i].startsBelow(k) { // ascending keys need no search
+		i = n.child(k)
+	}
 	child, second, bound := n.children[i].insert(e, k, last && i == len(n.children)-1)
 	if child == nil {
 		return nil, nil, bound
@@ -208,6 +212,14 @@ func (n *node[K, P]) child(k K) int {
 		i++
 	}
 	return i
+}
+
+// startsBelow reports whether the lowest key is below k.
+func (n *node[K, P]) startsBelow(k K) bool {
+	for n.children != nil {
+		n = n.children[0]
+	}
+	return n.keys.startsBelow(k)
 }
 
 // len returns the number of keys. Like the other methods that only read, it accepts nil for an empty tree.

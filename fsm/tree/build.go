@@ -1,6 +1,9 @@
 package tree
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // NamesBuilder makes a Names from ascending names. Unlike Insert, it neither searches nor copies a leaf for each name. The zero
 // value is ready to use.
@@ -73,9 +76,17 @@ func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
 	for meanLoad*t.buckets < uint64(n) {
 		t.split()
 	}
+	var keys []K
 	for _, run := range b.runs {
-		for _, x := range run {
-			t.Put(x)
+		for some := range slices.Chunk(run, PrefetchKeys) {
+			keys = keys[:0]
+			for _, x := range some {
+				keys = append(keys, x.Key())
+			}
+			t.Prefetch(keys)
+			for _, x := range some {
+				t.Put(x)
+			}
 		}
 	}
 	b.runs = nil

@@ -107,6 +107,8 @@ func (p packed) at(i int) string {
 	return s
 }
 
+func (p packed) startsBelow(k string) bool { return p.at(0) < k }
+
 func (p packed) each(from int, yield func(string) bool) bool {
 	for p = p.tail(from); p != ""; {
 		var s string

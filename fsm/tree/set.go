@@ -75,6 +75,7 @@ const leafKeys = 32
 func (p sorted[K]) fill() int                   { return len(p.keys) * 100 / leafKeys }
 func (p sorted[K]) find(k K) (i int, ok bool)   { return slices.BinarySearchFunc(p.keys, k, p.cmp) }
 func (p sorted[K]) at(i int) K                  { return p.keys[i] }
+func (p sorted[K]) startsBelow(k K) bool        { return p.cmp(p.keys[0], k) < 0 }
 func (p sorted[K]) join(r sorted[K]) sorted[K]  { return p.with(p.keys, r.keys) }
 func (p sorted[K]) insert(i int, k K) sorted[K] { return p.with(p.keys[:i], []K{k}, p.keys[i:]) }
 func (p sorted[K]) remove(i int) sorted[K]      { return p.with(p.keys[:i], p.keys[i+1:]) }
