@@ -89,6 +89,7 @@ func (w *wal) resume(r *replay) error {
 	}
 	w.f, w.size = f, int64(len(r.buf))
 	w.off, w.synced, w.crc = r.tail.end, r.durable, r.tail.crc
+	defer func() { w.f = vfs.Appending(f, w.off) }() // when the rest of the file is zero
 	if r.tail.used <= r.durable {
 		return nil
 	}
@@ -324,7 +325,7 @@ func (w *wal) create(h *segmentHeader, size int64) error {
 	if err != nil {
 		return err
 	}
-	w.f, w.size, w.off, w.synced, w.crc = f, size, int64(len(b)), int64(len(b)), crc
+	w.f, w.size, w.off, w.synced, w.crc = vfs.Appending(f, int64(len(b))), size, int64(len(b)), int64(len(b)), crc
 	w.files = append(w.files, walFile{seq: h.seq, size: size})
 	w.stats.Written += uint64(len(b))
 	return nil

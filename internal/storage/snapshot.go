@@ -16,7 +16,7 @@ var ErrNoCheckpoint = errors.New("there is no checkpoint yet")
 
 // syncStride is the number of bytes of a checkpoint between two syncs. A sync of the log may have to wait for all
 // unwritten data of the file system, so there must never be a whole checkpoint.
-const syncStride = 8 << 20
+const syncStride = 1 << 20
 
 // pacedFile writes a file at a limited rate. It stores an error of the disk separately from others.
 type pacedFile struct {
