@@ -41,7 +41,7 @@ const (
 	periodPerByte = 50 * time.Nanosecond
 
 	// restAfter is the time with a low rate after which unused memory goes back to the system. Go would take minutes.
-	restAfter = 8 * time.Second
+	restAfter = 4 * time.Second
 
 	// smallest is the minimum heap size in Go's calculation.
 	smallest = 4 << 20
@@ -65,26 +65,29 @@ func run(ctx context.Context, collected <-chan struct{}) {
 	set, rate, before, at := 100, 0.0, allocated(), time.Now()
 	rest := time.NewTimer(restAfter)
 	defer rest.Stop()
-	released := uint64(0) // allocated bytes when memory was last returned
+	released, releasedAt := uint64(0), time.Time{} // allocated bytes and the time when memory was last returned
 	defer func() { debug.SetGCPercent(100) }()
 	for {
+		mayLower := true
 		select {
 		case <-ctx.Done():
 			return
 		case <-look.C:
+			mayLower = false // after a short pause, the load would meet a collection that has no time left
 		case <-collected:
 		case <-rest.C:
-			if allocated()-released > roomMin+kept()/2 { // otherwise short bursts would cause many collections
+			if wait := time.Until(releasedAt.Add(time.Duration(kept()) * periodPerByte)); wait > 0 {
+				rest.Reset(wait) // otherwise short bursts would cause many collections
+			} else if allocated()-released > roomMin+kept()/16 {
 				debug.FreeOSMemory()
-				released = allocated()
+				released, releasedAt = allocated(), time.Now()
 			}
-			continue
 		}
 		total, now := allocated(), time.Now()
 		rate = max(float64(total-before)/max(now.Sub(at), time.Millisecond).Seconds(), rate*decay)
 		before, at = total, now
 		p, least := percent(kept(), rate)
-		if differ(p, set) {
+		if differ(p, set) && (p > set || mayLower) {
 			set = p
 			debug.SetGCPercent(p)
 		}

@@ -68,7 +68,12 @@ func TestRun(t *testing.T) {
 		if busy <= 100 {
 			t.Errorf("%d %% for a small heap that allocates much", busy)
 		}
-		time.Sleep(5 * minPeriod)
+		time.Sleep(restAfter)
+		synctest.Wait()
+		if paused := setting(); paused < busy {
+			t.Errorf("%d %% after a short pause, %d before", paused, busy)
+		}
+		time.Sleep(restAfter)
 		synctest.Wait()
 		if idle := setting(); idle >= busy {
 			t.Errorf("%d %% when it allocates nothing, %d before", idle, busy)
