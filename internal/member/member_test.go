@@ -10,11 +10,15 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+	"weak"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/peer"
@@ -432,4 +436,17 @@ func TestWaitsForItsCluster(t *testing.T) {
 	if _, err := x.Watch(watch.Filter{Path: "/"}, 0); err == nil {
 		t.Error("it can be watched")
 	}
+}
+
+// A restarted member doesn't keep the log that it has read in memory.
+func TestRecoveredLogIsFreed(t *testing.T) {
+	c := newCluster(t, 1).start()
+	x := c.nodes[0]
+	x.create("/a")
+	x.halt()
+	var first weak.Pointer[raftpb.Entry]
+	x.cfg.Intercept = func(o *replica.Options) { first = weak.Make(o.Start.Entries[0]) }
+	c.start()
+	x.create("/b")
+	c.until("the first entry is freed", func() bool { runtime.GC(); return first.Value() == nil })
 }

@@ -18,6 +18,9 @@ func (m *Member) Send(msg replica.Message) bool {
 	return m.network.Send(msg.To, class, msg.Kind, msg.Payload)
 }
 
+// Queued reports whether entries wait to be sent.
+func (m *Member) Queued() bool { return m.network.Queued(peer.Bulk) }
+
 // SendSnapshot sends the current checkpoint to a member that is too far behind, provided that it has the index that
 // Raft expects.
 func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {

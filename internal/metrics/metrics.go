@@ -50,6 +50,7 @@ type Metrics struct {
 
 	// The series that every request needs.
 	requestSeries  *series[requestKey, timed]
+	eventSeries    *series[op.EventType, prometheus.Counter]
 	inFlightSeries *series[Transport, prometheus.Gauge]
 	readSeries     *series[readKey, timed]
 	proposalSeries *series[op.Outcome, timed]
@@ -324,7 +325,7 @@ func (m *Metrics) WatchResumed(err error, current bool) {
 }
 
 // EventSent counts an event that was written to a client.
-func (m *Metrics) EventSent(t op.EventType) { m.watchEvents.WithLabelValues(t.String()).Inc() }
+func (m *Metrics) EventSent(t op.EventType) { m.eventSeries.of(t).Inc() }
 
 // SlowConsumer counts a watch that was ended because its client didn't read.
 func (m *Metrics) SlowConsumer() { m.slowConsumers.Inc() }

@@ -71,6 +71,7 @@ func (m *Metrics) makeSeries() {
 		}
 	})
 	m.inFlightSeries = newSeries(func(t Transport) prometheus.Gauge { return m.inFlight.WithLabelValues(string(t)) })
+	m.eventSeries = newSeries(func(t op.EventType) prometheus.Counter { return m.watchEvents.WithLabelValues(t.String()) })
 	m.readSeries = newSeries(func(k readKey) timed {
 		servedBy := "local"
 		if k.byLeader {

@@ -33,19 +33,24 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var errChecksum = errors.New("peer: the checksum of a frame doesn't match")
 
-// writeFrame writes a frame to the buffer. The payload consists of the parts, which aren't retained.
-func writeFrame(w *bufio.Writer, kind uint8, parts ...[]byte) error {
+// appendHeader appends the header of a frame whose payload consists of the parts.
+func appendHeader(b []byte, kind uint8, parts ...[]byte) []byte {
 	length := 0
 	for _, p := range parts {
 		length += len(p)
 	}
-	head := binary.BigEndian.AppendUint32(w.AvailableBuffer(), uint32(length))
+	head := binary.BigEndian.AppendUint32(b, uint32(length))
 	head = append(head, kind)
-	sum := crc32.Update(0, castagnoli, head)
+	sum := crc32.Update(0, castagnoli, head[len(b):])
 	for _, p := range parts {
 		sum = crc32.Update(sum, castagnoli, p)
 	}
-	if _, err := w.Write(binary.BigEndian.AppendUint32(head, sum)); err != nil {
+	return binary.BigEndian.AppendUint32(head, sum)
+}
+
+// writeFrame writes a frame to the buffer. The payload consists of the parts, which aren't retained.
+func writeFrame(w *bufio.Writer, kind uint8, parts ...[]byte) error {
+	if _, err := w.Write(appendHeader(w.AvailableBuffer(), kind, parts...)); err != nil {
 		return err
 	}
 	for _, p := range parts {

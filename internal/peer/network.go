@@ -164,11 +164,23 @@ func (n *Network) Send(to uint64, class Class, kind uint8, payload []byte) bool 
 	if p == nil {
 		return false
 	}
-	if !p.out[class].queue.push(Frame{Kind: kind, Payload: payload}) {
+	if !p.out[class].send(Frame{Kind: kind, Payload: payload}) {
 		p.drops.Add(1)
 		return false
 	}
 	return true
+}
+
+// Queued reports whether frames of a class wait for the goroutine of their stream.
+func (n *Network) Queued(class Class) bool {
+	if c := n.cluster.Load(); c != nil {
+		for _, p := range c.peers {
+			if !p.out[class].queue.empty() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (n *Network) peer(id uint64) *peer {

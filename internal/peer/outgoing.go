@@ -8,9 +8,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/coord-kv/coord/internal/socket"
 )
 
 // outgoing keeps one stream to a peer, and reconnects when it breaks.
@@ -19,6 +22,9 @@ type outgoing struct {
 	class Class
 	queue *queue
 	wake  chan struct{} // has a token if the peer has just connected to this member, so that it is contacted at once
+
+	writing sync.Mutex  // held while send writes
+	idle    *idleStream // nil while send can't write
 
 	// Only run uses these fields.
 	missingLog rate.Sometimes
@@ -135,17 +141,56 @@ func (o *outgoing) write(conn *wire, ended <-chan struct{}) error {
 	defer ping.Stop()
 	var batch []Frame
 	err := o.ping(w)
+	var idle *idleStream
+	if raw := socket.Of(conn.Conn); raw != nil {
+		idle = &idleStream{socket.NewWriter(raw), w, conn}
+	}
+	defer o.setIdle(nil)
 	for err == nil {
+		o.setIdle(idle)
 		select {
 		case <-ended:
 			return nil
 		case <-o.queue.ready:
+			o.setIdle(nil)
 			batch, err = o.drain(w, batch)
 		case <-ping.C:
+			o.setIdle(nil)
 			err = o.ping(w)
 		}
 	}
 	return err
+}
+
+// idleStream is a stream whose goroutine waits for frames.
+type idleStream struct {
+	socket *socket.Writer
+	buffer *bufio.Writer
+	wire   *wire
+}
+
+func (o *outgoing) setIdle(s *idleStream) {
+	o.writing.Lock()
+	defer o.writing.Unlock()
+	o.idle = s
+}
+
+// send returns whether the frame was accepted. It never blocks. If the stream is idle, it writes a short frame itself, which takes
+// less time than waking the stream's goroutine.
+func (o *outgoing) send(f Frame) bool {
+	o.writing.Lock()
+	defer o.writing.Unlock()
+	s := o.idle
+	if s == nil || s.buffer.Buffered() > 0 || frameHeader+len(f.Payload) > s.buffer.Available() || !o.queue.empty() {
+		return o.queue.push(f)
+	}
+	all := append(appendHeader(s.buffer.AvailableBuffer(), f.Kind, f.Payload), f.Payload...)
+	rest := s.socket.Try(all)
+	if s.wire.sent.Add(uint64(len(all) - len(rest))); len(rest) > 0 {
+		s.buffer.Write(rest) // it fits
+		signal(o.queue.ready)
+	}
+	return true
 }
 
 // drain writes all queued frames and then flushes, so that many small frames need only one system call.

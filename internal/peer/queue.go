@@ -38,6 +38,12 @@ func (q *queue) push(f Frame) bool {
 	return true
 }
 
+func (q *queue) empty() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.count == 0
+}
+
 // take appends the next frames to batch, enough for about one write. They count for the limit until release is called.
 func (q *queue) take(batch []Frame) []Frame {
 	q.mu.Lock()

@@ -788,3 +788,24 @@ func ExampleClass() {
 	fmt.Println(Urgent, Bulk)
 	// Output: urgent bulk
 }
+
+// Send writes to an idle socket itself. When the socket is full, the rest of that frame and all later ones must follow in order.
+func TestFramesStayInOrderWhenTheSocketFills(t *testing.T) {
+	tcp, gate, cfg := newLoopback(), make(chan struct{}), config(2, 1, 1)
+	cfg.Handler.(*recorder).onReceive = func(uint64, Frame) { <-gate }
+	a, b := start(t, tcp, 1, 1, 2), startWith(t, tcp, cfg)
+	awaitUp(t, a, b)
+	payload := func(i int) []byte { return bytes.Repeat(numbered(i), 1+i*37%1000) }
+	sent := 0
+	for ; a.Send(2, Bulk, 1, payload(sent)); sent++ { // until the queue is full too
+	}
+	if !a.Queued(Bulk) {
+		t.Error("no frames are queued")
+	}
+	close(gate)
+	for i, f := range b.awaitFrames(t, sent) {
+		if !bytes.Equal(f.Payload, payload(i)) {
+			t.Fatalf("frame %d of %d begins with % x", i, sent, f.Payload[:8])
+		}
+	}
+}

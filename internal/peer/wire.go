@@ -8,12 +8,15 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/coord-kv/coord/internal/socket"
 )
 
 // wire is a connection with a time limit for each read and write. It also counts bytes. One goroutine may read while
 // another one writes.
 type wire struct {
 	net.Conn
+	in       io.Reader     // of Conn; set by the first Read
 	silence  time.Duration // maximum time without any data
 	stall    time.Duration // maximum time to send writeSize bytes; 0 for no limit
 	received *atomic.Uint64
@@ -24,7 +27,10 @@ func (w *wire) Read(p []byte) (int, error) {
 	if err := w.SetReadDeadline(time.Now().Add(w.silence)); err != nil {
 		return 0, err
 	}
-	n, err := w.Conn.Read(p)
+	if w.in == nil {
+		w.in = socket.NewReader(w.Conn)
+	}
+	n, err := w.in.Read(p)
 	w.received.Add(uint64(n))
 	return n, err
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,7 @@ import (
 type driver struct {
 	token   chan struct{} // contains a token, which the driving goroutine takes out
 	running bool          // the loop is running
+	quiet   atomic.Uint32 // iterations since the last one with several inputs
 	err     error         // why the member can't continue
 }
 
@@ -42,10 +44,28 @@ func (d *driver) tryLock() bool {
 	}
 }
 
+// gather lets goroutines that are about to make a request join the next iteration. Yielding wakes another thread, which would
+// cost a single client a tenth of its rate. So after some iterations with few inputs, it only yields from time to time, to find
+// out whether there are others.
+func (d *driver) gather() {
+	if n := d.quiet.Load(); n < 2 || n%16 == 0 {
+		runtime.Gosched()
+	}
+}
+
+// count records the number of inputs of an iteration. A single client can cause two: the answers of two followers.
+func (d *driver) count(inputs int) {
+	if inputs > 2 {
+		d.quiet.Store(0)
+	} else {
+		d.quiet.Add(1)
+	}
+}
+
 // Drive processes the inbox, unless another goroutine is driving the core. In that case it returns immediately, and the
 // other goroutine or the loop processes the inbox. The caller must not hold a lock that a callback of a request takes.
 func (r *Replica) Drive() {
-	runtime.Gosched() // goroutines that are about to make a request can join this iteration
+	r.driver.gather()
 	if !r.inbox.hasInputs() || !r.driver.tryLock() {
 		return
 	}
@@ -92,7 +112,7 @@ func (r *Replica) setRunning(running bool) {
 
 // step runs one iteration, and wakes the loop if there are new inputs after it.
 func (r *Replica) step(tick bool) error {
-	runtime.Gosched() // see Drive
+	r.driver.gather()
 	r.driver.lock()
 	if r.driver.err == nil {
 		r.driver.err = r.iterateOrCrash(tick)

@@ -54,6 +54,12 @@ type Network interface {
 	SendSnapshot(ctx context.Context, m Message) error
 }
 
+// queueing is a Network in which other goroutines send some of the messages.
+type queueing interface {
+	// Queued reports whether entries wait for such a goroutine.
+	Queued() bool
+}
+
 // Observer receives measurements for metrics. Its methods must not block.
 type Observer interface {
 	SyncDone(d time.Duration)
@@ -109,7 +115,7 @@ func NewReplica(opt Options) (*Replica, error) {
 		opt.Config.OnApply, opt.Config.OnLockEvent, opt.Config.OnKeepAlive = o.Applied, o.Turn, o.Heartbeat
 	}
 	opt.Config.Log = func(l core.LogLevel, what string, kv ...any) {
-		opt.Logger.Log(context.Background(), slog.Level(l), what, kv...)
+		r.opt.Logger.Log(context.Background(), slog.Level(l), what, kv...) // not opt, which has the recovered log
 	}
 	c, err := core.New(opt.Config, opt.Start)
 	if err != nil {
@@ -136,6 +142,7 @@ func (r *Replica) Run(ctx context.Context) error {
 // iterate processes all inputs in the inbox, and then all work that results from them.
 func (r *Replica) iterate(tick bool) error {
 	inputs := r.inbox.take()
+	r.driver.count(len(inputs))
 	r.core.SetClock(r.opt.Now()) // after take, so that no input seems to have arrived earlier than it did
 	r.core.LogRoom(r.opt.Disk.LogRoom())
 	for _, in := range inputs {
@@ -235,7 +242,7 @@ func (r *Replica) work(w core.Work) error {
 	for _, m := range w.Early {
 		r.send(m)
 	}
-	if len(w.Early) > 0 {
+	if n, ok := r.opt.Network.(queueing); ok && len(w.Early) > 0 && n.Queued() {
 		runtime.Gosched() // let other goroutines send the messages before this one blocks on the disk
 	}
 	if w.HardState != nil || len(w.Entries) > 0 {

@@ -92,6 +92,8 @@ type wsWriter struct {
 
 	at time.Duration // when the latest answers were appended; 0 if the clock wasn't read yet
 
+	knowsLeader, leads bool // whether this member leads; asked once for each message
+
 	// Reused for each answer.
 	reply frame.Reply
 	now   wsRequest // a read that is answered at once

@@ -90,7 +90,10 @@ func (c *wsConn) appendRead(r *wsRequest, o op.Op) error {
 		c.appendReply(r, op.ReadInfo{}, &op.Result{Err: err})
 		return err
 	}
-	c.s.metrics.ReadDone(r.info, c.s.leader() == c.s.name)
+	if !c.write.knowsLeader {
+		c.write.knowsLeader, c.write.leads = true, c.s.leader() == c.s.name
+	}
+	c.s.metrics.ReadDone(r.info, c.write.leads)
 	c.show(r.info.Zxid)
 	if err := c.appendFound(r, o); err != nil {
 		return err

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/coord-kv/coord/internal/socket"
 )
 
 // wsSocket is the network connection of a wsConn. It tells the reader when it is going to wait for input. It uses a
@@ -17,11 +19,12 @@ type wsSocket struct {
 	net.Conn
 	reader *wsConn         // set before the first read
 	raw    syscall.RawConn // nil if the data must be decoded first, as with TLS
-	poller *poller         // nil if the reader must stay while the connection is idle
-	buf    *[]byte         // shared; if raw is nil, the connection's own
-	left   []byte          // the unread part of buf
-	in     *bufio.Reader   // through which the WebSocket library reads
-	err    error           // set by receive at the end of the input
+	out    *socket.Writer
+	poller *poller       // nil if the reader must stay while the connection is idle
+	buf    *[]byte       // shared; if raw is nil, the connection's own
+	left   []byte        // the unread part of buf
+	in     *bufio.Reader // through which the WebSocket library reads
+	err    error         // set by receive at the end of the input
 
 	onReady func(fd uintptr) bool // the method receive, stored to avoid an allocation
 
@@ -60,10 +63,8 @@ func (t socketTaker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 }
 
 func newWSSocket(conn net.Conn) *wsSocket {
-	s := &wsSocket{Conn: conn}
-	if x, ok := conn.(syscall.Conn); ok && canReadRaw {
-		s.raw, _ = x.SyscallConn() // if it fails, raw is nil
-	}
+	s := &wsSocket{Conn: conn, raw: socket.Of(conn)}
+	s.out = socket.NewWriter(s.raw)
 	if s.onReady = s.receive; s.raw == nil {
 		s.buf = new(make([]byte, wsOwnBytes))
 	}
@@ -85,6 +86,16 @@ func (s *wsSocket) SetWriteDeadline(t time.Time) error {
 		s.writeBy = t.Add(wsSlack)
 	}
 	return s.Conn.SetWriteDeadline(s.writeBy)
+}
+
+// Write implements net.Conn.
+func (s *wsSocket) Write(p []byte) (int, error) {
+	rest := s.out.Try(p)
+	if len(rest) == 0 {
+		return len(p), nil
+	}
+	n, err := s.Conn.Write(rest)
+	return len(p) - len(rest) + n, err
 }
 
 // Read reads input. If p is large, it needs no buffer in between.
@@ -135,7 +146,7 @@ func (s *wsSocket) fill() error {
 // when the socket is ready, so no buffer is used while the reader waits.
 func (s *wsSocket) receive(fd uintptr) bool {
 	buf := readBuffers.Get().(*[]byte)
-	n, err := readRaw(fd, *buf)
+	n, err := socket.Read(fd, *buf)
 	if n > 0 {
 		s.buf, s.left = buf, (*buf)[:n]
 		return true

@@ -208,7 +208,7 @@ func (c *wsConn) flush() error {
 		return nil
 	}
 	defer c.freeRoom()
-	c.write.frames, c.write.at = 0, 0
+	c.write.frames, c.write.at, c.write.knowsLeader = 0, 0, false
 	c.write.buf = p[:0]
 	if cap(p) > 2*wsFlush {
 		c.write.buf = nil

@@ -141,6 +141,7 @@ type Core struct {
 	missesEntries bool  // the log had no space for the last entries of the leader
 	early         []Message
 	out           []Message
+	lastAck       ack  // of this tick, unless it may be lost
 	ticked        bool // a tick has passed since the last iteration
 }
 
@@ -396,7 +397,7 @@ func (c *Core) settle() {
 // Tick says that a tick has passed. Call it at most once in an iteration, after all inputs that arrived before, and
 // don't make up for missed ticks. Otherwise a stalled disk would expire all sessions at once.
 func (c *Core) Tick() {
-	c.ticked = true
+	c.ticked, c.lastAck = true, ack{}
 	c.raft.Tick()
 	c.keepalives.tick()
 	c.requests.tick()

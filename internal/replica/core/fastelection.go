@@ -33,6 +33,7 @@ type fastElection struct {
 
 // PeerDown says that the last stream to or from a member has broken.
 func (c *Core) PeerDown(id uint64) {
+	c.lastAck = ack{}
 	c.raft.ReportUnreachable(id)
 	c.digests.memberDown(id)
 	if id != c.lead || c.isLeader() {

@@ -122,6 +122,7 @@ func (f *forwarder) timeLeft(k *Call, now uint64) uint64 {
 // NotSent says that the network didn't accept a message of the last Ready. This matters only for forwarded requests,
 // which wait for the next tick. All other messages are repeated anyway.
 func (c *Core) NotSent(m Message) {
+	c.lastAck = ack{}
 	f := &c.requests.forward
 	if n := len(f.chain); (m.Kind == FrameForward || m.Kind == FrameTimed) && n > 0 {
 		t := f.chain[n-1]
@@ -146,6 +147,7 @@ func (f *forwarder) tick() {
 // StreamBroken says that a bulk stream to or from a member has broken. Frames that the network had accepted may be
 // lost.
 func (c *Core) StreamBroken(id uint64) {
+	c.lastAck = ack{}
 	if f := &c.requests.forward; id == c.lead && len(f.chain) > 0 {
 		f.broken = true
 	}

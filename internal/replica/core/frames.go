@@ -54,6 +54,8 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 		return // Raft forwards ReadIndex requests that reach the wrong member; the original member will ask again itself
 	case (t == raftpb.MsgPreVote || t == raftpb.MsgVote) && !c.mayLead():
 		return // Raft can't be told not to become a candidate, but it can't win if its messages aren't sent
+	case t == raftpb.MsgAppResp && c.repeatsAck(m):
+		return
 	}
 	payload, err := proto.Marshal(m)
 	if err != nil {
@@ -69,6 +71,20 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 	default:
 		c.send(m.GetTo(), m.GetType() != raftpb.MsgAppResp, FrameRaft, payload)
 	}
+}
+
+// ack is a follower's confirmation that its log matches the leader's up to an index.
+type ack struct{ to, term, index uint64 }
+
+// repeatsAck reports whether the same confirmation was already sent in this tick. Raft repeats it whenever the leader only
+// announces a new commit index, which is every fourth message of a single write. If the first one was lost, the leader asks again
+// after its next heartbeat.
+func (c *Core) repeatsAck(m *raftpb.Message) bool {
+	previous := c.lastAck
+	if c.lastAck = (ack{m.GetTo(), m.GetTerm(), m.GetIndex()}); m.GetReject() {
+		c.lastAck = ack{}
+	}
+	return c.lastAck == previous && !m.GetReject()
 }
 
 // Step takes a frame from another member. The stream has proved which member that is. If the frame is invalid, Step
