@@ -85,6 +85,9 @@ func (s *service) fan(conns, watches int, d time.Duration) result {
 		wg.Go(func() {
 			for {
 				kind, _, rest, err := c.peek()
+				if err == nil && watches > 1 { // only etcd takes part too, and its client decodes events
+					_, err = c.next()
+				}
 				if err != nil {
 					a.err <- err
 					return

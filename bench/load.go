@@ -235,14 +235,11 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 		if len(sent) == 0 {
 			return r
 		}
-		var now time.Time
 		for first := true; len(sent) > 0 && (first || c.waiting()); first = false {
 			if err := c.receive(); err != nil {
 				return fail(err)
 			}
-			if first {
-				now = time.Now()
-			}
+			now := time.Now()
 			if r.ops++; len(r.waits) < 100_000 {
 				r.waits = append(r.waits, now.Sub(sent[0]))
 			}

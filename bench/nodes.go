@@ -67,7 +67,7 @@ func (b *bench) largeTree(name string, common *float64) error {
 	if x, ok := s.system.(*service); ok {
 		add("loss of that rate against 1,000 nodes", "%", goal{15, ""}, 100-100*peak/small)
 		var quiet, during result
-		for tries := 0; tries < 12 && float64(min(quiet.ops, during.ops)) < 2*peak; tries++ { // until each has 4 seconds
+		for tries := 0; tries < 12 && float64(min(quiet.ops, during.ops)) < 10*peak; tries++ { // until each has 20 seconds, and so several collections
 			q, d := openLoop(x, w, peak/2, 10*time.Second, x.writesCheckpoint)
 			quiet.add(q)
 			during.add(d)

@@ -41,7 +41,7 @@ func (s *socket) write(kind byte, p []byte) error {
 	return err
 }
 
-// read returns the next message, which is valid until the next call. coord sends no fragments, and takes any message for a pong.
+// read returns the next message, which is valid until the next call. coord sends no fragments.
 func (s *socket) read() ([]byte, error) {
 	for {
 		head, err := s.take(2)
@@ -64,6 +64,9 @@ func (s *socket) read() ([]byte, error) {
 			return p, err
 		case kind != websocket.PingMessage:
 			return nil, fmt.Errorf("a WebSocket frame of kind %d: %q", kind, p)
+		}
+		if err := s.write(websocket.PongMessage, p); err != nil {
+			return nil, err
 		}
 	}
 }
