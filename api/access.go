@@ -49,7 +49,7 @@ func (s *Server) ServeAdmin(ctx context.Context, ln net.Listener) error {
 	srv.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
 		return context.WithValue(ctx, callerKey{}, frontend.Operator())
 	}
-	return s.serve(ctx, srv, func() error { return srv.Serve(ln) })
+	return s.serve(ctx, srv, nil, func() error { return srv.Serve(ln) })
 }
 
 // authenticate checks the Authorization header.

@@ -11,12 +11,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/access"
 	"github.com/coord-kv/coord/internal/audit"
+	"github.com/coord-kv/coord/internal/fastpath"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/metrics"
 	"github.com/coord-kv/coord/internal/router"
@@ -120,25 +122,34 @@ func (s *Server) Handler() http.Handler { return http.HandlerFunc(s.serveHTTP) }
 // streams end, and requests in progress have DrainTimeout to finish. Several calls with different listeners may run at once.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	srv := s.httpServer()
-	return s.serve(ctx, srv, func() error { return srv.Serve(s.listen(ln, false)) })
+	fast := fastpath.Listen(s.listen(ln, false), srv, isFrequent)
+	return s.serve(ctx, srv, fast, func() error { return srv.Serve(fast) })
+}
+
+// isFrequent selects the resources for the fast path. None of their routes may stream.
+func isFrequent(target string) bool {
+	return strings.HasPrefix(target, "/v1/nodes") || strings.HasPrefix(target, "/v1/txn") ||
+		strings.HasPrefix(target, "/v1/leases") || strings.HasPrefix(target, "/v1/sessions")
 }
 
 // ServeTLS is Serve for HTTPS and HTTP/2. Clients with a certificate that config verifies have its subject as an identity.
 func (s *Server) ServeTLS(ctx context.Context, ln net.Listener, config *tls.Config) error {
 	srv := s.httpServer()
 	srv.TLSConfig = config
-	return s.serve(ctx, srv, func() error { return srv.ServeTLS(s.listen(ln, true), "", "") })
+	return s.serve(ctx, srv, nil, func() error { return srv.ServeTLS(s.listen(ln, true), "", "") })
 }
 
-func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error) error {
+func (s *Server) serve(ctx context.Context, srv *http.Server, fast *fastpath.Listener, accept func() error) error {
 	recording, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go s.vitals.Run(recording)
 	done := make(chan error, 1)
-	stop := context.AfterFunc(ctx, func() { done <- s.shutdown(srv) })
+	stop := context.AfterFunc(ctx, func() { done <- s.shutdown(srv, fast) })
 	err := accept()
 	if stop() {
 		srv.Close()
+		cancel()
+		fast.Wait(recording) // closes its connections
 		return fmt.Errorf("couldn't serve HTTP: %w", err)
 	}
 	return <-done
@@ -159,14 +170,14 @@ func (s *Server) httpServer() *http.Server {
 	}
 }
 
-func (s *Server) shutdown(srv *http.Server) error {
+func (s *Server) shutdown(srv *http.Server, fast *fastpath.Listener) error {
 	s.StartDraining()
 	ctx, cancel := context.WithTimeout(context.Background(), s.limits.DrainTimeout)
 	defer cancel()
 	defer s.audit.Flush()
 	s.ws.Stop()
 	defer s.ws.Wait(ctx)
-	if err := srv.Shutdown(ctx); err != nil {
+	if err := cmp.Or(srv.Shutdown(ctx), fast.Wait(ctx)); err != nil {
 		srv.Close()
 		return fmt.Errorf("couldn't finish all requests in time: %w", err)
 	}

@@ -18,5 +18,18 @@ func init() {
 		{"speed-pre-vote-lost", "an early pre-vote is lost, and the election waits for a tick", []edit{
 			{"internal/replica/core/fastelection.go", `c.stepChecked(m.GetFrom(), m)`, ``},
 		}, "internal/replica/core"},
+		{"speed-ack-never-repeated", "a follower doesn't repeat a confirmation that was lost", []edit{
+			{"internal/replica/core/core.go", `c.ticked, c.lastAck = true, ack{}`, `c.ticked = true`},
+		}, "internal/replica/core"},
+		{"speed-frame-cut", "the rest of a frame is lost when the socket is full", []edit{
+			{"internal/peer/outgoing.go", `s.buffer.Write(rest)`, ``},
+		}, "internal/peer"},
+		{"speed-two-lengths", "the fast path takes a request with two lengths", []edit{
+			{"internal/fastpath/request.go", ` && len(r.Header) == n+1`, ``},
+		}, "internal/fastpath"},
+		{"speed-headers-stay", "a request has the credentials of the one before it", []edit{
+			{"internal/fastpath/request.go", `clear(r.Header)`, ``},
+			{"internal/fastpath/request.go", `len(r.Header) == n+1`, `len(r.Header) > n`},
+		}, "internal/fastpath"},
 	}...)
 }

@@ -1,0 +1,274 @@
+package fastpath
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+const (
+	start = " HTTP/1.1\r\nHost: h\r\n"
+	get   = "GET /a" + start + "\r\n"
+	last  = "GET /a" + start + "Connection: close\r\n\r\n"
+)
+
+// conversations has input, and how many of its requests take the fast path.
+var conversations = map[string]int{
+	get + get: 2,
+	"GET /a%2Fb%20c?x=1&y" + start + "authorization:  Bearer x \r\nEmpty:\r\nConnection: Keep-Alive\r\n\r\n" + get: 2,
+	"PUT /a" + start + "Content-Length: " + strconv.Itoa(len(get)) + "\r\n\r\n" + get + get:                        2,
+	"POST /a" + start + "Content-Length: 1\r\n\r\nx\r\n" + get:                                                     2,
+	"DELETE /a" + start + "Content-Length: 0\r\n\r\n":                                                              1,
+	"GET /a?status=304" + start + "\r\n" + get:                                                                     2,
+	"GET /a?repeat=9000" + start + "\r\n" + get:                                                                    2,
+	"GET /a?Note=a%0D%0AEvil:b" + start + "\r\nGET /a?Other=c" + start + "\r\n":                                    2,
+	"GET /a?Connection=close" + start + "\r\n" + get:                                                               1,
+	"GET /a?panic" + start + "\r\n" + get:                                                                          1,
+	get + "GET /unwanted" + start + "\r\n" + get:                                                                   1,
+
+	"HEAD /a" + start + "Connection: close\r\n\r\n":                                                 0,
+	"GET /a HTTP/1.0\r\nHost: h\r\n\r\n":                                                            0,
+	"GET /a HTTP/1.1\r\n\r\n":                                                                       0,
+	"GET /a HTTP/1.1\r\nHost: a b\r\n\r\n":                                                          0,
+	"GET /a HTTP/1.1\nHost: h\n\n":                                                                  0,
+	"GET http://other/a" + start + "\r\n":                                                           0,
+	"GET /%zz" + start + "\r\n":                                                                     0,
+	"GET /a" + start + "Host: other\r\n\r\n":                                                        0,
+	"GET /a" + start + "A: b\r\n c\r\n\r\n":                                                         0,
+	"GET /a" + start + "A: b\nC: d\r\n\r\n":                                                         0,
+	"GET /a" + start + "A: é\r\n\r\n":                                                               0,
+	"GET /a" + start + "Pragma: no-cache\r\n\r\n":                                                   0,
+	"PUT /a" + start + "Content-Length : 1\r\n\r\nx":                                                0,
+	"PUT /a" + start + "Content-Length: +1\r\n\r\nx":                                                0,
+	"PUT /a" + start + "Content-Length: 1\r\ncontent-length: 2\r\n\r\nxy":                           0,
+	"PUT /a" + start + "Content-Length: 1\r\nExpect: 100-continue\r\n\r\nx":                         0,
+	"PUT /a" + start + "Content-Length: 5000\r\n\r\n" + strings.Repeat("x", 5000):                   0,
+	"PUT /a" + start + "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n": 0,
+}
+
+func wanted(target string) bool { return target != "/unwanted" }
+
+func describe(r *http.Request) string {
+	body, err := io.ReadAll(r.Body)
+	return fmt.Sprintf("%s %s %#v %s %s %q %d %v %t %q %v", r.Method, r.RequestURI, *r.URL, r.Proto, r.Host, r.Header,
+		r.ContentLength, r.TransferEncoding, r.Close, body, err)
+}
+
+// mirror answers with a description of the request. Parameters change the answer, or become its headers.
+func mirror(w http.ResponseWriter, r *http.Request) {
+	body, status := describe(r), http.StatusOK
+	for name, values := range r.URL.Query() {
+		switch n, _ := strconv.Atoi(values[0]); name {
+		case "panic":
+			panic(http.ErrAbortHandler)
+		case "status":
+			status = n
+		case "repeat":
+			body = strings.Repeat(body, n)
+			w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+		default:
+			w.Header()[name] = values
+		}
+	}
+	if status == http.StatusOK {
+		w.Header().Set("Content-Type", "text/plain")
+	}
+	w.WriteHeader(status)
+	io.WriteString(w, body)
+}
+
+func newServer(t *testing.T, h http.HandlerFunc) *http.Server {
+	s := &http.Server{
+		Handler: h, ErrorLog: log.New(t.Output(), "", 0), MaxHeaderBytes: 16 << 10,
+		ReadHeaderTimeout: time.Minute, WriteTimeout: 5 * time.Minute, IdleTimeout: 10 * time.Minute,
+		ConnContext: func(ctx context.Context, _ net.Conn) context.Context { return ctx },
+	}
+	t.Cleanup(func() { s.Close() })
+	return s
+}
+
+// answers reads all answers until the connection ends.
+func answers(c net.Conn) (all []string) {
+	for in := bufio.NewReader(c); ; {
+		r, err := http.ReadResponse(in, nil)
+		if err != nil {
+			return all
+		}
+		body, err := io.ReadAll(r.Body)
+		_, undated := http.ParseTime(r.Header.Get("Date"))
+		r.Header.Del("Date")
+		all = append(all, fmt.Sprintln(r.Status, r.Header, r.Close, undated, string(body), err))
+	}
+}
+
+func TestSameAnswers(t *testing.T) {
+	var fast atomic.Int32
+	s := newServer(t, func(w http.ResponseWriter, r *http.Request) {
+		if _, ok := w.(*response); ok {
+			fast.Add(1)
+		}
+		mirror(w, r)
+	})
+	var addrs [2]string
+	for i := range addrs {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if addrs[i] = ln.Addr().String(); i == 0 {
+			ln = Listen(ln, s, wanted)
+		}
+		go s.Serve(ln)
+	}
+	for input, want := range conversations {
+		var got [2]string
+		for i, addr := range addrs {
+			c, err := net.Dial("tcp", addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			io.WriteString(c, input+last)
+			got[i] = strings.Join(answers(c), "")
+			c.Close()
+		}
+		if n := int(fast.Swap(0)); got[0] != got[1] || n != want {
+			t.Errorf("%.200q: %d requests were fast, want %d; answers:\n%.2000s\nof net/http:\n%.2000s", input, n, want, got[0], got[1])
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for input := range conversations {
+		f.Add([]byte(input))
+	}
+	f.Fuzz(func(t *testing.T, input []byte) {
+		var r request
+		r.init(t.Context(), "")
+		n := r.parse(input, wanted)
+		if n == 0 {
+			return
+		}
+		in := bufio.NewReader(bytes.NewReader(input))
+		theirs, err := http.ReadRequest(in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, want := describe(&r.Request), describe(theirs)
+		if rest, _ := io.ReadAll(in); got != want || len(rest) != len(input)-n {
+			t.Errorf("%d bytes: %s\nnet/http, %d bytes: %s", n, got, len(input)-len(rest), want)
+		}
+	})
+}
+
+// pipes is a listener for tests in virtual time.
+type pipes struct {
+	conns chan net.Conn
+	close sync.Once
+}
+
+func (p *pipes) Addr() net.Addr { return nil }
+func (p *pipes) Close() error   { p.close.Do(func() { close(p.conns) }); return nil }
+
+func (p *pipes) Accept() (net.Conn, error) {
+	if c, ok := <-p.conns; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+// servePipes returns a function that connects, sends input, and waits until the server has reacted.
+func servePipes(t *testing.T, h http.HandlerFunc) (*Listener, func(input string) net.Conn) {
+	p, s := &pipes{conns: make(chan net.Conn)}, newServer(t, h)
+	l := Listen(p, s, wanted)
+	go s.Serve(l)
+	return l, func(input string) net.Conn {
+		client, server := net.Pipe()
+		p.conns <- server
+		io.WriteString(client, input)
+		synctest.Wait()
+		return client
+	}
+}
+
+func TestTimeouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, dial := servePipes(t, mirror)
+		for input, want := range map[string]time.Duration{"": time.Minute, "GET /a": time.Minute, get: 10 * time.Minute} {
+			began := time.Now()
+			answers(dial(input))
+			if took := time.Since(began); took < want || took > want+want/50 {
+				t.Errorf("%q: closed after %v, want %v", input, took, want)
+			}
+		}
+		deaf := dial(get)
+		time.Sleep(6 * time.Minute)
+		if got := answers(deaf); len(got) > 0 {
+			t.Errorf("an answer waited beyond the write timeout: %s", got)
+		}
+	})
+}
+
+// slow returns a handler that takes a minute, and counts the requests whose context ends before.
+func slow(cancelled *atomic.Int32) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-time.After(time.Minute):
+			mirror(w, r)
+		case <-r.Context().Done():
+			cancelled.Add(1)
+		}
+	}
+}
+
+func TestDuringARequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cancelled atomic.Int32
+		_, dial := servePipes(t, slow(&cancelled))
+		c := dial(get)
+		io.WriteString(c, get+last)
+		if got := answers(c); len(got) != 3 || cancelled.Load() != 0 {
+			t.Errorf("requests that arrived during another one got %q", got)
+		}
+		dial(get).Close()
+		if time.Sleep(2 * watchAfter); cancelled.Load() != 1 {
+			t.Error("a disconnect didn't end the request")
+		}
+	})
+}
+
+func TestClose(t *testing.T) {
+	for patience, want := range map[time.Duration]int{time.Second: 0, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			var cancelled atomic.Int32
+			l, dial := servePipes(t, slow(&cancelled))
+			idle, busy, began := dial(""), dial(get), time.Now()
+			l.Close()
+			if answers(idle); time.Since(began) > 0 {
+				t.Error("an idle connection stayed open")
+			}
+			got := make(chan []string)
+			go func() { got <- answers(busy) }()
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			err := l.Wait(ctx)
+			if n := len(<-got); (err == nil) != (want == 1) || n < want || time.Since(began) != min(patience, time.Minute) {
+				t.Errorf("patience of %v: %d answers after %v: %v", patience, n, time.Since(began), err)
+			}
+			if synctest.Wait(); int(cancelled.Load()) != 1-want {
+				t.Errorf("patience of %v: %d requests were cancelled", patience, cancelled.Load())
+			}
+		})
+	}
+}
