@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -9,7 +11,8 @@ import (
 // The fast path can't flush or hijack.
 func TestFrequentRoutesDontStream(t *testing.T) {
 	for _, i := range spec.All() {
-		if isFrequent(i.Path) && (newRoute(i, "").lasts || i == spec.WebSocket.Info) {
+		fast := slices.ContainsFunc(frequent, func(prefix string) bool { return strings.HasPrefix(i.Path, prefix) })
+		if fast && (newRoute(i, "").lasts || i == spec.WebSocket.Info) {
 			t.Errorf("%s %s needs net/http", i.Method, i.Path)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -122,15 +121,12 @@ func (s *Server) Handler() http.Handler { return http.HandlerFunc(s.serveHTTP) }
 // streams end, and requests in progress have DrainTimeout to finish. Several calls with different listeners may run at once.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	srv := s.httpServer()
-	fast := fastpath.Listen(s.listen(ln, false), srv, isFrequent)
+	fast := fastpath.Listen(s.listen(ln, false), srv, frequent...)
 	return s.serve(ctx, srv, fast, func() error { return srv.Serve(fast) })
 }
 
-// isFrequent selects the resources for the fast path. None of their routes may stream.
-func isFrequent(target string) bool {
-	return strings.HasPrefix(target, "/v1/nodes") || strings.HasPrefix(target, "/v1/txn") ||
-		strings.HasPrefix(target, "/v1/leases") || strings.HasPrefix(target, "/v1/sessions")
-}
+// frequent has the resources for the fast path. None of their routes may stream.
+var frequent = []string{"/v1/nodes", "/v1/txn", "/v1/leases", "/v1/sessions"}
 
 // ServeTLS is Serve for HTTPS and HTTP/2. Clients with a certificate that config verifies have its subject as an identity.
 func (s *Server) ServeTLS(ctx context.Context, ln net.Listener, config *tls.Config) error {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"runtime/debug"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -45,8 +46,7 @@ type conn struct {
 func newConn(l *Listener, nc net.Conn) *conn {
 	c := &conn{Conn: nc, l: l, in: socket.NewReader(nc), out: socket.NewWriter(socket.Of(nc)), watched: make(chan struct{}, 1)}
 	c.input = make([]byte, 0, min(maxRequest, l.server.MaxHeaderBytes))
-	c.ctx, c.cancel = context.WithCancel(l.server.ConnContext(l.alive, nc))
-	c.request.init(c.ctx, nc.RemoteAddr().String())
+	c.ctx, c.cancel = context.WithCancel(l.alive)
 	c.response.to = c
 	return c
 }
@@ -62,7 +62,13 @@ func (c *conn) serve() []byte {
 		}
 	})()
 	for timeout := c.l.server.ReadHeaderTimeout; c.await(timeout); timeout = c.l.server.IdleTimeout {
-		n := c.request.parse(c.input, c.l.wants)
+		if !c.wanted() {
+			return c.input
+		}
+		if c.request.blank == nil {
+			c.request.init(c.l.server.ConnContext(c.ctx, c.Conn), c.RemoteAddr().String())
+		}
+		n := c.request.parse(c.input)
 		if n == 0 {
 			return c.input // the server sets its own deadlines
 		}
@@ -71,6 +77,12 @@ func (c *conn) serve() []byte {
 		}
 	}
 	return nil
+}
+
+// wanted checks the target first, so that a WebSocket connection leaves little garbage between the memory that it keeps.
+func (c *conn) wanted() bool {
+	_, rest, _ := bytes.Cut(c.input, []byte(" "))
+	return slices.ContainsFunc(c.l.prefixes, func(p string) bool { return len(rest) >= len(p) && string(rest[:len(p)]) == p })
 }
 
 // await waits for input, and reports whether there is a request to serve.

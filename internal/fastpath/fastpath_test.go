@@ -44,7 +44,7 @@ var conversations = map[string]int{
 	"GET /a HTTP/1.1\r\nHost: a b\r\n\r\n":                                                          0,
 	"GET /a HTTP/1.1\nHost: h\n\n":                                                                  0,
 	"GET http://other/a" + start + "\r\n":                                                           0,
-	"GET /%zz" + start + "\r\n":                                                                     0,
+	"GET /a%zz" + start + "\r\n":                                                                    0,
 	"GET /a" + start + "Host: other\r\n\r\n":                                                        0,
 	"GET /a" + start + "A: b\r\n c\r\n\r\n":                                                         0,
 	"GET /a" + start + "A: b\nC: d\r\n\r\n":                                                         0,
@@ -57,8 +57,6 @@ var conversations = map[string]int{
 	"PUT /a" + start + "Content-Length: 5000\r\n\r\n" + strings.Repeat("x", 5000):                   0,
 	"PUT /a" + start + "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n": 0,
 }
-
-func wanted(target string) bool { return target != "/unwanted" }
 
 func describe(r *http.Request) string {
 	body, err := io.ReadAll(r.Body)
@@ -128,7 +126,7 @@ func TestSameAnswers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if addrs[i] = ln.Addr().String(); i == 0 {
-			ln = Listen(ln, s, wanted)
+			ln = Listen(ln, s, "/a")
 		}
 		go s.Serve(ln)
 	}
@@ -156,7 +154,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, input []byte) {
 		var r request
 		r.init(t.Context(), "")
-		n := r.parse(input, wanted)
+		n := r.parse(input)
 		if n == 0 {
 			return
 		}
@@ -191,7 +189,7 @@ func (p *pipes) Accept() (net.Conn, error) {
 // servePipes returns a function that connects, sends input, and waits until the server has reacted.
 func servePipes(t *testing.T, h http.HandlerFunc) (*Listener, func(input string) net.Conn) {
 	p, s := &pipes{conns: make(chan net.Conn)}, newServer(t, h)
-	l := Listen(p, s, wanted)
+	l := Listen(p, s, "/a")
 	go s.Serve(l)
 	return l, func(input string) net.Conn {
 		client, server := net.Pipe()

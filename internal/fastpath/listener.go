@@ -13,8 +13,8 @@ import (
 // Listener is a listener for http.Server.Serve. Accept returns only the connections that need the server.
 type Listener struct {
 	net.Listener
-	server *http.Server
-	wants  func(target string) bool
+	server   *http.Server
+	prefixes []string
 
 	passed chan accepted
 	open   context.Context // ends with Close
@@ -32,10 +32,10 @@ type accepted struct {
 // Listen starts to serve ln. It uses the server's Handler, ConnContext, ErrorLog, MaxHeaderBytes, ReadHeaderTimeout, IdleTimeout
 // and WriteTimeout, which must be set.
 //
-// wants selects requests by their target. For those, the handler must not flush, hijack, or keep the request after it has
+// prefixes select requests by their path. For those, the handler must not flush, hijack, or keep the request after it has
 // returned, and must set the Content-Type of a body. The context of a request ends only with its connection.
-func Listen(ln net.Listener, server *http.Server, wants func(target string) bool) *Listener {
-	l := &Listener{Listener: ln, server: server, wants: wants, passed: make(chan accepted)}
+func Listen(ln net.Listener, server *http.Server, prefixes ...string) *Listener {
+	l := &Listener{Listener: ln, server: server, prefixes: prefixes, passed: make(chan accepted)}
 	l.alive, l.kill = context.WithCancel(context.Background())
 	l.open, l.close = context.WithCancel(l.alive)
 	l.all.Go(l.acceptAll)

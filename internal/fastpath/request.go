@@ -30,7 +30,7 @@ func (r *request) init(ctx context.Context, remote string) {
 // parse reads the request at the start of input, and returns its length, or 0 if it isn't simple. A simple request has arrived
 // completely. Its head is printable ASCII in the usual form, and has no header twice and none that changes how the message or the
 // connection is read. FuzzParse checks that net/http would give the handler the same request.
-func (r *request) parse(input []byte, wants func(string) bool) int {
+func (r *request) parse(input []byte) int {
 	head, rest, complete := bytes.Cut(input, []byte("\r\n\r\n"))
 	if !complete {
 		return 0
@@ -38,7 +38,7 @@ func (r *request) parse(input []byte, wants func(string) bool) int {
 	r.Request, r.values = *r.blank, r.values[:0]
 	clear(r.Header)
 	line, lines, _ := strings.Cut(string(head), "\r\n")
-	if !r.parseStart(line) || !wants(r.RequestURI) {
+	if !r.parseStart(line) {
 		return 0
 	}
 	for line := range strings.SplitSeq(lines, "\r\n") {

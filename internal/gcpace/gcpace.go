@@ -73,10 +73,10 @@ func run(ctx context.Context, collected <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-look.C:
-			mayLower = false // after a short pause, the load would meet a collection that has no time left
+			mayLower = kept() < roomMax // after a short pause, the load would meet a long collection that has no time left
 		case <-collected:
 		case <-rest.C:
-			if wait := time.Until(releasedAt.Add(time.Duration(kept()) * periodPerByte)); wait > 0 {
+			if wait := time.Until(releasedAt.Add(time.Duration(kept()) * periodPerByte / 2)); wait > 0 {
 				rest.Reset(wait) // otherwise short bursts would cause many collections
 			} else if allocated()-released > roomMin+kept()/16 {
 				debug.FreeOSMemory()
@@ -132,7 +132,7 @@ func percent(kept uint64, rate float64) (gogc int, least bool) {
 	period := max(minPeriod, time.Duration(kept)*periodPerByte)
 	room := rate * period.Seconds()
 	room = min(room, float64(max(kept, roomMax)))
-	if floor := float64(roomMin + kept/8); room <= floor {
+	if floor := float64(max(roomMin+kept/16, kept/8)); room <= floor {
 		room, least = floor, true
 	}
 	return int(room * 100 / float64(kept)), least

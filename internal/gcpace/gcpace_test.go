@@ -17,11 +17,11 @@ func TestPercent(t *testing.T) {
 		want       int
 		least      bool
 	}{
-		{"small and idle: as Go does it", 4, 0, 112, true},
-		{"smaller than Go thinks a heap can be", 1, 0, 112, true},
+		{"small and idle: as Go does it", 4, 0, 106, true},
+		{"smaller than Go thinks a heap can be", 1, 0, 106, true},
 		{"small and busy: collected once a second", 8, 40, 500, false},
 		{"small and very busy: not more than it is meant to have", 8, 500, 800, false},
-		{"idle clients", 80, 1, 17, true},
+		{"idle clients", 80, 1, 12, true},
 		{"a large heap, and busy: as Go does it", 1000, 500, 100, false},
 		{"a large heap, and idle", 1000, 0, 12, true},
 		{"a large heap is looked through less often", 400, 10, 52, false},
@@ -68,12 +68,7 @@ func TestRun(t *testing.T) {
 		if busy <= 100 {
 			t.Errorf("%d %% for a small heap that allocates much", busy)
 		}
-		time.Sleep(restAfter)
-		synctest.Wait()
-		if paused := setting(); paused < busy {
-			t.Errorf("%d %% after a short pause, %d before", paused, busy)
-		}
-		time.Sleep(restAfter)
+		time.Sleep(5 * minPeriod)
 		synctest.Wait()
 		if idle := setting(); idle >= busy {
 			t.Errorf("%d %% when it allocates nothing, %d before", idle, busy)
@@ -141,4 +136,23 @@ func TestRest(t *testing.T) {
 			t.Errorf("memory was returned %d times during the load, and %d times in all", during, all)
 		}
 	})
+}
+
+// A large heap keeps its pace over a short pause.
+func TestPause(t *testing.T) {
+	live := make([]byte, 2*roomMax)
+	runtime.GC()
+	defer runtime.GC() // for the next test
+	synctest.Test(t, func(t *testing.T) {
+		go run(t.Context(), nil)
+		synctest.Wait()
+		allocate(8 << 20)
+		time.Sleep(restAfter)
+		paused := setting()
+		time.Sleep(2 * restAfter)
+		if idle := setting(); paused != 100 || idle != 12 {
+			t.Errorf("%d %% in a pause, and %d %% at rest", paused, idle)
+		}
+	})
+	runtime.KeepAlive(live)
 }

@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"bytes"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -77,23 +77,24 @@ func (r *Replica) abandon(k *Call, ch chan *op.Result) *op.Result {
 	return &op.Result{Err: core.Unknown("no answer in time")}
 }
 
-// bodies has buffers for encoding requests. The result is copied, so that a waiting request takes no more memory than
-// it needs.
-var bodies = sync.Pool{New: func() any { return new(make([]byte, 0, 512)) }}
+// slabs have free space for encoded requests. These are answered at about the same time, so they can share an allocation. Small
+// ones of their own would lie between the names of the state, and leave gaps there.
+var slabs = sync.Pool{New: func() any { return new([]byte) }}
 
-// maxLentBody is the size from which an encoded request keeps its buffer instead of being copied.
-const maxLentBody = 16 << 10
+const slabBytes = 4 << 10
 
 // encoded returns the encoded body of a request.
 func encoded(req *op.Request) []byte {
-	lent := bodies.Get().(*[]byte)
-	b := req.AppendBody((*lent)[:0])
-	if cap(b) > maxLentBody {
-		return b
+	free := slabs.Get().(*[]byte)
+	defer slabs.Put(free)
+	if cap(*free) < slabBytes/8 {
+		*free = make([]byte, 0, slabBytes)
 	}
-	*lent = b
-	defer bodies.Put(lent)
-	return bytes.Clone(b)
+	b := req.AppendBody(*free)
+	if len(b) <= cap(*free) {
+		*free = b[len(b):]
+	}
+	return slices.Clip(b)
 }
 
 // after returns the value of the member's clock after d.

@@ -33,6 +33,7 @@ type wsSocket struct {
 	asleep   bool        // there is no reader
 	deadline *time.Timer // wakes the reader at the read deadline; nil without one
 	closed   bool
+	blocked  bool // the socket has not taken a whole write at once
 }
 
 const (
@@ -74,8 +75,8 @@ func newWSSocket(conn net.Conn) *wsSocket {
 // wsSlack is how much later than its deadline a write may fail.
 const wsSlack = 100 * time.Millisecond
 
-// SetWriteDeadline changes the deadline only if the current one is too early, or more than wsSlack too late. Each
-// message sets a new deadline, and changing it takes as long as a read of a node.
+// SetWriteDeadline takes effect when a write may have to wait. Each message sets a new deadline, and changing that of the
+// connection takes as long as a read of a node.
 func (s *wsSocket) SetWriteDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +86,18 @@ func (s *wsSocket) SetWriteDeadline(t time.Time) error {
 	if s.writeBy = t; !t.IsZero() {
 		s.writeBy = t.Add(wsSlack)
 	}
+	if s.out != nil && !s.blocked {
+		return nil
+	}
 	return s.Conn.SetWriteDeadline(s.writeBy)
+}
+
+func (s *wsSocket) setBlocked(blocked bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.blocked = blocked; blocked {
+		s.Conn.SetWriteDeadline(s.writeBy)
+	}
 }
 
 // Write implements net.Conn.
@@ -93,6 +105,10 @@ func (s *wsSocket) Write(p []byte) (int, error) {
 	rest := s.out.Try(p)
 	if len(rest) == 0 {
 		return len(p), nil
+	}
+	if s.out != nil {
+		s.setBlocked(true)
+		defer s.setBlocked(false)
 	}
 	n, err := s.Conn.Write(rest)
 	return len(p) - len(rest) + n, err
