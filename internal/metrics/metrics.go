@@ -49,10 +49,10 @@ type Metrics struct {
 	deliveries prometheus.Observer
 
 	// The series that every request needs.
-	requestSeries  *series[requestKey, timed]
+	requestBuffer  *buffer[requestKey]
 	eventSeries    *series[op.EventType, prometheus.Counter]
 	inFlightSeries *series[Transport, prometheus.Gauge]
-	readSeries     *series[readKey, timed]
+	readBuffer     *buffer[readKey]
 	proposalSeries *series[op.Outcome, timed]
 
 	fenced       prometheus.Counter
@@ -153,7 +153,7 @@ func (m *Metrics) makeMember() {
 
 func (m *Metrics) counters(name, help string, labels ...string) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "coord", Name: name, Help: help}, labels)
-	m.registry.MustRegister(v)
+	m.registry.MustRegister(flushed{v, m})
 	return v
 }
 
@@ -172,7 +172,7 @@ func (m *Metrics) counter(name, help string) prometheus.Counter {
 
 func (m *Metrics) gauges(name, help string, labels ...string) *prometheus.GaugeVec {
 	v := prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "coord", Name: name, Help: help}, labels)
-	m.registry.MustRegister(v)
+	m.registry.MustRegister(flushed{v, m})
 	return v
 }
 
@@ -181,7 +181,7 @@ func (m *Metrics) histograms(name, help string, buckets []float64, labels ...str
 		Namespace: "coord", Name: name, Help: help, Buckets: buckets,
 		NativeHistogramBucketFactor: 1.2, NativeHistogramMaxBucketNumber: 100,
 	}, labels)
-	m.registry.MustRegister(v)
+	m.registry.MustRegister(flushed{v, m})
 	return v
 }
 
@@ -198,7 +198,7 @@ func (m *Metrics) RequestEnded(t Transport) { m.inFlightSeries.of(t).Dec() }
 // RequestDone counts a request of a front end. The verb must come from a closed set. d excludes the time that the client
 // asked to wait.
 func (m *Metrics) RequestDone(t Transport, verb string, code op.Code, d time.Duration) {
-	m.requestSeries.of(requestKey{t, verb, code}).done(d)
+	m.requestBuffer.add(requestKey{t, verb, code}, max(0, d))
 	switch code {
 	case op.StaleToken:
 		if verb != op.VerbHolder.String() && verb != op.VerbTerm.String() { // these only ask whether a token is current
@@ -240,11 +240,7 @@ func (m *Metrics) AddConnections(tls bool, n int) {
 
 // ReadDone counts a read that was served from a view.
 func (m *Metrics) ReadDone(info op.ReadInfo, byLeader bool) {
-	reads := m.readSeries.of(readKey{info.Level, byLeader})
-	reads.count.Inc()
-	if info.Staleness >= 0 {
-		reads.took.Observe(info.Staleness.Seconds())
-	}
+	m.readBuffer.add(readKey{info.Level, byLeader}, info.Staleness)
 }
 
 // DNSQueryDone counts a DNS query. Both arguments must come from closed sets.

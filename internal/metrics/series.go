@@ -64,7 +64,7 @@ type readKey struct {
 }
 
 func (m *Metrics) makeSeries() {
-	m.requestSeries = newSeries(func(k requestKey) timed {
+	m.requestBuffer = newBuffer(func(k requestKey) timed {
 		return timed{
 			m.requests.WithLabelValues(string(k.transport), k.verb, k.code.String()),
 			m.durations.WithLabelValues(string(k.transport), k.verb),
@@ -72,7 +72,7 @@ func (m *Metrics) makeSeries() {
 	})
 	m.inFlightSeries = newSeries(func(t Transport) prometheus.Gauge { return m.inFlight.WithLabelValues(string(t)) })
 	m.eventSeries = newSeries(func(t op.EventType) prometheus.Counter { return m.watchEvents.WithLabelValues(t.String()) })
-	m.readSeries = newSeries(func(k readKey) timed {
+	m.readBuffer = newBuffer(func(k readKey) timed {
 		servedBy := "local"
 		if k.byLeader {
 			servedBy = "leader"

@@ -14,7 +14,7 @@ import (
 func TestSeriesConcurrent(t *testing.T) {
 	m := New()
 	verbs := []string{"get", "set", "create", "delete"}
-	const each = 100
+	const each = 101 // so that some stay in a buffer until the scrape
 	var g sync.WaitGroup
 	for range 8 {
 		g.Go(func() {
@@ -25,6 +25,9 @@ func TestSeriesConcurrent(t *testing.T) {
 		})
 	}
 	g.Wait()
+	if _, err := m.Registry().Gather(); err != nil {
+		t.Fatal(err)
+	}
 	for _, verb := range verbs {
 		if n := testutil.ToFloat64(m.requests.WithLabelValues("http", verb, "ok")); n != 8*each {
 			t.Errorf("%v of %d are counted as %s", n, 8*each, verb)
