@@ -14,6 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/access"
+	"github.com/coord-kv/coord/internal/cohort"
 	"github.com/coord-kv/coord/internal/frame"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/metrics"
@@ -67,6 +68,8 @@ type Limits struct {
 
 // Server serves connections after the HTTP upgrade.
 type Server struct {
+	sending cohort.Stage // of readers that have answered a read themselves
+
 	backend   Backend
 	name      string
 	status    func() *op.Status
