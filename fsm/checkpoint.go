@@ -36,8 +36,12 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 
 // Restore reads a state that WriteTo has written, up to the end of r. It returns an error if the state is damaged,
 // incomplete, or written by a newer version. The memory it uses is proportional to the input that it has read.
-func Restore(r io.Reader) (*Machine, error) {
-	l := newLoader(r)
+func Restore(r io.Reader) (*Machine, error) { return RestoreWith(r, atOnce{}) }
+
+// RestoreWith is like Restore, but gives a part of the work to jobs, one at a time.
+func RestoreWith(r io.Reader, jobs Runner) (*Machine, error) {
+	defer jobs.Wait()
+	l := newLoader(r, jobs)
 	if err := l.run(); err != nil {
 		return nil, fmt.Errorf("couldn't restore the state: %w", err)
 	}
@@ -52,8 +56,11 @@ type loader struct {
 	tag       byte // of the previous record
 	ancestors []ancestor
 	nodes     tree.TableBuilder[string, *node] // until the last node is loaded
-	last      string                           // key of the previous record, in parts ordered by string
-	lastID    uint64                           // key of the previous record, in parts ordered by number
+	unhashed  []*node
+	nodeSum   sum
+	jobs      Runner
+	last      string // key of the previous record, in parts ordered by string
+	lastID    uint64 // key of the previous record, in parts ordered by number
 }
 
 var errDigest = errors.New("the digest doesn't match the content")
@@ -65,8 +72,8 @@ type ancestor struct {
 	names tree.NamesBuilder // of its children
 }
 
-func newLoader(r io.Reader) *loader {
-	return &loader{m: empty(), in: records.NewReader(r)}
+func newLoader(r io.Reader, jobs Runner) *loader {
+	return &loader{m: empty(), in: records.NewReader(r), jobs: jobs}
 }
 
 func (l *loader) run() error {
@@ -77,7 +84,10 @@ func (l *loader) run() error {
 		tag, record, err := l.in.Next()
 		if l.tag == tagNode && tag != tagNode {
 			l.ascend("")
+			l.hashNodes()
 			l.nodes.MoveTo(&l.m.nodes)
+			l.jobs.Wait()
+			l.m.sum.Add(l.nodeSum)
 		}
 		switch {
 		case err != nil:
@@ -251,8 +261,11 @@ func (l *loader) node(r *wire.Reader) {
 	if d := n.dir(); d != nil {
 		d.bytes = int64(len(data))
 	}
-	l.nodes.Add(n)
 	l.m.count(path, n)
+	l.nodes.Add(n)
+	if l.unhashed = append(l.unhashed, n); len(l.unhashed) == hashedTogether {
+		l.hashNodes()
+	}
 	if n.kind == op.Ephemeral {
 		l.m.addEphemeral(n.rare.owner, path)
 	}

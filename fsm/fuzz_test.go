@@ -76,7 +76,7 @@ func FuzzRestoreRecords(f *testing.F) {
 	batches, _ := history(9, 5)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		end := append([]byte{tagEnd, 16}, make([]byte, 16)...)
-		l := newLoader(io.MultiReader(strings.NewReader(magic), bytes.NewReader(data), bytes.NewReader(end)))
+		l := newLoader(io.MultiReader(strings.NewReader(magic), bytes.NewReader(data), bytes.NewReader(end)), atOnce{})
 		if err := l.run(); !errors.Is(err, errDigest) {
 			return
 		}

@@ -46,12 +46,13 @@ func (m *Machine) deleteSubtree(all []treeNode) {
 func (m *Machine) insert(path string, n *node) {
 	m.nodes.Put(n)
 	m.count(path, n)
+	m.sum.Add(n.statHash(path))
+	m.sum.Add(n.dataHash(path))
 }
 
 func (m *Machine) count(path string, n *node) {
 	n.cacheHash(path)
-	m.addToDigest(path, n)
-	m.sum.Add(n.dataHash(path))
+	m.schedule(path, n)
 	m.kinds[n.kind]++
 	m.dataBytes += int64(n.dataLen)
 	m.textBytes += int64(len(path))

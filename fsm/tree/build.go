@@ -76,18 +76,36 @@ func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
 	for meanLoad*t.buckets < uint64(n) {
 		t.split()
 	}
-	var keys []K
+	// Adding the entries one region of the table at a time keeps that region in the processor's cache.
+	type hashed struct {
+		hash  uint64
+		entry E
+	}
+	const regionBuckets = 1 << 10
+	regions := make([][]hashed, t.buckets/regionBuckets+1)
 	for _, run := range b.runs {
-		for some := range slices.Chunk(run, PrefetchKeys) {
-			keys = keys[:0]
-			for _, x := range some {
-				keys = append(keys, x.Key())
+		for _, x := range run {
+			h := t.hash(x.Key())
+			r := &regions[t.index(h)/regionBuckets]
+			if *r == nil {
+				*r = make([]hashed, 0, min(n, bucketSize*regionBuckets))
 			}
-			t.Prefetch(keys)
-			for _, x := range some {
-				t.Put(x)
+			*r = append(*r, hashed{h, x})
+		}
+	}
+	for _, region := range regions {
+		for _, x := range region {
+			if first := t.slot(t.index(x.hash)); (*first).hasTag(tag(x.hash)) {
+				t.Put(x.entry)
+			} else { // the key is new, so the entry needn't be read
+				add(t.epoch, first, tag(x.hash), x.entry)
+				t.n++
 			}
 		}
 	}
 	b.runs = nil
+}
+
+func (b *bucket[K, E]) hasTag(tag uint8) bool {
+	return b != nil && (slices.Contains(b.tags[:b.n], tag) || b.next.hasTag(tag))
 }

@@ -11,7 +11,7 @@ import (
 // What the builders return can be read and changed like any other set and map, and an earlier version stays as it is.
 func TestBuilders(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, n := range []int{0, 1, 2, 33, 34, 1025, 5000} {
+	for _, n := range []int{0, 1, 2, 33, 34, 1025, 6000} {
 		for _, longest := range []int{1, 30, 1200} {
 			var (
 				e       Epoch
@@ -22,6 +22,7 @@ func TestBuilders(t *testing.T) {
 			for i := range n {
 				want = append(want, fmt.Sprintf("%05d%s", i, strings.Repeat("x", r.IntN(longest))))
 				names.Add(want[i])
+				entries.Add(entry[string, int]{want[i], -1})
 				entries.Add(entry[string, int]{want[i], i})
 			}
 			built, m := names.Names(), NewMap[string, int](&e)
@@ -36,7 +37,7 @@ func TestBuilders(t *testing.T) {
 					t.Fatalf("name %d of %d: deleted %t, added %t, value %d, %t", i, n, had, added, v, ok)
 				}
 			}
-			if !slices.Equal(slices.Collect(built.After("")), want) || built.Len() != n || s.Len() != n || !slices.IsSorted(slices.Collect(s.After(""))) {
+			if !slices.Equal(slices.Collect(built.After("")), want) || m.Len() != 0 || built.Len() != n || s.Len() != n || !slices.IsSorted(slices.Collect(s.After(""))) {
 				t.Errorf("%d names of up to %d bytes: the sets are wrong", n, longest)
 			}
 		}

@@ -252,7 +252,7 @@ func readState(r io.Reader, info *storage.Info) (*fsm.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := fsm.Restore(c)
+	m, err := fsm.RestoreWith(c, new(sync.WaitGroup))
 	if err != nil {
 		return nil, err
 	}
