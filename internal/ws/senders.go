@@ -17,13 +17,17 @@ type senders struct {
 func (s *senders) add(c *wsConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.appendLocked(c)
+	s.startLocked()
+}
+
+func (s *senders) appendLocked(c *wsConn) {
 	if s.first == nil {
 		s.first = c
 	} else {
 		s.last.nextToSend = c
 	}
 	s.last = c
-	s.startLocked()
 }
 
 func (s *senders) startLocked() {
@@ -40,9 +44,13 @@ func (s *senders) run() {
 		c := s.first
 		s.first, c.nextToSend = c.nextToSend, nil
 		s.startLocked()
+		others := s.first != nil
 		s.mu.Unlock()
-		c.runWriter()
+		again := c.runWriter(others)
 		s.mu.Lock()
+		if again {
+			s.appendLocked(c)
+		}
 	}
 	s.last = nil
 	s.mu.Unlock()

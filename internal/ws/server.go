@@ -170,6 +170,7 @@ const (
 	wsHeldBytes    = 8 << 20          // total size of the messages whose requests are in progress; one more message may be read
 	wsScratch      = 16 << 10         // maximum size of a message that is read into a shared buffer and then copied
 	wsShort        = 4 << 10          // maximum size of an answer whose encoding time is ignored
+	wsHoldBytes    = 1 << 10          // maximum size of output that waits for other connections to encode theirs
 	wsFlush        = 32 << 10         // size of the buffered frames after which they are sent as one message
 	wsPingAfter    = 20 * time.Second // time without a frame from the client after which it gets a ping
 	wsCloseTimeout = time.Second      // maximum time for the answer to a close frame

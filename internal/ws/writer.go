@@ -14,12 +14,17 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// runWriter sends output until there is none left.
-func (c *wsConn) runWriter() {
+// runWriter sends output until there is none left. If other connections wait for a sender, it only encodes short output, and must
+// be called again after them. All of them then encode before any enters the kernel, which is faster (see package cohort).
+func (c *wsConn) runWriter(othersWait bool) (again bool) {
 	for {
 		w, more := c.takeWork()
+		w.mayHold = more && othersWait && c.write.frames == 0 && w.pong == nil && !w.ping && w.ending == nil
 		if !more || !c.send(w) {
-			return
+			return false
+		}
+		if c.write.frames > 0 {
+			return true
 		}
 	}
 }
@@ -97,6 +102,7 @@ type wsWork struct {
 	ping     bool
 	bookmark bool
 	ending   *wsEnd
+	mayHold  bool // short output may stay in the buffer until the next round
 }
 
 // takeWork takes the output that is ready. It returns false if there is none, and then the writer must end. The next
@@ -104,7 +110,7 @@ type wsWork struct {
 func (c *wsConn) takeWork() (work wsWork, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.woken {
+	if !c.woken && (c.write == nil || c.write.frames == 0) {
 		c.restLocked()
 		return wsWork{}, false
 	}
@@ -118,12 +124,12 @@ func (c *wsConn) lendLocked() {
 	}
 }
 
-// takeWorkLocked is like takeWork, but is called with mu held and woken set.
+// takeWorkLocked is like takeWork, but is called with mu held, if there is output.
 func (c *wsConn) takeWorkLocked() wsWork {
 	c.woken = false
 	c.lendLocked()
 	c.write.at = 0
-	w := wsWork{c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending}
+	w := wsWork{c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending, false}
 	c.locks.news, c.locks.notes = nil, nil
 	c.direct, c.done, c.ready, c.pong, c.pingDue, c.bookmarksDue = nil, nil, nil, nil, false, false
 	for _, watch := range w.ready {
@@ -151,6 +157,9 @@ func (c *wsConn) writeRound(w wsWork) (last bool, err error) {
 		if err := c.deliverAll(w.ready, w.bookmark); err != nil {
 			return false, err
 		}
+	}
+	if w.mayHold && len(c.write.buf) <= wsHoldBytes {
+		return false, nil
 	}
 	if err := c.flush(); err != nil {
 		return false, err
