@@ -15,6 +15,15 @@ func init() {
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
 			{"internal/ws/senders.go", "nil\n\t\ts.startLocked()", `nil`},
 		}, "internal/ws"},
+		{"speed-output-stays", "output that has waited for other connections is never sent", []edit{
+			{"internal/ws/writer.go", ` && (c.write == nil || c.write.frames == 0)`, ``},
+		}, "internal/ws"},
+		{"speed-endless-patience", "a request for a contended lock waits for a tick", []edit{
+			{"internal/replica/inbox.go", `maxPatience, b.signal`, `time.Hour, b.signal`},
+		}, "internal/replica"},
+		{"speed-scrape-misses", "a scrape lacks the latest requests", []edit{
+			{"internal/metrics/buffer.go", `f.m.requestBuffer.flush()`, ``},
+		}, "internal/metrics"},
 		{"speed-pre-vote-lost", "an early pre-vote is lost, and the election waits for a tick", []edit{
 			{"internal/replica/core/fastelection.go", `c.stepChecked(m.GetFrom(), m)`, ``},
 		}, "internal/replica/core"},

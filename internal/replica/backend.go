@@ -109,7 +109,7 @@ func (r *Replica) start(req *op.Request, until uint64, done func(*op.Result)) *C
 	if r.watch.observe != nil {
 		k.Watch, k.Start = &r.watch, time.Now()
 	}
-	if !r.inbox.put(k) {
+	if !r.inbox.put(k, r.urgencyOfWrite(req.Op)) {
 		return nil
 	}
 	return k
@@ -142,7 +142,7 @@ func (r *Replica) ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, 
 		return nil
 	}
 	read := &core.Read{Options: o, Done: done}
-	if !r.inbox.put(read) {
+	if !r.inbox.put(read, urgencyOfRead(read)) {
 		done(nil, op.ReadInfo{}, r.refusal())
 		return nil
 	}
@@ -197,7 +197,7 @@ func (r *Replica) KeepAliveLater(id op.SessionID, done func(error), timeout func
 // KeepAliveHeard is KeepAliveLater for a keep-alive that this member received some time ago. The session's timeout
 // counts from then.
 func (r *Replica) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error)) {
-	if !r.inbox.put(&core.KeepAlive{Session: id, Age: ago, Done: done, Timeout: timeout}) {
+	if !r.inbox.put(&core.KeepAlive{Session: id, Age: ago, Done: done, Timeout: timeout}, urgent) {
 		done(r.refusal())
 	}
 }
@@ -217,7 +217,7 @@ func (r *Replica) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration,
 		err  error
 	}
 	ch := make(chan answer, 1)
-	if !r.inbox.put(&core.TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}) {
+	if !r.inbox.put(&core.TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}, urgent) {
 		return 0, r.refusal()
 	}
 	r.Drive()

@@ -65,8 +65,11 @@ func (d *driver) count(inputs int) {
 // Drive processes the inbox, unless another goroutine is driving the core. In that case it returns immediately, and the
 // other goroutine or the loop processes the inbox. The caller must not hold a lock that a callback of a request takes.
 func (r *Replica) Drive() {
+	if !r.inbox.isDue() {
+		return
+	}
 	r.driver.gather()
-	if !r.inbox.hasInputs() || !r.driver.tryLock() {
+	if !r.inbox.isDue() || !r.driver.tryLock() {
 		return
 	}
 	if r.driver.running && r.driver.err == nil {
@@ -75,7 +78,7 @@ func (r *Replica) Drive() {
 	failed := r.driver.err != nil
 	r.driver.unlock()
 	// A goroutine that couldn't take the lock has added its input before it tried, so this check sees that input.
-	if failed || r.inbox.hasInputs() {
+	if failed || r.inbox.isDue() {
 		r.inbox.signal()
 	}
 }
@@ -119,7 +122,7 @@ func (r *Replica) step(tick bool) error {
 	}
 	err := r.driver.err
 	r.driver.unlock()
-	if r.inbox.hasInputs() {
+	if r.inbox.isDue() {
 		r.inbox.signal()
 	}
 	return err

@@ -1,6 +1,9 @@
 package replica
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // maxInbox is the maximum number of inputs that wait for the driver. After that, requests of clients are refused.
 // Frames from other members wait, because their order would be broken if one was dropped.
@@ -15,6 +18,10 @@ type inbox struct {
 	spare  []any
 	closed bool
 	wake   chan struct{} // has a capacity of one
+
+	counts  [numUrgencies]int // of items
+	inRound bool              // a ReadIndex round was in progress at the end of the last iteration
+	timer   *time.Timer       // wakes the loop for patient inputs; nil if none is running
 }
 
 func (b *inbox) init() {
@@ -24,12 +31,13 @@ func (b *inbox) init() {
 
 // put adds an input without blocking. It returns false if the inbox is full or closed. put doesn't wake the loop: the
 // caller drives the core, calls signal, or leaves the input for the next tick.
-func (b *inbox) put(in any) bool {
+func (b *inbox) put(in any, u urgency) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	ok := !b.closed && len(b.items) < maxInbox
 	if ok {
 		b.items = append(b.items, in)
+		b.counts[u]++
 	}
 	return ok
 }
@@ -45,6 +53,7 @@ func (b *inbox) putWait(in any) bool {
 		return false
 	}
 	b.items = append(b.items, in)
+	b.counts[urgent]++
 	return true
 }
 
@@ -53,6 +62,24 @@ func (b *inbox) hasInputs() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.items) > 0
+}
+
+// isDue reports whether an input needs an iteration now. If one needs it soon, isDue makes sure that the loop wakes up for it.
+func (b *inbox) isDue() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	due := b.counts[urgent] > 0 || b.counts[afterRound] > 0 && !b.inRound
+	if !due && b.counts[patient] > 0 && b.timer == nil {
+		b.timer = time.AfterFunc(maxPatience, b.signal)
+	}
+	return due
+}
+
+// setInRound is called at the end of an iteration, before the driver calls isDue.
+func (b *inbox) setInRound(in bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.inRound = in
 }
 
 // signal wakes the loop.
@@ -68,6 +95,11 @@ func (b *inbox) take() []any {
 	b.mu.Lock()
 	items := b.items
 	clear(b.spare)
+	clear(b.counts[:])
+	if b.timer != nil {
+		b.timer.Stop()
+		b.timer = nil
+	}
 	b.items, b.spare = b.spare[:0], items
 	b.room.Broadcast()
 	b.mu.Unlock()

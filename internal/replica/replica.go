@@ -170,6 +170,7 @@ func (r *Replica) iterate(tick bool) error {
 		r.watch.now = time.Time{}
 		r.core.Persisted()
 	}
+	r.inbox.setInRound(r.core.InRound())
 	if tick && !appended {
 		if err := r.opt.Disk.Flush(); err != nil {
 			return fmt.Errorf("couldn't write to the log: %w", err)
@@ -404,7 +405,7 @@ func (r *Replica) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.Rea
 	ch := make(chan answer, 1)
 	read := &core.Read{Options: o, Done: func(v *fsm.View, info op.ReadInfo, err error) { ch <- answer{v, info, err} }}
 	start := time.Now()
-	if !r.inbox.put(read) {
+	if !r.inbox.put(read, urgencyOfRead(read)) {
 		return nil, op.ReadInfo{}, r.refusal()
 	}
 	r.Drive()

@@ -66,6 +66,9 @@ func (c *Core) Read(r *Read) {
 	c.reads.waiting = append(c.reads.waiting, r)
 }
 
+// InRound reports whether a ReadIndex round is in progress.
+func (c *Core) InRound() bool { return c.reads.round != nil }
+
 // iterate begins a round if one is needed. For reads, it does so immediately. The same applies to a member that hasn't
 // caught up yet, which learns from the round how far it has to get. Keep-alives and expiries wait for a tick.
 //

@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// TestPatientLockRequest: a request for a contended lock waits for another write, but not for long, and keeps its place.
+func TestPatientLockRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, stop, _ := startReplica(t, &gatedDisk{})
+		defer stop()
+		session := r.Do(t.Context(), &op.Request{Op: &op.OpenSession{Timeout: time.Minute}}).Session.ID
+		answers := make(chan *op.Result, 10)
+		send := func(want int, ops ...op.Op) {
+			t.Helper()
+			r.Submit(&op.Request{Session: session, Op: &op.Txn{Then: ops}}, func(res *op.Result) { answers <- res })
+			r.Drive()
+			if synctest.Wait(); len(answers) != want {
+				t.Fatalf("%d answers, want %d", len(answers), want)
+			}
+		}
+		enter := []op.Op{&op.Create{Path: "/l/x-lock-", Kind: op.Ephemeral, Sequence: true, Parents: true}, &op.Rank{Of: 1}}
+		release := func() op.Op { return &op.Delete{Path: (<-answers).Results[0].Path, If: op.Always} }
+		for i := range 1 + minWaiters {
+			send(i+1, enter...)
+		}
+		first, second, _ := release(), release(), release()
+
+		send(0, enter...)
+		send(2, first)
+		if entered, released := <-answers, <-answers; entered.Results[1].Rank.Position != 3 || released.Err != nil {
+			t.Errorf("the release has overtaken the request: %+v, %+v", entered, released)
+		}
+
+		send(1, slices.Concat(enter, []op.Op{second})...)
+		<-answers
+
+		send(0, enter...)
+		select {
+		case <-answers:
+		case <-time.After(2 * maxPatience):
+			t.Error("without another write, the request waits for a tick")
+		}
+	})
+}
+
+func TestReadIsDueAfterRound(t *testing.T) {
+	var b inbox
+	b.init()
+	b.setInRound(true)
+	if b.put("read", afterRound); b.isDue() {
+		t.Error("a read causes an iteration that can't start a round")
+	}
+	if b.setInRound(false); !b.isDue() {
+		t.Error("a read that arrived at the end of a round is forgotten")
+	}
+	b.setInRound(true)
+	if b.putWait("frame"); !b.isDue() || !slices.Equal(b.take(), []any{"read", "frame"}) || b.isDue() {
+		t.Error("a frame doesn't cause one iteration with both inputs")
+	}
+}
