@@ -110,9 +110,10 @@ func (b *bench) besideSmall(s *server, w workload) (large, small float64, err er
 	return large / float64(b.repeats), small / float64(b.repeats), err
 }
 
+// writesCheckpoint reports whether a new checkpoint is being written, or hasn't replaced the old one yet.
 func (s *service) writesCheckpoint() bool {
-	files, _ := filepath.Glob(filepath.Join(s.dir, "checkpoint-*.tmp"))
-	return len(files) > 0
+	files, _ := filepath.Glob(filepath.Join(s.dir, "checkpoint-*"))
+	return len(files) > 1 || len(files) == 1 && filepath.Ext(files[0]) == ".tmp"
 }
 
 // openLoop sends operations at a fixed rate. A latency counts from the time at which the operation was due, so that a stall
