@@ -40,21 +40,29 @@ func (c *call) owned(id op.SessionID, at op.Level) (fsm.Session, error) {
 	if err != nil {
 		return s, err
 	}
-	if !c.hasSecret(s) {
-		c.s.metrics.AuthFailed("bad_session_secret")
-		if c.header("Coord-Session-Secret") == "" {
-			return fsm.Session{}, op.Errorf(op.Unauthenticated, "Coord-Session-Secret is missing: the secret of session %s", id)
-		}
-		return fsm.Session{}, op.Errorf(op.Unauthenticated, "Coord-Session-Secret is not the secret of session %s", id)
-	}
-	if !s.UsableBy(c.who.Auth) {
-		return fsm.Session{}, op.Errorf(op.Denied, "an account has opened session %s; send a token of that account too", id)
+	if err := c.checkOwner(s, "Coord-Session-Secret", c.header("Coord-Session-Secret")); err != nil {
+		return fsm.Session{}, err
 	}
 	return s, nil
 }
 
-func (c *call) hasSecret(s fsm.Session) bool {
-	hash, ok := bind.HashSecret(c.header("Coord-Session-Secret"))
+// checkOwner returns an error unless the caller may use the session. from says where the request has the secret.
+func (c *call) checkOwner(s fsm.Session, from, secret string) error {
+	if !isSecret(secret, s) {
+		c.s.metrics.AuthFailed("bad_session_secret")
+		if secret == "" {
+			return op.Errorf(op.Unauthenticated, "%s is missing: the secret of session %s", from, s.ID)
+		}
+		return op.Errorf(op.Unauthenticated, "%s is not the secret of session %s", from, s.ID)
+	}
+	if !s.UsableBy(c.who.Auth) {
+		return op.Errorf(op.Denied, "an account has opened session %s; send a token of that account too", s.ID)
+	}
+	return nil
+}
+
+func isSecret(secret string, s fsm.Session) bool {
+	hash, ok := bind.HashSecret(secret)
 	return ok && subtle.ConstantTimeCompare(hash[:], s.Secret[:]) == 1
 }
 

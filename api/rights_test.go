@@ -168,7 +168,7 @@ func (r *rightsRow) world(t *testing.T, owner string, byACL bool) *world {
 		json.Unmarshal([]byte(body), &s)
 		w.sessions[caller] = s
 	}
-	w.fields["session"] = w.sessions[owner].ID
+	w.fields["session"], w.fields["secret"] = w.sessions[owner].ID, w.sessions[owner].Secret
 	for _, request := range r.setup {
 		code, body := w.ask(owner, request)
 		if code != "" {

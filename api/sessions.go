@@ -17,6 +17,7 @@ func sessionRoutes() []route {
 	return append(append(sessions.routes(), leases.routes()...),
 		handle(spec.ListSessions, "session_read", (*call).reading, handler.ListSessions),
 		handle(spec.ListLeases, "session_read", (*call).reading, handler.ListLeases),
+		uncounted(unthrottled(local(spec.KeepLeasesAlive, "lease_keepalives", (*call).keepLeasesAlive))),
 	)
 }
 
@@ -75,7 +76,7 @@ func (r sessionResource) read(c *call, in *spec.SessionName) error {
 		return err
 	}
 	s, ok := v.Session(id)
-	if !ok || r.leases && !s.Lease || !handler.MaySee(v, s, c.who.Auth) && !c.hasSecret(s) {
+	if !ok || r.leases && !s.Lease || !handler.MaySee(v, s, c.who.Auth) && !isSecret(c.header("Coord-Session-Secret"), s) {
 		return op.Errorf(op.NoSession, "there is no %s, or not any more", id)
 	}
 	out := handler.ShowSession(v, s, c.who.Auth)

@@ -21,6 +21,14 @@ var (
 		Summary: "List the leases that are alive", Answer: "One page, by ID.",
 	})
 	OfLeases = newSessionRoutes("/v1/leases", "lease", "openLease", "readLease", "updateLease", "revokeLease", "keepLeaseAlive")
+
+	KeepLeasesAlive = newRoute[LeaseSecrets, LeasesAlive](Info{
+		Method: "PUT", Path: "/v1/leases/keepalive", ID: "keepLeasesAlive", Headers: Headers{nil, []string{"ServedBy", "Leader"}, false},
+		Summary: "Keep many leases alive",
+		Detail: "Each lease in `alive` lives at least its `ttl` from the time when the request was *sent*. A lease that has ended " +
+			"doesn't affect the others. With a wrong secret, the request fails and keeps none alive.",
+		Answer: "Each lease is in one of the two lists, by ID.",
+	})
 )
 
 // SessionRoutes are the routes about one session, or about one lease.
@@ -165,6 +173,20 @@ func (m *Metadata) Bytes() []byte {
 type Alive struct {
 	ID  op.SessionID `json:"id"`
 	TTL Duration     `json:"ttl"`
+}
+
+// MaxLeaseSecrets is the number of leases in one request of KeepLeasesAlive.
+const MaxLeaseSecrets = 1000
+
+// LeaseSecrets has the parameters of KeepLeasesAlive.
+type LeaseSecrets struct {
+	Leases map[string]string `json:"leases" in:"body" required:"true" doc:"the secrets of up to 1000 leases, by their IDs"`
+}
+
+// LeasesAlive is the answer of KeepLeasesAlive.
+type LeasesAlive struct {
+	Alive []Alive        `json:"alive"`
+	Ended []op.SessionID `json:"ended" doc:"the leases that have ended, or never existed"`
 }
 
 // Closed confirms that a session has ended.

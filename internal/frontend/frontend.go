@@ -78,7 +78,7 @@ func New(c Config) *Frontend {
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
 		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},
 		Watches:   &Pool{Name: "subscriptions", Unit: "watches on WebSocket connections", Total: count(c.Watches)},
-		Pipelined: &Pool{Name: "ws_requests", Unit: "requests in progress on WebSocket connections", Total: count(c.PipelinedRequests)},
+		Pipelined: &Pool{Name: "ws_requests", Unit: "pipelined requests and keep-alives", Total: count(c.PipelinedRequests)},
 		Bodies:    &Pool{Name: "body_bytes", Unit: "bytes of request bodies", Option: "max-body-memory", Total: bytes(c.BodyBytes)},
 		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of answers that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
 		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
