@@ -13,7 +13,7 @@ import (
 const (
 	minOthers  = 2  // goroutines that must arrive during a wait to make it useful
 	patience   = 8  // useless waits after which goroutines stop waiting
-	probeEvery = 32 // from then on, one of this many waits, to find out whether the load has risen
+	probeEvery = 32 // from then on, one arrival in this many still yields, to find out whether the load has risen
 )
 
 // Stage is a step that many goroutines take. The zero value is ready for use.

@@ -13,7 +13,7 @@ func init() {
 			{"internal/ws/idle.go", `len(s.left)+s.in.Buffered() > 0`, `len(s.left) > 0`},
 		}, "internal/ws"},
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
-			{"internal/ws/senders.go", "nil\n\t\ts.startLocked()", `nil`},
+			{"internal/ws/senders.go", "{\n\t\ts.startLocked()", `{`},
 		}, "internal/ws"},
 		{"speed-output-stays", "output that has waited for other connections is never sent", []edit{
 			{"internal/ws/writer.go", ` && (c.write == nil || c.write.frames == 0)`, ``},

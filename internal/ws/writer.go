@@ -14,12 +14,12 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// runWriter sends output until there is none left. If other connections wait for a sender, it only encodes short output, and must
-// be called again after them. All of them then encode before any enters the kernel, which is faster (see package cohort).
-func (c *wsConn) runWriter(othersWait bool) (again bool) {
+// runWriter sends output until there is none left. With mayHold, it encodes short output without sending it, and must then be
+// called again. That way, many connections encode before any enters the kernel, which is faster (see package cohort).
+func (c *wsConn) runWriter(mayHold bool) (held bool) {
 	for {
 		w, more := c.takeWork()
-		w.mayHold = more && othersWait && c.write.frames == 0 && w.pong == nil && !w.ping && w.ending == nil
+		w.mayHold = more && mayHold && c.write.frames == 0 && w.pong == nil && !w.ping && w.ending == nil
 		if !more || !c.send(w) {
 			return false
 		}
