@@ -111,7 +111,7 @@ type Limits struct {
 	BodyBytes         int64 // bodies of requests, and messages, in memory; at most a sixteenth of the memory for all clients
 	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
 	Subscriptions     int   // watches on WebSocket connections
-	PipelinedRequests int   // requests in progress on WebSocket connections beyond one for each, and leases in PUT /v1/leases/keepalive
+	PipelinedRequests int   // requests in progress on WebSocket connections; beyond that, a connection has one at a time. As many leases may wait for renewal
 
 	ConnsPerIP   int // connections of one client even if more are free; 0: no such limit
 	ConnRequests int // requests in progress on one WebSocket connection

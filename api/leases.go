@@ -32,7 +32,7 @@ func (c *call) keepLeasesAlive(in *spec.LeaseSecrets) error {
 		switch {
 		case r.err == nil:
 			out.Alive = append(out.Alive, spec.Alive{ID: live[i], TTL: spec.Duration(r.ttl)})
-		case errors.Is(r.err, &op.Error{Code: op.SessionExpired}):
+		case hasEnded(r.err):
 			out.Ended = append(out.Ended, live[i])
 		default:
 			return handler.ReadError(r.err)
@@ -59,7 +59,7 @@ func (c *call) ownedLeases(secrets map[string]string, at op.Level) (live, missin
 			missing = append(missing, id)
 			continue
 		}
-		if err := c.checkOwner(s, "a value in leases", secret); err != nil {
+		if err := c.checkOwner(s, "leases."+name, secret); err != nil {
 			return nil, nil, err
 		}
 		if !s.Lease {
@@ -68,8 +68,10 @@ func (c *call) ownedLeases(secrets map[string]string, at op.Level) (live, missin
 		live = append(live, id)
 	}
 	slices.Sort(live)
-	return live, missing, nil
+	return slices.Compact(live), missing, nil
 }
+
+func hasEnded(err error) bool { return errors.Is(err, &op.Error{Code: op.SessionExpired}) }
 
 type renewal struct {
 	ttl time.Duration
@@ -79,7 +81,7 @@ type renewal struct {
 // renew sends a keep-alive for each session, and waits for all answers. They count in the client's share until then, even if
 // the request ends earlier, because the member can't take a keep-alive back.
 func (c *call) renew(ids []op.SessionID) ([]renewal, error) {
-	pool, client, n := c.s.frontend.Pipelined, c.who.Client, int64(len(ids))
+	pool, client, n := c.s.frontend.Renewals, c.who.Client, int64(len(ids))
 	if err := pool.Take(client, n); err != nil || n == 0 {
 		return nil, err
 	}
@@ -99,6 +101,9 @@ func (c *call) renew(ids []op.SessionID) ([]renewal, error) {
 	}
 	ctx, cancel := c.withTimeout()
 	defer cancel()
+	if _, err := c.s.backend.KeepAlive(ctx, ids[0]); err != nil && !hasEnded(err) { // its error says why none is confirmed
+		return nil, handler.ReadError(err)
+	}
 	select {
 	case <-done:
 		return all, nil

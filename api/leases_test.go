@@ -36,6 +36,6 @@ func TestManyLeasesRefused(t *testing.T) {
 	renew(spec.MaxLeaseSecrets+1, http.StatusBadRequest, "at most 1000")
 
 	f.m.tell(func() { f.m.unproven = true })
-	renew(2, http.StatusServiceUnavailable, "no_quorum")
+	renew(2, http.StatusGatewayTimeout, "timeout")
 	renew(2, http.StatusTooManyRequests, "share") // the first two still wait in the member
 }

@@ -26,8 +26,8 @@ var (
 		Method: "PUT", Path: "/v1/leases/keepalive", ID: "keepLeasesAlive", Headers: Headers{nil, []string{"ServedBy", "Leader"}, false},
 		Summary: "Keep many leases alive",
 		Detail: "Each lease in `alive` lives at least its `ttl` from the time when the request was *sent*. A lease that has ended " +
-			"doesn't affect the others. With a wrong secret, the request fails and keeps none alive.",
-		Answer: "Each lease is in one of the two lists, by ID.",
+			"doesn't affect the others. With a wrong secret, or a session that isn't a lease, the request fails and keeps none alive.",
+		Answer: "Each lease is in one of the two lists, which are sorted by ID.",
 	})
 )
 
@@ -175,7 +175,7 @@ type Alive struct {
 	TTL Duration     `json:"ttl"`
 }
 
-// MaxLeaseSecrets is the number of leases in one request of KeepLeasesAlive.
+// MaxLeaseSecrets is the maximum number of leases in one request of KeepLeasesAlive.
 const MaxLeaseSecrets = 1000
 
 // LeaseSecrets has the parameters of KeepLeasesAlive.

@@ -51,6 +51,7 @@ type Frontend struct {
 	Polls     *Pool
 	Watches   *Pool
 	Pipelined *Pool
+	Renewals  *Pool // leases in requests that keep many alive; not Pipelined, which a busy client fills
 	Bodies    *Pool // bytes
 	Answers   *Pool // bytes, see TakeAnswer
 	Scrapes   *Pool // requests for metrics
@@ -78,7 +79,8 @@ func New(c Config) *Frontend {
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
 		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},
 		Watches:   &Pool{Name: "subscriptions", Unit: "watches on WebSocket connections", Total: count(c.Watches)},
-		Pipelined: &Pool{Name: "ws_requests", Unit: "pipelined requests and keep-alives", Total: count(c.PipelinedRequests)},
+		Pipelined: &Pool{Name: "ws_requests", Unit: "requests in progress on WebSocket connections", Total: count(c.PipelinedRequests)},
+		Renewals:  &Pool{Name: "lease_keepalives", Unit: "unconfirmed keep-alives of leases", Total: count(c.PipelinedRequests)},
 		Bodies:    &Pool{Name: "body_bytes", Unit: "bytes of request bodies", Option: "max-body-memory", Total: bytes(c.BodyBytes)},
 		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of answers that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
 		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
@@ -95,7 +97,7 @@ func New(c Config) *Frontend {
 
 // Pools returns all pools, for their metrics.
 func (f *Frontend) Pools() []*Pool {
-	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Watches, f.Pipelined, f.Bodies, f.Answers, f.Scrapes}
+	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Watches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes}
 }
 
 // LargeAnswer is the size from which an answer is counted. The number of requests limits the memory of smaller ones.
