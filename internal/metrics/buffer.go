@@ -77,5 +77,7 @@ type flushed struct {
 func (f flushed) Collect(to chan<- prometheus.Metric) {
 	f.m.requestBuffer.flush()
 	f.m.readBuffer.flush()
+	f.m.proposalBuffer.flush()
+	f.m.anonymousBuffer.flush()
 	f.Collector.Collect(to)
 }

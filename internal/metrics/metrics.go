@@ -49,11 +49,12 @@ type Metrics struct {
 	deliveries prometheus.Observer
 
 	// The series that every request needs.
-	requestBuffer  *buffer[requestKey]
-	eventSeries    *series[op.EventType, prometheus.Counter]
-	inFlightSeries *series[Transport, prometheus.Gauge]
-	readBuffer     *buffer[readKey]
-	proposalSeries *series[op.Outcome, timed]
+	requestBuffer   *buffer[requestKey]
+	eventSeries     *series[op.EventType, prometheus.Counter]
+	inFlightSeries  *series[Transport, prometheus.Gauge]
+	readBuffer      *buffer[readKey]
+	proposalBuffer  *buffer[op.Outcome]
+	anonymousBuffer *buffer[struct{}]
 
 	fenced       prometheus.Counter
 	authFailures *prometheus.CounterVec
@@ -219,7 +220,7 @@ func (m *Metrics) Rejected(reason string) { m.rejected.WithLabelValues(reason).I
 func (m *Metrics) FencingRejected() { m.fenced.Inc() }
 
 // AnonymousRequest counts a request without an account or a client certificate.
-func (m *Metrics) AnonymousRequest() { m.anonymous.Inc() }
+func (m *Metrics) AnonymousRequest() { m.anonymousBuffer.add(struct{}{}, -1) }
 
 // AuthFailed counts a failed authentication: "bad_credentials", "bad_session_secret" or "bad_hello".
 func (m *Metrics) AuthFailed(reason string) { m.authFailures.WithLabelValues(reason).Inc() }
@@ -271,7 +272,7 @@ func (m *Metrics) LastBackup() (at op.Time, scheduled bool) {
 
 // ProposalDone counts a proposal by its outcome, and measures the time from its arrival until this member applied it.
 func (m *Metrics) ProposalDone(d time.Duration, outcome op.Outcome) {
-	m.proposalSeries.of(outcome).done(d)
+	m.proposalBuffer.add(outcome, d)
 }
 
 // ReadRound measures one ReadIndex round.

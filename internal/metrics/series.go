@@ -4,7 +4,6 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -47,11 +46,6 @@ type timed struct {
 	took  prometheus.Observer
 }
 
-func (x timed) done(d time.Duration) {
-	x.count.Inc()
-	x.took.Observe(d.Seconds())
-}
-
 type requestKey struct {
 	transport Transport
 	verb      string
@@ -79,7 +73,8 @@ func (m *Metrics) makeSeries() {
 		}
 		return timed{m.reads.WithLabelValues(k.level.String(), servedBy), m.staleness.WithLabelValues(k.level.String())}
 	})
-	m.proposalSeries = newSeries(func(outcome op.Outcome) timed {
+	m.anonymousBuffer = newBuffer(func(struct{}) timed { return timed{count: m.anonymous} })
+	m.proposalBuffer = newBuffer(func(outcome op.Outcome) timed {
 		return timed{m.proposals.WithLabelValues(outcome.String()), m.proposalTimes}
 	})
 }
