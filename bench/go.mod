@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	github.com/coord-kv/coord v0.0.0
+	github.com/google/pprof v0.0.0-20261118010117-084b33a85f63
 	github.com/gorilla/websocket v1.5.3
 	go.etcd.io/etcd/client/v3 v3.7.3
 	go.uber.org/zap v1.27.1

@@ -54,16 +54,16 @@ func main() {
 	for name, system := range map[string]string{"coord": "coord", "old": "coord-old", "etcd": "etcd", "consul": "consul"} {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
-	flag.StringVar(&b.systems, "systems", allSystems, "which systems, also coord-old, coord-tls and coord-rules; the first is compared with the others")
+	flag.StringVar(&b.systems, "systems", allSystems, "which systems, also coord-old, coord-tmpfs, coord-tls and coord-rules; the first is compared with the others")
 	flag.StringVar(&b.only, "only", "", "what to measure: goals (P3) or parts of names (read; $ is the end), with commas between them (default: all)")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 2*time.Second, "duration of each measurement")
-	flag.IntVar(&b.repeats, "repeats", 3, "number of measurements, of which the median counts")
+	flag.IntVar(&b.repeats, "repeats", 5, "number of measurements, of which the median counts")
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
 	flag.IntVar(&b.failures, "failures", 12, "how often the leader is killed")
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
-	flag.BoolVar(&b.write, "write", false, "write the table of docs/performance.md, and docs/images/performance.svg")
+	flag.BoolVar(&b.write, "write", false, "write the tables of docs/performance.md, and docs/images/performance.svg")
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
 	childOf := flag.String("child", "", "run as echo, net/http or greedy; used by this program itself")
 	listen := flag.String("listen", "", "address of the server, for -child")
@@ -130,6 +130,9 @@ func (b *bench) run() error {
 	case min(b.repeats, b.sessions, b.failures) < 1 || b.nodes <= keys || b.took <= 0:
 		return fmt.Errorf("-time, -repeats, -sessions and -failures must be above 0, and -nodes above %d", keys)
 	}
+	if err := os.MkdirAll(filepath.Clean(b.profiles), 0o755); err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp(".", "bench-data") // the directory for temporary files may be in memory
 	if err != nil {
 		return err
@@ -146,6 +149,7 @@ func (b *bench) run() error {
 		err = errors.Join(err, step(b))
 	}
 	b.report.print(os.Stdout, b.markdown)
+	b.report.printCosts(os.Stdout, b.markdown)
 	if err != nil || !b.write {
 		return err
 	}

@@ -44,7 +44,6 @@ func (b *bench) largeTree(name string, common *float64) error {
 	add("memory, just written", "MiB", goal{}, float64(s.resident()>>20))
 	time.Sleep(restTime)
 	add("memory at rest", "MiB", goal{350, ""}, float64(s.resident()>>20))
-	b.profile(s, "large tree at rest", func() {})
 
 	s.kill(0)
 	start, reader := time.Now(), retrying{to: s.system}
@@ -57,13 +56,16 @@ func (b *bench) largeTree(name string, common *float64) error {
 		return nil
 	}
 
+	if err := errors.Join(b.profileRestart(s), reader.do(opGet, 0)); err != nil {
+		return err
+	}
 	w.op = opSet
 	peak, small, err := b.besideSmall(s, w)
 	if err != nil {
 		return err
 	}
 	add("sets", perSecond, goal{}, peak)
-	b.profile(s, "large tree", func() { drive(s.system, w, profileTime) })
+	b.profile(s, "large tree: sets", func(d time.Duration) { drive(s.system, w, d) })
 	if x, ok := s.system.(*service); ok {
 		add("loss of that rate against 1,000 nodes", "%", goal{15, ""}, 100-100*peak/small)
 		var quiet, during result

@@ -10,42 +10,100 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
+	"syscall"
 	"time"
+
+	"github.com/google/pprof/profile"
 )
 
-const profileTime = 3 * time.Second
+const profileTime = 6 * time.Second
 
-// profile saves profiles of coord's leader while load runs, if -profiles is set.
-func (b *bench) profile(s *server, name string, load func()) {
-	if b.profiles == "" || s.name() != "coord" {
+func (b *bench) wantsProfile(s *server) bool {
+	return s.name() == "coord" && (b.write || b.profiles != "")
+}
+
+// profile adds a profile of coord's leader under load to the report.
+func (b *bench) profile(s *server, name string, load func(time.Duration)) {
+	if !b.wantsProfile(s) {
 		return
 	}
-	x, file := s.system.(*service), filepath.Join(b.profiles, regexp.MustCompile(`\W+`).ReplaceAllString(name, "-"))
-	done := make(chan error)
-	go func() {
-		done <- errors.Join(os.MkdirAll(b.profiles, 0o755),
-			x.download(fmt.Sprint("profile?seconds=", profileTime.Seconds()), file+".cpu"), x.download("heap?gc=1", file+".heap"))
-	}()
-	load()
-	if err := <-done; err != nil {
-		fmt.Fprintln(os.Stderr, "bench: no profile:", err)
+	const connecting = time.Second
+	var loading sync.WaitGroup
+	defer loading.Wait()
+	loading.Go(func() { load(connecting + profileTime) })
+	time.Sleep(connecting)
+	if err := b.takeProfile(s, name, profileTime); err != nil {
+		b.report.failures = append(b.report.failures, fmt.Sprintf("the profile of %s: %v", name, err))
 	}
+}
+
+// profileRestart starts as soon as the member listens, which is after it has read the log.
+func (b *bench) profileRestart(s *server) error {
+	if !b.wantsProfile(s) {
+		return nil
+	}
+	s.kill(0)
+	if err := s.restart(0); err != nil {
+		return err
+	}
+	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		if err := b.takeProfile(s, "large tree: restart", 3*time.Second); err == nil || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+func (b *bench) takeProfile(s *server, name string, d time.Duration) error {
+	x, own, idle, start := s.system.(*service), ownCPU(), idleCPU(), time.Now()
+	cpu, err := x.download(fmt.Sprint("profile?seconds=", d.Seconds()))
+	if err != nil {
+		return err
+	}
+	own, idle, d = ownCPU()-own, idleCPU()-idle, time.Since(start)
+	p, err := profile.ParseData(cpu)
+	if err != nil {
+		return err
+	}
+	c := costOf(name, p)
+	c.load, c.idle = own.Seconds()/d.Seconds(), idle.Seconds()/d.Seconds()
+	if b.report.costs = append(b.report.costs, c); b.profiles == "" {
+		return nil
+	}
+	file := filepath.Join(b.profiles, regexp.MustCompile(`\W+`).ReplaceAllString(name, "-"))
+	heap, err := x.download("heap?gc=1")
+	return errors.Join(err, os.WriteFile(file+".cpu", cpu, 0o644), os.WriteFile(file+".heap", heap, 0o644))
+}
+
+// ownCPU returns the processor time of this program.
+func ownCPU() time.Duration {
+	var u syscall.Rusage
+	syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// idleCPU returns the time in which the processors had nothing to do, or waited for the disk.
+func idleCPU() time.Duration {
+	text, _ := os.ReadFile("/proc/stat")
+	var busy, idle, disk time.Duration
+	fmt.Sscanf(string(text), "cpu %d %d %d %d %d", &busy, &busy, &busy, &idle, &disk)
+	return (idle + disk) * 10 * time.Millisecond
 }
 
 func (s *service) socket() string { return filepath.Join(s.dir, "admin.sock") }
 
-func (s *service) download(profile, file string) error {
+func (s *service) download(profile string) ([]byte, error) {
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
 		return net.Dial("unix", s.socket())
 	}}}
 	resp, err := client.Get("http://localhost/debug/pprof/" + profile)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", resp.Status, body)
+		return nil, fmt.Errorf("%s: %s", resp.Status, body)
 	}
-	return errors.Join(err, os.WriteFile(file, body, 0o644))
+	return body, err
 }

@@ -18,6 +18,7 @@ type report struct {
 	syncs    float64
 	versions []string
 	rows     []*row
+	costs    []cost
 	failures []string
 }
 
@@ -85,7 +86,7 @@ func (x *row) verdict() (ratio, target, met string) {
 
 func (r *report) print(out io.Writer, markdown bool) {
 	fmt.Fprintf(out, "\n%s\n\n", r.setting())
-	systems := slices.DeleteFunc(strings.Split(allSystems+",coord-old,coord-tls,coord-rules", ","), func(name string) bool {
+	systems := slices.DeleteFunc(strings.Split(allSystems+",coord-old,coord-tmpfs,coord-tls,coord-rules", ","), func(name string) bool {
 		return !slices.ContainsFunc(r.rows, func(x *row) bool { return x.values[name] != 0 })
 	})
 	t := newTable(markdown, slices.Concat([]string{"measurement", "unit"}, systems, []string{"ratio", "goal", "met"})...)
@@ -123,20 +124,25 @@ func number(v float64) string {
 
 const beginMark, endMark = "<!-- written by: go run -C bench . -write -->\n", "\n<!-- end -->"
 
-// publish writes the table and the plot into the documentation.
+// publish writes the tables and the plot into the documentation.
 func (r *report) publish(docs string) error {
 	file := filepath.Join(docs, "performance.md")
 	page, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	before, rest, _ := strings.Cut(string(page), beginMark)
-	_, after, ok := strings.Cut(rest, endMark)
-	if !ok {
-		return fmt.Errorf("%s lacks the marks around the table", file)
+	var out strings.Builder
+	rest := string(page)
+	for _, table := range []func(io.Writer, bool){r.print, r.printCosts} {
+		before, old, _ := strings.Cut(rest, beginMark)
+		_, after, ok := strings.Cut(old, endMark)
+		if !ok {
+			return fmt.Errorf("%s lacks the marks around a table", file)
+		}
+		out.WriteString(before + beginMark)
+		table(&out, true)
+		rest = endMark + after
 	}
-	var table strings.Builder
-	r.print(&table, true)
-	return errors.Join(os.WriteFile(file, []byte(before+beginMark+table.String()+endMark+after), 0o644),
+	return errors.Join(os.WriteFile(file, []byte(out.String()+rest), 0o644),
 		os.WriteFile(filepath.Join(docs, "images", "performance.svg"), r.plot(), 0o644))
 }

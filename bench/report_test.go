@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/google/pprof/profile"
 )
 
 // The best peer has the highest rate, or the lowest cost. Limits such as the echo server aren't peers.
@@ -17,9 +19,12 @@ func TestPublish(t *testing.T) {
 		r.add("time", "ms", goal{40, ""}, system, v/1000)
 		r.add("no peer", "ms", goal{0.5, "zookeeper"}, system, v/1000)
 	}
+	r.costs = append(r.costs, costOf("sets", &profile.Profile{DurationNanos: 8, Sample: []*profile.Sample{
+		stack(1, "runtime.mallocgc", "coord/fsm.set"), stack(3, "coord/fsm.set", "coord/internal/replica.apply"),
+	}}))
 	docs := t.TempDir()
 	os.Mkdir(filepath.Join(docs, "images"), 0o700)
-	os.WriteFile(filepath.Join(docs, "performance.md"), []byte(beginMark+"outdated"+endMark+" kept"), 0o600)
+	os.WriteFile(filepath.Join(docs, "performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 2)), 0o600)
 	if err := r.publish(docs); err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +34,10 @@ func TestPublish(t *testing.T) {
 | time | ms | 30 | 10 | 20 | 90 | 3.00 × best | 40 ms | yes |
 | no peer | ms | 30 | 10 | 20 | 90 |  |  |  |
 ` + endMark + " kept"
-	if !strings.HasSuffix(string(page), want) || strings.Contains(string(page), "outdated") {
+	if !strings.Contains(string(page), want) || strings.Contains(string(page), "outdated") {
+		t.Errorf("got\n%s\nwant\n%s", page, want)
+	}
+	if want := "| sets | 0.50 | 0.00 | 0.00 | 0% | 25% | 0% | 0% | 0% | 0% | 75% | 0% | 0% |\n" + endMark + " kept"; !strings.HasSuffix(string(page), want) {
 		t.Errorf("got\n%s\nwant\n%s", page, want)
 	}
 	var plot struct {
@@ -39,4 +47,12 @@ func TestPublish(t *testing.T) {
 	if err := xml.Unmarshal(svg, &plot); err != nil || !strings.Contains(strings.Join(plot.Texts, "|"), "rate & etcd|1.5 ×|time|0.3 ×") {
 		t.Errorf("%v in\n%s", err, svg)
 	}
+}
+
+func stack(nanos int64, functions ...string) *profile.Sample {
+	at := new(profile.Location)
+	for _, name := range functions {
+		at.Line = append(at.Line, profile.Line{Function: &profile.Function{Name: name}})
+	}
+	return &profile.Sample{Value: []int64{1, nanos}, Location: []*profile.Location{at}}
 }

@@ -18,6 +18,7 @@ type server struct {
 	members []system
 	cmds    []*exec.Cmd
 	logs    []string
+	tmpfs   string // directory of the data if it is in memory
 }
 
 // ports are the ports of one member.
@@ -54,6 +55,12 @@ func (s *server) start(name, binary, dir string, members int) error {
 	all, err := freePorts(members)
 	if err != nil {
 		return err
+	}
+	if name == "coord-tmpfs" { // shows what the disk costs
+		if s.tmpfs, err = os.MkdirTemp("/dev/shm", "coord-bench"); err != nil {
+			return err
+		}
+		dir = s.tmpfs
 	}
 	systems := make([]system, members)
 	s.members = systems
@@ -114,7 +121,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 	data := filepath.Join(dir, "data")
 	addr, peer := loopback(all[i].client), loopback(all[i].peer)
 	switch name {
-	case "coord", "coord-old", "coord-tls", "coord-rules":
+	case "coord", "coord-old", "coord-tmpfs", "coord-tls", "coord-rules":
 		s := &service{variant: name, addr: addr, dir: data}
 		cmd := exec.Command(binary, "serve", "--name", memberName(i), "--data-dir", data, "--listen", addr, "--peer-listen", peer,
 			"--cluster", memberList(all, ""), "--log-level", "warn")
@@ -203,6 +210,7 @@ func (s *server) stop() {
 	for i := range s.cmds {
 		s.kill(i)
 	}
+	os.RemoveAll(s.tmpfs)
 }
 
 func (s *server) kill(i int) {

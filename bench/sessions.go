@@ -71,7 +71,7 @@ func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(
 	n := float64(b.sessions)
 	b.report.add(kind+": memory", "KiB", goal{goalKiB, ""}, name, float64(s.resident()-before)/1024/n)
 	b.report.add(kind+": CPU each second", "µs", goal{0.5, peer}, name, (s.cpu()-cpu).Seconds()/time.Since(begin).Seconds()*1e6/n)
-	b.profile(s, kind, func() { keep(time.Now().Add(profileTime)) })
+	b.profile(s, kind, func(d time.Duration) { keep(time.Now().Add(d)) })
 	return nil
 }
 

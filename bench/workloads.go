@@ -88,7 +88,7 @@ func (b *bench) compare(t *table, servers []*server, w workload) {
 			continue
 		}
 		first = b.show(t, w, s.name(), samples[i], first)
-		b.profile(s, w.id, func() { drive(s.system, w, profileTime) })
+		b.profile(s, w.id, func(d time.Duration) { drive(s.system, w, d) })
 	}
 }
 
