@@ -93,6 +93,7 @@ func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
 			*r = append(*r, hashed{h, x})
 		}
 	}
+	b.runs = nil
 	for _, region := range regions {
 		for _, x := range region {
 			if first := t.slot(t.index(x.hash)); (*first).hasTag(tag(x.hash)) {
@@ -103,7 +104,6 @@ func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
 			}
 		}
 	}
-	b.runs = nil
 }
 
 func (b *bucket[K, E]) hasTag(tag uint8) bool {
