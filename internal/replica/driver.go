@@ -63,7 +63,8 @@ func (d *driver) count(inputs int) {
 }
 
 // Drive processes the inbox, unless another goroutine is driving the core. In that case it returns immediately, and the
-// other goroutine or the loop processes the inbox. The caller must not hold a lock that a callback of a request takes.
+// other goroutine or the loop processes the inbox. If no input is due (see urgency), they all wait for a later iteration.
+// The caller must not hold a lock that a callback of a request takes.
 func (r *Replica) Drive() {
 	if !r.inbox.isDue() {
 		return
@@ -113,7 +114,7 @@ func (r *Replica) setRunning(running bool) {
 	r.driver.running = running
 }
 
-// step runs one iteration, and wakes the loop if there are new inputs after it.
+// step runs one iteration, and wakes the loop if new inputs are due after it.
 func (r *Replica) step(tick bool) error {
 	r.driver.gather()
 	r.driver.lock()

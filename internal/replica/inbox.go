@@ -57,18 +57,15 @@ func (b *inbox) putWait(in any) bool {
 	return true
 }
 
-// hasInputs reports whether there are inputs.
-func (b *inbox) hasInputs() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.items) > 0
+func (b *inbox) dueLocked() bool {
+	return b.counts[urgent] > 0 || b.counts[afterRound] > 0 && !b.inRound
 }
 
 // isDue reports whether an input needs an iteration now. If one needs it soon, isDue makes sure that the loop wakes up for it.
 func (b *inbox) isDue() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	due := b.counts[urgent] > 0 || b.counts[afterRound] > 0 && !b.inRound
+	due := b.dueLocked()
 	if !due && b.counts[patient] > 0 && b.timer == nil {
 		b.timer = time.AfterFunc(maxPatience, b.signal)
 	}

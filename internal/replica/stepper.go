@@ -18,8 +18,12 @@ func (r *Replica) Stepper(jobs Jobs) Stepper {
 	return Stepper{r, r.core}
 }
 
-// Pending reports whether inputs wait for the next Step.
-func (s Stepper) Pending() bool { return s.inbox.hasInputs() }
+// Pending reports whether inputs need a Step. Patient ones do, because no timer runs for them.
+func (s Stepper) Pending() bool {
+	s.inbox.mu.Lock()
+	defer s.inbox.mu.Unlock()
+	return s.inbox.dueLocked() || s.inbox.counts[patient] > 0
+}
 
 // Tell runs a function at the start of the next Step, in the order of the other inputs.
 func (s Stepper) Tell(f func(*Core)) { s.enqueue(f) }
