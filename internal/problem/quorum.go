@@ -26,7 +26,7 @@ func LostQuorum(st *op.Status) string {
 		return ""
 	}
 	hint := fmt.Sprintf("Start %s: this member can't reach them, and %d of %d are needed.", strings.Join(down, " and "), needed, voters)
-	if !st.Ready {
+	if st.Staleness < 0 { // Ready can't tell: it is false whenever there is no leader
 		return hint + " Until then nothing is read here: it has not caught up with a leader since it started."
 	}
 	return hint + " Reads with ?consistency=eventual still work."
