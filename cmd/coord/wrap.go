@@ -373,19 +373,24 @@ func (w *wrapFlags) run(ctx context.Context, a *invocation, s *coord.Session, t 
 	if t.stdin != nil {
 		stdin = t.stdin
 	}
+	began, reserve := time.Now(), min(w.grace, s.TTL()/3)
 	p, err := child.Start(child.Command{
-		Args: args, Stdin: stdin, Stdout: a.io.out, Stderr: a.io.err, Grace: w.grace,
+		Args: args, Stdin: stdin, Stdout: a.io.out, Stderr: a.io.err, Grace: w.grace, Deadline: s.ValidUntil(), Reserve: reserve,
 		Env:        append(t.env, "COORD_SESSION="+s.ID(), "COORD_ENDPOINTS="+strings.Join(a.endpoints, ",")),
 		SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
 	})
+	late := time.Since(began)
 	if err != nil {
 		release()
+		if errors.Is(err, child.ErrTimeOver) {
+			return &exitError{child: true, code: exitLost, err: fmt.Errorf("%s was lost before %s started", t.what, args[0]), why: outOfTouch(late).Error(), next: t.see}
+		}
 		return cannotRun(args[0], err)
 	}
 	if ctx.Err() != nil { // before signals were the program's
 		p.Signal(syscall.SIGTERM)
 	}
-	late := w.guard(s, t.ctx, p)
+	late = max(late, w.guard(s, t.ctx, p, reserve))
 	r := p.Wait()
 	if r.Reason == child.ErrTimeOver {
 		r.Reason = outOfTouch(late)
@@ -421,14 +426,13 @@ func outOfTouch(late time.Duration) error {
 // that nothing of it runs when another client can take its place. The program's supervisor measures this time, because
 // this process may be suspended or killed. guard returns after the program has ended, with the longest time for which
 // this process was suspended.
-func (w *wrapFlags) guard(s *coord.Session, held context.Context, p *child.Process) (late time.Duration) {
-	reserve := min(w.grace, s.TTL()/3)
+func (w *wrapFlags) guard(s *coord.Session, held context.Context, p *child.Process, reserve time.Duration) (late time.Duration) {
 	lost := held.Done()
 	var until time.Time
 	for {
 		if t := s.ValidUntil(); t.After(until) {
 			until = t
-			p.RunUntil(until, reserve)
+			p.SetDeadline(until)
 		}
 		looked := time.Now()
 		wait := max(time.Until(until.Add(-reserve))/8, 10*time.Millisecond) // check more often when less time is left

@@ -15,8 +15,8 @@
 //     sent to the group instead. Signals that were ignored when this process started (nohup) remain ignored in both.
 //   - When Wait returns, no process of the program is running. Processes that are left when the program exits are sent
 //     SIGTERM, and SIGKILL after the grace period. On Linux, daemons (processes with their own session) are left alone.
-//   - All processes that the program has started, on Linux including daemons, end after Stop, at the time set by
-//     RunUntil, and when this process dies. This works even if this process is suspended or was killed by SIGKILL.
+//   - All processes that the program has started, on Linux including daemons, end after Stop, at the deadline, and
+//     when this process dies. This works even if this process is suspended or was killed by SIGKILL, at whatever moment.
 //   - Orphans of the program are reaped when they end.
 //   - If this process is in the foreground of a terminal, and standard input and output are that terminal, the program
 //     is put in the foreground: it can read, and only it receives Ctrl-C. Ctrl-Z doesn't suspend it, because this
@@ -37,8 +37,8 @@
 //
 // A job object replaces the supervisor: all processes of the program end at once if this process dies. Ctrl-Break
 // replaces SIGTERM and all forwarded signals. Processes that outlive the program are killed after the grace period,
-// without Ctrl-Break. RunUntil has no effect while this process is suspended, and the file with
-// the secret remains if this process is killed.
+// without Ctrl-Break. The deadline has no effect while this process is suspended, and the file with the secret remains
+// if this process is killed.
 package child
 
 import (
@@ -62,7 +62,7 @@ const DefaultGrace = 5 * time.Second
 
 const secretName = "coord-session-"
 
-// ErrTimeOver is the reason if a program was stopped at the time set by RunUntil.
+// ErrTimeOver is the reason if a program was stopped for its deadline. Start returns it if that would happen at once.
 var ErrTimeOver = errors.New("its time was over")
 
 // Command describes a program to run.
@@ -76,6 +76,12 @@ type Command struct {
 
 	Grace time.Duration // time between SIGTERM and SIGKILL for processes left by the program; 0 is DefaultGrace
 	Drain time.Duration // delay between the first SIGINT or SIGTERM that this process receives and forwarding it
+
+	// Deadline is when the program must have ended, unless SetDeadline moves it; zero is never. The program gets SIGTERM
+	// Reserve before that time, and SIGKILL at that time. On Linux and macOS, time during which the machine sleeps counts.
+	// Setting the first deadline after Start would be too late: this process can be suspended in between.
+	Deadline time.Time
+	Reserve  time.Duration
 
 	// Secret is passed to the program in a file that only this user can read, and that is removed when the program
 	// ends. SecretName is the environment variable with the name of the file. If it is empty, there is no file.

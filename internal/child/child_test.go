@@ -174,6 +174,41 @@ func TestStop(t *testing.T) {
 	p.Stop(errLost, 0) // it has already ended
 }
 
+// The first deadline needs no call after Start, which a suspended caller couldn't make.
+func TestDeadline(t *testing.T) {
+	for left := 50 * time.Millisecond; ; left *= 2 {
+		p, err := child.Start(child.Command{Args: []string{"sleep", "1000"}, Deadline: time.Now().Add(patient + left), Reserve: patient})
+		if errors.Is(err, child.ErrTimeOver) {
+			continue // starting took longer than that
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := p.Wait(); r != (child.Result{Code: 143, Signal: syscall.SIGTERM, Reason: child.ErrTimeOver}) {
+			t.Errorf("%+v", r)
+		}
+		return
+	}
+}
+
+func TestSetDeadline(t *testing.T) {
+	p := run(t, child.Command{Deadline: time.Now().Add(time.Hour)}, `trap '' TERM; echo ready; sleep 1000`)
+	p.line()
+	p.SetDeadline(time.Now())
+	if r := p.Wait(); r != (child.Result{Code: 137, Signal: syscall.SIGKILL, Reason: child.ErrTimeOver}) {
+		t.Errorf("%+v", r)
+	}
+}
+
+// A program that would have to be stopped at once isn't started.
+func TestStartAfterDeadline(t *testing.T) {
+	var out strings.Builder
+	_, err := child.Start(child.Command{Args: []string{"echo", "ran"}, Stdout: &out, Deadline: time.Now().Add(time.Hour), Reserve: time.Hour})
+	if !errors.Is(err, child.ErrTimeOver) || out.Len() > 0 {
+		t.Errorf("error %v, output %q", err, &out)
+	}
+}
+
 // A program that ignores SIGTERM is killed with the processes that it has started, even suspended ones.
 func TestStopKills(t *testing.T) {
 	p := run(t, child.Command{}, `trap '' TERM; sleep 1000 & echo $!; kill -STOP $!; echo $$; while :; do sleep 1; done`)

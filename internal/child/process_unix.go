@@ -56,7 +56,7 @@ func Start(c Command) (*Process, error) {
 	if err == nil {
 		err = p.startProgram(&plan{
 			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.terminal != nil, Together: together, Grace: c.Grace,
-			SecretName: c.SecretName, Secret: c.Secret,
+			Until: byClock(c.Deadline), Reserve: c.Reserve, SecretName: c.SecretName, Secret: c.Secret,
 		})
 	}
 	if err != nil {
@@ -140,6 +140,8 @@ func (p *Process) startProgram(plan *plan) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("the supervisor has failed: %w", err)
+	case r.Why == byTime:
+		return ErrTimeOver
 	case r.Problem != "":
 		return errors.New(r.Problem)
 	}
@@ -199,12 +201,16 @@ func (p *Process) order(o order) {
 // Signal sends a signal to the program's process group.
 func (p *Process) Signal(s syscall.Signal) { p.order(order{Signal: s}) }
 
-// RunUntil sets the time when the program must have ended, and replaces the previous one. SIGTERM is sent reserve
-// before that time, and SIGKILL at that time. This works even if this process is suspended. On Linux and macOS, time
-// during which the machine sleeps counts.
-func (p *Process) RunUntil(t time.Time, reserve time.Duration) {
+// SetDeadline replaces the deadline of the Command.
+func (p *Process) SetDeadline(t time.Time) { p.order(order{Until: byClock(t)}) }
+
+// byClock converts a deadline to the clock that the supervisor reads. No deadline is 0.
+func byClock(t time.Time) time.Duration {
+	if t.IsZero() {
+		return 0
+	}
 	now := clock() // first, so that a pause of this process makes the time too early, not too late
-	p.order(order{Until: max(1, now+time.Until(t)), Grace: reserve})
+	return max(1, now+time.Until(t))
 }
 
 // Stop ends the program and all processes that it has started, with SIGTERM and, after grace, SIGKILL. It doesn't wait.

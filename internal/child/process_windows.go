@@ -24,11 +24,10 @@ type Process struct {
 	signals chan os.Signal
 	done    chan struct{}
 
-	mu      sync.Mutex
-	until   time.Time // set by RunUntil
-	reserve time.Duration
-	kill    time.Time // end of the grace period; zero until the program is told to end, or has ended
-	reason  error
+	mu     sync.Mutex
+	until  time.Time // the deadline; may be zero
+	kill   time.Time // end of the grace period; zero until the program is told to end, or has ended
+	reason error
 }
 
 // pollInterval is the time between two checks of the deadlines and of the remaining processes.
@@ -43,11 +42,14 @@ func Shell(line string) []string { return []string{"cmd.exe", "/d", "/s", "/c", 
 // Start runs a program. If there is no error, Wait must be called. For the exit code of an error, see StartCode.
 func Start(c Command) (*Process, error) {
 	c.Grace = cmp.Or(c.Grace, DefaultGrace)
+	if within(c.Deadline, c.Reserve) {
+		return nil, ErrTimeOver
+	}
 	job, err := newJob()
 	if err != nil {
 		return nil, fmt.Errorf("couldn't create a job object: %w", err)
 	}
-	p := &Process{program: suspended(&c), job: job, signals: make(chan os.Signal, 16), done: make(chan struct{})}
+	p := &Process{program: suspended(&c), job: job, until: c.Deadline, signals: make(chan os.Signal, 16), done: make(chan struct{})}
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM)
 	if err := p.start(&c); err != nil {
 		p.release()
@@ -121,16 +123,18 @@ func (p *Process) supervise(c *Command) {
 		case <-drained:
 			p.Signal(syscall.SIGTERM)
 		case <-poll.C:
-			p.checkDeadlines()
+			p.checkDeadlines(c.Reserve)
 		}
 	}
 }
 
-func (p *Process) checkDeadlines() {
+// within reports whether t is set, and at most d from now.
+func within(t time.Time, d time.Duration) bool { return !t.IsZero() && time.Until(t) <= d }
+
+func (p *Process) checkDeadlines(reserve time.Duration) {
 	p.mu.Lock()
-	until, reserve, kill := p.until, p.reserve, p.kill
+	until, kill := p.until, p.kill
 	p.mu.Unlock()
-	within := func(t time.Time, d time.Duration) bool { return !t.IsZero() && time.Until(t) <= d }
 	if within(until, reserve+pollInterval) {
 		p.Stop(ErrTimeOver, reserve)
 	}
@@ -153,12 +157,11 @@ func (p *Process) Signal(syscall.Signal) {
 	})
 }
 
-// RunUntil sets the time when the program must have ended, and replaces the previous one. Ctrl-Break is sent reserve
-// before that time.
-func (p *Process) RunUntil(t time.Time, reserve time.Duration) {
+// SetDeadline replaces the deadline of the Command.
+func (p *Process) SetDeadline(t time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.until, p.reserve = t, reserve
+	p.until = t
 }
 
 // Stop sends Ctrl-Break, and kills all processes of the program after grace. It doesn't wait. Only the first call has an

@@ -60,7 +60,7 @@ func TestJobEnds(t *testing.T) {
 	var p *child.Process
 	for reason, end := range map[error]func(){
 		lost:              func() { p.Stop(lost, 0) },
-		child.ErrTimeOver: func() { p.RunUntil(time.Now(), time.Hour) },
+		child.ErrTimeOver: func() { p.SetDeadline(time.Now()) },
 	} {
 		untilAllEnded(t, func(out *os.File) (err error) {
 			p, err = child.Start(child.Command{Args: []string{self, "as-parent"}, Stdout: out})

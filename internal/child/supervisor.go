@@ -28,17 +28,19 @@ type plan struct {
 	Terminal  bool // standard input is a terminal, and the program is put in its foreground
 	Together  bool // the program stays in the caller's process group
 	Grace     time.Duration
+	Until     time.Duration // deadline by clock, or 0
+	Reserve   time.Duration
 
 	SecretName string // environment variable with the name of the secret's file; empty without a secret
 	Secret     []byte
 }
 
-// order is a later message to the supervisor: a signal for the program, a call of Stop or a call of RunUntil.
+// order is a later message to the supervisor: a signal for the program, a call of Stop or a call of SetDeadline.
 type order struct {
 	Signal syscall.Signal
 	Stop   bool
-	Grace  time.Duration // for Stop, the time between SIGTERM and SIGKILL; for RunUntil, the reserve
-	Until  time.Duration // time by clock when the program must have ended
+	Grace  time.Duration // for Stop, the time between SIGTERM and SIGKILL
+	Until  time.Duration // for SetDeadline, the time by clock
 }
 
 // report is a message of the supervisor. The first one has the result of starting the program, the second how it has
@@ -57,7 +59,7 @@ type endReason int
 const (
 	byItself endReason = iota
 	byOrder            // by Stop
-	byTime             // at the time set by RunUntil
+	byTime             // for the deadline
 	orphaned           // the caller has died; this value isn't reported
 )
 
@@ -97,7 +99,7 @@ func supervise(control *os.File) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	s := &supervisor{grace: p.Grace}
+	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve}
 	r := s.start(&p)
 	if out.Encode(&r); r.Pid == 0 {
 		return
@@ -125,6 +127,9 @@ func (s *supervisor) start(p *plan) report {
 			return report{Problem: "couldn't keep the session's secret: " + err.Error()}
 		}
 		env = append(env, p.SecretName+"="+name)
+	}
+	if s.until > 0 && clock() >= s.until-s.reserve {
+		return report{Why: byTime}
 	}
 	adoptOrphans()
 	a := attributes()
@@ -255,7 +260,7 @@ func (s *supervisor) handle(o order) {
 	case o.Stop:
 		s.end(byOrder, clock()+o.Grace)
 	default:
-		s.until, s.reserve = o.Until, o.Grace
+		s.until = o.Until
 	}
 }
 
