@@ -36,11 +36,10 @@ func newAppender(t *testing.T, f File, end int) *appender {
 
 // After each write, another descriptor reads exactly the data so far, and then zeros. The file is filled to its last byte.
 func TestAppending(t *testing.T) {
-	const block = 4096
 	for seed := range uint64(4) {
 		source := rand.NewChaCha8([32]byte{byte(seed)})
 		r := rand.New(source)
-		want := make([]byte, 3*zerosAhead+r.IntN(block))
+		want := make([]byte, 3*zerosAhead+r.IntN(9)*block)
 		f, name := preallocated(t, int64(len(want)))
 		for end := 0; end < len(want); {
 			if end == 0 || r.IntN(20) == 0 { // as after a restart
@@ -74,13 +73,39 @@ func TestZerosAhead(t *testing.T) {
 	}
 }
 
+// Any other write would replace data by zeros, or make the file longer.
+func TestOnlyAppends(t *testing.T) {
+	f, name := preallocated(t, block)
+	a := newAppender(t, f, 0)
+	_, err := a.WriteAt([]byte("data"), 0)
+	must(t, err)
+	for off, size := range map[int64]int{0: 1, 5: 1, 4: block} {
+		if _, err := a.WriteAt(make([]byte, size), off); err == nil {
+			t.Errorf("%d bytes were written at %d", size, off)
+		}
+	}
+	if got, err := os.ReadFile(name); err != nil || len(got) != block || !bytes.HasPrefix(got, []byte("data\x00")) {
+		t.Errorf("the file has %d bytes, and begins with %.8q: %v", len(got), got, err)
+	}
+}
+
+// A file that ends within a block, or that is full, is written in the ordinary way.
+func TestNotDirect(t *testing.T) {
+	for size, end := range map[int64]int64{block + 1: 0, block: block} {
+		if f, _ := preallocated(t, size); Appending(f, end) != f {
+			t.Errorf("a file of %d bytes with %d bytes of data is written directly", size, end)
+		}
+	}
+}
+
 func BenchmarkAppend(b *testing.B) {
-	for _, size := range []int{200, 6000} {
+	for _, size := range []int{200, 6000, 60_000} {
 		for _, appending := range []bool{false, true} {
 			b.Run(fmt.Sprintf("bytes=%d/appending=%t", size, appending), func(b *testing.B) {
-				f, _ := preallocated(b, int64(b.N*size+zerosAhead))
+				f, _ := preallocated(b, int64(b.N*size/block*block+zerosAhead))
 				if appending {
 					f = Appending(f, 0)
+					defer f.Close()
 				}
 				p := make([]byte, size)
 				b.ResetTimer()
