@@ -72,7 +72,7 @@ func (a *appender) WriteAt(p []byte, off int64) (int, error) {
 		to = min(to+zerosAhead, a.size)
 	}
 	if int64(len(a.buf)) < to-from {
-		larger := aligned(max(to-from, 2*int64(len(a.buf))))
+		larger := aligned((to - from) * 5 / 4)
 		copy(larger, a.buf[:block])
 		a.buf = larger
 	}
