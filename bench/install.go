@@ -23,7 +23,7 @@ func (b *bench) install() error {
 		return err
 	}
 	cache = filepath.Join(cache, "coord-bench")
-	if err := b.provide("coord", filepath.Join(b.dir, "coord"), "..", "go build -o FILE ./cmd/coord"); err != nil {
+	if err := b.provide("coord", filepath.Join(b.dir, "coord"), "..", "env CGO_ENABLED=0 go build -o FILE ./cmd/coord"); err != nil { // as in a release
 		return err
 	}
 	for name := range strings.SplitSeq(b.systems, ",") {
