@@ -1,41 +1,48 @@
 package api
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 )
 
+// sendJSON returns the status and the body of the answer.
+func (b *bubble) sendJSON(request string, in any) string {
+	body, _ := json.Marshal(in)
+	conn := b.pipes.dial()
+	go fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", request, len(body), body)
+	return (&conversation{b: b, conn: conn, in: bufio.NewReader(conn)}).body()
+}
+
 func TestManyLeasesRefused(t *testing.T) {
 	const secret = "AAAAAAAAAAAAAAAAAAAAAA"
-	f := newFixture(t, func(c *Config) { c.Limits.RequestTimeout, c.Limits.PipelinedRequests = 300*time.Millisecond, 3 })
-	open := func() { f.must("POST", "/v1/leases", `{"secret":"`+secret+`"}`) }
-	renew := func(leases, status int, text string) {
-		t.Helper()
-		in := spec.LeaseSecrets{Leases: map[string]string{}}
-		for i := range leases {
-			in.Leases[fmt.Sprintf("s-%x", i+1)] = secret
+	inBubble(t, Limits{PipelinedRequests: 3}, func(b *bubble) {
+		open := func() { b.sendJSON("POST /v1/leases", map[string]string{"secret": secret}) }
+		renew := func(leases int, status, text string) {
+			b.Helper()
+			in := spec.LeaseSecrets{Leases: map[string]string{}}
+			for i := range leases {
+				in.Leases[fmt.Sprintf("s-%x", i+1)] = secret
+			}
+			if got := b.sendJSON("PUT /v1/leases/keepalive", in); !strings.HasPrefix(got, status) || !strings.Contains(got, text) {
+				b.Errorf("%d leases: %s; want %s with %q", leases, got, status, text)
+			}
 		}
-		body, _ := json.Marshal(in)
-		if r := f.send("PUT", "/v1/leases/keepalive", string(body)); r.StatusCode != status || !strings.Contains(string(r.body), text) {
-			t.Errorf("%d leases: %s %s; want %d with %q", leases, r.Status, r.body, status, text)
-		}
-	}
-	open()
-	f.m.tell(func() { f.m.lagging = true })
-	open()
-	renew(2, http.StatusGatewayTimeout, "timeout") // the new lease must not count as ended
-	f.m.tell(func() { f.m.lagging = false })
-	renew(2, http.StatusOK, `"ended":[]`)
-	renew(spec.MaxLeaseSecrets, http.StatusOK, `"ended":["s-3",`)
-	renew(spec.MaxLeaseSecrets+1, http.StatusBadRequest, "at most 1000")
+		open()
+		b.m.tell(func() { b.m.lagging = true })
+		open()
+		renew(2, "504", "timeout") // the new lease must not count as ended
+		b.m.tell(func() { b.m.lagging = false })
+		renew(2, "200", `"ended":[]`)
+		renew(spec.MaxLeaseSecrets, "200", `"ended":["s-3",`)
+		renew(spec.MaxLeaseSecrets+1, "400", "at most 1000")
 
-	f.m.tell(func() { f.m.unproven = true })
-	renew(2, http.StatusGatewayTimeout, "timeout")
-	renew(2, http.StatusTooManyRequests, "share") // the first two still wait in the member
+		b.m.tell(func() { b.m.unproven = true })
+		renew(2, "504", "timeout")
+		renew(2, "429", "share") // the first two still wait in the member
+	})
 }
