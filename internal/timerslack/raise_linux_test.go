@@ -11,6 +11,9 @@ import (
 )
 
 func setAll(t *testing.T, d time.Duration) {
+	if freeSignals() < minFreeSignals {
+		t.Skip("too few signals can be queued")
+	}
 	if _, _, errno := syscall.AllThreadsSyscall(syscall.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(d), 0); errno != 0 {
 		t.Skip("this test is linked with cgo:", errno)
 	}
@@ -43,6 +46,7 @@ func TestRaise(t *testing.T) {
 		{"default", 2, kernelDefault, slack},
 		{"chosen by the user", 2, time.Microsecond, time.Microsecond},
 		{"one processor", 1, kernelDefault, kernelDefault},
+		{"many processors", 8, kernelDefault, kernelDefault},
 	} {
 		runtime.GOMAXPROCS(c.procs)
 		setAll(t, c.before)
@@ -54,5 +58,23 @@ func TestRaise(t *testing.T) {
 				t.Fatalf("%s: a thread has a slack of %v, want %v", c.name, got, c.want)
 			}
 		}
+	}
+}
+
+// Without the check, Raise wouldn't return.
+func TestNoSignals(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	setAll(t, kernelDefault)
+	var old unix.Rlimit
+	err := unix.Getrlimit(unix.RLIMIT_SIGPENDING, &old)
+	if err == nil {
+		err = unix.Setrlimit(unix.RLIMIT_SIGPENDING, &unix.Rlimit{Max: old.Max})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Setrlimit(unix.RLIMIT_SIGPENDING, &old)
+	if Raise() {
+		t.Error("Raise returned true")
 	}
 }
