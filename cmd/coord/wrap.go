@@ -32,8 +32,8 @@ const (
 // wrapperCodes is the part of the help about exit codes.
 const wrapperCodes = `
 Exit codes: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program can't be
-run; 124 (or that of -E) if the wait for %[1]s ended without success; 123 if %[1]s was lost while the program ran; 125
-if coord itself failed.`
+run; 124 (or that of -E) if the wait for %[1]s ended without success; 123 if %[1]s was lost before the program ended;
+125 if coord itself failed.`
 
 // wrapperEnv is the part of the help about how the program runs.
 const wrapperEnv = `
@@ -383,7 +383,7 @@ func (w *wrapFlags) run(ctx context.Context, a *invocation, s *coord.Session, t 
 	if err != nil {
 		release()
 		if errors.Is(err, child.ErrTimeOver) {
-			return &exitError{child: true, code: exitLost, err: fmt.Errorf("%s was lost before %s started", t.what, args[0]), why: outOfTouch(late).Error(), next: t.see}
+			return tooLateToRun(t, args[0])
 		}
 		return cannotRun(args[0], err)
 	}
@@ -430,7 +430,7 @@ func (w *wrapFlags) guard(s *coord.Session, held context.Context, p *child.Proce
 	lost := held.Done()
 	var until time.Time
 	for {
-		if t := s.ValidUntil(); t.After(until) {
+		if t := s.ValidUntil(); !t.Equal(until) { // it is earlier after the machine has slept
 			until = t
 			p.SetDeadline(until)
 		}
@@ -462,6 +462,13 @@ func lost(t hold, program string, r child.Result, gone error) error {
 	}
 	e.why = strings.ReplaceAll(reason.Error(), "\n", " ")
 	return e
+}
+
+func tooLateToRun(t hold, program string) error {
+	return &exitError{
+		child: true, code: exitLost, next: t.see, err: fmt.Errorf("%s was lost before %s could start", t.what, program),
+		why: "the session was about to expire, because this command stood still or the service could not be reached",
+	}
 }
 
 func cannotRun(program string, err error) error {

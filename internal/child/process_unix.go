@@ -40,6 +40,7 @@ var forwarded = []os.Signal{
 
 // Start runs a program. If there is no error, Wait must be called. For the exit code of an error, see StartCode.
 func Start(c Command) (*Process, error) {
+	until := byClock(c.Deadline) // first, because a time.Time doesn't count the time in which the machine sleeps
 	if c.Grace == 0 {
 		c.Grace = DefaultGrace
 	}
@@ -56,7 +57,7 @@ func Start(c Command) (*Process, error) {
 	if err == nil {
 		err = p.startProgram(&plan{
 			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.terminal != nil, Together: together, Grace: c.Grace,
-			Until: byClock(c.Deadline), Reserve: c.Reserve, SecretName: c.SecretName, Secret: c.Secret,
+			Until: until, Reserve: c.Reserve, SecretName: c.SecretName, Secret: c.Secret,
 		})
 	}
 	if err != nil {
