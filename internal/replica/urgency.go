@@ -17,7 +17,7 @@ const (
 	// the round causes an iteration anyway.
 	afterRound
 	// patient is a request for a lock that others already wait for. It can share the sync of the next release, which it would
-	// otherwise delay. It waits for that at most maxPatience.
+	// otherwise delay. A timer ends that wait after maxPatience.
 	patient
 	numUrgencies
 )
