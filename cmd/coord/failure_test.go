@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/coordtest"
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/internal/errcode"
 	"github.com/coord-kv/coord/op"
@@ -48,5 +50,27 @@ func TestHeldBy(t *testing.T) {
 	two.Info.Holders = two.Info.Holders[:1]
 	if got := heldBy(two); got != "is held by a for 0s, token 3" {
 		t.Error(got)
+	}
+}
+
+// TestTooLateToRun: a program isn't started under a session that is no longer valid, even if the loss of the lock isn't known yet.
+func TestTooLateToRun(t *testing.T) {
+	t.Parallel()
+	cluster := coordtest.Start(t, 1, coordtest.InMemory())
+	s, err := cluster.Client(t).Session(t.Context(), coord.TTL(5*time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster.PauseSession(s.ID())
+	<-s.Context().Done()
+	var out strings.Builder
+	a := &invocation{globals: &globals{timeout: time.Minute}}
+	a.io.out = &out
+	released := false
+	h := hold{what: `lock "a"`, ctx: t.Context(), release: func(context.Context) error { released = true; return nil }}
+	err = new(wrapFlags).run(t.Context(), a, s, h, []string{"echo", "ran"})
+	e, ok := err.(*exitError)
+	if !ok || e.code != exitLost || e.err.Error() != `lock "a" was lost before echo could start` || out.Len() > 0 || !released {
+		t.Errorf("error %v, output %q, released: %t", err, &out, released)
 	}
 }

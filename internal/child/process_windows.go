@@ -26,7 +26,7 @@ type Process struct {
 
 	mu     sync.Mutex
 	until  time.Time // the deadline; may be zero
-	kill   time.Time // end of the grace period; zero until the program is told to end, or has ended
+	kill   time.Time // end of the grace period; zero until Stop is called
 	reason error
 }
 

@@ -11,7 +11,8 @@ import (
 )
 
 func setAll(t *testing.T, d time.Duration) {
-	if freeSignals() < minFreeSignals {
+	var limit unix.Rlimit // not freeSignals, whose mistakes must fail the test
+	if unix.Getrlimit(unix.RLIMIT_SIGPENDING, &limit) != nil || limit.Cur < 2*minFreeSignals {
 		t.Skip("too few signals can be queued")
 	}
 	if _, _, errno := syscall.AllThreadsSyscall(syscall.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(d), 0); errno != 0 {

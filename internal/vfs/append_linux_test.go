@@ -26,9 +26,12 @@ func preallocated(t testing.TB, size int64) (File, string) {
 }
 
 func newAppender(t *testing.T, f File, end int) *appender {
+	if !overwritesInPlace(f.(osFile)) {
+		t.Skip("temporary files aren't on ext4 or XFS")
+	}
 	a, ok := Appending(f, int64(end)).(*appender)
 	if !ok {
-		t.Skip("temporary files aren't on ext4 or XFS")
+		t.Fatal("the file isn't written with direct I/O")
 	}
 	t.Cleanup(func() { a.Close() })
 	return a
