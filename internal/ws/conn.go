@@ -162,18 +162,18 @@ func newWSConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes in
 	if ws.Subprotocol() == frame.Subprotocol {
 		c.codec, c.limit = binCodec{}, requestBytes+64<<10
 	}
-	ws.SetPingHandler(func(data string) error {
-		c.received()
-		c.mu.Lock()
-		c.pong = &data // RFC 6455 requires only an answer to the latest ping
-		c.signal()
-		c.mu.Unlock()
-		c.sleep()
-		return nil
-	})
+	ws.SetPingHandler(func(data string) error { c.controlPing(data); c.sleep(); return nil })
 	ws.SetPongHandler(func(string) error { c.received(); c.sleep(); return nil })
 	ws.SetCloseHandler(func(int, string) error { return nil }) // readFailed sends the answer
 	return c
+}
+
+func (c *wsConn) controlPing(data string) {
+	c.received()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pong = &data // RFC 6455 requires only an answer to the latest ping
+	c.signal()
 }
 
 // serve reads until the connection ends, and waits for all of its goroutines. If the connection is idle, the goroutine exits
@@ -328,12 +328,15 @@ func (c *wsConn) isEnding() bool {
 	return c.ending != nil
 }
 
+func (c *wsConn) recoverReader() {
+	if p := recover(); p != nil {
+		c.panicked(p)
+	}
+}
+
 func (c *wsConn) runReader() {
-	defer func() {
-		if p := recover(); p != nil {
-			c.panicked(p)
-		}
-	}()
+	defer c.recoverReader()
+	c.resume() // the poller may have read input already
 	for {
 		msg, p, err := c.readMessage()
 		if err != nil {
@@ -455,14 +458,16 @@ func (c *wsConn) readInto(p []byte, m *wsMessage, r io.Reader) ([]byte, error) {
 // inputs are used while a message is decoded.
 var inputs = sync.Pool{New: func() any { return new(wsInput) }}
 
+func (in *wsInput) free() {
+	*in = wsInput{}
+	inputs.Put(in)
+}
+
 // take processes all requests of a message.
 func (c *wsConn) take(m *wsMessage, p []byte) {
 	in := inputs.Get().(*wsInput)
-	*in = wsInput{message: p}
-	defer func() {
-		*in = wsInput{}
-		inputs.Put(in)
-	}()
+	defer in.free()
+	in.message = p
 	for {
 		f, err := c.codec.next(in)
 		refused, isRefused := err.(*wsRefused)

@@ -6,7 +6,7 @@ import (
 )
 
 // The reader of an idle connection ends between two messages. A new one starts on anything that a waiting reader would have to
-// handle: input, a deadline, or Close.
+// handle: input, a deadline, or Close. Only keep-alives need none (see keepalive.go).
 
 // idleAfter is the time between two messages from which a connection counts as idle.
 const idleAfter = time.Second
@@ -32,8 +32,31 @@ func (c *wsConn) sleep() {
 	c.pause()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.asleep = !s.closed && s.deadline == nil && s.poller.watch(s); s.asleep {
+	if s.asleep = s.maySleepLocked() && s.poller.watch(s); s.asleep {
 		runtime.Goexit()
+	}
+}
+
+func (s *wsSocket) maySleepLocked() bool { return !s.closed && s.deadline == nil }
+
+// hasInput is called by the poller, which acts as the reader meanwhile. It doesn't block.
+func (s *wsSocket) hasInput() {
+	s.mu.Lock()
+	asleep := s.asleep
+	s.asleep = false
+	s.mu.Unlock()
+	if !asleep {
+		return
+	}
+	s.raw.Control(func(fd uintptr) { s.receive(fd) })
+	taken := s.reader.takeKeepAlive(s.left)
+	if taken {
+		s.skip(len(s.left))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.asleep = true; !taken || !s.maySleepLocked() {
+		s.wakeLocked()
 	}
 }
 
@@ -46,6 +69,7 @@ func (s *wsSocket) wake() {
 func (s *wsSocket) wakeLocked() {
 	if s.asleep {
 		s.asleep = false
+		s.poller.forget(s)
 		go s.reader.serve()
 	}
 }

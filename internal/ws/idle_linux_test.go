@@ -2,6 +2,7 @@ package ws
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,16 +11,18 @@ import (
 	"github.com/coord-kv/coord/internal/frame"
 )
 
-// awaitSleep waits until c has no reader, and makes its next message count as one of an idle connection.
-func awaitSleep(c *wsConn) {
+// awaitSleep waits until c has no reader, and makes its next message count as one of an idle connection. It reports whether a
+// reader has got a message since the last call.
+func awaitSleep(c *wsConn) (read bool) {
 	s := c.ws.NetConn().(*wsSocket)
 	for asleep := false; !asleep; runtime.Gosched() {
 		s.mu.Lock()
 		if asleep = s.asleep; asleep {
-			c.read.messageAt = 0
+			read, c.read.messageAt = c.read.messageAt != 0, 0
 		}
 		s.mu.Unlock()
 	}
+	return read
 }
 
 func TestIdleConnectionAnswers(t *testing.T) {
@@ -30,11 +33,11 @@ func TestIdleConnectionAnswers(t *testing.T) {
 		awaitSleep(c)
 		var messages []byte
 		for id := range together {
-			ping := frame.Append(nil, &frame.Ping{ID: 1 + id})
-			messages = append(append(messages, 0x80|websocket.BinaryMessage, 0x80|byte(len(ping)), 0, 0, 0, 0), ping...)
+			pings := slices.Concat(pingMessage(1+2*id), pingMessage(2+2*id)) // the poller would take a single one
+			messages = append(messages, clientFrame(final|websocket.BinaryMessage, pings)...)
 		}
 		client.ws.NetConn().Write(messages)
-		for id := range together {
+		for id := range 2 * together {
 			if p, ok := client.next().(*frame.Pong); !ok || p.ID != 1+id {
 				t.Fatalf("got %+v", p)
 			}
@@ -60,7 +63,9 @@ func TestIdleConnectionWithPongs(t *testing.T) {
 	})
 	s.mu.Unlock()
 	for _, before := range [][]byte{nil, {websocket.BinaryMessage, 0x81, 0, 0, 0, 0, ping[0]}} {
-		client.ws.NetConn().Write(append(before, 0x80|websocket.PongMessage, 0x80, 0, 0, 0, 0))
+		pong := clientFrame(final|websocket.PongMessage, nil)
+		client.ws.NetConn().Write(slices.Concat(before, pong, pong)) // the poller would take a single one
+		<-pongs
 		if stays := <-pongs; stays != (before != nil) {
 			t.Fatalf("after %v and a pong, the reader stays: %t", before, stays)
 		}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"syscall"
 	"time"
+	"unsafe"
 )
 
 // poller waits for input on sockets that have no reader. Go's own poller needs a goroutine for each socket, whose stack is half
@@ -40,40 +41,42 @@ func (p *poller) close() { p.file.Close() }
 func (p *poller) wakeReady(fd uintptr) (done bool) {
 	var events [128]syscall.EpollEvent
 	for {
-		n, err := syscall.EpollWait(int(fd), events[:], 0)
-		for _, e := range events[:max(n, 0)] {
+		// syscall.EpollWait would wake Go's monitor thread, although this call doesn't wait.
+		n, _, err := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, fd, uintptr(unsafe.Pointer(&events)), uintptr(len(events)), 0, 0, 0)
+		for _, e := range events[:max(int(n), 0)] {
 			p.mu.Lock()
 			s := p.sockets[e.Fd] // if another socket has the descriptor by now, its reader starts early, which does no harm
 			p.mu.Unlock()
 			if s != nil {
-				s.wake()
+				s.hasInput()
 			}
 		}
-		if n < len(events) && err != syscall.EINTR {
+		if n == 0 || err != 0 && err != syscall.EINTR {
 			return false
 		}
 	}
 }
 
-// watch makes the poller wake s once, as soon as it has input. It reports whether that is possible.
+// watch makes the poller call s.hasInput whenever there is input, until forget. It reports whether that is possible.
 func (p *poller) watch(s *wsSocket) (ok bool) {
 	s.raw.Control(func(fd uintptr) {
-		change := syscall.EPOLL_CTL_MOD
 		p.mu.Lock()
-		if p.sockets[int32(fd)] != s {
-			p.sockets[int32(fd)], change = s, syscall.EPOLL_CTL_ADD
+		defer p.mu.Unlock()
+		if ok = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, int(fd), &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)}) == nil; ok {
+			p.sockets[int32(fd)] = s
 		}
-		p.mu.Unlock()
-		ok = syscall.EpollCtl(p.fd, change, int(fd), &syscall.EpollEvent{Events: syscall.EPOLLIN | syscall.EPOLLONESHOT, Fd: int32(fd)}) == nil
 	})
 	return ok
 }
 
-// forget is called before s is closed.
+// forget must be called before s is closed.
 func (p *poller) forget(s *wsSocket) {
 	s.raw.Control(func(fd uintptr) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		delete(p.sockets, int32(fd))
+		if p.sockets[int32(fd)] == s {
+			delete(p.sockets, int32(fd))
+			syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_DEL, int(fd), nil)
+		}
 	})
 }

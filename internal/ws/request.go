@@ -295,8 +295,12 @@ func (c *wsConn) abandonAll() (audited []*wsRequest) {
 	return audited
 }
 
-// drop releases what a request uses. A request that couldn't be decoded uses nothing.
+// drop releases what a request uses. A request that couldn't be decoded uses nothing. r must not be used afterwards.
 func (r *wsRequest) drop() {
+	if _, ok := r.frame.(*frame.Pong); ok {
+		pongs.Put(r)
+		return
+	}
 	if r.ended != nil {
 		r.ended.close()
 	}

@@ -403,8 +403,12 @@ func (b *wsKeepAlive) answerLocked(err error) {
 	}
 }
 
+// pongs are reused, because they would be half of the garbage of idle sessions.
+var pongs = sync.Pool{New: func() any { return &wsRequest{frame: new(frame.Pong)} }}
+
 func pongRequest(p wsPing, ttl time.Duration, err error) *wsRequest {
-	r := &wsRequest{frame: &frame.Pong{ID: p.id, TTL: ttl}, start: p.start}
+	r := pongs.Get().(*wsRequest)
+	*r.frame.(*frame.Pong), r.start, r.err = frame.Pong{ID: p.id, TTL: ttl}, p.start, nil
 	if err != nil {
 		r.err = &wsRefused{p.id, "ping", handler.ReadError(err)}
 	}

@@ -139,14 +139,19 @@ func (s *wsSocket) Read(p []byte) (n int, err error) {
 	return s.take(p), s.err
 }
 
-// take copies unread input to p, and returns the shared buffer when it is empty.
+// take copies unread input to p.
 func (s *wsSocket) take(p []byte) int {
 	n := copy(p, s.left)
+	s.skip(n)
+	return n
+}
+
+// skip marks n bytes as read, and returns the shared buffer when it is empty.
+func (s *wsSocket) skip(n int) {
 	if s.left = s.left[n:]; len(s.left) == 0 && s.raw != nil && s.buf != nil {
 		readBuffers.Put(s.buf)
 		s.buf, s.left = nil, nil
 	}
-	return n
 }
 
 // fill waits for input if raw is nil.
