@@ -54,7 +54,7 @@ func Fill(in any, fields []spec.Field, p Source) {
 		case *map[string]string:
 			*ptr = p.(*Object).texts(f.Name)
 		case *map[string]*string:
-			*ptr = p.(*Object).textsOrNull(f.Name, true)
+			*ptr = p.(*Object).textsOrNull(f.Name)
 		case *[]byte:
 			*ptr = p.(*Object).Value(f.Name)
 		case *spec.Secret:

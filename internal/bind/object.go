@@ -64,62 +64,61 @@ func CheckJSON(body []byte) error {
 	if depth := jsonDepth(body); depth > maxJSONDepth {
 		return op.Errorf(op.BadRequest, "the body nests deeper than %d", maxJSONDepth)
 	}
-	var whole json.RawMessage
-	if err := json.Unmarshal(body, &whole); err != nil {
-		if at, ok := errors.AsType[*json.SyntaxError](err); ok {
-			return op.Errorf(op.BadRequest, "the body is not JSON: %s, at byte %d", at.Error(), at.Offset)
-		}
-		return op.Errorf(op.BadRequest, "the body is not JSON: %s", err)
+	if json.Valid(body) {
+		return nil
 	}
-	return nil
+	err := json.Unmarshal(body, new(json.RawMessage))
+	if at, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return op.Errorf(op.BadRequest, "the body is not JSON: %s, at byte %d", at.Error(), at.Offset)
+	}
+	return op.Errorf(op.BadRequest, "the body is not JSON: %s", err)
 }
 
 // jsonDepth returns how deep brackets nest, outside of strings.
 func jsonDepth(body []byte) int {
-	depth, most, quoted := 0, 0, false
+	depth, most := 0, 0
 	for i := 0; i < len(body); i++ {
-		switch c := body[i]; {
-		case quoted && c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case !quoted && (c == '{' || c == '['):
+		switch body[i] {
+		case '"':
+			i = closingQuote(body, i)
+		case '{', '[':
 			depth++
 			most = max(most, depth)
-		case !quoted && (c == '}' || c == ']'):
+		case '}', ']':
 			depth--
 		}
 	}
 	return most
 }
 
-// Open reads the fields of raw, which must be valid JSON, and reports whether it is an object.
+// Open reads the fields of raw, which must be valid JSON, and reports whether it is an object. Fields points into raw.
 func (o *Object) Open(raw []byte) bool {
-	dec := json.NewDecoder(bytes.NewReader(raw))
-	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
+	if raw = bytes.TrimSpace(raw); raw[0] != '{' {
 		return false
 	}
 	o.Fields = make(map[string]json.RawMessage)
-	for dec.More() {
-		t, err := dec.Token()
-		if err != nil {
-			return false
-		}
-		name := t.(string)
-		if len(o.Fields) >= MaxFields {
-			o.Faults.Add(o.at+name, "is one of more than %d fields of one object", MaxFields)
-			return true
-		}
-		var value json.RawMessage
-		if err := dec.Decode(&value); err != nil {
-			return false
-		}
-		if _, twice := o.Fields[name]; twice {
-			o.Faults.Add(o.at+name, "is given twice")
-		}
+	o.eachField(raw, func(name string, value []byte) (isNew bool) {
+		n := len(o.Fields)
 		o.Fields[name] = value
-	}
+		return len(o.Fields) > n
+	})
 	return true
+}
+
+// eachField calls add for the fields of the object raw, and records if there are too many or one isn't new.
+func (o *Object) eachField(raw []byte, add func(name string, value []byte) (isNew bool)) {
+	name, n := "", 0
+	for part := range split(raw) {
+		switch n++; {
+		case n%2 == 1:
+			name, _ = jsonString(part)
+		case n > 2*MaxFields:
+			o.Fault(name, "is one of more than %d fields of one object", MaxFields)
+			return
+		case !add(name, part):
+			o.Fault(name, "is given twice")
+		}
+	}
 }
 
 // Take removes a field and returns it; nil if it is absent or null.
@@ -176,8 +175,13 @@ func (o *Object) Text(name string) string {
 }
 
 // jsonString decodes a string literal. It refuses half a surrogate pair, which no UTF-8 text can hold.
-func jsonString(raw []byte) (s string, ok bool) {
-	return s, json.Unmarshal(raw, &s) == nil && !halfSurrogate(raw)
+func jsonString(raw []byte) (string, bool) {
+	if raw[0] == '"' && bytes.IndexByte(raw, '\\') < 0 {
+		return string(raw[1 : len(raw)-1]), true
+	}
+	var s string
+	err := json.Unmarshal(raw, &s)
+	return s, err == nil && !halfSurrogate(raw)
 }
 
 // halfSurrogate reports whether a well-formed string literal escapes one half of a surrogate pair without the other.
@@ -336,15 +340,10 @@ func (o *Object) List(name string, read func(*Object)) {
 
 // elements reads an array, and reports whether it is one. If it has too many elements, it returns none.
 func (o *Object) elements(name string, raw json.RawMessage) (items []json.RawMessage, ok bool) {
-	dec := json.NewDecoder(bytes.NewReader(raw))
-	if t, err := dec.Token(); err != nil || t != json.Delim('[') {
+	if raw[0] != '[' {
 		return nil, false
 	}
-	for dec.More() {
-		var item json.RawMessage
-		if err := dec.Decode(&item); err != nil {
-			return nil, false
-		}
+	for item := range split(raw) {
 		if len(items) >= MaxElements {
 			o.Fault(name, "has more than %d elements", MaxElements)
 			return nil, true
@@ -387,39 +386,42 @@ func (o *Object) Strings(name string) []string {
 
 // texts reads an object whose fields are all strings; nil if it is absent.
 func (o *Object) texts(name string) map[string]string {
-	all := o.textsOrNull(name, false)
-	if all == nil {
-		return nil
-	}
-	m := make(map[string]string, len(all))
-	for k, v := range all {
-		m[k] = *v
-	}
-	return m
+	return readMap(o, name, func(raw []byte) (string, bool) {
+		s, ok := jsonString(raw)
+		return s, ok && string(raw) != "null"
+	})
 }
 
 // textsOrNull is texts for fields that may be null too.
-func (o *Object) textsOrNull(name string, null bool) map[string]*string {
+func (o *Object) textsOrNull(name string) map[string]*string {
+	return readMap(o, name, func(raw []byte) (*string, bool) {
+		if string(raw) == "null" {
+			return nil, true
+		}
+		s, ok := jsonString(raw)
+		return &s, ok
+	})
+}
+
+func readMap[V any](o *Object, name string, decode func(raw []byte) (V, bool)) map[string]V {
 	raw := o.Take(name)
 	if raw == nil {
 		return nil
 	}
-	in := &Object{at: o.at + name + ".", Faults: o.Faults}
-	if !in.Open(raw) {
+	if raw[0] != '{' {
 		o.Fault(name, "must be an object")
 		return nil
 	}
-	m := make(map[string]*string, len(in.Fields))
-	for k, v := range in.Fields {
-		s, ok := jsonString(v)
-		switch isNull := string(v) == "null"; {
-		case isNull && null:
-			m[k] = nil
-		case isNull || !ok:
-			in.Fault(k, "must be a string")
-		default:
-			m[k] = &s
+	in := &Object{at: o.at + name + ".", Faults: o.Faults}
+	m := make(map[string]V, min(bytes.Count(raw, []byte{':'}), MaxElements))
+	in.eachField(raw, func(name string, value []byte) (isNew bool) {
+		v, ok := decode(value)
+		if !ok {
+			in.Fault(name, "must be a string")
 		}
-	}
+		n := len(m)
+		m[name] = v
+		return len(m) > n
+	})
 	return m
 }
