@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"slices"
 	"sync"
 	"time"
 )
@@ -98,24 +97,23 @@ func connections(x idler, n int) (keep keeper, stop func(), err error) {
 	return func(until time.Time) error { return keepAlive(sessions, sessionTimeout/3, until) }, stop, nil
 }
 
-// keepAlive sends one keep-alive for each session in every period, spread over the period.
+// keepAlive sends one keep-alive for each session in every period. They are spread evenly, like those of independent clients.
 func keepAlive[S idleSession](sessions []S, period time.Duration, until time.Time) error {
-	const together = 200 // an answer may take two ticks of the leader
-	groups := (len(sessions) + together - 1) / together
+	waiting := min(200, len(sessions)) // an answer may take two ticks of the leader
 	for due := time.Now(); due.Before(until); {
-		for group := range slices.Chunk(sessions, together) {
-			for _, s := range group {
-				if err := s.ping(); err != nil {
+		for i := range len(sessions) + waiting {
+			if i >= waiting {
+				if err := sessions[i-waiting].receive(); err != nil {
 					return err
 				}
 			}
-			for _, s := range group {
-				if err := s.receive(); err != nil {
+			if i < len(sessions) {
+				time.Sleep(time.Until(due))
+				due = due.Add(period / time.Duration(len(sessions)))
+				if err := sessions[i].ping(); err != nil {
 					return err
 				}
 			}
-			due = due.Add(period / time.Duration(groups))
-			time.Sleep(time.Until(due))
 		}
 	}
 	return nil
