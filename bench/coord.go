@@ -41,9 +41,11 @@ type coordConn struct {
 
 func (s *service) dial(i int) (conn, error) { return s.connect(i, 10*time.Second) }
 
+// A member limits what one address may have, so the connections come from several.
+const connsPerAddress = 1000
+
 func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
-	// A member limits the connections of one address, so use several.
-	net := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/1000))}}
+	net := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/connsPerAddress))}}
 	d := websocket.Dialer{
 		Subprotocols: []string{"coord.v1.bin"}, NetDialContext: net.DialContext,
 		TLSClientConfig: s.tls,

@@ -76,7 +76,7 @@ func (s *service) fan(conns, watches int, d time.Duration) result {
 	for i := range conns {
 		c, err := s.connect(i, 30*time.Second)
 		if err == nil {
-			err = c.watchAll(watches)
+			err = c.watchAll(watches, func(int) string { return fanNode })
 		}
 		if err != nil {
 			return result{errors: 1, example: err}
@@ -110,11 +110,11 @@ func (s *service) fan(conns, watches int, d time.Duration) result {
 	}, nothing)
 }
 
-// watchAll starts n watches of the node, and returns when all of them are active.
-func (c *coordConn) watchAll(n int) error {
-	for range n {
+// watchAll starts n watches, and returns when all of them are active.
+func (c *coordConn) watchAll(n int, path func(i int) string) error {
+	for i := range n {
 		c.id++
-		c.put(&frame.Watch{ID: c.id, Path: fanNode, Start: frame.FromNow, Options: op.ReadOptions{Level: op.Sequential}})
+		c.put(&frame.Watch{ID: c.id, Path: path(i), Start: frame.FromNow, Options: op.ReadOptions{Level: op.Sequential}})
 	}
 	if err := c.flush(); err != nil {
 		return err

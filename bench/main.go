@@ -46,6 +46,8 @@ var experiments = []struct {
 	{"P9", "idle sessions and leases", (*bench).idleSessions},
 	{"P10", "a million nodes", (*bench).manyNodes},
 	{"P11", "leader killed", (*bench).failover},
+	{"P12", "leader stopped", (*bench).handover},
+	{"P15", "many leases and watches", (*bench).growth},
 	{"", greedyID, (*bench).greedy},
 }
 
@@ -61,7 +63,7 @@ func main() {
 	flag.IntVar(&b.repeats, "repeats", 5, "number of measurements, of which the median counts")
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
-	flag.IntVar(&b.failures, "failures", 12, "how often the leader is killed")
+	flag.IntVar(&b.failures, "failures", 12, "how often the leader is killed, and stopped")
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
 	flag.BoolVar(&b.write, "write", false, "write the tables of docs/performance.md, and docs/images/performance.svg")
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")

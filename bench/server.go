@@ -213,8 +213,10 @@ func (s *server) stop() {
 	os.RemoveAll(s.tmpfs)
 }
 
-func (s *server) kill(i int) {
-	s.cmds[i].Process.Kill()
+func (s *server) kill(i int) { s.end(i, os.Kill) }
+
+func (s *server) end(i int, by os.Signal) {
+	s.cmds[i].Process.Signal(by)
 	s.cmds[i].Wait()
 }
 
