@@ -8,27 +8,29 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Numbers of leases and watches that have nothing to do with the load. A member allows 250,000 watches.
-const manyLeases, manyWatches, perConn = 100_000, 200_000, 10_000
+// Numbers of leases and watches that have nothing to do with the load. A member allows 500,000 watches.
+const manyLeases, manyWatches, perConn = 100_000, 400_000, 10_000
 
-// growth measures how much slower a member is if it holds many leases, or many watches.
+// growth measures the memory of many leases and of many watches, and how much slower a member is with them.
 func (b *bench) growth() (err error) {
 	for _, name := range b.among("") {
 		err = errors.Join(err,
-			b.lossWith(name, number(manyLeases)+" leases", manyLeases/perConn, openLeases),
-			b.lossWith(name, number(manyWatches)+" watches", manyWatches/perConn, openWatches))
+			b.holding(name, "leases", manyLeases, openLeases),
+			b.holding(name, "watches", manyWatches, openWatches))
 	}
 	return err
 }
 
-// lossWith calls open for each of some connections, which then stay idle.
-func (b *bench) lossWith(name, what string, conns int, open func(*coordConn) error) error {
+// holding measures a member with n leases or watches. open makes perConn of them for a connection, which then stays idle.
+func (b *bench) holding(name, what string, n int, open func(*coordConn) error) error {
+	what = number(float64(n)) + " " + what
 	s, err := b.start(name, 1)
 	if err != nil {
 		return err
 	}
 	defer s.stop()
-	for i := range conns {
+	before := s.resident()
+	for i := range n / perConn {
 		c, err := s.system.(*service).connect(i*connsPerAddress, time.Hour)
 		if err == nil {
 			defer c.close()
@@ -39,8 +41,12 @@ func (b *bench) lossWith(name, what string, conns int, open func(*coordConn) err
 		}
 		go c.drain()
 	}
-	large, small, err := b.besideSmall(s, workload{op: opSet, conns: 64, window: 16, nodes: keys})
+	time.Sleep(restTime)
+	b.report.add(what+": memory of each", "KiB", goal{}, name, float64(s.resident()-before)/1024/float64(n))
+	w := workload{op: opSet, conns: 64, window: 16, nodes: keys}
+	large, small, err := b.besideSmall(s, w)
 	b.report.add(what+": loss of the rate of set 64x16", "%", goal{30, ""}, name, 100-100*large/small)
+	b.profile(s, what+": sets", func(d time.Duration) { drive(s.system, w, d) })
 	return err
 }
 
