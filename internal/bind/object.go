@@ -413,7 +413,7 @@ func readMap[V any](o *Object, name string, decode func(raw []byte) (V, bool)) m
 		return nil
 	}
 	in := &Object{at: o.at + name + ".", Faults: o.Faults}
-	m := make(map[string]V, min(bytes.Count(raw, []byte{':'}), MaxElements))
+	m := map[string]V{}
 	in.eachField(raw, func(name string, value []byte) (isNew bool) {
 		v, ok := decode(value)
 		if !ok {

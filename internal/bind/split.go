@@ -29,7 +29,7 @@ func split(raw []byte) iter.Seq[[]byte] {
 	}
 }
 
-// closingQuote returns the index of the quote that ends the string at text[open], or one beyond the text if there is none.
+// closingQuote returns the index of the quote that ends the string at text[open], or at least len(text) if there is none.
 func closingQuote(text []byte, open int) int {
 	i := open + 1
 	for ; i < len(text) && text[i] != '"'; i++ {
