@@ -6,7 +6,7 @@ import (
 )
 
 // The reader of an idle connection ends between two messages. A new one starts on anything that a waiting reader would have to
-// handle: input, a deadline, or Close. Only keep-alives need none (see keepalive.go).
+// handle: input, a deadline, or Close. The poller handles pings and pongs without a reader (see keepalive.go).
 
 // idleAfter is the time between two messages from which a connection counts as idle.
 const idleAfter = time.Second

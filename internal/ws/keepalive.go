@@ -11,7 +11,7 @@ import (
 // An idle connection sends little but keep-alives, so the poller takes them itself. Starting a reader would wake a second
 // thread, which costs more than all other work for a keep-alive.
 
-// takeKeepAlive handles input that is one ping or pong and nothing else, and reports whether it was. It doesn't block. All other
+// takeKeepAlive handles input that is one ping or pong and nothing else, and reports whether it has. It doesn't block. All other
 // input, including invalid frames, is left to the WebSocket library.
 func (c *wsConn) takeKeepAlive(input []byte) (taken bool) {
 	defer c.recoverReader()
@@ -41,7 +41,7 @@ func (c *wsConn) takePing(message []byte) bool {
 	}
 	_, err = c.codec.next(in)
 	c.mu.Lock()
-	wouldWait := c.count >= c.s.limits.ConnRequests // only the reader raises count
+	wouldWait := c.count >= c.s.limits.ConnRequests // only the reader raises count, so ping can't block later
 	c.mu.Unlock()
 	return err == io.EOF && !wouldWait && c.ping(ping.ID)
 }

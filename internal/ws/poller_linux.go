@@ -41,7 +41,7 @@ func (p *poller) close() { p.file.Close() }
 func (p *poller) wakeReady(fd uintptr) (done bool) {
 	var events [128]syscall.EpollEvent
 	for {
-		// syscall.EpollWait would wake Go's monitor thread, although this call doesn't wait.
+		// The call doesn't wait, so it can be raw. syscall.EpollWait would wake Go's monitor thread.
 		n, _, err := syscall.RawSyscall6(syscall.SYS_EPOLL_PWAIT, fd, uintptr(unsafe.Pointer(&events)), uintptr(len(events)), 0, 0, 0)
 		for _, e := range events[:max(int(n), 0)] {
 			p.mu.Lock()

@@ -403,7 +403,7 @@ func (b *wsKeepAlive) answerLocked(err error) {
 	}
 }
 
-// pongs are reused, because they would be half of the garbage of idle sessions.
+// pongs are reused, because they would otherwise be half of the garbage of idle sessions.
 var pongs = sync.Pool{New: func() any { return &wsRequest{frame: new(frame.Pong)} }}
 
 func pongRequest(p wsPing, ttl time.Duration, err error) *wsRequest {
