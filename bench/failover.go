@@ -1,20 +1,24 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/coord-kv/coord/coord"
 )
 
 // failover kills the leader again and again, while a client writes at another member.
 func (b *bench) failover() error {
 	for _, name := range b.among(peers) {
-		l, err := b.endLeaders(name, syscall.SIGKILL)
+		l, err := b.endLeaders(name, syscall.SIGKILL, (*server).writerAtFollower)
 		if err != nil {
 			return err
 		}
@@ -27,15 +31,12 @@ func (b *bench) failover() error {
 	return nil
 }
 
-// handover is failover for a planned stop.
+// handover stops the leader with SIGTERM again and again, while a Go client that is connected to it writes. No write may fail.
 func (b *bench) handover() error {
 	for _, name := range b.among("") {
-		l, err := b.endLeaders(name, syscall.SIGTERM)
+		l, err := b.endLeaders(name, syscall.SIGTERM, (*server).writerAtLeader)
 		if err != nil {
 			return err
-		}
-		if l.failed > 0 {
-			b.report.failures = append(b.report.failures, fmt.Sprintf("leader stopped, %s: %d writes", name, l.failed))
 		}
 		b.report.add("leader stopped: median gap", "ms", goal{}, name, millis(l.gaps.quantile(.5)))
 		b.report.add("leader stopped: worst gap", "ms", goal{50, ""}, name, millis(l.gaps.quantile(1)))
@@ -43,69 +44,105 @@ func (b *bench) handover() error {
 	return nil
 }
 
-// leaderLosses describes what the ends of leaders have cost.
-type leaderLosses struct {
-	gaps   result // for each leader, the longest time between two acknowledged writes
-	exits  result // the time until the process had ended; the kernel closes its sockets only after it has freed the memory
-	failed int    // writes that had to be sent again
+// leaderChanges has two times for each change of leader.
+type leaderChanges struct {
+	gaps  result // the longest time between two acknowledged writes
+	exits result // until the process had ended; the kernel closes its sockets only after it has freed the memory
 }
 
-func (b *bench) endLeaders(name string, by syscall.Signal) (l leaderLosses, err error) {
+// writerFor connects a client. leader is an index into s.members.
+type writerFor func(s *server, leader int) (write func() error, stop func(), err error)
+
+func (s *server) writerAtFollower(leader int) (write func() error, stop func(), err error) {
+	r := &retrying{to: s.members[(leader+1+rand.N(2))%3]}
+	return func() error { return r.do(opSet, 0) }, r.close, nil
+}
+
+func (s *server) writerAtLeader(leader int) (write func() error, stop func(), err error) {
+	var endpoints []string
+	for _, m := range s.members {
+		endpoints = append(endpoints, m.(*service).addr)
+	}
+	var connected atomic.Bool
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if !connected.Load() && addr != endpoints[leader] {
+			return nil, errors.New("not the leader")
+		}
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	c, err := coord.Dial(context.Background(), coord.WithEndpoints(endpoints...), coord.WithDialer(dial))
+	if err != nil {
+		return nil, nil, err
+	}
+	connected.Store(true)
+	return func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		_, err := c.Set(ctx, key(0), []byte(hundred))
+		return err
+	}, func() { c.Close() }, nil
+}
+
+func (b *bench) endLeaders(name string, by syscall.Signal, connect writerFor) (l leaderChanges, err error) {
 	s, err := b.start(name, 3)
 	if err != nil {
 		return l, err
 	}
 	defer s.stop()
 	for range b.failures {
-		if err := s.endLeader(by, &l); err != nil {
-			return l, fmt.Errorf("failover of %s: %w", name, err)
+		if err := s.endLeader(by, connect, &l); err != nil {
+			return l, fmt.Errorf("%s, after its leader was %s: %w", name, by, err)
 		}
 	}
 	return l, nil
 }
 
 // endLeader sends a signal to the leader. Afterwards, all members serve again.
-func (s *server) endLeader(by syscall.Signal, l *leaderLosses) error {
+func (s *server) endLeader(by syscall.Signal, connect writerFor, l *leaderChanges) error {
 	leader, err := leading(s.members)
 	if err != nil {
 		return err
 	}
 	i := slices.Index(s.members, leader)
-	writer, probe := retrying{to: s.members[(i+1+rand.N(2))%3]}, retrying{to: leader}
-	defer writer.close()
-	defer probe.close()
-	if err := writer.do(opSet, 0); err != nil {
+	write, stop, err := connect(s, i)
+	if err != nil {
 		return err
 	}
-	var dead atomic.Int64 // after this time
+	defer stop()
+	if err := write(); err != nil {
+		return err
+	}
+	var gap, exit time.Duration
+	ended := make(chan error, 1)
 	time.AfterFunc(100*time.Millisecond+rand.N(100*time.Millisecond), func() {
 		start := time.Now()
-		s.end(i, by)
-		dead.Store(int64(time.Since(start)))
+		err := s.end(i, by)
+		exit = time.Since(start)
+		ended <- err
 	})
-	var gap time.Duration
-	for last := false; !last; {
-		last = dead.Load() > 0
+	for last := false; !last && err == nil; {
+		last = len(ended) > 0
 		start := time.Now()
-		if err := writer.do(opSet, 0); err != nil {
-			return err
-		}
+		err = write()
 		gap = max(gap, time.Since(start))
 	}
-	l.gaps.waits, l.exits.waits = append(l.gaps.waits, gap), append(l.exits.waits, time.Duration(dead.Load()))
-	l.failed += writer.failed
+	if err := errors.Join(err, <-ended); err != nil {
+		return err
+	}
+	l.gaps.waits, l.exits.waits = append(l.gaps.waits, gap), append(l.exits.waits, exit)
 	if err := s.restart(i); err != nil {
 		return err
 	}
 	defer time.Sleep(500 * time.Millisecond) // until the members have connected to each other
+	probe := retrying{to: leader}
+	defer probe.close()
 	return probe.do(opSet, 0)
 }
 
 // retrying is a client that connects again after an error.
 type retrying struct {
-	to     system
-	c      conn
-	failed int
+	to system
+	c  conn
 }
 
 // patience is the timeout of an attempt. It is short, because etcd doesn't answer a write that it has sent to a dead leader.
@@ -124,7 +161,6 @@ func (r *retrying) do(o operation, i int) (err error) {
 		if late.Stop(); err == nil {
 			return nil
 		}
-		r.failed++
 		r.close()
 	}
 	return err

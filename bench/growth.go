@@ -30,6 +30,7 @@ func (b *bench) holding(name, what string, n int, open func(*coordConn) error) e
 	}
 	defer s.stop()
 	before := s.resident()
+	broken := make(chan error, n/perConn)
 	for i := range n / perConn {
 		c, err := s.system.(*service).connect(i*connsPerAddress, time.Hour)
 		if err == nil {
@@ -39,15 +40,21 @@ func (b *bench) holding(name, what string, n int, open func(*coordConn) error) e
 		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
-		go c.drain()
+		go func() { broken <- c.drain() }()
 	}
 	time.Sleep(restTime)
 	b.report.add(what+": memory of each", "KiB", goal{}, name, float64(s.resident()-before)/1024/float64(n))
 	w := workload{op: opSet, conns: 64, window: 16, nodes: keys}
 	large, small, err := b.besideSmall(s, w)
+	if len(broken) > 0 {
+		err = <-broken
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
 	b.report.add(what+": loss of the rate of set 64x16", "%", goal{30, ""}, name, 100-100*large/small)
 	b.profile(s, what+": sets", func(d time.Duration) { drive(s.system, w, d) })
-	return err
+	return nil
 }
 
 func openLeases(c *coordConn) error {
@@ -72,10 +79,10 @@ func openWatches(c *coordConn) error {
 }
 
 // drain reads bookmarks and answers pings until the connection ends.
-func (c *coordConn) drain() {
+func (c *coordConn) drain() error {
 	for {
 		if _, err := c.ws.read(); err != nil {
-			return
+			return err
 		}
 	}
 }

@@ -215,9 +215,15 @@ func (s *server) stop() {
 
 func (s *server) kill(i int) { s.end(i, os.Kill) }
 
-func (s *server) end(i int, by os.Signal) {
-	s.cmds[i].Process.Signal(by)
-	s.cmds[i].Wait()
+// end returns an error if a member that is asked to stop doesn't exit with code 0 within a minute.
+func (s *server) end(i int, by os.Signal) error {
+	cmd := s.cmds[i]
+	cmd.Process.Signal(by)
+	defer time.AfterFunc(time.Minute, func() { cmd.Process.Kill() }).Stop()
+	if err := cmd.Wait(); by != os.Kill {
+		return err
+	}
+	return nil
 }
 
 // restart starts a killed member again.

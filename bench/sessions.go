@@ -99,7 +99,7 @@ func connections(x idler, n int) (keep keeper, stop func(), err error) {
 
 // keepAlive sends one keep-alive for each session in every period. They are spread evenly, like those of independent clients.
 func keepAlive[S idleSession](sessions []S, period time.Duration, until time.Time) error {
-	waiting := min(200, len(sessions)) // an answer may take two ticks of the leader
+	waiting := min(200, len(sessions)) // unanswered keep-alives; an answer may take two ticks of the leader
 	for due := time.Now(); due.Before(until); {
 		for i := range len(sessions) + waiting {
 			if i >= waiting {
