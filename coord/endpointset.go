@@ -117,6 +117,7 @@ func (f *endpointSet) shuffled(all []target) []target {
 const (
 	backoffBase = 25 * time.Millisecond
 	backoffCap  = 2 * time.Second
+	firstPause  = 10 * time.Millisecond // limit before the first new attempt to connect, because another member can usually serve
 )
 
 // backoff returns how long to wait before the next attempt. failures is the number of failures so far, at least 1. The

@@ -195,7 +195,10 @@ func isOpen(ch chan struct{}) bool {
 func (e *engine) maxPause() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.session == 0 {
+	switch {
+	case e.failures == 1:
+		return firstPause
+	case e.session == 0:
 		return backoffCap
 	}
 	return max(time.Until(e.lease.until)/8, backoffBase)

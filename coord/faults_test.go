@@ -286,3 +286,22 @@ func TestTooLarge(t *testing.T) {
 		must(ses.Create(t.Context(), "/small", nil))(t)
 	})
 }
+
+// After a connection breaks, another member can usually serve at once. Only further failures lead to long pauses.
+func TestFirstPauseIsShort(t *testing.T) {
+	for seed := range uint64(seeds) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService(seed)
+			c := s.client()
+			defer c.Close()
+			must(c.Create(t.Context(), "/a", nil))(t)
+			s.cut()
+			synctest.Wait()
+			start := time.Now()
+			must(c.Create(t.Context(), "/b", nil))(t)
+			if took := time.Since(start); took > firstPause {
+				t.Errorf("seed %d: the write has waited for %s of virtual time", seed, took)
+			}
+		})
+	}
+}
