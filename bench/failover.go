@@ -61,16 +61,17 @@ func (s *server) writerAtFollower(leader int) (write func() error, stop func(), 
 func (s *server) writerAtLeader(leader int) (write func() error, stop func(), err error) {
 	var endpoints []string
 	for _, m := range s.members {
-		endpoints = append(endpoints, m.(*service).addr)
+		endpoints = append(endpoints, m.(*service).scheme("http")+m.(*service).addr)
 	}
+	at := s.members[leader].(*service)
 	var connected atomic.Bool
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if !connected.Load() && addr != endpoints[leader] {
+		if !connected.Load() && addr != at.addr {
 			return nil, errors.New("not the leader")
 		}
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	c, err := coord.Dial(context.Background(), coord.WithEndpoints(endpoints...), coord.WithDialer(dial))
+	c, err := coord.Dial(context.Background(), coord.WithEndpoints(endpoints...), coord.WithDialer(dial), coord.WithTLS(at.tls), coord.WithToken(at.token))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -45,6 +45,15 @@ func (s *service) secure(c net.Conn) net.Conn {
 	return tls.Client(c, s.tls)
 }
 
+// shareToken gives the clients of all members the token that setRules has created at the leader.
+func (s *server) shareToken() {
+	for _, m := range s.members {
+		if x, ok := m.(*service); ok {
+			x.token = s.system.(*service).token
+		}
+	}
+}
+
 // setRules closes the cluster. The load has an account that only the rule of the root names, which is the longest search.
 func (s *service) setRules() error {
 	if s.variant != "coord-rules" || s.token != "" {

@@ -82,6 +82,7 @@ func (s *server) start(name, binary, dir string, members int) error {
 			err = s.prepare(keys)
 		}
 		if err == nil {
+			s.shareToken()
 			return nil
 		}
 		time.Sleep(50 * time.Millisecond)

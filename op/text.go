@@ -1,6 +1,7 @@
 package op
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -22,18 +23,14 @@ func (z *Zxid) UnmarshalText(p []byte) error {
 }
 
 // String returns "s-" and the id in hexadecimal.
-func (id SessionID) String() string { return string(id.append(make([]byte, 0, 18))) }
-
-func (id SessionID) append(b []byte) []byte {
-	return strconv.AppendUint(append(b, "s-"...), uint64(id), 16)
-}
+func (id SessionID) String() string { return fmt.Sprintf("s-%x", uint64(id)) }
 
 // MarshalText returns the same as String, or "" for 0, which means no session.
 func (id SessionID) MarshalText() ([]byte, error) {
 	if id == 0 {
 		return nil, nil
 	}
-	return id.append(make([]byte, 0, 16)), nil
+	return []byte(id.String()), nil
 }
 
 // UnmarshalText parses the form of MarshalText.
@@ -45,7 +42,7 @@ func (id *SessionID) UnmarshalText(p []byte) error {
 	hex, ok := strings.CutPrefix(string(p), "s-")
 	v, err := strconv.ParseUint(hex, 16, 63)
 	if !ok || err != nil || v == 0 {
-		return Errorf(BadRequest, "%q is not a session id, such as s-10000002a", string(p))
+		return Errorf(BadRequest, "%q is not a session id, such as s-10000002a", p)
 	}
 	*id = SessionID(v)
 	return nil

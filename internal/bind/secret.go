@@ -25,11 +25,9 @@ func (o *Object) Secret(name string, hash *op.Hash) string {
 // can use the session.
 const SecretBytes = 16
 
-var secretEncoding = base64.RawURLEncoding.Strict()
-
 // HashSecret returns the hash of a secret, which is base64url.
 func HashSecret(text string) (op.Hash, bool) {
-	secret, err := secretEncoding.AppendDecode(make([]byte, 0, SecretBytes), []byte(text))
+	secret, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(secret) != SecretBytes {
 		return op.Hash{}, false
 	}
