@@ -176,3 +176,15 @@ func TestSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestTextsFaults(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"m":{"a":"1","\u0061":"2"}}`: "m.a: is given twice", `{"m":{"a":null}}`: "m.a: must be a string", `{"m":[]}`: "m: must be an object",
+	} {
+		o, _ := ParseObject([]byte(body))
+		o.texts("m")
+		if err := o.Finish(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", body, err, want)
+		}
+	}
+}

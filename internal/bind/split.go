@@ -6,8 +6,8 @@ import (
 )
 
 // split yields the elements of a JSON array, or the names and values of an object in turn, without copying them. raw must be
-// valid, and have no space around it. json.Decoder could do this too, but it takes ten times as long: it checks the text again,
-// and builds an error at the end of each value.
+// valid, and have no space around it. json.Decoder could do this too, but it takes many times as long (BenchmarkSplit): it checks
+// the text again, and builds an error at the end of each value.
 func split(raw []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		depth, start := 0, 1

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -37,6 +38,24 @@ func FuzzSplit(f *testing.F) {
 		err := json.Unmarshal(text, &s)
 		if got, ok := jsonString(text); got != s || ok != (err == nil && !halfSurrogate(text)) {
 			t.Errorf("%s is the string %q, %t, want %q, %v", text, got, ok, s, err)
+		}
+	})
+}
+
+func BenchmarkSplit(b *testing.B) {
+	object := []byte("{" + strings.Repeat(`"s-10000002a":"AAAAAAAAAAAAAAAAAAAAAA",`, 500) + `"a":""}`)
+	b.Run("split", func(b *testing.B) {
+		for b.Loop() {
+			for range split(object) {
+			}
+		}
+	})
+	b.Run("json.Decoder", func(b *testing.B) {
+		for b.Loop() {
+			d := json.NewDecoder(bytes.NewReader(object))
+			for d.Token(); d.More(); d.Decode(new(json.RawMessage)) {
+				d.Token()
+			}
 		}
 	})
 }
