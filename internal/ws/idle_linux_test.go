@@ -49,7 +49,7 @@ func TestIdleConnectionAnswers(t *testing.T) {
 func TestIdleConnectionWithPongs(t *testing.T) {
 	c, client := connect(t)
 	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
-	ping, pongs := frame.Append(nil, &frame.Ping{ID: 1}), make(chan bool, 2)
+	ping, pongs := pingMessage(1), make(chan bool, 2)
 	awaitSleep(c)
 	s := c.ws.NetConn().(*wsSocket)
 	s.mu.Lock()
@@ -62,7 +62,7 @@ func TestIdleConnectionWithPongs(t *testing.T) {
 		return nil
 	})
 	s.mu.Unlock()
-	for _, before := range [][]byte{nil, {websocket.BinaryMessage, 0x81, 0, 0, 0, 0, ping[0]}} {
+	for _, before := range [][]byte{nil, clientFrame(websocket.BinaryMessage, ping[:1])} {
 		pong := clientFrame(final|websocket.PongMessage, nil)
 		client.ws.NetConn().Write(slices.Concat(before, pong, pong)) // the poller would take a single one
 		<-pongs
@@ -70,7 +70,7 @@ func TestIdleConnectionWithPongs(t *testing.T) {
 			t.Fatalf("after %v and a pong, the reader stays: %t", before, stays)
 		}
 	}
-	client.ws.NetConn().Write(append([]byte{0x80, 0x80 | byte(len(ping)-1), 0, 0, 0, 0}, ping[1:]...))
+	client.ws.NetConn().Write(clientFrame(final, ping[1:]))
 	if p, ok := client.next().(*frame.Pong); !ok {
 		t.Errorf("got %+v", p)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // An idle connection sends little but keep-alives, so the poller takes them itself. Starting a reader would wake a second
-// thread, which costs more than all other work for a keep-alive.
+// thread, which costs about as much as all other work for a keep-alive.
 
 // takeKeepAlive handles input that is one ping or pong and nothing else, and reports whether it has. It doesn't block. All other
 // input, including invalid frames, is left to the WebSocket library.

@@ -148,3 +148,21 @@ func TestEndAfterKeepAlive(t *testing.T) {
 		t.Fatal("the connection doesn't end")
 	}
 }
+
+func TestKeepAliveAsJSON(t *testing.T) {
+	for message, want := range map[string]bool{`{"id":2,"op":"ping"}`: true, `{"id":2,"op":"get","path":"/"}`: false, `{"id":2,"op":"ping"`: false} {
+		c := &wsConn{s: newServer(), codec: new(jsonCodec), sweep: wsSweep{next: &nextOfNone}, read: wsReader{greeted: true}, atWork: true}
+		if got := c.takeKeepAlive(clientFrame(final|websocket.TextMessage, []byte(message))); got != want || (len(c.done) == 1) != want {
+			t.Errorf("%s: taken: %t, with %d answers", message, got, len(c.done))
+		}
+	}
+}
+
+func TestReusedPongHasNoError(t *testing.T) {
+	for range 100 { // the pool may drop one
+		pongRequest(wsPing{id: 1}, 0, io.EOF).drop()
+		if r := pongRequest(wsPing{id: 2}, ttl, nil); r.err != nil || *r.frame.(*frame.Pong) != (frame.Pong{ID: 2, TTL: ttl}) {
+			t.Fatalf("got %+v, %v", r.frame, r.err)
+		}
+	}
+}
