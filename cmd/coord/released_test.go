@@ -1,8 +1,11 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,16 +16,27 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// TestReleased: scripts written for the last release keep working. Its commands, flags and exit codes still exist, though old names
-// may be hidden. The names of flags are also those of environment variables and of keys in the configuration file.
+var writeBaseline = flag.String("write-baseline", "", "`file` into which TestReleased writes today's commands")
+
+// TestReleased: scripts written for any release keep working. Its commands, aliases, flags and exit codes still exist, though old
+// names may be hidden. The names of flags are also those of environment variables and of keys in the configuration file.
 func TestReleased(t *testing.T) {
-	const baseline = "../../.ci/baseline/commands.txt"
-	root := newRoot(stdio{})
-	if *update {
-		if err := os.WriteFile(baseline, []byte(commandLine(root)), 0o644); err != nil {
+	if *writeBaseline != "" {
+		if err := os.WriteFile(*writeBaseline, []byte(commandLine(newRoot(stdio{}))), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
+	baselines, _ := filepath.Glob("../../.ci/baseline/*/commands.txt")
+	if len(baselines) == 0 {
+		t.Fatal("there is no baseline")
+	}
+	for _, file := range baselines {
+		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) { checkReleased(t, file) })
+	}
+}
+
+func checkReleased(t *testing.T, baseline string) {
+	root := newRoot(stdio{})
 	text, err := os.ReadFile(baseline)
 	if err != nil {
 		t.Fatal(err)
@@ -35,29 +49,36 @@ func TestReleased(t *testing.T) {
 			}
 			continue
 		}
-		c, flags, err := root.Find(words[1:])
-		if err != nil || len(flags) > 0 && !strings.HasPrefix(flags[0], "-") {
-			t.Errorf("%s was a command", strings.TrimSpace(line))
-			continue
-		}
-		for _, f := range flags {
-			name, letter := strings.TrimPrefix(f, "--"), ""
-			if l, long, ok := strings.Cut(name, "="); ok {
-				name, letter = long, l[1:]
-			}
-			if now := c.Flag(name); now == nil || letter != "" && now.Shorthand != letter {
-				t.Errorf("%s had the flag %s: keep it, if need be hidden", c.CommandPath(), f)
-			}
+		end := slices.IndexFunc(append(words, "-"), func(word string) bool { return word[0] == '-' })
+		for name := range strings.SplitSeq(words[end-1], "|") {
+			checkCommand(t, root, append(slices.Clone(words[:end-1]), name), words[end:])
 		}
 	}
 }
 
-// commandLine lists commands with their flags, and error codes with their exit codes.
+func checkCommand(t *testing.T, root *cobra.Command, path, flags []string) {
+	c, rest, err := root.Find(path[1:])
+	if err != nil || len(rest) > 0 {
+		t.Errorf("%s was a command", strings.Join(path, " "))
+		return
+	}
+	for _, f := range flags {
+		name, letter := strings.TrimPrefix(f, "--"), ""
+		if l, long, ok := strings.Cut(name, "="); ok {
+			name, letter = long, l[1:]
+		}
+		if now := c.Flag(name); now == nil || letter != "" && now.Shorthand != letter {
+			t.Errorf("%s had the flag %s: keep it, if need be hidden", c.CommandPath(), f)
+		}
+	}
+}
+
+// commandLine lists commands with their aliases and flags, and error codes with their exit codes.
 func commandLine(root *cobra.Command) string {
 	var b strings.Builder
 	var list func(c *cobra.Command)
 	list = func(c *cobra.Command) {
-		b.WriteString(c.CommandPath())
+		b.WriteString(strings.Join(append([]string{c.CommandPath()}, c.Aliases...), "|"))
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if c != root && root.LocalFlags().Lookup(f.Name) != nil && f.Shorthand == root.LocalFlags().Lookup(f.Name).Shorthand {
 				return // every command has those

@@ -27,20 +27,33 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-var writeOldData = flag.Bool("write-old-data", false, "have the first release write testdata/first-release.* again")
+var writeOldData = flag.String("write-old-data", "", "`version` of the release that writes its folder in testdata again")
 
-const (
-	oldDirectory = "testdata/first-release.tar.gz" // a data directory of the first release
-	oldAnswers   = "testdata/first-release.txt"    // the last answers of that release
-)
-
-// TestOldData opens a data directory of the first release. It has all kinds of records in its checkpoint, and again in
-// the log after it.
+// TestOldData opens a data directory of each release, and restores its backup. The directory has all kinds of records in
+// its checkpoint, and again in the log after it.
 func TestOldData(t *testing.T) {
-	if *writeOldData {
-		recordOldData(t)
+	for _, r := range releases {
+		t.Run(r.version, func(t *testing.T) {
+			if *writeOldData == r.version {
+				recordOldData(t, r)
+			}
+			then, answers := readOldAnswers(t, r)
+			t.Run("state", func(t *testing.T) { checkOldState(t, r, then) })
+			t.Run("answers", func(t *testing.T) { checkOldAnswers(t, r, answers) })
+			if r.backups {
+				t.Run("backup", func(t *testing.T) { checkOldBackup(t, r, then, answers) })
+			}
+		})
 	}
-	text, err := os.ReadFile(oldAnswers)
+}
+
+func (r release) directory() string { return filepath.Join("testdata", r.version, "data.tar.gz") }
+func (r release) backup() string    { return filepath.Join("testdata", r.version, "backup") }
+func (r release) answers() string   { return filepath.Join("testdata", r.version, "answers.txt") }
+
+// readOldAnswers returns the last status of the release, and its other answers by request.
+func readOldAnswers(t *testing.T, r release) (memberStatus, map[string]any) {
+	text, err := os.ReadFile(r.answers())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,21 +61,19 @@ func TestOldData(t *testing.T) {
 	answers := map[string]any{}
 	for line := range strings.Lines(string(text)) {
 		request, answer, _ := strings.Cut(line, "\t")
-		answers[request] = parseAnswer(t, answer)
-		if request == clusterStatus {
-			if err := json.Unmarshal([]byte(answer), &then); err != nil {
-				t.Fatal(err)
-			}
+		if request != clusterStatus {
+			answers[request] = parseAnswer(t, answer)
+		} else if err := json.Unmarshal([]byte(answer), &then); err != nil {
+			t.Fatal(err)
 		}
 	}
-	t.Run("state", func(t *testing.T) { checkOldState(t, then) })
-	t.Run("answers", func(t *testing.T) { checkOldAnswers(t, answers) })
+	return then, answers
 }
 
-// checkOldState replays the log up to the last entry that the first release applied. The state must have the same
+// checkOldState replays the log up to the last entry that the release applied. The state must have the same
 // digest.
-func checkOldState(t *testing.T, then memberStatus) {
-	store, found, err := storage.Open(storage.Options{Dir: unpackOldData(t), Logger: slog.New(slog.DiscardHandler)})
+func checkOldState(t *testing.T, r release, then memberStatus) {
+	store, found, err := storage.Open(storage.Options{Dir: unpackOldData(t, r), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +85,7 @@ func checkOldState(t *testing.T, then memberStatus) {
 	if start.Index != then.CheckpointIndex {
 		t.Errorf("the checkpoint is at %d, not %d", start.Index, then.CheckpointIndex)
 	}
-	checkParts(t, "checkpoint", start.Machine.View())
+	checkParts(t, "checkpoint", r, start.Machine.View())
 	for _, e := range start.Entries {
 		if e.GetIndex() <= start.Index || e.GetIndex() > then.Applied || len(e.GetData()) == 0 {
 			continue
@@ -85,15 +96,14 @@ func checkOldState(t *testing.T, then memberStatus) {
 		}
 		start.Machine.Apply(batch)
 	}
-	checkParts(t, "state", start.Machine.View())
+	checkParts(t, "state", r, start.Machine.View())
 	if digest := start.Machine.Digest().String(); digest != then.Digest {
 		t.Errorf("the state at entry %d has the digest %s, not %s", then.Applied, digest, then.Digest)
 	}
 }
 
-// checkParts makes sure that a state has records of every kind: values, ACLs, sessions, stored answers, idempotency
-// keys, nodes, quotas and terms.
-func checkParts(t *testing.T, what string, v *fsm.View) {
+// checkParts makes sure that a state has records of every kind that the release knows.
+func checkParts(t *testing.T, what string, old release, v *fsm.View) {
 	t.Helper()
 	var b bytes.Buffer
 	if _, err := v.WriteTo(&b); err != nil {
@@ -107,21 +117,20 @@ func checkParts(t *testing.T, what string, v *fsm.View) {
 		kinds[r.Byte()]++
 		r.Fixed(make([]byte, r.Uint()))
 	}
-	if len(kinds) != 9 { // the ninth is the digest at the end
+	if len(kinds) != old.recordKinds {
 		t.Errorf("the %s has records of only these kinds: %v", what, kinds)
 	}
 }
 
 // checkOldAnswers sends the same requests to the tested program, before and after it raises the state version. The
 // answers must be the same, but may have new fields.
-func checkOldAnswers(t *testing.T, answers map[string]any) {
+func checkOldAnswers(t *testing.T, r release, answers map[string]any) {
 	c := &cluster{t: t, env: steady}
 	p := c.add(t)
-	p.dir = unpackOldData(t)
+	p.dir = unpackOldData(t, r)
 	t.Cleanup(c.stop)
 	c.start(p)
 	c.waitReady(p)
-	delete(answers, clusterStatus)
 	check := func() {
 		for _, request := range slices.Sorted(maps.Keys(answers)) {
 			if now := parseAnswer(t, askOld(t, p, request)); !contains(now, answers[request]) {
@@ -134,6 +143,29 @@ func checkOldAnswers(t *testing.T, answers map[string]any) {
 		t.Errorf("coord upgrade: %v\n%s", err, out)
 	}
 	check()
+}
+
+// checkOldBackup restores the backup of a release. A restore ends all sessions, so only nodes, configurations, accounts
+// and rules are compared.
+func checkOldBackup(t *testing.T, r release, then memberStatus, answers map[string]any) {
+	c := &cluster{t: t, env: steady}
+	p := c.add(t)
+	if digest := jsonText(p.admin(t, "backup", "verify", r.backup(), "-o", "json"), "digest"); digest != then.Digest {
+		t.Errorf("the backup has the digest %s, not %s", digest, then.Digest)
+	}
+	p.restoreFrom(t, r.backup())
+	t.Cleanup(c.stop)
+	c.start(p)
+	c.waitReady(p)
+	for _, request := range []string{
+		"GET /v1/nodes/before/private", "GET /v1/nodes/after/private?acl", "GET /v1/config/after/history", "GET /v1/accounts", "GET /v1/rules",
+	} {
+		then := maps.Clone(answers[request].(map[string]any))
+		delete(then, "zxid") // that of the read
+		if now := parseAnswer(t, askOld(t, p, request)); !contains(now, then) {
+			t.Errorf("%s\nwas answered with %v\nand now with     %v", request, then, now)
+		}
+	}
 }
 
 // passing are the fields that depend on the time or the end of the log.
@@ -202,11 +234,11 @@ var oldQuestions = []string{
 	"GET /v1/config/NAME/history",
 }
 
-// recordOldData runs the first release, and stores its data directory and its answers.
-func recordOldData(t *testing.T) {
-	c := &cluster{t: t, env: steady, program: buildFirstRelease(t)}
+// recordOldData runs a release, and stores its data directory, its backup and its answers.
+func recordOldData(t *testing.T, r release) {
+	c := &cluster{t: t, env: steady, program: r.build(t)}
 	p := c.startMembers(t, 1).members[0]
-	prepareOldState(t, p)
+	prepareOldState(t, r, p)
 	var answers strings.Builder
 	for _, name := range []string{"before", "after"} {
 		for _, q := range oldQuestions {
@@ -214,20 +246,33 @@ func recordOldData(t *testing.T) {
 			fmt.Fprintf(&answers, "%s\t%s\n", q, askOld(t, p, q))
 		}
 	}
-	for _, q := range []string{"GET /v1/sessions", "GET /v1/leases", "GET /v1/cluster/limits", clusterStatus} {
+	questions := []string{"GET /v1/sessions", "GET /v1/leases", "GET /v1/cluster/limits", clusterStatus}
+	if r.stateVersion >= 2 {
+		questions = append(questions, "GET /v1/accounts", "GET /v1/rules")
+	}
+	for _, q := range questions {
 		fmt.Fprintf(&answers, "%s\t%s\n", q, askOld(t, p, q))
 	}
+	if r.backups {
+		os.Remove(r.backup())
+		expectOutput(t, 0, "saved", nil, p.program, "backup", r.backup(), "-e", p.http)
+	}
 	p.kill()
-	if err := os.WriteFile(oldAnswers, []byte(answers.String()), 0o644); err != nil {
+	if err := os.WriteFile(r.answers(), []byte(answers.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := pack(p.dir, oldDirectory); err != nil {
+	if err := pack(p.dir, r.directory()); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // prepareOldState writes data of every kind, before a checkpoint and after it.
-func prepareOldState(t *testing.T, p *process) {
+func prepareOldState(t *testing.T, r release, p *process) {
+	if r.stateVersion >= 2 {
+		pollUntil(t, "the state version", func() bool { return p.status(t).StateLevel == r.stateVersion })
+		p.admin(t, "accounts", "add", "ops")
+		p.admin(t, "rules", "set", "/", "ops=admin", "anyone=admin")
+	}
 	writeEveryKind(t, p, "before")
 	big := strings.Repeat("x", 1<<20)
 	for p.status(t).CheckpointIndex == 0 {
@@ -285,9 +330,9 @@ func writeEveryKind(t *testing.T, p *process, name string) {
 	}
 }
 
-func unpackOldData(t *testing.T) string {
+func unpackOldData(t *testing.T, r release) string {
 	t.Helper()
-	f, err := os.Open(oldDirectory)
+	f, err := os.Open(r.directory())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,14 +348,14 @@ func unpackOldData(t *testing.T) string {
 	return dir
 }
 
-// pack writes the files of a data directory into an archive, except the reserved space.
+// pack writes the files of a data directory into an archive, except the reserved space and the socket.
 func pack(dir, archive string) error {
 	var b bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&b, gzip.BestCompression)
 	w := tar.NewWriter(z)
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
-		if f.Name() == "reserve" || f.Name() == "LOCK" {
+		if f.Name() == "reserve" || f.Name() == "LOCK" || !f.Type().IsRegular() {
 			continue
 		}
 		content, e := os.ReadFile(filepath.Join(dir, f.Name()))

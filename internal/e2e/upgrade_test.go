@@ -14,42 +14,63 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/fsm"
 )
 
-// firstRelease is the last commit whose members support only state version 1.
-const firstRelease = "220fabb77605012db006b3c324d0bd2a70e0004d"
+// release is an earlier release, with what the tests need to know about its formats.
+type release struct {
+	version, commit string
+	stateVersion    int  // the highest one that it supports
+	recordKinds     int  // in a checkpoint, with the digest at its end
+	backups         bool // it can write backups
+}
 
-// TestUpgrade upgrades a cluster one member at a time while clients write, goes back with one member, and finishes the
-// upgrade. No acknowledged write is lost, and all members always have the same state.
+var releases = []release{
+	{"0.1", "220fabb77605012db006b3c324d0bd2a70e0004d", 1, 9, false},
+	{"0.2", "0415c04ccada59d09f70d8eb98417a48e3a63a35", 2, 12, true},
+}
+
+// TestUpgrade upgrades a cluster of each release one member at a time while clients write, goes back with one member, and
+// finishes the upgrade. No acknowledged write is lost, and all members always have the same state.
 func TestUpgrade(t *testing.T) {
 	if testing.Short() {
-		t.Skip("this test builds the first release")
+		t.Skip("this test builds earlier releases")
 	}
 	t.Parallel()
-	old := buildFirstRelease(t)
+	for _, r := range releases {
+		t.Run(r.version, func(t *testing.T) { upgradeFrom(t, r) })
+	}
+}
+
+func upgradeFrom(t *testing.T, r release) {
+	old, newer := r.build(t), r.stateVersion < int(fsm.MaxLevel)
 	c := &cluster{t: t, env: steady, program: old}
 	c.startMembers(t, 3)
 	n := c.members
-	prepareOldState(t, n[0])
+	prepareOldState(t, r, n[0])
 
 	load := startLoad(c)
 	for _, p := range n {
 		c.replace(p, binary)
 	}
-	c.sameState(1)
+	c.sameState(r.stateVersion)
 	c.replace(n[0], old) // go back to the old release
-	if out, err := c.upgradeAt(n[1]); err == nil || !strings.Contains(out, "n1") {
+	if out, err := c.upgradeAt(n[1]); newer && (err == nil || !strings.Contains(out, "n1")) {
 		t.Errorf("coord upgrade with an old member: %v\n%s", err, out)
 	}
-	c.sameState(1)
+	c.sameState(r.stateVersion)
 	c.replace(n[0], binary)
 	if out, err := c.upgradeAt(n[2]); err != nil {
 		t.Errorf("coord upgrade: %v\n%s", err, out)
 	}
-	c.sameState(2)
+	c.sameState(int(fsm.MaxLevel))
 	load.stop()
 	load.check(n[1])
-	c.sameState(2)
+	c.sameState(int(fsm.MaxLevel))
+	if !newer {
+		return
+	}
 
 	n[0].terminate()
 	n[0].program = old
@@ -59,10 +80,10 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// buildFirstRelease builds the first release, if the checkout has its commit.
-func buildFirstRelease(t *testing.T) string {
+// build builds the release, if the checkout has its commit.
+func (r release) build(t *testing.T) string {
 	dir := t.TempDir()
-	archive := exec.Command("git", "archive", "--format=tar", firstRelease)
+	archive := exec.Command("git", "archive", "--format=tar", r.commit)
 	archive.Dir = "../.."
 	out, err := archive.StdoutPipe()
 	if err != nil {
@@ -73,7 +94,7 @@ func buildFirstRelease(t *testing.T) string {
 	}
 	err = unpack(out, dir)
 	if archive.Wait() != nil {
-		t.Skipf("this checkout doesn't have commit %s", firstRelease)
+		t.Skipf("this checkout doesn't have commit %s", r.commit)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +103,7 @@ func buildFirstRelease(t *testing.T) string {
 	build := exec.Command("go", "build", "-gcflags=./...=-N -l", "-buildvcs=false", "-o", filepath.Join(dir, "coord-old"), "./cmd/coord")
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("couldn't build the first release: %v\n%s", err, out)
+		t.Fatalf("couldn't build release %s: %v\n%s", r.version, err, out)
 	}
 	return filepath.Join(dir, "coord-old")
 }
