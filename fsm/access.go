@@ -10,9 +10,10 @@ import (
 // AccessLevel is the first state version with accounts, rules, and ACLs that cover a whole recipe.
 const AccessLevel uint32 = 2
 
-// Access has the accounts and rules of a state. It is immutable: a change replaces it, so comparing pointers shows
-// whether anything has changed.
-type Access struct {
+// policy is what an Access holds.
+type policy struct {
+	exported Access
+
 	accounts tree.Map[string, Account]
 	rules    tree.Map[string, []op.ACL] // by path; an empty list grants nothing
 
@@ -22,31 +23,36 @@ type Access struct {
 	networks tree.Map[op.Identity, int64] // the same for addresses and networks, which can't be looked up
 }
 
-func newAccess(e *tree.Epoch) *Access {
-	return &Access{
+func newPolicy(e *tree.Epoch) *policy {
+	return policy{
 		accounts: *tree.NewMap[string, Account](e), rules: *tree.NewMap[string, []op.ACL](e), owners: *tree.NewMap[op.Hash, string](e),
 		named: *tree.NewMap[op.Identity, int64](e), networks: *tree.NewMap[op.Identity, int64](e),
-	}
+	}.clone()
+}
+
+func (a policy) clone() *policy {
+	a.exported.Policy = &a
+	return &a
 }
 
 // Access returns the accounts and rules.
-func (s *state) Access() *Access { return s.access }
+func (s *state) Access() *Access { return &s.access.exported }
 
 // HasRules reports whether the cluster is closed: callers may only do what a rule grants.
-func (a *Access) HasRules() bool { return a.rules.Len() > 0 }
+func (a *policy) HasRules() bool { return a.rules.Len() > 0 }
 
 // HasAccounts reports whether there is an account.
-func (a *Access) HasAccounts() bool { return a.accounts.Len() > 0 }
+func (a *policy) HasAccounts() bool { return a.accounts.Len() > 0 }
 
 // Administers reports whether the caller is an administrator, who may do everything: the super identity, or an identity
 // to which the rule of the root grants Admin.
-func (a *Access) Administers(auth []op.Identity) bool {
+func (a *policy) Administers(auth []op.Identity) bool {
 	root, _ := a.rules.Get(op.Root)
 	return slices.Contains(auth, op.Super) || grants(root, auth, op.Admin)
 }
 
 // Allows reports whether the rules let the caller do perm to the node at path. Without rules, they allow everything.
-func (a *Access) Allows(path string, auth []op.Identity, perm op.Perm) bool {
+func (a *policy) Allows(path string, auth []op.Identity, perm op.Perm) bool {
 	if !a.HasRules() {
 		return true
 	}
@@ -60,7 +66,7 @@ func grants(list []op.ACL, auth []op.Identity, perm op.Perm) bool {
 
 // Admits reports whether the cluster serves the caller at all. If there are rules, the caller needs an account, a
 // certificate, or an identity that a rule names.
-func (a *Access) Admits(auth []op.Identity) bool {
+func (a *policy) Admits(auth []op.Identity) bool {
 	named := func(id op.Identity) bool { _, ok := a.named.Get(id); return ok }
 	if !a.HasRules() || slices.ContainsFunc(auth, op.Identity.Issued) ||
 		named(op.Identity{Scheme: "world", ID: "anyone"}) || slices.ContainsFunc(auth, named) {
@@ -75,7 +81,7 @@ func (a *Access) Admits(auth []op.Identity) bool {
 }
 
 // changeAccess executes an operation on accounts or rules.
-func (m *Machine) changeAccess(c *caller, o op.Op) op.Result {
+func (m *machine) changeAccess(c *caller, o op.Op) op.Result {
 	switch {
 	case m.level < AccessLevel:
 		return fail(op.Unsupported, "")
@@ -83,7 +89,7 @@ func (m *Machine) changeAccess(c *caller, o op.Op) op.Result {
 		return fail(op.Denied, "")
 	}
 	m.seal() // others may read the old Access, also without a View
-	m.access = new(*m.access)
+	m.access = m.access.clone()
 	var err *op.Error
 	switch x := o.(type) {
 	case *op.SetAccount:

@@ -20,10 +20,10 @@ func (x Account) tokenIndex(name string) int {
 }
 
 // Account returns the account with this name, and whether there is one.
-func (a *Access) Account(name string) (Account, bool) { return a.accounts.Get(name) }
+func (a *policy) Account(name string) (Account, bool) { return a.accounts.Get(name) }
 
 // Accounts yields all accounts, by name.
-func (a *Access) Accounts() iter.Seq[Account] {
+func (a *policy) Accounts() iter.Seq[Account] {
 	return func(yield func(Account) bool) {
 		for _, name := range sorted(a.accounts.Snapshot().All()) {
 			if x, _ := a.accounts.Get(name); !yield(x) {
@@ -34,7 +34,7 @@ func (a *Access) Accounts() iter.Seq[Account] {
 }
 
 // Token returns the token with this hash and the name of its account. The token may have expired.
-func (a *Access) Token(h op.Hash) (account string, t op.Token, ok bool) {
+func (a *policy) Token(h op.Hash) (account string, t op.Token, ok bool) {
 	if account, ok = a.owners.Get(h); !ok {
 		return "", t, false
 	}
@@ -42,7 +42,7 @@ func (a *Access) Token(h op.Hash) (account string, t op.Token, ok bool) {
 	return account, x.Tokens[slices.IndexFunc(x.Tokens, func(t op.Token) bool { return t.Hash == h })], true
 }
 
-func (m *Machine) setAccount(x *op.SetAccount) *op.Error {
+func (m *machine) setAccount(x *op.SetAccount) *op.Error {
 	old, exists := m.access.Account(x.Name)
 	switch {
 	case !op.ValidAccountName(x.Name) || x.Rate < 0:
@@ -56,7 +56,7 @@ func (m *Machine) setAccount(x *op.SetAccount) *op.Error {
 
 // removeAccount also takes the account out of all rules, so that a new account with the same name starts without rights.
 // A rule that is left empty stays: removing it would open its subtree to those that the rule above names.
-func (m *Machine) removeAccount(x *op.RemoveAccount) *op.Error {
+func (m *machine) removeAccount(x *op.RemoveAccount) *op.Error {
 	if !m.dropAccount(x.Name) {
 		return &op.Error{Code: op.NoNode}
 	}
@@ -69,7 +69,7 @@ func (m *Machine) removeAccount(x *op.RemoveAccount) *op.Error {
 	return nil
 }
 
-func (m *Machine) addToken(x *op.AddToken) *op.Error {
+func (m *machine) addToken(x *op.AddToken) *op.Error {
 	account, exists := m.access.Account(x.Account)
 	account.Tokens = slices.Clone(account.Tokens)
 	_, used := m.access.owners.Get(x.Token.Hash)
@@ -92,7 +92,7 @@ func (m *Machine) addToken(x *op.AddToken) *op.Error {
 }
 
 // removeToken removes even the last token of the last administrator, because it may have been stolen.
-func (m *Machine) removeToken(x *op.RemoveToken) *op.Error {
+func (m *machine) removeToken(x *op.RemoveToken) *op.Error {
 	account, _ := m.access.Account(x.Account)
 	i := account.tokenIndex(x.Name)
 	if i < 0 {
@@ -103,7 +103,7 @@ func (m *Machine) removeToken(x *op.RemoveToken) *op.Error {
 	return nil
 }
 
-func (m *Machine) putAccount(x Account) {
+func (m *machine) putAccount(x Account) {
 	m.dropAccount(x.Name)
 	m.access.accounts.Set(x.Name, x)
 	for _, t := range x.Tokens {
@@ -112,7 +112,7 @@ func (m *Machine) putAccount(x Account) {
 	m.sum.Add(hash(tagAccount, x.record()))
 }
 
-func (m *Machine) dropAccount(name string) bool {
+func (m *machine) dropAccount(name string) bool {
 	x, ok := m.access.accounts.Delete(name)
 	if !ok {
 		return false

@@ -15,7 +15,7 @@ type acl struct {
 }
 
 // checkACL checks the ACL of a request. It checks the length first, because resolving takes quadratic time.
-func (m *Machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
+func (m *machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 	have := int64(len(list))
 	if have <= m.limits.ACLEntries {
 		resolved, ok := op.ResolveACL(list, auth)
@@ -31,7 +31,7 @@ func (m *Machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 }
 
 // intern returns the shared copy of an ACL, and counts one more node that has it.
-func (m *Machine) intern(list []op.ACL) *op.ACLRef {
+func (m *machine) intern(list []op.ACL) *op.ACLRef {
 	if slices.Equal(list, op.OpenACL) {
 		return openACL
 	}
@@ -45,7 +45,7 @@ func (m *Machine) intern(list []op.ACL) *op.ACLRef {
 }
 
 // retain counts one more node that has the ACL, and returns it.
-func (m *Machine) retain(id uint64) *op.ACLRef {
+func (m *machine) retain(id uint64) *op.ACLRef {
 	a, _ := m.acls.Get(id)
 	a.refs++
 	m.acls.Set(id, a)
@@ -53,7 +53,7 @@ func (m *Machine) retain(id uint64) *op.ACLRef {
 }
 
 // release counts one node less, and deletes an ACL that no node has.
-func (m *Machine) release(ref *op.ACLRef) {
+func (m *machine) release(ref *op.ACLRef) {
 	if ref == openACL {
 		return
 	}
@@ -68,7 +68,7 @@ func (m *Machine) release(ref *op.ACLRef) {
 	m.sum.Sub(hash(tagACL, appendACL(nil, ref)))
 }
 
-func (m *Machine) putACLRef(ref *op.ACLRef) {
+func (m *machine) putACLRef(ref *op.ACLRef) {
 	m.acls.Set(ref.ID, acl{ref: ref})
 	m.aclNumbers.Set(string(op.AppendACL(nil, ref.List)), ref.ID)
 	m.textBytes += aclBytes(ref)

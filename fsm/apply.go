@@ -10,9 +10,7 @@ import (
 // maxAge limits the cluster clock, so that sums can't overflow. It is 73 million years.
 const maxAge = 1 << 61
 
-// Apply applies the requests of a batch, in order. The state keeps copies of what it needs, so the caller may reuse the
-// batch and its buffer.
-func (m *Machine) Apply(b *op.Batch) Applied {
+func (m *machine) Apply(b *op.Batch) Applied {
 	m.view = nil
 	m.wall = b.Wall
 	m.age = min(m.age+min(b.Age, maxAge), maxAge)
@@ -33,7 +31,7 @@ func (m *Machine) Apply(b *op.Batch) Applied {
 }
 
 // prefetch makes the lookups of the next requests faster.
-func (m *Machine) prefetch(next []*op.Request) {
+func (m *machine) prefetch(next []*op.Request) {
 	paths := make([]string, 0, tree.PrefetchKeys)
 	for _, r := range next {
 		switch x := r.Op.(type) {
@@ -65,7 +63,7 @@ type caller struct {
 }
 
 // request applies r and returns its result. Requests that take effect only once are handled in once.go.
-func (m *Machine) request(r *op.Request) op.Result {
+func (m *machine) request(r *op.Request) op.Result {
 	switch {
 	case r.Seq != 0:
 		return m.sequenced(r)
@@ -76,7 +74,7 @@ func (m *Machine) request(r *op.Request) op.Result {
 }
 
 // decide executes the operation of r. The allowance limits the size of its answer.
-func (m *Machine) decide(r *op.Request, allowed allowance) op.Result {
+func (m *machine) decide(r *op.Request, allowed allowance) op.Result {
 	m.spent = budget{}
 	var res op.Result
 	var in *session
@@ -105,7 +103,7 @@ func (m *Machine) decide(r *op.Request, allowed allowance) op.Result {
 }
 
 // reject rejects a request that is invalid in any state.
-func (m *Machine) reject(code op.Code) op.Result {
+func (m *machine) reject(code op.Code) op.Result {
 	m.zxid++
 	res := fail(code, "")
 	m.stamp(&res)
@@ -113,7 +111,7 @@ func (m *Machine) reject(code op.Code) op.Result {
 }
 
 // write executes an operation that takes a zxid.
-func (m *Machine) write(c *caller, o op.Op, allowed allowance) op.Result {
+func (m *machine) write(c *caller, o op.Op, allowed allowance) op.Result {
 	x, ok := o.(*op.Txn)
 	switch {
 	case ok:
@@ -141,7 +139,7 @@ func (m *Machine) write(c *caller, o op.Op, allowed allowance) op.Result {
 }
 
 // change executes an operation that changes nodes, alone or in a transaction.
-func (m *Machine) change(c *caller, o op.Op) op.Result {
+func (m *machine) change(c *caller, o op.Op) op.Result {
 	switch x := o.(type) {
 	case *op.Create:
 		return m.create(c, x)
@@ -160,7 +158,7 @@ func (m *Machine) change(c *caller, o op.Op) op.Result {
 }
 
 // internal executes an operation that only the leader proposes. It takes a zxid if it changes something.
-func (m *Machine) internal(o op.Op) op.Result {
+func (m *machine) internal(o op.Op) op.Result {
 	switch x := o.(type) {
 	case *op.Expire:
 		return m.expire(x)
@@ -178,13 +176,13 @@ func (m *Machine) internal(o op.Op) op.Result {
 
 // setLevel raises the state version, and never lowers it. It takes no zxid: a new cluster begins by raising the
 // version, and the zxids of its clients should start at 1.
-func (m *Machine) setLevel(x *op.SetLevel) op.Result {
+func (m *machine) setLevel(x *op.SetLevel) op.Result {
 	m.level = max(m.level, x.Level)
 	return op.Result{}
 }
 
 // setLimits requires Admin on the root, because the limits affect all clients.
-func (m *Machine) setLimits(c *caller, x *op.SetLimits) op.Result {
+func (m *machine) setLimits(c *caller, x *op.SetLimits) op.Result {
 	if _, err := m.valid("/", c.auth, op.Admin); err != nil {
 		return failed(err, "/")
 	}
@@ -221,7 +219,7 @@ func failed(err *op.Error, path string) op.Result {
 }
 
 // refuse answers a request without deciding it: it takes no zxid and has no effect.
-func (m *Machine) refuse(code op.Code, outcome op.Outcome) op.Result {
+func (m *machine) refuse(code op.Code, outcome op.Outcome) op.Result {
 	return op.Result{Zxid: m.zxid, Err: &op.Error{Code: code, Outcome: outcome}}
 }
 

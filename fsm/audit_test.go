@@ -75,7 +75,7 @@ func dump(s *state) string {
 }
 
 // audit computes the derived values from scratch in the simplest way, and compares them with the stored ones.
-func audit(t *testing.T, m *Machine) {
+func audit(t *testing.T, m *machine) {
 	t.Helper()
 	s := &m.state
 	var all sum

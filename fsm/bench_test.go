@@ -10,9 +10,9 @@ import (
 )
 
 // populate returns a machine with n nodes of 100 bytes in directories of 1,000, and their paths.
-func populate(tb testing.TB, n int) (*Machine, []string) {
+func populate(tb testing.TB, n int) (*machine, []string) {
 	tb.Helper()
-	m := New()
+	m := initial()
 	paths := make([]string, 0, n)
 	data := make([]byte, 100)
 	b := &op.Batch{Wall: 1_700_000_000_000}
@@ -38,7 +38,7 @@ func populate(tb testing.TB, n int) (*Machine, []string) {
 }
 
 // apply applies b.N requests made by f, in batches of this size, and calls View after each batch as a member does.
-func apply(b *testing.B, m *Machine, size int, f func(i int) *op.Request) {
+func apply(b *testing.B, m *machine, size int, f func(i int) *op.Request) {
 	b.Helper()
 	b.ReportAllocs()
 	batch := &op.Batch{Wall: 1_700_000_000_000, Requests: make([]*op.Request, size)}
@@ -209,7 +209,7 @@ func BenchmarkRead(b *testing.B) {
 
 // BenchmarkRank reads the position of one of 10,000 waiters.
 func BenchmarkRank(b *testing.B) {
-	m := New()
+	m := initial()
 	m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: "/lock"}}}})
 	for range 10_000 {
 		m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: "/lock/_c_1-lock-", Sequence: true}}}})
@@ -285,7 +285,7 @@ func BenchmarkMemory(b *testing.B) {
 }
 
 // churn sets the data of 100,000 nodes.
-func churn(m *Machine) {
+func churn(m *machine) {
 	data := make([]byte, 100)
 	for i := range 100_000 {
 		j := i * 10

@@ -7,7 +7,7 @@ import (
 )
 
 // set replaces a node's data. Order of checks: path, existence, permission, size, quota, version.
-func (m *Machine) set(c *caller, x *op.Set) op.Result {
+func (m *machine) set(c *caller, x *op.Set) op.Result {
 	n, err := m.valid(x.Path, c.auth, op.Write)
 	if err == nil {
 		err = m.checkData(x.Data)
@@ -45,14 +45,14 @@ func (s *state) checkCond(path string, n *node, c op.Cond, auth []op.Identity) *
 }
 
 // setData replaces the data of n, which is at path, within the quota and the limits on one request.
-func (m *Machine) setData(c *caller, path string, n *node, data []byte) (*node, *op.Error) {
+func (m *machine) setData(c *caller, path string, n *node, data []byte) (*node, *op.Error) {
 	if err := m.checkQuota(c, path, 0, int64(len(data))-int64(n.dataLen)); err != nil {
 		return nil, err
 	}
 	return m.putData(path, n, data)
 }
 
-func (m *Machine) putData(path string, old *node, data []byte) (*node, *op.Error) {
+func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error) {
 	if err := m.checkBudget(1, eventBytes(path)); err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (m *Machine) putData(path string, old *node, data []byte) (*node, *op.Error
 }
 
 // setACL replaces a node's ACL. Order of checks: path, ACL, existence, permission, version.
-func (m *Machine) setACL(c *caller, x *op.SetACL) op.Result {
+func (m *machine) setACL(c *caller, x *op.SetACL) op.Result {
 	if op.CheckPath(x.Path) != nil {
 		return fail(op.BadPath, x.Path)
 	}
@@ -97,7 +97,7 @@ func (m *Machine) setACL(c *caller, x *op.SetACL) op.Result {
 	return op.Result{Stat: n.stat()}
 }
 
-func (m *Machine) putACL(c *caller, x *op.SetACL, old *node) *node {
+func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	list, _ := op.ResolveACL(x.ACL, c.auth)
 	n := old.clone()
 	r := n.mutableExtra()
@@ -116,7 +116,7 @@ func (m *Machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 
 // delete deletes a node, and with Recursive everything below it. Order of checks: path, rules, the parent's existence and
 // permission, existence, version, children.
-func (m *Machine) delete(c *caller, x *op.Delete) op.Result {
+func (m *machine) delete(c *caller, x *op.Delete) op.Result {
 	dir, ok := parentOf(x.Path)
 	if !ok || undeletable(x.Path) {
 		return fail(op.BadPath, x.Path)
@@ -152,7 +152,7 @@ func (m *Machine) delete(c *caller, x *op.Delete) op.Result {
 
 // deletableSubtree lists the subtree of n, which is at path, children before parents. It returns an error if the caller
 // may not delete all of it.
-func (m *Machine) deletableSubtree(path string, n *node, auth []op.Identity) (all []treeNode, err *op.Error) {
+func (m *machine) deletableSubtree(path string, n *node, auth []op.Identity) (all []treeNode, err *op.Error) {
 	nodes, _ := n.subtreeSize()
 	if err := m.checkBudget(nodes, nodes*eventBytes(path)); err != nil {
 		return nil, err

@@ -18,28 +18,21 @@ import (
 // Equal states have equal checkpoints.
 const magic = "coord state 1\n"
 
-// WriteTo writes the state and returns the number of bytes. It can take long, but doesn't delay the writer of the
-// state.
-func (v *View) WriteTo(w io.Writer) (int64, error) {
+func (s *state) writeTo(w io.Writer) (int64, error) {
 	out := records.NewWriter(w, magic)
 	for _, p := range parts {
-		for record := range p.records(&v.state) {
+		for record := range p.records(s) {
 			if out.Record(p.tag, record) != nil {
 				return out.Flush()
 			}
 		}
 	}
-	d := v.Digest()
+	d := s.Digest()
 	out.Record(tagEnd, d[:])
 	return out.Flush()
 }
 
-// Restore reads a state that WriteTo has written, up to the end of r. It returns an error if the state is damaged,
-// incomplete, or written by a newer version. The memory it uses is proportional to the input that it has read.
-func Restore(r io.Reader) (*Machine, error) { return RestoreWith(r, atOnce{}) }
-
-// RestoreWith is like Restore, but gives a part of the work to jobs, one at a time.
-func RestoreWith(r io.Reader, jobs Runner) (*Machine, error) {
+func readCheckpoint(r io.Reader, jobs Runner) (*machine, error) {
 	defer jobs.Wait()
 	l := newLoader(r, jobs)
 	if err := l.run(); err != nil {
@@ -50,7 +43,7 @@ func RestoreWith(r io.Reader, jobs Runner) (*Machine, error) {
 
 // loader builds a state from records.
 type loader struct {
-	m         *Machine
+	m         *machine
 	in        *records.Reader
 	record    wire.Reader
 	tag       byte // of the previous record

@@ -17,7 +17,7 @@ import (
 )
 
 // rich returns a state with records of every part.
-func rich(t testing.TB) *Machine {
+func rich(t testing.TB) *machine {
 	_, m := history(3, 80)
 	must := func(b *op.Batch) []op.Result {
 		results := m.Apply(b).Results
@@ -114,56 +114,56 @@ func TestMissingRecords(t *testing.T) {
 
 // Restore rejects a state that no sequence of requests can produce, even if the digest is right.
 func TestImpossibleStates(t *testing.T) {
-	session := func(m *Machine) *session {
+	session := func(m *machine) *session {
 		s := &session{profile: &profile{id: m.byID.At(0), identity: "x"}, attachment: attachment{next: 1, low: 1}}
 		s.id--
 		return s
 	}
 	no := string((&op.Result{}).Append(nil))
-	for name, spoil := range map[string]func(*Machine){
-		"an ACL of no node":       func(m *Machine) { m.lastACL++; m.putACLRef(&op.ACLRef{ID: m.lastACL, List: readWrite[:1]}) },
-		"an ACL above the last":   func(m *Machine) { m.addInitial("/n", &node{rare: &nodeExtra{acl: m.intern(readWrite)}}); m.lastACL = 0 },
-		"an ACL that isn't there": func(m *Machine) { m.addInitial("/n", &node{rare: &nodeExtra{acl: &op.ACLRef{ID: 77}}}) },
-		"an age beyond all":       func(m *Machine) { m.age = maxAge + 1 },
-		"a zxid below the floor":  func(m *Machine) { m.floor = m.zxid + 1 },
-		"limits of nothing":       func(m *Machine) { m.limits.TxnOps = 0 },
-		"a session from tomorrow": func(m *Machine) { s := session(m); s.id = op.SessionID(m.zxid + 1); m.putSession(s) },
-		"a session without end":   func(m *Machine) { s := session(m); s.timeout = -1; m.putSession(s) },
-		"a session that lacks an answer": func(m *Machine) {
+	for name, spoil := range map[string]func(*machine){
+		"an ACL of no node":       func(m *machine) { m.lastACL++; m.putACLRef(&op.ACLRef{ID: m.lastACL, List: readWrite[:1]}) },
+		"an ACL above the last":   func(m *machine) { m.addInitial("/n", &node{rare: &nodeExtra{acl: m.intern(readWrite)}}); m.lastACL = 0 },
+		"an ACL that isn't there": func(m *machine) { m.addInitial("/n", &node{rare: &nodeExtra{acl: &op.ACLRef{ID: 77}}}) },
+		"an age beyond all":       func(m *machine) { m.age = maxAge + 1 },
+		"a zxid below the floor":  func(m *machine) { m.floor = m.zxid + 1 },
+		"limits of nothing":       func(m *machine) { m.limits.TxnOps = 0 },
+		"a session from tomorrow": func(m *machine) { s := session(m); s.id = op.SessionID(m.zxid + 1); m.putSession(s) },
+		"a session without end":   func(m *machine) { s := session(m); s.timeout = -1; m.putSession(s) },
+		"a session that lacks an answer": func(m *machine) {
 			m.changeAttachment(m.byID.At(0), func(a *attachment) { a.next++ })
 		},
-		"a session from below its low": func(m *Machine) {
+		"a session from below its low": func(m *machine) {
 			m.putSession(session(m))
 			m.changeAttachment(m.byID.At(0), func(a *attachment) { a.next, a.low = 0, 0 })
 		},
-		"two sessions of one identity": func(m *Machine) { a, b := session(m), session(m); b.id--; m.putSession(a); m.putSession(b) },
-		"an answer that isn't one":     func(m *Machine) { m.putKey(keyID{"p", "k"}, &answer{encoded: "?"}) },
-		"a result that isn't one": func(m *Machine) {
+		"two sessions of one identity": func(m *machine) { a, b := session(m), session(m); b.id--; m.putSession(a); m.putSession(b) },
+		"an answer that isn't one":     func(m *machine) { m.putKey(keyID{"p", "k"}, &answer{encoded: "?"}) },
+		"a result that isn't one": func(m *machine) {
 			id := m.byID.At(0)
 			m.putResult(m.mutableSession(id), "?")
 			m.changeAttachment(id, func(a *attachment) { a.next++ })
 		},
-		"a key from tomorrow":      func(m *Machine) { m.putKey(keyID{"p", "k"}, &answer{created: m.age + 1, encoded: no}) },
-		"a bad path":               func(m *Machine) { m.addInitial("/a\x00", &node{}) },
-		"a child of an ephemeral":  func(m *Machine) { m.addInitial("/el/n-0000000000/x", &node{}) },
-		"an ephemeral of nobody":   func(m *Machine) { m.addInitial("/n", &node{kind: op.Ephemeral}) },
-		"an ephemeral of the dead": func(m *Machine) { m.addInitial("/n", &node{kind: op.Ephemeral, rare: &nodeExtra{owner: 1 << 40}}) },
-		"an ephemeral of a long TTL": func(m *Machine) {
+		"a key from tomorrow":      func(m *machine) { m.putKey(keyID{"p", "k"}, &answer{created: m.age + 1, encoded: no}) },
+		"a bad path":               func(m *machine) { m.addInitial("/a\x00", &node{}) },
+		"a child of an ephemeral":  func(m *machine) { m.addInitial("/el/n-0000000000/x", &node{}) },
+		"an ephemeral of nobody":   func(m *machine) { m.addInitial("/n", &node{kind: op.Ephemeral}) },
+		"an ephemeral of the dead": func(m *machine) { m.addInitial("/n", &node{kind: op.Ephemeral, rare: &nodeExtra{owner: 1 << 40}}) },
+		"an ephemeral of a long TTL": func(m *machine) {
 			m.addInitial("/n", &node{kind: op.Ephemeral, rare: &nodeExtra{owner: m.byID.At(0), ttl: maxTTL + 1}})
 		},
-		"a persistent one of a session": func(m *Machine) { m.addInitial("/n", &node{rare: &nodeExtra{owner: m.byID.At(0)}}) },
-		"a TTL of nothing":              func(m *Machine) { m.addInitial("/n", &node{kind: op.TTL, rare: &nodeExtra{}}) },
-		"a container with a TTL":        func(m *Machine) { m.addInitial("/n", &node{kind: op.Container, rare: &nodeExtra{ttl: 1}}) },
-		"a kind of its own":             func(m *Machine) { m.kinds[0]++; m.nodes.Put(node{kind: 9}.with("/rich", nil)) },
-		"a number that isn't one": func(m *Machine) {
+		"a persistent one of a session": func(m *machine) { m.addInitial("/n", &node{rare: &nodeExtra{owner: m.byID.At(0)}}) },
+		"a TTL of nothing":              func(m *machine) { m.addInitial("/n", &node{kind: op.TTL, rare: &nodeExtra{}}) },
+		"a container with a TTL":        func(m *machine) { m.addInitial("/n", &node{kind: op.Container, rare: &nodeExtra{ttl: 1}}) },
+		"a kind of its own":             func(m *machine) { m.kinds[0]++; m.nodes.Put(node{kind: 9}.with("/rich", nil)) },
+		"a number that isn't one": func(m *machine) {
 			m.insert("/n", node{}.with("/n", nil))
 			m.nodes.Put(node{numbered: true}.with("/n", nil))
 			m.linkChild("/n", &node{}, 0)
 		},
-		"a quota of nothing":     func(m *Machine) { m.putQuota("/nope", op.Quota{HardCount: 1}) },
-		"a quota that isn't one": func(m *Machine) { m.putQuota("/el", op.Quota{}) },
-		"a quota below zero":     func(m *Machine) { m.putQuota("/el", op.Quota{HardCount: -1}) },
-		"a term of nothing":      func(m *Machine) { m.putTerm("/nope", term{}) },
+		"a quota of nothing":     func(m *machine) { m.putQuota("/nope", op.Quota{HardCount: 1}) },
+		"a quota that isn't one": func(m *machine) { m.putQuota("/el", op.Quota{}) },
+		"a quota below zero":     func(m *machine) { m.putQuota("/el", op.Quota{HardCount: -1}) },
+		"a term of nothing":      func(m *machine) { m.putTerm("/nope", term{}) },
 	} {
 		m := rich(t)
 		spoil(m)
@@ -226,7 +226,7 @@ func TestHostileLengthCostsNothing(t *testing.T) {
 }
 
 func TestNewerStateIsRefused(t *testing.T) {
-	m := New()
+	m := initial()
 	m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: MaxLevel + 1}}}})
 	if m.Level() != MaxLevel+1 {
 		t.Errorf("level %d", m.Level())
@@ -240,10 +240,10 @@ func TestErrorsOfReaderAndWriter(t *testing.T) {
 	m := rich(t)
 	file := checkpoint(t, m)
 	broken := errors.New("broken")
-	if _, err := Restore(io.MultiReader(bytes.NewReader(file[:100]), iotest.ErrReader(broken))); !errors.Is(err, broken) {
+	if _, err := readCheckpoint(io.MultiReader(bytes.NewReader(file[:100]), iotest.ErrReader(broken)), atOnce{}); !errors.Is(err, broken) {
 		t.Errorf("reading: %v", err)
 	}
-	if _, err := Restore(iotest.OneByteReader(bytes.NewReader(file))); err != nil {
+	if _, err := readCheckpoint(iotest.OneByteReader(bytes.NewReader(file)), atOnce{}); err != nil {
 		t.Errorf("byte by byte: %v", err)
 	}
 	big, _ := populate(t, 2000)

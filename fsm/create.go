@@ -12,7 +12,7 @@ import (
 const maxTTL = 1<<40 - 1
 
 // create creates a node. The order of its checks is ZooKeeper's (PrepRequestProcessor.pRequest2TxnCreate).
-func (m *Machine) create(c *caller, x *op.Create) op.Result {
+func (m *machine) create(c *caller, x *op.Create) op.Result {
 	if err := m.checkCreate(c, x); err != nil {
 		return failed(err, x.Path)
 	}
@@ -52,7 +52,7 @@ func (m *Machine) create(c *caller, x *op.Create) op.Result {
 }
 
 // checkCreate makes the checks that don't depend on the tree.
-func (m *Machine) checkCreate(c *caller, x *op.Create) *op.Error {
+func (m *machine) checkCreate(c *caller, x *op.Create) *op.Error {
 	switch {
 	case x.Kind > op.TTL, x.Kind == op.Ephemeral && c.session == 0, x.Replace && x.Sequence, !validTTL(x):
 		return &op.Error{Code: op.BadRequest}
@@ -86,7 +86,7 @@ func validPath(x *op.Create) bool {
 	return op.CheckPath(x.Path) == nil
 }
 
-func (m *Machine) checkData(data []byte) *op.Error {
+func (m *machine) checkData(data []byte) *op.Error {
 	if size := int64(len(data)); size > m.limits.DataBytes {
 		return &op.Error{Code: op.TooLarge, Limit: m.limits.DataBytes, Have: size}
 	}
@@ -95,7 +95,7 @@ func (m *Machine) checkData(data []byte) *op.Error {
 
 // findParent returns the parent of the new node. With Parents, it returns the lowest existing ancestor, and the missing
 // nodes below it from top to bottom.
-func (m *Machine) findParent(x *op.Create) (p treeNode, missing []string, err *op.Error) {
+func (m *machine) findParent(x *op.Create) (p treeNode, missing []string, err *op.Error) {
 	for dir, _ := parentOf(x.Path); ; dir = op.Parent(dir) {
 		if n, ok := m.nodes.Get(dir); ok {
 			slices.Reverse(missing)
@@ -142,7 +142,7 @@ func sequenceText(number uint64) string {
 }
 
 // checkNewPath returns an error if the node can't be created at path.
-func (m *Machine) checkNewPath(c *caller, x *op.Create, path string, parent treeNode, missing []string) *op.Error {
+func (m *machine) checkNewPath(c *caller, x *op.Create, path string, parent treeNode, missing []string) *op.Error {
 	if op.CheckPath(path) != nil {
 		return &op.Error{Code: op.BadPath}
 	}
@@ -168,12 +168,12 @@ func (m *Machine) checkNewPath(c *caller, x *op.Create, path string, parent tree
 }
 
 // newNode returns the fields of a node that is created by the current request.
-func (m *Machine) newNode(kind op.NodeKind) node {
+func (m *machine) newNode(kind op.NodeKind) node {
 	return node{czxid: m.zxid, mzxid: m.zxid, ctime: m.wall, mtime: m.wall, kind: kind}
 }
 
 // newChild returns the fields of the node that x describes.
-func (m *Machine) newChild(c *caller, x *op.Create) node {
+func (m *machine) newChild(c *caller, x *op.Create) node {
 	n := m.newNode(x.Kind)
 	n.numbered = x.Sequence
 	switch x.Kind {
@@ -192,7 +192,7 @@ func (m *Machine) newChild(c *caller, x *op.Create) node {
 }
 
 // replace executes a Create with Replace if the node exists.
-func (m *Machine) replace(c *caller, x *op.Create, n *node) op.Result {
+func (m *machine) replace(c *caller, x *op.Create, n *node) op.Result {
 	if !m.access.Allows(x.Path, c.auth, op.Write) || !m.permits(x.Path, n, c.auth, op.Write) {
 		return fail(op.Denied, x.Path)
 	}

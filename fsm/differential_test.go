@@ -31,7 +31,7 @@ func TestAgainstModel(t *testing.T) {
 		if seed == atMost {
 			t.Fatalf("still not covered: done %v, refused %v", done, refused)
 		}
-		d := differ{t: t, seed: seed, m: New(), model: newModel(), g: newGenerator(seed)}
+		d := differ{t: t, seed: seed, m: initial(), model: newModel(), g: newGenerator(seed)}
 		d.model.level = 1 + uint32(seed%2)
 		d.m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: d.model.level}}}})
 		for range 150 {
@@ -91,7 +91,7 @@ func stayed(b *op.Batch, results []op.Result, events []op.Event) (n int) {
 type differ struct {
 	t       *testing.T
 	seed    uint64
-	m       *Machine
+	m       *machine
 	model   *model
 	g       *generator
 	counted []outcome

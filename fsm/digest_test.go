@@ -31,7 +31,7 @@ func TestHashIsFrozen(t *testing.T) {
 }
 
 func TestDigestIsFrozen(t *testing.T) {
-	m := New()
+	m := initial()
 	if got, want := m.Digest().String(), "27787ade407b0f703fdba25e7b6d16b5"; got != want {
 		t.Errorf("initial state: %s, not %s", got, want)
 	}

@@ -12,7 +12,7 @@ import (
 // In state version 1, members of the first release and of this one run together. The checkpoint and the digest of such
 // a state must therefore never change.
 func TestLevel1IsFrozen(t *testing.T) {
-	m := New()
+	m := initial()
 	who := []op.Identity{{Scheme: "ip", ID: "10.0.0.1"}}
 	ann := []op.Identity{{Scheme: "digest", ID: "ann:h"}}
 	list := []op.ACL{{Perms: op.AllPerm, Scheme: "digest", ID: "ann:h"}, {Perms: op.Read, Scheme: "world", ID: "anyone"}}

@@ -24,7 +24,7 @@ func FuzzApply(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := wire.NewReader(data)
-		a, b := New(), New()
+		a, b := initial(), initial()
 		for range 20 {
 			p := r.Bytes()
 			batch, err := op.DecodeBatch(p)
@@ -48,7 +48,7 @@ func FuzzApply(f *testing.F) {
 // FuzzRestore checks that an accepted checkpoint is exactly what WriteTo writes, and that requests can be applied to
 // the state.
 func FuzzRestore(f *testing.F) {
-	f.Add(checkpoint(f, New()))
+	f.Add(checkpoint(f, initial()))
 	f.Add(checkpoint(f, rich(f)))
 	batches, _ := history(9, 5)
 	f.Fuzz(func(t *testing.T, file []byte) {
@@ -69,7 +69,7 @@ func FuzzRestore(f *testing.F) {
 
 // FuzzRestoreRecords computes the digest itself to get past that check. An accepted state must be valid like any other.
 func FuzzRestoreRecords(f *testing.F) {
-	for _, m := range []*Machine{New(), rich(f)} {
+	for _, m := range []*machine{initial(), rich(f)} {
 		all := splitRecords(f, checkpoint(f, m))
 		f.Add(bytes.Join(all[:len(all)-1], nil))
 	}

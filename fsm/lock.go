@@ -214,7 +214,7 @@ func (s *state) winnerExists(dir string, t term) bool {
 
 // lead starts a term. Order of checks: the directory's existence, permission, whether the caller's node is the first
 // one, data.
-func (m *Machine) lead(c *caller, x *op.Lead) op.Result {
+func (m *machine) lead(c *caller, x *op.Lead) op.Result {
 	dir, err := m.valid(x.Dir, c.auth, op.Write)
 	if err != nil {
 		return failed(err, x.Dir)
@@ -236,12 +236,12 @@ func (m *Machine) lead(c *caller, x *op.Lead) op.Result {
 	return op.Result{Stat: dir.stat()}
 }
 
-func (m *Machine) putTerm(dir string, t term) {
+func (m *machine) putTerm(dir string, t term) {
 	m.terms.Set(dir, t)
 	m.sum.Add(hash(tagTerm, appendTerm(nil, dir, t)))
 }
 
-func (m *Machine) dropTerm(dir string) {
+func (m *machine) dropTerm(dir string) {
 	if m.terms.Len() == 0 {
 		return
 	}

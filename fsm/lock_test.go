@@ -12,7 +12,7 @@ import (
 // it.
 func TestLongWaitQueue(t *testing.T) {
 	const n = 10_000
-	m := New()
+	m := initial()
 	m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: "/l"}}}})
 	name := func(i int) string {
 		if i%10 == 0 {
@@ -48,7 +48,7 @@ func TestLongWaitQueue(t *testing.T) {
 // The largest request: the end of a session with the maximum number of ephemeral nodes. The test's log shows how long
 // it takes.
 func TestLargestRequests(t *testing.T) {
-	m := New()
+	m := initial()
 	n := int(m.Limits().ChangedNodes)
 	id := m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.OpenSession{Secret: op.Hash{1}}}}}).Results[0].Session.ID
 	b := &op.Batch{}

@@ -64,14 +64,14 @@ func (s *sequenceNodes) isHolder(sn SequenceNode) bool {
 
 func (n *node) isLockNode() bool { return n.numbered && n.kind == op.Ephemeral }
 
-func (m *Machine) addLockEvent(kind LockEventKind, path string, sn SequenceNode, n *node) {
+func (m *machine) addLockEvent(kind LockEventKind, path string, sn SequenceNode, n *node) {
 	if len(m.done.Turns)-m.earlierEvents < maxLockEvents {
 		m.done.Turns = append(m.done.Turns, LockEvent{Kind: kind, Path: path, Mode: sn.mode(), Came: n.ctime, Why: m.endReason})
 	}
 }
 
 // lockNodeCreated reports an event if the new node holds the lock at once.
-func (m *Machine) lockNodeCreated(path string, n *node) {
+func (m *machine) lockNodeCreated(path string, n *node) {
 	if !n.isLockNode() {
 		return
 	}
@@ -82,7 +82,7 @@ func (m *Machine) lockNodeCreated(path string, n *node) {
 }
 
 // lockNodeDeleted reports the deletion of a lock node. It must run before the node is removed from its directory.
-func (m *Machine) lockNodeDeleted(path string, n *node) {
+func (m *machine) lockNodeDeleted(path string, n *node) {
 	if !n.isLockNode() {
 		return
 	}
@@ -95,7 +95,7 @@ func (m *Machine) lockNodeDeleted(path string, n *node) {
 
 // grantNext reports which lock nodes hold the lock now that n is deleted. It must run after n was removed from its
 // directory.
-func (m *Machine) grantNext(path string, n *node) {
+func (m *machine) grantNext(path string, n *node) {
 	dir := op.Parent(path)
 	p, ok := m.nodes.Get(dir)
 	if !ok || !n.numbered || p.sequence() == nil { // a node without a session can be in the directory, but it isn't a lock node
@@ -120,7 +120,7 @@ func (m *Machine) grantNext(path string, n *node) {
 	}
 }
 
-func (m *Machine) granted(dir string, sn SequenceNode) {
+func (m *machine) granted(dir string, sn SequenceNode) {
 	path := op.Join(dir, sn.Name)
 	if n, ok := m.nodes.Get(path); ok && n.isLockNode() {
 		m.addLockEvent(LockGranted, path, sn, n)

@@ -16,7 +16,7 @@ import (
 // lockMachine is a machine with directories in which lock nodes of all kinds are created and deleted.
 type lockMachine struct {
 	t        *testing.T
-	m        *Machine
+	m        *machine
 	rand     *rand.Rand
 	sessions []op.SessionID
 }
@@ -104,7 +104,7 @@ func (l *lockMachine) enter(dir string, session op.SessionID) string {
 }
 
 func newLockMachine(t *testing.T, seed uint64) *lockMachine {
-	l := &lockMachine{t: t, m: New(), rand: rand.New(rand.NewPCG(seed, 0))}
+	l := &lockMachine{t: t, m: initial(), rand: rand.New(rand.NewPCG(seed, 0))}
 	for _, dir := range lineDirs {
 		l.apply(&op.Create{Path: dir}, 0)
 	}

@@ -12,9 +12,8 @@ import (
 // next batch.
 const MaxLevel uint32 = 2
 
-// Machine is the replicated state machine: the state and its only writer. It isn't safe for concurrent use, but its
-// Views are.
-type Machine struct {
+// machine is what a Machine holds.
+type machine struct {
 	state
 	epoch   tree.Epoch
 	version uint64 // counts together with epoch: records stamped with this version aren't in any View yet and can be changed in place
@@ -47,7 +46,7 @@ type state struct {
 	terms    tree.Map[string, term]
 	sessions tree.Table[op.SessionID, *session]
 	keys     tree.Map[keyID, *answer]
-	access   *Access
+	access   *policy
 
 	derived
 }
@@ -102,8 +101,8 @@ const (
 	TakenOver               // by a new session of the same client instance
 )
 
-// New returns the initial state of a cluster: ZooKeeper's initial nodes, the default limits and state version 1.
-func New() *Machine {
+// initial returns the state of a new cluster.
+func initial() *machine {
 	m := empty()
 	m.level, m.limits = 1, op.DefaultLimits()
 	m.insert(op.Root, node{}.with(op.Root, []byte{}))
@@ -114,7 +113,7 @@ func New() *Machine {
 }
 
 // addInitial adds a node that isn't created by a request.
-func (m *Machine) addInitial(path string, n *node) {
+func (m *machine) addInitial(path string, n *node) {
 	n = n.with(path, []byte{})
 	m.insert(path, n)
 	m.linkChild(path, n, 0)
@@ -123,8 +122,8 @@ func (m *Machine) addInitial(path string, n *node) {
 var readOnly = []op.ACL{{Perms: op.Read, Scheme: "world", ID: "anyone"}}
 
 // empty returns a machine without any node, not even the root.
-func empty() *Machine {
-	m := &Machine{version: 1}
+func empty() *machine {
+	m := &machine{version: 1}
 	m.nodes = tree.NewTable[string, *node](&m.epoch)
 	m.acls = *tree.NewMap[uint64, acl](&m.epoch)
 	m.quotas = *tree.NewMap[string, op.Quota](&m.epoch)
@@ -135,30 +134,29 @@ func empty() *Machine {
 	m.identities = *tree.NewMap[string, op.SessionID](&m.epoch)
 	m.keyCounts = *tree.NewMap[keyOwner, int64](&m.epoch)
 	m.clients = *tree.NewMap[string, usage](&m.epoch)
-	m.access = newAccess(&m.epoch)
+	m.access = newPolicy(&m.epoch)
 	m.byID = tree.NewSet(compareIDs)
 	m.keysByAge = tree.NewSet(compareKeyAges)
 	m.due, m.neverUsed = tree.NewSet(compareDues), tree.NewSet(compareDues)
 	return m
 }
 
-// View returns the current state. It takes constant time.
-func (m *Machine) View() *View {
+func (m *machine) View() *View {
 	if m.view == nil {
 		m.seal()
-		m.view = &View{m.state}
+		m.view = &View{new(m.state)}
 	}
 	return m.view
 }
 
 // seal ends the epoch: from now on, nothing that the state contains is changed in place.
-func (m *Machine) seal() {
+func (m *machine) seal() {
 	m.epoch.Bump()
 	m.version++
 }
 
 // atomically calls f, and undoes all its changes if it fails.
-func (m *Machine) atomically(f func() *op.Error) *op.Error {
+func (m *machine) atomically(f func() *op.Error) *op.Error {
 	m.seal()
 	saved, events, turns, high := m.state, len(m.done.Events), len(m.done.Turns), len(m.done.High)
 	err := f()
@@ -168,10 +166,7 @@ func (m *Machine) atomically(f func() *op.Error) *op.Error {
 	return err
 }
 
-// Rebase starts a new history from this state, as restoring a backup does: it ends all sessions, deletes all
-// idempotency keys, and continues the zxids from floor. Positions below floor belong to the old history. It panics if
-// floor isn't above the current zxid, because zxids would be used twice.
-func (m *Machine) Rebase(floor op.Zxid) {
+func (m *machine) Rebase(floor op.Zxid) {
 	if floor <= m.zxid {
 		panic("fsm: a floor that isn't above the zxid")
 	}
@@ -196,7 +191,7 @@ func eventBytes(path string) int64 { return int64(len(path)) + 32 }
 
 // checkBudget returns an error if changing that many more nodes, with events of that size, exceeds the limits on one
 // request.
-func (m *Machine) checkBudget(nodes, bytes int64) *op.Error {
+func (m *machine) checkBudget(nodes, bytes int64) *op.Error {
 	if have := m.spent.nodes + nodes; have > m.limits.ChangedNodes {
 		return &op.Error{Code: op.TooLarge, Limit: m.limits.ChangedNodes, Have: have}
 	}
@@ -207,7 +202,7 @@ func (m *Machine) checkBudget(nodes, bytes int64) *op.Error {
 }
 
 // emit records the event of a change. n is the node after the change, or its last version if it was deleted.
-func (m *Machine) emit(t op.EventType, path string, n *node) {
+func (m *machine) emit(t op.EventType, path string, n *node) {
 	m.spent.nodes++
 	m.spent.bytes += eventBytes(path)
 	m.done.Events = append(m.done.Events, op.Event{

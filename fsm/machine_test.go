@@ -8,7 +8,7 @@ import (
 )
 
 func TestInitialState(t *testing.T) {
-	m := New()
+	m := initial()
 	for path, want := range map[string]int32{"/": -1, "/zookeeper": -2, "/zookeeper/quota": 0, "/zookeeper/config": 0} {
 		res := m.View().Read(&op.Get{Path: path}, nil)
 		if res.Err != nil || res.Stat.Cversion != want {
@@ -20,7 +20,7 @@ func TestInitialState(t *testing.T) {
 		if _, err := m.View().WriteTo(&buf); err != nil {
 			t.Fatal(err)
 		}
-		back, err := Restore(&buf)
+		back, err := readCheckpoint(&buf, atOnce{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -34,7 +34,7 @@ func TestInitialState(t *testing.T) {
 
 // Apply also answers requests that no decoder would return.
 func TestUndecodableRequests(t *testing.T) {
-	m := New()
+	m := initial()
 	for _, c := range []struct {
 		op   op.Op
 		code op.Code
@@ -60,7 +60,7 @@ func TestUndecodableRequests(t *testing.T) {
 
 // Sequence numbers end after ten digits. The cversion has wrapped around long before.
 func TestSequenceEnds(t *testing.T) {
-	m := New()
+	m := initial()
 	create := &op.Request{Op: &op.Create{Path: "/s/n-", Sequence: true}}
 	m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: "/s/x", Parents: true}}}})
 	for _, c := range []struct {

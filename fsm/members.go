@@ -75,7 +75,7 @@ func (s *state) CheckMembers(o op.Op, auth []op.Identity) *op.Error {
 	return s.editMembers(s.Membership().clone(), o, auth)
 }
 
-func (m *Machine) changeMembers(c *caller, o op.Op) op.Result {
+func (m *machine) changeMembers(c *caller, o op.Op) op.Result {
 	next := m.Membership().clone()
 	if err := m.editMembers(next, o, c.auth); err != nil {
 		return fail(err.Code, "") // results are stored, and the wording may differ between releases
@@ -245,7 +245,7 @@ func (ms *Membership) take(x *op.TakeSeat) *op.Error {
 }
 
 // initMembers takes no zxid, for the same reason as setLevel.
-func (m *Machine) initMembers(x *op.InitMembers) op.Result {
+func (m *machine) initMembers(x *op.InitMembers) op.Result {
 	next := (&Membership{Members: slices.Clone(x.Members)}).tidy()
 	if m.level < MembersLevel || m.members != nil || !next.valid() {
 		return fail(op.BadRequest, "")
@@ -254,8 +254,7 @@ func (m *Machine) initMembers(x *op.InitMembers) op.Result {
 	return op.Result{}
 }
 
-// SetRole applies a log entry that changes Raft's configuration. It takes no zxid.
-func (m *Machine) SetRole(id uint64, role op.MemberRole) {
+func (m *machine) SetRole(id uint64, role op.MemberRole) {
 	next := m.Membership().clone()
 	if member := next.ByID(id); member != nil {
 		member.Role, m.view = role, nil
@@ -295,7 +294,7 @@ func (ms *Membership) valid() bool {
 }
 
 // putMembers replaces the membership. next may be nil.
-func (m *Machine) putMembers(next *Membership) {
+func (m *machine) putMembers(next *Membership) {
 	for record := range m.memberRecords() {
 		m.sum.Sub(hash(tagMembers, record))
 	}

@@ -18,7 +18,7 @@ func initialMembers(n int) *op.InitMembers {
 	return x
 }
 
-func codeAs(m *Machine, scheme string, o op.Op) op.Code {
+func codeAs(m *machine, scheme string, o op.Op) op.Code {
 	res := m.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: []op.Identity{{Scheme: scheme}}}}}).Results[0]
 	if res.Err != nil {
 		return res.Err.Code
@@ -34,7 +34,7 @@ func showMembers(ms *Membership) (s string) {
 	return s + fmt.Sprint(ms.Removed)
 }
 
-func memberStep(m *Machine, step string) op.Code {
+func memberStep(m *machine, step string) op.Code {
 	var verb, name string
 	var id uint64
 	fmt.Sscan(step, &verb, &name, &id)
@@ -93,7 +93,7 @@ func TestMemberStories(t *testing.T) {
 		{7, "observe x; take x 9; learns x 9; promote x", "precondition_failed"},
 	} {
 		t.Run(test.story, func(t *testing.T) {
-			m, code := New(), op.OK
+			m, code := initial(), op.OK
 			codeAs(m, "", &op.SetLevel{Level: 2})
 			codeAs(m, "", initialMembers(test.voters))
 			for step := range strings.SplitSeq(test.story, ";") {
@@ -106,7 +106,7 @@ func TestMemberStories(t *testing.T) {
 					t.Fatalf("%s has changed an older view, or had an effect despite its error", step)
 				}
 				var err error
-				if m, err = Restore(bytes.NewReader(checkpoint(t, m))); err != nil {
+				if m, err = readCheckpoint(bytes.NewReader(checkpoint(t, m)), atOnce{}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -122,7 +122,7 @@ func TestMemberStories(t *testing.T) {
 }
 
 func TestWhoChangesMembersWhen(t *testing.T) {
-	m, add := New(), &op.SetMember{Name: "x"}
+	m, add := initial(), &op.SetMember{Name: "x"}
 	for i, step := range []struct {
 		scheme string
 		o      op.Op

@@ -28,12 +28,12 @@ const (
 type allowance struct{ answer, reads int64 }
 
 // defaultAllowance is the allowance of a request whose answer isn't stored.
-func (m *Machine) defaultAllowance() allowance {
+func (m *machine) defaultAllowance() allowance {
 	return allowance{math.MaxInt64, m.limits.RequestBytes}
 }
 
 // sequenced applies a request with a sequence number.
-func (m *Machine) sequenced(r *op.Request) op.Result {
+func (m *machine) sequenced(r *op.Request) op.Result {
 	s, ok := m.sessions.Get(r.Session)
 	switch {
 	case !ok:
@@ -69,7 +69,7 @@ func (m *Machine) sequenced(r *op.Request) op.Result {
 }
 
 // decideAndEncode decides a request whose encoded answer may have up to that many bytes, and encodes the answer.
-func (m *Machine) decideAndEncode(r *op.Request, bytes int64) (op.Result, string) {
+func (m *machine) decideAndEncode(r *op.Request, bytes int64) (op.Result, string) {
 	res := m.decide(r, allowance{bytes, m.limits.ReadBytes})
 	m.buf = res.Append(m.buf[:0])
 	if int64(len(m.buf)) > bytes && (res.Err != nil || reads(r.Op)) {
@@ -104,7 +104,7 @@ func answerBound(o op.Op) int64 {
 }
 
 // acknowledge deletes the session's answers below the sequence number ack. s must be mutable, and needs a recount.
-func (m *Machine) acknowledge(s *session, ack uint64) {
+func (m *machine) acknowledge(s *session, ack uint64) {
 	ack = min(ack, s.next)
 	if ack <= s.low {
 		return
@@ -119,21 +119,21 @@ func (m *Machine) acknowledge(s *session, ack uint64) {
 }
 
 // putResult stores the session's next answer. s must be mutable.
-func (m *Machine) putResult(s *session, encoded string) {
+func (m *machine) putResult(s *session, encoded string) {
 	m.sum.Add(resultHash(s.id, s.low+uint64(len(s.results)), encoded))
 	s.results = append(s.results, encoded)
 	m.addAnswerBytes(s, answerBytes(encoded))
 }
 
 // dropResults deletes the answers of a session that has ended.
-func (m *Machine) dropResults(s *session) {
+func (m *machine) dropResults(s *session) {
 	for i, encoded := range s.results {
 		m.sum.Sub(resultHash(s.id, s.low+uint64(i), encoded))
 	}
 	m.addUsage(s.client, 0, -s.answerBytes)
 }
 
-func (m *Machine) addAnswerBytes(s *session, bytes int64) {
+func (m *machine) addAnswerBytes(s *session, bytes int64) {
 	s.answerBytes += bytes
 	m.addUsage(s.client, 0, bytes)
 }
@@ -159,7 +159,7 @@ func decoded(encoded string) *op.Result {
 }
 
 // keyed applies a request with an idempotency key.
-func (m *Machine) keyed(r *op.Request) op.Result {
+func (m *machine) keyed(r *op.Request) op.Result {
 	id := keyID{r.Key.Principal, r.Key.Key}
 	if a, ok := m.keys.Get(id); ok {
 		switch {
@@ -194,7 +194,7 @@ func (m *Machine) keyed(r *op.Request) op.Result {
 const maxKeysDeleted = 1000
 
 // freeForKey returns the allowed size of the answer to a new key, and whether the key can be stored at all.
-func (m *Machine) freeForKey(id keyID, client string) (bytes int64, ok bool) {
+func (m *machine) freeForKey(id keyID, client string) (bytes int64, ok bool) {
 	keys, _ := m.keyCounts.Get(keyOwner{id.principal, client})
 	bytes = m.freeAnswerBytes(client) - keyOverhead - int64(len(id.principal)+len(id.key))
 	return bytes, keys < m.limits.PrincipalKeys && bytes >= minAnswerBytes
@@ -227,7 +227,7 @@ func compareKeyAges(a, b keyAge) int {
 	)
 }
 
-func (m *Machine) putKey(id keyID, a *answer) {
+func (m *machine) putKey(id keyID, a *answer) {
 	m.keys.Set(id, a)
 	m.keysByAge, _ = m.keysByAge.Insert(&m.epoch, keyAge{a.created, id})
 	of := keyOwner{id.principal, a.client}
@@ -237,7 +237,7 @@ func (m *Machine) putKey(id keyID, a *answer) {
 	m.sum.Add(hash(tagKey, appendKey(nil, id, a)))
 }
 
-func (m *Machine) deleteKey(b keyAge) {
+func (m *machine) deleteKey(b keyAge) {
 	a, _ := m.keys.Delete(b.id)
 	m.keysByAge, _ = m.keysByAge.Delete(&m.epoch, b)
 	of := keyOwner{b.id.principal, a.client}
@@ -252,13 +252,13 @@ func (m *Machine) deleteKey(b keyAge) {
 
 // deleteOldKeys deletes some of the outdated keys. It runs before every request, so the result doesn't depend on the
 // division into batches. It deletes only a few at a time, so that no request is delayed by many keys.
-func (m *Machine) deleteOldKeys() {
+func (m *machine) deleteOldKeys() {
 	for n := 0; n < 8 && m.deleteOldestKey(); n++ {
 	}
 }
 
 // deleteOldestKey deletes the oldest key if it is outdated.
-func (m *Machine) deleteOldestKey() bool {
+func (m *machine) deleteOldestKey() bool {
 	b, ok := m.keysByAge.Min()
 	if !ok || !m.outdated(b.age) {
 		return false

@@ -32,8 +32,8 @@ var changes = map[string][]*op.Request{
 var readWrite = []op.ACL{{Perms: op.Read | op.Write, Scheme: "world", ID: "anyone"}}
 
 // prepared returns a state in which all changes have an effect.
-func prepared(t *testing.T) *Machine {
-	m := New()
+func prepared(t *testing.T) *machine {
+	m := initial()
 	m.level = 0
 	done := m.Apply(&op.Batch{Requests: []*op.Request{
 		{Op: &op.Create{Path: "/el"}},
@@ -101,7 +101,7 @@ func testPart(t *testing.T, name string, requests []*op.Request) {
 }
 
 // fieldText formats a plain field. revive compares those in containers.
-func fieldText(m *Machine, name string) string {
+func fieldText(m *machine, name string) string {
 	switch name {
 	case "zxid", "floor", "age", "level", "lastACL":
 		return fmt.Sprint(reflect.ValueOf(m.state).FieldByName(name).Uint())
@@ -111,7 +111,7 @@ func fieldText(m *Machine, name string) string {
 	return ""
 }
 
-func checkSession(t *testing.T, m *Machine) {
+func checkSession(t *testing.T, m *machine) {
 	if s, ok := m.Session(4); !ok || s.Secret != (op.Hash{1}) || s.Timeout != 10*time.Second {
 		t.Errorf("the session is %+v", s)
 	}

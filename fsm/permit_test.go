@@ -8,8 +8,8 @@ import (
 )
 
 // closed returns a state with the account ops as its administrator, after these operations.
-func closed(tb testing.TB, ops ...op.Op) *Machine {
-	m := New()
+func closed(tb testing.TB, ops ...op.Op) *machine {
+	m := initial()
 	for _, o := range append([]op.Op{
 		&op.SetLevel{Level: AccessLevel}, &op.SetAccount{Name: "ops"}, &op.AddToken{Account: "ops", Token: op.Token{Name: "a"}},
 		&op.SetRule{Path: "/", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "user", ID: "ops"}}},

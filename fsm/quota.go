@@ -24,7 +24,7 @@ func (u Usage) OverSoft() bool {
 }
 
 // setQuota limits the subtree of a node. The subtree may already exceed the limit.
-func (m *Machine) setQuota(c *caller, x *op.SetQuota) op.Result {
+func (m *machine) setQuota(c *caller, x *op.SetQuota) op.Result {
 	q := x.Quota
 	n, err := m.quotaNode(x.Path, c.auth)
 	if err == nil && min(q.SoftCount, q.HardCount, q.SoftBytes, q.HardBytes) < 0 {
@@ -40,12 +40,12 @@ func (m *Machine) setQuota(c *caller, x *op.SetQuota) op.Result {
 	return op.Result{Stat: n.stat()}
 }
 
-func (m *Machine) putQuota(path string, q op.Quota) {
+func (m *machine) putQuota(path string, q op.Quota) {
 	m.quotas.Set(path, q)
 	m.sum.Add(hash(tagQuota, appendQuota(nil, path, q)))
 }
 
-func (m *Machine) dropQuota(path string) {
+func (m *machine) dropQuota(path string) {
 	if m.quotas.Len() == 0 {
 		return
 	}
@@ -60,7 +60,7 @@ func appendQuota(b []byte, path string, q op.Quota) []byte {
 
 // checkQuota returns an error if adding that much at path exceeds a hard limit there or in an ancestor. Shrinking is
 // always allowed.
-func (m *Machine) checkQuota(c *caller, path string, nodes, bytes int64) *op.Error {
+func (m *machine) checkQuota(c *caller, path string, nodes, bytes int64) *op.Error {
 	if m.quotas.Len() == 0 {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (m *Machine) checkQuota(c *caller, path string, nodes, bytes int64) *op.Err
 }
 
 // exceeded returns the error for the quota at path. It has numbers only if the rules let the caller read that node.
-func (m *Machine) exceeded(c *caller, path string, limit, have int64) *op.Error {
+func (m *machine) exceeded(c *caller, path string, limit, have int64) *op.Error {
 	if !m.access.Allows(path, c.auth, op.Read) {
 		limit, have = 0, 0
 	}

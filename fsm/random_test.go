@@ -28,7 +28,7 @@ func newGenerator(seed uint64) *generator {
 }
 
 // look reads the state, so that requests refer to what exists.
-func (g *generator) look(m *Machine) {
+func (g *generator) look(m *machine) {
 	v := m.View()
 	g.stats, g.due = map[string]op.Stat{}, m.Due(0, 10)
 	g.first = nil

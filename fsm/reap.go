@@ -38,7 +38,7 @@ func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 
 // schedule adds a node to the index of nodes to reap, if it can be reaped at some time in its present state. unschedule
 // removes it.
-func (m *Machine) schedule(path string, n *node) {
+func (m *machine) schedule(path string, n *node) {
 	switch age, neverUsed, ok := n.dueAge(); {
 	case !ok:
 	case neverUsed:
@@ -48,7 +48,7 @@ func (m *Machine) schedule(path string, n *node) {
 	}
 }
 
-func (m *Machine) unschedule(path string, n *node) {
+func (m *machine) unschedule(path string, n *node) {
 	switch age, neverUsed, ok := n.dueAge(); {
 	case !ok:
 	case neverUsed:
@@ -90,7 +90,7 @@ func (s *state) Due(extra uint64, max int) []string {
 }
 
 // reap deletes the nodes that can still be reaped. It stops at the limits on one request.
-func (m *Machine) reap(x *op.Reap) op.Result {
+func (m *machine) reap(x *op.Reap) op.Result {
 	var res op.Result
 	for _, path := range x.Paths {
 		n, ok := m.nodes.Get(path)

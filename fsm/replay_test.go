@@ -8,8 +8,8 @@ import (
 )
 
 // history returns a list of batches. They are applied while they are made, so that requests refer to what exists.
-func history(seed uint64, steps int) (batches [][]byte, final *Machine) {
-	g, m := newGenerator(seed), New()
+func history(seed uint64, steps int) (batches [][]byte, final *machine) {
+	g, m := newGenerator(seed), initial()
 	for range steps {
 		g.look(m)
 		b := g.batch(1 + g.IntN(5))
@@ -33,7 +33,7 @@ func decode(t testing.TB, p []byte) *op.Batch {
 func TestMembersAgree(t *testing.T) {
 	for seed := range uint64(20) {
 		batches, _ := history(seed, 100)
-		a, b := New(), New()
+		a, b := initial(), initial()
 		for i, p := range batches {
 			doneA := a.Apply(decode(t, p))
 			doneB := b.Apply(decode(t, p))
@@ -62,7 +62,7 @@ func TestRestartAnywhere(t *testing.T) {
 		batches, _ := history(seed, 60)
 		var digests []Digest
 		var files [][]byte
-		m := New()
+		m := initial()
 		for _, p := range batches {
 			m.Apply(decode(t, p))
 			digests = append(digests, m.Digest())
@@ -87,7 +87,7 @@ func TestRestartAnywhere(t *testing.T) {
 func TestBatchingIsInvisible(t *testing.T) {
 	for seed := range uint64(20) {
 		batches, _ := history(seed, 60)
-		whole, single := New(), New()
+		whole, single := initial(), initial()
 		for _, p := range batches {
 			b := decode(t, p)
 			whole.Apply(b)
@@ -107,7 +107,7 @@ func TestBatchingIsInvisible(t *testing.T) {
 
 // A View doesn't change when more requests are applied.
 func TestViewsAreImmutable(t *testing.T) {
-	g, m := newGenerator(7), New()
+	g, m := newGenerator(7), initial()
 	type kept struct {
 		v    *View
 		dump string
@@ -120,10 +120,10 @@ func TestViewsAreImmutable(t *testing.T) {
 		if m.View() != v {
 			t.Fatal("a second View of the same state")
 		}
-		views = append(views, kept{v, dump(&v.state)})
+		views = append(views, kept{v, dump(v.State.(*state))})
 	}
 	for i, k := range views {
-		if dump(&k.v.state) != k.dump {
+		if dump(k.v.State.(*state)) != k.dump {
 			t.Fatalf("view %d has changed", i)
 		}
 	}
@@ -131,7 +131,7 @@ func TestViewsAreImmutable(t *testing.T) {
 
 // Readers use views and write checkpoints while the writer continues. The race detector finds errors here.
 func TestReadersBesideTheWriter(t *testing.T) {
-	g, m := newGenerator(8), New()
+	g, m := newGenerator(8), initial()
 	views := make(chan *View)
 	done := make(chan struct{})
 	for range 2 {
@@ -139,7 +139,7 @@ func TestReadersBesideTheWriter(t *testing.T) {
 			defer func() { done <- struct{}{} }()
 			for v := range views {
 				before := v.Digest()
-				file := checkpoint(t, &Machine{state: v.state, view: v})
+				file := checkpoint(t, &machine{state: *v.State.(*state), view: v})
 				back, err := restore(file)
 				if err != nil || back.Digest() != before {
 					t.Errorf("restored %v, digest %v, was %s", err, back, before)

@@ -16,7 +16,7 @@ type Rule struct {
 }
 
 // Rules yields all rules, by path.
-func (a *Access) Rules() iter.Seq[Rule] {
+func (a *policy) Rules() iter.Seq[Rule] {
 	return func(yield func(Rule) bool) {
 		for _, path := range sorted(a.rules.Snapshot().All()) {
 			if list, _ := a.rules.Get(path); !yield(Rule{path, list}) {
@@ -28,7 +28,7 @@ func (a *Access) Rules() iter.Seq[Rule] {
 
 // RuleFor returns the nearest rule at or above path, or the zero Rule if there are no rules. The rule of P also counts
 // as that of /history/P and /waiting/P, unless these have their own. The path needn't be valid.
-func (a *Access) RuleFor(path string) Rule {
+func (a *policy) RuleFor(path string) Rule {
 	shadow := shadowLen(path)
 	// No rule has a longer path. Without the cut, a huge path would take quadratic time.
 	path = path[:min(len(path), shadow+op.MaxRulePathBytes+1)]
@@ -53,7 +53,7 @@ func validRulePath(path string) bool {
 	return len(path) <= op.MaxRulePathBytes && op.CheckPath(path) == nil
 }
 
-func (m *Machine) setRule(x *op.SetRule) *op.Error {
+func (m *machine) setRule(x *op.SetRule) *op.Error {
 	if !validRulePath(x.Path) {
 		return &op.Error{Code: op.BadPath}
 	}
@@ -74,20 +74,20 @@ func (m *Machine) setRule(x *op.SetRule) *op.Error {
 	return nil
 }
 
-func (a *Access) namesNoAccount(e op.ACL) bool {
+func (a *policy) namesNoAccount(e op.ACL) bool {
 	_, ok := a.Account(e.ID)
 	return e.Scheme == "user" && !ok
 }
 
 // namesAdministrator reports whether an entry of the root's rule names an administrator who can sign in. The wall clock
 // is that of the log entry, so all members decide alike.
-func (m *Machine) namesAdministrator(e op.ACL) bool {
+func (m *machine) namesAdministrator(e op.ACL) bool {
 	account, _ := m.access.Account(e.ID)
 	valid := slices.ContainsFunc(account.Tokens, func(t op.Token) bool { return t.ValidAt(m.wall) })
 	return e.Perms&op.Admin != 0 && (e.Scheme == "x509" || e.Scheme == "user" && valid)
 }
 
-func (m *Machine) removeRule(x *op.RemoveRule) *op.Error {
+func (m *machine) removeRule(x *op.RemoveRule) *op.Error {
 	switch {
 	case x.Path == op.Root && m.access.rules.Len() > 1:
 		return &op.Error{Code: op.PreconditionFailed}
@@ -97,14 +97,14 @@ func (m *Machine) removeRule(x *op.RemoveRule) *op.Error {
 	return nil
 }
 
-func (m *Machine) putRule(r Rule) {
+func (m *machine) putRule(r Rule) {
 	m.dropRule(r.Path)
 	m.access.rules.Set(r.Path, r.ACL)
 	m.access.countEntries(r.ACL, 1)
 	m.sum.Add(hash(tagRule, r.record()))
 }
 
-func (m *Machine) dropRule(path string) bool {
+func (m *machine) dropRule(path string) bool {
 	list, ok := m.access.rules.Delete(path)
 	if ok {
 		m.access.countEntries(list, -1)
@@ -113,7 +113,7 @@ func (m *Machine) dropRule(path string) bool {
 	return ok
 }
 
-func (a *Access) countEntries(list []op.ACL, by int64) {
+func (a *policy) countEntries(list []op.ACL, by int64) {
 	for _, e := range list {
 		counts, id := &a.named, op.Identity{Scheme: e.Scheme, ID: e.ID}
 		if e.Scheme == "ip" {

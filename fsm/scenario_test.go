@@ -25,14 +25,14 @@ import (
 // audited, written to a checkpoint and restored from it.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, file string) {
-		s := &scenario{t: t, m: New(), wall: 1000, zxids: map[string]uint64{}}
+		s := &scenario{t: t, m: initial(), wall: 1000, zxids: map[string]uint64{}}
 		datadriven.RunTest(t, file, s.run)
 	})
 }
 
 type scenario struct {
 	t     *testing.T
-	m     *Machine
+	m     *machine
 	wall  op.Time
 	age   uint64            // of the next batch
 	zxids map[string]uint64 // values of @NAME
@@ -177,7 +177,7 @@ func (s *scenario) sessions(out *strings.Builder) {
 }
 
 // revive writes a machine to a checkpoint and restores it.
-func revive(t *testing.T, m *Machine) *Machine {
+func revive(t *testing.T, m *machine) *machine {
 	t.Helper()
 	back, err := restore(checkpoint(t, m))
 	if err != nil {
@@ -189,7 +189,7 @@ func revive(t *testing.T, m *Machine) *Machine {
 	return back
 }
 
-func checkpoint(tb testing.TB, m *Machine) []byte {
+func checkpoint(tb testing.TB, m *machine) []byte {
 	tb.Helper()
 	var buf bytes.Buffer
 	if n, err := m.View().WriteTo(&buf); err != nil || n != int64(buf.Len()) {
@@ -198,7 +198,7 @@ func checkpoint(tb testing.TB, m *Machine) []byte {
 	return buf.Bytes()
 }
 
-func restore(data []byte) (*Machine, error) { return Restore(bytes.NewReader(data)) }
+func restore(data []byte) (*machine, error) { return readCheckpoint(bytes.NewReader(data), atOnce{}) }
 
 func describe(r op.Result) string {
 	var b strings.Builder

@@ -30,19 +30,22 @@ type Session struct {
 	Results   int    // number of answers that are stored until the client acknowledges them
 	Deadline  uint64 // cluster clock at which the session expires unless it is kept alive; 0 if not recorded
 
-	ephemerals tree.Names
+	ephemerals pathSet
 }
 
+// paths also works for the zero Session.
+func (s Session) paths() pathSet { return cmp.Or[pathSet](s.ephemerals, tree.Names{}) }
+
 // EphemeralCount returns the number of ephemeral nodes of the session.
-func (s Session) EphemeralCount() int { return s.ephemerals.Len() }
+func (s Session) EphemeralCount() int { return s.paths().Len() }
 
 // Ephemerals yields the paths of the session's ephemeral nodes in byte order.
-func (s Session) Ephemerals() iter.Seq[string] { return s.ephemerals.After("") }
+func (s Session) Ephemerals() iter.Seq[string] { return s.paths().After("") }
 
 // EphemeralsIn yields the paths of those that are children of dir. It doesn't read the session's other paths.
 func (s Session) EphemeralsIn(dir string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for path := range s.ephemerals.After(op.Join(dir, "")) {
+		for path := range s.paths().After(op.Join(dir, "")) {
 			if !op.Within(path, dir) || op.Parent(path) == dir && !yield(path) {
 				return
 			}
@@ -161,12 +164,12 @@ func (s *state) Alive(id op.SessionID) bool {
 }
 
 // mutableSession returns an existing session, which can be changed in place.
-func (m *Machine) mutableSession(id op.SessionID) *session {
+func (m *machine) mutableSession(id op.SessionID) *session {
 	s, _ := m.sessions.Get(id)
 	return m.mutable(s)
 }
 
-func (m *Machine) mutable(s *session) *session {
+func (m *machine) mutable(s *session) *session {
 	if s.stamp != m.version {
 		c := *s
 		c.stamp = m.version
@@ -177,7 +180,7 @@ func (m *Machine) mutable(s *session) *session {
 }
 
 // changeAttachment changes the attachment of a session and updates the digest.
-func (m *Machine) changeAttachment(id op.SessionID, change func(*attachment)) *session {
+func (m *machine) changeAttachment(id op.SessionID, change func(*attachment)) *session {
 	s := m.mutableSession(id)
 	change(&s.attachment)
 	m.recount(s)
@@ -185,14 +188,14 @@ func (m *Machine) changeAttachment(id op.SessionID, change func(*attachment)) *s
 }
 
 // recount updates the digest after the attachment of s, which must be mutable, has changed.
-func (m *Machine) recount(s *session) {
+func (m *machine) recount(s *session) {
 	m.sum.Sub(s.counted)
 	s.counted = s.attachmentHash()
 	m.sum.Add(s.counted)
 }
 
 // setDeadline changes the deadline of a session, which must be mutable.
-func (m *Machine) setDeadline(s *session, deadline uint64) {
+func (m *machine) setDeadline(s *session, deadline uint64) {
 	m.sum.Sub(s.deadlineHash())
 	s.deadline = deadline
 	m.sum.Add(s.deadlineHash())
@@ -206,7 +209,7 @@ func (s *session) deadlineHash() sum {
 }
 
 // open opens a session. Its id is the zxid of the request.
-func (m *Machine) open(c *caller, x *op.OpenSession) op.Result {
+func (m *machine) open(c *caller, x *op.OpenSession) op.Result {
 	if err := checkOpen(x); err != nil {
 		return op.Result{Err: err}
 	}
@@ -253,7 +256,7 @@ func checkOpen(x *op.OpenSession) *op.Error {
 // mayTakeOver reports whether the caller may end the session that has the identity. It needs the hash of the session's
 // secret, or must be the principal that opened the session. Two callers without a proven identity don't count as the
 // same principal.
-func (m *Machine) mayTakeOver(id op.SessionID, x *op.OpenSession, auth []op.Identity) bool {
+func (m *machine) mayTakeOver(id op.SessionID, x *op.OpenSession, auth []op.Identity) bool {
 	s, _ := m.sessions.Get(id)
 	return s.hasSecret(x.Proof) && usable(s.principal, auth) || s.public().OpenedBy(auth)
 }
@@ -284,11 +287,11 @@ func principal(auth []op.Identity) string {
 }
 
 // clampTimeout adjusts a timeout to the limits and returns it in milliseconds.
-func (m *Machine) clampTimeout(timeout time.Duration) int64 {
+func (m *machine) clampTimeout(timeout time.Duration) int64 {
 	return min(max(timeout, m.limits.SessionMin), m.limits.SessionMax).Milliseconds()
 }
 
-func (m *Machine) putSession(s *session) {
+func (m *machine) putSession(s *session) {
 	s.stamp = m.version
 	m.sessions.Put(s)
 	m.byID, _ = m.byID.Insert(&m.epoch, s.id)
@@ -305,13 +308,13 @@ func (m *Machine) putSession(s *session) {
 }
 
 // reportSession adds c to the session changes, with the values of s.
-func (m *Machine) reportSession(s *session, c SessionChange) {
+func (m *machine) reportSession(s *session, c SessionChange) {
 	c.ID, c.Epoch, c.Timeout, c.Lease = s.id, s.epoch, time.Duration(s.timeout)*time.Millisecond, s.lease
 	m.done.Sessions = append(m.done.Sessions, c)
 }
 
 // attach gives a session a new epoch. If a nonce other than 0 is repeated, the request is a retry and the epoch stays.
-func (m *Machine) attach(c *caller, x *op.Attach) op.Result {
+func (m *machine) attach(c *caller, x *op.Attach) op.Result {
 	s, ok := m.sessions.Get(x.Session)
 	switch {
 	case !ok:
@@ -326,7 +329,7 @@ func (m *Machine) attach(c *caller, x *op.Attach) op.Result {
 	return op.Result{Session: s.info()}
 }
 
-func (m *Machine) setTimeout(c *caller, x *op.SetTimeout) op.Result {
+func (m *machine) setTimeout(c *caller, x *op.SetTimeout) op.Result {
 	if err := m.mayManage(c, x.Session, false); err != nil {
 		return op.Result{Err: err}
 	}
@@ -336,7 +339,7 @@ func (m *Machine) setTimeout(c *caller, x *op.SetTimeout) op.Result {
 	return op.Result{Session: s.info()}
 }
 
-func (m *Machine) close(c *caller, x *op.CloseSession) op.Result {
+func (m *machine) close(c *caller, x *op.CloseSession) op.Result {
 	if err := m.mayManage(c, x.Session, x.Killed); err != nil {
 		return op.Result{Err: err}
 	}
@@ -350,7 +353,7 @@ func (m *Machine) close(c *caller, x *op.CloseSession) op.Result {
 
 // mayManage returns an error unless the caller may end or change the session: its owner may. Killing it is also allowed
 // with Admin on the root, which everyone has by default.
-func (m *Machine) mayManage(c *caller, id op.SessionID, kill bool) *op.Error {
+func (m *machine) mayManage(c *caller, id op.SessionID, kill bool) *op.Error {
 	switch {
 	case !m.Alive(id):
 		return &op.Error{Code: op.NoSession}
@@ -362,7 +365,7 @@ func (m *Machine) mayManage(c *caller, id op.SessionID, kill bool) *op.Error {
 
 // expire ends the sessions that haven't changed since the leader proposed it. It stops at the limits on one request,
 // but always ends the first one.
-func (m *Machine) expire(x *op.Expire) op.Result {
+func (m *machine) expire(x *op.Expire) op.Result {
 	var res op.Result
 	for _, e := range x.Sessions {
 		s, ok := m.sessions.Get(e.Session)
@@ -386,7 +389,7 @@ func (s *session) is(e op.Expiry) bool {
 	return s.epoch == e.Epoch && s.timeout == e.Timeout.Milliseconds()
 }
 
-func (m *Machine) setDeadlines(x *op.SetDeadlines) op.Result {
+func (m *machine) setDeadlines(x *op.SetDeadlines) op.Result {
 	for _, d := range x.Sessions {
 		s, ok := m.sessions.Get(d.Session)
 		switch {
@@ -401,7 +404,7 @@ func (m *Machine) setDeadlines(x *op.SetDeadlines) op.Result {
 }
 
 // end ends a session and deletes its ephemeral nodes in the order of their paths, except those that outlive it.
-func (m *Machine) end(id op.SessionID, why EndReason) {
+func (m *machine) end(id op.SessionID, why EndReason) {
 	s, _ := m.sessions.Delete(id)
 	m.byID, _ = m.byID.Delete(&m.epoch, id)
 	if s.identity != "" {
@@ -436,7 +439,7 @@ func (m *Machine) end(id op.SessionID, why EndReason) {
 // nodesToKeep returns the nodes that outlive the session: those with a TTL, but a sequence node only if it is the first
 // one in its directory. The caller must do this before it deletes any of them, because deleting changes which one is
 // first.
-func (m *Machine) nodesToKeep(s *session) (keep []string) {
+func (m *machine) nodesToKeep(s *session) (keep []string) {
 	for path := range s.ephemerals.After("") {
 		n, _ := m.nodes.Get(path)
 		if n.rare.ttl == 0 {
@@ -451,7 +454,7 @@ func (m *Machine) nodesToKeep(s *session) (keep []string) {
 
 // convertToTTL turns an ephemeral node into a TTL node. This counts as a change of its data, so that clients that watch
 // the node get an event.
-func (m *Machine) convertToTTL(path string, old *node) {
+func (m *machine) convertToTTL(path string, old *node) {
 	m.lockNodeDeleted(path, old)
 	n := old.clone()
 	n.kind, n.rare.owner, n.rare.touched = op.TTL, 0, m.age
@@ -464,7 +467,7 @@ func (m *Machine) convertToTTL(path string, old *node) {
 
 // checkEphemerals returns an error if the session can't have one more ephemeral node. The events and deletions at its
 // end must keep within the limits on one request.
-func (m *Machine) checkEphemerals(id op.SessionID, path string) *op.Error {
+func (m *machine) checkEphemerals(id op.SessionID, path string) *op.Error {
 	s, _ := m.sessions.Get(id)
 	if have, limit := int64(s.ephemerals.Len())+1, min(m.limits.Ephemerals, m.limits.ChangedNodes); have > limit {
 		return &op.Error{Code: op.QuotaExceeded, Limit: limit, Have: have}
@@ -476,13 +479,13 @@ func (m *Machine) checkEphemerals(id op.SessionID, path string) *op.Error {
 }
 
 // addEphemeral adds an ephemeral node to its session. removeEphemeral removes it, unless the session has already ended.
-func (m *Machine) addEphemeral(id op.SessionID, path string) {
+func (m *machine) addEphemeral(id op.SessionID, path string) {
 	s := m.mutableSession(id)
 	s.ephemerals, _ = s.ephemerals.Insert(&m.epoch, path)
 	s.endBytes += eventBytes(path)
 }
 
-func (m *Machine) removeEphemeral(id op.SessionID, path string) {
+func (m *machine) removeEphemeral(id op.SessionID, path string) {
 	if !m.Alive(id) {
 		return
 	}

@@ -45,7 +45,7 @@ func clientOf(auth []op.Identity) string {
 
 // shareOwner returns the client whose share a request uses. It is "" in state version 1, which doesn't distinguish
 // clients.
-func (m *Machine) shareOwner(auth []op.Identity) string {
+func (m *machine) shareOwner(auth []op.Identity) string {
 	if !m.fair() {
 		return ""
 	}
@@ -69,7 +69,7 @@ func (s *state) freeAnswerBytes(client string) int64 {
 }
 
 // addUsage changes how much a client holds.
-func (m *Machine) addUsage(client string, sessions, kept int64) {
+func (m *machine) addUsage(client string, sessions, kept int64) {
 	u, _ := m.clients.Get(client)
 	u.sessions += sessions
 	u.answerBytes += kept

@@ -17,7 +17,7 @@ type treeNode struct {
 }
 
 // add creates a node whose parent exists.
-func (m *Machine) add(path string, n *node) {
+func (m *machine) add(path string, n *node) {
 	m.insert(path, n)
 	m.linkChild(path, n, 1)
 	if n.kind == op.Ephemeral {
@@ -28,7 +28,7 @@ func (m *Machine) add(path string, n *node) {
 }
 
 // deleteSubtree deletes the nodes of a subtree, which are listed with children before parents.
-func (m *Machine) deleteSubtree(all []treeNode) {
+func (m *machine) deleteSubtree(all []treeNode) {
 	top := all[len(all)-1]
 	for _, p := range all {
 		m.lockNodeDeleted(p.path, p.node)
@@ -43,14 +43,14 @@ func (m *Machine) deleteSubtree(all []treeNode) {
 }
 
 // insert adds the record of a node. erase deletes it, with the quota and the term of the node.
-func (m *Machine) insert(path string, n *node) {
+func (m *machine) insert(path string, n *node) {
 	m.nodes.Put(n)
 	m.count(path, n)
 	m.sum.Add(n.statHash(path))
 	m.sum.Add(n.dataHash(path))
 }
 
-func (m *Machine) count(path string, n *node) {
+func (m *machine) count(path string, n *node) {
 	n.cacheHash(path)
 	m.schedule(path, n)
 	m.kinds[n.kind]++
@@ -58,7 +58,7 @@ func (m *Machine) count(path string, n *node) {
 	m.textBytes += int64(len(path))
 }
 
-func (m *Machine) erase(path string, n *node) {
+func (m *machine) erase(path string, n *node) {
 	m.nodes.Delete(path)
 	m.removeFromDigest(path, n)
 	m.sum.Sub(n.dataHash(path))
@@ -71,7 +71,7 @@ func (m *Machine) erase(path string, n *node) {
 }
 
 // swap replaces old by n. The caller updates the hashes of their data.
-func (m *Machine) swap(path string, old, n *node) {
+func (m *machine) swap(path string, old, n *node) {
 	n.cacheHash(path)
 	m.removeFromDigest(path, old)
 	m.nodes.Put(n)
@@ -79,7 +79,7 @@ func (m *Machine) swap(path string, old, n *node) {
 }
 
 // linkChild adds a node to its parent. creates is the number by which it raises the parent's count of created children.
-func (m *Machine) linkChild(path string, n *node, creates uint64) {
+func (m *machine) linkChild(path string, n *node, creates uint64) {
 	dir := op.Parent(path)
 	p, d := m.mutableDir(dir)
 	m.removeFromDigest(dir, p)
@@ -93,7 +93,7 @@ func (m *Machine) linkChild(path string, n *node, creates uint64) {
 }
 
 // unlinkChild removes a node, whose record is already deleted, from its parent.
-func (m *Machine) unlinkChild(path string, n *node) {
+func (m *machine) unlinkChild(path string, n *node) {
 	dir := op.Parent(path)
 	p, d := m.mutableDir(dir)
 	m.removeFromDigest(dir, p)
@@ -107,18 +107,18 @@ func (m *Machine) unlinkChild(path string, n *node) {
 
 // removeFromDigest removes a node's stat from the digest and the reap index. Call it before the stat changes, and
 // addToDigest afterwards.
-func (m *Machine) removeFromDigest(path string, n *node) {
+func (m *machine) removeFromDigest(path string, n *node) {
 	m.sum.Sub(n.statHash(path))
 	m.unschedule(path, n)
 }
 
-func (m *Machine) addToDigest(path string, n *node) {
+func (m *machine) addToDigest(path string, n *node) {
 	m.sum.Add(n.statHash(path))
 	m.schedule(path, n)
 }
 
 // mutableDir returns the existing node at path, and its dir, which can be changed in place.
-func (m *Machine) mutableDir(path string) (*node, *dir) {
+func (m *machine) mutableDir(path string) (*node, *dir) {
 	n, _ := m.nodes.Get(path)
 	if d := n.dir(); d != nil && d.stamp == m.version {
 		return n, d
@@ -143,7 +143,7 @@ func (n *node) newDir(version uint64) *dir {
 
 // addSize adds to the subtree sizes of the node at path and all its ancestors. It skips a leaf, which has no stored
 // size.
-func (m *Machine) addSize(path string, nodes, bytes int64) {
+func (m *machine) addSize(path string, nodes, bytes int64) {
 	if nodes == 0 && bytes == 0 {
 		return
 	}

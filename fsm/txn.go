@@ -11,7 +11,7 @@ import (
 var conditions = []op.Verb{op.VerbCheck, op.VerbHolder, op.VerbTerm}
 
 // txn executes all operations of a branch or none, at the zxid that the request has taken.
-func (m *Machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
+func (m *machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
 	if err := m.checkTxn(x); err != nil {
 		return op.Result{Err: err}
 	}
@@ -37,7 +37,7 @@ func (m *Machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
 }
 
 // fits returns an error if the encoded answer has more than that many bytes.
-func (m *Machine) fits(res *op.Result, bytes int64) *op.Error {
+func (m *machine) fits(res *op.Result, bytes int64) *op.Error {
 	if bytes == math.MaxInt64 {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (m *Machine) fits(res *op.Result, bytes int64) *op.Error {
 	return nil
 }
 
-func (m *Machine) checkTxn(x *op.Txn) *op.Error {
+func (m *machine) checkTxn(x *op.Txn) *op.Error {
 	if have := int64(len(x.If) + len(x.Then) + len(x.Else)); have > m.limits.TxnOps {
 		return &op.Error{Code: op.TooLarge, Limit: m.limits.TxnOps, Have: have}
 	}
@@ -69,7 +69,7 @@ func (m *Machine) checkTxn(x *op.Txn) *op.Error {
 }
 
 // checkConditions returns the error of the first condition that doesn't hold.
-func (m *Machine) checkConditions(c *caller, checks []op.Op) *op.Error {
+func (m *machine) checkConditions(c *caller, checks []op.Op) *op.Error {
 	for i, o := range checks {
 		if err := m.read(o, c.auth).Err; err != nil {
 			err.Index = int32(i)
@@ -80,7 +80,7 @@ func (m *Machine) checkConditions(c *caller, checks []op.Op) *op.Error {
 }
 
 // runOps executes operations until one fails. readBytes limits the total size of what they read.
-func (m *Machine) runOps(c *caller, list []op.Op, results []op.Result, readBytes int64) *op.Error {
+func (m *machine) runOps(c *caller, list []op.Op, results []op.Result, readBytes int64) *op.Error {
 	var read int64
 	for i, o := range list {
 		res := &results[i]
@@ -102,7 +102,7 @@ func (m *Machine) runOps(c *caller, list []op.Op, results []op.Result, readBytes
 }
 
 // readIn executes a read inside a transaction. Rank can refer to a node that the same transaction has created.
-func (m *Machine) readIn(o op.Op, list []op.Op, done []op.Result, auth []op.Identity) op.Result {
+func (m *machine) readIn(o op.Op, list []op.Op, done []op.Result, auth []op.Identity) op.Result {
 	x, ok := o.(*op.Rank)
 	if !ok || x.Of == 0 {
 		return m.read(o, auth)

@@ -2,9 +2,6 @@ package fsm
 
 import "github.com/coord-kv/coord/op"
 
-// View is an immutable version of the state. Any number of goroutines can read it.
-type View struct{ state }
-
 // Zxid returns the zxid of the latest decision.
 func (s *state) Zxid() op.Zxid { return s.zxid }
 

@@ -1,0 +1,142 @@
+package fsm
+
+import (
+	"io"
+	"iter"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// The exported types hold the state through interfaces. With the containers of package tree in a field, even a private
+// one, Go would compile all their generic methods again in each package that can reach the type, for seconds each.
+// TestNoGenericFields keeps it so.
+
+// Machine is the replicated state machine: the state and its only writer. It isn't safe for concurrent use, but its
+// Views are.
+type Machine struct {
+	State
+	writer interface {
+		Apply(*op.Batch) Applied
+		View() *View
+		SetRole(uint64, op.MemberRole)
+		Rebase(op.Zxid)
+	}
+}
+
+func (m *machine) exported() *Machine { return &Machine{&m.state, m} }
+
+// New returns the initial state of a cluster: ZooKeeper's initial nodes, the default limits and state version 1.
+func New() *Machine { return initial().exported() }
+
+// Restore reads a state that WriteTo has written, up to the end of r. It returns an error if the state is damaged,
+// incomplete, or written by a newer version. The memory it uses is proportional to the input that it has read.
+func Restore(r io.Reader) (*Machine, error) { return RestoreWith(r, atOnce{}) }
+
+// RestoreWith is like Restore, but gives a part of the work to jobs, one at a time.
+func RestoreWith(r io.Reader, jobs Runner) (*Machine, error) {
+	m, err := readCheckpoint(r, jobs)
+	if err != nil {
+		return nil, err
+	}
+	return m.exported(), nil
+}
+
+// Apply applies the requests of a batch, in order. The state keeps copies of what it needs, so the caller may reuse the
+// batch and its buffer.
+func (m *Machine) Apply(b *op.Batch) Applied { return m.writer.Apply(b) }
+
+// View returns the current state. It takes constant time.
+func (m *Machine) View() *View { return m.writer.View() }
+
+// SetRole applies a log entry that changes Raft's configuration. It takes no zxid.
+func (m *Machine) SetRole(id uint64, role op.MemberRole) { m.writer.SetRole(id, role) }
+
+// Rebase starts a new history from this state, as restoring a backup does: it ends all sessions, deletes all
+// idempotency keys, and continues the zxids from floor. Positions below floor belong to the old history. It panics if
+// floor isn't above the current zxid, because zxids would be used twice.
+func (m *Machine) Rebase(floor op.Zxid) { m.writer.Rebase(floor) }
+
+// View is an immutable version of the state. Any number of goroutines can read it.
+type View struct{ State }
+
+// WriteTo writes the state and returns the number of bytes. It can take long, but doesn't delay the writer of the
+// state.
+func (v *View) WriteTo(w io.Writer) (int64, error) { return v.writeTo(w) }
+
+// State has the methods with which a [View] and a [Machine] are read.
+type State interface {
+	Zxid() op.Zxid     // of the latest decision
+	Floor() op.Zxid    // lower zxids belong to the history before a restore
+	Level() uint32     // the state version
+	Age() uint64       // the cluster clock, in milliseconds
+	Limits() op.Limits // the limits of the cluster
+	Digest() Digest    // the hash of everything that results depend on
+	Counts() Counts    // the numbers of nodes, sessions and other parts
+	Size() int64       // the approximate memory in use
+
+	// Read answers an operation that only reads. The caller must not change the data in the result.
+	Read(o op.Op, auth []op.Identity) op.Result
+	// Answer returns the stored answer to a request with a sequence number or key.
+	Answer(r *op.Request) (*op.Result, bool)
+	// Names yields the names of the children of dir, each with whether the caller may read that child.
+	Names(dir, after string, auth []op.Identity) (iter.Seq2[string, bool], error)
+	// Order yields the sequence nodes of a directory in order.
+	Order(dir string) iter.Seq[SequenceNode]
+	// Line returns the state of a lock directory.
+	Line(dir string) LockState
+	// Usage returns the size and the quota of a subtree, and whether it exists.
+	Usage(path string) (Usage, bool)
+	// Quotas yields the subtrees with a quota, by path.
+	Quotas() iter.Seq[Usage]
+	// Due returns container and TTL nodes that can be deleted extra milliseconds after the last batch.
+	Due(extra uint64, max int) []string
+
+	Session(id op.SessionID) (Session, bool)
+	Sessions(after op.SessionID) iter.Seq[Session] // sessions and leases, by id
+	Alive(id op.SessionID) bool                    // whether the session exists
+	Owner(path string) op.SessionID                // of an ephemeral node; otherwise 0
+
+	// Access returns the accounts and rules.
+	Access() *Access
+	// May reports whether the caller may do perm to the node at path, which must exist.
+	May(path string, auth []op.Identity, perm op.Perm) bool
+
+	// Membership returns the members of the cluster. The pointer stays the same until they change.
+	Membership() *Membership
+	// CheckMembers returns the error that a SetMember, RemoveMember or TakeSeat would get now.
+	CheckMembers(o op.Op, auth []op.Identity) *op.Error
+
+	writeTo(io.Writer) (int64, error)
+}
+
+// Access has the accounts and rules of a state. It is immutable: a change replaces it, so comparing pointers shows
+// whether anything has changed.
+type Access struct{ Policy }
+
+// Policy has the methods of an [Access].
+type Policy interface {
+	HasAccounts() bool
+	Account(name string) (Account, bool)
+	Accounts() iter.Seq[Account] // by name
+	// Token returns the token with this hash and the name of its account. The token may have expired.
+	Token(h op.Hash) (account string, t op.Token, ok bool)
+
+	HasRules() bool           // whether callers may only do what a rule grants
+	Rules() iter.Seq[Rule]    // by path
+	RuleFor(path string) Rule // the nearest one at or above path
+
+	// Admits reports whether the cluster serves the caller at all.
+	Admits(auth []op.Identity) bool
+	// Allows reports whether the rules let the caller do perm to the node at path.
+	Allows(path string, auth []op.Identity, perm op.Perm) bool
+	// Administers reports whether the caller is an administrator, who may do everything.
+	Administers(auth []op.Identity) bool
+
+	namesNoAccount(op.ACL) bool
+}
+
+// pathSet is a tree.Names.
+type pathSet interface {
+	Len() int
+	After(path string) iter.Seq[string]
+}
