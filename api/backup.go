@@ -21,7 +21,7 @@ type BackupWriter interface {
 // backupRoute sends one backup at a time, because each keeps an old version of the state in memory.
 func backupRoute() route {
 	var sending sync.Mutex
-	rt := local(spec.TakeBackup, "backup", func(c *call, _ *spec.None) error {
+	rt := ofMember(spec.TakeBackup, "backup", func(c *call, _ *spec.None) error {
 		if !sending.TryLock() {
 			return op.Errorf(op.Overloaded, "this member is sending another backup")
 		}

@@ -15,7 +15,7 @@ import (
 // status returns a route that answers from the member's own status. It needs no quorum, because people look at the status when
 // something is wrong.
 func status[Out any](r spec.Route[spec.None, Out], f func(*op.Status) (*Out, error)) route {
-	return local(r, "cluster", func(c *call, _ *spec.None) error {
+	return ofMember(r, "cluster", func(c *call, _ *spec.None) error {
 		st := c.s.backend.Status()
 		out, err := f(&st)
 		if err != nil {

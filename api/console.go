@@ -30,7 +30,7 @@ func (s *Server) addConsole(lab http.Handler) {
 	add(uncounted(public(console.SocketPath, (*call).consoleSocket)))
 	add(public(console.PulsePath, (*call).pulse))
 	for name, show := range view.All {
-		add(handle(spec.Route[view.Query, any]{Info: &spec.Info{
+		add(withState(spec.Route[view.Query, any]{Info: &spec.Info{
 			Method: http.MethodGet, Path: console.ViewsPath + name, Status: http.StatusOK, Headers: spec.Reading,
 			In: spec.Fields(reflect.TypeFor[view.Query]()),
 		}}, "console", (*call).reading, show.Answer))

@@ -19,11 +19,11 @@ type Transferrer interface {
 
 // changeMembers returns a route that performs the operation that f returns, and answers with the members.
 func changeMembers[In any](r spec.Route[In, spec.Members], f func(*op.Status, *In) (op.Op, error)) route {
-	return connected(r, "cluster", (*call).administering, func(ctx context.Context, x *requestConn, in *In) (*spec.Members, error) {
+	return connected(r.Info, "cluster", zero[In], (*call).administering, func(ctx context.Context, x *requestConn, in any) (any, error) {
 		if x.c.s.development {
 			return x.c.members(op.Errorf(op.PreconditionFailed, "the members of coord dev are fixed; use coord serve"))
 		}
-		o, err := f(new(x.c.s.backend.Status()), in)
+		o, err := f(new(x.c.s.backend.Status()), in.(*In))
 		if err == nil {
 			_, err = x.Do(ctx, o)
 		}

@@ -15,9 +15,9 @@ import (
 func sessionRoutes() []route {
 	sessions, leases := sessionResource{spec.OfSessions, false}, sessionResource{spec.OfLeases, true}
 	return append(append(sessions.routes(), leases.routes()...),
-		handle(spec.ListSessions, "session_read", (*call).reading, handler.ListSessions),
-		handle(spec.ListLeases, "session_read", (*call).reading, handler.ListLeases),
-		uncounted(unthrottled(local(spec.KeepLeasesAlive, "lease_keepalives", (*call).keepLeasesAlive))),
+		withState(spec.ListSessions, "session_read", (*call).reading, handler.ListSessions),
+		withState(spec.ListLeases, "session_read", (*call).reading, handler.ListLeases),
+		uncounted(unthrottled(ofMember(spec.KeepLeasesAlive, "lease_keepalives", (*call).keepLeasesAlive))),
 	)
 }
 
@@ -29,11 +29,11 @@ type sessionResource struct {
 
 func (r sessionResource) routes() []route {
 	return []route{
-		native(r.Open, "session_open", r.open),
-		native(r.Read, "session_read", r.read),
-		native(r.Update, "session_update", r.update),
-		unthrottled(native(r.Close, "session_close", r.close)),
-		uncounted(unthrottled(native(r.KeepAlive, "session_keepalive", r.keepAlive))),
+		custom(r.Open, "session_open", r.open),
+		custom(r.Read, "session_read", r.read),
+		custom(r.Update, "session_update", r.update),
+		unthrottled(custom(r.Close, "session_close", r.close)),
+		uncounted(unthrottled(custom(r.KeepAlive, "session_keepalive", r.keepAlive))),
 	}
 }
 

@@ -23,7 +23,17 @@ import (
 // deadline and no endpoint accepts connections, Ask returns ErrUnreachable after half a second. A write takes effect at
 // most once: if the route has an idempotency key, all attempts use the same key.
 func Ask[In, Out any](ctx context.Context, c *Client, r spec.Route[In, Out], in *In, headers ...http.Header) (*Out, *Answer, error) {
-	q := newRequest(r.Info, reflect.ValueOf(in).Elem())
+	out := new(Out)
+	a, err := c.ask(ctx, r.Info, in, out, headers)
+	if err != nil {
+		return nil, nil, err
+	}
+	return out, a, nil
+}
+
+// ask is the part of Ask that Go needn't compile for each route.
+func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []http.Header) (*Answer, error) {
+	q := newRequest(r, reflect.ValueOf(in).Elem())
 	for _, h := range headers {
 		for name, v := range h {
 			q.Header[name] = v
@@ -33,17 +43,13 @@ func Ask[In, Out any](ctx context.Context, c *Client, r spec.Route[In, Out], in 
 		q.Header.Set(idempotencyKey, rand.Text())
 	}
 	a, err := c.Do(ctx, q)
-	if err != nil {
-		return nil, nil, err
-	}
-	out := new(Out)
-	if _, notJSON := any(out).(*spec.None); notJSON {
-		return out, a, nil
+	if _, notJSON := out.(*spec.None); err != nil || notJSON {
+		return a, err
 	}
 	if err := json.Unmarshal(a.Body, out); err != nil {
-		return nil, nil, &Error{Code: op.Unsupported, Outcome: Unknown, Detail: fmt.Sprintf("the answer is not one of coord: %v", err)}
+		return nil, &Error{Code: op.Unsupported, Outcome: Unknown, Detail: fmt.Sprintf("the answer is not one of coord: %v", err)}
 	}
-	return out, a, nil
+	return a, nil
 }
 
 // newRequest returns the request for a route with the parameters of the structure in.

@@ -30,10 +30,10 @@ func OpenAPI() []byte {
 		}
 		method := strings.ToLower(i.Method)
 		if i.Switch == "" {
-			item["parameters"] = i.variables()
-			item[method] = i.operation(schemas)
+			item["parameters"] = variablesOf(i)
+			item[method] = operationOf(i, schemas)
 		} else {
-			i.join(item[method].(object), schemas)
+			joinOperation(i, item[method].(object), schemas)
 		}
 	}
 	addOperations(schemas)
@@ -76,13 +76,13 @@ func addOperations(schemas object) {
 	schemas["Op"] = object{"oneOf": refs}
 }
 
-// operation describes a route.
-func (i *Info) operation(schemas object) object {
+// operationOf describes a route.
+func operationOf(i *Info, schemas object) object {
 	responses := object{
-		strconv.Itoa(i.Status): i.response(i.Status, i.Answer, i.Out, schemas), "default": ref("responses", "Refused"),
+		strconv.Itoa(i.Status): responseOf(i, i.Status, i.Answer, i.Out, schemas), "default": ref("responses", "Refused"),
 	}
 	if also := i.Also; also.Out != nil {
-		responses[strconv.Itoa(also.Status)] = i.response(also.Status, also.Answer, reflect.TypeOf(also.Out), schemas)
+		responses[strconv.Itoa(also.Status)] = responseOf(i, also.Status, also.Answer, reflect.TypeOf(also.Out), schemas)
 	} else if also.Status != 0 {
 		responses[strconv.Itoa(also.Status)] = object{"description": also.Answer}
 	}
@@ -94,16 +94,16 @@ func (i *Info) operation(schemas object) object {
 	}
 	o := object{
 		"tags": []any{i.Tag()}, "operationId": i.ID, "summary": i.Summary, "description": i.Detail,
-		"parameters": i.parameters(), "responses": responses,
+		"parameters": parametersOf(i), "responses": responses,
 	}
-	if body := i.body(schemas); body != nil {
+	if body := bodyOf(i, schemas); body != nil {
 		o["requestBody"] = object{"required": i.Data == "" && !i.OptionalBody, "content": body}
 	}
 	return o
 }
 
-// body returns the content of the request's body; nil if it has none.
-func (i *Info) body(schemas object) object {
+// bodyOf returns the content of the request's body; nil if it has none.
+func bodyOf(i *Info, schemas object) object {
 	if i.Data != "" {
 		data := object{"schema": object{"description": Sentence(i.Data)}}
 		return object{string(Raw): data, "*/*": object{}} // the server ignores the content type
@@ -152,10 +152,10 @@ func describe(s object, doc string) object {
 	return s
 }
 
-// join adds a route to the description of another one, which has the same method and path.
-func (i *Info) join(o, schemas object) {
+// joinOperation adds a route to the description of another one, which has the same method and path.
+func joinOperation(i *Info, o, schemas object) {
 	params := o["parameters"].([]any)
-	for _, p := range append(i.parameters(), query(i.Switch, flag, i.Summary)) {
+	for _, p := range append(parametersOf(i), query(i.Switch, flag, i.Summary)) {
 		p := p.(object)
 		at := slices.IndexFunc(params, func(x any) bool { return x.(object)["name"] == p["name"] && x.(object)["$ref"] == p["$ref"] })
 		if at < 0 {
@@ -187,8 +187,8 @@ func (i *Info) join(o, schemas object) {
 	content["schema"] = object{"oneOf": one}
 }
 
-// response describes an answer whose JSON is of the type out.
-func (i *Info) response(status int, answer string, out reflect.Type, schemas object) object {
+// responseOf describes an answer whose JSON is of the type out.
+func responseOf(i *Info, status int, answer string, out reflect.Type, schemas object) object {
 	headers, content := headerRefs(i.Headers.Answer...), object{}
 	if i.Location && status == 201 {
 		headers["Location"] = ref("headers", "Location")
@@ -213,8 +213,8 @@ func headerRefs(keys ...string) object {
 	return headers
 }
 
-// variables describes the variables of the path.
-func (i *Info) variables() []any {
+// variablesOf describes the variables of the path.
+func variablesOf(i *Info) []any {
 	list := []any{}
 	for _, f := range i.In {
 		if f.Arg > 0 {
@@ -227,7 +227,7 @@ func (i *Info) variables() []any {
 	return list
 }
 
-func (i *Info) parameters() []any {
+func parametersOf(i *Info) []any {
 	list := []any{}
 	for _, name := range i.Headers.Request {
 		list = append(list, ref("parameters", name))

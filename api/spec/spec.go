@@ -139,8 +139,13 @@ func All() []*Info { return slices.Clone(all) }
 
 // newRoute describes a route, and adds it to All.
 func newRoute[In, Out any](i Info) Route[In, Out] {
-	i.Out = reflect.TypeFor[Out]()
-	i.In = Fields(reflect.TypeFor[In]())
+	return Route[In, Out]{register(i, reflect.TypeFor[In](), reflect.TypeFor[Out]())}
+}
+
+// register isn't generic, so that Go compiles it once. For the same reason, Info has no private methods: Go writes a
+// wrapper of each method for each Route.
+func register(i Info, in, out reflect.Type) *Info {
+	i.In, i.Out = Fields(in), out
 	variables := regexp.MustCompile(`{(\w+)}`).FindAllString(i.Path, -1)
 	for n := range i.In {
 		i.In[n].Arg = 1 + slices.Index(variables, "{"+i.In[n].Tag.Get("path")+"}")
@@ -149,11 +154,11 @@ func newRoute[In, Out any](i Info) Route[In, Out] {
 	if i.Status == 0 {
 		i.Status = 200
 	}
-	if _, ok := any(new(In)).(interface{ Polling() *Poll }); ok {
+	if _, ok := reflect.New(in).Interface().(interface{ Polling() *Poll }); ok {
 		i.Wait = PollWait
 	}
 	all = append(all, &i)
-	return Route[In, Out]{&i}
+	return &i
 }
 
 // Tag returns what the route is about, such as "locks".

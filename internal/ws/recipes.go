@@ -18,16 +18,16 @@ import (
 type Message func(*bind.Object) *lockRequest
 
 // NewMessage returns a decoder for the requests of a route, which f answers. f also returns what was acquired, or nil.
-func NewMessage[In any](i *spec.Info, f func(context.Context, handler.Claimant, *In) (any, *handler.Held, error)) Message {
+func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.Claimant, any) (any, *handler.Held, error)) Message {
 	fields := bind.NewBinding(i).JSON
 	return func(o *bind.Object) *lockRequest {
-		in, k := new(In), &lockRequest{verb: i.Message, kind: i.Kind(), wait: handler.AsLongAsConnected}
+		in, k := newIn(), &lockRequest{verb: i.Message, kind: i.Kind(), wait: handler.AsLongAsConnected}
 		bind.Fill(in, fields, o)
 		bind.Check(in, o)
-		if n, ok := any(in).(named); ok {
+		if n, ok := in.(named); ok {
 			k.name, k.dir = directory(o, n)
 		}
-		if p, ok := any(in).(claimed); ok {
+		if p, ok := in.(claimed); ok {
 			k.claims, k.owner, k.wait = true, p.Owned(), p.Observing().For(handler.AsLongAsConnected)
 			p.Observing().Wait = &k.wait
 		}
