@@ -12,11 +12,11 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/access"
-	"github.com/coord-kv/coord/internal/audit"
-	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -1,5 +1,5 @@
 // Package api is the HTTP front end of a member: nodes, transactions, sessions, watches, recipes, the state of the cluster, health
-// and metrics. It also accepts WebSocket connections, which internal/ws serves. It works on views and streams of a [Backend],
+// and metrics. It also accepts WebSocket connections, which internal/front/ws serves. It works on views and streams of a [Backend],
 // and knows neither Raft nor disks.
 //
 // [New] makes a [Server]. [Server.Serve] serves it, or another http.Server does with [Server.Handler]. Each request is checked

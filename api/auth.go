@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/op"
 )
 

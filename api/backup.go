@@ -8,7 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/audit"
+	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/op"
 )
 

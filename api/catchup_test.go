@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/front/frontend"
 )
 
 // TestManyCatchUp: many watches that catch up at the same time all get every event, and one that starts with the current

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/bind"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/metrics"
-	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
 )
 
 // listen returns a listener that limits the connections of each client.

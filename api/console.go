@@ -12,9 +12,9 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/console"
-	"github.com/coord-kv/coord/internal/console/view"
-	"github.com/coord-kv/coord/internal/router"
+	"github.com/coord-kv/coord/internal/front/console"
+	"github.com/coord-kv/coord/internal/front/console/view"
+	"github.com/coord-kv/coord/internal/front/rest/router"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/internal/console/view"
+	"github.com/coord-kv/coord/internal/front/console/view"
 	"github.com/coord-kv/coord/op"
 )
 

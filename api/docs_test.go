@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/errcode"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/front/frontend"
 )
 
 // fillUp lets other clients take everything of a pool until empty is called.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/ws"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/ws"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

@@ -22,7 +22,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 
-	"github.com/coord-kv/coord/internal/router"
+	"github.com/coord-kv/coord/internal/front/rest/router"
 )
 
 // fixture is a server on the loopback interface, with the member behind it.

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/encode"
-	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/router"
-	"github.com/coord-kv/coord/internal/suggest"
+	"github.com/coord-kv/coord/internal/base/suggest"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/front/rest/router"
+	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/encode"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 

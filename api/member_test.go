@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/metrics"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/session"
 	"github.com/coord-kv/coord/watch"

@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/audit"
-	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/coord-kv/coord/internal/metrics"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/op"
 )
 

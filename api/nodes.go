@@ -7,10 +7,10 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/encode"
-	"github.com/coord-kv/coord/internal/errcode"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/encode"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/op"
 )
 

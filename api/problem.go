@@ -6,10 +6,10 @@ import (
 	"strconv"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/encode"
-	"github.com/coord-kv/coord/internal/errcode"
-	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/problem"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"

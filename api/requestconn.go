@@ -9,7 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"

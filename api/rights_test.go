@@ -16,8 +16,8 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/router"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/front/rest/router"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -2,8 +2,8 @@ package api
 
 import (
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/ws"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/front/ws"
 )
 
 // route is a route of package spec with the function that serves its requests.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -15,14 +15,14 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/access"
-	"github.com/coord-kv/coord/internal/audit"
-	"github.com/coord-kv/coord/internal/fastpath"
-	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/metrics"
-	"github.com/coord-kv/coord/internal/router"
-	"github.com/coord-kv/coord/internal/vitals"
-	"github.com/coord-kv/coord/internal/ws"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/front/rest/fastpath"
+	"github.com/coord-kv/coord/internal/front/rest/router"
+	"github.com/coord-kv/coord/internal/front/vitals"
+	"github.com/coord-kv/coord/internal/front/ws"
 )
 
 // Server is the HTTP and WebSocket front end of one member. It is safe for concurrent use.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/registry"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/recipe/registry"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/bind"
-	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coord-kv/coord/internal/handler"
+	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/encode"
+	"github.com/coord-kv/coord/internal/protocol/encode"
 )
 
 // runTxn executes "ops" if all "checks" succeed, otherwise "else". If one operation fails, none has an effect.

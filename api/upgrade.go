@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/audit"
+	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -2,7 +2,7 @@ package api
 
 import (
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/vitals"
+	"github.com/coord-kv/coord/internal/front/vitals"
 )
 
 func (c *call) showVitals(*spec.None) error {

@@ -10,11 +10,11 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/access"
-	"github.com/coord-kv/coord/internal/frame"
-	"github.com/coord-kv/coord/internal/handler"
-	"github.com/coord-kv/coord/internal/problem"
-	"github.com/coord-kv/coord/internal/ws"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/front/ws"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

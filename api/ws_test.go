@@ -14,9 +14,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/internal/frame"
-	"github.com/coord-kv/coord/internal/frontend"
-	"github.com/coord-kv/coord/internal/ws"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/ws"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 

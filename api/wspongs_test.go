@@ -8,7 +8,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 )
 
 // TestWebSocketPongs: pings of many connections are answered, each with the timeout of its session, also if a message

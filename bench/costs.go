@@ -18,7 +18,7 @@ var parts = []struct {
 	{"allocation", regexp.MustCompile(`^runtime\.mallocgc`)},
 	{"checkpoint", regexp.MustCompile(`\.(writeCheckpoint|loadState|hashNodes)`)},
 	{"log", regexp.MustCompile(`internal/(storage|vfs)\.`)},
-	{"sockets", regexp.MustCompile(`internal/socket\.(read|write)$|^syscall\.(Read|Write|Epoll\w+)$|^runtime\.netpoll$`)},
+	{"sockets", regexp.MustCompile(`internal/base/socket\.(read|write)$|^syscall\.(Read|Write|Epoll\w+)$|^runtime\.netpoll$`)},
 	{"scheduler", regexp.MustCompile(`^runtime\.(mcall|schedule|newstack|wakep|newproc|sysmon|futex|morestack)`)},
 	{"state machine", regexp.MustCompile(`coord/fsm`)},
 	{"replica, Raft", regexp.MustCompile(`internal/(replica|peer)|/raft/`)},

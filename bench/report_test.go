@@ -20,7 +20,7 @@ func TestPublish(t *testing.T) {
 		r.add("no peer", "ms", goal{0.5, "zookeeper"}, system, v/1000)
 	}
 	r.costs = append(r.costs, costOf("sets", &profile.Profile{DurationNanos: 8, Sample: []*profile.Sample{
-		stack(1, "runtime.mallocgc", "coord/fsm.set"), stack(3, "coord/fsm.set", "coord/internal/replica.apply"),
+		stack(1, "runtime.mallocgc", "coord/fsm.set"), stack(3, "coord/fsm.set", "coord/internal/cluster/replica.apply"),
 	}}))
 	docs := t.TempDir()
 	os.Mkdir(filepath.Join(docs, "images"), 0o700)

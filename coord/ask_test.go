@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
 // Backup starts the download of a backup with all acknowledged writes. The client must be an administrator. ctx limits

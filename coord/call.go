@@ -3,7 +3,7 @@ package coord
 import (
 	"time"
 
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

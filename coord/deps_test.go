@@ -14,8 +14,8 @@ func TestLinksNoServer(t *testing.T) {
 	}
 	const module = "github.com/coord-kv/coord/"
 	allowed := map[string]bool{
-		"api/spec": true, "coord": true, "coord/internal/dialing": true, "internal/endpoint": true, "internal/errcode": true, "internal/frame": true, "internal/health": true,
-		"internal/locknode": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
+		"api/spec": true, "coord": true, "coord/internal/dialing": true, "internal/protocol/endpoint": true, "internal/protocol/errcode": true, "internal/protocol/frame": true, "internal/protocol/health": true,
+		"internal/protocol/locknode": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
 	}
 	for _, pkg := range strings.Fields(string(out)) {
 		first, _, _ := strings.Cut(pkg, "/")

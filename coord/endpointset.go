@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coord-kv/coord/internal/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
 // target is one address to try.

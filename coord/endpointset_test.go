@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
 // Names are resolved for each round, and all addresses behind them are tried, the one that failed last.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord/internal/dialing"
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 

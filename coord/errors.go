@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coord-kv/coord/internal/errcode"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/endpoint"
-	"github.com/coord-kv/coord/internal/errcode"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/endpoint"
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 

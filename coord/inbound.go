@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
 // EnvEndpoints is the environment variable with the endpoints of a Client, separated by commas or spaces. WithEndpoints

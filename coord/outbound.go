@@ -3,7 +3,7 @@ package coord
 import (
 	"time"
 
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 )
 
 // write sends messages and pings until the connection breaks.

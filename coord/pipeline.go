@@ -3,8 +3,8 @@ package coord
 import (
 	"slices"
 
-	"github.com/coord-kv/coord/internal/errcode"
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coord-kv/coord/internal/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/coord-kv/coord/internal/frame"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/coord-kv/coord/internal/locknode"
+import "github.com/coord-kv/coord/internal/protocol/locknode"
 
 // Dialect is a naming scheme of lock nodes.
 //

@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"github.com/coord-kv/coord/fsm/tree"
-	"github.com/coord-kv/coord/internal/locknode"
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )

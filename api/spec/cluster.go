@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
 

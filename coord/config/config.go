@@ -10,7 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/settings"
+	"github.com/coord-kv/coord/internal/recipe/settings"
 	"github.com/coord-kv/coord/op"
 )
 

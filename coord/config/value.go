@@ -13,7 +13,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/settings"
+	"github.com/coord-kv/coord/internal/recipe/settings"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

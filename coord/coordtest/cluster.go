@@ -11,10 +11,10 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/member"
-	"github.com/coord-kv/coord/internal/peer"
-	"github.com/coord-kv/coord/internal/storage"
-	"github.com/coord-kv/coord/internal/vfs"
+	"github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/registry"
+	"github.com/coord-kv/coord/internal/recipe/registry"
 	"github.com/coord-kv/coord/op"
 )
 

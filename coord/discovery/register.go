@@ -9,7 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/registry"
+	"github.com/coord-kv/coord/internal/recipe/registry"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

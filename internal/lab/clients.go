@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/coord-kv/coord/internal/check"
+	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 	"github.com/coord-kv/coord/op"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/internal/check"
+	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/op"
 )
 

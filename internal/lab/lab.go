@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coord-kv/coord/internal/check"
+	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 )
 

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/console/web"
+	"github.com/coord-kv/coord/internal/front/console/web"
 )
 
 //go:embed ui/*.html ui/*.css ui/*.js

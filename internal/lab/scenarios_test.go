@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coord-kv/coord/internal/check"
+	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 )
 

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/coord-kv/coord/internal/check"
+	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 )
 

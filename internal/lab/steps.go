@@ -1,7 +1,7 @@
 package lab
 
 import (
-	"github.com/coord-kv/coord/internal/check"
+	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 )
 

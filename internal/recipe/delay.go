@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/coord-kv/coord/internal/locknode"
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

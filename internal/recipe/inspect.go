@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/locknode"
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/coord-kv/coord/internal/locknode"
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

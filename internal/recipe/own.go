@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/coord-kv/coord/internal/locknode"
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coord-kv/coord/internal/locknode"
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

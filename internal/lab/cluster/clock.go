@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coord-kv/coord/internal/replica"
+	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/coord-kv/coord/internal/replica"
-	"github.com/coord-kv/coord/internal/replica/core"
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/replica/core"
 )
 
 // SlowDelay is how long log entries take over a slow link.

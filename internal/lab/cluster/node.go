@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api"
-	"github.com/coord-kv/coord/internal/member"
-	"github.com/coord-kv/coord/internal/peer"
-	"github.com/coord-kv/coord/internal/replica"
-	"github.com/coord-kv/coord/internal/storage"
-	"github.com/coord-kv/coord/internal/vfs"
+	"github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
 )
 

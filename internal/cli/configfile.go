@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/recipe/settings"
+)
+
+// valuesToSet reads the values from the arguments, a file or standard input.
+func (a *invocation) valuesToSet(args []string, file string) (map[string]*string, error) {
+	values := map[string]*string{}
+	single := len(args) > 0 && !strings.Contains(args[0], "=")
+	switch {
+	case file != "" && len(args) == 0:
+		text, err := a.file(file, maxValue)
+		if err != nil {
+			return nil, err
+		}
+		all, err := userfile.Values(file, text)
+		if err != nil {
+			name := file
+			if name == "-" {
+				name = "standard input"
+			}
+			return nil, &exitError{
+				code: exitUsage, err: fmt.Errorf("couldn't read the values in %s", name), why: err.Error(), next: a.c.CommandPath() + " --help",
+			}
+		}
+		for key, value := range all {
+			values[key] = &value
+		}
+	case file != "" && len(args) == 1 && single:
+		text, err := a.file(file, maxValue)
+		if err != nil {
+			return nil, err
+		}
+		value := string(text)
+		values[args[0]] = &value
+	case file != "":
+		return nil, usageError(a.c, errors.New("-f takes the place of values; with one KEY, the file is its value"))
+	case single && len(args) == 2:
+		text, err := a.data(args)
+		if err != nil {
+			return nil, err
+		}
+		value := string(text)
+		values[args[0]] = &value
+	case len(args) == 0, single && len(args) == 1:
+		return nil, usageError(a.c, errors.New(`the value is missing; "-" reads it from standard input, KEY= is an empty one`))
+	default:
+		for _, arg := range args {
+			key, value, ok := strings.Cut(arg, "=")
+			if !ok {
+				return nil, usageError(a.c, fmt.Errorf("%q is not KEY=VALUE", arg))
+			}
+			if values[key] != nil {
+				return nil, usageError(a.c, fmt.Errorf("the key %q is given twice", key))
+			}
+			values[key] = &value
+		}
+	}
+	return values, a.checkValues(values)
+}
+
+func (a *invocation) checkValues(values map[string]*string) error {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if err := settings.CheckApp(key); err != nil {
+			return usageError(a.c, errors.New("key "+detail(err)))
+		}
+		if v := values[key]; v != nil && strings.ToValidUTF8(*v, "") != *v {
+			return usageError(a.c, fmt.Errorf("the value of %q is not UTF-8 text", key))
+		}
+	}
+	return nil
+}
+
+// file reads the file of -f.
+func (a *invocation) file(name string, limit int64) ([]byte, error) {
+	if name == "-" {
+		return a.stdin(limit)
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, usageError(a.c, err)
+	}
+	defer f.Close()
+	return a.readInput(name, f, limit)
+}

@@ -1,0 +1,239 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/doctor"
+	"github.com/coord-kv/coord/op"
+)
+
+// finds checks the exit code and the output of coord doctor.
+func (d *drill) finds(code int, lines string) result {
+	d.Helper()
+	line := "coord doctor"
+	if !strings.HasSuffix(d.Name(), "/backup") {
+		line += " --ignore backup"
+	}
+	r := d.shell(line)
+	if d.shows(r, lines); r.code != code {
+		d.Errorf("exit code %d, want %d\n%s%s", r.code, code, r.out, r.err)
+	}
+	d.Log("\n" + r.out)
+	return r
+}
+
+func (d *drill) findsNothing() {
+	d.Helper()
+	d.finds(0, "problems: 0")
+}
+
+// poll lists a directory often enough for a finding, by a wide margin over the error of the sample.
+func (d *drill) poll(path string) {
+	for range 12_000 {
+		d.nodes[0].request("GET", "/v1/nodes"+path+"?children", "")
+	}
+}
+
+// doctorDrills cause the fault of each check, and then repair it.
+var doctorDrills = map[string]struct {
+	members   int
+	configure func(*drill, *drillNode)
+	run       func(*drill)
+}{
+	"quorum": {3, nil, func(d *drill) {
+		d.nodes[1].halt()
+		d.nodes[2].halt()
+		time.Sleep(time.Minute)
+		d.finds(3, "critical [quorum] 1 of 3 members answer…eventual still work\ncritical [unreachable] n2\ncritical [unreachable] n3\nproblems: 3")
+		d.must("coord ls / --consistency eventual")
+		d.nodes[0].halt()
+		d.finds(1, "no endpoint answers\nn1:7070…connection refused")
+		d.must("systemctl start coord")
+	}},
+	"unreachable": {3, nil, func(d *drill) {
+		d.nodes[2].halt()
+		time.Sleep(time.Minute)
+		d.finds(3, "critical [unreachable] n3 is unreachable; 2 of 3\nsystemctl start coord\ncoord members replace n3")
+		d.must("systemctl start coord")
+		d.shows(d.shell("coord doctor -e n1:7070,n2:7070,n3:7070,n4:7070"), "warning [unreachable] nothing answers at http://n4:7070")
+	}},
+	"serving": {3, nil, func(d *drill) {
+		d.nodes[2].cutOff.Store(true)
+		time.Sleep(time.Minute)
+		d.finds(2, "warning [serving] n3: …leader")
+		d.nodes[2].cutOff.Store(false)
+		time.Sleep(time.Minute)
+	}},
+	"lag": {3, nil, func(d *drill) {
+		d.nodes[2].syncTime.Store(int64(4 * time.Second))
+		d.write(1100)
+		d.finds(2, "warning [lag] n3 is 1… log entries behind")
+		d.nodes[2].syncTime.Store(0)
+		time.Sleep(time.Minute)
+	}},
+	"slow-disk": {3, nil, func(d *drill) {
+		d.nodes[0].syncTime.Store(int64(200 * time.Millisecond))
+		d.write(10)
+		d.finds(2, "warning [slow-disk] the disk of n1 is slow\ncoord members lead n2\nproblems: 1")
+		d.nodes[0].syncTime.Store(0)
+		time.Sleep(6 * time.Minute)
+	}},
+	"clock": {3, nil, func(d *drill) {
+		time.Sleep(time.Minute)
+		d.nodes[1].clockError.Store(int64(-5 * time.Minute))
+		d.finds(2, "[clock] the clock of n2 jumped back by 5 minutes\n[clock] the clock of n1 is 5 minutes ahead of that of n2")
+		time.Sleep(time.Minute)
+		d.nodes[1].clockError.Store(0)
+		d.finds(2, "[clock] the clock of n2 jumped\nproblems: 1")
+		d.nodes[1].halt()
+		d.startAll()
+	}},
+	"disk-space": {1, nil, func(d *drill) {
+		disk := d.nodes[0].disk
+		disk.SetFree(100 << 30)
+		time.Sleep(6 * time.Minute)
+		disk.SetFree(10 << 30) // one step is no trend
+		time.Sleep(6 * time.Minute)
+		d.findsNothing()
+		for i := range int64(62) {
+			disk.SetFree(10<<30 - i*20<<20)
+			time.Sleep(time.Minute)
+		}
+		d.finds(2, "warning [disk-space] the disk of n1 has 8.8 GiB free…in 8 hours")
+		disk.SetFree(100 << 20)
+		d.finds(3, "critical [disk-space] the disk of n1 has … MiB free, and counts as full below 256 MiB")
+		disk.SetFree(100 << 30)
+	}},
+	"memory": {1, littleMemory, func(d *drill) {
+		for range 12 {
+			d.fill(3000)
+			time.Sleep(time.Minute)
+		}
+		d.finds(2, "warning [memory] the data takes 3% of max-data…hours")
+		d.fill(600 << 10)
+		d.fill(600 << 10)
+		d.finds(3, "critical [memory]\nmost of the data is in /junk;\ncoord ls /junk")
+		d.must("coord ls /junk")
+		d.must("coord rm -R /junk -y")
+		time.Sleep(time.Minute)
+	}},
+	"polling": {1, nil, func(d *drill) {
+		d.send("PUT", "/v1/nodes/workers", "")
+		d.send("PUT", "/v1/nodes/flag", "")
+		d.poll("/workers")
+		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("n1:7070"))
+		d.check(err)
+		defer client.Close()
+		for range 12_000 {
+			_, err := client.Get(d.Context(), "/flag")
+			d.check(err)
+		}
+		r := d.finds(2, "warning [polling] /workers is read about … times a second, for example by 192.0.2.1\ncoord watch /workers -R")
+		d.shows(r, "warning [polling] /flag is read…192.0.2.7")
+		time.Sleep(2 * time.Minute)
+	}},
+	"lock-waiters": {1, nil, func(d *drill) {
+		d.queue("a; b", 1000)
+		d.findsNothing()
+		d.queue("a; b", 1)
+		d.finds(2, "warning [lock-waiters] 1000 clients wait for the lock a; b\ncoord locks show 'a; b'\ncoord locks break 'a; b'")
+		d.must("coord locks break 'a; b' -y")
+	}},
+	"certificate": {1, certificateFor(20 * 24 * time.Hour), func(d *drill) {
+		d.finds(2, "warning [certificate] the TLS certificate of n1, or its CA, expires in 20 days\ncoord tls init certs")
+		d.must("coord tls init certs")
+		time.Sleep(time.Minute)
+	}},
+	"token": {1, nil, func(d *drill) {
+		d.must("coord accounts add batch --ttl 240h")
+		d.must("coord accounts add shop --ttl 5h")
+		d.finds(3, "critical [token] the token first of the account shop expires in 5 hours\n"+
+			"coord accounts token add shop --ttl 2160h\nwarning [token] …batch expires in 10 days")
+		d.must("coord accounts token add shop --ttl 2160h")
+		d.must("coord accounts token remove batch first")
+		d.finds(0, "note [token] …shop")
+	}},
+	"quota": {1, nil, func(d *drill) {
+		d.fill(100)
+		d.send("PUT", "/v1/nodes/junk?quota", `{"soft_bytes":10}`)
+		time.Sleep(time.Minute)
+		d.finds(2, "warning [quota]\ncoord quotas")
+		d.must("coord rm -R /junk -y")
+		time.Sleep(time.Minute)
+	}},
+	"versions": {3, nil, func(d *drill) {
+		for i, n := range d.nodes {
+			n.halt()
+			n.front.Version = "v1.2.0"
+			if d.startAll(); i == 0 {
+				d.finds(2, "warning [versions] …v1.1.0 on n2, n3; v1.2.0 on n1")
+			}
+		}
+	}},
+	"backup": {1, nil, func(d *drill) {
+		d.finds(2, "warning [backup] no member writes backups\ncoord backup coord.backup")
+		last := d.backedUp(0)
+		d.finds(0, "note [backup] n1 hasn't written its first backup yet")
+		time.Sleep(20 * time.Minute)
+		d.finds(2, "warning [backup] n1 has written no backup for 20 minutes")
+		last.SetToCurrentTime()
+		last.Sub(25 * 3600)
+		d.findsNothing()
+		last.Sub(2 * 3600)
+		d.finds(2, "warning [backup] n1 has written no backup for 27 hours")
+		last.SetToCurrentTime()
+	}},
+	"incomplete": {3, nil, func(d *drill) {
+		d.shows(d.shell("coord doctor -e n2:7070"),
+			"coord backup coord.backup --endpoints n2:7070\nnote [incomplete] most checks were skipped for n1, n3\nchecked: 1 of 3")
+		d.must("coord accounts add ops")
+		d.shows(d.shell("coord doctor --user eve -o json"), `"check":"incomplete","severity":"note","problem":"the expiry of tokens`)
+		d.shows(d.shell("coord doctor --ignore 'Clock, disk'"), `--ignore " disk": the checks are quorum, `)
+	}},
+}
+
+func TestDoctor(t *testing.T) {
+	page := readDocs(t, "operations.md")
+	for _, check := range doctor.Checks() {
+		t.Run(check, func(t *testing.T) {
+			c, ok := doctorDrills[check]
+			if !ok {
+				t.Fatal("no drill causes this finding")
+			}
+			if !strings.Contains(page, "\n| `"+check+"` |") {
+				t.Error("docs/operations.md doesn't list this check")
+			}
+			runDrill(t, c.members, c.configure, func(d *drill) {
+				c.run(d)
+				d.findsNothing()
+			})
+		})
+	}
+}
+
+// TestDoctorHidesNames: without rules, anyone can read the vitals, but not the names that ACLs protect.
+func TestDoctorHidesNames(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		private := []op.ACL{{Perms: op.Read, Scheme: "ip", ID: "192.0.2.1"}}
+		d.send("PUT", "/v1/nodes/team/hidden-node?parents", "")
+		d.queue("hidden-lock", 1001)
+		d.do(&op.SetACL{Path: "/team", ACL: private, Version: op.AnyVersion})
+		d.do(&op.SetACL{Path: "/locks/hidden-lock", ACL: private, Version: op.AnyVersion})
+		d.must("coord accounts add hidden-account --ttl 100h")
+		d.poll("/team/hidden-node")
+		d.finds(2, "hidden-account\nhidden-lock\nhidden-node…192.0.2.1")
+
+		d.shows(d.shell("coord doctor --user eve"), "a lock that you may not read\na node that you may not see")
+		files := unpackReport(d.T, d.must("coord debug - --cpu 0s --user eve"))
+		for name, text := range files {
+			if slices.ContainsFunc([]string{"hidden-", "192.0.2.1"}, func(s string) bool { return strings.Contains(text, s) }) {
+				d.Errorf("%s reveals a name:\n%s", name, text)
+			}
+		}
+		d.shows(result{out: files["n1_7070/vitals.json"] + files["missing.txt"]}, "hot_paths\nn1_7070/log.txt: denied")
+	})
+}

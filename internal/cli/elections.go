@@ -1,0 +1,256 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/op"
+)
+
+func newElections(g *globals) *cobra.Command {
+	c := parent(&cobra.Command{
+		Use:   "elections",
+		Short: "Show elections, and transfer leadership",
+		Long:  "Show leaders and candidates. To run a program while leading, use coord elect.",
+	})
+	c.AddCommand(listElections(g), showElection(g), watchElection(g), resign(g), transfer(g))
+	return c
+}
+
+func listElections(g *globals) *cobra.Command {
+	return g.command(&cobra.Command{
+		Use:     "ls",
+		Short:   "List the elections that have candidates",
+		Example: "  coord elections ls",
+		Args:    noArgs,
+		RunE: g.asks(func(ctx context.Context, a *invocation, _ []string) error {
+			all, bodies, err := allPages(ctx, a, spec.ListElections, func(l *spec.Elections) string { return l.Next })
+			if err != nil {
+				return withNextStep(failed(err, "list the elections"), "coord elections ls", op.NoLock, op.NotHolder)
+			}
+			return a.elections(all, bodies)
+		}),
+	})
+}
+
+func (a *invocation) elections(all []*spec.Elections, bodies [][]byte) error {
+	rows := [][]string{{"NAME", "LEADER", "TERM", "LED FOR", "VALUE", "CANDIDATES"}}
+	for _, page := range all {
+		for _, e := range page.Elections {
+			if a.output == "raw" {
+				a.out.line("%s", e.Election)
+				continue
+			}
+			row := []string{plain(e.Election), "-", "-", "-", "-", strconv.Itoa(len(e.Candidates))}
+			if l := e.Leader; l != nil {
+				row[1], row[2], row[3], row[4] = plain(l.Candidate), decimal(l.Term), l.LedFor.String(), plain(l.Value)
+			}
+			rows = append(rows, row)
+		}
+	}
+	a.noteHidden(bodies...)
+	switch a.output {
+	case "json":
+		whole, err := merge(bodies, "elections")
+		if err != nil {
+			return err
+		}
+		return a.out.encode(whole)
+	case "table":
+		a.out.table(rows)
+	}
+	return nil
+}
+
+func showElection(g *globals) *cobra.Command {
+	return g.command(&cobra.Command{
+		Use:   "show NAME",
+		Short: "Show the leader, the candidates and past leaders",
+		Long: `Show the leader with its value and the start of its term, the candidates in order, and the recent
+leaders with the reason why each term ended. -o raw prints the leader's value.`,
+		Example: "  coord elections show scheduler",
+		Args:    recipeName("an election"),
+		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
+			e, answer, err := coord.Ask(ctx, a.Client, spec.ReadElection, &spec.ObserveElection{ElectionName: spec.ElectionName{Name: args[0]}}, a.read())
+			if err != nil {
+				return withNextStep(failed(err, "show election %q", args[0]), "coord elections ls", op.NoLock, op.NotHolder)
+			}
+			switch {
+			case a.output == "json":
+				a.out.json(answer.Body)
+			case a.output == "raw":
+				if e.Leader != nil {
+					a.out.value([]byte(e.Leader.Value))
+				}
+			default:
+				a.showElection(e)
+			}
+			return nil
+		}),
+	})
+}
+
+func (a *invocation) showElection(e *spec.Election) {
+	rows := [][]string{{"election", plain(e.Election)}, {"leader", "-"}}
+	if l := e.Leader; l != nil {
+		rows = [][]string{
+			{"election", plain(e.Election)}, {"leader", plain(l.Candidate)}, {"value", plain(l.Value)}, {"term", decimal(l.Term)},
+			{"since", stamp(l.Since.Std())}, {"led for", l.LedFor.String()}, {"expires in", cmp.Or(span(l.ExpiresIn), "?")}, {"session", l.Session.String()},
+		}
+	}
+	a.out.table(rows)
+	rows = [][]string{{"CANDIDATE", "POSITION", "PRIORITY", "WAITING", "SESSION", "VALUE"}}
+	for i, c := range e.Candidates {
+		rows = append(rows, []string{
+			plain(c.Owner), strconv.Itoa(i + 1), strconv.Itoa(c.Priority), span(c.Waiting), sessionText(c.Session), plain(c.Metadata),
+		})
+	}
+	a.section(rows)
+	a.history(e.History)
+}
+
+// observing is the maximum time for one request that waits for another leader.
+const observing = 30 * time.Second
+
+func watchElection(g *globals) *cobra.Command {
+	return g.command(&cobra.Command{
+		Use:   "watch NAME",
+		Short: "Print the leader, and each change",
+		Long: `Print the leader, and each new one, until interrupted: the term, the candidate and its value, or "-" if
+there is no leader. A leader that is replaced quickly may be left out. -o json prints the election, on one
+line each time, and -o raw the leader's value.`,
+		Example: "  coord elections watch scheduler",
+		Args:    recipeName("an election"),
+		RunE: g.asksForever(func(ctx context.Context, a *invocation, args []string) error {
+			term, first := op.Zxid(0), true
+			for {
+				e, body, err := a.nextLeader(ctx, args[0], term, first)
+				switch {
+				case ctx.Err() != nil && !first:
+					return nil // interrupted
+				case err != nil:
+					return withNextStep(failed(err, "watch election %q", args[0]), "coord elections ls", op.NoLock, op.NotHolder)
+				case first || termOf(e) != term:
+					a.leads(e, body)
+				}
+				term, first = termOf(e), false
+				if err := a.out.flush(); err != nil {
+					return err
+				}
+			}
+		}),
+	})
+}
+
+// nextLeader returns the current election the first time. Later it waits until there is another leader or some time has
+// passed. The election needn't have candidates yet.
+func (a *invocation) nextLeader(ctx context.Context, name string, term op.Zxid, first bool) (e *spec.Election, body []byte, err error) {
+	in, timeout := spec.ObserveElection{ElectionName: spec.ElectionName{Name: name}}, a.timeout
+	if !first {
+		wait := observing
+		in.Since, in.Wait = &term, &wait
+		timeout += observing * time.Duration(len(a.endpoints))
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	e, answer, err := coord.Ask(limited, a.Client, spec.ReadElection, &in, a.read())
+	switch {
+	case first && errors.Is(err, &op.Error{Code: op.NoLock}):
+		return &spec.Election{Election: name}, []byte("{}"), nil
+	case err != nil:
+		return nil, nil, err
+	}
+	return e, answer.Body, nil
+}
+
+// termOf returns the leader's term, or 0 if there is no leader.
+func termOf(e *spec.Election) op.Zxid {
+	if e.Leader == nil {
+		return 0
+	}
+	return e.Leader.Term
+}
+
+func (a *invocation) leads(e *spec.Election, body []byte) {
+	switch {
+	case a.output == "json":
+		a.out.json(body)
+	case e.Leader == nil:
+		a.out.line("-")
+	case a.output == "raw":
+		a.out.line("%s", plain(e.Leader.Value))
+	default:
+		a.out.line("%d  %s  %s", e.Leader.Term, plain(e.Leader.Candidate), plain(e.Leader.Value))
+	}
+}
+
+func resign(g *globals) *cobra.Command {
+	return g.command(&cobra.Command{
+		Use:   "resign NAME",
+		Short: "End the term of this session",
+		Long: `End the term of the session in COORD_SESSION. Its secret is read from COORD_SESSION_SECRET, or from the
+file that COORD_SESSION_SECRET_FILE names. coord elect sets these variables for its program.`,
+		Example: "  coord elections resign scheduler",
+		Args:    recipeName("an election"),
+		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
+			w, err := a.acting()
+			if err != nil {
+				return err
+			}
+			in := spec.ElectionTerm{ElectionName: spec.ElectionName{Name: args[0]}}
+			_, answer, err := coord.Ask(ctx, a.Client, spec.Resign, &in, w.header())
+			if err != nil {
+				return decided(err, "resign from election %q", args[0])
+			}
+			if a.output == "json" {
+				a.out.json(answer.Body)
+			}
+			return nil
+		}),
+	})
+}
+
+// decided is like failed, for errors that depend on the state of an election.
+func decided(err error, what, name string) error {
+	err = withNextStep(failed(err, what, name), "coord elections ls", op.NoLock, op.NotHolder)
+	if e, ok := errors.AsType[*exitError](err); ok && e.code == exitConflict {
+		e.next = proposal("elections show", name)
+	}
+	return err
+}
+
+func transfer(g *globals) *cobra.Command {
+	in := spec.Transfer{}
+	c := g.command(&cobra.Command{
+		Use:   "transfer NAME --to ID",
+		Short: "Make a candidate the leader",
+		Long: `Make a candidate the leader, even if the old leader hangs. coord elect stops the program of the old
+leader. The history shows who has transferred the leadership.`,
+		Example: "  coord elections transfer scheduler --to host-2",
+		Args:    recipeName("an election"),
+		RunE: g.asks(func(ctx context.Context, a *invocation, args []string) error {
+			if err := checkParams(a.c, &in); err != nil {
+				return err
+			}
+			in.Name, in.By = args[0], cmp.Or(in.By, a.somebody())
+			_, answer, err := coord.Ask(ctx, a.Client, spec.TransferElection, &in)
+			if err != nil {
+				return decided(err, "transfer election %q", args[0])
+			}
+			if a.output == "json" {
+				a.out.json(answer.Body)
+			}
+			return nil
+		}),
+	})
+	c.Flags().StringVar(&in.By, "by", "", byUsage)
+	paramFlags(c, &in)
+	return c
+}

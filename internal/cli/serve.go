@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/vitals"
+	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
+)
+
+func newServe(io stdio) *cobra.Command {
+	cfg := config.New()
+	c := &cobra.Command{
+		Use:     "serve",
+		Short:   "Run one member of a cluster",
+		GroupID: "server",
+		Long: `Run one member of a cluster.
+
+All members get the same --cluster list. A new cluster starts when all of its members run. After that, a majority is
+enough. After SIGTERM, the member hands over its leadership, finishes the requests in progress, and stops.
+
+If the cluster exists, a member with an empty directory waits for "coord members add" or "coord members replace".
+
+Each option can be set by a flag, an environment variable (COORD_ and its name in capitals: COORD_DATA_DIR), or in the
+YAML file that --config names (data-dir: /var/lib/coord). Flags override environment variables, which override the
+file. ` + "`coord check-config FILE`" + ` checks a file.`,
+		Example: `  coord serve --config /etc/coord.yaml
+  coord serve --name n1 --data-dir /var/lib/coord --cluster n1=10.0.0.1:7071,n2=10.0.0.2:7071,n3=10.0.0.3:7071 \
+      --listen 10.0.0.1:7070 --peer-listen 10.0.0.1:7071`,
+		Args: noArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := canServe(); err != nil {
+				return err
+			}
+			if err := cfg.Load(c.Flags(), os.LookupEnv); err != nil {
+				return configError(c, err)
+			}
+			return serve(c.Context(), io, cfg)
+		},
+	}
+	cfg.Register(c.Flags())
+	return c
+}
+
+func serve(ctx context.Context, io stdio, cfg *config.Config) error {
+	surviveHangup(syscall.SIGPIPE, syscall.SIGHUP)
+	log, err := newLogger(io, cfg.LogLevel, cfg.LogFormat)
+	if err != nil {
+		return err
+	}
+	log.Info("starting", "version", buildVersion(), "member", cfg.Name, "options", strings.Join(cfg.Given(), " "))
+	for _, w := range cfg.Warnings(op.DefaultLimits().SessionMin) {
+		log.Warn(w)
+	}
+	spec := memberSpec{name: cfg.Name, dir: cfg.DataDir, listen: cfg.Listen, dns: cfg.DNSListen, list: cfg.Members()}
+	if cfg.TLSDir != "" {
+		if spec.certs, err = certs.Open(cfg.TLSDir, cfg.Name, log); err != nil {
+			return tlsFilesError(exitOther, err) // not exitUsage: a restart may succeed, after a renewal or once the clock is set
+		}
+		spec.plain = cfg.PlainListen
+	}
+	if len(spec.list) > 1 {
+		if spec.peers, err = net.Listen("tcp", cfg.PeerListen); err != nil {
+			return explain(fmt.Errorf("couldn't listen for other members: %w", err))
+		}
+	}
+	s := &server{log: log, cfg: cfg, members: []memberSpec{spec}}
+	switch {
+	case cfg.Audit == "off":
+	case cfg.AuditLog == "":
+		s.audit = io.messages()
+	default:
+		file := &audit.File{Path: cfg.AuditLog, Fallback: io.messages(), Log: log}
+		if err := file.Open(); err != nil {
+			return &exitError{code: exitOther, err: err, why: "audit-log must be in an existing directory that this user can write to"}
+		}
+		defer file.Close()
+		s.audit = file
+	}
+	s.ready = func() {
+		log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
+			"tls", spec.certs != nil)
+		if err := notifySystemd(systemdReady); err != nil {
+			log.Warn("couldn't tell systemd that the service is ready", "error", err)
+		}
+	}
+	return s.run(ctx)
+}
+
+func newCheckConfig(io stdio) *cobra.Command {
+	return &cobra.Command{
+		Use:     "check-config FILE",
+		Short:   "Check a configuration file",
+		GroupID: "server",
+		Long: `Check a configuration file of ` + "`coord serve`" + `, and print all errors with their line numbers.
+The exit code is 2 if there are any.
+
+Only the file is checked, not the flags and environment variables that override it.`,
+		Example: `  coord check-config /etc/coord.yaml`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return usageError(c, errors.New("expected one argument, the file"))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			missing, err := config.CheckFile(args[0])
+			if err != nil {
+				return configError(c, err)
+			}
+			fmt.Fprintf(io.out, "%s: ok\n", args[0])
+			for _, name := range missing {
+				fmt.Fprintf(io.out, "%s is required and not in the file: set --%[1]s or %s\n", name, config.EnvName(name))
+			}
+			return nil
+		},
+	}
+}
+
+// configError returns the error for an invalid configuration. Each mistake has a line "file:line: text", which editors
+// can open.
+func configError(c *cobra.Command, err error) error {
+	return &exitError{code: exitUsage, err: errors.New("the configuration is not valid"), why: err.Error(), next: c.CommandPath() + " --help"}
+}
+
+func newLogger(io stdio, level, format string) (*slog.Logger, error) {
+	var l slog.Level
+	if err := l.UnmarshalText([]byte(level)); err != nil {
+		return nil, fmt.Errorf("--log-level %q: use debug, info, warn or error", level)
+	}
+	opts := &slog.HandlerOptions{Level: l}
+	switch format {
+	case "text":
+		return vitals.KeepLog(slog.NewTextHandler(io.err, opts)), nil
+	case "json":
+		return vitals.KeepLog(slog.NewJSONHandler(io.messages(), opts)), nil
+	}
+	return nil, fmt.Errorf("--log-format %q: use text or json", format)
+}

@@ -1,0 +1,61 @@
+//go:build unix
+
+package cli
+
+import (
+	"io/fs"
+	"math"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// canServe reports whether this system can run a member in production.
+func canServe() error { return nil }
+
+func signalName(s syscall.Signal) string { return unix.SignalName(s) }
+
+var reloadSignals = map[string]syscall.Signal{
+	"HUP": syscall.SIGHUP, "USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2, "INT": syscall.SIGINT, "TERM": syscall.SIGTERM,
+	"QUIT": syscall.SIGQUIT, "WINCH": syscall.SIGWINCH,
+}
+
+// reloadHint is the message for a signal that isn't in reloadSignals.
+const reloadHint = "it is SIGHUP, SIGUSR1, SIGUSR2, SIGINT, SIGTERM, SIGQUIT or SIGWINCH"
+
+// openFiles returns the limit of open files. Go has already raised it to the hard limit.
+func openFiles() int {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {
+		return math.MaxInt32
+	}
+	return int(limit.Cur)
+}
+
+func keepOwner(f *os.File, old fs.FileInfo) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	was, is := old.Sys().(*syscall.Stat_t), info.Sys().(*syscall.Stat_t)
+	if was.Uid == is.Uid && was.Gid == is.Gid {
+		return nil
+	}
+	return f.Chown(int(was.Uid), int(was.Gid))
+}
+
+// isReadWrite reports whether f was opened for both reading and writing.
+func isReadWrite(f *os.File) bool {
+	flags, err := unix.FcntlInt(f.Fd(), unix.F_GETFL, 0)
+	return err == nil && flags&unix.O_ACCMODE == unix.O_RDWR
+}
+
+// lockDir waits for an exclusive lock on a directory. Closing the file releases it.
+func lockDir(dir string) (*os.File, error) {
+	f, err := os.Open(dir)
+	if err == nil {
+		_ = unix.Flock(int(f.Fd()), unix.LOCK_EX) // some network file systems have no locks
+	}
+	return f, err
+}

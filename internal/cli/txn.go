@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/userfile"
+)
+
+func newTxn(g *globals) *cobra.Command {
+	w, file, session := &writing{}, "", ""
+	c := &cobra.Command{
+		Use:   "txn [-f FILE]",
+		Short: "Execute several operations in one transaction",
+		Long: `Execute several operations in one transaction: all of them or none. The transaction is JSON in the
+format of /v1/txn, from a file or standard input. If all "checks" hold, the "ops" are executed, otherwise the
+"else", if there is one. docs/api.md describes the operations, which include reads, access control lists and
+quotas.
+
+Exit code 4: a check or condition doesn't hold, and there is no "else". 3: a node doesn't exist. In both cases nothing
+has changed, and the error names the operation.`,
+		Example: `  coord txn -f change.json
+  echo '{"checks":[{"path":"/app/db-url","version":1}],
+         "ops":[{"op":"set","path":"/app/db-url","data":"new"}]}' | coord txn`,
+		Args: noArgs,
+		RunE: g.asks(func(ctx context.Context, a *invocation, _ []string) error {
+			body, err := readTxn(a, file)
+			if err != nil {
+				return err
+			}
+			req := w.write(a.c)
+			if req.Session = sessionID(session); req.Session != "" {
+				if req.Secret = sessionSecret(); req.Secret == "" {
+					return noSecret(req.Session)
+				}
+			}
+			var res spec.TxnAnswer
+			answer, err := a.sendJSON(ctx, spec.RunTxn.Info, body, req)
+			if err == nil {
+				err = json.Unmarshal(answer.Body, &res)
+			}
+			if err != nil {
+				return failed(err, "do the transaction")
+			}
+			a.printTxn(&res, answer)
+			return nil
+		}),
+	}
+	fileVar(c.Flags(), &file, "file", "f", "-", `file with the transaction; "-" is standard input`)
+	c.Flags().StringVar(&session, "session", "", "session of the transaction (default: COORD_SESSION)")
+	w.addTo(c, false)
+	return g.command(c)
+}
+
+func readTxn(a *invocation, file string) ([]byte, error) {
+	name := file
+	if file == "-" {
+		name = "standard input"
+		if isTerminal(a.io.in) {
+			a.note("reading the transaction from standard input; Ctrl-D ends it")
+		}
+	}
+	raw, err := a.file(file, maxTxn)
+	if err != nil {
+		return nil, err
+	}
+	body, err := userfile.JSON(raw)
+	if err != nil {
+		return nil, usageError(a.c, fmt.Errorf("%s: %w", name, err))
+	}
+	return body, nil
+}
+
+func (a *invocation) printTxn(res *spec.TxnAnswer, answer *coord.Answer) {
+	switch a.output {
+	case "json":
+		a.out.json(answer.Body)
+		return
+	case "table":
+		a.note("done at zxid %d, the branch was %s", res.Zxid, strconv.Quote(res.Branch))
+	}
+	rows := [][]string{}
+	for i := range res.Results {
+		r := &res.Results[i]
+		rows = append(rows, []string{r.Op, r.Path, resultCell(r)})
+	}
+	a.out.table(rows)
+}
+
+// resultCell describes the result of an operation in a few words.
+func resultCell(r *spec.OpResult) string {
+	switch {
+	case r.Exists != nil:
+		return strconv.FormatBool(*r.Exists)
+	case r.Rank != nil:
+		return "rank " + fmt.Sprint(r.Rank.Position)
+	case r.Deleted != nil:
+		return plural(int(*r.Deleted), "node")
+	case r.Op == "get":
+		return cell(r.Bytes())
+	case r.Op == "children" || r.Op == "subtree":
+		return plural(len(r.Children)+len(r.Nodes), "node")
+	case r.Stat != nil:
+		return fmt.Sprintf("version %d, etag %s", r.Stat.Version, r.Stat.ETag)
+	}
+	return "ok"
+}

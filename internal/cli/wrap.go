@@ -1,0 +1,481 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/op"
+)
+
+// Exit codes of commands that run another program, in addition to those of the program.
+const (
+	exitLost        = 123 // the lock (or leadership, item, membership) was lost, and the program was stopped
+	exitNotAcquired = 124 // it wasn't acquired in time
+	exitWrapper     = 125 // coord itself failed
+)
+
+// wrapperCodes is the part of the help about exit codes.
+const wrapperCodes = `
+Exit codes: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program can't be
+run; 124 (or that of -E) if the wait for %[1]s ended without success; 123 if %[1]s was lost before the program ended;
+125 if coord itself failed.`
+
+// wrapperEnv is the part of the help about how the program runs.
+const wrapperEnv = `
+The program runs without a shell, in its own process group. coord forwards SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1
+and SIGUSR2 to the group. After the program has ended, coord stops the processes that it has left behind, except
+daemons.
+
+If %[1]s is lost, the program and its children get SIGTERM and, after --grace, SIGKILL. By then, another client may
+already have taken its place. If no member can be reached, or if this command is killed or suspended, the program is
+stopped before another client can take its place. The time between the two signals is then at most a third of --ttl.
+Only writes with the fencing token are always safe.
+
+The program's environment has COORD_ENDPOINTS, COORD_SESSION, COORD_SESSION_SECRET_FILE (a file that exists while the
+program runs), and:
+`
+
+// wrapFlags are the flags of commands that run a program while they hold something.
+type wrapFlags struct {
+	ttl, grace, wait time.Duration
+	notGot           int
+	name             string // of the holder, for people
+	shell            bool
+	identity         string // of its sessions; a new session ends the old one with the same identity
+	secret           []byte // of the latest session
+}
+
+func (w *wrapFlags) add(c *cobra.Command, nameFlag, nameHelp string) {
+	f := c.Flags()
+	f.DurationVar(&w.wait, "wait", 0, "maximum time to wait (default: no limit)")
+	f.IntVarP(&w.notGot, "conflict-exit-code", "E", exitNotAcquired, "exit code if the wait ends without success; use -E 0 -q to skip silently")
+	f.DurationVar(&w.ttl, "ttl", op.DefaultSessionTimeout, "how long the lock (or leadership, item, membership) is kept if this command is killed or cut off")
+	f.DurationVar(&w.grace, "grace", child.DefaultGrace, "time between SIGTERM and SIGKILL")
+	f.StringVar(&w.name, nameFlag, "", nameHelp+" (default: a unique name)")
+	f.BoolVar(&w.shell, "shell", false, "run the words after -- as a command line of /bin/sh")
+}
+
+// check returns a usage error for invalid flags.
+func (w *wrapFlags) check(c *cobra.Command) error {
+	for name, d := range map[string]time.Duration{"wait": w.wait, "grace": w.grace} {
+		if d < 0 {
+			return usageError(c, fmt.Errorf("--%s %s: use 0 or more", name, d))
+		}
+	}
+	if err := checkTTL("ttl", w.ttl); err != nil {
+		return usageError(c, err)
+	}
+	if w.notGot < 0 || w.notGot > 255 {
+		return usageError(c, fmt.Errorf("--conflict-exit-code %d: use 0 to 255", w.notGot))
+	}
+	if w.name == "" {
+		w.name = uniqueName()
+	}
+	if at := c.ArgsLenAtDash(); at >= 0 && !w.shell { // before the command waits, or receives an item
+		program := c.Flags().Args()[at]
+		if err := exec.Command(program).Err; err != nil {
+			return cannotRun(program, err)
+		}
+	}
+	return nil
+}
+
+// uniqueName returns a unique name for this process. Containers can have the same host name and process number, so only
+// the random part makes it unique. The other parts are for people.
+func uniqueName() string {
+	host, _ := os.Hostname()
+	return fmt.Sprintf("%s:%d-%s", host, os.Getpid(), strings.ToLower(rand.Text()[:8]))
+}
+
+// checkTTL refuses a timeout that no session can have. The cluster itself may have stricter limits.
+func checkTTL(flag string, ttl time.Duration) error {
+	if ttl < time.Millisecond || ttl%time.Millisecond != 0 {
+		return fmt.Errorf("--%s %s: use at least 1ms, in whole milliseconds", flag, ttl)
+	}
+	return nil
+}
+
+// noteTTL prints a note if the session has another timeout than requested.
+func (a *invocation) noteTTL(asked, granted time.Duration) {
+	switch {
+	case granted > asked:
+		a.note("--ttl %s is less than this cluster grants: it is %s", asked, granted)
+	case granted < asked:
+		a.note("--ttl %s is more than this cluster grants: it is %s", asked, granted)
+	}
+}
+
+// wrapper completes a command that runs a program. Errors of coord itself get the exit code 125.
+func (g *globals) wrapper(c *cobra.Command) *cobra.Command {
+	run := c.RunE
+	c.Args, c.PreRunE = g.wrapped(programArgs), g.wrapped(c.PreRunE)
+	c.RunE = g.wrapped(func(c *cobra.Command, args []string) error {
+		surviveHangup(syscall.SIGPIPE)
+		return run(c, args)
+	})
+	c.DisableFlagsInUseLine = true
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		e := flagError(c, err).(*exitError)
+		if meantFlag(c, err) == "" { // it may be a flag of the program
+			e.next = cmp.Or(typed(c).withDashes(c), e.next)
+		}
+		return asWrapper(e)
+	})
+	return g.command(c)
+}
+
+// maybeWrapper is like wrapper, for a command that can also run without a program. In that case, name checks the
+// arguments, and the exit codes are the usual ones. If a flag is invalid, it isn't known whether there is a program.
+func (g *globals) maybeWrapper(c *cobra.Command, name cobra.PositionalArgs) *cobra.Command {
+	alone := c.RunE
+	c = g.wrapper(c)
+	program, run := c.Args, c.RunE
+	c.Args = func(c *cobra.Command, args []string) error {
+		if c.ArgsLenAtDash() < 0 && len(args) < 2 {
+			return name(c, args)
+		}
+		if err := program(c, args); err != nil {
+			return err
+		}
+		return asWrapper(name(c, args[:1]))
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) < 2 {
+			return alone(c, args)
+		}
+		return run(c, args)
+	}
+	return c
+}
+
+func (g *globals) wrapped(f func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	if f == nil {
+		return nil
+	}
+	return func(c *cobra.Command, args []string) error {
+		err := asWrapper(f(c, args))
+		if e, ok := errors.AsType[*exitError](err); ok && e.code == exitOK { // with -E 0, this isn't a failure
+			e.silent = e.silent || g.quiet
+		}
+		return err
+	}
+}
+
+// asWrapper changes the exit code of coord's own errors, so that it can't be mistaken for that of the program.
+func asWrapper(err error) error {
+	if e, ok := errors.AsType[*exitError](err); ok && !e.child {
+		e.code = exitWrapper
+	}
+	return err
+}
+
+// programArgs checks the arguments: a name, --, and a program with its arguments.
+func programArgs(c *cobra.Command, args []string) error {
+	before := c.ArgsLenAtDash()
+	switch {
+	case len(args) == 0 || before == 0:
+		return usageError(c, errors.New("the name is missing"))
+	case before < 0 && len(args) == 1:
+		return usageError(c, errors.New("-- and a program are missing"))
+	case before != 1 && len(args) > 1:
+		e := usageError(c, fmt.Errorf("%q is before --, where only the name is allowed", args[1])).(*exitError)
+		if before < 0 {
+			e.next = cmp.Or(typed(c).withDashes(c), e.next)
+		}
+		return e
+	case len(args) == 1:
+		return usageError(c, errors.New("a program is missing after --"))
+	}
+	return nil
+}
+
+// whileTaken calls f again while it reports that another session has what the command needs, for at most the time in
+// which that session can expire. The session may belong to an earlier run that was killed.
+func (a *invocation) whileTaken(ctx context.Context, what string, ttl time.Duration, f func() bool) {
+	if !f() {
+		return
+	}
+	patience := ttl + ttl/5
+	a.note("%s is there already; waiting up to %s for that to end", what, patience)
+	for end := time.Now().Add(patience); time.Now().Before(end); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(patience/50, time.Second)):
+		}
+		if !f() {
+			return
+		}
+	}
+}
+
+// ofSession reports whether the error is about an existing ephemeral node.
+func ofSession(err error) bool {
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && e.Code == op.NodeExists && e.Stat != nil && e.Stat.EphemeralOwner != 0
+}
+
+// signalError is the cause if a signal has interrupted the command.
+type signalError struct{ syscall.Signal }
+
+func (s signalError) Error() string { return "interrupted by " + signalName(s.Signal) }
+
+// untilSignal returns a context that ends with the first of these signals.
+func untilSignal(ctx context.Context, signals ...os.Signal) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, signals...)
+	go func() {
+		select {
+		case s := <-c:
+			cancel(signalError{s.(syscall.Signal)})
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() { signal.Stop(c); cancel(nil) }
+}
+
+// interrupted returns the error of a command that was interrupted before its program started.
+func interrupted(ctx context.Context, what string) error {
+	code := child.Signalled + int(syscall.SIGINT)
+	if s, ok := errors.AsType[signalError](context.Cause(ctx)); ok {
+		code = child.Signalled + int(s.Signal)
+	}
+	return &exitError{child: true, code: code, err: errors.New(what), why: context.Cause(ctx).Error()}
+}
+
+// session opens a session, which ends the previous one of this command. Call closeAll to end it.
+func (w *wrapFlags) session(ctx context.Context, a *invocation) (s *coord.Session, closeAll func(), err error) {
+	w.identity = cmp.Or(w.identity, a.c.CommandPath()+" "+rand.Text())
+	limited, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	late := time.AfterFunc(time.Second, func() { a.note("no member answers yet; trying for %s (--timeout)", a.timeout) })
+	defer late.Stop()
+	client, err := a.dial(limited)
+	if err == nil {
+		if s, err = client.Session(limited, coord.TTL(w.ttl), coord.Name(w.name), coord.Identity(w.identity, w.secret)); err != nil {
+			client.Close()
+		}
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, nil, interrupted(ctx, "opened no session")
+	case err != nil:
+		return nil, nil, notReached(err, "open a session")
+	}
+	if w.secret == nil {
+		a.noteTTL(w.ttl, s.TTL())
+	}
+	w.secret = s.Secret()
+	return s, func() {
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.timeout)
+		defer cancel()
+		s.Close(limited) // if it fails, the session expires
+		client.Close()
+	}, nil
+}
+
+// acquire opens a session and calls get, which waits for something; both together take at most --wait. If the session
+// is lost before get succeeds, for example in a long outage, acquire repeats both. That is safe, because no program is
+// running yet. If no session could be opened, the error is for the user, otherwise it is that of get.
+func (w *wrapFlags) acquire(
+	ctx context.Context, a *invocation, get func(context.Context, *coord.Session) error,
+) (s *coord.Session, closeAll func(), err error) {
+	if s, closeAll, err = w.session(ctx, a); err != nil {
+		return nil, nil, err
+	}
+	waiting, cancel := ctx, func() {}
+	if w.wait > 0 {
+		waiting, cancel = context.WithTimeout(ctx, w.wait)
+	}
+	defer cancel()
+	for {
+		err = get(waiting, s)
+		if !errors.Is(err, coord.ErrSessionExpired) || waiting.Err() != nil {
+			return s, closeAll, err
+		}
+		a.note("the session was lost; waiting again in a new one")
+		go closeAll() // in the background, because it may have to wait; the new session ends the old one anyway
+		for s = nil; s == nil; {
+			if s, closeAll, err = w.session(waiting, a); err == nil {
+				break
+			}
+			select {
+			case <-waiting.Done():
+				return nil, nil, err
+			case <-time.After(time.Second):
+			}
+		}
+	}
+}
+
+// notReached is like clientFailed, for a request that has to connect first.
+func notReached(err error, what string) error {
+	out := clientFailed(err, "%s", what).(*exitError)
+	if errors.Is(err, context.DeadlineExceeded) {
+		out.next = unreachableHint(out.why)
+	}
+	return out
+}
+
+// clientFailed converts an error of the Go client to that of a command.
+func clientFailed(err error, what string, args ...any) error {
+	out := failed(err, what, args...)
+	if e, ok := out.(*exitError); ok && errors.Is(err, coord.ErrSessionExpired) {
+		e.next = "run it again: it opens a session of its own"
+	}
+	return out
+}
+
+// hold is what the command holds while the program runs.
+type hold struct {
+	what    string          // for example lock "nightly"
+	see     string          // the command that shows it
+	ctx     context.Context // ends when it is lost
+	release func(context.Context) error
+	env     []string
+
+	// Optional:
+	stdin io.Reader                                 // for the program (default: that of this command)
+	ended func(context.Context, child.Result) error // called instead of release after the program has ended, with the command's context
+}
+
+// run runs the program while t is held, releases t, and returns the result.
+func (w *wrapFlags) run(ctx context.Context, a *invocation, s *coord.Session, t hold, args []string) error {
+	release := func() error {
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.timeout)
+		defer cancel()
+		return t.release(limited)
+	}
+	if ctx.Err() != nil {
+		release()
+		return interrupted(ctx, "gave "+t.what+" back before anything ran")
+	}
+	if w.shell {
+		args = child.Shell(strings.Join(args, " "))
+	}
+	stdin := a.io.in
+	if t.stdin != nil {
+		stdin = t.stdin
+	}
+	began, reserve := time.Now(), min(w.grace, s.TTL()/3)
+	p, err := child.Start(child.Command{
+		Args: args, Stdin: stdin, Stdout: a.io.out, Stderr: a.io.err, Grace: w.grace, Deadline: s.ValidUntil(), Reserve: reserve,
+		Env:        append(t.env, "COORD_SESSION="+s.ID(), "COORD_ENDPOINTS="+strings.Join(a.endpoints, ",")),
+		SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
+	})
+	late := time.Since(began)
+	if err != nil {
+		release()
+		if errors.Is(err, child.ErrTimeOver) {
+			return tooLateToRun(t, args[0])
+		}
+		return cannotRun(args[0], err)
+	}
+	if ctx.Err() != nil { // before signals were the program's
+		p.Signal(syscall.SIGTERM)
+	}
+	late = max(late, w.guard(s, t.ctx, p, reserve))
+	r := p.Wait()
+	if r.Reason == child.ErrTimeOver {
+		r.Reason = outOfTouch(late)
+	}
+	var gone error
+	if t.ended != nil {
+		gone = t.ended(ctx, r)
+	} else {
+		gone = release()
+	}
+	if r.Reason != nil || errors.Is(gone, coord.ErrSessionExpired) || errors.Is(gone, &op.Error{Code: op.NotHolder}) {
+		return lost(t, args[0], r, gone)
+	}
+	if gone != nil {
+		a.note("%s could not be given back, and expires: %v", t.what, gone)
+	}
+	if r.Code != 0 {
+		return &exitError{child: true, silent: true, code: r.Code, err: fmt.Errorf("%s failed", args[0])}
+	}
+	return nil
+}
+
+// outOfTouch returns the reason for stopping a program whose session couldn't be confirmed in time. late is how long
+// this process was suspended.
+func outOfTouch(late time.Duration) error {
+	if late > time.Second {
+		return errors.New("this command stood still, or the machine slept, for so long that somebody else may have it by now")
+	}
+	return errors.New("the service could not be reached for so long that somebody else may get it soon")
+}
+
+// guard stops the program when the hold is lost. If the session can't be confirmed, it stops the program early enough
+// that nothing of it runs when another client can take its place. The program's supervisor measures this time, because
+// this process may be suspended or killed. guard returns after the program has ended, with the longest time for which
+// this process was suspended.
+func (w *wrapFlags) guard(s *coord.Session, held context.Context, p *child.Process, reserve time.Duration) (late time.Duration) {
+	lost := held.Done()
+	var until time.Time
+	for {
+		if t := s.ValidUntil(); !t.Equal(until) { // it is earlier after the machine has slept
+			until = t
+			p.SetDeadline(until)
+		}
+		looked := time.Now()
+		wait := max(time.Until(until.Add(-reserve))/8, 10*time.Millisecond) // check more often when less time is left
+		again := time.NewTimer(wait)
+		select {
+		case <-p.Done():
+			again.Stop()
+			return late
+		case <-lost:
+			p.Stop(context.Cause(held), w.grace)
+			lost = nil
+		case <-again.C:
+		}
+		again.Stop()
+		late = max(late, time.Since(looked)-wait)
+	}
+}
+
+func lost(t hold, program string, r child.Result, gone error) error {
+	e := &exitError{child: true, code: exitLost, next: t.see}
+	reason := r.Reason
+	if reason == nil {
+		e.err = fmt.Errorf("%s was lost just before %s ended, with status %d", t.what, program, r.Code)
+		reason = gone
+	} else {
+		e.err = fmt.Errorf("%s was lost while %s ran, which was stopped, with status %d", t.what, program, r.Code)
+	}
+	e.why = strings.ReplaceAll(reason.Error(), "\n", " ")
+	return e
+}
+
+func tooLateToRun(t hold, program string) error {
+	return &exitError{
+		child: true, code: exitLost, next: t.see, err: fmt.Errorf("%s was lost before %s could start", t.what, program),
+		why: "the session was about to expire, because this command stood still or the service could not be reached",
+	}
+}
+
+func cannotRun(program string, err error) error {
+	e := &exitError{child: true, code: child.StartCode(err), err: fmt.Errorf("couldn't run %s", program), why: err.Error()}
+	e.next = "is it there, and spelled as it is called?"
+	if e.code == child.CannotExecute {
+		e.next = "is it executable, and does a script begin with #! and its interpreter?"
+	}
+	return e
+}

@@ -1,0 +1,179 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/op"
+)
+
+var noon = time.Date(2026, 12, 18, 12, 0, 0, 0, time.UTC)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// sample returns a state of version 1 with /kept, and /ephemeral of a session.
+func sample() *fsm.Machine {
+	m := fsm.New()
+	for _, res := range m.Apply(&op.Batch{Requests: []*op.Request{
+		{Op: &op.OpenSession{Timeout: time.Minute}},
+		{Op: &op.Create{Path: "/kept", Data: []byte("value")}},
+		{Op: &op.Create{Path: "/ephemeral", Kind: op.Ephemeral}, Session: 1},
+	}}).Results {
+		if res.Err != nil {
+			panic(res.Err)
+		}
+	}
+	return m
+}
+
+func writeSample(w io.Writer) (Info, error) { return Write(w, sample().View(), 7, noon) }
+
+func has(m *fsm.Machine, path string) bool { return m.Read(&op.Get{Path: path}, super).Err == nil }
+
+func target(disk storage.Options) Target {
+	disk.SegmentBytes = 4 << 10
+	return Target{Disk: disk, Name: "n2", Members: []peer.Member{{Name: "n1"}, {Name: "n2"}}, Now: noon}
+}
+
+func TestEveryDamageIsRefused(t *testing.T) {
+	var b bytes.Buffer
+	written := must(writeSample(&b))
+	good := b.Bytes()
+	if m, info, err := Load(&b, "b"); err != nil || info != written || m.Digest() != sample().Digest() || !info.Time.Equal(noon) {
+		t.Fatalf("wrote %+v, loaded %+v, %v", written, info, err)
+	}
+	damaged := [][]byte{append(bytes.Clone(good), '\n')}
+	for i := range good {
+		flipped := bytes.Clone(good)
+		flipped[i] ^= 1 << (i % 8)
+		damaged = append(damaged, flipped, good[:i])
+	}
+	for _, bad := range damaged {
+		_, checked := Check(bytes.NewReader(bad), "b")
+		if _, _, loaded := Load(bytes.NewReader(bad), "b"); checked == nil || loaded == nil {
+			t.Fatalf("%x: Check: %v, Load: %v", bad, checked, loaded)
+		}
+	}
+	for text, cause := range map[string]string{"": "empty", "\x1f\x8b\x08\x00": "compressed", `{"code":"denied"}`: "JSON", "x": "not a backup"} {
+		if _, err := Check(strings.NewReader(text), "b"); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%q: got %v, want %q", text, err, cause)
+		}
+	}
+}
+
+func TestFailedSaveKeepsTheOldFile(t *testing.T) {
+	dir := t.TempDir()
+	name := filepath.Join(dir, "b")
+	old := must(Save(name, writeSample))
+	for _, reported := range []error{nil, io.ErrUnexpectedEOF} {
+		_, err := Save(name, func(w io.Writer) (Info, error) {
+			io.WriteString(w, "coordckp")
+			return Info{}, reported
+		})
+		if now, _ := checkFile(name); err == nil || now != old || len(must(os.ReadDir(dir))) != 1 {
+			t.Errorf("error %v, backup %+v, files %v", err, now, must(os.ReadDir(dir)))
+		}
+	}
+	if mode := must(os.Stat(name)).Mode(); mode != 0o600 {
+		t.Errorf("the mode is %v", mode)
+	}
+}
+
+func TestFloor(t *testing.T) {
+	byClock := op.Zxid(noon.Sub(epochZero)/time.Second+1) << 32
+	for name, c := range map[string]struct {
+		after             time.Duration
+		zxid, above, want op.Zxid // want is 0 for an error
+	}{
+		"by the clock":         {0, 5, 0, byClock},
+		"a second restore":     {time.Second, 5, 0, byClock + 1<<32},
+		"by the backup":        {0, byClock, 0, byClock + 1<<32},
+		"by --above":           {-time.Hour, 5, byClock + 7, byClock + 1<<32},
+		"a low --above":        {0, 5, 1, byClock},
+		"clock behind":         {-time.Second, 5, 0, 0},
+		"after a high --above": {0, byClock + 9<<32, 0, 0},
+		"overflow":             {0, 5, math.MaxUint64, 0},
+	} {
+		got, err := Target{Now: noon.Add(c.after), Above: c.above}.floor(Info{Zxid: c.zxid, Time: noon})
+		if got != c.want || (err != nil) != (c.want == 0) {
+			t.Errorf("%s: got %d, %v; want %d", name, got, err, c.want)
+		}
+	}
+}
+
+func TestRestoreAndReadDir(t *testing.T) {
+	to := target(storage.Options{Dir: filepath.Join(t.TempDir(), "n2")})
+	must(0, Restore(sample(), Info{}, to))
+	if err := Restore(fsm.New(), Info{}, to); err == nil {
+		t.Error("a restore has overwritten a data directory")
+	}
+	store, found, err := storage.Open(to.Disk)
+	must(0, err)
+	checkpoint := must(os.ReadFile(filepath.Join(to.Disk.Dir, found.Checkpoint.File)))
+	if m, _, err := Load(bytes.NewReader(checkpoint), "checkpoint"); err != nil || !has(m, "/kept") {
+		t.Errorf("a checkpoint can't take the place of a backup: %v", err)
+	}
+	batch := &op.Batch{Wall: op.Time(noon.UnixMilli()), Requests: []*op.Request{{Op: &op.Create{Path: "/uncommitted"}}}}
+	entry := &raftpb.Entry{Index: new(uint64(2)), Term: new(uint64(3)), Data: batch.Append(nil)}
+	must(0, errors.Join(store.Append(&raftpb.HardState{Term: new(uint64(9)), Commit: new(uint64(1))}, []*raftpb.Entry{entry}, true), store.Close()))
+
+	s := must(ReadDir(to.Disk.Dir))
+	if s.Last != (storage.Position{Index: 2, Term: 3}) || !s.Time.Equal(noon) {
+		t.Errorf("the last entry is %+v of %v", s.Last, s.Time)
+	}
+	for path, want := range map[string]bool{"/kept": true, "/uncommitted": true, "/ephemeral": false} {
+		if has(s.State, path) != want {
+			t.Errorf("%s exists: %t", path, !want)
+		}
+	}
+	if ms := s.State.Membership(); ms.Seat("n2").ID != found.Identity.MemberID || *ms.Seat("n1") != (op.Member{Name: "n1", Target: op.Voter}) {
+		t.Errorf("the members are %+v", ms.Members)
+	}
+}
+
+// TestInterruptedRestore cuts the power at each file operation. The directory is then empty, refused or complete.
+func TestInterruptedRestore(t *testing.T) {
+	for n := uint64(0); ; n++ {
+		mem, done := vfs.NewMem(), uint64(0)
+		to := target(storage.Options{Dir: "/n2", Manifest: storage.NewMemManifest().Open, FS: vfs.Hooked(mem, func(vfs.Op) vfs.Fault {
+			if done++; done > n {
+				return vfs.Fault{Err: syscall.EIO}
+			}
+			return vfs.Fault{}
+		})})
+		failure := Restore(sample(), Info{}, to)
+		mem.Crash(rand.New(rand.NewPCG(n, 0)))
+		if files, _ := mem.List("/n2"); len(files) == 0 && failure != nil {
+			continue
+		}
+		to.Disk.FS = mem
+		switch _, found, err := storage.Open(to.Disk); {
+		case err == nil && found.Checkpoint == nil:
+			t.Fatalf("after %d operations, the member would start without data", n)
+		case err != nil && (failure == nil || !strings.Contains(err.Error(), "coord restore again")):
+			t.Fatalf("after %d operations: %v", n, err)
+		case failure == nil:
+			return
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/op"
+)
+
+const (
+	maxPeers       = 2 * op.MaxMembers // above that, introductions add no peers; all members may have been replaced
+	confirmTimeout = time.Second       // for a read that shows whether an unknown id is a member
+)
+
+// introduction returns this member's cluster, id and address.
+func (m *Member) introduction() peer.PeerInfo {
+	in := *m.intro.Load()
+	in.Members = []peer.Member{{Name: m.cfg.Name, ID: m.id, Addr: m.configuredAddr(m.cfg.Name)}}
+	return in
+}
+
+// PeerInfo answers a member that starts for the first time, or that introduces itself.
+func (h handler) PeerInfo(ctx context.Context, theirs peer.PeerInfo) (mine peer.PeerInfo, err error) {
+	m := h.m
+	if mine = *m.intro.Load(); mine.Fresh || !theirs.Fresh && theirs.Cluster != mine.Cluster {
+		return mine, nil
+	}
+	other := peer.Member{Name: theirs.Name, ID: theirs.Member}
+	if i := slices.IndexFunc(theirs.Members, func(p peer.Member) bool { return p.Name == other.Name }); i >= 0 {
+		other.Addr = theirs.Members[i].Addr
+	}
+	switch r, name := m.replica.Load(), m.nameOf(other.ID); {
+	case r != nil && slices.Contains(r.Published().Removed, other.ID):
+		err = peer.ErrRemoved
+	case name != "" && name != other.Name:
+		err = fmt.Errorf("the id %x belongs to %s", other.ID, name)
+	case name != "" && theirs.Fresh: // it has a seat already, and the first election may need its vote
+	case r == nil:
+		err = fmt.Errorf("%s is still starting", m.cfg.Name)
+	case theirs.Fresh:
+		err = m.seat(ctx, r, other)
+	case name == "" && isStranger(ctx, r, other):
+		err = fmt.Errorf("%s with the id %x isn't a member", other.Name, other.ID)
+	default:
+		m.learn(r, other)
+	}
+	mine.Members = m.known(other.ID)
+	return mine, err
+}
+
+// isStranger reports whether a majority confirms that other isn't a member. Without a majority, other is trusted: it may
+// be the leader, and have joined while this member was away.
+func isStranger(ctx context.Context, r *replica.Replica, other peer.Member) bool {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	v, _, err := r.View(ctx, op.ReadOptions{Level: op.Linearizable})
+	if err != nil {
+		return false
+	}
+	x := v.Membership().ByID(other.ID)
+	return x == nil || x.Name != other.Name
+}
+
+// learn adds a peer, or an address of it.
+func (m *Member) learn(r *replica.Replica, other peer.Member) {
+	m.mu.Lock()
+	if _, known := m.peers[other.ID]; !known && len(m.peers) < maxPeers {
+		m.peers[other.ID] = storage.Peer{Name: other.Name}
+	}
+	changed := m.peers[other.ID].Name == other.Name && m.told[other.ID] != other.Addr
+	if changed {
+		m.told[other.ID] = other.Addr
+	}
+	m.mu.Unlock()
+	if changed {
+		m.updatePeers(r)
+	}
+}
+
+// seat gives a seat to a member with an empty directory. The error says what that member has to wait for.
+func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member) error {
+	if old := m.lostMember(ctx, r, fresh); old != 0 {
+		if err := change(ctx, r, &op.SetMember{Name: fresh.Name, Action: op.ReplaceMember, IfID: old}); err != nil {
+			return err
+		}
+		m.log.Warn("replacing a member that came back with an empty directory", "peer", fresh.Name)
+	}
+	if err := change(ctx, r, &op.TakeSeat{Name: fresh.Name, Addr: fresh.Addr, ID: fresh.ID}); err != nil {
+		return err
+	}
+	if m.updatePeers(r); m.nameOf(fresh.ID) == "" {
+		return errors.New("the seat was withdrawn")
+	}
+	return nil
+}
+
+// lostMember returns the id of the member that fresh replaces automatically, or 0.
+func (m *Member) lostMember(ctx context.Context, r *replica.Replica, fresh peer.Member) uint64 {
+	if m.cfg.ReplaceAfter == 0 {
+		return 0
+	}
+	plan, _ := r.Plan(ctx) // after an error, nobody is replaced
+	for _, x := range plan.Members {
+		if x.Name == fresh.Name && x.Target != op.NoRole && x.ID != fresh.ID && x.Silent >= m.cfg.ReplaceAfter {
+			return x.ID
+		}
+	}
+	return 0
+}
+
+// change changes the members on behalf of this member. It checks the request first, so that a member that waits for a
+// seat doesn't fill the log.
+func change(ctx context.Context, r *replica.Replica, o op.Op) error {
+	auth := []op.Identity{op.Super, {Scheme: op.MemberScheme}}
+	err := r.Published().View.CheckMembers(o, auth)
+	if err == nil {
+		err = r.Do(ctx, &op.Request{Op: o, Auth: auth}).Err
+	}
+	if err != nil {
+		return errors.New(cmp.Or(err.Detail, err.Error()))
+	}
+	return nil
+}

@@ -1,0 +1,283 @@
+package member
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Disk implements replica.Disk with a data directory.
+type Disk struct {
+	Store *storage.Store
+	Pace  func(now func() Progress) error // called before each write of a checkpoint, and may wait; may be nil
+
+	// Reserve is the size of the space that is reserved for the log and the manifest, for when the file system is full;
+	// 0 for none.
+	Reserve int64
+
+	size   atomic.Int64 // bytes of the current checkpoint
+	logged atomic.Int64 // bytes of entries appended since the start
+
+	mu      sync.Mutex
+	stored  map[uint64]storage.ChunkInfo // history chunks in the manifest, by number
+	old     uint64                       // the log isn't needed up to this index
+	sending int                          // number of open snapshots
+	partial *storage.Incoming            // an interrupted transfer of a checkpoint; may be nil
+}
+
+// NewDisk returns the Disk of a store that was just opened.
+func NewDisk(s *storage.Store, r *storage.Recovered) *Disk {
+	d := &Disk{Store: s, stored: map[uint64]storage.ChunkInfo{}}
+	for _, c := range r.Chunks {
+		d.stored[c.Seq] = c
+	}
+	if r.Checkpoint != nil {
+		d.size.Store(r.Checkpoint.Size)
+	}
+	return d
+}
+
+// Append appends to the log.
+func (d *Disk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error {
+	bytes := 0
+	for _, e := range entries {
+		bytes += len(e.GetData()) + replica.EntryCost
+	}
+	d.logged.Add(int64(bytes))
+	return d.Store.Append(hs, entries, sync)
+}
+
+// Entries reads from the log.
+func (d *Disk) Entries(lo, hi uint64) ([]*raftpb.Entry, error) { return d.Store.Entries(lo, hi) }
+
+// Flush makes the log durable in a tick without appends.
+func (d *Disk) Flush() error { return d.Store.Flush() }
+
+// LogComplete records that a truncated log has all entries again.
+func (d *Disk) LogComplete() error { return d.Store.LogComplete() }
+
+// Free returns the free space for the member in bytes. The reserve counts as free. The size of the next checkpoint
+// doesn't, because the current one can be deleted only after the next one is complete.
+func (d *Disk) Free() int64 {
+	n, err := d.Store.Free()
+	if err != nil {
+		return replica.UnknownSpace
+	}
+	size := d.size.Load()
+	return n - size - size/4 + min(d.Store.Reserved(), math.MaxInt64-n)
+}
+
+// LogRoom returns the size of the entries that the log can still store, even if the file system is full.
+func (d *Disk) LogRoom() int64 { return d.Store.LogRoom() }
+
+// KeepReserve creates the reserve when twice its size is free, also after it was used. The store deletes the reserve
+// when there is no other space.
+func (d *Disk) KeepReserve() error {
+	if d.Reserve == 0 || d.Store.Reserved() > 0 || d.Free() < 2*d.Reserve {
+		return nil
+	}
+	return unlessFull(d.Store.Reserve(d.Reserve))
+}
+
+// WriteCheckpoint writes a checkpoint and makes it current, together with the event history up to it.
+func (d *Disk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (size int64, err, fatal error) {
+	size, err = d.writeCheckpoint(cut, h)
+	return size, err, errors.Join(unlessFull(err), d.KeepReserve())
+}
+
+func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error) {
+	wrote, now := d.progress(cut)
+	info, err := d.Store.WriteCheckpoint(storage.Header{
+		Position: storage.Position{Index: cut.Index, Term: cut.Term}, Zxid: uint64(cut.Zxid), Digest: cut.Digest, ConfState: cut.Conf,
+	}, func(bytes int) error {
+		if wrote(bytes); d.Pace == nil {
+			return nil
+		}
+		return d.Pace(now)
+	}, func(w io.Writer) error {
+		_, err := cut.View.WriteTo(w)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	change, last := d.history(h, cut.Zxid)
+	if err := d.Store.CommitCheckpoint(info, d.old, change); err != nil {
+		return 0, errors.Join(err, d.Store.Discard(info, nil))
+	}
+	d.changed(change)
+	d.size.Store(info.Size)
+	d.dropPartial(info.Index + 1)
+	h.Durable(last)
+	return info.Size, nil
+}
+
+// unlessFull returns err, but nil for errors that do no harm: a full disk, and a checkpoint that a snapshot has
+// overtaken or that was given up because the member stops.
+func unlessFull(err error) error {
+	if errors.Is(err, storage.ErrNoSpace) || errors.Is(err, storage.ErrUnreachable) || errors.Is(err, errStopping) {
+		return nil
+	}
+	return err
+}
+
+// history returns the changes that bring the manifest's history up to a zxid. Chunks that are no longer needed stay
+// while a snapshot with them is being sent.
+func (d *Disk) history(h *watch.History, upTo op.Zxid) (change storage.ChunkChange, last uint64) {
+	all, keep := h.Sealed(0)
+	for _, c := range all {
+		if c.Last > upTo {
+			break
+		}
+		last = c.Seq
+		if _, ok := d.stored[c.Seq]; !ok && c.Bytes != nil {
+			change.Add = append(change.Add, toStored(c))
+		}
+	}
+	if d.sending > 0 {
+		return change, last
+	}
+	for seq := range d.stored {
+		if seq < keep {
+			change.Drop = append(change.Drop, seq)
+		}
+	}
+	return change, last
+}
+
+func toStored(c watch.Chunk) storage.Chunk {
+	return storage.Chunk{Data: c.Bytes, ChunkInfo: storage.ChunkInfo{
+		Seq: c.Seq, First: uint64(c.First), Last: uint64(c.Last), Size: c.Size, Events: c.Events,
+	}}
+}
+
+func (d *Disk) changed(change storage.ChunkChange) {
+	for _, c := range change.Add {
+		d.stored[c.Seq] = c.ChunkInfo
+	}
+	for _, c := range change.Staged {
+		d.stored[c.Seq] = c
+	}
+	for _, seq := range change.Drop {
+		delete(d.stored, seq)
+	}
+}
+
+// Compact allows the next checkpoint to delete the log before index.
+func (d *Disk) Compact(index uint64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.old = index - 1
+	return nil
+}
+
+// Install makes a received snapshot and its history current. It replaces the log, or only the checkpoint if the log is
+// kept.
+func (d *Disk) Install(in *replica.ReceivedSnapshot) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	r := in.Content.(*received)
+	if err := d.install(r, in.Keep); err != nil {
+		return err
+	}
+	clear(d.stored)
+	d.changed(storage.ChunkChange{Staged: r.history})
+	d.size.Store(r.info.Size)
+	d.dropPartial(r.info.Index + 1)
+	return nil
+}
+
+func (d *Disk) install(r *received, keepLog bool) error {
+	if !keepLog {
+		return d.Store.InstallSnapshot(r.info, r.history)
+	}
+	return d.Store.CommitCheckpoint(r.info, d.old, storage.ChunkChange{
+		Staged: r.history, Drop: slices.Collect(maps.Keys(d.stored)),
+	})
+}
+
+// Load converts the content of a data directory into the initial state of a replica. history limits its event history.
+func Load(s *storage.Store, r *storage.Recovered, history watch.Limits) (replica.Start, error) {
+	start := replica.Start{
+		HardState: r.HardState, ConfState: r.ConfState, Base: r.Base.Index, BaseTerm: r.Base.Term, Entries: r.Entries,
+		Machine: fsm.New(),
+	}
+	if r.Checkpoint != nil {
+		m, err := loadState(s)
+		if err != nil {
+			return start, fmt.Errorf("couldn't load the checkpoint %s: %w", r.Checkpoint.File, err)
+		}
+		start.Machine, start.Index, start.Term = m, r.Checkpoint.Index, r.Checkpoint.Term
+	}
+	stored, err := loadHistory(s, r.Chunks, cmp.Or(history.MemoryBytes, watch.DefaultMemoryBytes))
+	if err != nil {
+		return start, fmt.Errorf("couldn't load the event history: %w", err)
+	}
+	h, err := watch.Restore(history, s, start.Machine.Floor(), stored, start.Machine.Zxid())
+	if err != nil {
+		return start, fmt.Errorf("couldn't load the event history: %w", err)
+	}
+	start.History = h
+	return start, nil
+}
+
+func loadState(s *storage.Store) (*fsm.Machine, error) {
+	f, err := s.OpenCheckpoint()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readState(io.NewSectionReader(f, 0, f.Info.Size), f.Info)
+}
+
+// readState reads a complete checkpoint file, which must match info.
+func readState(r io.Reader, info *storage.Info) (*fsm.Machine, error) {
+	c, err := storage.NewCheckpointReader(r, info.File)
+	if err != nil {
+		return nil, err
+	}
+	m, err := fsm.RestoreWith(c, new(sync.WaitGroup))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := io.Copy(io.Discard, c); err != nil { // verifies the rest of the file
+		return nil, err
+	}
+	if m.Digest() != fsm.Digest(info.Digest) {
+		return nil, errors.New("the state doesn't have the digest in the header")
+	}
+	return m, nil
+}
+
+// loadHistory loads the latest chunks, up to the memory limit. The older ones are loaded when a stream needs them.
+func loadHistory(s *storage.Store, infos []storage.ChunkInfo, room int) ([]watch.Chunk, error) {
+	stored := make([]watch.Chunk, len(infos))
+	for i, c := range slices.Backward(infos) {
+		stored[i] = watch.Chunk{Seq: c.Seq, First: op.Zxid(c.First), Last: op.Zxid(c.Last), Size: c.Size, Events: c.Events}
+		if room -= c.Size; room < 0 {
+			continue
+		}
+		packed, err := s.Chunk(c.Seq)
+		if err != nil {
+			return nil, err
+		}
+		stored[i].Bytes = packed
+	}
+	return stored, nil
+}

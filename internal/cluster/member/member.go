@@ -1,0 +1,445 @@
+// Package member puts a member of a cluster together: its data directory, the streams to the other members, and the
+// replica. Command coord and tests run it.
+//
+// Guarantees: a member's id, cluster and boot number are durable before any other member learns them. If a name, a
+// directory and a cluster don't belong together, Open returns an error and changes nothing.
+package member
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Config is the configuration of a member. Name, Dir and Members are required.
+type Config struct {
+	Name     string
+	Dir      string
+	Memory   bool          // keep all data in memory, or in Disk.FS if that is set; Dir isn't used
+	Members  []peer.Member // for the first start and for addresses; includes this member; ids are ignored
+	Listener net.Listener  // for the other members; Run closes it; a single member needs none
+	Dial     peer.Dial     // connects to other members; default: over TCP
+	TLS      peer.TLS      // between members; default: none
+	Logger   *slog.Logger
+	Observe  Observer // may be nil
+
+	// ReplaceAfter is how long a member must have been silent until one with its name and an empty directory replaces
+	// it automatically; 0 for never.
+	ReplaceAfter time.Duration
+
+	// AcceptCutTail makes a member with a truncated log vote without restrictions. Otherwise, such a member waits for
+	// every voter. With it, acknowledged writes can be lost: those that all remaining voters have lost, and that only
+	// missing voters still have.
+	AcceptCutTail bool
+	Replica       replica.Config  // times; ids and callbacks are set by Open
+	Disk          storage.Options // FS and Manifest are for tests; the other fields are set by Open
+	History       watch.Limits    // of the event history
+
+	// Intercept may wrap the network and the clocks of the replica before it starts, to inject faults. It may be nil.
+	Intercept func(*replica.Options)
+}
+
+// spaceMark is the default free space below which writes are refused. It covers the next files of the log, the growth
+// of the manifest, and a reserve for the next checkpoint.
+const spaceMark = 256 << 20
+
+// spaceReserve is the part of it that a file really occupies: two log files, and one growth step of the manifest.
+const spaceReserve = 2*storage.DefaultSegmentBytes + 4<<20
+
+// Member is an open or running member. Its methods are safe for concurrent use.
+type Member struct {
+	cfg       Config
+	log       *slog.Logger
+	store     *storage.Store
+	recovered *storage.Recovered
+	id        uint64
+	boot      uint64 // grows by a random step, so that a copy of the directory gets another number
+	starts    uint64
+	network   *peer.Network
+	disk      *Disk
+	began     time.Time
+
+	replica atomic.Pointer[replica.Replica] // nil until the member has a cluster
+	intro   atomic.Pointer[peer.PeerInfo]
+	waiting atomic.Pointer[peer.Wait] // what the first start waits for, until the cluster exists
+
+	mu     sync.Mutex
+	peers  map[uint64]storage.Peer // all members, by id
+	saved  map[uint64]storage.Peer // as stored on disk
+	told   map[uint64]string       // addresses from introductions
+	copies map[uint64]op.Transfer  // snapshots that are being sent, by receiver
+
+	updating sync.Mutex    // held by updatePeers
+	changed  chan struct{} // has a token if the members may have changed
+	removed  atomic.Bool   // this member has left the cluster for good
+
+	acked     ackedIndexes
+	overQuota atomic.Int64 // number of exceeded soft quotas
+
+	oldCluster atomic.Pointer[string] // names of the members that delay the first start after a restore
+}
+
+// Observer gets measured durations, for metrics. Its methods must not block.
+type Observer interface {
+	replica.Observer
+	CommitDone(d time.Duration)             // of a commit to the manifest
+	RoundTrip(peer string, d time.Duration) // to another member
+}
+
+// Open opens the data directory, or creates it. Call Run or Close afterwards.
+func Open(cfg Config) (*Member, error) {
+	m := &Member{
+		cfg: cfg, log: cfg.Logger, began: time.Now(),
+		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1),
+	}
+	opt := cfg.Disk
+	opt.Dir, opt.Logger, opt.RandomBoot = cfg.Dir, cfg.Logger, true
+	if cfg.Memory && opt.FS == nil {
+		opt.FS, opt.Manifest = vfs.NewMem(), storage.NewMemManifest().Open
+	}
+	if cfg.Memory {
+		opt.Dir = "/" + cfg.Name
+	}
+	if cfg.Observe != nil {
+		opt.Now, opt.ObserveCommit = func() time.Duration { return time.Since(m.began) }, cfg.Observe.CommitDone
+	}
+	store, found, err := storage.Open(opt)
+	if err != nil {
+		return nil, err
+	}
+	m.store, m.recovered = store, found
+	if err := m.prepare(); err != nil {
+		store.Close()
+		return nil, err
+	}
+	return m, nil
+}
+
+func (m *Member) prepare() (err error) {
+	if err := m.checkVolume(); err != nil {
+		return err
+	}
+	if err := m.identify(); err != nil {
+		return err
+	}
+	m.network, err = peer.New(peer.Config{
+		Self:         peer.Identity{Member: m.id, Boot: m.boot, Name: m.cfg.Name},
+		Boots:        m.boots(),
+		Last:         m.store.LastIndex,
+		Acked:        m.acked.of,
+		LogTruncated: m.recovered.LogTruncated,
+		Lost:         m.acked.lost,
+		Handler:      handler{m},
+		NameOf:       m.nameOf,
+		Logger:       m.log,
+		Dial:         m.cfg.Dial,
+		TLS:          m.cfg.TLS,
+
+		RoundTrip:    m.roundTrip,
+		Introduction: m.introduction,
+		Removed:      func() { m.removed.Store(true); m.membersChanged() },
+	})
+	m.announceKnown()
+	return err
+}
+
+// identify checks that the directory belongs to this member, and counts the start.
+func (m *Member) identify() error {
+	id := m.recovered.Identity
+	switch {
+	case m.recovered.Fresh:
+		id.MemberID, id.Name = randomID(), m.cfg.Name
+		if err := m.store.Identify(id.MemberID, id.Name); err != nil {
+			return err
+		}
+	case id.Name != m.cfg.Name:
+		return m.refuse(fmt.Sprintf("it belongs to member %q, but this is member %q", id.Name, m.cfg.Name), "give each member a directory of its own")
+	}
+	boot, err := m.store.NextBoot()
+	if err != nil {
+		return err
+	}
+	m.id, m.boot, m.starts, m.peers = id.MemberID, boot, m.store.Starts(), m.recovered.Peers
+	m.disk = NewDisk(m.store, m.recovered)
+	if m.peers == nil {
+		m.peers = map[uint64]storage.Peer{}
+	}
+	m.saved = maps.Clone(m.peers)
+	for id, p := range m.peers {
+		m.acked.heard(id, p.Acked)
+	}
+	return m.checkList()
+}
+
+// spaceMark returns the free space below which writes are refused, or 0 without a disk.
+func (m *Member) spaceMark() int64 {
+	if m.cfg.Memory {
+		return 0
+	}
+	return cmp.Or(m.cfg.Replica.MinFreeSpace, spaceMark)
+}
+
+// checkVolume returns an error for a new directory if the volume is too small: if it can't have the required free space
+// beside the first log file, the member could never accept a write. If the directory is in use, there is only a
+// warning, because the member still serves reads and votes.
+func (m *Member) checkVolume() error {
+	mark, log := m.spaceMark(), cmp.Or(m.cfg.Disk.SegmentBytes, storage.DefaultSegmentBytes)
+	total, err := m.store.Total()
+	if err != nil || mark == 0 || total >= mark+log {
+		return nil
+	}
+	const remedy = "use a larger volume, or set a lower --space-mark"
+	problem := fmt.Sprintf("the volume holds %d MiB, and writes require %d MiB of free space (--space-mark) besides %d MiB for the log",
+		total>>20, mark>>20, log>>20)
+	if m.recovered.Identity.ClusterID == 0 {
+		return m.refuse(problem, remedy)
+	}
+	m.log.Warn("this member can't take writes: "+problem+"; "+remedy, "dir", m.cfg.Dir)
+	return nil
+}
+
+// checkList compares the configured list with the cluster in the directory. They differ while members are added or
+// removed.
+func (m *Member) checkList() error {
+	var names []string
+	for _, p := range m.known(m.id) {
+		names = append(names, p.Name)
+	}
+	switch {
+	case m.recovered.Identity.ClusterID == 0:
+	case len(names) > 1 && len(m.cfg.Members) == 1 && m.cfg.Listener == nil:
+		return m.refuse(fmt.Sprintf("it belongs to a cluster with the members %q, but this member is configured to run alone", names), "list the members in --cluster")
+	case slices.ContainsFunc(m.cfg.Members, func(p peer.Member) bool { return !slices.Contains(names, p.Name) }):
+		m.log.Info("the cluster list has names that haven't joined; see `coord members`", "members", names)
+	}
+	return nil
+}
+
+func (m *Member) refuse(problem, remedy string) error {
+	return fmt.Errorf("couldn't use the data directory: %w", &storage.RefusedError{Path: m.cfg.Dir, Problem: problem, Remedy: remedy})
+}
+
+func randomID() uint64 {
+	var b [8]byte
+	rand.Read(b[:])
+	return binary.BigEndian.Uint64(b[:]) | 1
+}
+
+// ID returns the member's id.
+func (m *Member) ID() uint64 { return m.id }
+
+// Close closes the data directory of a member that doesn't run.
+func (m *Member) Close() error { return m.store.Close() }
+
+// Run runs the member until ctx ends, and then returns nil, or until an error. It closes the data directory.
+func (m *Member) Run(ctx context.Context) (err error) {
+	defer func() {
+		if err == nil {
+			err = unlessFull(m.rememberPeers())
+		}
+		err = errors.Join(err, m.store.Close())
+	}()
+	g, ctx := errgroup.WithContext(ctx)
+	if m.cfg.Listener != nil {
+		g.Go(func() error { return m.network.Serve(ctx, m.cfg.Listener) })
+	}
+	g.Go(func() error { return m.start(ctx, g) })
+	if err := g.Wait(); err != nil && !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+// start joins or creates the cluster, and starts everything that needs one.
+func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
+	if err := m.awaitOldCluster(ctx); err != nil {
+		return err
+	}
+	first, err := m.join(ctx)
+	if err != nil {
+		return err
+	}
+	begin, err := Load(m.store, m.recovered, m.cfg.History)
+	if err != nil {
+		return err
+	}
+	cfg := m.cfg.Replica
+	if cfg.LogTruncated, err = m.torn(); err != nil {
+		return err
+	}
+	m.recovered = nil
+	cfg.Self, cfg.Boot = m.id, m.boot
+	cfg.OnPeerApplied = m.acked.heard
+	cfg.MinFreeSpace, cfg.Name = m.spaceMark(), m.names()
+	cfg.Addr = func(id uint64) string { return m.configuredAddr(cfg.Name(id)) }
+	cfg.OnMembers = m.membersChanged
+	if !m.cfg.Memory {
+		m.disk.Reserve = spaceReserve
+	}
+	m.disk.Pace = pace(ctx)
+	if err := m.disk.KeepReserve(); err != nil {
+		return err
+	}
+	opt := replica.Options{
+		Config: cfg, Start: begin, Disk: checkpointDisk{m.disk, m}, Network: m, Now: m.clock, Logger: m.log,
+	}
+	if m.cfg.Observe != nil {
+		opt.Observe = m.cfg.Observe
+	}
+	if m.cfg.Intercept != nil {
+		m.cfg.Intercept(&opt)
+	}
+	r, err := replica.NewReplica(opt)
+	if err != nil {
+		return err
+	}
+	m.replica.Store(r)
+	g.Go(func() error { return r.Run(ctx) })
+	g.Go(func() error { return m.watchQuotas(ctx) })
+	voters := begin.ConfState.GetVoters()
+	if (first || len(voters) == 1) && slices.Min(voters) == m.id {
+		r.Campaign()
+	}
+	if m.cfg.Listener == nil {
+		return nil
+	}
+	g.Go(func() error { return m.followMembers(ctx, r) })
+	return m.network.Run(ctx)
+}
+
+// torn reports whether the member has to vote with restrictions because its log was truncated.
+func (m *Member) torn() (bool, error) {
+	if !m.recovered.LogTruncated || !m.cfg.AcceptCutTail {
+		return m.recovered.LogTruncated, nil
+	}
+	m.log.Warn("accepted the truncated log: acknowledged writes that no other member has are lost")
+	return false, m.store.LogComplete()
+}
+
+// join joins the cluster. first is true if the member had none.
+func (m *Member) join(ctx context.Context) (first bool, err error) {
+	id := m.recovered.Identity
+	if first = id.ClusterID == 0; first {
+		roster, err := peer.Bootstrap(ctx, peer.BootstrapConfig{
+			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, Logger: m.log, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
+			Announce: func(in peer.PeerInfo) { m.intro.Store(&in) },
+			Waiting:  func(w peer.Wait) { m.waiting.Store(&w) },
+		})
+		if errors.Is(err, peer.ErrRemoved) {
+			return false, m.removedError()
+		}
+		if err != nil {
+			return false, err
+		}
+		if err := m.take(roster); err != nil {
+			return false, err
+		}
+		id.ClusterID = roster.Cluster
+		what := "joining the cluster"
+		if slices.Contains(roster.Voters, m.id) {
+			what = "cluster created"
+		}
+		m.log.Info(what, "cluster", fmt.Sprintf("%x", roster.Cluster), "members", len(roster.Members))
+	}
+	return first, m.network.Join(id.ClusterID, m.addrs())
+}
+
+// take stores the membership. The names come first, because a directory with a cluster must have them.
+func (m *Member) take(r peer.Membership) error {
+	m.mu.Lock()
+	for _, p := range r.Members {
+		m.peers[p.ID], m.told[p.ID] = storage.Peer{Name: p.Name}, p.Addr
+	}
+	m.mu.Unlock()
+	if err := m.rememberPeers(); err != nil {
+		return err
+	}
+	conf := &raftpb.ConfState{Voters: r.Voters}
+	if err := m.store.SetCluster(r.Cluster, conf); err != nil {
+		return err
+	}
+	m.recovered.ConfState, m.recovered.HardState = conf, &raftpb.HardState{}
+	m.recovered.Identity.ClusterID, m.recovered.Identity.ConfState = r.Cluster, conf
+	m.announceKnown()
+	return nil
+}
+
+// announceKnown sets how this member describes itself to others.
+func (m *Member) announceKnown() {
+	in := peer.PeerInfo{Name: m.cfg.Name, Member: m.id, Fresh: true, Members: slices.Clone(m.cfg.Members)}
+	for i := range in.Members {
+		in.Members[i].ID = 0
+		if in.Members[i].Name == m.cfg.Name {
+			in.Members[i].ID = m.id
+		}
+	}
+	if m.recovered.Identity.ClusterID != 0 {
+		in.Fresh, in.Cluster, in.Voters = false, m.recovered.Identity.ClusterID, m.recovered.Identity.ConfState.GetVoters()
+		in.Members = m.known(m.id)
+	}
+	m.intro.Store(&in)
+}
+
+func (m *Member) roundTrip(id uint64, d time.Duration) {
+	if m.cfg.Observe == nil {
+		return
+	}
+	m.cfg.Observe.RoundTrip(m.nameOf(id), d)
+}
+
+func (m *Member) nameOf(id uint64) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.peers[id].Name
+}
+
+// names returns a function that returns the members' names without a lock, because the lock may be held during a write
+// to the manifest.
+func (m *Member) names() func(id uint64) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	peers := maps.Clone(m.peers)
+	return func(id uint64) string { return peers[id].Name }
+}
+
+func (m *Member) boots() map[uint64]uint64 {
+	boots := map[uint64]uint64{}
+	for id, p := range m.peers {
+		boots[id] = p.Boot
+	}
+	return boots
+}
+
+func (m *Member) clock() replica.Clock {
+	now := time.Now()
+	return replica.Clock{Wall: op.Time(now.UnixMilli()), Mono: uint64(now.Sub(m.began)/time.Millisecond) + 1}
+}
+
+// HandOver transfers leadership to another member, if this one is the leader and there is another, and waits until that
+// is done or ctx ends.
+func (m *Member) HandOver(ctx context.Context) error {
+	if r := m.replica.Load(); r != nil {
+		return r.HandOver(ctx)
+	}
+	return nil
+}

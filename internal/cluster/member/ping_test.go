@@ -1,0 +1,41 @@
+package member
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+)
+
+// TestPing: a member is alive without a cluster and without a majority, but not while its disk hangs.
+func TestPing(t *testing.T) {
+	if !new(Member).Ping(t.Context()) {
+		t.Error("no answer before the member has a cluster")
+	}
+	c := newCluster(t, 2)
+	x := c.nodes[0]
+	var hang atomic.Bool
+	hung, resume := make(chan struct{}), make(chan struct{})
+	x.cfg.Replica.CheckpointBytes = 1 << 30 // so that only the loop uses the disk
+	x.cfg.Disk.FS = vfs.Hooked(x.cfg.Disk.FS, func(o vfs.Op) vfs.Fault {
+		if o.Kind == vfs.OpFree && hang.Swap(false) {
+			close(hung)
+			<-resume
+		}
+		return vfs.Fault{}
+	})
+	c.start().nodes[1].halt()
+	hang.Store(true)
+	<-hung
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if x.Ping(ctx) {
+		t.Error("an answer while the disk hangs")
+	}
+	close(resume)
+	if !x.Ping(t.Context()) {
+		t.Error("no answer without a majority")
+	}
+}

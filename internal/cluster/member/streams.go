@@ -1,0 +1,104 @@
+package member
+
+import (
+	"context"
+	"errors"
+
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/op"
+)
+
+// Send sends a frame to another member.
+func (m *Member) Send(msg replica.Message) bool {
+	class := peer.Bulk
+	if msg.Urgent {
+		class = peer.Urgent
+	}
+	return m.network.Send(msg.To, class, msg.Kind, msg.Payload)
+}
+
+// Queued reports whether entries wait to be sent.
+func (m *Member) Queued() bool { return m.network.Queued(peer.Bulk) }
+
+// SendSnapshot sends the current checkpoint to a member that is too far behind, provided that it has the index that
+// Raft expects.
+func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {
+	s, err := m.disk.OpenSnapshot(msg.Index)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	m.log.Info("sending a snapshot", "peer", m.nameOf(msg.To), "index", msg.Index, "bytes", s.Size, "chunks", s.Chunks())
+	defer func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.copies, msg.To)
+	}()
+	return m.network.SendSnapshot(ctx, msg.To, s.Header(msg.Payload), s.Size, s, func(offset int64) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.copies[msg.To] = op.Transfer{Sent: offset, Size: s.Size}
+	})
+}
+
+// handler handles the calls of the network.
+type handler struct{ m *Member }
+
+// Receive passes a frame to the replica.
+func (h handler) Receive(from uint64, f peer.Frame, more bool) {
+	if r := h.m.replica.Load(); r != nil {
+		r.Receive(from, f.Kind, f.Payload, more)
+	}
+}
+
+var errNotYet = errors.New("this member is still starting")
+
+// Snapshot receives, verifies and loads a snapshot without blocking the replica, and then passes it to the replica.
+func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) error {
+	r := h.m.replica.Load()
+	if r == nil {
+		return errNotYet
+	}
+	in, err := h.m.disk.Receive(t.Header, t.Size, t)
+	if err != nil {
+		return err
+	}
+	h.m.log.Info("received a snapshot", "peer", h.m.nameOf(from), "index", in.Message.GetSnapshot().GetMetadata().GetIndex(), "chunks", len(in.History))
+	return r.ReceiveSnapshot(from, in)
+}
+
+// PeerUp stores a member's boot number.
+func (h handler) PeerUp(id, boot uint64) {
+	h.m.mu.Lock()
+	if p, ok := h.m.peers[id]; ok && boot > p.Boot {
+		p.Boot = boot
+		h.m.peers[id] = p
+	}
+	h.m.mu.Unlock()
+	h.remember()
+}
+
+// PeerDown tells the replica that a member can't be reached, and stores what it had acknowledged.
+func (h handler) PeerDown(id uint64) {
+	if r := h.m.replica.Load(); r != nil {
+		r.PeerDown(id)
+	}
+	h.remember()
+}
+
+func (h handler) remember() {
+	if err := h.m.rememberPeers(); err != nil {
+		h.m.log.Error("couldn't store the state of the other members", "error", err)
+	}
+}
+
+// StreamUp does nothing: frames that couldn't be sent are repeated with the next tick.
+func (h handler) StreamUp(uint64, peer.Class) {}
+
+// StreamDown tells the replica that frames may be lost.
+func (h handler) StreamDown(id uint64, class peer.Class) {
+	if r := h.m.replica.Load(); r != nil && class == peer.Bulk {
+		r.StreamBroken(id)
+	}
+}

@@ -1,0 +1,263 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/deadline"
+	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// errStopped is the answer to requests after the loop has ended.
+var errStopped = op.Errorf(op.Draining, "this member is stopping; ask another one")
+
+func (r *Replica) refusal() *op.Error {
+	select {
+	case <-r.done:
+		return errStopped
+	default:
+		return op.Errorf(op.Overloaded, "too many requests are waiting on this member; try again, or another member")
+	}
+}
+
+// notInTime returns the error for a caller that has stopped waiting.
+func (r *Replica) notInTime() *op.Error {
+	switch {
+	case r.leader.Load() == 0:
+		return op.Errorf(op.NoLeader, "no leader was elected in time; a majority of the members must be up and connected")
+	case !r.pub.Load().Serving:
+		return op.Errorf(op.Starting, "this member has not caught up with the leader yet")
+	}
+	return op.Errorf(op.NoQuorum, "the leader couldn't reach a majority of the members in time")
+}
+
+// Do proposes a request and waits until this member has applied it. If ctx ends first, the outcome of the error is
+// refused if the request was certainly not executed, otherwise unknown.
+func (r *Replica) Do(ctx context.Context, req *op.Request) *op.Result {
+	ch := make(chan *op.Result, 1)
+	until := uint64(0)
+	if end, known := deadline.Deadline(ctx); known {
+		until = r.after(time.Until(end))
+	}
+	k := r.start(req, until, func(res *op.Result) { ch <- res })
+	if k == nil {
+		return &op.Result{Err: r.refusal()}
+	}
+	r.Drive()
+	select {
+	case res := <-ch: // if this goroutine has driven the core, the answer is often there already
+		return res
+	default:
+	}
+	done, late := deadline.Ends(ctx)
+	select {
+	case res := <-ch:
+		return res
+	case <-done:
+	case <-late:
+	case <-r.done:
+	}
+	return r.abandon(k, ch)
+}
+
+func (r *Replica) abandon(k *Call, ch chan *op.Result) *op.Result {
+	if k.Abandon() {
+		return &op.Result{Err: r.notInTime()}
+	}
+	select {
+	case res := <-ch:
+		return res
+	default:
+	}
+	return &op.Result{Err: core.Unknown("no answer in time")}
+}
+
+// slabs have free space for encoded requests. These are answered at about the same time, so they can share an allocation. Small
+// ones of their own would lie between the names of the state, and leave gaps there.
+var slabs = sync.Pool{New: func() any { return new([]byte) }}
+
+const slabBytes = 4 << 10
+
+// encoded returns the encoded body of a request.
+func encoded(req *op.Request) []byte {
+	free := slabs.Get().(*[]byte)
+	defer slabs.Put(free)
+	if cap(*free) < slabBytes/8 {
+		*free = make([]byte, 0, slabBytes)
+	}
+	b := req.AppendBody(*free)
+	if len(b) <= cap(*free) {
+		*free = b[len(b):]
+	}
+	return slices.Clip(b)
+}
+
+// after returns the value of the member's clock after d.
+func (r *Replica) after(d time.Duration) uint64 {
+	return r.opt.Now().Mono + uint64(max(0, d.Milliseconds()))
+}
+
+// start adds a request to the inbox without driving the core. done is called by the goroutine that drives the core, so
+// it must not block. If too many requests are waiting, start returns nil. For until, see Call.Until.
+func (r *Replica) start(req *op.Request, until uint64, done func(*op.Result)) *Call {
+	k := &Call{Request: req, Body: encoded(req), Done: done, Until: until}
+	if r.watch.observe != nil {
+		k.Watch, k.Start = &r.watch, time.Now()
+	}
+	if !r.inbox.put(k, r.urgencyOfWrite(req.Op)) {
+		return nil
+	}
+	return k
+}
+
+// Submit is like Do, but doesn't wait. The goroutine that drives the core calls done, which must not block. Submit
+// returns Call.Abandon of the call. The caller must give up after Config.RequestTimeout at the latest.
+func (r *Replica) Submit(req *op.Request, done func(*op.Result)) (abandon func() bool) {
+	until := uint64(0)
+	if limit := r.opt.Config.RequestTimeout; limit > 0 {
+		until = r.after(limit)
+	}
+	if k := r.start(req, until, done); k != nil {
+		return k.Abandon
+	}
+	done(&op.Result{Err: r.refusal()})
+	return func() bool { return true }
+}
+
+// ViewNow is like View, but returns ok = false instead of waiting.
+func (r *Replica) ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool) {
+	return r.pub.Load().Serve(o, r.opt.Now().Mono)
+}
+
+// ViewLater is like View, but doesn't wait. It calls done once: immediately if the state is fresh enough, otherwise
+// later, unless the caller abandons the read. abandon is nil if done was called already.
+func (r *Replica) ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, error)) (abandon func() bool) {
+	if v, info, err, ok := r.ViewNow(o); ok {
+		done(v, info, err)
+		return nil
+	}
+	read := &core.Read{Options: o, Done: done}
+	if !r.inbox.put(read, urgencyOfRead(read)) {
+		done(nil, op.ReadInfo{}, r.refusal())
+		return nil
+	}
+	return read.Abandon
+}
+
+// Access returns the newest accounts and rules that this member has, even if it doesn't serve.
+func (r *Replica) Access() *fsm.Access { return r.pub.Load().View.Access() }
+
+// Watch subscribes to the events after from.
+func (r *Replica) Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error) {
+	if !r.pub.Load().Serving {
+		return nil, op.Errorf(op.Starting, "this member has not caught up with the leader yet")
+	}
+	return r.history.Subscribe(f, from)
+}
+
+// KeepAlive keeps a session alive, and waits until a leader has confirmed it. The session then lives at least for the
+// returned timeout, counted from the call of KeepAlive. The timeout comes from a linearizable read, because this member
+// may not know yet that the timeout was shortened. All sessions that are confirmed together share that read.
+// Keep-alives are reported once in a tick, so KeepAlive doesn't wake the loop.
+func (r *Replica) KeepAlive(ctx context.Context, id op.SessionID) (time.Duration, error) {
+	type answer struct {
+		timeout time.Duration
+		err     error
+	}
+	ch := make(chan answer, 1)
+	r.KeepAliveLater(id, func(err error) {
+		if err != nil {
+			ch <- answer{0, err}
+		}
+	}, func(timeout time.Duration, err error) { ch <- answer{timeout, err} })
+	done, late := deadline.Ends(ctx)
+	select {
+	case a := <-ch:
+		return a.timeout, a.err
+	case <-done:
+		return 0, r.notInTime()
+	case <-late:
+		return 0, r.notInTime()
+	case <-r.done:
+		return 0, errStopped
+	}
+}
+
+// KeepAliveLater is like KeepAlive, but doesn't wait. The goroutine that drives the core calls done and timeout as in
+// the core's KeepAlive. timeout may be nil.
+func (r *Replica) KeepAliveLater(id op.SessionID, done func(error), timeout func(time.Duration, error)) {
+	r.KeepAliveHeard(id, 0, done, timeout)
+}
+
+// KeepAliveHeard is KeepAliveLater for a keep-alive that this member received some time ago. The session's timeout
+// counts from then.
+func (r *Replica) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error)) {
+	if !r.inbox.put(&core.KeepAlive{Session: id, Age: ago, Done: done, Timeout: timeout}, urgent) {
+		done(r.refusal())
+	}
+}
+
+// Follow calls told with the current state of a session and then with every change, until stop is called. The goroutine
+// that drives the core calls told, which must not block.
+func (r *Replica) Follow(id op.SessionID, told func(fsm.SessionChange)) (stop func()) {
+	f := &core.Follow{Session: id, OnChange: told}
+	r.enqueue(func(c *Core) { c.Follow(f) })
+	return func() { r.enqueue(func(c *Core) { c.Unfollow(f) }) }
+}
+
+// TimeLeft returns the time until the session expires without another keep-alive, as the leader counts it.
+func (r *Replica) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration, error) {
+	type answer struct {
+		left time.Duration
+		err  error
+	}
+	ch := make(chan answer, 1)
+	if !r.inbox.put(&core.TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}, urgent) {
+		return 0, r.refusal()
+	}
+	r.Drive()
+	select {
+	case a := <-ch:
+		return a.left, a.err
+	case <-ctx.Done():
+		return 0, r.notInTime()
+	case <-r.done:
+		return 0, errStopped
+	}
+}
+
+// Status returns the state of this member, and what it knows about the cluster.
+func (r *Replica) Status() op.Status {
+	ch := make(chan op.Status, 1)
+	if !r.enqueue(func(c *Core) { ch <- c.Status() }) {
+		return op.Status{Reason: errStopped.Detail}
+	}
+	select {
+	case s := <-ch:
+		h := r.history.Stats()
+		s.History = op.HistoryStatus{Events: h.Events, Bytes: h.Bytes, Behind: h.Behind}
+		return s
+	case <-r.done:
+		return op.Status{Reason: errStopped.Detail}
+	}
+}
+
+// stopwatch measures the duration of requests for an Observer. It belongs to the goroutine that drives the core, and
+// reads the clock only once for all requests that are answered together.
+type stopwatch struct {
+	observe Observer
+	now     time.Time
+}
+
+// Stop implements core.Stopwatch.
+func (w *stopwatch) Stop(start time.Time, outcome op.Outcome) {
+	if w.now.IsZero() {
+		w.now = time.Now()
+	}
+	w.observe.ProposalDone(max(0, w.now.Sub(start)), outcome)
+}

@@ -1,0 +1,497 @@
+package core
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/session"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Clock is the time of one iteration. The driver of the core sets it.
+type Clock struct {
+	Wall op.Time // only for ctime and mtime
+	Mono uint64  // milliseconds of a monotonic clock with an arbitrary start
+}
+
+// Config has the settings of a core. 0 stands for the default.
+type Config struct {
+	Self          uint64        // id of this member, never 0
+	Boot          uint64        // number of starts of this member, including this one; it must be durable already
+	Tick          time.Duration // unit of election and session timeouts; 50 ms by default
+	ElectionTicks int           // ticks without a leader before an election; 10 by default
+	MinFreeSpace  int64         // bytes; with less, a disk counts as nearly full; 0 to disable
+	MaxData       int64         // bytes of state that this member has memory for; 0 for no limit
+	LogTruncated  bool          // the end of the log was lost in a power failure, and this member hasn't caught up since
+	// RequestTimeout is how long clients wait for the result of Submit; 0 for no limit.
+	RequestTimeout time.Duration
+	MaxLevel       uint32        // highest state version that this member supports; fsm.MaxLevel by default
+	RaiseAfter     time.Duration // how long all members must have supported a higher state version before it is used; 24 h by default
+
+	Name func(id uint64) string // returns the name of a member that isn't in the state; nil to use ids
+	// Addr returns the peer address of an initial member. If it is nil, this member doesn't record the initial members in
+	// the state, and without that record the membership can't change.
+	Addr func(id uint64) string
+	// OnMembers is called after a new membership or a new list of removed members was published. May be nil. It must not
+	// block.
+	OnMembers func()
+
+	CheckpointBytes int // minimum size of the log between two checkpoints; 64 MiB by default
+
+	// ReadLog returns stored entries, from lo to before hi. If it is nil, all entries stay in memory.
+	ReadLog func(lo, hi uint64) ([]*raftpb.Entry, error)
+
+	// OnPeerApplied is called when another member reports the index up to which it has applied the log. May be nil. It
+	// must not block.
+	OnPeerApplied func(id, index uint64)
+	OnApply       func(z op.Zxid)                              // called before the events of a batch up to z are published; may be nil
+	OnLockEvent   func(t fsm.LockEvent, at op.Time, mine bool) // called for each lock event that was applied; may be nil
+	OnKeepAlive   func(left time.Duration)                     // called on a leader with the time that a session had left when its keep-alive arrived; may be nil
+	Publish       func(Published)                              // called when the state has changed, before any reply
+	Log           func(level LogLevel, what string, kv ...any) // logs an event; may be nil
+}
+
+// LogLevel is the severity of a log message. The values are those of slog.
+type LogLevel int8
+
+const (
+	Debug LogLevel = -4
+	Info  LogLevel = 0
+	Warn  LogLevel = 4
+)
+
+// Start is the state from which a core begins. It was read from the disk.
+type Start struct {
+	HardState *raftpb.HardState
+	ConfState *raftpb.ConfState
+	Index     uint64          // of the last entry that Machine has applied
+	Term      uint64          // of that entry
+	Base      uint64          // index before the first of Entries, at most Index
+	BaseTerm  uint64          // of the entry at Base
+	Entries   []*raftpb.Entry // of the log, at least up to Index
+	Machine   *fsm.Machine
+	History   *watch.History
+}
+
+// Published is what other goroutines can read of a core. It is immutable: a change publishes a new value.
+type Published struct {
+	View    *fsm.View
+	Serving bool   // the member has caught up with a leader since it started
+	FreshAt uint64 // Clock.Mono at the start of the last ReadIndex round that View reflects; 0 if there was none
+
+	// Removed has the ids whose removal a majority of the voters has applied. Only these members may be refused and told
+	// to stop. After a start, the list is empty until a majority has reported.
+	Removed []uint64
+}
+
+// Core is a member without I/O: Raft, the state machine, the session tracker, and the requests in progress. It takes
+// inputs (Tick, Step, Submit and others) and returns work (Ready). It uses no clock, files, network or goroutines, so
+// that the same code runs in production and in the simulator. It is not safe for concurrent use.
+type Core struct {
+	cfg     Config
+	now     Clock
+	raft    *raft.RawNode
+	log     *raftlog.Log
+	machine *fsm.Machine
+	history *watch.History
+	fatal   error // why the member must stop; nil if it needn't
+
+	// The leader as of the last call of noticeLeader.
+	lead    uint64
+	term    uint64
+	leading bool // this member leads and has applied an entry of its own term
+	changes uint64
+
+	committed   uint64 // index of the last committed entry
+	applied     uint64 // index of the last entry in the state; behind committed only while the member is quarantined or suspect
+	appliedTerm uint64
+	conf        *raftpb.ConfState // as of committed
+	confIndex   uint64            // of the entry or checkpoint that conf comes from
+	pub         Published
+	answers     []reply // to be given after the view is published
+	spare       []reply // the array of earlier answers, to be reused
+
+	requests         requests
+	reads            reads
+	keepalives       keepalives
+	sessionCounts    sessionCounts
+	sequenceWarnings sequenceWarnings
+	digests          digests
+	levels           levels
+	memory           memory
+	membership       membership
+	contacts         contacts
+	quarantine       quarantine
+	snapshotCheck    snapshotCheck
+	truncatedLog     truncatedLog
+	checkpoints      checkpoints
+	fastElection     fastElection
+
+	ready         raft.Ready
+	hasReady      bool
+	logRoom       int64 // bytes of entries that the log can take
+	missesEntries bool  // the log had no space for the last entries of the leader
+	early         []Message
+	out           []Message
+	lastAck       ack  // of this tick, unless it may be lost
+	ticked        bool // a tick has passed since the last iteration
+}
+
+// New returns a core that begins from start. It fails if start is inconsistent.
+func New(cfg Config, start Start) (*Core, error) {
+	if cfg.Tick == 0 {
+		cfg.Tick = DefaultTick
+	}
+	if cfg.ElectionTicks == 0 {
+		cfg.ElectionTicks = DefaultElectionTicks
+	}
+	if cfg.MaxLevel == 0 {
+		cfg.MaxLevel = fsm.MaxLevel
+	}
+	if cfg.RaiseAfter == 0 {
+		cfg.RaiseAfter = DefaultRaiseAfter
+	}
+	if cfg.Log == nil {
+		cfg.Log = func(LogLevel, string, ...any) {}
+	}
+	if cfg.OnPeerApplied == nil {
+		cfg.OnPeerApplied = func(uint64, uint64) {}
+	}
+	if cfg.Publish == nil {
+		cfg.Publish = func(Published) {}
+	}
+	c := &Core{
+		cfg: cfg, machine: start.Machine, history: start.History,
+		committed: start.Index, applied: start.Index, appliedTerm: start.Term, conf: start.ConfState,
+		confIndex: start.Index, logRoom: math.MaxInt64,
+	}
+	if c.checkLevel(start.Index); c.fatal != nil {
+		return nil, c.fatal
+	}
+	if err := c.loadLog(start); err != nil {
+		return nil, err
+	}
+	node, err := raft.NewRawNode(c.raftConfig())
+	if err != nil {
+		return nil, fmt.Errorf("couldn't start raft: %w", err)
+	}
+	c.raft = node
+	c.requests.init(c)
+	c.reads.init(c)
+	c.keepalives.init(c, session.NewTracker(cfg.Tick))
+	c.digests.init(c)
+	c.levels = levels{c: c, newCluster: start.Index == 0 && len(start.Entries) == 0}
+	c.memory.init(c)
+	c.membership.c = c
+	c.membership.stored(start.Entries, nil)
+	c.contacts = contacts{c: c, last: map[uint64]contact{}}
+	c.quarantine.c, c.snapshotCheck.c = c, c
+	c.truncatedLog.init(c)
+	c.checkpoints.init(c, start)
+	if cfg.CheckpointBytes > 0 {
+		c.SetCheckpointBytes(cfg.CheckpointBytes)
+	}
+	c.fastElection.c = c
+	c.history.SetRules(c.machine.Access())
+	c.pub.View = c.machine.View()
+	c.cfg.Publish(c.pub)
+	return c, nil
+}
+
+// With DefaultTick and DefaultElectionTicks, an election timeout is between half a second and a second: at most a
+// quarter of the shortest session timeout that is allowed by default.
+const (
+	DefaultTick          = 50 * time.Millisecond
+	DefaultElectionTicks = 10
+)
+
+// Limits of one message, of the entries applied in one iteration, and of the messages in flight to a member.
+const (
+	maxMessageBytes  = 1 << 20
+	maxApplyBytes    = 4 << 20
+	maxInflight      = 256
+	maxInflightBytes = 16 << 20
+)
+
+func (c *Core) raftConfig() *raft.Config {
+	return &raft.Config{
+		ID: c.cfg.Self, ElectionTick: c.cfg.ElectionTicks, HeartbeatTick: 1,
+		Storage: c.log, Applied: c.applied,
+		MaxSizePerMsg: maxMessageBytes, MaxCommittedSizePerReady: maxApplyBytes,
+		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
+		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
+		Logger: raftLogger{c},
+	}
+}
+
+func (c *Core) loadLog(s Start) error {
+	c.log = raftlog.New(s.HardState, s.ConfState)
+	if c.cfg.ReadLog != nil {
+		c.log.Read = c.readLog
+	}
+	last := s.Base + uint64(len(s.Entries))
+	if s.HardState.GetCommit() < s.Index || s.Base > s.Index || last < s.Index {
+		return fmt.Errorf("the state contains entry %d, but the log has entries %d to %d, and entry %d is the last committed one",
+			s.Index, s.Base+1, last, s.HardState.GetCommit())
+	}
+	if s.Base > 0 {
+		if err := c.log.ApplySnapshot(raftlog.SnapshotAt(s.Base, s.BaseTerm, s.ConfState)); err != nil {
+			return fmt.Errorf("couldn't start the log after entry %d: %w", s.Base, err)
+		}
+	}
+	if err := c.log.Append(s.Entries); err != nil {
+		return fmt.Errorf("couldn't load the log: %w", err)
+	}
+	if s.Index > s.Base {
+		if err := c.log.CreateSnapshot(s.Index, s.ConfState); err != nil {
+			return fmt.Errorf("couldn't set the start of the log: %w", err)
+		}
+	}
+	return nil
+}
+
+// readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted.
+func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
+	entries, err := c.cfg.ReadLog(lo, hi)
+	if err != nil {
+		c.fail("couldn't read the log: %w", err)
+		return nil, raft.ErrCompacted
+	}
+	return entries, nil
+}
+
+// Work is what the driver must do for a core, in this order: install the snapshot, send the early messages, append the
+// hard state and the entries, sync them if Sync is set, send the other messages, and call Persisted.
+type Work struct {
+	Install     *ReceivedSnapshot
+	Early       []Message // entries of a leader, which the other members store at the same time as the leader (Ongaro's thesis, 10.2.1)
+	HardState   *raftpb.HardState
+	Entries     []*raftpb.Entry
+	Sync        bool
+	Messages    []Message
+	Discard     []*ReceivedSnapshot // received snapshots that aren't needed
+	LogComplete bool                // record that this member has caught up after its log was truncated
+	Checkpoint  *Checkpoint         // start writing this checkpoint in the background, then call CheckpointDone
+}
+
+// SetClock sets the time. Call it before the inputs of an iteration, and again before Persisted, because writing takes
+// time.
+func (c *Core) SetClock(now Clock) {
+	if c.now.Mono == 0 {
+		c.requests.lastBatch = now.Mono // the time since the last batch before the start is unknown
+		c.contacts.started = now.Mono
+	}
+	c.now = now
+}
+
+// Ready processes the inputs as far as possible without I/O. It returns the work that has to be done next, or false if
+// there is none. After a Ready that returned true, Persisted must be called before the next Ready.
+func (c *Core) Ready(now Clock) (Work, bool) {
+	c.now = now
+	if c.fatal != nil {
+		return Work{}, false
+	}
+	c.noticeLeader()
+	c.fastElection.iterate()
+	c.truncatedLog.iterate()
+	c.keepalives.iterate()
+	c.levels.setInitial()
+	c.membership.iterate()
+	c.requests.iterate()
+	c.reads.iterate()
+	c.ticked = false
+
+	w := Work{Checkpoint: c.checkpoints.take(), LogComplete: c.truncatedLog.completed}
+	c.truncatedLog.completed = false
+	if c.hasReady = c.raft.HasReady(); c.hasReady {
+		c.ready = c.raft.Ready()
+		w.HardState, w.Entries, w.Sync = c.ready.HardState, c.ready.Entries, c.ready.MustSync
+		c.requests.stored(w.Entries, c.ready.Snapshot)
+		c.membership.stored(w.Entries, c.ready.Snapshot)
+		if slices.ContainsFunc(c.ready.CommittedEntries, isChange) { // a restart must not go back to the old configuration
+			w.HardState, w.Sync = c.raft.BasicStatus().HardState, true
+		}
+		for _, m := range c.ready.Messages {
+			c.sendRaft(m)
+		}
+	}
+	w.Install, w.Discard = c.checkpoints.received(c.ready.Snapshot)
+	w.Sync = w.Sync || w.Install != nil
+	w.Early, c.early = c.early, nil
+	w.Messages, c.out = c.out, nil
+	if c.hasReady || len(w.Early) > 0 || len(w.Messages) > 0 || w.Checkpoint != nil || w.Install != nil || w.Discard != nil || w.LogComplete {
+		return w, true
+	}
+	c.settle()
+	return w, false
+}
+
+// Persisted says that the work of the last Ready is done. Only now are committed entries applied: some of them may be
+// among the entries that this Ready returned, and after a power failure the state must not be ahead of the log.
+func (c *Core) Persisted() {
+	if c.hasReady {
+		c.hasReady = false
+		rd := c.ready
+		c.ready = raft.Ready{}
+		c.stable(rd)
+		for _, e := range rd.CommittedEntries {
+			c.apply(e)
+		}
+		c.raft.Advance(rd)
+		c.log.Evict(c.applied, c.checkpoints.min/cachedPart)
+		for _, rs := range rd.ReadStates {
+			c.reads.confirmed(rs)
+		}
+	}
+	if c.quarantine.healing != nil && c.checkpoints.installing == c.quarantine.healing {
+		c.checkpoints.installing = nil
+		c.quarantine.healed()
+	}
+	c.settle()
+}
+
+func (c *Core) stable(rd raft.Ready) {
+	if !raft.IsEmptySnap(rd.Snapshot) {
+		c.must(c.log.ApplySnapshot(rd.Snapshot))
+		c.checkpoints.installed(rd.Snapshot)
+	}
+	c.must(c.log.Append(rd.Entries))
+}
+
+func (c *Core) must(err error) {
+	if err != nil {
+		panic(fmt.Sprintf("replica: the log in memory refused what raft had made: %v", err))
+	}
+}
+
+// settle publishes the current state, then sends the replies that depend on it. Events are published before the view,
+// so that a client that has seen a zxid can also read the events up to it.
+func (c *Core) settle() {
+	c.reads.settle()
+	members := c.pub.View.Membership() != c.machine.Membership() || len(c.pub.Removed) != len(c.contacts.removed)
+	if members || c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level() || c.pub.Serving != c.reads.serving || c.pub.FreshAt != c.reads.freshAt {
+		c.pub = Published{View: c.machine.View(), Serving: c.reads.serving, FreshAt: c.reads.freshAt, Removed: c.contacts.removed}
+		c.cfg.Publish(c.pub)
+	}
+	if members && c.cfg.OnMembers != nil {
+		c.cfg.OnMembers()
+	}
+	c.reads.answer()
+	answers := c.answers
+	c.answers = c.spare[:0]
+	for i := range answers {
+		answers[i].deliver()
+	}
+	clear(answers)
+	c.spare = answers
+}
+
+// Tick says that a tick has passed. Call it at most once in an iteration, after all inputs that arrived before, and
+// don't make up for missed ticks. Otherwise a stalled disk would expire all sessions at once.
+func (c *Core) Tick() {
+	c.ticked, c.lastAck = true, ack{}
+	c.raft.Tick()
+	c.keepalives.tick()
+	c.requests.tick()
+	c.reads.tick()
+	c.digests.tick()
+	c.quarantine.tick()
+	c.snapshotCheck.tick()
+	c.levels.tick()
+	c.memory.tick()
+	c.contacts.tick()
+	c.membership.tick()
+	c.checkpoints.tick()
+	c.fastElection.tick()
+}
+
+// Fatal returns why the member must stop, or nil.
+func (c *Core) Fatal() error { return c.fatal }
+
+func (c *Core) fail(format string, args ...any) {
+	if c.fatal == nil {
+		c.fatal = fmt.Errorf(format, args...)
+	}
+}
+
+// noticeLeader reacts to a change of the leader or its term.
+func (c *Core) noticeLeader() {
+	st := c.raft.BasicStatus()
+	lead, term := st.Lead, st.GetTerm()
+	if lead == c.lead && term == c.term {
+		return
+	}
+	was := c.lead
+	c.lead, c.term, c.leading, c.levels.proposed = lead, term, false, 0
+	if lead != 0 && lead != was {
+		c.changes++
+	}
+	c.cfg.Log(Info, "leader changed", "leader", c.Name(lead), "term", term, "self", lead == c.cfg.Self)
+	c.requests.leaderChanged()
+	c.reads.leaderChanged()
+	c.keepalives.leaderChanged()
+	c.truncatedLog.leaderChanged()
+}
+
+// Name returns the name of a member, or its id if the name is unknown; "" for id 0.
+func (c *Core) Name(id uint64) string {
+	if id == 0 {
+		return ""
+	}
+	if m := c.machine.Membership().ByID(id); m != nil {
+		return m.Name
+	}
+	if c.cfg.Name != nil {
+		if name := c.cfg.Name(id); name != "" {
+			return name
+		}
+	}
+	return fmt.Sprintf("%x", id)
+}
+
+// isLeader reports whether this member may propose entries.
+func (c *Core) isLeader() bool { return c.lead == c.cfg.Self }
+
+// reply is the result of a call, or any other callback.
+type reply struct {
+	call     *Call
+	res      *op.Result
+	callback func() // used if call is nil
+}
+
+func (t *reply) deliver() {
+	if t.call != nil {
+		t.call.answer(t.res)
+		return
+	}
+	t.callback()
+}
+
+func (c *Core) answer(tell func()) { c.answers = append(c.answers, reply{callback: tell}) }
+
+func (c *Core) answerCall(k *Call, r *op.Result) {
+	c.answers = append(c.answers, reply{call: k, res: r})
+}
+
+// Config returns the settings, with defaults in the place of 0.
+func (c *Core) Config() Config { return c.cfg }
+
+// Leader returns the id of the leader, 0 if there is none.
+func (c *Core) Leader() uint64 { return c.lead }
+
+// Applied returns the index of the last applied entry.
+func (c *Core) Applied() uint64 { return c.applied }
+
+// Machine returns the state machine. It belongs to the core.
+func (c *Core) Machine() *fsm.Machine { return c.machine }
+
+// History returns the event history, which is safe for concurrent use.
+func (c *Core) History() *watch.History { return c.history }

@@ -1,0 +1,229 @@
+package core
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
+	"github.com/coord-kv/coord/op/wire"
+)
+
+// StateHealth says whether the state of a member can be trusted.
+type StateHealth uint8
+
+// A suspect or quarantined member is called halted. It serves nothing, but still stores entries, acknowledges them and
+// votes, because its log is valid. A suspect member also applies entries, in order to compare its state, but delays all
+// replies and notifications. A quarantined member leaves entries in the log until its state is replaced.
+const (
+	Healthy     StateHealth = iota
+	Suspect                 // another member has a different state, and no majority is known to have this one
+	Quarantined             // a majority has a different state, which must replace this one
+)
+
+// String returns the name that users see.
+func (h StateHealth) String() string { return [...]string{"running", "doubtful", "quarantined"}[h] }
+
+// quarantine decides what a member does when states differ. The state of a strict majority of the voters is the right
+// one. A member with another state replaces it with a checkpoint of the majority's state from which its own log
+// continues. It keeps its own checkpoint until the new one is in place, because it couldn't start without one. If there
+// is no majority, all members stop serving and keep their data, so that an operator can examine it.
+type quarantine struct {
+	c            *Core
+	health       StateHealth
+	times        uint64            // number of times that the member halted
+	healing      *ReceivedSnapshot // the majority's state that is to be installed
+	ticks        int               // ticks since this member last asked the leader for its state
+	notifiedUpTo uint64            // index up to which replies and notifications were sent
+	delayed      []func()          // delayed replies and notifications
+}
+
+// halted reports whether the state must not be shown to anybody.
+func (q *quarantine) halted() bool { return q.health != Healthy }
+
+// frozen reports whether entries must not be applied: the member is quarantined, or has delayed too many notifications.
+func (q *quarantine) frozen() bool { return q.health == Quarantined || len(q.delayed) >= maxDelayed }
+
+const maxDelayed = 1 << 14 // an entry needs three at most
+
+// notify calls f, which sends replies or notifications. If the member is halted, f is called once the state has turned
+// out to be right.
+func (q *quarantine) notify(f func()) {
+	if q.halted() {
+		q.delayed = append(q.delayed, f)
+	} else {
+		f()
+	}
+}
+
+// resume ends the halt, and returns the delayed calls. The caller decides whether they are still valid.
+func (q *quarantine) resume() (held []func()) {
+	held = q.delayed
+	q.health, q.delayed = Healthy, nil
+	return held
+}
+
+// reason explains why the member serves nothing, and what to do if it can't recover by itself.
+func (q *quarantine) reason() string {
+	running := 0
+	for _, id := range q.c.conf.GetVoters() {
+		if b, heard := q.c.digests.states[id]; heard && b.Halt == Healthy && b.Speaks != 0 {
+			running++
+		}
+	}
+	switch {
+	case q.health == Quarantined && running > 0:
+		return "the state of this member differs from the majority's, and is being replaced"
+	default:
+		return "the states of the members differ, and no majority is known to have the same one: start the missing members, or compare " +
+			"the data directories, which aren't changed, and replace the wrong ones"
+	}
+}
+
+// Halted returns whether the member has halted because states differ, and why.
+func (c *Core) Halted() StateHealth { return c.quarantine.health }
+
+// judge reacts to new results of the comparison.
+func (q *quarantine) judge() {
+	d, voters := &q.c.digests, len(q.c.conf.GetVoters())
+	switch {
+	case q.health == Quarantined: // ends only when the state is replaced
+	case 2*len(d.differ) > voters:
+		q.stop(Quarantined, "the state of this member differs from the majority's: it serves nothing until its state is replaced")
+		q.ticks = q.c.cfg.ElectionTicks
+	case len(d.differ) > 0 && 2*d.agreeing() <= voters:
+		if q.health == Healthy {
+			q.stop(Suspect, "no majority of the members is known to have the same state as this one: it serves nothing for now")
+			q.requestDigests()
+		}
+	case q.health == Suspect:
+		q.c.cfg.Log(Info, "a majority of the members has the same state as this member")
+		for _, f := range q.resume() {
+			f()
+		}
+		q.c.catchUp()
+	}
+}
+
+func (q *quarantine) stop(why StateHealth, what string) {
+	if q.health == Healthy {
+		q.times++
+		q.notifiedUpTo = q.c.applied
+	}
+	q.health, q.delayed = why, nil
+	q.c.reads.halt()
+	q.c.cfg.Log(Warn, what, "index", q.c.applied)
+}
+
+// requestDigests asks the others for their digest at the last index that this member has applied.
+func (q *quarantine) requestDigests() {
+	q.c.sendOthers(FrameDigestRequest, wire.Uint(nil, q.c.applied))
+}
+
+// tick makes a quarantined leader hand over leadership, and a quarantined follower fetch the leader's state.
+func (q *quarantine) tick() {
+	c := q.c
+	switch {
+	case q.health == Suspect:
+		q.judge() // the voters may have changed
+	case q.health != Quarantined:
+	case !c.isLeader():
+		q.fetch()
+	case c.requests.transferTicks == 0:
+		c.HandOver()
+	}
+}
+
+// fetch asks the leader for its state, once in each election timeout.
+func (q *quarantine) fetch() {
+	c := q.c
+	if q.ticks++; q.ticks < c.cfg.ElectionTicks || c.lead == 0 || c.checkpoints.busy || q.healing != nil || c.snapshotCheck.busy() {
+		return
+	}
+	q.ticks = 0
+	c.send(c.lead, true, FrameSnapshotRequest, wire.Uint(nil, c.FirstIndex()-1))
+}
+
+// reachable reports whether this member's log continues from a snapshot.
+func (q *quarantine) reachable(s *raftpb.Snapshot) bool {
+	term, err := q.c.log.Term(s.GetMetadata().GetIndex())
+	return err == nil && term == s.GetMetadata().GetTerm() && s.GetMetadata().GetIndex() <= q.c.committed
+}
+
+// take returns the state that is to be installed in this iteration, or nil.
+func (q *quarantine) take() *ReceivedSnapshot {
+	if q.healing != nil {
+		q.healing.Keep = true
+	}
+	return q.healing
+}
+
+// healed replaces the state with the majority's, and applies the log after it. If that skips entries, their requests
+// are resolved in the same way as after a snapshot.
+func (q *quarantine) healed() {
+	c, in := q.c, q.healing
+	at := in.Message.GetSnapshot().GetMetadata()
+	skipped := at.GetIndex() > q.notifiedUpTo
+	q.healing = nil
+	q.resume()
+	c.replaceState(in, at.GetIndex(), at.GetTerm())
+	if skipped {
+		c.requests.installed()
+	}
+	c.keepalives.installed()
+	c.checkpoints.wanted = true // Raft may still refer to the old checkpoint
+	c.cfg.Log(Info, "this member has the majority's state again", "index", at.GetIndex())
+	c.catchUp()
+}
+
+// stateRequest sends the current checkpoint to a quarantined member. If that member's log doesn't continue from there, this
+// member first writes a new checkpoint.
+func (q *quarantine) stateRequest(from uint64, payload []byte) error {
+	r := wire.NewReader(payload)
+	base := r.Uint()
+	if err := r.Done(); err != nil {
+		return err
+	}
+	c := q.c
+	switch {
+	case !c.isLeader() || q.halted() || c.checkpoints.busy || c.checkpoints.sending[from] != 0 || !c.isMember(from):
+	case c.checkpoints.index == 0 || c.checkpoints.index < base || !inConf(c.checkpoints.conf, from):
+		c.checkpoints.wanted = true
+		c.pad()
+	default:
+		c.sendCheckpoint(from)
+	}
+	return nil
+}
+
+// sendCheckpoint sends the current checkpoint in the same way as if Raft had asked for it.
+func (c *Core) sendCheckpoint(to uint64) {
+	index := c.checkpoints.index
+	term, err := c.log.Term(index)
+	if err != nil {
+		return // Raft has installed a newer one
+	}
+	m := &raftpb.Message{
+		Type: raftpb.MsgSnap.Enum(), From: &c.cfg.Self, To: &to, Term: &c.term, Snapshot: raftlog.SnapshotAt(index, term, c.checkpoints.conf),
+	}
+	payload, err := proto.Marshal(m)
+	if err != nil {
+		panic(fmt.Sprintf("replica: a snapshot's header can't be encoded: %v", err))
+	}
+	c.checkpoints.send(m, payload)
+}
+
+// pad adds empty entries to an idle log until an index is reached at which a checkpoint is possible.
+func (c *Core) pad() {
+	last := c.lastIndex()
+	if c.applied != last || c.membership.holdsProposals() || c.logRoom < CheckpointEvery*entryOverhead {
+		return
+	}
+	for range CheckpointEvery - last%CheckpointEvery {
+		if err := c.raft.Propose(nil); err != nil {
+			return // leadership is being transferred
+		}
+		c.logRoom -= entryOverhead
+	}
+}

@@ -1,0 +1,424 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Disk is a data directory. An error ends the member, except those of WriteCheckpoint: after a failed sync, it is
+// unknown what the disk contains.
+type Disk interface {
+	// Append writes entries and the hard state to the log. If sync is true, it makes everything durable that was
+	// written so far.
+	Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error
+	// Entries reads the entries from lo to before hi.
+	Entries(lo, hi uint64) ([]*raftpb.Entry, error)
+	// Flush makes everything durable that was written so far. It is called on every tick without a synced Append.
+	Flush() error
+	// WriteCheckpoint writes the state and the event history to disk, makes them the current checkpoint, and returns
+	// its size. It runs concurrently with Append. After fatal, the member must stop. err alone means that the old
+	// checkpoint is still current.
+	WriteCheckpoint(cut *Checkpoint, h *watch.History) (size int64, err error, fatal error)
+	// Compact says that the log doesn't need entries before index any more.
+	Compact(index uint64) error
+	// Install replaces the state and the log with a received snapshot.
+	Install(in *ReceivedSnapshot) error
+	// Discard deletes a received snapshot.
+	Discard(in *ReceivedSnapshot) error
+	// LogComplete records that this member has caught up after its log was truncated; see Config.LogTruncated.
+	LogComplete() error
+	// Free returns the free bytes of the file system.
+	Free() int64
+	// LogRoom returns how many bytes of entries Append can write, even if the disk becomes full.
+	LogRoom() int64
+}
+
+// Network sends messages to other members.
+type Network interface {
+	// Send must not block. It returns false if the message wasn't accepted.
+	Send(m Message) bool
+	// SendSnapshot sends m and the current checkpoint, and waits until the receiver has installed or refused it.
+	SendSnapshot(ctx context.Context, m Message) error
+}
+
+// queueing is a Network in which other goroutines send some of the messages.
+type queueing interface {
+	// Queued reports whether entries wait for such a goroutine.
+	Queued() bool
+}
+
+// Observer receives measurements for metrics. Its methods must not block.
+type Observer interface {
+	SyncDone(d time.Duration)
+	ProposalDone(d time.Duration, outcome op.Outcome)
+	ReadRound(d time.Duration) // duration of a linearizable read
+	CheckpointDone(what string, d time.Duration, err error)
+	// Applied is called before the events of a batch up to z are published.
+	Applied(z op.Zxid)
+	// Turn is called for each lock event that this member applies, in order. mine is true on the member whose client
+	// has caused the event.
+	Turn(t fsm.LockEvent, at op.Time, mine bool)
+	// Heartbeat is called on a leader when a keep-alive arrives, with the time that the session had left.
+	Heartbeat(left time.Duration)
+}
+
+// Options has the parts of a Replica.
+type Options struct {
+	Config  Config
+	Start   Start
+	Disk    Disk
+	Network Network
+	Now     func() Clock
+	Ticks   <-chan time.Time // default: a ticker with the period Config.Tick
+	Logger  *slog.Logger
+	Observe Observer // may be nil
+}
+
+// Replica is a Core and its driver. Its methods are safe for concurrent use.
+type Replica struct {
+	opt     Options
+	inbox   inbox
+	driver  driver
+	core    *Core     // only for the driving goroutine
+	watch   stopwatch // only for the driving goroutine, except for its observer
+	pub     atomic.Pointer[Published]
+	leader  atomic.Uint64
+	history *watch.History
+	space   diskSpaceTimer
+	done    chan struct{} // closed when the loop has ended
+	jobs    Jobs
+	jobsCtx context.Context
+}
+
+// NewReplica returns a replica that starts from opt.Start. Call Run to start it.
+func NewReplica(opt Options) (*Replica, error) {
+	r := &Replica{opt: opt, done: make(chan struct{}), history: opt.Start.History}
+	r.inbox.init()
+	r.driver.init()
+	opt.Config.ReadLog = opt.Disk.Entries
+	opt.Config.Publish = func(p Published) { r.pub.Store(&p) }
+	if o := opt.Observe; o != nil {
+		r.watch.observe = o
+		opt.Config.OnApply, opt.Config.OnLockEvent, opt.Config.OnKeepAlive = o.Applied, o.Turn, o.Heartbeat
+	}
+	opt.Config.Log = func(l core.LogLevel, what string, kv ...any) {
+		r.opt.Logger.Log(context.Background(), slog.Level(l), what, kv...) // not opt, which has the recovered log
+	}
+	c, err := core.New(opt.Config, opt.Start)
+	if err != nil {
+		return nil, err
+	}
+	c.SetClock(opt.Now())
+	r.core, r.opt.Config = c, c.Config()
+	r.opt.Start = Start{} // it would keep the whole recovered log in memory
+	return r, nil
+}
+
+// Run drives the replica until ctx ends or an error occurs. It may be called once.
+func (r *Replica) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	r.jobs, r.jobsCtx = g, ctx
+	g.Go(func() error {
+		defer close(r.done)
+		defer r.inbox.close()
+		return r.loop(ctx)
+	})
+	return g.Wait()
+}
+
+// iterate processes all inputs in the inbox, and then all work that results from them.
+func (r *Replica) iterate(tick bool) error {
+	inputs := r.inbox.take()
+	r.driver.count(len(inputs))
+	r.core.SetClock(r.opt.Now()) // after take, so that no input seems to have arrived earlier than it did
+	r.core.LogRoom(r.opt.Disk.LogRoom())
+	for _, in := range inputs {
+		r.input(in)
+	}
+	if tick {
+		if r.space.isDue() {
+			r.core.Free(r.opt.Disk.Free())
+		}
+		r.core.Tick()
+	}
+	appended := false
+	for {
+		r.watch.now = time.Time{}
+		w, more := r.core.Ready(r.opt.Now())
+		r.leader.Store(r.core.Leader())
+		if !more {
+			break
+		}
+		if err := r.work(w); err != nil {
+			return err
+		}
+		appended = appended || w.Sync
+		r.core.SetClock(r.opt.Now())
+		r.watch.now = time.Time{}
+		r.core.Persisted()
+	}
+	r.inbox.setInRound(r.core.InRound())
+	if tick && !appended {
+		if err := r.opt.Disk.Flush(); err != nil {
+			return fmt.Errorf("couldn't write to the log: %w", err)
+		}
+	}
+	return r.core.Fatal()
+}
+
+// diskSpaceTimer decides when to check the free disk space: on the first tick, on each tick after a write, and
+// otherwise once a second, because other programs write too.
+type diskSpaceTimer struct {
+	used  bool
+	ticks int // until the next check without a write
+}
+
+// spaceTicks is the number of ticks in a second, with the default length.
+const spaceTicks = 20
+
+// isDue must be called once in each tick.
+func (s *diskSpaceTimer) isDue() bool {
+	s.ticks--
+	due := s.used || s.ticks < 0
+	if due {
+		*s = diskSpaceTimer{ticks: spaceTicks}
+	}
+	return due
+}
+
+func (r *Replica) input(in any) {
+	switch in := in.(type) {
+	case *Call:
+		r.core.Submit(in)
+	case *core.Read:
+		r.core.Read(in)
+	case *core.KeepAlive:
+		r.core.KeepAlive(in)
+	case *core.TimeLeft:
+		r.core.TimeLeft(in)
+	case *frame:
+		if err := r.core.Step(in.from, in.kind, in.payload); err != nil {
+			r.opt.Logger.Warn("invalid message from another member", "peer", r.core.Name(in.from), "error", err)
+		}
+	case func(*Core):
+		in(r.core)
+	}
+}
+
+type frame struct {
+	from    uint64
+	kind    uint8
+	payload []byte
+}
+
+func (r *Replica) work(w core.Work) error {
+	if w.Install != nil {
+		if err := r.opt.Disk.Install(w.Install); err != nil {
+			return fmt.Errorf("couldn't install a snapshot: %w", err)
+		}
+	}
+	for _, in := range w.Discard {
+		if err := r.opt.Disk.Discard(in); err != nil {
+			return fmt.Errorf("couldn't discard a snapshot: %w", err)
+		}
+	}
+	if w.LogComplete {
+		if err := r.opt.Disk.LogComplete(); err != nil {
+			return fmt.Errorf("couldn't record that the log is complete: %w", err)
+		}
+	}
+	for _, m := range w.Early {
+		r.send(m)
+	}
+	if n, ok := r.opt.Network.(queueing); ok && len(w.Early) > 0 && n.Queued() {
+		runtime.Gosched() // let other goroutines send the messages before this one blocks on the disk
+	}
+	if w.HardState != nil || len(w.Entries) > 0 {
+		if err := r.append(w); err != nil {
+			return fmt.Errorf("couldn't write to the log: %w", err)
+		}
+	}
+	for _, m := range w.Messages {
+		r.send(m)
+	}
+	if w.Checkpoint != nil {
+		r.jobs.Go(func() error { return r.writeCheckpoint(w.Checkpoint) })
+	}
+	return nil
+}
+
+func (r *Replica) append(w core.Work) error {
+	r.space.used = true
+	start := time.Now()
+	err := r.opt.Disk.Append(w.HardState, w.Entries, w.Sync)
+	if w.Sync && r.opt.Observe != nil {
+		r.opt.Observe.SyncDone(time.Since(start))
+	}
+	return err
+}
+
+func (r *Replica) send(m Message) {
+	if m.Kind != core.FrameSnapshot {
+		if !r.opt.Network.Send(m) {
+			r.core.NotSent(m)
+		}
+		return
+	}
+	name := r.core.Name(m.To)
+	r.jobs.Go(func() error {
+		start := time.Now()
+		err := r.opt.Network.SendSnapshot(r.jobsCtx, m)
+		r.observe("send", start, err)
+		if err != nil {
+			r.opt.Logger.Warn("couldn't send a snapshot", "peer", name, "error", err)
+		}
+		r.enqueue(func(c *Core) { c.SnapshotSent(m.To, err) })
+		return nil
+	})
+}
+
+func (r *Replica) observe(what string, start time.Time, err error) {
+	if r.opt.Observe != nil {
+		r.opt.Observe.CheckpointDone(what, time.Since(start), err)
+	}
+}
+
+func (r *Replica) writeCheckpoint(cut *Checkpoint) error {
+	start := time.Now()
+	size, err, fatal := r.opt.Disk.WriteCheckpoint(cut, r.history)
+	r.observe("create", start, err)
+	if fatal != nil {
+		return fmt.Errorf("couldn't write a checkpoint: %w", fatal)
+	}
+	if err == nil { // the core logs errors
+		r.opt.Logger.Info("checkpoint", "index", cut.Index, "bytes", size, "took", time.Since(start))
+	}
+	r.enqueue(func(c *Core) {
+		c.CheckpointDone(cut.Index, size, err)
+		if first := c.FirstIndex(); err == nil {
+			r.jobs.Go(func() error { return r.opt.Disk.Compact(first) })
+		}
+	})
+	return nil
+}
+
+// enqueue makes the loop call do. It returns false if the loop has ended.
+func (r *Replica) enqueue(do func(*Core)) bool {
+	ok := r.inbox.putWait(do)
+	r.inbox.signal()
+	return ok
+}
+
+// Receive takes a frame from another member. Frames must be in the order of their stream. more says that the next frame
+// has arrived already, so that one iteration can process both.
+func (r *Replica) Receive(from uint64, kind uint8, payload []byte, more bool) {
+	if r.inbox.putWait(&frame{from, kind, payload}) && !more {
+		r.Drive()
+	}
+}
+
+// ReceiveSnapshot takes a snapshot from another member that is complete, checked and loaded. It returns nil when the
+// snapshot is installed. The sender must not send another one before that. In case of an error, the snapshot is
+// deleted.
+func (r *Replica) ReceiveSnapshot(from uint64, in *ReceivedSnapshot) error {
+	verdict := make(chan error, 1)
+	in.Decided = func(err error) { verdict <- err }
+	ok := r.enqueue(func(c *Core) {
+		if err := c.Receive(from, in); err != nil {
+			in.Decided(errors.Join(err, r.opt.Disk.Discard(in)))
+		}
+	})
+	if !ok {
+		return errStopped
+	}
+	select {
+	case err := <-verdict:
+		return err
+	case <-r.done:
+		return errStopped
+	}
+}
+
+// PeerDown says that the last stream to or from a member has broken.
+func (r *Replica) PeerDown(id uint64) { r.enqueue(func(c *Core) { c.PeerDown(id) }) }
+
+// StreamBroken says that the outgoing bulk stream to a member has broken.
+func (r *Replica) StreamBroken(id uint64) { r.enqueue(func(c *Core) { c.StreamBroken(id) }) }
+
+// Campaign starts an election now.
+func (r *Replica) Campaign() { r.enqueue(func(c *Core) { c.Campaign() }) }
+
+// Leads reports whether this member is the leader.
+func (r *Replica) Leads() bool { return r.leader.Load() == r.opt.Config.Self }
+
+// HandOver transfers leadership to another member, and waits until that is done or ctx ends. It returns immediately if
+// this member doesn't lead, or if no other member can.
+func (r *Replica) HandOver(ctx context.Context) error {
+	begun := make(chan bool, 1)
+	if !r.Leads() || !r.enqueue(func(c *Core) { begun <- c.HandOver() }) {
+		return nil
+	}
+	poll := time.NewTicker(5 * time.Millisecond)
+	defer poll.Stop()
+	for r.Leads() {
+		select {
+		case ok := <-begun:
+			if !ok {
+				return nil
+			}
+		case <-poll.C:
+		case <-r.done:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("couldn't transfer leadership: %w", ctx.Err())
+		}
+	}
+	return nil
+}
+
+// Published returns the currently published state.
+func (r *Replica) Published() *Published { return r.pub.Load() }
+
+// View returns a state that is at least as fresh as o requires.
+func (r *Replica) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error) {
+	if v, info, err, ok := r.ViewNow(o); ok {
+		return v, info, err
+	}
+	type answer struct {
+		v    *fsm.View
+		info op.ReadInfo
+		err  error
+	}
+	ch := make(chan answer, 1)
+	read := &core.Read{Options: o, Done: func(v *fsm.View, info op.ReadInfo, err error) { ch <- answer{v, info, err} }}
+	start := time.Now()
+	if !r.inbox.put(read, urgencyOfRead(read)) {
+		return nil, op.ReadInfo{}, r.refusal()
+	}
+	r.Drive()
+	select {
+	case a := <-ch:
+		if r.opt.Observe != nil && o.Level == op.Linearizable && a.err == nil {
+			r.opt.Observe.ReadRound(time.Since(start))
+		}
+		return a.v, a.info, a.err
+	case <-ctx.Done():
+		read.Abandon()
+		return nil, op.ReadInfo{}, r.notInTime()
+	case <-r.done:
+		return nil, op.ReadInfo{}, errStopped
+	}
+}

@@ -1,0 +1,192 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+)
+
+// File names in a data directory.
+const (
+	lockName     = "LOCK"
+	markName     = "watermark"
+	manifestName = "manifest.db"
+	reserveName  = "reserve"
+	tempSuffix   = ".tmp"
+	receiveName  = "incoming.ckp" // only with tempSuffix
+)
+
+var (
+	segmentName    = regexp.MustCompile(`^wal-([0-9]{16})\.log$`)
+	checkpointName = regexp.MustCompile(`^checkpoint-[0-9]{20}-[0-9a-f]{8}\.ckp$`)
+)
+
+func segmentFile(seq uint64) string { return fmt.Sprintf("wal-%016d.log", seq) }
+
+func checkpointFile(index uint64, sum [32]byte) string {
+	return fmt.Sprintf("checkpoint-%020d-%x.ckp", index, sum[:4])
+}
+
+// HasLog reports whether dir is the data directory of a member that has joined a cluster. A member that failed before
+// that has no log.
+func HasLog(dir string) bool {
+	logs, err := filepath.Glob(filepath.Join(dir, "wal-*.log"))
+	return err == nil && len(logs) > 0
+}
+
+// isOwnFile reports whether a store creates files with this name.
+func isOwnFile(name string) bool {
+	name = strings.TrimSuffix(name, tempSuffix)
+	switch name {
+	case lockName, markName, manifestName, reserveName, receiveName:
+		return true
+	}
+	return segmentName.MatchString(name) || checkpointName.MatchString(name)
+}
+
+// isSystemFile reports whether file systems create entries with this name: ext4, NFS servers with snapshots, and NFS
+// clients, which rename a file that is deleted while it is open.
+func isSystemFile(name string) bool {
+	return name == "lost+found" || name == ".snapshot" || strings.HasPrefix(name, ".nfs")
+}
+
+// Permissions of other users. Those of the group only cause a warning, because Kubernetes (fsGroup) grants them for all
+// files of a volume whenever a pod starts.
+const (
+	forOthers = 0o007
+	forGroup  = 0o070
+)
+
+// prepareDir creates the directory if it doesn't exist. It returns an error if other users have permissions for it.
+func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
+	if err := fsys.MkdirAll(dir); errors.Is(err, fs.ErrPermission) {
+		return &RefusedError{dir, err.Error(), fmt.Sprintf("use another directory, or create this one for the user that runs coord: "+
+			"install -d -m 700 -o %d %s", os.Geteuid(), shellWord(dir))}
+	} else if err != nil {
+		return refuseAccess(dir, err)
+	}
+	info, err := fsys.Stat(strings.TrimRight(dir, "/") + "/")
+	if err != nil {
+		return refuseAccess(dir, err)
+	}
+	if info.Mode.Perm()&forOthers != 0 {
+		return &RefusedError{dir, fmt.Sprintf("other users have permissions for the data directory (its mode is %04o)", info.Mode.Perm()),
+			"run: chmod 700 " + shellWord(dir) + ", or use a new directory below it"}
+	}
+	group := info.Mode.Perm() & forGroup
+	infos, err := fsys.List(dir)
+	if err != nil {
+		return refuseAccess(dir, err)
+	}
+	for _, i := range infos {
+		if isSystemFile(i.Name) || i.Name == AdminSocket {
+			continue
+		}
+		if err := checkFile(dir, i); err != nil {
+			return err
+		}
+		group |= i.Mode.Perm() & forGroup
+	}
+	if group != 0 {
+		log.Warn("the group has permissions for the data directory: make sure that only coord is in this group", "dir", dir)
+	}
+	return nil
+}
+
+func checkFile(dir string, i vfs.Info) error {
+	name := path.Join(dir, i.Name)
+	switch {
+	case i.Name == restoringName:
+		return &RefusedError{dir, "a restore into this directory didn't finish", "empty the directory, and run coord restore again"}
+	case !isOwnFile(i.Name):
+		return &RefusedError{name, "this file doesn't belong to coord", "give coord a directory of its own, or move the file away"}
+	case !i.Mode.IsRegular():
+		return &RefusedError{name, "this is not a regular file", "put the file itself here, or use the directory that holds it"}
+	case i.Mode.Perm()&forOthers != 0:
+		return &RefusedError{name, fmt.Sprintf("other users have permissions for it (its mode is %04o)", i.Mode.Perm()), "run: chmod 600 " + shellWord(name)}
+	}
+	return nil
+}
+
+// refuseAccess adds advice to an error of the operating system about the directory or a file in it.
+func refuseAccess(dir string, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return &RefusedError{dir, err.Error(), fmt.Sprintf("give the directory and its files to the user that runs coord: chown -R %d %s", os.Geteuid(), shellWord(dir))}
+	case errors.Is(err, syscall.EROFS):
+		return &RefusedError{dir, err.Error(), "mount the volume so that coord can write to it, or use another directory"}
+	}
+	return fmt.Errorf("couldn't use the data directory %s: %w", dir, err)
+}
+
+// shellWord quotes a file name for a shell's command line.
+func shellWord(name string) string {
+	if !strings.ContainsAny(name, " \t\n'\"\\$`&|;<>()*?[]#~!{}") {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
+
+func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
+	lock, err := fsys.Lock(path.Join(dir, lockName))
+	if errors.Is(err, vfs.ErrLocked) {
+		return nil, &RefusedError{dir, "another process uses this data directory", "stop it first, or give this one a directory of its own"}
+	}
+	if err != nil {
+		return nil, refuseAccess(dir, err)
+	}
+	return lock, nil
+}
+
+// createFile creates a file with the content that fill writes and syncs. The file gets its name only when it is
+// complete. The name isn't durable yet.
+func createFile(fsys vfs.FS, name string, fill func(vfs.File) error) error {
+	temp := name + tempSuffix
+	f, err := fsys.Create(temp)
+	if err != nil {
+		return err
+	}
+	err = fill(f)
+	f.Close()
+	if err == nil {
+		err = fsys.Rename(temp, name)
+	}
+	if err != nil {
+		_ = fsys.Remove(temp)
+	}
+	return err
+}
+
+// openAndRead opens a file and reads its content, into buf if that is large enough.
+func openAndRead(fsys vfs.FS, name string, buf []byte) (vfs.File, []byte, error) {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	size, err := f.Size()
+	if err == nil {
+		if size > int64(cap(buf)) {
+			buf = make([]byte, size)
+		}
+		buf = buf[:size]
+		_, err = f.ReadAt(buf, 0)
+	}
+	if err != nil {
+		f.Close()
+		return nil, nil, fmt.Errorf("couldn't read %s: %w", name, err)
+	}
+	return f, buf, nil
+}
+
+// AdminSocket is the name of a socket that the running member creates in its directory.
+const AdminSocket = "admin.sock"

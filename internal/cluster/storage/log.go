@@ -1,0 +1,420 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+)
+
+// wal writes the log. Only one goroutine at a time may use it.
+type wal struct {
+	fs       vfs.FS
+	dir      string
+	ids      ids
+	capacity int64 // maximum size of a file in bytes
+	*stickyError
+	now     func() time.Duration
+	observe func(time.Duration)
+	release func() bool // frees the reserved space; returns false if there is none
+
+	mark *markFile
+
+	// The current file.
+	f      vfs.File
+	size   int64    // preallocated
+	off    int64    // offset of the next record
+	synced int64    // offset up to which the file is durable
+	crc    uint32   // of the last record
+	buf    []byte   // records that will be written at off
+	added  location // of the last record, without first
+
+	index logIndex
+	files []walFile // all files; the last one is the current one
+	last  Position  // of the last entry
+	first uint64    // index before the first entry of the log
+	state *pb.HardState
+
+	stats LogStats
+}
+
+// walFile describes a file of the log.
+type walFile struct {
+	seq  uint64
+	max  uint64 // highest index of an entry in it; 0 if none
+	size int64  // preallocated bytes
+}
+
+// LogStats has the size of the log, and counters since it was opened.
+type LogStats struct {
+	Files   int    // files in use
+	Bytes   int64  // space that they take
+	Appends uint64 // number of calls that wrote something
+	Written uint64 // bytes written, including the watermark
+	Syncs   uint64 // of the log and the watermark
+}
+
+// start creates the first file of a log that begins at base, and the watermark.
+func (w *wal) start(seq uint64, base Position, state *pb.HardState) error {
+	w.state, w.last, w.first = state, base, base.Index
+	name := path.Join(w.dir, markName)
+	if err := createMark(w.fs, name, watermark{ids: w.ids, seq: seq, off: segmentStart}); err != nil {
+		return err
+	}
+	if err := w.create(&segmentHeader{ids: w.ids, seq: seq, base: base, state: state}, w.capacity); err != nil {
+		return err
+	}
+	mark, err := openMark(w.fs, name)
+	w.mark = mark
+	return err
+}
+
+// resume continues after the entries that were read. It first repairs two things that a crashed process can leave
+// behind. The name of a new file may not be durable yet, and a power failure would remove the file with everything
+// written to it later: so the directory is synced. And if a sync failed, data above the watermark may be only in the
+// kernel's cache, where it can be read, but no later sync writes it: so this data is written again.
+func (w *wal) resume(r *replay) error {
+	w.files, w.state, w.last, w.first = r.files, r.state, r.last(), r.base.Index
+	w.index = r.index
+	if err := syncFailed(w.fs.SyncDir(w.dir)); err != nil {
+		return w.fatal(fmt.Errorf("couldn't sync %s: %w", w.dir, err))
+	}
+	f, err := w.fs.Open(w.current())
+	if err != nil {
+		return err
+	}
+	w.f, w.size = f, int64(len(r.buf))
+	w.off, w.synced, w.crc = r.tail.end, r.durable, r.tail.crc
+	defer func() { w.f = vfs.Appending(f, w.off) }() // when the rest of the file is zero
+	if r.tail.used <= r.durable {
+		return nil
+	}
+	damaged := r.buf[r.tail.end:r.tail.used]
+	clear(damaged)
+	if _, err := f.WriteAt(r.buf[r.durable:r.tail.used], r.durable); err != nil {
+		return w.fatal(fmt.Errorf("couldn't rewrite the end of %s: %w", w.current(), err))
+	}
+	w.synced = 0 // otherwise a tail that was only truncated would count as synced
+	if err := w.sync(); err != nil {
+		return err
+	}
+	return w.syncAll()
+}
+
+// append writes entries and the state, durably if sync is set. Both are optional. Entries replace those with the same
+// and higher indexes. A state alone that needn't be durable (a new commit index) is written with the next record or by
+// syncAll, so that clients don't have to wait for the write.
+func (w *wal) append(state *pb.HardState, entries []*pb.Entry, sync bool) error {
+	if err := w.check(); err != nil {
+		return err
+	}
+	if err := w.checkEntries(entries); err != nil {
+		return err
+	}
+	for rest := entries; len(rest) > 0; {
+		var err error
+		if rest, err = w.addEntries(rest); err != nil {
+			return err
+		}
+	}
+	if state != nil {
+		if err := w.add(kindState, func(b []byte) []byte { return appendHardState(b, state) }); err != nil {
+			return err
+		}
+		w.state = hardState(state.GetTerm(), state.GetVote(), state.GetCommit())
+	}
+	if len(entries) == 0 && !sync {
+		return nil
+	}
+	return w.finish(sync)
+}
+
+// checkEntries rejects entries that the log couldn't read back.
+func (w *wal) checkEntries(entries []*pb.Entry) error {
+	for i, e := range entries {
+		switch {
+		case e.GetIndex() != entries[0].GetIndex()+uint64(i), e.GetIndex() <= w.first, e.GetIndex() > w.last.Index+1+uint64(i):
+			panic(fmt.Sprintf("storage: entry %d appended to a log of %d to %d", e.GetIndex(), w.first+1, w.last.Index))
+		case len(e.GetData()) > maxRecord/2:
+			return fmt.Errorf("couldn't append entry %d: it has %d bytes (limit %d)", e.GetIndex(), len(e.GetData()), maxRecord/2)
+		}
+	}
+	return nil
+}
+
+// addEntries adds a record with the first entries, and returns those that didn't fit.
+func (w *wal) addEntries(entries []*pb.Entry) ([]*pb.Entry, error) {
+	var rest []*pb.Entry
+	err := w.add(kindEntries, func(b []byte) []byte {
+		b, rest = appendEntries(b, entries)
+		return b
+	})
+	if err != nil {
+		return nil, err
+	}
+	w.added.first = entries[0].GetIndex()
+	w.index = w.index.with(w.added)
+	done := entries[:len(entries)-len(rest)]
+	end := done[len(done)-1]
+	w.last = Position{end.GetIndex(), end.GetTerm()}
+	f := &w.files[len(w.files)-1]
+	f.max = max(f.max, w.last.Index)
+	return rest, nil
+}
+
+// add adds a record to the buffer. If the record doesn't fit into the file, it starts a new file.
+func (w *wal) add(kind recordKind, fill func([]byte) []byte) error {
+	start := len(w.buf)
+	crc := w.crc
+	w.buf, w.crc = appendRecord(w.buf, w.crc, kind, w.synced, fill)
+	w.added = location{seq: w.seq(), off: w.off + int64(start), size: uint32(len(w.buf) - start), prev: crc}
+	if w.off+int64(len(w.buf)) <= w.size {
+		return nil
+	}
+	rec := w.buf[start:]
+	w.buf, w.crc = w.buf[:start], crc
+	if err := w.roll(int64(len(rec))); err != nil {
+		w.buf = w.buf[:0]
+		return err
+	}
+	w.added.seq, w.added.off, w.added.prev = w.seq(), w.off, w.crc
+	w.buf = append(w.buf, rec...)
+	w.crc = seal(w.buf, w.crc, kind, w.synced)
+	return nil
+}
+
+// finish writes the buffered records, and syncs them if sync is set.
+func (w *wal) finish(sync bool) error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	if !sync {
+		return nil
+	}
+	return w.sync()
+}
+
+func (w *wal) flush() error {
+	if len(w.buf) == 0 {
+		return nil
+	}
+	if err := w.moveMark(); err != nil {
+		return err
+	}
+	if _, err := w.f.WriteAt(w.buf, w.off); err != nil {
+		return w.fatal(fmt.Errorf("couldn't append to %s: %w", w.current(), err))
+	}
+	w.stats.Appends++
+	w.stats.Written += uint64(len(w.buf))
+	w.off += int64(len(w.buf))
+	w.buf = w.buf[:0]
+	return nil
+}
+
+// sync makes all written records durable. The watermark is written later, by moveMark.
+func (w *wal) sync() error {
+	if w.synced == w.off {
+		return nil
+	}
+	if err := w.timed(w.f.Sync); err != nil {
+		return w.fatal(fmt.Errorf("couldn't sync %s: %w", w.current(), err))
+	}
+	w.synced = w.off
+	return nil
+}
+
+func (w *wal) timed(sync func() error) error {
+	w.stats.Syncs++
+	if w.observe == nil || w.now == nil {
+		return sync()
+	}
+	begin := w.now()
+	err := sync()
+	w.observe(w.now() - begin)
+	return err
+}
+
+// moveMark writes the watermark. This happens before more records are written, and when the log is idle.
+func (w *wal) moveMark() error {
+	if w.mark.last.seq == w.seq() && w.mark.last.off == w.synced {
+		return nil
+	}
+	if err := w.mark.write(w.seq(), w.synced); err != nil {
+		return w.fatal(fmt.Errorf("couldn't write the watermark: %w", err))
+	}
+	w.stats.Written += markSize
+	return nil
+}
+
+// syncAll makes all records durable and then the watermark. Damage after a power failure while the log is idle can
+// therefore never be mistaken for corruption.
+func (w *wal) syncAll() error {
+	if err := w.check(); err != nil {
+		return err
+	}
+	if err := w.finish(true); err != nil {
+		return err
+	}
+	if err := w.moveMark(); err != nil {
+		return err
+	}
+	if !w.mark.dirty {
+		return nil
+	}
+	if err := w.timed(w.mark.sync); err != nil {
+		return w.fatal(fmt.Errorf("couldn't sync the watermark: %w", err))
+	}
+	return nil
+}
+
+// roll continues in a new file with space for a record of this size. It writes and syncs the buffered records to the
+// old file first. Because every file but the last is completely durable, damage there can't come from a power failure.
+func (w *wal) roll(need int64) error {
+	if err := w.finish(true); err != nil {
+		return err
+	}
+	return w.next(w.last, max(w.capacity, segmentStart+need))
+}
+
+// next starts a new file whose entries follow base.
+func (w *wal) next(base Position, size int64) error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	h := &segmentHeader{ids: w.ids, seq: w.seq() + 1, prevEnd: w.off, prevCRC: w.crc, base: base, state: w.state}
+	old := w.f
+	err := w.create(h, size)
+	if isFull(err) && w.release() {
+		err = w.create(h, size)
+	}
+	if err != nil {
+		return w.classify(fmt.Errorf("couldn't start a new log file: %w", err))
+	}
+	old.Close()
+	if err := w.moveMark(); err != nil {
+		return err
+	}
+	return w.syncAll()
+}
+
+// create creates a file of the log and makes it the current one. The file and its name are durable. If it fails,
+// nothing has changed.
+func (w *wal) create(h *segmentHeader, size int64) error {
+	b, crc := newSegment(h)
+	name := path.Join(w.dir, segmentFile(h.seq))
+	err := createFile(w.fs, name, func(f vfs.File) error {
+		if err := f.Preallocate(size); err != nil {
+			return err
+		}
+		if _, err := f.WriteAt(b, 0); err != nil {
+			return err
+		}
+		return syncFailed(w.timed(f.Sync))
+	})
+	if err != nil {
+		return err
+	}
+	if err := w.fs.SyncDir(w.dir); err != nil {
+		return syncFailed(err)
+	}
+	f, err := w.fs.Open(name)
+	if err != nil {
+		return err
+	}
+	w.f, w.size, w.off, w.synced, w.crc = vfs.Appending(f, int64(len(b))), size, int64(len(b)), int64(len(b)), crc
+	w.files = append(w.files, walFile{seq: h.seq, size: size})
+	w.stats.Written += uint64(len(b))
+	return nil
+}
+
+// checkReaches returns an error unless the log continues from a checkpoint at index. It syncs the log.
+func (w *wal) checkReaches(index uint64) error {
+	if index < w.first || index > w.last.Index {
+		return fmt.Errorf("%w: the checkpoint is at entry %d, the log has the entries after %d up to %d", ErrUnreachable, index, w.first, w.last.Index)
+	}
+	return w.finish(true)
+}
+
+// install records that a snapshot will replace the log. The commit index stays until then, because the log's entries up
+// to the snapshot may differ from those that were committed.
+func (w *wal) install(at Position) error {
+	if err := w.check(); err != nil {
+		return err
+	}
+	if err := w.add(kindInstall, at.appendTo); err != nil {
+		return err
+	}
+	return w.finish(true)
+}
+
+// voidInstall records that the last install didn't happen because of a crash.
+func (w *wal) voidInstall() error {
+	if err := w.add(kindVoid, func(b []byte) []byte { return b }); err != nil {
+		return err
+	}
+	return w.finish(true)
+}
+
+// continueAfter starts a new file after the installed snapshot, and returns the names of the files to delete.
+func (w *wal) continueAfter(at Position) ([]string, error) {
+	w.state = hardState(w.state.GetTerm(), w.state.GetVote(), max(w.state.GetCommit(), at.Index))
+	w.last, w.first = at, at.Index
+	// Without space for a new file, the current one is used: the entries after its install record follow the snapshot.
+	if err := w.next(at, w.capacity); err != nil && !errors.Is(err, ErrNoSpace) {
+		return nil, err
+	}
+	return w.removeFiles(len(w.files) - 1), nil
+}
+
+// drop removes the oldest files that have no entry above index from the list, and returns their names.
+func (w *wal) drop(index uint64) []string {
+	n := 0
+	for ; n < len(w.files)-1 && w.files[n].max <= index; n++ {
+		w.first = max(w.first, w.files[n].max)
+	}
+	return w.removeFiles(n)
+}
+
+// removeFiles removes the n oldest files from the list, and returns their names. The caller must delete them in this
+// order.
+func (w *wal) removeFiles(n int) (names []string) {
+	for _, f := range w.files[:n] {
+		names = append(names, path.Join(w.dir, segmentFile(f.seq)))
+	}
+	w.files = w.files[n:]
+	w.index = w.index.fromFile(w.files[0].seq)
+	return names
+}
+
+func (w *wal) seq() uint64 { return w.files[len(w.files)-1].seq }
+
+func (w *wal) current() string { return path.Join(w.dir, segmentFile(w.seq())) }
+
+func (w *wal) snapshotStats() LogStats {
+	s := w.stats
+	s.Files = len(w.files)
+	for _, f := range w.files {
+		s.Bytes += f.size
+	}
+	return s
+}
+
+// close makes everything durable. It may be called only once.
+func (w *wal) close() error {
+	err := w.syncAll()
+	w.closeFiles()
+	return err
+}
+
+func (w *wal) closeFiles() {
+	if w.f != nil {
+		w.f.Close()
+	}
+	if w.mark != nil {
+		w.mark.f.Close()
+	}
+}

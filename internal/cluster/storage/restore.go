@@ -1,0 +1,82 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+)
+
+// restoringName is a file that exists while Restore runs. Open refuses a directory that has it, because the member would
+// start without the data.
+const restoringName = "restore-incomplete"
+
+// RestoredIndex is the log index of a restored state. No log has this entry, so every further member gets a snapshot.
+const RestoredIndex = 1
+
+// Restore creates a data directory whose log starts after a checkpoint with this state. The directory must be empty or
+// missing.
+func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.WriterTo) error {
+	o = o.withDefaults()
+	files, _ := o.FS.List(o.Dir) // prepareDir reports errors, with advice
+	if slices.ContainsFunc(files, func(i vfs.Info) bool { return !isSystemFile(i.Name) }) {
+		return &RefusedError{o.Dir, "the directory isn't empty", "move its content away, or restore into another directory"}
+	}
+	if err := prepareDir(o.FS, o.Dir, o.Logger); err != nil {
+		return err
+	}
+	s := &Store{fs: o.FS, dir: o.Dir, log: o.Logger, opt: o}
+	marker, err := s.fs.Create(s.path(restoringName))
+	if err != nil {
+		return refuseAccess(s.dir, err)
+	}
+	if err := errors.Join(marker.Close(), s.fs.SyncDir(s.dir)); err != nil {
+		return err
+	}
+	if s.lock, err = lockDir(s.fs, s.dir); err != nil {
+		return err
+	}
+	if _, err := s.recover(); err != nil {
+		s.closeFiles()
+		return err
+	}
+	h := Header{Position: Position{Index: RestoredIndex, Term: 1}, Zxid: zxid, Digest: digest, ConfState: id.ConfState}
+	if err := errors.Join(s.restore(id, h, state), s.Close()); err != nil {
+		return err
+	}
+	return errors.Join(s.fs.Remove(s.path(restoringName)), s.fs.SyncDir(s.dir))
+}
+
+func (s *Store) restore(id Identity, h Header, state io.WriterTo) error {
+	if err := s.Identify(id.MemberID, id.Name); err != nil {
+		return err
+	}
+	if err := s.SavePeers(map[uint64]Peer{id.MemberID: {Name: id.Name}}); err != nil {
+		return err
+	}
+	if err := s.SetCluster(id.ClusterID, id.ConfState); err != nil {
+		return err
+	}
+	if err := s.Append(hardState(h.Term, 0, 0), nil, true); err != nil {
+		return err
+	}
+	info, err := s.WriteCheckpoint(h, nil, func(w io.Writer) error {
+		_, err := state.WriteTo(w)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return s.InstallSnapshot(info, nil)
+}
+
+// Inside reports whether a path is the data directory or below it. A backup must not be stored there, because Open
+// refuses a directory with other files.
+func Inside(dir, name string) bool {
+	dir, _ = filepath.Abs(dir)
+	name, _ = filepath.Abs(name)
+	rel, err := filepath.Rel(dir, name)
+	return err == nil && filepath.IsLocal(rel)
+}

@@ -1,0 +1,117 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+)
+
+// Free returns the number of bytes that can still be written to the directory's file system, without the reserved ones.
+func (s *Store) Free() (int64, error) {
+	free, _, err := s.space()
+	return free, err
+}
+
+// Total returns the number of bytes that the directory's file system can store when it is empty.
+func (s *Store) Total() (int64, error) {
+	_, total, err := s.space()
+	return total, err
+}
+
+func (s *Store) space() (free, total int64, err error) {
+	if free, total, err = s.fs.Free(s.dir); err != nil {
+		return 0, 0, fmt.Errorf("couldn't ask for the free space: %w", err)
+	}
+	return free, total, nil
+}
+
+// muchRoom is more than a member appends at once. If the current file has less space, LogRoom also checks the file
+// system, which costs a system call.
+const muchRoom = 16 << 20
+
+// LogRoom returns the size of the entries that the log can still store, even if the file system is full. A sixteenth of
+// a log file is reserved for votes, and for the empty entry with which a leader starts.
+func (s *Store) LogRoom() int64 {
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	if s.wal == nil {
+		return 0
+	}
+	capacity := s.wal.capacity
+	room := s.wal.size - s.wal.off - capacity/16
+	if room < muchRoom {
+		free, err := s.Free()
+		if err != nil {
+			return math.MaxInt64 // the next append will return the error
+		}
+		files := (free + min(s.Reserved(), math.MaxInt64-free)) / capacity
+		room += files * (capacity - capacity/16)
+	}
+	return max(room, 0)
+}
+
+// Reserve creates a file of this size, whose space the log and the manifest can use when the file system is full. It
+// replaces an earlier reserve. After ErrNoSpace, nothing is reserved.
+func (s *Store) Reserve(bytes int64) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	if s.reserved.Load() > 0 {
+		if err := s.ReleaseReserve(); err != nil {
+			return err
+		}
+	}
+	name := s.path(reserveName)
+	err := createFile(s.fs, name, func(f vfs.File) error {
+		if err := f.Preallocate(bytes); err != nil {
+			return err
+		}
+		return syncFailed(f.Sync())
+	})
+	if err != nil {
+		return s.classify(fmt.Errorf("couldn't reserve %d bytes: %w", bytes, err))
+	}
+	s.reserved.Store(bytes)
+	return nil
+}
+
+// Reserved returns the size of the reserve in bytes.
+func (s *Store) Reserved() int64 { return s.reserved.Load() }
+
+// ReleaseReserve deletes the reserve.
+func (s *Store) ReleaseReserve() error {
+	if err := s.fs.Remove(s.path(reserveName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("couldn't release the reserved space: %w", err)
+	}
+	s.reserved.Store(0)
+	return nil
+}
+
+// releaseReserve reports whether there was a reserve that it has deleted.
+func (s *Store) releaseReserve() bool {
+	n := s.reserved.Load()
+	if n == 0 || s.ReleaseReserve() != nil {
+		return false
+	}
+	s.log.Warn("the file system is full: the reserved space is in use now", "bytes", n)
+	return true
+}
+
+// room returns an error unless that many bytes are free. Call it before a step that must not fail because the disk is
+// full.
+func (s *Store) room(bytes int64) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	free, err := s.Free()
+	if err == nil && free < bytes && s.releaseReserve() {
+		free, err = s.Free()
+	}
+	if err == nil && free < bytes {
+		err = fmt.Errorf("%w: %d bytes are free, %d are needed", ErrNoSpace, free, bytes)
+	}
+	return err
+}

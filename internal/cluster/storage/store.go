@@ -1,0 +1,312 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"path"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+)
+
+// DefaultSegmentBytes is the default size of a log file.
+const DefaultSegmentBytes = 64 << 20
+
+// Options are the options of a store.
+type Options struct {
+	FS           vfs.FS         // default: the real file system
+	Dir          string         // created if it doesn't exist
+	Manifest     ManifestOpener // default: OpenBolt
+	SegmentBytes int64          // size of a log file, at least 1 KiB; default: DefaultSegmentBytes
+	Logger       *slog.Logger   // may be nil
+
+	// RandomBoot makes NextBoot add a random step instead of 1, so that a directory and its copy are unlikely to start
+	// with the same boot number.
+	RandomBoot bool
+
+	// ObserveSync is called with the duration of each sync of the log, and ObserveCommit with that of each commit to
+	// the manifest. Both may be nil. They need Now, a monotonic clock.
+	Now           func() time.Duration
+	ObserveSync   func(time.Duration)
+	ObserveCommit func(time.Duration)
+}
+
+func (o Options) measureCommit() (done func()) {
+	if o.ObserveCommit == nil || o.Now == nil {
+		return func() {}
+	}
+	begin := o.Now()
+	return func() { o.ObserveCommit(o.Now() - begin) }
+}
+
+func (o Options) withDefaults() Options {
+	if o.FS == nil {
+		o.FS = vfs.OS()
+	}
+	if o.Manifest == nil {
+		o.Manifest = OpenBolt
+	}
+	if o.SegmentBytes == 0 {
+		o.SegmentBytes = DefaultSegmentBytes
+	}
+	o.SegmentBytes = max(o.SegmentBytes, 1<<10)
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	return o
+}
+
+// Store is the data directory of a member. Append, Flush and InstallSnapshot may be called only by the goroutine that
+// drives Raft; all other methods by any goroutine. The mutexes must be locked in the order of their declaration.
+type Store struct {
+	fs  vfs.FS
+	dir string
+	log *slog.Logger
+	opt Options
+	stickyError
+	lock   io.Closer
+	values *values
+
+	// mu guards the values from the manifest.
+	mu       sync.Mutex
+	identity Identity
+	boot     uint64
+	skipped  uint64  // boot numbers
+	current  *Info   // the checkpoint
+	pending  []*Info // complete checkpoints that are neither current nor discarded yet
+	closed   bool
+
+	walMu sync.Mutex
+	wal   *wal // nil if the member has no cluster yet
+
+	statsMu  sync.Mutex
+	logStats LogStats // from before the operation that holds walMu, so that Stats needn't wait for a sync
+
+	reserved  atomic.Int64 // size in bytes
+	cut       int64        // bytes removed by the start
+	receiving atomic.Bool
+}
+
+var errNoCluster = errors.New("the member has no cluster yet")
+
+// Identify assigns a new directory to a member. The id must be random and not 0.
+func (s *Store) Identify(memberID uint64, name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.identity.MemberID != 0 {
+		return fmt.Errorf("couldn't use %s for member %s: it belongs to member %s", s.dir, name, s.identity.Name)
+	}
+	next := Identity{MemberID: memberID, Name: name, ConfState: &pb.ConfState{}}
+	return s.setIdentity(next)
+}
+
+// SetCluster stores the member's cluster and first configuration, and creates the log. If a crash interrupts it, the
+// next start deletes the log again.
+func (s *Store) SetCluster(clusterID uint64, cs *pb.ConfState) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.identity.MemberID == 0 || s.identity.ClusterID != 0 || clusterID == 0 {
+		return fmt.Errorf("couldn't join cluster %016x: the member is %016x of cluster %016x", clusterID, s.identity.MemberID, s.identity.ClusterID)
+	}
+	if err := s.check(); err != nil {
+		return err
+	}
+	next := s.identity
+	next.ClusterID, next.ConfState = clusterID, cloneConf(cs)
+	w := s.newWAL(next)
+	if err := w.start(1, Position{}, hardState(0, 0, 0)); err != nil {
+		w.closeFiles()
+		return s.classify(fmt.Errorf("couldn't create the log: %w", err))
+	}
+	if err := s.setIdentity(next); err != nil {
+		w.closeFiles()
+		return err
+	}
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	s.wal = w
+	return nil
+}
+
+func (s *Store) newWAL(i Identity) *wal {
+	return &wal{
+		fs: s.fs, dir: s.dir, stickyError: &s.stickyError,
+		ids: ids{i.ClusterID, i.MemberID}, capacity: s.opt.SegmentBytes,
+		now: s.opt.Now, observe: s.opt.ObserveSync,
+		release: s.releaseReserve,
+	}
+}
+
+func (s *Store) setIdentity(next Identity) error {
+	if err := s.put(identityKey, next.encode()); err != nil {
+		return err
+	}
+	s.identity = next
+	return nil
+}
+
+func (s *Store) put(key string, value []byte) error {
+	if err := s.room(manifestSpace); err != nil {
+		return err
+	}
+	return s.values.commit(map[string][]byte{key: value}, nil)
+}
+
+// NextBoot returns the number of this start of the member, which is higher than the previous one. It is durable
+// when the method returns.
+func (s *Store) NextBoot() (uint64, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	set, skip := map[string][]byte{}, uint64(0)
+	if s.opt.RandomBoot && s.boot < 1<<23 { // replicas use 24 bits, and a crash loop must not use them up
+		skip = rand.Uint64N(1 << 10)
+		set[skippedKey] = encodeBoot(s.skipped + skip)
+	}
+	next := s.boot + 1 + skip
+	set[bootKey] = encodeBoot(next)
+	if err := s.room(manifestSpace); err != nil {
+		return 0, err
+	}
+	if err := s.values.commit(set, nil); err != nil {
+		return 0, err
+	}
+	s.boot, s.skipped = next, s.skipped+skip
+	return s.boot, nil
+}
+
+// Starts returns how often NextBoot has succeeded in this directory.
+func (s *Store) Starts() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.boot - s.skipped
+}
+
+// LogComplete records that the log has all entries again after a truncation; see Recovered.LogTruncated.
+func (s *Store) LogComplete() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.values.commit(nil, []string{truncatedKey})
+}
+
+// SavePeers stores the given information about the other members, and replaces all that was stored before.
+func (s *Store) SavePeers(peers map[uint64]Peer) error { return s.put(peersKey, encodePeers(peers)) }
+
+// Chunk returns the data of a history chunk, or nil if it doesn't exist.
+func (s *Store) Chunk(seq uint64) ([]byte, error) {
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	return s.values.get(chunkKey(seq))
+}
+
+// CommitChunks adds and deletes history chunks in one durable step.
+func (s *Store) CommitChunks(c ChunkChange) error {
+	if err := s.room(manifestSpace + c.bytes()); err != nil {
+		return err
+	}
+	set := make(map[string][]byte)
+	return s.values.commit(set, c.put(set))
+}
+
+// Append writes entries and a HardState to the log, and makes them durable if sync is set. Both are optional. The
+// entries must be consecutive, and continue the log or replace its end; otherwise Append panics. If it returns
+// ErrNoSpace, some of the entries may have been written, and the call can be repeated.
+func (s *Store) Append(hs *pb.HardState, entries []*pb.Entry, sync bool) error {
+	return s.withLog(func(w *wal) error { return w.append(hs, entries, sync) })
+}
+
+// LastIndex returns the index of the last entry in the log, or that of the checkpoint if no entry follows it.
+func (s *Store) LastIndex() uint64 {
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	if s.wal == nil {
+		return 0
+	}
+	return s.wal.last.Index
+}
+
+// Flush makes all written data durable, including the watermark. Call it in each tick without an Append.
+func (s *Store) Flush() error {
+	return s.withLog((*wal).syncAll)
+}
+
+func (s *Store) withLog(f func(*wal) error) error {
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	if err := s.check(); err != nil {
+		return err
+	}
+	if s.wal == nil {
+		return errNoCluster
+	}
+	s.statsMu.Lock()
+	s.logStats = s.wal.snapshotStats()
+	s.statsMu.Unlock()
+	return f(s.wal)
+}
+
+// Stats are the sizes and counters of a store.
+type Stats struct {
+	Log        LogStats
+	Checkpoint int64 // size of the current one in bytes
+	Manifest   int64 // size in bytes
+	Reserved   int64 // size in bytes
+	Cut        int64 // bytes removed from the end of the log by the start
+}
+
+// Stats returns the current statistics.
+func (s *Store) Stats() Stats {
+	st := Stats{Manifest: s.values.m.Size(), Reserved: s.reserved.Load(), Cut: s.cut}
+	s.mu.Lock()
+	if s.current != nil {
+		st.Checkpoint = s.current.Size
+	}
+	s.mu.Unlock()
+	s.statsMu.Lock()
+	defer s.statsMu.Unlock()
+	if s.walMu.TryLock() {
+		if s.wal != nil {
+			s.logStats = s.wal.snapshotStats()
+		}
+		s.walMu.Unlock()
+	}
+	st.Log = s.logStats
+	return st
+}
+
+// Close makes everything durable and unlocks the directory. All later calls return ErrClosed, or an earlier fatal
+// error.
+func (s *Store) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	var err error
+	if s.wal != nil {
+		err = s.wal.close()
+	}
+	s.stickyError.close()
+	return errors.Join(err, s.values.m.Close(), s.lock.Close())
+}
+
+func (s *Store) path(name string) string { return path.Join(s.dir, name) }
+
+// remove deletes files that aren't needed any more. If that fails, the next start tries again.
+func (s *Store) remove(names ...string) {
+	for _, name := range names {
+		if err := s.fs.Remove(name); err != nil {
+			s.log.Warn("couldn't delete a file that is no longer needed", "file", name, "error", err)
+		}
+	}
+}

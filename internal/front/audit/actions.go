@@ -1,0 +1,125 @@
+package audit
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/op"
+)
+
+// Action is what a caller has done or tried.
+type Action struct{ Op, Path, Detail string }
+
+// Step is the action of one of several operations.
+type Step struct {
+	Action
+	Index int // of the operation
+}
+
+// Minor reports whether the result of a transaction shows that the step needs no record after all. Recipes delete single
+// nodes recursively, for example with each acknowledgement of a queue.
+func (s *Selector) Minor(step Step, txn *op.Result) bool {
+	return !s.Writes && step.Op == deleteRecursive && step.Index < len(txn.Results) && txn.Results[step.Index].Count == 1
+}
+
+const deleteRecursive = "delete_recursive"
+
+// Selector finds the operations of a request that are recorded.
+type Selector struct {
+	Writes bool                           // all writes, not only those that affect security or other clients
+	Owner  func(path string) op.SessionID // of an ephemeral node before the request; 0 for other nodes
+}
+
+// Actions returns the actions among operations that are executed in a session, which may be 0.
+func (s *Selector) Actions(session op.SessionID, ops ...op.Op) (all []Step) {
+	for i, o := range ops {
+		if a, ok := s.action(session, o); ok {
+			all = append(all, Step{a, i})
+		}
+	}
+	return all
+}
+
+func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded bool) {
+	a.Op, recorded = o.Verb().String(), true
+	switch x := o.(type) {
+	case *op.Create:
+		a.Path, a.Detail, recorded = x.Path, entries(x.ACL), s.Writes
+	case *op.Set:
+		a.Path, recorded = x.Path, s.Writes
+	case *op.Lead:
+		a.Path, recorded = x.Dir, s.Writes
+	case *op.OpenSession, *op.SetTimeout:
+		recorded = s.Writes
+	case *op.Delete:
+		return s.deletion(session, x)
+	case *op.CloseSession:
+		if a.Detail, recorded = x.Session.String(), s.Writes; x.Session != session {
+			a.Op, recorded = "kill_session", true
+		}
+	case *op.SetACL:
+		a.Path, a.Detail = x.Path, entries(x.ACL)
+	case *op.SetQuota:
+		a.Path, a.Detail = x.Path, fields(x.Quota)
+	case *op.SetLimits:
+		a.Detail = fields(x.Limits)
+	case *op.SetRule:
+		a.Path, a.Detail = x.Path, entries(x.ACL)
+	case *op.RemoveRule:
+		a.Path = x.Path
+	case *op.AddToken: // without the hash
+		if a.Detail = "account=" + x.Account + " name=" + x.Token.Name; x.Token.Expires != 0 {
+			a.Detail += " expires=" + string(x.Token.Expires.Append(nil))
+		}
+	default:
+		if recorded = o.Verb().Administrative(); recorded {
+			a.Detail = fields(o)
+		}
+	}
+	return a, recorded
+}
+
+// deletion recognises a broken lock by its effect, so the record doesn't depend on the route or client that was used.
+func (s *Selector) deletion(session op.SessionID, x *op.Delete) (Action, bool) {
+	if scheme, _ := locknode.SchemeOf(x.Path); scheme != "" || locknode.Slots(x.Path) > 0 {
+		if owner := s.Owner(x.Path); owner != 0 && owner != session {
+			return Action{"break_lock", op.Parent(x.Path), owner.String()}, true
+		}
+	}
+	if x.Recursive {
+		return Action{Op: deleteRecursive, Path: x.Path}, true
+	}
+	return Action{Op: "delete", Path: x.Path}, s.Writes
+}
+
+// Name returns an identity without the hash of its password.
+func Name(scheme, id string) string {
+	if scheme == "digest" {
+		id, _, _ = strings.Cut(id, ":")
+	}
+	return strings.TrimSuffix(scheme+":"+id, ":")
+}
+
+func entries(acl []op.ACL) string {
+	var all []string
+	for _, e := range acl {
+		all = append(all, Name(e.Scheme, e.ID)+"="+e.Perms.String())
+	}
+	return strings.Join(all, " ")
+}
+
+var wordStart = regexp.MustCompile(`\B[A-Z][a-z]`)
+
+// fields returns the fields of a structure that aren't zero, such as "hard_count=5".
+func fields(x any) string {
+	var all []string
+	for f, v := range reflect.Indirect(reflect.ValueOf(x)).Fields() {
+		if !v.IsZero() {
+			all = append(all, fmt.Sprintf("%s=%v", strings.ToLower(wordStart.ReplaceAllString(f.Name, "_$0")), v))
+		}
+	}
+	return strings.Join(all, " ")
+}

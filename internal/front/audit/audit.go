@@ -1,0 +1,124 @@
+// Package audit writes the audit log: who did what, from where, and with what result, as one line of JSON each.
+//
+// Guarantees: a line has no data of nodes and no secret. Everything that has or may have taken effect is written. Lines
+// about failed requests are limited for each address, so that they can't fill the disk.
+package audit
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/op"
+)
+
+// Record is one line of the log.
+type Record struct {
+	Request string
+	Caller  string // such as "user:shop"
+	Token   string // name of the caller's token; may be empty
+	Address string // "" on the administration socket
+	Action
+	Err  *op.Error // nil for success
+	Zxid op.Zxid
+
+	Futile bool // the caller lacks the right, so an unknown outcome counts as a failure
+}
+
+// Limits for records of failed requests.
+const (
+	window       = time.Minute
+	maxFailures  = 10   // lines for one address in a window
+	maxAddresses = 1000 // with lines of their own in a window
+	maxText      = 256  // bytes of a text that the caller has chosen
+
+	otherAddresses = "others"
+)
+
+// Log writes records. It is safe for concurrent use.
+type Log struct {
+	out *slog.Logger
+
+	mu       sync.Mutex
+	failures map[string]int // by address, in the current window; nil between windows
+	end      *time.Timer    // of the window
+}
+
+// New returns the log of a member.
+func New(w io.Writer, member string) *Log {
+	return &Log{out: slog.New(slog.NewJSONHandler(w, nil)).With("member", member)}
+}
+
+// Write writes a record, unless it is one failure too many. It blocks while the writer does.
+func (l *Log) Write(r Record) {
+	result, zxid := op.OK, ""
+	switch {
+	case r.Err == nil:
+	case r.Err.Outcome == op.Unknown && !r.Futile:
+		result = op.OutcomeUnknown
+	case !l.countFailure(r.Address):
+		return
+	default:
+		result, r.Op, r.Path, r.Detail = r.Err.Code, cut(r.Op), cut(r.Path), cut(r.Detail)
+	}
+	if r.Zxid != 0 {
+		zxid = strconv.FormatUint(uint64(r.Zxid), 10)
+	}
+	attrs := []slog.Attr{
+		slog.String("caller", cut(r.Caller)), slog.String("token", r.Token), slog.String("address", r.Address),
+		slog.String("request", r.Request), slog.String("op", r.Op), slog.String("path", r.Path), slog.String("detail", r.Detail),
+		slog.String("result", result.String()), slog.String("zxid", zxid),
+	}
+	attrs = slices.DeleteFunc(attrs, func(a slog.Attr) bool { return a.Value.String() == "" })
+	l.out.LogAttrs(context.Background(), slog.LevelInfo, "audit", attrs...)
+}
+
+var token = regexp.MustCompile(`coord-[\w-]{43}`)
+
+// cut limits a text of the caller, and hides a token that the caller has put into the wrong place.
+func cut(s string) string {
+	s = token.ReplaceAllString(s[:min(len(s), 2*maxText)], "coord-xxx")
+	if len(s) > maxText {
+		return s[:maxText] + "..."
+	}
+	return s
+}
+
+// countFailure counts a failed request, and reports whether it gets a line.
+func (l *Log) countFailure(address string) bool {
+	ip, _ := netip.ParseAddr(address)
+	address = frontend.ClientAt(ip).Value()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failures == nil {
+		l.failures, l.end = map[string]int{otherAddresses: maxFailures}, time.AfterFunc(window, l.Flush)
+	}
+	if l.failures[address] == 0 && len(l.failures) > maxAddresses {
+		address = otherAddresses
+	}
+	l.failures[address]++
+	return l.failures[address] <= maxFailures
+}
+
+// Flush ends the current window, and writes how many records of each address it has left out.
+func (l *Log) Flush() {
+	l.mu.Lock()
+	failures := l.failures
+	if l.failures = nil; l.end != nil {
+		l.end.Stop()
+	}
+	l.mu.Unlock()
+	for _, address := range slices.Sorted(maps.Keys(failures)) {
+		if n := failures[address] - maxFailures; n > 0 {
+			l.out.Info("audit", "address", address, "op", "omitted", "count", n)
+		}
+	}
+}

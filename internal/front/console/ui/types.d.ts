@@ -1,0 +1,119 @@
+// What the page exchanges with its member. The Go types are in api/spec and internal/front/console/view.
+
+type Content = import('preact').ComponentChildren
+type Typing = { currentTarget: HTMLInputElement }
+type Severity = 'warn' | 'bad'
+type Bytes = Uint8Array<ArrayBuffer>
+
+type Call = {
+  method?: string
+  url: string
+  body?: string | Bytes
+  if_match?: string
+  if_none_match?: string
+  authorization?: string
+  unless?: string
+}
+/** A call, and the same as arguments of coord and as Go. The flags of coord come before "--". */
+type Command = Call & { title: string; coord: string[]; go?: string; stdin?: boolean; stream?: boolean }
+type Problem = { status: number; code: string; detail: string; hint?: string; path?: string; instance?: string }
+type Live<T> = { data?: T; problem?: Problem }
+type Answer<T> = Live<T> & { status: number; tag?: string }
+
+type Page<T> = { rows: T[]; offset: number; total: number; hidden: number }
+type Column<T> = { title: string; cell: (row: T) => Content; width?: number | string; class?: string }
+type Hit = { screen: string; name: string; label: string }
+type Pulse = { member: string; now: number; current: boolean; lab: boolean }
+
+type Health = {
+  status: 'healthy' | 'degraded' | 'no_quorum' | 'could_not_tell'
+  leader?: string
+  members: { name: string; up: boolean; learner?: boolean; version?: string }[]
+  voters: number
+  up: number
+  needed: number
+  meaning: string[]
+  next?: string
+}
+type Member = { name: string; peer_addr: string; learner: boolean; self: boolean; leader: boolean; up: boolean; lag: number; rtt: string }
+type Status = {
+  cluster: string
+  name: string
+  role: string
+  leader: string
+  term: number
+  boot: number
+  uptime: string
+  members: Member[]
+  applied: number
+  state_level: number
+  memory_used: number
+  memory_limit: number
+  log_bytes: number
+  checkpoint_bytes: number
+  free_bytes: number
+  pending: number
+  sessions: number
+  leader_changes: number
+}
+
+type Stat = {
+  etag: string
+  czxid: string
+  mzxid: string
+  ctime: string
+  mtime: string
+  version: number
+  ephemeral_owner: string | null
+  data_length: number
+  num_children: number
+  kind: string
+  ttl?: string
+}
+type TreeNode = { path: string; data?: string | null; data_base64?: string; stat: Stat }
+type Child = { name: string; children?: number; ephemeral?: boolean; mzxid?: string }
+type Change = { zxid: string; type: string; path: string; data?: string }
+type Identity = { scheme: string; id: string }
+type Grant = Identity & { perms: string }
+type Rights = { rules: boolean; administrator: boolean; perms: string; denied_by_acl: string }
+
+type Party = { owner: string; token: string; session?: string; since: string; until?: string; ended?: string; by?: string }
+type Contest = {
+  name: string
+  mode?: string
+  slots?: number
+  value?: string
+  holders: Page<Party>
+  waiters: Page<Party>
+  history?: Party[]
+  delayed?: Party & { until: string }
+  kept_after?: string
+}
+type LockPage = Page<Contest> & { deadlock?: { owner: string; lock: string }[] }
+type Session = {
+  id: string
+  name: string
+  identity: string
+  lease: boolean
+  ttl: string
+  opened: string
+  ephemerals: number
+  metadata?: string | null
+  time_left?: string
+}
+type Service = { name: string; passing: number; warning: number; critical: number; tags: string[] }
+type Instance = {
+  id: string
+  address: string
+  port: number
+  tags: string[]
+  meta: Record<string, string>
+  status: string
+  reason?: string
+  since: string
+  session?: string
+}
+type Queue = { queue: string; length: number; received: number; failed?: number; max_items: number; max_attempts?: number }
+type Item = { id: string; data: string; priority: number; pushed: string; attempts?: number; session?: string }
+type Version = { app: string; version: number; author: string; comment: string; rolled_back_to?: number; time?: string }
+type Difference = { key: string; from: string | null; to: string | null }

@@ -1,0 +1,57 @@
+package view
+
+import (
+	"context"
+
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/op"
+)
+
+// childrenFrom returns up to n children, beginning with the name from. The caller may be allowed to read only that child: it is
+// then returned with the error.
+func childrenFrom(x handler.Request, dir, from string, n int) (nodes []op.Node, err error) {
+	if from != "" {
+		if stat := x.State().Read(&op.Exists{Path: op.Join(dir, from)}, x.Auth()).Stat; stat != nil {
+			nodes = append(nodes, op.Node{Path: op.Join(dir, from), Stat: *stat})
+		}
+	}
+	res := x.State().Read(&op.Children{Path: dir, After: from, Limit: int32(n), WithStat: true}, x.Auth())
+	if res.Err != nil {
+		return nodes, res.Err
+	}
+	return first(append(nodes, res.Nodes...), n), nil
+}
+
+// children lists one page of a branch of the tree.
+func children(_ context.Context, x handler.Request, q *Query) (any, error) {
+	type child struct {
+		Name      string  `json:"name"`
+		Children  int     `json:"children,omitempty"`
+		Ephemeral bool    `json:"ephemeral,omitempty"`
+		Mzxid     op.Zxid `json:"mzxid"`
+	}
+	out := struct {
+		Rows []child `json:"rows"`
+		Next string  `json:"next,omitempty"`
+	}{Rows: []child{}}
+	nodes, err := childrenFrom(x, q.Name, q.From, q.Limit+1)
+	if len(nodes) > q.Limit {
+		out.Next = op.Base(nodes[q.Limit].Path)
+	}
+	for _, n := range first(nodes, q.Limit) {
+		out.Rows = append(out.Rows, child{op.Base(n.Path), int(n.Stat.NumChildren), n.Stat.Kind == op.Ephemeral, n.Stat.Mzxid})
+	}
+	return out, err
+}
+
+// rights shows what the caller may do at a path. It reveals no more than trying would.
+func rights(_ context.Context, x handler.Request, q *Query) (any, error) {
+	if err := op.CheckPath(q.Name); err != nil {
+		return nil, err
+	}
+	allowed, denied := handler.RightsAt(x.State(), q.Name, x.Auth())
+	a := x.State().Access()
+	return map[string]any{
+		"rules": a.HasRules(), "administrator": a.Administers(x.Auth()), "perms": allowed.String(), "denied_by_acl": denied.String(),
+	}, nil
+}

@@ -1,0 +1,104 @@
+package view
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/op"
+)
+
+// services lists services, the least healthy first.
+func services(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	all, err := handler.ListServices(ctx, x, nil)
+	if err != nil {
+		return nil, err
+	}
+	list := slices.DeleteFunc(all.Services, func(s spec.Service) bool { return !q.matches(s.Name) && !q.matches(s.Tags...) })
+	slices.SortStableFunc(list, func(a, b spec.Service) int {
+		return cmp.Or(min(a.Passing, 1)-min(b.Passing, 1), b.Critical-a.Critical, b.Warning-a.Warning)
+	})
+	return cut(list, all.Hidden, q), nil
+}
+
+// service lists the instances of a service, the least healthy first.
+func service(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	all, err := handler.ResolveService(ctx, x, &spec.Resolve{ServiceName: spec.ServiceName{Service: q.Name}})
+	if err != nil {
+		return nil, err
+	}
+	urgency := map[string]int{"warning": 1, "critical": 2}
+	slices.SortStableFunc(all.Instances, func(a, b spec.Instance) int { return urgency[b.Status] - urgency[a.Status] })
+	return cut(all.Instances, 0, q), nil
+}
+
+func readQueue(ctx context.Context, x handler.Request, name string) (*spec.Queue, error) {
+	out, err := handler.ReadQueue(ctx, x, &spec.PollNamed{Named: spec.Named{Name: name}})
+	if err == nil {
+		out.Next = 0 // it changes with every write to the cluster
+	}
+	return out, err
+}
+
+// queues lists queues: those with failed items first, then the longest.
+func queues(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	list, hidden, err := names(x, queue.Dir, q)
+	if err != nil {
+		return nil, err
+	}
+	all, err := describe(page[string]{Rows: list, Hidden: hidden}, func(name string) (*spec.Queue, error) { return readQueue(ctx, x, name) })
+	slices.SortStableFunc(all.Rows, func(a, b *spec.Queue) int {
+		return cmp.Or(cmp.Compare(b.Failed, a.Failed), cmp.Compare(b.Length, a.Length))
+	})
+	return cut(all.Rows, all.Hidden, q), err
+}
+
+// queueItems shows a queue with its first items, and the first ones that were set aside.
+func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	in := &spec.PageNamed{Named: spec.Named{Name: q.Name}, Page: spec.Page{Limit: q.Limit}}
+	info, errInfo := readQueue(ctx, x, q.Name)
+	items, errItems := handler.ListItems(ctx, x, in)
+	failed, errFailed := handler.ListFailedItems(ctx, x, in)
+	if err := cmp.Or(errInfo, errItems, errFailed); err != nil {
+		return nil, err
+	}
+	shorten := func(v *spec.Value) { *v = spec.Value{Data: new(preview(v.Bytes()))} }
+	for i := range items.Items {
+		shorten(&items.Items[i].Value)
+	}
+	for i := range failed.Items {
+		shorten(&failed.Items[i].Value)
+	}
+	return map[string]any{"info": info, "items": items.Items, "failed": failed.Items}, nil
+}
+
+// configs lists applications with their newest versions.
+func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	list, hidden, err := names(x, settings.Dir, q)
+	if err != nil {
+		return nil, err
+	}
+	return describe(cut(list, hidden, q), func(app string) (spec.ConfigVersion, error) {
+		history, err := handler.ReadConfigHistory(ctx, x, &spec.AppKey{AppName: spec.AppName{App: app}})
+		if err != nil || len(history.Versions) == 0 {
+			return spec.ConfigVersion{App: app}, err
+		}
+		return history.Versions[0].ConfigVersion, nil
+	})
+}
+
+// config lists the current values of an application.
+func config(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	c, err := settings.New(x).Get(ctx, q.Name, op.ReadOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return describe(cut(slices.Sorted(maps.Keys(c.Values)), 0, q), func(key string) (any, error) {
+		return map[string]string{"key": key, "value": preview([]byte(c.Values[key]))}, nil
+	})
+}

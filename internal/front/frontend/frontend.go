@@ -1,0 +1,170 @@
+// Package frontend has what every front end of a member needs, whatever protocol it speaks: who its clients are, how much
+// each of them may use, and whether the member takes requests. It knows no protocol, route or recipe.
+//
+// A front end takes these steps:
+//
+//  1. Accept connections from a [Listener]. It refuses clients that have too many. Closing a connection frees its place.
+//  2. Find out who the client is: [CallerAt] its address, and whatever it proves with a certificate ([Certificate]) or a
+//     password ([Frontend.Login]).
+//  3. For each request, take what it needs from the pools of the [Frontend], and give it back when the request ends.
+//     Prepare large amounts of events with [Frontend.CatchUp].
+//  4. When [Frontend.Draining] is closed, end the requests that wait for something, and refuse new ones.
+//
+// Front ends that share a Frontend also share its pools, so a client can't get more by using several protocols. [Pool] and
+// [Listener] work without a Frontend too: internal/front/dns has limits of its own.
+package frontend
+
+import (
+	"fmt"
+	"log/slog"
+	"runtime"
+	"sync"
+
+	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/op"
+)
+
+// Config is what a Frontend is made of.
+type Config struct {
+	// What one client alone may use. All clients together may use twice that, and no client more than what is still free.
+	Conns             int   // connections
+	Requests          int   // requests in progress, and as many whose body hasn't arrived
+	Polls             int   // requests that wait for an event or a lock, and event streams
+	Watches           int   // watches of connections that have many
+	PipelinedRequests int   // requests in progress on connections that have many, beyond the first of each
+	BodyBytes         int64 // requests in memory; at most a sixteenth of the memory for all clients
+	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
+	ConnsPerIP        int   // connections of one client even if more are free; 0 for no such limit
+
+	Super        string   // digest identity that may do everything; "" for none
+	AllowedHosts []string // see [Frontend.AllowsHost]
+
+	Logger  *slog.Logger
+	Refused func(reason string) // counts a refusal because of "connections" or "overload"
+}
+
+// Frontend is what the front ends of one member share. It is safe for concurrent use.
+type Frontend struct {
+	Conns     *Pool
+	Uploads   *Pool // requests whose body hasn't arrived
+	Requests  *Pool
+	Polls     *Pool
+	Watches   *Pool
+	Pipelined *Pool
+	Renewals  *Pool // leases in requests that keep many alive; not Pipelined, which a busy client fills
+	Bodies    *Pool // bytes
+	Answers   *Pool // bytes, see TakeAnswer
+	Scrapes   *Pool // requests for metrics
+
+	super     string
+	hosts     hostList
+	catchUp   chan struct{} // has a place for each processor that may do such work
+	drainOnce sync.Once
+	draining  chan struct{}
+}
+
+const (
+	scrapesAlone = 4
+	connBytes    = 32 << 10 // memory of a connection whose request header is arriving
+	usefulBytes  = 64 << 10 // a new client must be able to send a request of this size
+)
+
+// New returns a Frontend.
+func New(c Config) *Frontend {
+	bytes := func(alone int64) int64 { return min(2*alone, memory.Available()/16) }
+	count := func(alone int) int64 { return 2 * int64(alone) }
+	f := &Frontend{
+		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), memory.Available()/connBytes), Max: int64(c.ConnsPerIP)},
+		Uploads:   &Pool{Name: "uploads", Unit: "requests with unfinished bodies", Option: "max-requests", Total: count(c.Requests)},
+		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
+		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},
+		Watches:   &Pool{Name: "subscriptions", Unit: "watches on WebSocket connections", Total: count(c.Watches)},
+		Pipelined: &Pool{Name: "ws_requests", Unit: "requests in progress on WebSocket connections", Total: count(c.PipelinedRequests)},
+		Renewals:  &Pool{Name: "lease_keepalives", Unit: "unconfirmed keep-alives of leases", Total: count(c.PipelinedRequests)},
+		Bodies:    &Pool{Name: "body_bytes", Unit: "bytes of request bodies", Option: "max-body-memory", Total: bytes(c.BodyBytes)},
+		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of answers that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
+		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
+
+		super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
+		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
+	}
+	for _, p := range f.Pools() {
+		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }
+	}
+	f.Conns.Refused = func() { c.Refused("connections") }
+	return f
+}
+
+// Pools returns all pools, for their metrics.
+func (f *Frontend) Pools() []*Pool {
+	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Watches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes}
+}
+
+// LargeAnswer is the size from which an answer is counted. The number of requests limits the memory of smaller ones.
+const LargeAnswer = 64 << 10
+
+// TakeAnswer counts an answer of n bytes until the client has read it. Otherwise, clients that request much and read nothing
+// would fill the memory. It returns the bytes to give back to Answers.
+func (f *Frontend) TakeAnswer(c Client, n int) (taken int64, err error) {
+	if n < LargeAnswer {
+		return 0, nil
+	}
+	if err := f.Answers.Take(c, int64(n)); err != nil {
+		return 0, err
+	}
+	return int64(n), nil
+}
+
+// StartDraining announces that the member stops. It may be called more than once.
+func (f *Frontend) StartDraining() { f.drainOnce.Do(func() { close(f.draining) }) }
+
+// Draining returns a channel that is closed when the member is about to stop.
+func (f *Frontend) Draining() <-chan struct{} { return f.draining }
+
+// IsDraining reports whether the member is about to stop.
+func (f *Frontend) IsDraining() bool {
+	select {
+	case <-f.draining:
+		return true
+	default:
+		return false
+	}
+}
+
+// Check is a condition for a member to be ready.
+type Check struct {
+	Name    string
+	Failure string // "" if the condition is met
+}
+
+// Readiness returns the conditions for clients to use this member.
+func (f *Frontend) Readiness(st *op.Status) []Check {
+	checks := []Check{{Name: "started"}, {Name: "leader"}, {Name: "serving", Failure: f.refusesAll()}}
+	if !st.Ready {
+		checks[0].Failure = st.Reason
+		if st.Reason == "" {
+			checks[0].Failure = "not caught up with a leader yet"
+		}
+	}
+	if st.Leader == 0 {
+		checks[1].Failure = "no leader is known"
+	}
+	return checks
+}
+
+// refusesAll returns why a new client would be refused, or "".
+func (f *Frontend) refusesAll() string {
+	if f.IsDraining() {
+		return "shutting down"
+	}
+	for _, p := range []*Pool{f.Conns, f.Requests, f.Uploads, f.Bodies} {
+		enough := int64(1)
+		if p == f.Bodies {
+			enough = min(usefulBytes, p.Alone())
+		}
+		if p.Share() < enough {
+			return fmt.Sprintf("no more %s are possible (option %s)", p.Unit, p.Option)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,94 @@
+package handler
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
+	"github.com/coord-kv/coord/op"
+)
+
+const (
+	noAccount = "there is no account %.64q"
+	badName   = "%.80q is not a valid name: use up to 64 lower-case letters, digits and .-_@, and begin with a letter or digit; " +
+		"anyone is reserved"
+)
+
+func newAccount(a *fsm.Access, x fsm.Account) *spec.Account {
+	out := &spec.Account{
+		Name: x.Name, Administrator: a.Administers([]op.Identity{{Scheme: "user", ID: x.Name}}), Rate: int(x.Rate),
+		Tokens: []spec.AccountToken{},
+	}
+	for _, t := range x.Tokens {
+		out.Tokens = append(out.Tokens, spec.AccountToken{Name: t.Name, Expires: t.Expires})
+	}
+	return out
+}
+
+// ListAccounts answers spec.ListAccounts.
+func ListAccounts(_ context.Context, x Request, _ *spec.None) (*spec.Accounts, error) {
+	out, a := &spec.Accounts{Accounts: []spec.Account{}}, x.State().Access()
+	for account := range a.Accounts() {
+		out.Accounts = append(out.Accounts, *newAccount(a, account))
+	}
+	return out, nil
+}
+
+// ReadAccount answers spec.ReadAccount.
+func ReadAccount(_ context.Context, x Request, in *spec.AccountName) (*spec.Account, error) {
+	account, ok := x.State().Access().Account(in.Account)
+	if !ok {
+		return nil, op.Errorf(op.NoNode, noAccount, in.Account)
+	}
+	return newAccount(x.State().Access(), account), nil
+}
+
+// PutAccount answers spec.PutAccount.
+func PutAccount(ctx context.Context, x Request, in *spec.AccountSettings) (*spec.Account, error) {
+	account, _ := x.State().Access().Account(in.Account)
+	account.Name, account.Rate = in.Account, int32(in.Rate)
+	_, err := x.Do(ctx, &op.SetAccount{Name: account.Name, Rate: account.Rate})
+	return newAccount(x.State().Access(), account), errcode.Explain(err, op.BadRequest, badName, in.Account)
+}
+
+// DeleteAccount answers spec.DeleteAccount.
+func DeleteAccount(ctx context.Context, x Request, in *spec.AccountName) (*spec.DeletedName, error) {
+	_, err := x.Do(ctx, &op.RemoveAccount{Name: in.Account})
+	return &spec.DeletedName{Name: in.Account, Deleted: true}, errcode.Explain(err, op.NoNode, noAccount, in.Account)
+}
+
+// errTokenAsName keeps a secret out of the Raft log and the audit log.
+var errTokenAsName = op.Errorf(op.BadRequest, "this is a token; use the name of the token, which the list of accounts shows")
+
+// PutToken answers spec.PutToken.
+func PutToken(ctx context.Context, x Request, in *spec.TokenSettings) (*spec.IssuedToken, error) {
+	if spec.IsToken(in.Name) {
+		return nil, errTokenAsName
+	}
+	if r, ok := x.(attempt.Repeating); ok && r.Repeating() && in.Token == "" {
+		return nil, op.Errorf(op.BadRequest, "with Idempotency-Key, send the token yourself: only its hash is stored, so a retry couldn't return it")
+	}
+	out := &spec.IssuedToken{Account: in.Account, AccountToken: spec.AccountToken{Name: in.Name}, Token: cmp.Or(in.Token, spec.NewToken())}
+	if in.TTL != 0 {
+		out.Expires = op.Time(x.Now().Add(in.TTL).UnixMilli())
+	}
+	_, err := x.Do(ctx, &op.AddToken{
+		Account: in.Account, Token: op.Token{Name: in.Name, Hash: sha256.Sum256([]byte(out.Token)), Expires: out.Expires},
+	})
+	err = errcode.Explain(err, op.BadRequest, badName, in.Name)
+	err = errcode.Explain(err, op.NodeExists, "%s has another token called %s, or the same secret is in use", in.Account, in.Name)
+	return out, errcode.Explain(err, op.NoNode, noAccount, in.Account)
+}
+
+// DeleteToken answers spec.DeleteToken.
+func DeleteToken(ctx context.Context, x Request, in *spec.TokenName) (*spec.DeletedName, error) {
+	if spec.IsToken(in.Name) {
+		return nil, errTokenAsName
+	}
+	_, err := x.Do(ctx, &op.RemoveToken{Account: in.Account, Name: in.Name})
+	return &spec.DeletedName{Name: in.Name, Deleted: true}, errcode.Explain(err, op.NoNode, noAccount+" with a token called %.64q", in.Account, in.Name)
+}

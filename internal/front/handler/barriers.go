@@ -1,0 +1,155 @@
+package handler
+
+import (
+	"context"
+	"errors"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe/barrier"
+	"github.com/coord-kv/coord/op"
+)
+
+// The functions that answer requests about barriers and latches.
+var (
+	ListBarriers = listNames(barrier.Dir, func(n spec.Names) spec.Barriers { return spec.Barriers(n) })
+	CloseBarrier = on(barrier.New, closeBarrier)
+	LiftBarrier  = on(barrier.New, liftBarrier)
+
+	ListLatches = listNames(barrier.LatchesDir, func(n spec.Names) spec.Latches { return spec.Latches(n) })
+	SetLatch    = on(barrier.NewLatch, setLatch)
+	CountDown   = on(barrier.NewLatch, countDown)
+	DeleteLatch = on(barrier.NewLatch, deleteNamed[*barrier.Latch]("latch"))
+)
+
+// AwaitBarrier waits until a barrier is open.
+func AwaitBarrier(ctx context.Context, x Session, in *spec.AwaitNamed) error {
+	b, err := barrier.New(x, in.Name)
+	if err != nil {
+		return err
+	}
+	return b.Wait(ctx)
+}
+
+// ReadBarrier answers spec.AwaitBarrier.
+func ReadBarrier(ctx context.Context, x Session, in *spec.AwaitNamed) (*spec.Barrier, error) {
+	b, err := barrier.New(x, in.Name)
+	if err != nil {
+		return nil, err
+	}
+	closed, _, err := b.Closed(ctx, op.ReadOptions{Level: op.Linearizable})
+	return &spec.Barrier{Barrier: in.Name, Closed: closed}, err
+}
+
+func closeBarrier(ctx context.Context, x Request, b *barrier.Barrier, in *spec.Named) (*spec.Barrier, error) {
+	return changedBarrier(x, in.Name, true, b.Close(ctx))
+}
+
+func liftBarrier(ctx context.Context, x Request, b *barrier.Barrier, in *spec.Named) (*spec.Barrier, error) {
+	return changedBarrier(x, in.Name, false, b.Lift(ctx))
+}
+
+func changedBarrier(x Request, name string, closed bool, err error) (*spec.Barrier, error) {
+	if err != nil {
+		return nil, err
+	}
+	x.Saw(0) // also if there was nothing to do
+	return &spec.Barrier{Barrier: name, Closed: closed}, nil
+}
+
+// ReadRound answers spec.ReadRound.
+func ReadRound(ctx context.Context, x Request, in *spec.Named) (*spec.Round, error) {
+	d, err := barrier.NewDouble(x, in.Name, 1)
+	if err != nil {
+		return nil, err
+	}
+	r, _, err := d.Read(ctx, op.ReadOptions{})
+	return &spec.Round{Barrier: in.Name, Members: r.Members, Round: r.ID}, err
+}
+
+// EnterBarrier answers spec.EnterBarrier.
+func EnterBarrier(ctx context.Context, x Claimant, in *spec.Entering) (*spec.Entered, *Held, error) {
+	d, err := barrier.NewDouble(x, in.Name, in.Count)
+	if err == nil {
+		err = d.Enter(ctx)
+	}
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		e := op.Errorf(op.Timeout, "%d were not there in time; this one isn't in any more", in.Count)
+		e.Outcome, err = op.Decided, e
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return &spec.Entered{Barrier: in.Name, Count: in.Count, Lease: x.Lease("")}, &Held{Lost: d.Lost, Release: d.Quit}, nil
+}
+
+// LeaveBarrier leaves a double barrier and waits until all members have left, or until ctx ends.
+func LeaveBarrier(ctx context.Context, x Claimant, in *spec.AwaitNamed) (*spec.Left, error) {
+	d, err := barrier.NewDouble(x, in.Name, 1)
+	if err == nil {
+		err = d.Leave(ctx)
+	}
+	waited := ctx.Err() != nil && errors.Is(err, ctx.Err())
+	if waited {
+		err = d.Quit(x.Context())
+	}
+	if err != nil {
+		return nil, err
+	}
+	x.Drop(op.Join(barrier.DoublesDir, in.Name))
+	return &spec.Left{Barrier: in.Name, Left: true, Over: !waited}, nil
+}
+
+// AwaitLatch waits until a latch is open.
+func AwaitLatch(ctx context.Context, x Session, in *spec.AwaitNamed) error {
+	l, err := barrier.NewLatch(x, in.Name)
+	if err != nil {
+		return err
+	}
+	return l.Wait(ctx)
+}
+
+// ReadLatch answers spec.AwaitLatch.
+func ReadLatch(ctx context.Context, x Session, in *spec.AwaitNamed) (*spec.Latch, error) {
+	l, err := barrier.NewLatch(x, in.Name)
+	if err != nil {
+		return nil, err
+	}
+	n, err := l.Get(ctx, op.ReadOptions{Level: op.Linearizable})
+	if err != nil {
+		return nil, notSet(err, in.Name)
+	}
+	out := latchOf(in.Name, n)
+	out.Counted, _, err = l.Counted(ctx, "", op.ReadOptions{Level: op.Eventual, MinZxid: n.Zxid})
+	return out, err
+}
+
+func latchOf(name string, n barrier.Count) *spec.Latch {
+	return &spec.Latch{Latch: name, Count: n.Of, Left: n.Left(), Open: n.Open()}
+}
+
+func notSet(err error, name string) error {
+	return errcode.Explain(err, op.NoNode, "the latch %s is not set", name)
+}
+
+func setLatch(ctx context.Context, x Request, l *barrier.Latch, in *spec.LatchCount) (*spec.Latch, error) {
+	if err := l.Set(ctx, in.Count); err != nil {
+		return nil, notSet(err, in.Name)
+	}
+	n, err := l.Get(ctx, op.ReadOptions{Level: op.Eventual})
+	return changedLatch(x, in.Name, n, err)
+}
+
+// countDown counts for an ID, or without one for this request.
+func countDown(ctx context.Context, x Request, l *barrier.Latch, in *spec.Countdown) (*spec.Latch, error) {
+	n, err := l.CountDown(ctx, in.ID)
+	return changedLatch(x, in.Name, n, err)
+}
+
+func changedLatch(x Request, name string, n barrier.Count, err error) (*spec.Latch, error) {
+	if err != nil {
+		return nil, notSet(err, name)
+	}
+	x.Saw(n.Zxid) // also if there was nothing to do
+	return latchOf(name, n), nil
+}

@@ -1,0 +1,71 @@
+package handler
+
+import (
+	"context"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/op"
+)
+
+// NewConfigVersion describes a version of the configuration of app.
+func NewConfigVersion(app string, v settings.Version) spec.ConfigVersion {
+	return spec.ConfigVersion{
+		App: app, Version: v.Number, Author: v.Author, Comment: v.Comment, Set: v.Set, Deleted: v.Deleted, RolledBackTo: v.RolledBack,
+		Time: v.At, Zxid: v.Written,
+	}
+}
+
+// ListConfigs answers spec.ListConfigs.
+func ListConfigs(_ context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
+	all, err := readableNames(x, settings.Dir, spec.Page{})
+	return &spec.Apps{Apps: all.Names, Omitted: all.Omitted}, err
+}
+
+// ReadConfigHistory lists the versions, or those that have changed a key.
+func ReadConfigHistory(ctx context.Context, x Request, in *spec.AppKey) (*spec.ConfigHistory, error) {
+	out := &spec.ConfigHistory{App: in.App, Versions: []spec.KeyVersion{}}
+	if in.Key != nil {
+		out.Key = *in.Key
+		list, err := settings.New(x).KeyHistory(ctx, out.App, out.Key, op.ReadOptions{})
+		for _, v := range list {
+			out.Versions = append(out.Versions, spec.KeyVersion{ConfigVersion: NewConfigVersion(out.App, v.Version), Value: &v.Value})
+		}
+		return out, err
+	}
+	list, err := settings.New(x).History(ctx, out.App, op.ReadOptions{})
+	for _, v := range list {
+		out.Versions = append(out.Versions, spec.KeyVersion{ConfigVersion: NewConfigVersion(out.App, v)})
+	}
+	return out, err
+}
+
+// DiffConfig compares a version with another one, or with the current configuration.
+func DiffConfig(ctx context.Context, x Request, in *spec.AppVersions) (*spec.ConfigDiff, error) {
+	if in.Key != nil {
+		if err := settings.CheckKey(*in.Key); err != nil {
+			return nil, err
+		}
+	}
+	s := settings.New(x)
+	a, err := s.At(ctx, in.App, in.From, op.ReadOptions{})
+	if err != nil {
+		return nil, err
+	}
+	var b settings.Config
+	if in.To == 0 {
+		b, err = s.Get(ctx, in.App, op.ReadOptions{})
+	} else {
+		b, err = s.At(ctx, in.App, in.To, op.ReadOptions{})
+	}
+	if err != nil {
+		return nil, err
+	}
+	out := &spec.ConfigDiff{App: in.App, From: a.Number, To: b.Number, Changes: []spec.KeyChange{}}
+	for _, d := range settings.Diff(a, b) {
+		if in.Key == nil || d.Key == *in.Key {
+			out.Changes = append(out.Changes, spec.KeyChange(d))
+		}
+	}
+	return out, nil
+}

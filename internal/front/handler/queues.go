@@ -1,0 +1,156 @@
+package handler
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/op"
+)
+
+// The functions that answer requests about queues.
+var (
+	ListQueues       = listNames(queue.Dir, func(n spec.Names) spec.Queues { return spec.Queues(n) })
+	ReadQueue        = on(queue.New, readQueue)
+	QueueChanges     = changes(queue.New)
+	ConfigureQueue   = on(queue.New, configureQueue)
+	DeleteQueue      = on(queue.New, deleteNamed[*queue.Queue]("queue"))
+	ListItems        = on(queue.New, listItems)
+	PushItem         = on(queue.New, pushItem)
+	AckItem          = on(queue.New, settleItem("acknowledged", (*queue.Queue).Ack))
+	ReturnItem       = on(queue.New, settleItem("returned", (*queue.Queue).Return))
+	ListFailedItems  = on(queue.New, listFailed)
+	DropFailedItem   = on(queue.New, moveFailed("dropped", (*queue.Queue).Drop))
+	ReturnFailedItem = on(queue.New, moveFailed("returned", (*queue.Queue).Retry))
+)
+
+func readQueue(ctx context.Context, x Request, q *queue.Queue, in *spec.PollNamed) (*spec.Queue, error) {
+	i, err := q.Info(ctx, op.ReadOptions{})
+	if err != nil {
+		return nil, noQueue(err, in.Name)
+	}
+	return &spec.Queue{
+		Queue: in.Name, Length: i.Len, Received: i.Claimed, Failed: i.Failed, MaxItems: i.Items, MaxBytes: i.Bytes,
+		MaxAttempts: unusual(i.Attempts), Next: x.State().Zxid(),
+	}, nil
+}
+
+// unusual returns 0 for the default number of attempts.
+func unusual(attempts int64) int64 {
+	if attempts == queue.DefaultAttempts {
+		return 0
+	}
+	return attempts
+}
+
+func noQueue(err error, name string) error {
+	return errcode.Explain(err, op.NoNode, "there is no queue %s; the first item that is pushed makes it", name)
+}
+
+func configureQueue(ctx context.Context, _ Request, q *queue.Queue, in *spec.QueueLimits) (*spec.QueueConfig, error) {
+	err := q.Configure(ctx, queue.Limits{Items: in.MaxItems, Bytes: in.MaxBytes, Attempts: in.MaxAttempts})
+	return &spec.QueueConfig{Queue: in.Name, MaxItems: in.MaxItems, MaxBytes: in.MaxBytes, MaxAttempts: unusual(in.MaxAttempts)}, err
+}
+
+func listItems(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNamed) (*spec.QueueItems, error) {
+	list, more, _, err := q.Items(ctx, queue.Page{After: in.After, Limit: int32(in.Limit)}, op.ReadOptions{})
+	if err != nil {
+		return nil, noQueue(err, in.Name)
+	}
+	out := &spec.QueueItems{Queue: in.Name, Items: []spec.QueueItem{}}
+	for _, i := range list {
+		item := spec.QueueItem{
+			ID: i.ID, Priority: i.Priority, Pushed: i.Pushed, Attempts: i.Attempts, Value: spec.NewValue(i.Data), Token: i.Claim,
+		}
+		if i.Claim != 0 {
+			item.Session, item.Since = i.Session, &i.Claimed
+			item.Attempts = max(0, item.Attempts-1)
+		}
+		out.Items = append(out.Items, item)
+	}
+	if more && len(list) > 0 {
+		out.Next = list[len(list)-1].ID
+	}
+	return out, nil
+}
+
+func pushItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.Push) (*spec.Pushed, error) {
+	id, err := q.Push(ctx, in.Bytes, in.Priority)
+	if err != nil {
+		return nil, err
+	}
+	return &spec.Pushed{Queue: in.Name, ID: id, Priority: in.Priority}, nil
+}
+
+// ReceiveItem receives the first item. It returns nil if there is none until ctx ends; with a wait of 0, it doesn't wait.
+func ReceiveItem(ctx context.Context, x Claimant, in *spec.Receive) (*spec.Received, error) {
+	q, err := queue.New(x, in.Name)
+	if err != nil {
+		return nil, err
+	}
+	var d *queue.Delivery
+	if *in.Wait == 0 {
+		d, err = q.TryReceive(x.Connected())
+	} else {
+		d, err = q.Receive(ctx)
+	}
+	if err != nil {
+		x.Drop(op.Join(queue.Dir, in.Name))
+		if errors.Is(err, queue.ErrEmpty) || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			err = nil
+		}
+		return nil, err
+	}
+	return &spec.Received{
+		Queue: in.Name, ID: d.ID, Token: d.Claim, Priority: d.Priority, Pushed: d.Pushed, Value: spec.NewValue(d.Data),
+		Lease: x.Lease(""), Ack: spec.AckItem.URL(in.Name, d.ID) + "?token=" + strconv.FormatUint(uint64(d.Claim), 10),
+	}, nil
+}
+
+// settleItem ends a receipt, and the session if it was made for the item.
+func settleItem(
+	how string, settle func(*queue.Queue, context.Context, string, op.Zxid) error,
+) func(context.Context, Request, *queue.Queue, *spec.Receipt) (*spec.Settled, error) {
+	return func(ctx context.Context, x Request, q *queue.Queue, in *spec.Receipt) (*spec.Settled, error) {
+		session, _ := q.Claimant(ctx, in.Item, in.Token, op.ReadOptions{Level: op.Linearizable}) // none if this is a retry
+		if err := settle(q, ctx, in.Item, in.Token); err != nil {
+			return nil, err
+		}
+		if session != 0 && session != x.Session() {
+			x.DropSession(session, op.Join(queue.Dir, in.Name))
+		}
+		return &spec.Settled{Queue: in.Name, ID: in.Item, Settled: how}, nil
+	}
+}
+
+func listFailed(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNamed) (*spec.FailedItems, error) {
+	list, more, err := q.Failed(ctx, queue.Page{After: in.After, Limit: int32(in.Limit)}, op.ReadOptions{})
+	if err != nil {
+		return nil, noQueue(err, in.Name)
+	}
+	out := &spec.FailedItems{Queue: in.Name, Items: []spec.FailedItem{}}
+	for _, i := range list {
+		out.Items = append(out.Items, spec.FailedItem{
+			ID: i.ID, Priority: i.Priority, Pushed: i.Pushed, Attempts: i.Attempts, Since: i.Since, Value: spec.NewValue(i.Data),
+		})
+	}
+	if more && len(list) > 0 {
+		out.Next = list[len(list)-1].ID
+	}
+	return out, nil
+}
+
+// moveFailed returns an item that was set aside to the queue, or deletes it.
+func moveFailed(
+	how string, move func(*queue.Queue, context.Context, string) error,
+) func(context.Context, Request, *queue.Queue, *spec.FailedName) (*spec.FailedSettled, error) {
+	return func(ctx context.Context, _ Request, q *queue.Queue, in *spec.FailedName) (*spec.FailedSettled, error) {
+		if err := move(q, ctx, in.Item); err != nil {
+			return nil, errcode.Explain(err, op.NoNode, "no item %s of queue %s was set aside", in.Item, in.Name)
+		}
+		return &spec.FailedSettled{Queue: in.Name, ID: in.Item, Settled: how}, nil
+	}
+}

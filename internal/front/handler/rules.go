@@ -1,0 +1,92 @@
+package handler
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/op"
+)
+
+func newRule(r fsm.Rule) *spec.Rule {
+	out := &spec.Rule{Path: r.Path, ACL: spec.ACL{}}
+	for _, e := range r.ACL {
+		out.ACL = append(out.ACL, spec.ACLEntry{Scheme: e.Scheme, ID: e.ID, Perms: spec.Perms(e.Perms.String())})
+	}
+	return out
+}
+
+// ListRules answers spec.ListRules.
+func ListRules(_ context.Context, x Request, _ *spec.None) (*spec.Rules, error) {
+	out := &spec.Rules{Rules: []spec.Rule{}}
+	for r := range x.State().Access().Rules() {
+		out.Rules = append(out.Rules, *newRule(r))
+	}
+	return out, nil
+}
+
+// ReadRule answers spec.ReadRule.
+func ReadRule(_ context.Context, x Request, in *spec.RuleQuery) (*spec.Rights, error) {
+	v, a, who := x.State(), x.State().Access(), []op.Identity{spec.ParseIdentity(cmp.Or(in.For, "anyone"))}
+	if err := checkIdentity(a, who[0].Scheme, who[0].ID); err != nil {
+		return nil, err
+	}
+	allowed, denied := RightsAt(v, in.Path, who)
+	out := &spec.Rights{Path: in.Path, Administrator: a.Administers(who), Perms: allowed.String(), DeniedByACL: denied.String()}
+	if a.HasRules() {
+		out.Rule = newRule(a.RuleFor(in.Path))
+	}
+	return out, nil
+}
+
+// RightsAt returns what the rules allow at a path, and which of the rights to read, write and administer the node's ACL takes away.
+func RightsAt(v *fsm.View, path string, who []op.Identity) (allowed, denied op.Perm) {
+	_, exists := v.Usage(path)
+	for perm := op.Read; perm <= op.Admin; perm <<= 1 {
+		if !v.Access().Allows(path, who, perm) {
+			continue
+		}
+		if allowed |= perm; exists && perm != op.Make && perm != op.Remove && !v.May(path, who, perm) {
+			denied |= perm
+		}
+	}
+	return allowed, denied
+}
+
+// checkIdentity returns an error if a rule can't name the identity. The state machine decides that too, but gives no reason.
+func checkIdentity(a *fsm.Access, scheme, id string) error {
+	if _, ok := a.Account(id); scheme == "user" && !ok {
+		return op.Errorf(op.InvalidACL, noAccount, id)
+	}
+	if _, ok := op.ResolveACL([]op.ACL{{Perms: op.Read, Scheme: scheme, ID: id}}, nil); !ok {
+		return op.Errorf(op.InvalidACL, "%.100q is not an identity such as user:shop, world:anyone, x509:CN=shop, ip:10.0.0.0/8 or "+
+			"digest:NAME:HASH", scheme+":"+id)
+	}
+	return nil
+}
+
+// PutRule answers spec.PutRule.
+func PutRule(ctx context.Context, x Request, in *spec.RuleSettings) (*spec.Rule, error) {
+	for _, e := range in.ACL {
+		if err := checkIdentity(x.State().Access(), e.Scheme, e.ID); err != nil {
+			return nil, err
+		}
+	}
+	r := fsm.Rule{Path: in.Path, ACL: in.ACL.Entries()}
+	_, err := x.Do(ctx, (*op.SetRule)(&r))
+	if in.Path == op.Root {
+		err = errcode.Explain(err, op.PreconditionFailed, "the rule of / must name an administrator: an account with a valid token, or a certificate")
+	}
+	err = errcode.Explain(err, op.PreconditionFailed, "the first rule must be that of /, which names the administrators")
+	err = errcode.Explain(err, op.InvalidACL, "a rule needs at least one entry, and each entry at least one permission")
+	return newRule(r), errcode.Explain(err, op.BadPath, "the path of a rule has at most %d bytes", op.MaxRulePathBytes)
+}
+
+// DeleteRule answers spec.DeleteRule.
+func DeleteRule(ctx context.Context, x Request, in *spec.NodePath) (*spec.DeletedName, error) {
+	_, err := x.Do(ctx, &op.RemoveRule{Path: in.Path})
+	err = errcode.Explain(err, op.PreconditionFailed, "the rule of / can only be removed after all others")
+	return &spec.DeletedName{Name: in.Path, Deleted: true}, errcode.Explain(err, op.NoNode, "%s has no rule of its own", in.Path)
+}

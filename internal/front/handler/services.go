@@ -1,0 +1,115 @@
+package handler
+
+import (
+	"context"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// ServiceListChanges returns the filter of what changes the list of services.
+func ServiceListChanges(*spec.Poll) (watch.Filter, error) {
+	return watch.Filter{Path: registry.Dir, Scope: watch.Subtree}, nil
+}
+
+// ServiceChanges returns the filter of what changes a service.
+func ServiceChanges(in *spec.Resolve) (watch.Filter, error) {
+	return registry.Filter(in.Service), registry.CheckName(in.Service)
+}
+
+// RegisterInstance registers an instance in the client's session.
+func RegisterInstance(ctx context.Context, x Claimant, in *spec.Registration) (*spec.Instance, error) {
+	i := InstanceOf(in)
+	if err := i.Check(); err != nil {
+		return nil, err
+	}
+	i, err := registry.New(x).Register(ctx, i, in.Replace)
+	return NewInstance(i), err
+}
+
+// InstanceOf returns the instance that a request registers.
+func InstanceOf(in *spec.Registration) registry.Instance {
+	return registry.Instance{
+		Service: in.Service, ID: in.Instance, Address: in.Address, Port: uint16(in.Port), Tags: in.Tags, Meta: in.Meta,
+		Status: registry.Status(in.Status), Reason: in.Reason,
+	}
+}
+
+// NewInstance describes an instance.
+func NewInstance(x registry.Instance) *spec.Instance {
+	out := &spec.Instance{
+		Service: x.Service, ID: x.ID, Address: x.Address, Port: int(x.Port), Tags: append([]string{}, x.Tags...), Meta: x.Meta,
+		Status: string(x.Status), Reason: x.Reason, Since: x.Since, Registered: x.Registered, Session: x.Session,
+	}
+	if out.Meta == nil {
+		out.Meta = map[string]string{}
+	}
+	return out
+}
+
+// ListServices answers spec.ListServices.
+func ListServices(ctx context.Context, x Request, _ *spec.Poll) (*spec.Services, error) {
+	out := &spec.Services{Services: []spec.Service{}, Next: x.State().Zxid()}
+	all, err := eachName(x, registry.Dir, spec.Page{}, func(name string) error {
+		s, err := registry.New(x).Count(ctx, name, op.ReadOptions{})
+		if s.Passing+s.Warning+s.Critical > 0 {
+			out.Services = append(out.Services, spec.Service{
+				Name: s.Name, Passing: s.Passing, Warning: s.Warning, Critical: s.Critical, Tags: append([]string{}, s.Tags...),
+			})
+		}
+		return err
+	})
+	out.Omitted = all.Omitted
+	return out, err
+}
+
+// ResolveService answers spec.ResolveService.
+func ResolveService(ctx context.Context, x Request, in *spec.Resolve) (*spec.Instances, error) {
+	list, _, err := registry.New(x).Resolve(ctx, in.Service, registry.Query{Passing: in.Passing, Tags: in.Tags}, op.ReadOptions{})
+	if err != nil {
+		return nil, err
+	}
+	out := &spec.Instances{Service: in.Service, Instances: []spec.Instance{}, Next: x.State().Zxid()}
+	for _, i := range list {
+		out.Instances = append(out.Instances, *NewInstance(i))
+	}
+	return out, nil
+}
+
+// ReadInstance answers spec.ReadInstance.
+func ReadInstance(ctx context.Context, x Request, in *spec.InstanceName) (*spec.Instance, error) {
+	if err := registry.CheckName(in.Service); err != nil {
+		return nil, err
+	}
+	i, err := registry.New(x).Instance(ctx, in.Service, in.Instance, op.ReadOptions{})
+	return NewInstance(i), noInstance(err, in)
+}
+
+func noInstance(err error, in *spec.InstanceName) error {
+	if err == nil {
+		return nil
+	}
+	return errcode.Explain(err, op.NoNode, "the service %s has no instance %s", in.Service, in.Instance)
+}
+
+// UpdateInstance answers spec.UpdateInstance.
+func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*spec.Instance, error) {
+	if err := registry.CheckName(in.Service); err != nil {
+		return nil, err
+	}
+	i, err := registry.New(x).SetStatus(ctx, in.Service, in.Instance, registry.Status(in.Status), in.Reason, false)
+	return NewInstance(i), noInstance(err, &in.InstanceName)
+}
+
+// DeregisterInstance removes an instance: with a session only one of that session.
+func DeregisterInstance[C recipe.Conn](ctx context.Context, x C, in *spec.InstanceName) (*spec.Deregistered, error) {
+	if err := registry.CheckName(in.Service); err != nil {
+		return nil, err
+	}
+	err := registry.New(x).Deregister(ctx, in.Service, in.Instance, x.Session() != 0)
+	return &spec.Deregistered{Service: in.Service, ID: in.Instance, Deregistered: true}, noInstance(err, in)
+}

@@ -1,0 +1,110 @@
+package vitals
+
+import (
+	"slices"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/op"
+)
+
+const (
+	maxExamined  = 100_000 // nodes, for each search
+	nodeBytes    = 256     // approximate memory of a node without data
+	maxBusyLocks = 10
+)
+
+// caller reads the vitals that contain names, with the rights of a client.
+type caller struct {
+	view *fsm.View
+	auth []op.Identity
+}
+
+func (c caller) administers() bool { return c.view.Access().Administers(c.auth) }
+
+// maySee reports whether the caller could find the path by listing the tree. Only administrators see the path of a missing
+// node, because its ACL is unknown.
+func (c caller) maySee(path string) bool {
+	for ; ; path = op.Parent(path) {
+		if err := c.view.Read(&op.Get{Path: path}, c.auth).Err; err != nil && (err.Code != op.NoNode || !c.administers()) {
+			return false
+		}
+		if path == op.Root {
+			return true
+		}
+	}
+}
+
+func (c caller) hotPaths(all []health.HotPath) []health.HotPath {
+	for i := range all {
+		if !c.maySee(all[i].Path) {
+			all[i].Path = ""
+		}
+		if !c.administers() {
+			all[i].Clients = nil
+		}
+	}
+	return all
+}
+
+func (c caller) busyLocks() (all []health.BusyLock) {
+	names, _ := c.view.Names(recipe.LocksDir, "", []op.Identity{op.Super}) // is never denied
+	examined := 0
+	for name := range names {
+		dir := op.Join(recipe.LocksDir, name)
+		if l := (health.BusyLock{Waiters: c.view.Line(dir).Waiting}); l.Waiters > 0 {
+			if c.maySee(dir) {
+				l.Name = name
+			}
+			all = append(all, l)
+		}
+		if examined++; examined == maxExamined {
+			break
+		}
+	}
+	slices.SortStableFunc(all, func(a, b health.BusyLock) int { return b.Waiters - a.Waiters })
+	return all[:min(len(all), maxBusyLocks)]
+}
+
+// largest returns the deepest subtree below the root that has more than half of the data, or "".
+func (c caller) largest() (path string) {
+	size := func(path string) int64 {
+		u, _ := c.view.Usage(path)
+		return u.Bytes + u.Nodes*nodeBytes
+	}
+	half, examined := size(op.Root)/2, 0
+	for dir := op.Root; ; dir = path {
+		names, err := c.view.Names(dir, "", c.auth)
+		if err != nil {
+			return path
+		}
+		for name, visible := range names {
+			if examined++; examined > maxExamined {
+				return path
+			}
+			if child := op.Join(dir, name); visible && size(child) > half {
+				path = child
+				break
+			}
+		}
+		if path == "" || path == dir {
+			return path
+		}
+	}
+}
+
+func (c caller) tokens() (all []health.TokenExpiry, hidden bool) {
+	if !c.administers() {
+		return nil, c.view.Access().HasAccounts()
+	}
+	for a := range c.view.Access().Accounts() {
+		for _, t := range a.Tokens {
+			if t.Expires != 0 {
+				successor := slices.ContainsFunc(a.Tokens, func(other op.Token) bool { return other.ValidAt(t.Expires) })
+				all = append(all, health.TokenExpiry{Account: a.Name, Name: t.Name, Expires: t.Expires, Successor: successor})
+			}
+		}
+	}
+	return all, false
+}

@@ -1,0 +1,124 @@
+// Package vitals keeps the recent past of a member in memory: measurements for coord doctor, and the end of the log for coord
+// debug. Both commands therefore work without a monitoring system.
+package vitals
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/op"
+)
+
+const (
+	interval   = 10 * time.Second
+	retention  = time.Hour
+	syncWindow = 5 * time.Minute
+	minTrend   = 10 * time.Minute // a shorter history predicts nothing
+)
+
+// Member is the member that a Recorder measures.
+type Member interface {
+	Status() op.Status
+	ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool)
+}
+
+// Recorder measures a member regularly. It is safe for concurrent use.
+type Recorder struct {
+	Member  Member
+	Metrics *metrics.Metrics
+	Now     func() time.Time // the wall clock
+
+	mu      sync.Mutex
+	samples []sample // the oldest first
+}
+
+type sample struct {
+	at               time.Time // compared by the monotonic clock
+	wall             op.Time
+	syncs, slowSyncs int64
+	free, memory     int64
+}
+
+// Run records until ctx ends. Several calls may run at once.
+func (r *Recorder) Run(ctx context.Context) {
+	for tick := time.Tick(interval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			r.record()
+		}
+	}
+}
+
+func (r *Recorder) record() {
+	st := r.Member.Status()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.samples = slices.DeleteFunc(r.samples, func(s sample) bool { return time.Since(s.at) > retention })
+	r.samples = append(r.samples, r.measure(&st))
+}
+
+func (r *Recorder) measure(st *op.Status) sample {
+	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: st.FreeBytes, memory: st.MemoryUsed}
+	s.syncs, s.slowSyncs = r.Metrics.Syncs()
+	return s
+}
+
+// Report returns the vitals, without the names that a caller with these identities may not see.
+func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
+	st := r.Member.Status()
+	r.mu.Lock()
+	now := r.measure(&st)
+	all := append(slices.Clone(r.samples), now)
+	r.mu.Unlock()
+
+	var before sample // the counters start at 0
+	for _, s := range all {
+		if now.at.Sub(s.at) >= syncWindow {
+			before = s
+		}
+	}
+	v := &health.Vitals{
+		Time: now.wall, Started: now.wall - op.Time(st.Uptime.Milliseconds()), ClockJump: largestJump(all).Milliseconds(),
+		Syncs: now.syncs - before.syncs, SlowSyncs: now.slowSyncs - before.slowSyncs,
+		DiskFree:     max(0, st.FreeBytes-st.CheckpointBytes),
+		DiskGrowth:   growth(all, func(s sample) int64 { return -s.free }),
+		MemoryGrowth: growth(all, func(s sample) int64 { return s.memory }),
+	}
+	v.LastBackup, v.BacksUp = r.Metrics.LastBackup()
+	if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
+		c := caller{view, auth}
+		v.HotPaths, v.BusyLocks = c.hotPaths(r.Metrics.HotPaths()), c.busyLocks()
+		v.Largest = c.largest()
+		v.Tokens, v.TokensHidden = c.tokens()
+	}
+	return v
+}
+
+// largestJump compares the wall clock with the monotonic clock.
+func largestJump(all []sample) (largest time.Duration) {
+	for i, s := range all[1:] {
+		jump := time.Duration(s.wall-all[i].wall)*time.Millisecond - s.at.Sub(all[i].at)
+		if jump.Abs() > largest.Abs() {
+			largest = jump
+		}
+	}
+	return largest
+}
+
+// growth returns the increase of a value per hour. It is the lower rate of the two halves of the history, so that a single
+// step, such as an import or a new log file, is no trend.
+func growth(all []sample, value func(sample) int64) int64 {
+	first, middle, last := all[0], all[len(all)/2], all[len(all)-1]
+	if min(middle.at.Sub(first.at), last.at.Sub(middle.at)) < minTrend/2 {
+		return 0
+	}
+	rate := func(a, b sample) int64 { return int64(float64(value(b)-value(a)) / b.at.Sub(a.at).Hours()) }
+	return max(0, min(rate(first, middle), rate(middle, last)))
+}

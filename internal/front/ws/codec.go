@@ -1,0 +1,70 @@
+package ws
+
+import (
+	"io"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+// wsCodec encodes and decodes messages in one of the two formats. Both contain the same frames.
+type wsCodec interface {
+	messageType() int
+	// next returns the next request of a message, or io.EOF at its end. The request is a frame.Frame or, only in JSON,
+	// a *lockRequest. After a *wsRefused error, which applies to one request, the next one can be read. After any other
+	// error, the rest of the message is ignored.
+	next(in *wsInput) (any, error)
+	// append appends a frame.
+	append(b []byte, f frame.Frame) []byte
+	// appendReply appends the result of o.
+	appendReply(b []byte, o op.Op, r *frame.Reply) []byte
+	// appendFailed appends the error of a request.
+	appendFailed(b []byte, id uint64, err error) []byte
+	// message splits the appended bytes into the first message and the rest.
+	message(b []byte) (message, rest []byte)
+}
+
+// wsInput is a message that is being decoded.
+type wsInput struct {
+	message []byte
+	begun   bool
+	frames  frame.Decoder // valid if begun is set
+}
+
+// wsRefused is the error of an invalid request that has an id, so that it can be answered.
+type wsRefused struct {
+	id  uint64
+	op  string // name of the operation; "" if it is unknown
+	err error
+}
+
+func (e *wsRefused) Error() string { return e.err.Error() }
+
+// binCodec is the binary format of internal/protocol/frame.
+type binCodec struct{}
+
+func (binCodec) messageType() int { return websocket.BinaryMessage }
+
+func (binCodec) next(in *wsInput) (any, error) {
+	if !in.begun {
+		in.begun, in.frames = true, *frame.FromClient(in.message)
+	}
+	f, err := in.frames.Next()
+	if err != nil && err != io.EOF {
+		err = op.Errorf(op.BadRequest, "%s", err)
+	}
+	return f, err
+}
+
+func (binCodec) append(b []byte, f frame.Frame) []byte { return frame.Append(b, f) }
+
+func (binCodec) appendReply(b []byte, _ op.Op, r *frame.Reply) []byte { return frame.Append(b, r) }
+
+func (binCodec) appendFailed(b []byte, id uint64, err error) []byte {
+	return frame.Append(b, &frame.Failed{ID: id, Err: problem.Of(err).What})
+}
+
+func (binCodec) message(b []byte) (message, rest []byte) { return b, nil }

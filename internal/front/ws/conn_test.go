@@ -1,0 +1,233 @@
+package ws
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+// The tests of package api cover what clients see. Those here look at single connections.
+
+const ttl = 2 * time.Minute // longer than any pause of the machine
+
+// emptyMember is a member whose state is empty. It keeps sessions alive, but never answers writes.
+type emptyMember struct{ Backend }
+
+func (emptyMember) Do(context.Context, *op.Request) *op.Result {
+	return &op.Result{Session: &op.SessionInfo{ID: 1, Epoch: 1, NextSeq: 1, Timeout: ttl.Milliseconds()}}
+}
+
+func (emptyMember) Access() *fsm.Access { return nil }
+
+func (emptyMember) DoLater(*op.Request, func(*op.Result)) (abandon func() bool) {
+	return func() bool { return true }
+}
+
+func (emptyMember) KeepAliveLater(_ op.SessionID, done func(error), timeout func(time.Duration, error)) {
+	done(nil)
+	if timeout != nil {
+		timeout(ttl, nil)
+	}
+}
+
+func (emptyMember) Drive() {}
+
+func (emptyMember) FollowSession(op.SessionID, func(fsm.SessionChange)) (stop func()) {
+	return func() {}
+}
+
+func (emptyMember) View(context.Context, op.ReadOptions) (*fsm.View, op.ReadInfo, error) {
+	return fsm.New().View(), op.ReadInfo{}, nil
+}
+
+func newServer() *Server {
+	return New(Config{
+		Backend: emptyMember{}, Name: "n1", Status: func() *op.Status { return new(op.Status) }, Leader: func() string { return "n1" },
+		Frontend: frontend.New(frontend.Config{
+			Conns: 10, Requests: 10, Polls: 10, Watches: 10, PipelinedRequests: 10, BodyBytes: 1 << 20, AnswerBytes: 1 << 20,
+			Logger: slog.New(slog.DiscardHandler), Refused: func(string) {},
+		}),
+		Guard: access.New(access.Config{
+			Member: emptyMember{}, Frontend: frontend.New(frontend.Config{}), Audit: audit.New(io.Discard, "n1"), Now: time.Now, Anonymous: func() {},
+		}),
+		Metrics: metrics.New(), Log: slog.New(slog.DiscardHandler), Now: time.Now,
+		Limits: Limits{
+			ConnRequests: 10, ConnWatches: 10, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, RequestTimeout: time.Minute,
+			WriteTimeout: time.Minute, Bookmark: time.Minute, DrainTimeout: time.Minute,
+		},
+	})
+}
+
+// connect returns both ends of a new connection with a session.
+func connect(t *testing.T) (*wsConn, *client) {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return connectTo(t, ln, func(string, string) (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) })
+}
+
+// connectTo is connect for a listener and a function that connects to it.
+func connectTo(t *testing.T, ln net.Listener, dial func(network, addr string) (net.Conn, error)) (*wsConn, *client) {
+	t.Helper()
+	s := newServer()
+	h := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		conn, _, err := s.Upgrade(w, r, nil)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		s.Serve(conn, Client{RequestBytes: 1 << 20, Ended: func() {}})
+	})}
+	go h.Serve(ln)
+	t.Cleanup(func() { h.Close() })
+	d := websocket.Dialer{Subprotocols: []string{frame.Subprotocol}, NetDial: dial}
+	conn, _, err := d.Dial("ws://127.0.0.1/", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		conn.Close()
+		s.Stop()
+		s.Wait(context.Background())
+	})
+	c := &client{t, conn, nil}
+	c.send(&frame.Hello{ID: 1, Open: &frame.Open{Secret: make([]byte, bind.SecretBytes), TTL: ttl}})
+	if _, ok := c.next().(*frame.Welcome); !ok {
+		t.Fatal("no welcome")
+	}
+	return s.sockets.due(forever, nil)[0], c
+}
+
+// pipes is a listener for connections in memory.
+type pipes chan net.Conn
+
+func (p pipes) Accept() (net.Conn, error) {
+	if c, ok := <-p; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (p pipes) Close() error { close(p); return nil }
+
+func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (p pipes) dial(string, string) (net.Conn, error) {
+	client, server := net.Pipe()
+	p <- server
+	return client, nil
+}
+
+// client is the other end of a connection.
+type client struct {
+	t       *testing.T
+	ws      *websocket.Conn
+	decoder *frame.Decoder
+}
+
+func (c *client) send(f frame.Frame) {
+	c.t.Helper()
+	if err := c.ws.WriteMessage(websocket.BinaryMessage, frame.Append(nil, f)); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *client) next() frame.Frame {
+	c.t.Helper()
+	for {
+		if c.decoder != nil {
+			if f, err := c.decoder.Next(); err == nil {
+				return f
+			}
+		}
+		_, p, err := c.ws.ReadMessage()
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		c.decoder = frame.FromServer(p)
+	}
+}
+
+// TestKeepAliveAge: a keep-alive that is sent later contains the time since the client's last frame.
+func TestKeepAliveAge(t *testing.T) {
+	c := &wsConn{s: newServer(), sweep: wsSweep{next: &nextOfNone}, receivedAt: 2 * time.Second}
+	c.session = wsSession{id: 1, ttl: 12 * time.Second, began: time.Second}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if b := c.keepAliveLocked(4 * time.Second); b != nil {
+		t.Error("a keep-alive is sent before a third of the timeout is over")
+	}
+	if b := c.keepAliveLocked(5 * time.Second); b == nil || b.ago != 3*time.Second {
+		t.Errorf("keep-alive %+v", b)
+	}
+}
+
+// TestBlockedWriters: clients that don't read delay no other connection.
+func TestBlockedWriters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all senders
+		all.starting = true // until all are in the queue
+		clients := make([]*client, 5)
+		for i := range clients {
+			ln := make(pipes)
+			c, client := connectTo(t, ln, ln.dial)
+			synctest.Wait()
+			c.mu.Lock()
+			c.direct, c.woken, c.writing = []frame.Frame{&frame.Pong{ID: 7}}, true, true
+			c.mu.Unlock()
+			all.add(c)
+			clients[i] = client
+		}
+		go all.run()
+		for _, client := range slices.Backward(clients) {
+			if p, ok := client.next().(*frame.Pong); !ok || p.ID != 7 {
+				t.Errorf("got %+v", p)
+			}
+		}
+	})
+}
+
+// TestIdle: the sweep checks an idle connection only after a long silence, and one with a request in progress in each tick.
+func TestIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ln := make(pipes)
+		c, client := connectTo(t, ln, ln.dial)
+		s := c.s
+		due := func(want int) {
+			t.Helper()
+			time.Sleep(s.wsTick() * 3 / 2) // between two ticks
+			synctest.Wait()
+			if got := len(s.sockets.due(s.uptime(), nil)); got != want {
+				t.Errorf("%d connections are due, want %d", got, want)
+			}
+			time.Sleep(s.wsTick() / 2)
+		}
+		due(0)
+		client.send(&frame.Write{ID: 2, Op: &op.Create{Path: "/a"}})
+		due(1)
+		due(1)
+		if r, ok := client.next().(*frame.Reply); !ok || r.Result.Err == nil { // after the request timeout
+			t.Errorf("got %+v", r)
+		}
+		due(0)
+	})
+}

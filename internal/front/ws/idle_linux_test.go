@@ -1,0 +1,100 @@
+package ws
+
+import (
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/protocol/frame"
+)
+
+// awaitSleep waits until c has no reader, and makes its next message count as one of an idle connection. It reports whether a
+// reader has got a message since the last call.
+func awaitSleep(c *wsConn) (read bool) {
+	s := c.ws.NetConn().(*wsSocket)
+	for asleep := false; !asleep; runtime.Gosched() {
+		s.mu.Lock()
+		if asleep = s.asleep; asleep {
+			read, c.read.messageAt = c.read.messageAt != 0, 0
+		}
+		s.mu.Unlock()
+	}
+	return read
+}
+
+func TestIdleConnectionAnswers(t *testing.T) {
+	c, client := connect(t)
+	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
+	client.ws.SetPingHandler(func(string) error { return nil }) // a pong would start a reader
+	for _, together := range []uint64{1, 1, 1, 2} {             // the second of two messages is in a buffer when the first is done
+		awaitSleep(c)
+		var messages []byte
+		for id := range together {
+			pings := slices.Concat(pingMessage(1+2*id), pingMessage(2+2*id)) // the poller would take a single one
+			messages = append(messages, clientFrame(final|websocket.BinaryMessage, pings)...)
+		}
+		client.ws.NetConn().Write(messages)
+		for id := range 2 * together {
+			if p, ok := client.next().(*frame.Pong); !ok || p.ID != 1+id {
+				t.Fatalf("got %+v", p)
+			}
+		}
+	}
+}
+
+// A pong between two messages ends the reader again. One between the fragments of a message doesn't.
+func TestIdleConnectionWithPongs(t *testing.T) {
+	c, client := connect(t)
+	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
+	ping, pongs := pingMessage(1), make(chan bool, 2)
+	awaitSleep(c)
+	s := c.ws.NetConn().(*wsSocket)
+	s.mu.Lock()
+	handle := c.ws.PongHandler()
+	c.ws.SetPongHandler(func(data string) error {
+		returned := false
+		defer func() { pongs <- returned }()
+		handle(data)
+		returned = true
+		return nil
+	})
+	s.mu.Unlock()
+	for _, before := range [][]byte{nil, clientFrame(websocket.BinaryMessage, ping[:1])} {
+		pong := clientFrame(final|websocket.PongMessage, nil)
+		client.ws.NetConn().Write(slices.Concat(before, pong, pong)) // the poller would take a single one
+		<-pongs
+		if stays := <-pongs; stays != (before != nil) {
+			t.Fatalf("after %v and a pong, the reader stays: %t", before, stays)
+		}
+	}
+	client.ws.NetConn().Write(clientFrame(final, ping[1:]))
+	if p, ok := client.next().(*frame.Pong); !ok {
+		t.Errorf("got %+v", p)
+	}
+}
+
+func TestIdleConnectionEnds(t *testing.T) {
+	for name, end := range map[string]func(*wsConn, *client){
+		"closed by the client": func(_ *wsConn, c *client) { c.ws.Close() },
+		"closed by the member": func(c *wsConn, _ *client) { c.ws.Close() },
+		"deadline":             func(c *wsConn, _ *client) { c.ws.SetReadDeadline(time.Now()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, client := connect(t)
+			awaitSleep(c)
+			end(c, client)
+			select {
+			case <-c.s.sockets.none:
+			case <-time.After(30 * time.Second):
+				c.ws.NetConn().(*wsSocket).wake()
+				t.Fatal("the connection doesn't end")
+			}
+			if n := len(c.ws.NetConn().(*wsSocket).poller.sockets); n > 0 {
+				t.Errorf("the poller still has %d sockets", n)
+			}
+		})
+	}
+}

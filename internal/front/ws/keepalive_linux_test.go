@@ -1,0 +1,168 @@
+package ws
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/protocol/frame"
+)
+
+const final = 0x80
+
+// clientFrame returns a WebSocket frame with a short payload.
+func clientFrame(first byte, payload []byte) []byte {
+	mask := []byte{1, 2, 4, 8}
+	b := append([]byte{first, 0x80 | byte(len(payload))}, mask...)
+	for i, c := range payload {
+		b = append(b, c^mask[i%4])
+	}
+	return b
+}
+
+func pingMessage(id uint64) []byte { return frame.Append(nil, &frame.Ping{ID: id}) }
+
+func TestKeepAlivesStartNoReader(t *testing.T) {
+	c, client := connect(t)
+	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
+	client.ws.SetPingHandler(func(string) error { return nil })
+	awaitSleep(c)
+	s := c.ws.NetConn().(*wsSocket)
+	s.mu.Lock()
+	byReader := func(string) error { t.Error("a reader has got a control frame"); return nil }
+	c.ws.SetPingHandler(byReader)
+	c.ws.SetPongHandler(byReader)
+	s.mu.Unlock()
+	received := func() time.Duration {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.receivedAt
+	}
+	for _, kind := range []byte{websocket.BinaryMessage, websocket.PongMessage, websocket.PingMessage} {
+		before := received()
+		client.ws.NetConn().Write(clientFrame(final|kind, pingMessage(7)))
+		for received() == before && !t.Failed() {
+			runtime.Gosched()
+		}
+		if t.Failed() || awaitSleep(c) {
+			t.Fatal("a reader has got the frame")
+		}
+	}
+	if p, ok := client.next().(*frame.Pong); !ok || p.ID != 7 || p.TTL != ttl {
+		t.Errorf("got %+v", p)
+	}
+}
+
+// The poller leaves all input to a reader that isn't exactly one keep-alive.
+func TestKeepAlivesOfIdleConnection(t *testing.T) {
+	const binary = final | websocket.BinaryMessage
+	ping := clientFrame(binary, pingMessage(1))
+	for name, tt := range map[string]struct {
+		writes [][]byte
+		want   []string
+	}{
+		"a ping":                 {[][]byte{ping}, []string{"pong 1"}},
+		"two frames":             {[][]byte{slices.Concat(ping, clientFrame(binary, pingMessage(2)))}, []string{"pong 1", "pong 2"}},
+		"two pings in a message": {[][]byte{clientFrame(binary, slices.Concat(pingMessage(1), pingMessage(2)))}, []string{"pong 1", "pong 2"}},
+		"a ping in two packets":  {[][]byte{ping[:7], ping[7:]}, []string{"pong 1"}},
+		"two fragments":          {[][]byte{clientFrame(websocket.BinaryMessage, pingMessage(1)), clientFrame(final, pingMessage(2))}, []string{"pong 1", "pong 2"}},
+		"a control ping":         {[][]byte{clientFrame(final|websocket.PingMessage, []byte("hello"))}, []string{"control hello"}},
+		"the id 0":               {[][]byte{clientFrame(binary, pingMessage(0))}, []string{"failed", fmt.Sprint("close ", frame.CloseProtocol)}},
+		"an invalid end":         {[][]byte{clientFrame(binary, append(pingMessage(1), 0xff))}, []string{"failed"}},
+		"a text message":         {[][]byte{clientFrame(final|websocket.TextMessage, pingMessage(1))}, []string{"failed"}},
+		"a reserved bit":         {[][]byte{clientFrame(binary|0x40, pingMessage(1))}, []string{"close 1002"}},
+		"no mask":                {[][]byte{append([]byte{binary, ping[1] &^ 0x80}, ping[2:]...)}, []string{"close 1002"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, client := connect(t)
+			client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
+			awaitSleep(c)
+			for _, p := range tt.writes {
+				client.ws.NetConn().Write(p)
+			}
+			client.expect(tt.want)
+		})
+	}
+}
+
+// expect reads until it has got all that is wanted, in any order.
+func (c *client) expect(want []string) {
+	got := func(what string) { want = slices.DeleteFunc(want, func(w string) bool { return w == what }) }
+	c.ws.SetPongHandler(func(data string) error { got("control " + data); return io.EOF }) // or ReadMessage would go on
+	c.ws.SetCloseHandler(func(code int, _ string) error { got(fmt.Sprint("close ", code)); return nil })
+	for len(want) > 0 {
+		_, message, err := c.ws.ReadMessage()
+		if err != nil && len(want) > 0 {
+			c.t.Fatalf("didn't get %q: %v", want, err)
+		}
+		d := frame.FromServer(message)
+		for f, err := d.Next(); err == nil; f, err = d.Next() {
+			switch f := f.(type) {
+			case *frame.Pong:
+				got(fmt.Sprint("pong ", f.ID))
+			case *frame.Failed:
+				got("failed")
+			}
+		}
+	}
+}
+
+// The poller serves all idle connections, so it must not wait for one.
+func TestKeepAliveOfFullConnection(t *testing.T) {
+	c, client := connect(t)
+	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
+	awaitSleep(c)
+	full := func(by int) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.count += by
+		c.room.Broadcast()
+	}
+	full(c.s.limits.ConnRequests)
+	ping := clientFrame(final|websocket.BinaryMessage, pingMessage(1))
+	if c.takeKeepAlive(ping) {
+		t.Error("the ping was taken")
+	}
+	client.ws.NetConn().Write(ping)
+	full(-c.s.limits.ConnRequests)
+	client.expect([]string{"pong 1"})
+}
+
+func TestEndAfterKeepAlive(t *testing.T) {
+	c, client := connect(t)
+	awaitSleep(c)
+	s := c.ws.NetConn().(*wsSocket)
+	s.mu.Lock() // both arrive before the poller reads
+	client.ws.NetConn().Write(clientFrame(final|websocket.PongMessage, nil))
+	client.ws.NetConn().(*net.TCPConn).CloseWrite()
+	s.mu.Unlock()
+	select {
+	case <-c.s.sockets.none:
+	case <-time.After(30 * time.Second):
+		t.Fatal("the connection doesn't end")
+	}
+}
+
+func TestKeepAliveAsJSON(t *testing.T) {
+	for message, want := range map[string]bool{`{"id":2,"op":"ping"}`: true, `{"id":2,"op":"get","path":"/"}`: false, `{"id":2,"op":"ping"`: false} {
+		c := &wsConn{s: newServer(), codec: new(jsonCodec), sweep: wsSweep{next: &nextOfNone}, read: wsReader{greeted: true}, atWork: true}
+		if got := c.takeKeepAlive(clientFrame(final|websocket.TextMessage, []byte(message))); got != want || (len(c.done) == 1) != want {
+			t.Errorf("%s: taken: %t, with %d answers", message, got, len(c.done))
+		}
+	}
+}
+
+func TestReusedPongHasNoError(t *testing.T) {
+	for range 100 { // the pool may drop one
+		pongRequest(wsPing{id: 1}, 0, io.EOF).drop()
+		if r := pongRequest(wsPing{id: 2}, ttl, nil); r.err != nil || *r.frame.(*frame.Pong) != (frame.Pong{ID: 2, TTL: ttl}) {
+			t.Fatalf("got %+v, %v", r.frame, r.err)
+		}
+	}
+}

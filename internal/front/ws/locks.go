@@ -1,0 +1,414 @@
+package ws
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Requests in JSON that the server carries out as recipes: locks, candidacies and service instances. The binary format
+// has none, because its clients run recipes themselves.
+//
+// Each request has a goroutine, because a recipe may wait. If the connection ends, so does the wait, and the client
+// leaves the wait queue. What was already granted belongs to the session. After a reconnect, the same request returns
+// it again.
+
+// wsMaxLockRequests is the maximum number of such requests on one connection that wait or hold something.
+const wsMaxLockRequests = 128
+
+// lockRequest is one such request. The fields after run are guarded by wsConn.mu.
+type lockRequest struct {
+	id     uint64
+	verb   string
+	kind   string // "lock", "election" or another kind of object
+	claims bool   // the request acquires something, and may wait for it
+	dir    string
+	name   string
+	owner  string        // as in the request
+	wait   time.Duration // maximum time, or handler.AsLongAsConnected
+	run    func(ctx context.Context, x *recipeConn, k *lockRequest) (form any, held *handler.Held, err error)
+
+	req      *wsRequest
+	cancel   context.CancelFunc
+	answered chan struct{} // closed when the wait has ended
+	ahead    int           // last known number of participants ahead
+	waited   bool
+	queued   bool // in lockRequests.news
+	token    op.Zxid
+	held     *handler.Held // nil while the request waits
+}
+
+// lockRequests has the lock requests of a connection. All fields except going are guarded by wsConn.mu.
+type lockRequests struct {
+	open  map[*lockRequest]bool
+	news  []*lockRequest // requests whose position in the wait queue has changed
+	notes [][]byte       // encoded messages about losses
+	going sync.WaitGroup
+	conn  *recipeConn // created for the first request
+}
+
+// recipeConn gives recipes access to the session of the connection.
+type recipeConn struct {
+	c       *wsConn
+	resumed bool
+	ctx     context.Context // ends with the session; recipes can still clean up after the connection has ended
+	end     context.CancelCauseFunc
+	wait    context.Context // ends with the connection
+	hangUp  context.CancelFunc
+}
+
+var (
+	_ recipe.Conn  = (*recipeConn)(nil)
+	_ recipe.Owner = (*recipeConn)(nil)
+)
+
+// recipeConn returns the recipeConn of this connection. Only the reader calls it.
+func (c *wsConn) recipeConn() *recipeConn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	x := c.locks.conn
+	if x == nil {
+		x = &recipeConn{c: c, resumed: c.read.resumed}
+		x.ctx, x.end = context.WithCancelCause(context.Background())
+		x.wait, x.hangUp = context.WithCancel(x.ctx)
+		c.locks.conn, c.locks.open = x, make(map[*lockRequest]bool)
+	}
+	if c.ending != nil { // sessionChanged may have been called before x existed
+		x.hangUp()
+	}
+	return x
+}
+
+// Session returns the session of the connection.
+func (x *recipeConn) Session() op.SessionID { return x.c.session.id }
+
+// Context returns a context that ends with the session.
+func (x *recipeConn) Context() context.Context { return x.ctx }
+
+// Do executes o, and waits at most for the request timeout.
+func (x *recipeConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
+	defer cancel()
+	res := x.c.s.guard.Do(ctx, x.c.who(), &op.Request{Session: x.Session(), Op: o})
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	x.c.show(res.Zxid)
+	return res, nil
+}
+
+// Read reads from a state that is as fresh as ro requires.
+func (x *recipeConn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
+	defer cancel()
+	v, _, err := x.c.s.backend.View(ctx, ro)
+	if err != nil {
+		return nil, handler.ReadError(err)
+	}
+	res := v.Read(o, x.c.who().Auth)
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	return &res, nil
+}
+
+// Ephemerals returns the session's ephemeral nodes in a directory.
+func (x *recipeConn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
+	defer cancel()
+	return handler.Ephemerals(ctx, x.c.s.backend, x.Session(), dir)
+}
+
+// Watch follows the changes on this member.
+func (x *recipeConn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
+	f.Auth = x.c.who().Auth
+	s, err := x.c.s.backend.Watch(f, from)
+	if err != nil {
+		return nil, err
+	}
+	return &recipeEvents{s, x.c.s.frontend.Draining()}, nil
+}
+
+// recipeEvents is a stream whose Next also ends when the server stops.
+type recipeEvents struct {
+	*watch.Stream
+	draining <-chan struct{}
+}
+
+// Next waits for events.
+func (e *recipeEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
+	for {
+		events, pos, err := e.Take(handler.TakeEvents)
+		if len(events) > 0 || err != nil {
+			return events, pos, err
+		}
+		select {
+		case <-e.Ready():
+		case <-e.draining:
+			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
+		case <-ctx.Done():
+			return nil, pos, ctx.Err()
+		}
+	}
+}
+
+// startLockRequest starts a goroutine for the request. It releases the memory of the message first, because the request
+// may wait for a long time.
+func (c *wsConn) startLockRequest(r *wsRequest, k *lockRequest) {
+	if c.session.id == 0 {
+		c.finishWith(r, op.Errorf(op.NoSession, "%s needs a session, and this connection has none; open one with hello", k.verb))
+		return
+	}
+	c.releaseMessage(r)
+	x := c.recipeConn()
+	ctx := x.wait
+	if k.wait == handler.AsLongAsConnected {
+		ctx, k.cancel = context.WithCancel(ctx)
+	} else {
+		ctx, k.cancel = context.WithTimeout(ctx, k.wait)
+	}
+	k.req, k.answered = r, make(chan struct{})
+	if err := c.admit(k); err != nil {
+		k.cancel()
+		c.finishWith(r, err)
+		return
+	}
+	c.locks.going.Go(func() {
+		defer c.dismiss(k)
+		defer func() {
+			if p := recover(); p != nil {
+				c.panicked(p)
+				k.endWait()
+			}
+		}()
+		c.runLockRequest(ctx, x, k)
+	})
+}
+
+// releaseMessage releases what the request's message uses.
+func (c *wsConn) releaseMessage(r *wsRequest) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.releaseMessageLocked(r)
+}
+
+// releaseMessageLocked is like releaseMessage, but is called with mu held.
+func (c *wsConn) releaseMessageLocked(r *wsRequest) {
+	c.held -= r.bytes
+	r.bytes = 0
+	c.leaveActiveLocked(r)
+	c.room.Signal()
+	r.msg.release()
+	r.msg = &wsMessage{c: c}
+	r.msg.refs.Store(1)
+}
+
+// admit adds a request unless the connection has too many. Requests that release something have a higher limit, so that
+// they are possible when no more can be acquired.
+func (c *wsConn) admit(k *lockRequest) error {
+	most := wsMaxLockRequests
+	if !k.claims {
+		most *= 2
+	} else if err := c.s.guard.Throttle(c.who()); err != nil {
+		return err
+	} else if err := c.s.frontend.Polls.Take(c.who().Client, 1); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.locks.open) < most {
+		c.locks.open[k] = true
+		return nil
+	}
+	if k.claims {
+		c.s.frontend.Polls.Give(c.who().Client, 1)
+	}
+	return &op.Error{
+		Code: op.Overloaded, Limit: wsMaxLockRequests,
+		Detail: "too many lock requests on this connection; open another one",
+	}
+}
+
+// dismiss is called at the end of a request's goroutine.
+func (c *wsConn) dismiss(k *lockRequest) {
+	k.cancel()
+	if k.claims {
+		c.s.frontend.Polls.Give(c.who().Client, 1)
+	}
+}
+
+// runLockRequest carries out a request and answers it. If something was granted, it waits for its loss and reports
+// that.
+func (c *wsConn) runLockRequest(ctx context.Context, x *recipeConn, k *lockRequest) {
+	form, held, err := k.run(ctx, x, k)
+	if !c.answerLockRequest(k, form, held, err) {
+		return
+	}
+	for {
+		err := held.Lost(x.wait)
+		e, ok := errors.AsType[*op.Error](err)
+		switch {
+		case !ok || e.Code == op.SessionExpired || e.Code == op.Draining || x.wait.Err() != nil:
+			return // the client is informed by other messages
+		case e.Code == op.NotHolder:
+			c.lose(k, "broken", e.Detail)
+			return
+		}
+		c.s.log.Debug("couldn't find out whether a lock is held", "connection", c.who().Request.String(), "error", err)
+		select { // assume that the lock is still held, and retry
+		case <-time.After(time.Second):
+		case <-x.wait.Done():
+		}
+	}
+}
+
+// answerLockRequest answers a request, unless its session has ended in the meantime. It reports whether the request now
+// holds something.
+func (c *wsConn) answerLockRequest(k *lockRequest, form any, held *handler.Held, err error) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k.endWait()
+	if !c.locks.open[k] {
+		return false
+	}
+	if err != nil || held == nil {
+		delete(c.locks.open, k)
+	} else {
+		k.held, k.token = held, held.Token
+	}
+	if k.waited {
+		k.req.start = c.s.uptime() // the metrics don't include the wait
+	}
+	k.req.form, k.req.err = form, err
+	c.finishLocked(k.req)
+	return err == nil && held != nil
+}
+
+// endWait marks the wait as ended. Only the request's goroutine calls it, and may do so twice.
+func (k *lockRequest) endWait() {
+	select {
+	case <-k.answered:
+	default:
+		close(k.answered)
+	}
+}
+
+// moved records the number of participants ahead. A client that reads slowly gets only the latest number.
+func (c *wsConn) moved(k *lockRequest, ahead int) {
+	c.mu.Lock()
+	k.ahead, k.waited = ahead, true
+	if !k.queued && c.locks.open[k] {
+		k.queued = true
+		c.locks.news = append(c.locks.news, k)
+		c.signal()
+	}
+	c.mu.Unlock()
+}
+
+// lose reports to the client that it has lost something, unless the client has released it.
+func (c *wsConn) lose(k *lockRequest, why, detail string) {
+	c.mu.Lock()
+	c.loseLocked(k, why, detail)
+	c.mu.Unlock()
+}
+
+func (c *wsConn) loseLocked(k *lockRequest, why, detail string) {
+	if c.locks.open[k] {
+		delete(c.locks.open, k)
+		c.locks.notes = append(c.locks.notes, appendLost(nil, k, why, detail))
+		c.signal()
+	}
+}
+
+// endLockRequestsLocked is called when the session has ended. It reports everything that was held as lost, and answers
+// waiting requests with an error. Later results of their recipes are ignored.
+func (c *wsConn) endLockRequestsLocked(leaving bool) {
+	if c.locks.conn == nil {
+		return
+	}
+	all := make([]*lockRequest, 0, len(c.locks.open))
+	for k := range c.locks.open {
+		all = append(all, k)
+	}
+	slices.SortFunc(all, func(a, b *lockRequest) int { return cmp.Compare(a.id, b.id) })
+	for _, k := range all {
+		switch {
+		case k.held == nil:
+			k.req.err = &op.Error{Code: op.SessionExpired, Outcome: op.Decided, Detail: "the session has ended"}
+			c.finishLocked(k.req)
+		case !leaving:
+			c.loseLocked(k, op.SessionExpired.String(), "")
+		}
+		delete(c.locks.open, k)
+	}
+	c.locks.conn.end(handler.ErrSessionEnded)
+}
+
+// stopWaiting ends all waits, because the connection is ending. It is called by the reader, or with mu held.
+func (c *wsConn) stopWaiting() {
+	if c.locks.conn != nil {
+		c.locks.conn.hangUp()
+	}
+}
+
+// hangUp waits until all lock requests have ended.
+func (c *wsConn) hangUp() {
+	if c.locks.conn != nil {
+		c.locks.going.Wait()
+		c.locks.conn.end(errHungUp)
+	}
+}
+
+// errHungUp is the cause if the context of a recipeConn ends with its connection.
+var errHungUp = errors.New("the connection has ended")
+
+// lockRequestOf finds what the connection holds or waits for in a directory, by its token, or without a token if it is
+// the only one. It returns nil if there is none; the session may still hold something that it acquired on an earlier
+// connection.
+func (c *wsConn) lockRequestOf(kind, dir string, token op.Zxid) (*lockRequest, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var found *lockRequest
+	for k := range c.locks.open {
+		if !k.claims || k.kind != kind || k.dir != dir || token != 0 && k.token != token {
+			continue
+		}
+		if found != nil {
+			return nil, op.Errorf(op.BadRequest, "this connection has several requests for %s; add the token", dir)
+		}
+		found = k
+	}
+	return found, nil
+}
+
+// appendLockNews appends changed positions in wait queues, and losses.
+func (c *wsConn) appendLockNews(news []*lockRequest, notes [][]byte) error {
+	for _, k := range news {
+		c.mu.Lock()
+		waits, ahead := c.locks.open[k] && k.held == nil, k.ahead
+		k.queued = false
+		c.mu.Unlock()
+		if !waits {
+			continue
+		}
+		c.write.buf = appendProgress(c.write.buf, k.id, ahead)
+		if err := c.appended(); err != nil {
+			return err
+		}
+	}
+	for _, note := range notes {
+		c.write.buf = append(c.write.buf, note...)
+		if err := c.appended(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

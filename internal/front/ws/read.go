@@ -1,0 +1,138 @@
+package ws
+
+import (
+	"bytes"
+	"sync"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+// A read is answered at once if this member already has a state that is fresh enough. Otherwise it waits for one.
+
+func isRead(v op.Verb) bool { return v >= op.VerbGet && v <= op.VerbRank }
+
+// isCheck reports whether the operation is a condition of transactions that can also be used as a read.
+func isCheck(v op.Verb) bool { return v == op.VerbCheck || v == op.VerbHolder || v == op.VerbTerm }
+
+// isAsked reports whether a read may contain the operation.
+func isAsked(v op.Verb) bool { return isRead(v) || isCheck(v) }
+
+// readNow answers a read at once, and returns false if that isn't possible. Such a read doesn't count as a request in
+// progress, because it uses only space in the buffer.
+func (c *wsConn) readNow(f *frame.Read) bool {
+	if !isAsked(f.Op.Verb()) {
+		return false
+	}
+	start := c.arrived()
+	v, info, err, ok := c.s.backend.ViewNow(c.atLeastSeen(f.Options))
+	// startSending checks the session only after the state was found. See sessionOver.
+	if !ok || err != nil || !c.startSending(f.ID) {
+		return false
+	}
+	r := &c.write.now
+	*r = wsRequest{frame: f, op: f.Op, start: start, view: v, info: info}
+	c.appendDone(r)
+	*r = wsRequest{}
+	if c.write.frames++; len(c.write.buf) >= wsFlush {
+		c.pause()
+		c.resume()
+	}
+	return true
+}
+
+func (c *wsConn) startRead(r *wsRequest, f *frame.Read) {
+	if !isAsked(f.Op.Verb()) {
+		c.finishWith(r, op.Errorf(op.BadRequest, "%s is not a read", f.Op.Verb()))
+		return
+	}
+	r.op = f.Op
+	c.viewLater(r, f.Options)
+}
+
+// atLeastSeen implements sequential consistency: a read isn't older than what this connection has already returned.
+func (c *wsConn) atLeastSeen(o op.ReadOptions) op.ReadOptions {
+	if o.Level == op.Sequential {
+		o.MinZxid = max(o.MinZxid, op.Zxid(c.seen.Load()))
+	}
+	return o
+}
+
+// viewLater waits for a state that is fresh enough, and then finishes the request.
+func (c *wsConn) viewLater(r *wsRequest, o op.ReadOptions) {
+	o = c.atLeastSeen(o)
+	c.read.handed = c.read.handed || o.Level != op.Eventual
+	c.view(r, o)
+}
+
+// view finishes the request with a state as fresh as o requires. It reports whether the request has to wait for such a
+// state.
+func (c *wsConn) view(r *wsRequest, o op.ReadOptions) (later bool) {
+	abandon := c.s.backend.ViewLater(o, func(v *fsm.View, info op.ReadInfo, err error) {
+		r.view, r.info, r.err = v, info, err
+		c.finish(r)
+	})
+	if abandon != nil {
+		c.abandonable(r, abandon)
+	}
+	return abandon != nil
+}
+
+func (c *wsConn) appendRead(r *wsRequest, o op.Op) error {
+	if over := c.sessionOver(); over != nil {
+		r.err = over
+	}
+	if r.err != nil {
+		err := problem.Of(handler.ReadError(r.err)).What
+		c.appendReply(r, op.ReadInfo{}, &op.Result{Err: err})
+		return err
+	}
+	if !c.write.knowsLeader {
+		c.write.knowsLeader, c.write.leads = true, c.s.leader() == c.s.name
+	}
+	c.s.metrics.ReadDone(r.info, c.write.leads)
+	c.show(r.info.Zxid)
+	if err := c.appendFound(r, o); err != nil {
+		return err
+	}
+	c.s.metrics.SampleRead(o, c.who().Client)
+	return nil
+}
+
+// found has results that are reused, because they are large.
+var found = sync.Pool{New: func() any { return new(op.Result) }}
+
+// appendFound executes the read and appends the result or the error. If there isn't enough memory for a large result,
+// that is the error.
+func (c *wsConn) appendFound(r *wsRequest, o op.Op) *op.Error {
+	res := found.Get().(*op.Result)
+	err := c.appendLarge(handler.Listed(r.view, o), func() {
+		*res = r.view.Read(o, c.who().Auth)
+		c.appendReply(r, r.info, res)
+	})
+	if err == nil {
+		err = res.Err
+	} else {
+		c.appendReply(r, op.ReadInfo{}, &op.Result{Err: err})
+	}
+	*res = op.Result{}
+	found.Put(res)
+	return err
+}
+
+// appendLarge calls f, which appends about size nodes or events. If the result exceeds the memory budget, it removes it
+// again and returns the error.
+func (c *wsConn) appendLarge(size int, f func()) *op.Error {
+	from := len(c.write.buf)
+	c.s.frontend.CatchUp(size, f)
+	taken, err := c.s.frontend.TakeAnswer(c.who().Client, len(c.write.buf)-from)
+	if err != nil {
+		c.write.buf = bytes.Clone(c.write.buf[:from]) // frees the large buffer
+		return problem.Of(err).What
+	}
+	c.write.taken += taken
+	return nil
+}

@@ -1,0 +1,487 @@
+package ws
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+// The reader starts requests, and the writer answers them.
+
+// handle processes one frame. It returns false if the connection is ending.
+func (c *wsConn) handle(m *wsMessage, f any) bool {
+	hello, isHello := f.(*frame.Hello)
+	switch {
+	case isHello == c.read.greeted:
+		why := "the first message must be hello"
+		if isHello {
+			why = "hello was already sent"
+		}
+		c.fail(frame.CloseProtocol, op.Errorf(op.BadRequest, "%s", why))
+		return false
+	case isHello:
+		return c.hello(hello)
+	}
+	if ping, ok := f.(*frame.Ping); ok {
+		return c.ping(ping.ID)
+	}
+	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
+		return true
+	}
+	r := c.begin(m, f)
+	if r == nil {
+		return false
+	}
+	switch f := f.(type) {
+	case *frame.Write:
+		c.startWrite(r, f)
+	case *frame.Read:
+		c.startRead(r, f)
+	case *frame.Watch:
+		c.startWatch(r, f)
+	case *frame.Await:
+		c.startAwait(r, f)
+	case *frame.Unwatch:
+		c.unwatch(r, f.Watch)
+	case *frame.Bye:
+		c.bye(r)
+	case *lockRequest:
+		c.startLockRequest(r, f)
+	}
+	return true
+}
+
+func requestID(f any) uint64 {
+	switch f := f.(type) {
+	case *lockRequest:
+		return f.id
+	case *frame.Write:
+		return f.ID
+	case *frame.Read:
+		return f.ID
+	case *frame.Watch:
+		return f.ID
+	case *frame.Await:
+		return f.ID
+	case *frame.Unwatch:
+		return f.ID
+	case *frame.Bye:
+		return f.ID
+	}
+	return 0
+}
+
+// begin adds a request. While there are too many, it waits and the reader reads nothing, so the client is slowed down
+// by its socket. It returns nil if the connection is ending.
+func (c *wsConn) begin(m *wsMessage, f any) *wsRequest {
+	r := &wsRequest{frame: f, start: c.arrived(), msg: m, bytes: weight(f, m.bytes)}
+	id := requestID(f)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.awaitRoom(func() bool {
+		return c.count >= c.s.limits.ConnRequests || c.held >= wsHeldBytes || !c.enterActiveLocked(r)
+	})
+	switch {
+	case c.ending != nil:
+		c.leaveActiveLocked(r)
+		return nil
+	case !c.isFreeLocked(id):
+		c.leaveActiveLocked(r)
+		err := op.Errorf(op.BadRequest, "invalid id %d: use a number above 0 that no open request or watch has", id)
+		c.endLocked(failure(frame.CloseProtocol, err))
+		return nil
+	}
+	if c.pending == nil {
+		c.pending = make(map[uint64]*wsRequest)
+	}
+	c.pending[id] = r
+	c.sweep.next.Store(0)
+	c.count++
+	c.held += r.bytes
+	m.refs.Add(1)
+	c.s.metrics.RequestBegan(metrics.WebSocket)
+	return r
+}
+
+// enterActiveLocked counts a request that doesn't wait for a lock or a change, and reports whether the client may have
+// another one. Each connection may always have one, so it continues to work, slowly, after the client has used up its
+// share.
+func (c *wsConn) enterActiveLocked(r *wsRequest) bool {
+	if c.active > 0 {
+		if !c.s.frontend.Pipelined.TryTake(c.who().Client, 1) {
+			return false
+		}
+		r.shared = true
+	}
+	r.active = true
+	c.active++
+	return true
+}
+
+// leaveActiveLocked is the opposite of enterActiveLocked. It may be called more than once.
+func (c *wsConn) leaveActiveLocked(r *wsRequest) {
+	if r.active {
+		r.active = false
+		c.active--
+	}
+	if r.shared {
+		r.shared = false
+		c.s.frontend.Pipelined.Give(c.who().Client, 1)
+	}
+}
+
+// isFreeLocked reports whether a new request may use the id.
+func (c *wsConn) isFreeLocked(id uint64) bool {
+	_, used := c.pending[id]
+	_, watched := c.watches[id]
+	return id != 0 && !used && !watched
+}
+
+// weight returns how much a request counts in wsConn.held: the size of its message, or of the expected answer if that
+// is much larger.
+func weight(f any, bytes int64) int64 {
+	w, ok := f.(*frame.Write)
+	if !ok || w.Seq != 0 || w.Key != "" { // a write with a stored result, which is short
+		return bytes
+	}
+	t, ok := w.Op.(*op.Txn)
+	if ok && slices.ContainsFunc(slices.Concat(t.Then, t.Else), func(o op.Op) bool { return isRead(o.Verb()) }) {
+		return max(bytes, wsHeldBytes/2)
+	}
+	return bytes
+}
+
+// refuse answers an invalid request.
+func (c *wsConn) refuse(id uint64, name string, err error) {
+	r := &wsRequest{frame: &frame.Unwatch{ID: id}, start: c.s.uptime(), err: &wsRefused{id, name, err}}
+	c.mu.Lock()
+	c.awaitRoom(func() bool { return c.count >= c.s.limits.ConnRequests })
+	c.count++
+	c.answerLocked(r)
+	c.mu.Unlock()
+}
+
+// finish passes a request to the writer. It must not block, because the goroutine that drives the member calls it.
+func (c *wsConn) finish(r *wsRequest) {
+	c.mu.Lock()
+	c.finishLocked(r)
+	c.mu.Unlock()
+}
+
+// finishLocked is like finish, but is called with mu held.
+func (c *wsConn) finishLocked(r *wsRequest) {
+	id := requestID(r.frame)
+	if c.pending[id] != r { // it was given up
+		return
+	}
+	delete(c.pending, id)
+	c.answerLocked(r)
+}
+
+// answerLocked passes a request that is no longer pending to the writer.
+func (c *wsConn) answerLocked(r *wsRequest) {
+	c.done = append(c.done, r)
+	c.signal()
+}
+
+func (c *wsConn) finishWith(r *wsRequest, err error) {
+	r.err = err
+	c.finish(r)
+}
+
+// abandonable stores how to give up a request.
+func (c *wsConn) abandonable(r *wsRequest, abandon func() bool) {
+	c.mu.Lock()
+	r.abandon = abandon
+	c.mu.Unlock()
+}
+
+// giveUp answers the requests that have reached the request timeout. The outcome is refused if they can't take effect
+// any more, otherwise unknown.
+func (c *wsConn) giveUp(now time.Duration) {
+	c.mu.Lock()
+	var late []*wsRequest
+	for id, r := range c.pending {
+		if now-r.start > c.s.limits.RequestTimeout && r.abandon != nil {
+			late = append(late, r)
+			delete(c.pending, id)
+		}
+	}
+	c.mu.Unlock()
+	slices.SortFunc(late, func(a, b *wsRequest) int { return cmp.Compare(requestID(a.frame), requestID(b.frame)) })
+	for _, r := range late {
+		c.answerGivenUp(r)
+	}
+}
+
+// answerGivenUp gives up a request that is no longer pending, and answers it.
+func (c *wsConn) answerGivenUp(r *wsRequest) {
+	g := r.withoutAnswer()
+	g.err = c.tooLate(g, r.abandon())
+	c.mu.Lock()
+	c.answerLocked(g)
+	c.mu.Unlock()
+}
+
+// endable reports whether a client can end the request with unwatch. That applies to writes without a sequence number,
+// because there must be no gap in these numbers.
+func (r *wsRequest) endable() bool {
+	if r == nil || r.abandon == nil {
+		return false
+	}
+	w, ok := r.frame.(*frame.Write)
+	return ok && w.Seq == 0
+}
+
+// withoutAnswer returns a copy of the request for another answer. The backend may still set the result of the original,
+// which is then ignored.
+func (r *wsRequest) withoutAnswer() *wsRequest {
+	return &wsRequest{
+		frame: r.frame, op: r.op, start: r.start, parked: r.parked, active: r.active, shared: r.shared, msg: r.msg, bytes: r.bytes,
+		repeat: r.repeat, watch: r.watch, audit: r.audit,
+	}
+}
+
+func (c *wsConn) tooLate(r *wsRequest, surely bool) *op.Error {
+	_, isWrite := r.frame.(*frame.Write)
+	switch {
+	case !isWrite:
+		return op.Errorf(op.Timeout, "no state was fresh enough before the timeout")
+	case !surely:
+		return &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown, Detail: "no answer before the timeout"}
+	case c.s.leader() == "":
+		return op.Errorf(op.NoLeader, "no leader was elected before the timeout; a majority of the members must be up and connected")
+	}
+	return op.Errorf(op.NoQuorum, "the leader couldn't reach a majority of the members before the timeout")
+}
+
+// abandonAll gives up all requests after the connection and its writer have ended. It returns those that the audit log
+// still needs.
+func (c *wsConn) abandonAll() (audited []*wsRequest) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.pending {
+		if r.abandon != nil {
+			r.abandon()
+		}
+		if r.audit != nil {
+			audited = append(audited, &wsRequest{audit: r.audit, err: &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}})
+		}
+		c.leaveActiveLocked(r)
+		r.drop()
+	}
+	for _, r := range c.done {
+		if r.audit != nil {
+			audited = append(audited, r)
+		}
+		c.leaveActiveLocked(r)
+		r.drop()
+	}
+	c.pending, c.done, c.direct = nil, nil, nil
+	return audited
+}
+
+// drop releases what a request uses. A request that couldn't be decoded uses nothing. r must not be used afterwards.
+func (r *wsRequest) drop() {
+	if _, ok := r.frame.(*frame.Pong); ok {
+		pongs.Put(r)
+		return
+	}
+	if r.ended != nil {
+		r.ended.close()
+	}
+	if r.msg != nil {
+		r.msg.release()
+		r.msg.c.s.metrics.RequestEnded(metrics.WebSocket)
+	}
+}
+
+func (c *wsConn) startWrite(r *wsRequest, w *frame.Write) {
+	if err := c.checkWrite(w); err != nil {
+		c.finishWith(r, err)
+		return
+	}
+	r.op = w.Op
+	req := &op.Request{Session: c.session.id, Op: w.Op}
+	switch {
+	case w.Seq != 0:
+		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.epoch
+		r.repeat = w.Seq <= c.read.seq
+	case w.Key != "":
+		req.Key = wsKey(frontend.Principal(c.session.id, c.who().Auth), w)
+		r.repeat = true // this member can't know whether the key was used before
+	}
+	if err := c.s.guard.Throttle(c.who()); err != nil {
+		c.finishWith(r, err)
+		return
+	}
+	c.read.seq = max(c.read.seq, w.Seq)
+	c.doLater(r, req)
+}
+
+// doLater submits a write, which is answered when it was decided.
+func (c *wsConn) doLater(r *wsRequest, req *op.Request) {
+	c.read.handed, r.audit = true, c.s.guard.Begin(c.who(), req)
+	c.abandonable(r, c.s.backend.DoLater(req, func(res *op.Result) {
+		r.res = res
+		c.finish(r)
+	}))
+}
+
+func wsKey(principal string, w *frame.Write) *op.Key {
+	k := &op.Key{Principal: principal, Key: w.Key}
+	sum := sha256.Sum256(op.AppendOp([]byte("ws"), w.Op)) // the prefix separates these hashes from those of the HTTP API
+	copy(k.Hash[:], sum[:])
+	return k
+}
+
+// checkWrite refuses invalid writes. A client can't send Attach, because hello does that.
+func (c *wsConn) checkWrite(w *frame.Write) error {
+	verb := w.Op.Verb()
+	if x, ok := w.Op.(*op.SetTimeout); ok && x.Session == 0 {
+		x.Session = c.session.id
+	}
+	switch {
+	case verb.Internal() || verb == op.VerbAttach || isRead(verb):
+		return op.Errorf(op.BadRequest, "%s is not a write", verb)
+	case verb.Administrative():
+		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
+	case w.Seq != 0 && c.session.id == 0:
+		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
+	case verb == op.VerbSetTimeout && c.session.id == 0:
+		return op.Errorf(op.NoSession, "this connection has no session whose timeout it could change")
+	case w.Seq != 0 && w.Key != "":
+		return op.Errorf(op.BadRequest, "a request has a sequence number or an idempotency key, not both")
+	case !validKey(w.Key):
+		return op.Errorf(op.BadRequest, "an idempotency key has at most %d visible ASCII characters", bind.MaxKeyBytes)
+	}
+	return nil
+}
+
+func validKey(key string) bool {
+	return len(key) <= bind.MaxKeyBytes && !strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r >= 0x7f })
+}
+
+// answer sends the answer of a request.
+func (c *wsConn) answer(r *wsRequest) error {
+	defer r.drop()
+	c.appendDone(r)
+	c.mu.Lock()
+	c.leaveActiveLocked(r)
+	if !r.parked {
+		c.count--
+		c.held -= r.bytes
+	}
+	c.room.Signal()
+	c.mu.Unlock()
+	return c.appended()
+}
+
+// appendDone appends the answer, and records the request in the metrics.
+func (c *wsConn) appendDone(r *wsRequest) {
+	from := len(c.write.buf)
+	verb, err := c.appendAnswer(r)
+	code := op.OK
+	if c.s.guard.Count(c.who()); err != nil {
+		e := problem.Of(err).What
+		code = e.Code
+		c.s.guard.Failed(c.who(), audit.Action{Op: verb}, e)
+	}
+	// Several short answers that are sent together share one reading of the clock.
+	if c.write.at == 0 || len(c.write.buf)-from > wsShort {
+		c.write.at = c.s.uptime()
+	}
+	c.s.metrics.RequestDone(metrics.WebSocket, verb, code, max(0, c.write.at-r.start))
+}
+
+// appendAnswer appends the answer, and returns the operation and the error for the metrics.
+func (c *wsConn) appendAnswer(r *wsRequest) (verb string, err error) {
+	if refused, ok := errors.AsType[*wsRefused](r.err); ok {
+		c.write.buf = c.codec.appendFailed(c.write.buf, refused.id, refused.err)
+		return cmp.Or(refused.op, "none"), refused.err
+	}
+	switch f := r.frame.(type) {
+	case *frame.Write:
+		return f.Op.Verb().String(), c.appendWritten(r)
+	case *frame.Read:
+		return f.Op.Verb().String(), c.appendRead(r, f.Op)
+	case *frame.Watch:
+		return "watch", c.appendWatching(r, f)
+	case *frame.Await:
+		return "await", c.appendAwaited(r, f)
+	case *frame.Unwatch:
+		return "unwatch", c.appendUnwatched(r)
+	case *frame.Bye:
+		c.end(wsEnd{code: websocket.CloseNormalClosure})
+		return "bye", c.appendWritten(r)
+	case *lockRequest:
+		if r.err != nil {
+			c.write.buf = c.codec.appendFailed(c.write.buf, f.id, r.err)
+		} else {
+			c.write.buf = appendForm(c.write.buf, f.id, r.form)
+		}
+		return f.verb, r.err
+	case *frame.Pong:
+		c.write.buf = c.codec.append(c.write.buf, f)
+		return "ping", nil
+	}
+	panic("api: unknown type of request")
+}
+
+// result returns the result of a write that is finished.
+func (r *wsRequest) result() *op.Result {
+	if r.err != nil {
+		return &op.Result{Err: problem.Of(handler.ReadError(r.err)).What}
+	}
+	return r.res
+}
+
+func (c *wsConn) appendWritten(r *wsRequest) error {
+	res := r.result()
+	r.audit.End(res)
+	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
+		e := *res.Err // an earlier copy may have taken effect
+		e.Outcome = op.Unknown
+		res = &op.Result{Zxid: res.Zxid, Err: &e}
+	}
+	c.show(res.Zxid)
+	c.appendReply(r, op.ReadInfo{Zxid: res.Zxid}, res)
+	if res.Err != nil {
+		return res.Err
+	}
+	return nil
+}
+
+func (c *wsConn) appendReply(r *wsRequest, info op.ReadInfo, res *op.Result) {
+	reply := &c.write.reply
+	*reply = frame.Reply{ID: requestID(r.frame), Info: info, Result: res}
+	c.write.buf = c.codec.appendReply(c.write.buf, r.op, reply)
+	*reply = frame.Reply{}
+}
+
+// bye ends the session and the connection.
+func (c *wsConn) bye(r *wsRequest) {
+	if c.session.id == 0 {
+		r.res = &op.Result{}
+		c.finish(r)
+		return
+	}
+	c.mu.Lock()
+	c.session.leaving = true
+	c.mu.Unlock()
+	c.doLater(r, &op.Request{Session: c.session.id, Op: &op.CloseSession{Session: c.session.id}})
+}

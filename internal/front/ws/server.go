@@ -1,0 +1,178 @@
+// Package ws serves WebSocket connections: sessions, reads, writes, watches and recipes, in the binary format of package frame or
+// as JSON. docs/websocket.md describes both. Package api does what comes before the upgrade: it finds the route, and checks the
+// host, the origin and the client's credentials.
+package ws
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/cohort"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// JSON is the subprotocol for browsers and people. It is also used if the client asks for none.
+const JSON = "coord.v1.json"
+
+// Backend is the member. api.Backend describes the methods.
+type Backend interface {
+	DoLater(r *op.Request, done func(*op.Result)) (abandon func() bool)
+	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
+	ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool)
+	ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, error)) (abandon func() bool)
+	Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error)
+	KeepAliveLater(id op.SessionID, done func(error), timeout func(time.Duration, error))
+	FollowSession(id op.SessionID, told func(fsm.SessionChange)) (stop func())
+	Drive()
+}
+
+// keepAliveHearer is optional for a Backend, because programs outside of coord implement api.Backend too. KeepAliveHeard is
+// KeepAliveLater for a keep-alive that arrived some time ago. The session's timeout counts from then.
+type keepAliveHearer interface {
+	KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
+}
+
+// Config configures a Server. All fields except Endpoints and Messages are required.
+type Config struct {
+	Backend   Backend
+	Name      string            // of the member
+	Status    func() *op.Status // may be a little old
+	Leader    func() string     // name of the leader, "" if none is known
+	Frontend  *frontend.Frontend
+	Guard     *access.Guard
+	Metrics   *metrics.Metrics
+	Log       *slog.Logger
+	Now       func() time.Time
+	Limits    Limits
+	Endpoints []string           // URLs of the members, for clients that must reconnect
+	Messages  map[string]Message // requests of recipes, by name
+}
+
+// Limits has those of api.Limits that connections need.
+type Limits struct {
+	ConnRequests, ConnWatches                                                        int
+	HeaderTimeout, BodyTimeout, RequestTimeout, WriteTimeout, Bookmark, DrainTimeout time.Duration
+}
+
+// Server serves connections after the HTTP upgrade.
+type Server struct {
+	sending cohort.Stage // of readers that have answered a read themselves
+
+	backend   Backend
+	name      string
+	status    func() *op.Status
+	leader    func() string
+	frontend  *frontend.Frontend
+	guard     *access.Guard
+	metrics   *metrics.Metrics
+	log       *slog.Logger
+	now       func() time.Time
+	limits    Limits
+	endpoints []string
+	messages  map[string]Message
+
+	sockets *sockets
+	senders senders
+	born    time.Time
+	heard   func(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
+}
+
+// New returns a server.
+func New(c Config) *Server {
+	s := &Server{
+		backend: c.Backend, name: c.Name, status: c.Status, leader: c.Leader, frontend: c.Frontend, metrics: c.Metrics, log: c.Log,
+		guard: c.Guard, now: c.Now, limits: c.Limits, endpoints: c.Endpoints, messages: c.Messages, sockets: newSockets(), born: c.Now().Add(-1),
+	}
+	if b, ok := s.backend.(keepAliveHearer); ok {
+		s.heard = b.KeepAliveHeard
+	} else {
+		s.heard = func(id op.SessionID, _ time.Duration, done func(error), timeout func(time.Duration, error)) {
+			s.backend.KeepAliveLater(id, done, timeout)
+		}
+	}
+	return s
+}
+
+// uptime is the time since the start of the server, and never 0. Connections store times in this form: it takes a third of
+// the bytes of a time.Time, and an idle connection has seven of them.
+func (s *Server) uptime() time.Duration { return s.now().Sub(s.born) }
+
+// writeBuffers are used by connections only while they write, so an idle connection has none.
+var writeBuffers sync.Pool
+
+// Upgrade does the handshake. If it fails, answered reports whether an HTTP answer is no longer possible. The caller has checked
+// the origin.
+func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request, header http.Header) (conn *websocket.Conn, answered bool, err error) {
+	var refused error
+	// Without a ReadBufferSize, the library uses socketTaker's buffer. There is no compression, because a small message could
+	// then decompress to a large one.
+	u := websocket.Upgrader{
+		HandshakeTimeout: s.limits.HeaderTimeout, WriteBufferSize: 4 << 10, WriteBufferPool: &writeBuffers,
+		Subprotocols: []string{frame.Subprotocol, JSON},
+		CheckOrigin:  func(*http.Request) bool { return true },
+		Error: func(_ http.ResponseWriter, _ *http.Request, status int, reason error) {
+			refused = problem.WithStatus(status, op.BadRequest, "%s", reason)
+		},
+	}
+	conn, err = u.Upgrade(socketTaker{w}, r, header)
+	if refused != nil {
+		return nil, false, refused
+	}
+	if err != nil {
+		return nil, true, op.Errorf(op.BadRequest, "the handshake failed: %s", err)
+	}
+	return conn, true, nil
+}
+
+// Client describes the client of a connection.
+type Client struct {
+	Caller       access.Caller // not admitted yet, because hello may have credentials too
+	RequestBytes int64         // maximum size of a request
+	Ended        func()        // called when the connection has ended
+}
+
+// Serve serves a connection in a new goroutine, or closes it if the server is stopping.
+//
+// The goroutine has a small stack. The stack, buffers and other memory of the HTTP request are freed when its handler returns.
+// That saves 40 % of the memory of an idle session.
+func (s *Server) Serve(conn *websocket.Conn, with Client) {
+	c := newWSConn(s, conn, with.Caller, with.RequestBytes)
+	c.ended = with.Ended
+	c.limitLocked(s.limits.BodyTimeout) // until the first message
+	if !s.enterSocket(c) {
+		conn.Close()
+		with.Ended()
+		return
+	}
+	go c.serve()
+}
+
+// Stop asks all connections to end, and refuses new ones.
+func (s *Server) Stop() { s.sockets.end() }
+
+// Wait waits after Stop until all connections have ended. When ctx ends, it closes those that are left.
+func (s *Server) Wait(ctx context.Context) { s.sockets.wait(ctx) }
+
+// Limits and timeouts of one connection, in addition to those in Limits.
+const (
+	wsHeldBytes    = 8 << 20          // total size of the messages whose requests are in progress; one more message may be read
+	wsScratch      = 16 << 10         // maximum size of a message that is read into a shared buffer and then copied
+	wsShort        = 4 << 10          // maximum size of an answer whose encoding time is ignored
+	wsHoldBytes    = 1 << 10          // maximum size of output that waits for other connections to encode theirs
+	wsFlush        = 32 << 10         // size of the buffered frames after which they are sent as one message
+	wsPingAfter    = 20 * time.Second // time without a frame from the client after which it gets a ping
+	wsCloseTimeout = time.Second      // maximum time for the answer to a close frame
+	wsMaxSilences  = 3                // the connection is closed after this multiple of the time
+)

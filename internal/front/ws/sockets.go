@@ -1,0 +1,281 @@
+package ws
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/protocol/frame"
+)
+
+// sockets are the open WebSocket connections, which net/http no longer knows.
+type sockets struct {
+	mu     sync.Mutex
+	open   wsSlots
+	poller *poller       // ends with the last connection; may be nil
+	none   chan struct{} // closed when the last open connection has ended
+	closed bool          // new connections are refused
+	ending chan struct{} // closed when the connections should end
+	empty  chan struct{} // closed when all connections have ended after end
+}
+
+func newSockets() *sockets {
+	return &sockets{ending: make(chan struct{}), empty: make(chan struct{})}
+}
+
+// enterSocket adds a connection, or returns false if new ones are refused. The first connection starts the sweep, which
+// ends with the last one.
+func (s *Server) enterSocket(c *wsConn) bool {
+	x := s.sockets
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.closed {
+		return false
+	}
+	if x.open.len == 0 {
+		x.none = make(chan struct{})
+		go s.sweep(x.none)
+	}
+	if socket, ok := c.ws.NetConn().(*wsSocket); ok && socket.raw != nil {
+		if x.poller == nil {
+			x.poller = newPoller()
+		}
+		socket.poller = x.poller
+	}
+	x.open.add(c)
+	return true
+}
+
+func (s *sockets) leave(c *wsConn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open.remove(c)
+	if s.open.len > 0 {
+		return
+	}
+	close(s.none)
+	if s.poller != nil {
+		s.poller.close()
+		s.poller = nil
+	}
+	if s.closed {
+		close(s.empty)
+	}
+}
+
+// due appends the open connections that must be checked before the time by.
+func (s *sockets) due(by time.Duration, list []*wsConn) []*wsConn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.open.due(by, list)
+}
+
+// end asks all connections to end.
+func (s *sockets) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return
+	}
+	s.closed = true
+	close(s.ending)
+	if s.open.len == 0 {
+		close(s.empty)
+	}
+}
+
+// wait waits until all connections have ended. When ctx ends, it closes those that are left.
+func (s *sockets) wait(ctx context.Context) {
+	select {
+	case <-s.empty:
+		return
+	case <-ctx.Done():
+	}
+	for _, c := range s.due(forever, nil) {
+		c.ws.Close()
+	}
+	<-s.empty
+}
+
+// The sweep is one goroutine that checks all connections once per tick for timeouts and due work. An idle connection
+// therefore needs no timer, and a message needn't move a deadline. Each connection says when it must be checked next.
+
+// forever is later than any time.
+const forever = math.MaxInt64
+
+// wsTick is the interval of the sweep.
+func (s *Server) wsTick() time.Duration {
+	return max(min(s.limits.Bookmark, s.limits.RequestTimeout/4, s.limits.DrainTimeout/4, time.Second), 20*time.Millisecond)
+}
+
+func (s *Server) sweep(stop <-chan struct{}) {
+	tick := time.NewTicker(s.wsTick())
+	defer tick.Stop()
+	draining, ending := s.frontend.Draining(), s.sockets.ending
+	var list []*wsConn
+	for {
+		select {
+		case <-tick.C:
+		case <-draining:
+			draining = nil
+		case <-ending:
+			ending = nil
+		case <-stop:
+			return
+		}
+		now := s.uptime()
+		by := now
+		if draining == nil || ending == nil {
+			by = forever
+		}
+		list = s.sockets.due(by, list[:0])
+		for _, c := range list {
+			c.check(now, draining == nil, ending == nil)
+		}
+		clear(list)
+	}
+}
+
+// wsSweep is the part of a connection that the sweep uses.
+type wsSweep struct {
+	// next is the server's uptime at which the connection must be checked. It is changed only with wsConn.mu held. When
+	// something begins that may need an earlier check, it sets next to 0, which is the next tick: a request, a ping, a
+	// keep-alive, or a new session timeout.
+	next       *atomic.Int64
+	slot       int
+	sentGoaway bool
+	endBy      time.Duration // when requests in progress no longer delay the end; 0 while the server isn't ending
+	pinged     time.Duration
+	bookmarked time.Duration
+}
+
+// check does all due work. It must not block, because all other connections wait for it.
+func (c *wsConn) check(now time.Duration, draining, ending bool) {
+	defer func() {
+		if p := recover(); p != nil {
+			c.panicked(p)
+		}
+	}()
+	c.giveUp(now)
+	c.checkSession(now)
+	c.sendDue(now, draining, ending)
+}
+
+// sendDue lets the writer send what is due without a request: Goaway, pings and bookmarks.
+func (c *wsConn) sendDue(now time.Duration, draining, ending bool) {
+	x := &c.sweep
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if draining && !x.sentGoaway {
+		x.sentGoaway = true
+		c.direct = append(c.direct, &frame.Goaway{Reason: "draining", Endpoints: c.s.endpoints})
+		c.signal()
+	}
+	if ending && x.endBy == 0 {
+		x.endBy = now + c.s.limits.DrainTimeout/2
+	}
+	if ending && (c.count == 0 || now > x.endBy) {
+		c.endLocked(wsEnd{code: websocket.CloseGoingAway, text: "draining"})
+	}
+	if silence := c.session.silence(); now-c.receivedAt >= silence {
+		c.limitLocked((wsMaxSilences - 1) * silence)
+		if now-x.pinged >= silence {
+			x.pinged, c.pingDue = now, true
+			c.signal()
+		}
+	}
+	if now-x.bookmarked >= c.s.limits.Bookmark && len(c.watches) > 0 {
+		x.bookmarked, c.bookmarksDue = now, true
+		c.signal()
+	}
+	x.next.Store(int64(c.nextLocked()))
+}
+
+// nextLocked returns when the connection must be checked again if nothing else happens; 0 is the next tick.
+func (c *wsConn) nextLocked() time.Duration {
+	s := &c.session
+	if len(c.pending) > 0 || s.next != nil && !s.confirming {
+		return 0
+	}
+	next := max(c.receivedAt, c.sweep.pinged) + s.silence()
+	if s.waiting != 0 {
+		next = min(next, s.lostAt())
+	}
+	if s.id != 0 && c.receivedAt > s.began && !s.confirming {
+		next = min(next, s.began+s.ttl/3)
+	}
+	if len(c.watches) > 0 {
+		next = min(next, c.sweep.bookmarked+c.s.limits.Bookmark)
+	}
+	return next
+}
+
+// wsSlots has all connections, and their next times in separate arrays. The sweep can therefore find the due ones
+// without reading each connection, most of which aren't in the CPU's cache.
+type wsSlots struct {
+	blocks []*wsBlock // blocks are never moved, because connections point into them
+	free   []int
+	len    int
+}
+
+type wsBlock struct {
+	next  [wsBlockLen]atomic.Int64 // forever if the slot is free
+	conns [wsBlockLen]*wsConn
+}
+
+const wsBlockLen = 256
+
+// nextOfNone is the next time of all connections without a slot. Nothing reads it.
+var nextOfNone atomic.Int64
+
+func (x *wsSlots) add(c *wsConn) {
+	if len(x.free) == 0 {
+		x.grow()
+	}
+	slot := x.free[len(x.free)-1]
+	x.free = x.free[:len(x.free)-1]
+	x.len++
+	b, i := x.blocks[slot/wsBlockLen], slot%wsBlockLen
+	b.conns[i] = c
+	b.next[i].Store(0)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sweep.slot, c.sweep.next = slot, &b.next[i]
+}
+
+func (x *wsSlots) grow() {
+	first, b := len(x.blocks)*wsBlockLen, new(wsBlock)
+	x.blocks = append(x.blocks, b)
+	for i := range b.next {
+		b.next[i].Store(forever)
+		x.free = append(x.free, first+wsBlockLen-1-i)
+	}
+}
+
+func (x *wsSlots) remove(c *wsConn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	slot := c.sweep.slot
+	c.sweep.next = &nextOfNone
+	b, i := x.blocks[slot/wsBlockLen], slot%wsBlockLen
+	b.conns[i] = nil
+	b.next[i].Store(forever)
+	x.free = append(x.free, slot)
+	x.len--
+}
+
+// due appends the connections that must be checked before the time by.
+func (x *wsSlots) due(by time.Duration, list []*wsConn) []*wsConn {
+	for _, b := range x.blocks {
+		for i := range b.next {
+			if time.Duration(b.next[i].Load()) <= by && b.conns[i] != nil {
+				list = append(list, b.conns[i])
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,383 @@
+package ws
+
+import (
+	"context"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// wsWatch is a watch of a connection: a cursor in the history, which the writer reads when it has sent everything
+// older.
+type wsWatch struct {
+	filter watch.Filter
+	data   bool
+	gauge  func()     // removes the watch from the metrics
+	queued bool       // in wsConn.ready; guarded by wsConn.mu
+	await  *wsRequest // the await that ends with the first event; nil for a normal watch
+
+	// Used only by the writer.
+	begun  bool // beginAwait was called
+	id     uint64
+	stream *watch.Stream // nil before the watch has started
+	state  *fsm.View     // the initial state, while it is being sent; otherwise nil
+	after  string        // the last path of it that was sent
+	pos    op.Zxid       // all matching events up to here were sent
+	told   op.Zxid       // the last position that was sent to the client
+	live   op.Zxid       // events after it are new, not replayed
+}
+
+// startWatch adds the watch, and waits for the state at which it starts.
+func (c *wsConn) startWatch(r *wsRequest, f *frame.Watch) {
+	w := &wsWatch{id: f.ID, data: f.Data}
+	w.filter = watch.Filter{Path: f.Path, Scope: f.Scope, Types: f.Types, Auth: c.who().Auth}
+	if err := c.reserve(w); err != nil {
+		c.finishWith(r, err)
+		return
+	}
+	r.watch = w
+	o := f.Options
+	if f.Start == frame.FromSince {
+		o = op.ReadOptions{Level: op.Eventual, MinZxid: f.Since} // a position in the future is an error
+	}
+	c.viewLater(r, o)
+}
+
+func (c *wsConn) reserve(w *wsWatch) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n := len(c.watches); n >= c.s.limits.ConnWatches {
+		c.s.metrics.Rejected("overload")
+		return &op.Error{
+			Code: op.Overloaded, Limit: int64(c.s.limits.ConnWatches), Have: int64(n) + 1,
+			Detail: "too many watches on this connection; watch a subtree instead of each node, or end some",
+		}
+	}
+	if err := c.s.frontend.Watches.Take(c.who().Client, 1); err != nil {
+		return err
+	}
+	if c.watches == nil {
+		c.watches = make(map[uint64]*wsWatch)
+	}
+	c.watches[w.id] = w
+	return nil
+}
+
+// remove removes the watch and closes it, unless that was already done.
+func (c *wsConn) remove(w *wsWatch) {
+	c.mu.Lock()
+	mine := c.takeOutLocked(w)
+	c.mu.Unlock()
+	if mine {
+		w.close()
+	}
+}
+
+// takeOutLocked removes the watch, so that its id can be used again. If it returns true, the caller must close the
+// watch.
+func (c *wsConn) takeOutLocked(w *wsWatch) bool {
+	if c.watches[w.id] != w {
+		return false
+	}
+	delete(c.watches, w.id)
+	c.s.frontend.Watches.Give(c.who().Client, 1)
+	return true
+}
+
+// close closes the stream.
+func (w *wsWatch) close() {
+	if w.stream != nil {
+		w.stream.Close()
+		w.stream, w.state = nil, nil
+		w.gauge()
+	}
+}
+
+// unwatch ends a watch for the client. Its id is free at once, for the next requests in the pipeline. The writer closes
+// the stream. If the watch hasn't been answered yet, it is answered first. unwatch can also end a write without a
+// sequence number, whose client has stopped waiting.
+func (c *wsConn) unwatch(r *wsRequest, id uint64) {
+	c.mu.Lock()
+	w, begun := c.watches[id], c.pending[id]
+	abandon := func() bool { return false }
+	switch {
+	case w == nil && begun.endable():
+		delete(c.pending, id)
+		c.mu.Unlock()
+		c.answerGivenUp(begun)
+		c.finish(r)
+		return
+	case w == nil:
+		r.err = op.Errorf(op.BadRequest, "there is no watch %d on this connection", id)
+	case begun != nil:
+		delete(c.pending, id)
+		if begun.parked {
+			begun.start = c.s.uptime()
+		}
+		c.answerLocked(begun.withoutAnswer())
+		if begun.abandon != nil {
+			abandon = begun.abandon
+		}
+		fallthrough
+	default:
+		c.takeOutLocked(w)
+		r.ended = w
+	}
+	c.mu.Unlock()
+	abandon()
+	c.finish(r)
+}
+
+// isOpen reports whether the watch is still on the connection.
+func (c *wsConn) isOpen(w *wsWatch) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return w != nil && c.watches[w.id] == w
+}
+
+// dropWatches removes all watches. The reader may still add another one afterwards, which is never started.
+func (c *wsConn) dropWatches() {
+	c.mu.Lock()
+	all := make([]*wsWatch, 0, len(c.watches))
+	for _, w := range c.watches {
+		all = append(all, w)
+	}
+	c.mu.Unlock()
+	for _, w := range all {
+		c.remove(w)
+	}
+}
+
+// appendWatching starts the watch and appends the answer.
+func (c *wsConn) appendWatching(r *wsRequest, f *frame.Watch) error {
+	w, err := r.watch, r.err
+	switch {
+	case err != nil:
+	case !c.isOpen(w):
+		err = op.Errorf(op.BadRequest, "unwatch ended the watch before it started")
+	default:
+		err = c.open(w, r.view, f)
+	}
+	if err != nil {
+		err = handler.ReadError(err)
+		if w != nil {
+			c.remove(w)
+		}
+		c.write.buf = c.codec.appendFailed(c.write.buf, f.ID, err)
+		return err
+	}
+	c.show(w.pos)
+	c.write.buf = c.codec.append(c.write.buf, &frame.Watching{Watch: f.ID, Pos: w.pos})
+	if w.state != nil {
+		c.again(w)
+	} else {
+		w.stream.OnReady(func() { c.again(w) })
+	}
+	return nil
+}
+
+func (c *wsConn) open(w *wsWatch, v *fsm.View, f *frame.Watch) (err error) {
+	w.pos = v.Zxid()
+	w.live = w.pos
+	if f.Start == frame.FromSince {
+		w.pos = f.Since
+	}
+	w.told = w.pos
+	if f.Start == frame.FromInitial {
+		if _, err := w.page(v); err != nil {
+			return err
+		}
+		w.state = v
+	}
+	w.stream, err = c.s.backend.Watch(w.filter, w.pos)
+	if f.Start == frame.FromSince {
+		c.s.metrics.WatchResumed(err, w.pos == v.Zxid())
+	}
+	if err == nil {
+		w.gauge = c.s.metrics.WatchBegan(w.filter.Scope)
+	}
+	return err
+}
+
+// again queues the watch, because it may have something to send. It is called with the history locked.
+func (c *wsConn) again(w *wsWatch) {
+	c.mu.Lock()
+	if !w.queued {
+		w.queued = true
+		c.ready = append(c.ready, w)
+		c.signal()
+	}
+	c.mu.Unlock()
+}
+
+// page reads the next part of the initial state.
+func (w *wsWatch) page(v *fsm.View) (*op.Result, error) {
+	return handler.ReadInitial(v, &w.filter, w.after)
+}
+
+// deliverAll sends the next events of the queued watches. With bookmark, it also sends bookmarks to the quiet ones.
+func (c *wsConn) deliverAll(ready []*wsWatch, bookmark bool) error {
+	for _, w := range ready {
+		if err := c.deliver(w); err != nil {
+			return err
+		}
+	}
+	if bookmark {
+		return c.sendBookmarks()
+	}
+	return nil
+}
+
+// deliver sends the next events of a watch, at most one message.
+func (c *wsConn) deliver(w *wsWatch) error {
+	switch {
+	case w.await != nil:
+		return c.deliverAwait(w)
+	case w.stream == nil, c.sessionOver() != nil: // it has ended in the meantime
+		return nil
+	case w.state != nil:
+		return c.deliverInitial(w)
+	}
+	events, pos, err := w.stream.Take(handler.TakeEvents)
+	if err != nil {
+		return c.endWatch(w, err)
+	}
+	if c.sessionOver() != nil {
+		return nil // the client gets the end of the session instead
+	}
+	if len(events) == 0 {
+		w.pos = pos
+		return nil
+	}
+	if err := c.appendEvents(w, events, pos); err != nil {
+		return c.endWatch(w, err)
+	}
+	return c.appended()
+}
+
+func (c *wsConn) deliverInitial(w *wsWatch) error {
+	page, err := w.page(w.state)
+	if err != nil {
+		return c.endWatch(w, err)
+	}
+	part := &frame.Initial{Watch: w.id, Pos: w.pos, Nodes: page.Nodes, More: page.More}
+	if err := c.appendLarge(len(page.Nodes), func() { c.write.buf = c.codec.append(c.write.buf, part) }); err != nil {
+		return c.endWatch(w, err)
+	}
+	if page.More {
+		w.after = page.Nodes[len(page.Nodes)-1].Path
+		c.again(w)
+	} else {
+		w.state = nil
+		w.stream.OnReady(func() { c.again(w) })
+	}
+	return c.appended()
+}
+
+// endWatch ends a watch that can't continue, but not the connection. If the reason is that there wasn't enough memory
+// for the next events, the client can start the watch again at the same position. Events for slow clients thus stay in
+// the history, and not in a buffer.
+func (c *wsConn) endWatch(w *wsWatch, err error) error {
+	e := problem.Of(err).What
+	switch {
+	case handler.PositionLost(err):
+		c.s.metrics.SlowConsumer()
+	case e.Code != op.Overloaded:
+		c.s.log.Warn("watch ended with an error", "connection", c.who().Request.String(), "error", err)
+	}
+	c.remove(w)
+	c.write.buf = c.codec.append(c.write.buf, &frame.Ended{Watch: w.id, Pos: w.pos, Err: e})
+	return c.appended()
+}
+
+// appendEvents appends whole transactions up to pos. An event includes the node's data unless the node has changed
+// again.
+func (c *wsConn) appendEvents(w *wsWatch, events []op.Event, pos op.Zxid) error {
+	f := &frame.Events{Watch: w.id, Pos: pos, Events: make([]frame.Event, len(events))}
+	show := handler.EventData{Room: handler.AnswerData, Auth: w.filter.Auth}
+	if w.data {
+		show.View = c.viewAt(events[len(events)-1].Zxid)
+	}
+	err := c.appendLarge(len(events), func() {
+		for i := range events {
+			e := &f.Events[i]
+			e.Event = events[i]
+			e.ACL = nil
+			e.Data, e.HasData = show.Of(&events[i])
+		}
+		c.write.buf = c.codec.append(c.write.buf, f)
+	})
+	if err != nil {
+		return err
+	}
+	for i := range events {
+		c.s.metrics.EventSent(events[i].Type)
+	}
+	w.pos, w.told = pos, pos
+	c.show(pos)
+	if first := events[0].Zxid; first > w.live {
+		c.write.events = append(c.write.events, first)
+	}
+	return nil
+}
+
+// viewAt returns a state that has reached z, or nil after a timeout. It may have to wait for a moment, because events
+// are published before the state that contains them.
+func (c *wsConn) viewAt(z op.Zxid) *fsm.View {
+	o := op.ReadOptions{Level: op.Eventual, MinZxid: z}
+	if v, _, _, ok := c.s.backend.ViewNow(o); ok {
+		return v
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.s.limits.RequestTimeout)
+	defer cancel()
+	v, _, err := c.s.backend.View(ctx, o)
+	if err != nil {
+		return nil
+	}
+	return v
+}
+
+// appendUnwatched appends the answer of unwatch.
+func (c *wsConn) appendUnwatched(r *wsRequest) error {
+	res := &op.Result{}
+	if r.err != nil {
+		res.Err = problem.Of(r.err).What
+	}
+	c.write.buf = c.codec.appendReply(c.write.buf, nil, &frame.Reply{ID: requestID(r.frame), Result: res})
+	return r.err
+}
+
+// sendBookmarks sends the current position of quiet watches, so that they can resume there. Otherwise the history might
+// no longer have their last position.
+func (c *wsConn) sendBookmarks() error {
+	c.mu.Lock()
+	var quiet []*wsWatch
+	for _, w := range c.watches {
+		if !w.queued {
+			quiet = append(quiet, w)
+		}
+	}
+	c.mu.Unlock()
+	for _, w := range quiet {
+		if w.stream == nil || w.state != nil {
+			continue
+		}
+		if err := c.deliver(w); err != nil {
+			return err
+		}
+		if w.stream == nil || w.await != nil || w.pos <= w.told {
+			continue
+		}
+		w.told = w.pos
+		c.show(w.pos)
+		c.write.buf = c.codec.append(c.write.buf, &frame.Bookmark{Watch: w.id, Pos: w.pos})
+		if err := c.appended(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,254 @@
+package ws
+
+import (
+	"errors"
+	"math"
+	"net"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+// runWriter sends output until there is none left. With mayHold, it encodes short output without sending it, and must then be
+// called again. That way, many connections encode before any enters the kernel, which is faster (see package cohort).
+func (c *wsConn) runWriter(mayHold bool) (held bool) {
+	for {
+		w, more := c.takeWork()
+		w.mayHold = more && mayHold && c.write.frames == 0 && w.pong == nil && !w.ping && w.ending == nil
+		if !more || !c.send(w) {
+			return false
+		}
+		if c.write.frames > 0 {
+			return true
+		}
+	}
+}
+
+// send sends w. It reports whether the caller is still the sender and must check for more output.
+func (c *wsConn) send(w wsWork) (more bool) {
+	defer func() {
+		if p := recover(); p != nil {
+			c.panicked(p)
+			c.ws.Close()
+			c.lastWritten()
+		}
+	}()
+	if last, err := c.writeRound(w); last || err != nil {
+		c.writeFailed(err)
+		c.lastWritten()
+		return false
+	}
+	return true
+}
+
+// writeFailed records why nothing can be written any more. err is nil if the connection has ended normally.
+func (c *wsConn) writeFailed(err error) {
+	switch {
+	case isTimeout(err):
+		c.s.metrics.SlowConsumer()
+	case err != nil && !errors.Is(err, net.ErrClosed):
+		c.s.log.Debug("WebSocket connection lost", "connection", c.who().Request.String(), "error", err)
+	}
+	if err != nil {
+		c.ws.Close() // the reader then gets an error
+	}
+}
+
+// lastWritten is called when nothing can be written any more.
+func (c *wsConn) lastWritten() {
+	c.freeRoom()
+	c.dropWatches()
+	c.end(wsEnd{code: websocket.CloseAbnormalClosure}) // wakes goroutines in awaitRoom
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.written = true
+	c.done = append(c.write.answers, c.done...)
+	c.write = nil // don't reuse it: it may be in an inconsistent state
+	c.restLocked()
+}
+
+// restLocked is called when the sender has nothing left to send.
+func (c *wsConn) restLocked() {
+	c.writing = false
+	c.room.Broadcast()
+	if w := c.write; w != nil {
+		w.answers = nil
+		c.write = nil
+		writers.Put(w)
+	}
+}
+
+// writers are used by connections only while they send.
+var writers = sync.Pool{New: func() any { return new(wsWriter) }}
+
+func (c *wsConn) panicked(p any) {
+	c.s.log.Error("panic in a connection", "connection", c.who().Request.String(), "panic", p, "stack", string(debug.Stack()))
+	c.end(wsEnd{code: websocket.CloseInternalServerErr, text: "internal"})
+}
+
+// wsWork is the output that is ready to be sent.
+type wsWork struct {
+	direct   []frame.Frame
+	done     []*wsRequest
+	ready    []*wsWatch
+	news     []*lockRequest
+	notes    [][]byte
+	pong     *string
+	ping     bool
+	bookmark bool
+	ending   *wsEnd
+	mayHold  bool // short output may stay in the buffer until the next round
+}
+
+// takeWork takes the output that is ready. It returns false if there is none, and then the writer must end. The next
+// call of signal starts another one.
+func (c *wsConn) takeWork() (work wsWork, more bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.woken && (c.write == nil || c.write.frames == 0) {
+		c.restLocked()
+		return wsWork{}, false
+	}
+	return c.takeWorkLocked(), true
+}
+
+// lendLocked makes sure that the sender has a wsWriter.
+func (c *wsConn) lendLocked() {
+	if c.write == nil {
+		c.write = writers.Get().(*wsWriter)
+	}
+}
+
+// takeWorkLocked is like takeWork, but is called with mu held, if there is output.
+func (c *wsConn) takeWorkLocked() wsWork {
+	c.woken = false
+	c.lendLocked()
+	c.write.at = 0
+	w := wsWork{c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending, false}
+	c.locks.news, c.locks.notes = nil, nil
+	c.direct, c.done, c.ready, c.pong, c.pingDue, c.bookmarksDue = nil, nil, nil, nil, false, false
+	for _, watch := range w.ready {
+		watch.queued = false
+	}
+	return w
+}
+
+// writeRound sends w. It reports whether the connection has ended.
+func (c *wsConn) writeRound(w wsWork) (last bool, err error) {
+	for _, f := range w.direct {
+		c.append(f)
+	}
+	for c.write.answers = w.done; len(c.write.answers) > 0; {
+		r := c.write.answers[0]
+		c.write.answers = c.write.answers[1:]
+		if err := c.answer(r); err != nil {
+			return false, err
+		}
+	}
+	if err := c.appendLockNews(w.news, w.notes); err != nil {
+		return false, err
+	}
+	if w.ending == nil {
+		if err := c.deliverAll(w.ready, w.bookmark); err != nil {
+			return false, err
+		}
+	}
+	if w.mayHold && len(c.write.buf) <= wsHoldBytes {
+		return false, nil
+	}
+	if err := c.flush(); err != nil {
+		return false, err
+	}
+	if w.pong != nil {
+		c.ws.WriteControl(websocket.PongMessage, []byte(*w.pong), c.writeDeadline())
+	}
+	if w.ping {
+		c.ws.WriteControl(websocket.PingMessage, nil, c.writeDeadline())
+	}
+	if w.ending != nil {
+		return true, c.sendEnd(w.ending)
+	}
+	return false, nil
+}
+
+// sendEnd sends the last frames and the close frame. It then gives the client some time to answer. If it closed the
+// connection while there is unread input, the client would get a reset and might lose the last frames.
+func (c *wsConn) sendEnd(e *wsEnd) error {
+	if e.frame != nil {
+		c.append(e.frame)
+	}
+	if e.err != nil {
+		c.write.buf = c.codec.appendFailed(c.write.buf, e.id, e.err)
+		c.write.frames++
+	}
+	if err := c.flush(); err != nil {
+		return err
+	}
+	c.ws.SetReadDeadline(time.Now().Add(wsCloseTimeout))
+	c.ws.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(e.code, e.text), c.writeDeadline())
+	return nil
+}
+
+func (c *wsConn) writeDeadline() time.Time { return time.Now().Add(c.s.limits.WriteTimeout) }
+
+// append appends a frame to the buffer.
+func (c *wsConn) append(f frame.Frame) {
+	c.write.buf = c.codec.append(c.write.buf, f)
+	c.write.frames++
+}
+
+// appended is called after each appended answer or event. It sends the buffer if it is large.
+func (c *wsConn) appended() error {
+	c.write.frames++
+	if len(c.write.buf) >= wsFlush {
+		return c.flush()
+	}
+	return nil
+}
+
+func (c *wsConn) flush() error {
+	p := c.write.buf
+	if c.write.frames == 0 {
+		return nil
+	}
+	defer c.freeRoom()
+	c.write.frames, c.write.at, c.write.knowsLeader = 0, 0, false
+	c.write.buf = p[:0]
+	if cap(p) > 2*wsFlush {
+		c.write.buf = nil
+	}
+	for len(p) > 0 {
+		var message []byte
+		message, p = c.codec.message(p)
+		c.ws.SetWriteDeadline(c.writeDeadline())
+		if err := c.ws.WriteMessage(c.codec.messageType(), message); err != nil {
+			return err
+		}
+	}
+	for _, z := range c.write.events {
+		c.s.metrics.Delivered(z, 0)
+	}
+	c.write.events = c.write.events[:0]
+	return nil
+}
+
+// freeRoom returns the memory budget of answers that were sent or dropped.
+func (c *wsConn) freeRoom() {
+	c.s.frontend.Answers.Give(c.who().Client, c.write.taken)
+	c.write.taken = 0
+}
+
+// show records the latest state that the client has seen.
+func (c *wsConn) show(z op.Zxid) {
+	for {
+		old := c.seen.Load()
+		if uint64(z) <= old || z > math.MaxInt64 || c.seen.CompareAndSwap(old, uint64(z)) {
+			return
+		}
+	}
+}

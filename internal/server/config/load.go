@@ -1,0 +1,178 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/coord-kv/coord/internal/cluster/peer"
+)
+
+// EnvName returns the environment variable of a flag: COORD_ and its name in upper case.
+func EnvName(flag string) string {
+	return "COORD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// aloneName is the default name of a single member. It is the same on every start and every machine, so that
+// the member can continue after its container or data directory has moved.
+const aloneName = "n1"
+
+// Load sets the options that flags haven't set from the environment and the file. The flags must have been added by
+// Register and parsed. An empty variable counts as not set, because Compose files set unset variables to "". The error
+// is an *Error.
+func (c *Config) Load(flags *pflag.FlagSet, env func(string) (string, bool)) error {
+	for _, o := range c.Options() {
+		if flags.Changed(o.Name) {
+			c.origins[o.Name] = "--" + o.Name
+		}
+	}
+	if err := c.fromEnvironment(env); err != nil {
+		return err
+	}
+	if c.File != "" {
+		f, err := readFile(c.File)
+		if err != nil {
+			return err
+		}
+		c.apply(f)
+	}
+	if c.Name == "" && len(c.Cluster) == 0 {
+		c.Name = aloneName
+	}
+	if missing := c.missing(); len(missing) > 0 {
+		e := &Error{}
+		for _, name := range missing {
+			what := fmt.Sprintf("is required: set it here, as %s, or in a file (--config)", EnvName(name))
+			e.Mistakes = append(e.Mistakes, Mistake{"--" + name, what})
+		}
+		return e
+	}
+	if err := c.needTLSDir(); err != nil {
+		return err
+	}
+	return c.check()
+}
+
+func (c *Config) fromEnvironment(env func(string) (string, bool)) error {
+	e := &Error{}
+	for _, o := range c.Options() {
+		v, _ := env(o.Env())
+		if v == "" || c.origins[o.Name] != "" {
+			continue
+		}
+		if err := o.Value.Set(v); err != nil {
+			e.Mistakes = append(e.Mistakes, Mistake{o.Env(), err.Error()})
+		}
+		c.origins[o.Name] = o.Env()
+	}
+	return e.orNil()
+}
+
+// apply sets the options of the file that aren't set otherwise. All values of the file have been checked.
+func (c *Config) apply(f *file) {
+	options := c.Options()
+	for _, s := range f.settings {
+		if c.origins[s.key] != "" {
+			continue
+		}
+		c.origins[s.key] = fmt.Sprintf("%s:%d", f.name, s.line)
+		i := slices.IndexFunc(options, func(o Option) bool { return o.Name == s.key })
+		if err := options[i].Value.Set(s.value); err != nil {
+			panic("config: " + s.key + " " + err.Error())
+		}
+	}
+}
+
+func (e *Error) orNil() error {
+	if len(e.Mistakes) == 0 {
+		return nil
+	}
+	return e
+}
+
+// missing returns the required options that aren't set.
+func (c *Config) missing() (names []string) {
+	if c.Name == "" && len(c.Cluster) > 0 {
+		names = append(names, "name")
+	}
+	if c.DataDir == "" {
+		names = append(names, "data-dir")
+	}
+	return names
+}
+
+// Members returns the members of the cluster. For a single member, that is itself.
+func (c *Config) Members() []peer.Member {
+	if len(c.Cluster) == 0 {
+		return []peer.Member{{Name: c.Name, Addr: c.PeerListen}}
+	}
+	return slices.Clone(c.Cluster)
+}
+
+// ElectionTicks returns the election timeout in ticks.
+func (c *Config) ElectionTicks() int { return int(c.ElectionTimeout / c.Tick) }
+
+// check checks options that depend on each other, as far as they are set.
+func (c *Config) check() error {
+	e := &Error{}
+	add := func(option, format string, args ...any) {
+		where, what := c.origin(option), fmt.Sprintf(format, args...)
+		if where != "--"+option && where != EnvName(option) {
+			what = option + " " + what
+		}
+		e.Mistakes = append(e.Mistakes, Mistake{where, what})
+	}
+	self := func(m peer.Member) bool { return m.Name == c.Name }
+	if c.Name != "" && len(c.Cluster) > 0 && !slices.ContainsFunc(c.Cluster, self) {
+		add("cluster", "%s doesn't have this member's name, %s (%s)", members{&c.Cluster}, c.Name, c.origin("name"))
+	}
+	if c.Listen == c.PeerListen {
+		add("peer-listen", "%s is also the address for clients (%s); use another one", c.PeerListen, c.origin("listen"))
+	}
+	c.checkTLS(add)
+	c.checkBackups(add)
+	if ticks := c.ElectionTimeout / c.Tick; c.ElectionTimeout%c.Tick != 0 || ticks < 5 || ticks > 100 {
+		add("election-timeout", "%s must be 5 to 100 times the tick, %s (%s)", showDuration(c.ElectionTimeout),
+			showDuration(c.Tick), c.origin("tick"))
+	}
+	if c.History.MemoryBytes > c.History.TotalBytes {
+		memory, total := int64(c.History.MemoryBytes), int64(c.History.TotalBytes)
+		add("history-memory", "%s is more than the maximum size of the whole history, %s (%s)", showSize(memory), showSize(total),
+			c.origin("history-size"))
+	}
+	return e.orNil()
+}
+
+// origin returns where an option was set.
+func (c *Config) origin(option string) string {
+	if where := c.origins[option]; where != "" {
+		return where
+	}
+	return "--" + option
+}
+
+// Warnings returns messages about valid but surprising options. minSession is the shortest session timeout that the
+// cluster allows.
+func (c *Config) Warnings(minSession time.Duration) (all []string) {
+	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+	c.warnOfPlainPorts(warn)
+	c.warnOfBackups(warn)
+	if least := 8 * c.ElectionTimeout; least > minSession {
+		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", showDuration(least))
+	}
+	if n := len(c.Cluster); n > 0 && n%2 == 0 {
+		warn("%d members tolerate no more failures than %d: use an odd number of members", n, n-1)
+	}
+	return all
+}
+
+// exposed reports whether other machines may be able to connect to an address.
+func exposed(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	ip := net.ParseIP(host)
+	return host != "localhost" && (ip == nil || !ip.IsLoopback())
+}

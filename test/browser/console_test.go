@@ -1,0 +1,412 @@
+package browser
+
+import (
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/coord-kv/coord/coord/coordtest"
+)
+
+func (p *page) visit(fragment string) {
+	p.t.Helper()
+	eval[string](p, "location.hash = "+quote(fragment))
+}
+
+func (p *page) confirm(button string) {
+	p.t.Helper()
+	p.click("dialog .tools button", button)
+	p.gone("dialog", "")
+}
+
+func (p *page) inspect(name string) {
+	p.t.Helper()
+	p.accessible()
+	p.screenshot(name)
+}
+
+func TestScreens(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	p := open(t, m.url)
+	p.see(".verdict", "Healthy")
+	p.click("nav a", "Locks")
+	p.see(".empty", "coord lock nightly")
+	p.gone("nav a", "lab")
+	p.inspect("empty")
+	p.visit("events")
+	p.see(".empty", "No event yet")
+	m.fill()
+	for _, s := range [][3]string{
+		{"events", "td", "/config/shop/banner"},
+		{"cluster", "td", "The service stops."},
+		{"tree//shop/checkout/rollout", ".code", `"merchant": 9007199254740993`},
+		{"locks", ".details li:nth-child(3)", "cron-1c"},
+		{"elections", ".details .timeline .current", "scheduler-1"},
+		{"sessions", ".details li", "Holds locknightly-backup"},
+		{"services", ".details li:first-child", "disk full"},
+		{"queues", "[aria-label=Failed]", "resize broken.png"},
+		{"config", "ins", "limit = 50"},
+		{"access", "td", "The cluster has no rules."},
+	} {
+		name, _, _ := strings.Cut(s[0], "/")
+		p.resize(1440, 900)
+		p.theme("light")
+		p.visit(s[0])
+		p.see(s[1], s[2])
+		p.inspect(name)
+		p.resize(400, 900)
+		p.click("[aria-label*=theme]", "")
+		p.see("[data-theme=dark] "+s[1], s[2])
+		p.inspect(name + "-400")
+	}
+}
+
+func TestRecipeActions(t *testing.T) {
+	t.Parallel()
+	m := startMember(t).fill()
+	p := m.open("locks")
+	p.resize(400, 900)
+	p.click("button", "Break…")
+	p.fill("dialog input", "nightly")
+	p.see("button:disabled", "Break the lock")
+	p.fill("dialog input", "nightly-backup")
+	p.inspect("break-400")
+	p.confirm("Break the lock")
+	p.see(".holder", "cron-9a")
+	p.see("[aria-label='Earlier holders']", "broken by 127.0.0.1")
+
+	// A confirmation doesn't apply to a holder that came after the dialog.
+	p.click("button", "Break…")
+	m.do("DELETE", "/locks/nightly-backup?force", "")
+	p.see(".holder", "admin-laptop")
+	p.fill("dialog input", "nightly-backup")
+	p.click("button", "Break the lock")
+	p.see("dialog .finding", "")
+	p.confirm("Cancel")
+
+	p.click(".holder a", "s-")
+	p.click("button", "End…")
+	p.fill("dialog input", strings.TrimPrefix(eval[string](p, "location.hash"), "#sessions/"))
+	p.confirm("End the session")
+	p.visit("locks/nightly-backup")
+	p.see(".holder", "cron-1c")
+
+	p.visit("elections")
+	p.click("li:nth-child(2) button", "Make leader…")
+	p.confirm("Transfer")
+	p.see(".holder", "scheduler-3")
+	p.see(".timeline[aria-label$='scheduler-1, scheduler-3']", "")
+
+	p.visit("queues/thumbnails")
+	p.click("button", "Retry…")
+	p.confirm("Retry")
+	p.see("[aria-label=Items]", "broken.png")
+	p.click("button", "Drop…")
+	p.confirm("Drop")
+	p.gone("li", "huge.png")
+	p.click("button", "Push…")
+	p.fill("dialog textarea", "resize dog.png")
+	p.confirm("Push")
+	p.see("[aria-label=Items]", "dog.png")
+
+	p.visit("config")
+	p.click("button", "Roll back…")
+	p.see("dialog ins", "limit = 10")
+	p.fill("dialog input", "too much")
+	p.confirm("Roll back")
+	p.see("li", "Restores version 1. too much")
+	p.click("button", "Values")
+	p.see(".facts div", "limit10")
+
+	for range 50 {
+		m.session("idle")
+	}
+	p.visit("sessions")
+	p.click("button", "Next")
+	p.see(".pager", "51–")
+	p.fill("[type=search]", "SETTLER")
+	p.see("tbody tr:only-child", "settler-04")
+
+	ann, bob := m.session("ann"), m.session("bob")
+	m.hold("/locks/a?owner=ann", ann)
+	m.hold("/locks/b?owner=bob", bob)
+	m.hold("/locks/b?owner=ann", ann)
+	m.hold("/locks/a?owner=bob", bob)
+	p.visit("cluster")
+	p.see(".finding", "Deadlockann waits for b.bob waits for a.")
+	p.see(".finding code", "coord locks break --token")
+}
+
+func TestTree(t *testing.T) {
+	t.Parallel()
+	m := startMember(t).fill()
+	p := m.open("tree//shop/checkout/rollout")
+	p.click("button", "YAML")
+	p.until("document.querySelector('.code').innerText === " +
+		quote("percent: 20\nregions:\n  - eu-central-1\n  - \"no\"\nmerchant: 9007199254740993\nsteps:\n  - at: 5\n    tags: []"))
+	p.click("button", "Hex")
+	p.see(".code", "000000  7b 22 70")
+
+	p.click("[role=treeitem]", "motd")
+	p.see(".code", "open all night")
+	eval[bool](p, `HTMLAnchorElement.prototype.click = () => {}; URL.createObjectURL = b => b.text().then(t => window.saved = t); true`)
+	p.click("button", "Download")
+	p.until("saved === 'open all night'")
+	p.click("button", "Edit")
+	p.fill(".editor", "hello\nmine")
+	m.set("/shop/motd", "hello\ntheirs")
+	p.click("[role=treeitem]", "rollout") // the draft and its version outlast this
+	p.see(".code", "percent")
+	p.click("[role=treeitem]", "motd")
+	p.click("button", "Save if still version 0")
+	p.see("[aria-label=Yours] mark", "mine")
+	p.see("[aria-label=Theirs] mark", "theirs")
+	p.inspect("conflict")
+	m.wantData("/shop/motd", "hello\ntheirs")
+	p.click("button", "Replace version 1")
+	p.see(".toast", "Saved as version 2")
+	m.wantData("/shop/motd", "hello\nmine")
+
+	big := strings.Repeat(strings.Repeat("x", 255)+"\n", 4096)[1:]
+	for name, c := range map[string]struct{ data, keys, want string }{
+		"crlf": {"\ufeffa\r\nb", "c", "\ufeffa\r\nbc"}, "binary": {"\xff\x00", "7f", "\xff\x00\x7f"}, "mebibyte": {big, "!", big + "!"},
+	} {
+		m.set("/"+name, c.data)
+		p.click("[role=treeitem]", name)
+		p.see("h1", name)
+		p.click("button", "Edit")
+		p.see(".editor:focus", "")
+		p.press(c.keys)
+		p.click("button", "Save")
+		p.gone(".editor", "")
+		m.wantData("/"+name, c.want)
+	}
+
+	m.createMany(0, 250, `"path":"/workers/w-%03d"`)
+	p.click("[role=treeitem]", "workers")
+	p.click("[role=treeitem]", "Next 100")
+	p.see("[role=treeitem]", "w-100")
+	p.gone("[role=treeitem]", "w-099")
+	p.click("button", "New child…")
+	p.fill("dialog input", "zoe")
+	p.fill("dialog textarea", "new")
+	p.confirm("Create")
+	p.see("[aria-selected=true]", "zoe")
+	m.wantData("/workers/zoe", "new")
+	p.click("h1 a", "workers")
+	p.see("h1 b", "workers")
+	p.click("button", "Delete…")
+	p.fill("dialog input", "workers")
+	p.confirm("Delete")
+	p.gone("[role=treeitem]", "workers")
+}
+
+func TestKeyboard(t *testing.T) {
+	t.Parallel()
+	m := startMember(t).fill()
+	p := m.open("")
+	activate := func(button string) {
+		t.Helper()
+		p.see("button:enabled", button)
+		for n := 0; !eval[bool](p, "!!"+element("button:focus", button)); n++ {
+			if p.press(kb.Tab); n > 50 {
+				t.Fatalf("Tab doesn't reach %s", button)
+			}
+		}
+		p.press(kb.Enter)
+	}
+	p.see(".verdict", "Healthy")
+	p.press("gt")
+	p.see("[role=treeitem]", "shop")
+	p.press(kb.End + kb.ArrowUp + kb.ArrowRight)
+	p.see("[role=treeitem]", "motd")
+	p.press(kb.ArrowRight + kb.ArrowLeft)
+	p.see("h1 b", "shop")
+	p.press(kb.ArrowDown + kb.ArrowDown)
+	p.see(".code", "open all night")
+	activate("Edit")
+	p.press(" /gl")
+	activate("Save")
+	p.see("button:focus", "Edit")
+	m.wantData("/shop/motd", "open all night /gl")
+
+	p.press("/" + kb.Backspace + "IMPORT") // chromedp types the slash although the page has prevented that
+	p.see("[role=option]", "import-3")
+	p.inspect("search")
+	p.press(kb.Enter)
+	p.see(".holder", "import-2")
+	activate("As command")
+	p.see("dialog code", "/v1/locks/catalog-import")
+	p.inspect("commands")
+	p.press(kb.Escape)
+	activate("Break…")
+	p.press("catalog-import")
+	activate("Break the lock")
+	p.see(".holder", "import-3")
+}
+
+func TestMemberFails(t *testing.T) {
+	t.Parallel()
+	c := coordtest.Start(t, 3)
+	own := (c.Leader() + 1) % 3
+	m := (&member{t: t, url: c.Endpoints()[(own+2)%3]}).fill()
+	p := open(t, c.Endpoints()[own]+"/ui/#events//app")
+	p.see(".empty", "No event yet")
+	m.set("/app", "before")
+	p.see("td", "before")
+	p.click("button", "Pause")
+	m.set("/app/a", "paused")
+	p.see(".note", "Paused at")
+	p.gone("td", "paused")
+	p.click("button", "Resume")
+	p.see("td", "paused")
+
+	c.Kill(own)
+	p.see(".old", "reconnecting")
+	p.see(".verdict", "Unknown")
+	p.inspect("old")
+	m.set("/app/b", "meanwhile")
+	c.Restart(own)
+	p.see("td", "meanwhile")
+	p.see(".note", "3 events")
+	p.gone(".old", "")
+	p.fill("[type=search]", "app/A")
+	p.see(".note", "1 event ")
+
+	c.Kill((own + 1) % 3)
+	p.visit("cluster")
+	p.see(".verdict", "Degraded")
+	p.see(".finding", "systemctl start coord")
+	p.see("td", "Writes stop.")
+	p.inspect("degraded")
+
+	c.Kill((own + 2) % 3)
+	p.see(".verdict", "No quorum")
+	p.see(".old", "can’t reach a majority")
+	p.visit("locks")
+	p.see("button:disabled", "Break…")
+	p.screenshot("no-quorum")
+}
+
+func TestWithCommand(t *testing.T) {
+	t.Parallel()
+	bin := buildCoord(t)
+	t.Run("access", func(t *testing.T) { testAccess(startDev(t, bin)) })
+	t.Run("names", func(t *testing.T) { testOddNames(startDev(t, bin), bin) })
+}
+
+func testAccess(m *member) {
+	m.set("/shop/motd", "welcome")
+	m.set("/secret", "classified")
+	tokens := map[string]string{}
+	for _, name := range []string{"ops", "ann"} {
+		m.do("PUT", "/accounts/"+name, "")
+		tokens[name] = field(m.do("PUT", "/accounts/"+name+"/tokens/a", ""), "token")
+	}
+	m.do("PUT", "/rules/", `{"acl":[{"scheme":"user","id":"ops","perms":"cdrwa"}]}`)
+	m.token = tokens["ops"]
+	m.do("PUT", "/rules/shop", `{"acl":[{"scheme":"user","id":"ann","perms":"r"}]}`)
+
+	p := m.open("tree//secret")
+	signIn := func(token string) {
+		p.fill("[type=password]", token)
+		p.click("button", "Sign in")
+	}
+	p.click(".finding a", "Sign in")
+	signIn("coord-" + strings.Repeat("x", 43))
+	p.see("[role=alert]", "token is not valid")
+	signIn(tokens["ops"])
+	p.see("h2", "The rule of / applies")
+	p.click("button", "Sign out")
+	signIn(" " + tokens["ann"] + " ")
+	p.see(".user", "ann")
+	p.visit("tree//secret")
+	p.see(".finding", "denied")
+	p.inspect("refused")
+	p.click("a", "Why was I refused?")
+	p.see("tr", "ReadRefusedThe nearest rule")
+	p.inspect("rights")
+
+	p.visit("tree//shop")
+	p.click("[role=treeitem]", "shop")
+	p.click("[role=treeitem]", "motd")
+	p.see(".code", "welcome")
+	p.click("button", "Edit")
+	p.click("button", "Save")
+	p.see(".finding", "denied")
+	m.do("DELETE", "/accounts/ann/tokens/a", "")
+	p.see(".user", "Sign in")
+	p.gone(".editor, .code", "")
+}
+
+// testOddNames: names stay text on the page, and one argument in the commands, which a shell runs here.
+func testOddNames(m *member, bin string) {
+	const name = `-<img src=x onerror=alert(1)> it's "$(echo x)" ?#%41 שלום`
+	m.set("/"+name, "<b>"+name)
+	m.queueUp("locks", name, name, name+"2")
+	m.queueUp("elections", name, name, name+"2")
+	m.failItem(name, name)
+	m.do("PUT", "/services/web/instances/a", `{"address":"::1","port":1,"ttl":"1h","status":"warning","reason":`+quote(name)+`}`)
+	m.do("PUT", "/config/app", `{"values":{"k":"1"}}`)
+	m.do("PUT", "/config/app", `{"values":{"k":`+quote(name)+`},"author":`+quote(name)+`}`)
+	p := m.open("")
+	var snippets []string
+	for _, screen := range []string{"tree//" + url.PathEscape(name), "locks", "elections", "sessions", "services", "queues", "config"} {
+		p.visit(screen)
+		id, _, _ := strings.Cut(screen, "/")
+		p.see("nav [aria-current][href='#"+id+"']", "")
+		p.see(".code, .details li", name)
+		p.until("!document.querySelector('main img, .code b')")
+		p.screenshot("odd-" + id)
+		p.click("button", "As command")
+		for _, language := range []string{"curl", "coord"} {
+			p.click("dialog button", language)
+			p.see("dialog code", language+" ")
+			var all string
+			for _, line := range eval[[]string](p, `[...document.querySelectorAll('dialog section')]
+				.filter(s => /^(Show|List|Push|Roll)|coord create/.test(s.textContent)).map(s => s.querySelector('code').textContent)`) {
+				cmd := exec.Command("sh", "-c", strings.Replace(line, "curl ", "curl -fsS ", 1))
+				cmd.Dir, cmd.Env = bin, []string{"HOME=" + bin, "PATH=" + bin + string(filepath.ListSeparator) + os.Getenv("PATH")}
+				out, err := cmd.CombinedOutput()
+				if all += string(out); err != nil {
+					m.t.Errorf("%s: %v: %s", line, err, out)
+				}
+			}
+			if !strings.Contains(all, "onerror") {
+				m.t.Errorf("%s, %s: the output lacks the name: %s", id, language, all)
+			}
+		}
+		p.click("dialog button", "Go")
+		p.see("dialog code", "ctx")
+		snippets = append(snippets, eval[[]string](p, `[...document.querySelectorAll('dialog code')].map(e => e.textContent)`)...)
+	}
+	checkGo(m.t, snippets)
+}
+
+// checkGo reports all compile errors of the snippets, except unused variables.
+func checkGo(t *testing.T, snippets []string) {
+	source := "package snippets\nimport \"context\"\n"
+	for _, name := range strings.Fields("api/spec coord coord/config coord/discovery coord/election coord/lock coord/queue") {
+		source += "import " + quote("github.com/coord-kv/coord/"+name) + "\n"
+	}
+	source += "var (ctx context.Context; client *coord.Client; node *coord.Node; data []byte; current config.Config; err error)\n"
+	for _, s := range snippets {
+		source += "func _() {" + s + "}\n"
+	}
+	file := filepath.Join(t.TempDir(), "snippets.go")
+	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, _ := exec.Command("go", "build", "-C", "../..", "-gcflags=-e", file).CombinedOutput()
+	for line := range strings.Lines(string(out)) {
+		if !strings.HasPrefix(line, "#") && !strings.Contains(line, "declared and not used") {
+			t.Error(line)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package layers_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const architecture = "../../docs/architecture.md"
+
+// diagram is the picture of the packages in docs/architecture.md.
+type diagram struct {
+	boxes  map[string][]string // packages of each box, which contains those below them too
+	arrows map[string][]string // boxes that an arrow leads to from each box
+}
+
+var (
+	mermaid  = regexp.MustCompile("(?s)```mermaid\nflowchart TD\n(.*?)```")
+	boxLine  = regexp.MustCompile(`^(\w+)\["(.+)"\]$`)
+	arrowRow = regexp.MustCompile(`^([\w &]+) --> ([\w &]+)$`)
+)
+
+func readDiagram(t *testing.T, page string) diagram {
+	t.Helper()
+	text := mermaid.FindStringSubmatch(page)
+	if text == nil {
+		t.Fatalf("%s has no diagram", architecture)
+	}
+	d := diagram{map[string][]string{}, map[string][]string{}}
+	for line := range strings.Lines(text[1]) {
+		line = strings.TrimSpace(line)
+		if m := boxLine.FindStringSubmatch(line); m != nil {
+			d.boxes[m[1]] = strings.Split(m[2], "<br>")
+		} else if m := arrowRow.FindStringSubmatch(line); m != nil {
+			for _, from := range strings.Split(m[1], " & ") {
+				d.arrows[from] = append(d.arrows[from], strings.Split(m[2], " & ")...)
+			}
+		} else if line != "" {
+			t.Errorf("%s: the test can't read this line of the diagram: %s", architecture, line)
+		}
+	}
+	return d
+}
+
+// box returns the box that contains a package, or "". A folder may have another box than its parent.
+func (d diagram) box(path string) string {
+	for ; path != "."; path = filepath.Dir(path) {
+		for id, names := range d.boxes {
+			if slices.Contains(names, path) {
+				return id
+			}
+		}
+	}
+	return ""
+}
+
+// reaches reports whether a path of arrows leads from one box to another. There must be no cycle.
+func (d diagram) reaches(from, to string) bool {
+	return from == to || slices.ContainsFunc(d.arrows[from], func(next string) bool { return d.reaches(next, to) })
+}
+
+// TestDiagram: in the packages that the command consists of, every import follows the arrows of the diagram, and every
+// arrow stands for an import. Packages without a box are helpers, which import no package that has one.
+func TestDiagram(t *testing.T) {
+	page, err := os.ReadFile(architecture)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, all := readDiagram(t, string(page)), packages(t)
+	imported := map[[2]string]bool{}
+	for _, dep := range append(all["cmd/coord"].Deps, module+"cmd/coord") {
+		if !strings.HasPrefix(dep, module) {
+			continue
+		}
+		from := name(dep)
+		for _, other := range all[from].Imports {
+			if !strings.HasPrefix(other, module) {
+				continue
+			}
+			a, b := d.box(from), d.box(name(other))
+			imported[[2]string{a, b}] = true
+			if b != "" && (a == "" || !d.reaches(a, b)) {
+				t.Errorf("%s imports %s, but no path of arrows in %s allows it", from, name(other), architecture)
+			}
+		}
+	}
+	for from, targets := range d.arrows {
+		for _, to := range targets {
+			if d.boxes[from] == nil || d.boxes[to] == nil {
+				t.Errorf("%s: an arrow from %s to %s, which have no boxes", architecture, from, to)
+			} else if !imported[[2]string{from, to}] {
+				t.Errorf("%s: an arrow from %s to %s, but no import", architecture, from, to)
+			}
+		}
+	}
+}
+
+// TestPackageTable: docs/architecture.md describes every package, or a parent of it, and none that doesn't exist.
+func TestPackageTable(t *testing.T) {
+	page, err := os.ReadFile(architecture)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var described []string
+	for _, m := range regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| ").FindAllStringSubmatch(string(page), -1) {
+		described = append(described, m[1])
+	}
+	all := packages(t)
+	for path, p := range all {
+		if strings.HasPrefix(p.ImportPath, module) && path != "internal" && !within(path, append(described, "docs")...) {
+			t.Errorf("%s doesn't describe package %s", architecture, path)
+		}
+	}
+	for _, path := range described {
+		if _, ok := all[path]; !ok {
+			t.Errorf("%s describes package %s, which doesn't exist", architecture, path)
+		}
+	}
+}

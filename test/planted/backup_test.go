@@ -1,0 +1,25 @@
+package planted
+
+func init() { bugs = append(bugs, backupBugs...) }
+
+// backupBugs are bugs in backup and restore.
+var backupBugs = []bug{
+	{"backup-unchecked", "a backup replaces the old file although its checksums don't match", []edit{
+		{"internal/cluster/backup/file.go", `if err == nil {`, `if true {`},
+	}, "internal/cluster/backup"},
+	{"backup-floor", "a restored cluster reuses the zxids of an earlier restore", []edit{
+		{"internal/cluster/backup/restore.go", `max(seconds, `, `max(0*seconds, `},
+	}, "internal/cluster/backup"},
+	{"backup-committed-only", "the backup of a survivor lacks the entries above its commit index", []edit{
+		{"internal/cluster/backup/survivor.go", `<= s.Last.Index {`, `<= s.Last.Index || e.GetIndex() > found.HardState.GetCommit() {`},
+	}, "internal/cluster/backup"},
+	{"backup-stale", "a member without a majority replaces good backups with its old state", []edit{
+		{"internal/cluster/backup/schedule.go", `op.Linearizable`, `op.Eventual`},
+	}, "internal/cluster/backup"},
+	{"backup-prunes-others", "a new cluster deletes the backups of its predecessor", []edit{
+		{"internal/cluster/backup/schedule.go", `e.Name() == own &&`, `!at.IsZero() && strings.HasSuffix(name, ".backup") &&`},
+	}, "internal/cluster/backup"},
+	{"backup-half-restored", "a member starts on the directory of an interrupted restore", []edit{
+		{"internal/cluster/storage/dir.go", `i.Name == AdminSocket`, `i.Name == AdminSocket || i.Name == restoringName`},
+	}, "internal/cluster/backup"},
+}

@@ -1,0 +1,298 @@
+package planted
+
+// bug is a bug that a test must find.
+type bug struct {
+	name  string
+	does  string
+	edits []edit
+	tests string // packages with faster tests than the simulator; they run first
+}
+
+// edit replaces text that occurs exactly once in a file. Short text needs fewer updates when the code changes.
+type edit struct{ file, old, new string }
+
+var bugs = []bug{
+	// Storage.
+	{"os-no-fdatasync", "the real file system's Sync does nothing", []edit{
+		{"internal/cluster/vfs/os.go", `return datasync(f.File)`, `return nil`},
+	}, "internal/cluster/vfs"},
+	{"log-room", "a member accepts entries although a full disk has no space for them", []edit{
+		{"internal/cluster/storage/space.go", `return max(room, 0)`, `return math.MaxInt64`},
+	}, "internal/cluster/member"},
+	{"os-no-syncdir", "the real file system's SyncDir does nothing", []edit{
+		{"internal/cluster/vfs/os_unix.go", `return d.Sync()`, `return nil`},
+	}, "internal/cluster/vfs"},
+	{"no-log-sync", "an append writes the log but never syncs it", []edit{
+		{"internal/cluster/storage/log.go", `return w.finish(sync)`, `return w.finish(false)`},
+	}, ""},
+	{"segment-no-syncdir", "the directory isn't synced after a new log file", []edit{
+		{"internal/cluster/storage/log.go", `w.fs.SyncDir(w.dir); err != nil {
+		return syncFailed(err)`, `error(nil); err != nil {`},
+	}, ""},
+	{"checkpoint-no-syncdir", "the directory isn't synced after a new checkpoint", []edit{
+		{"internal/cluster/storage/snapshot.go", `s.fs.SyncDir(s.dir)`, `error(nil)`},
+	}, ""},
+	{"driver-no-sync", "the loop that drives the core never asks the disk to sync", []edit{
+		{"internal/cluster/replica/replica.go", `w.Entries, w.Sync)`, `w.Entries, false)`},
+	}, "internal/cluster/replica/..."},
+	{"log-dropped-early", "a log file is deleted although the checkpoint lacks its last entry", []edit{
+		{"internal/cluster/storage/log.go", `w.files[n].max <= index`, `w.files[n].max-1 <= index`},
+	}, "internal/cluster/storage"},
+	{"install-below-log", "a log that continues from an older snapshot still expects its former entries", []edit{
+		{"internal/cluster/storage/log.go", `names = append(names, path.Join(w.dir, segmentFile(f.seq)))`, `names = append(names, path.Join(w.dir, segmentFile(f.seq)))
+			w.first = max(w.first, f.max)`},
+	}, "internal/cluster/storage"},
+	{"mark-ahead", "the watermark reports data as durable that was only written", []edit{
+		{"internal/cluster/storage/log.go", `w.mark.write(w.seq(), w.synced)`, `w.mark.write(w.seq(), w.off+int64(len(w.buf)))`},
+	}, ""},
+
+	// Raft and its log.
+	{"ack-early", "a follower acknowledges entries before its log is synced", []edit{
+		{"internal/cluster/replica/core/frames.go", `case raftpb.MsgApp:`, `case raftpb.MsgApp, raftpb.MsgAppResp:`},
+	}, ""},
+	{"driver-ack-early", "the loop that drives the core answers other members before it writes the log", []edit{
+		{"internal/cluster/replica/replica.go", `if w.HardState != nil || len(w.Entries) > 0 {`, `for _, m := range w.Messages {
+				r.send(m)
+			}
+			w.Messages = nil
+			if w.HardState != nil || len(w.Entries) > 0 {`},
+	}, ""},
+	{"vote-not-synced", "a vote without entries is sent before it is synced", []edit{
+		{"internal/cluster/replica/core/core.go", `c.ready.MustSync`, `c.ready.MustSync && len(c.ready.Entries) > 0`},
+	}, "internal/cluster/replica/..."},
+	{"torn-votes", "a member with a truncated log votes like any other", []edit{
+		{"internal/cluster/replica/core/truncatedlog.go", `func (t *truncatedLog) permits(id uint64, end logEnd) bool {`, `func (t *truncatedLog) permits(id uint64, end logEnd) bool {
+			if true { return true }`},
+	}, "internal/cluster/replica/..."},
+	{"no-check-quorum", "a leader without a quorum doesn't step down", []edit{
+		{"internal/cluster/replica/core/core.go", `CheckQuorum: true`, `CheckQuorum: false`},
+	}, "internal/cluster/replica/..."},
+	{"no-prevote", "a returning member deposes a healthy leader", []edit{
+		{"internal/cluster/replica/core/core.go", `PreVote: true`, `PreVote: false`},
+	}, "internal/cluster/replica/..."},
+	{"digest-blind", "members never compare their states", []edit{
+		{"internal/cluster/replica/core/digests.go", `if !ok || !slices.Contains(d.c.conf`, `if true || !ok || !slices.Contains(d.c.conf`},
+	}, ""},
+	{"checkpoint-short", "a checkpoint has the state from before the last turn", []edit{
+		{"internal/cluster/replica/core/checkpoints.go", `View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),`,
+			`View: q.c.pub.View, Zxid: q.c.pub.View.Zxid(), Digest: q.c.pub.View.Digest(),`},
+	}, ""},
+
+	// Requests.
+	{"resend-plain-snapshot", "a plain write is sent again although a snapshot has replaced its answer", []edit{
+		{"internal/cluster/replica/core/requests.go", `case k.resendable():`, `case true:`},
+	}, ""},
+	{"abandon-refused", "a write that was sent and then given up is reported as refused instead of unknown", []edit{
+		{"internal/cluster/replica/core/requests.go", `case k.state.CompareAndSwap(callSent, callGivenUp):`, `case k.state.CompareAndSwap(callSent, callGivenUp):
+			return true`},
+	}, "internal/cluster/replica/..."},
+	{"doubt-forgotten", "a keyed write that a snapshot may already contain is reported as refused when it is given up", []edit{
+		{"internal/cluster/replica/core/requests.go", `return !k.maybeApplied.Load()`, `return true`},
+	}, "internal/cluster/replica/..."},
+	{"given-up-resent", "a write is sent again after its client was told that the outcome is unknown", []edit{
+		{"internal/cluster/replica/core/requests.go", `case k.state.CompareAndSwap(callSent, callQueued):`, `case k.state.CompareAndSwap(callSent, callQueued), k.state.CompareAndSwap(callGivenUp, callQueued):`},
+	}, "internal/cluster/replica/..."},
+	{"order-unsend", "requests that a member sends again aren't put back in order", []edit{
+		{"internal/cluster/replica/core/requests.go", `return cmp.Compare(a.id, b.id)`, `return 0 * cmp.Compare(a.id, b.id)`},
+	}, "internal/cluster/replica/..."},
+	{"order-forwarded", "a leader processes the requests of one forwarded frame in reverse", []edit{
+		{"internal/cluster/replica/core/forward.go", `f.heads[from] = number`, `f.heads[from] = number
+			slices.Reverse(items)`},
+	}, "internal/cluster/replica/..."},
+	{"old-term-forward", "a leader accepts requests that were addressed to it in an earlier term", []edit{
+		{"internal/cluster/replica/core/forward.go", `case !c.isLeader() || term != c.term:`, `case !c.isLeader() || term > c.term:`},
+	}, "internal/cluster/replica/..."},
+	{"answers-swapped", "two plain sets in one batch get each other's answers on the member that sent them", []edit{
+		{"internal/cluster/replica/core/apply.go", `c.requests.answer(r.Tag.Call, &done.Results[i])`, `j := i
+			if o := i ^ 1; o < len(batch.Requests) && r.Seq+batch.Requests[o].Seq == 0 && r.Op.Verb() == op.VerbSet && batch.Requests[o].Op.Verb() == op.VerbSet {
+				j = o
+			}
+			c.requests.answer(r.Tag.Call, &done.Results[j])`},
+	}, ""},
+	{"boot-ignored", "the answer to a request from before a member's restart goes to a new call", []edit{
+		{"internal/cluster/replica/core/apply.go", ` && tag.Boot == c.cfg.Boot`, ``},
+	}, ""},
+	{"client-resend", "the Go client sends a plain write again after its connection broke", []edit{
+		{"coord/pipeline.go", `case c.read != nil || c.key != "":`, `case true:`},
+	}, "coord"},
+
+	// Reads.
+	{"read-lease", "a linearizable read is served without a round if the last round is at most 20 ms old", []edit{
+		{"internal/cluster/replica/core/reads.go", `		fresh = false`, `		fresh = fresh && info.Staleness >= 0 && info.Staleness <= 20*time.Millisecond`},
+	}, ""},
+	{"read-joins-round", "a linearizable read joins a round that began before the read", []edit{
+		{"internal/cluster/replica/core/reads.go", `told := freshness{rs.Index, r.start}`, `told := freshness{rs.Index, r.start}
+			r.reads, q.waiting = append(r.reads, q.waiting...), nil`},
+	}, ""},
+	{"read-same-ctx", "a retried round has the same number", []edit{
+		{"internal/cluster/replica/core/reads.go", `q.next++`, ``},
+	}, "internal/cluster/replica/core"},
+	{"read-new-leader", "a new leader serves linearizable reads before it has applied an entry of its term", []edit{
+		{"internal/cluster/replica/core/reads.go", `q.c.isLeader() && !q.c.leading || `, ``},
+	}, ""},
+	{"min-zxid-early", "a read with a minimum zxid is answered one zxid too early", []edit{
+		{"internal/cluster/replica/core/reads.go", `o.MinZxid <= info.Zxid`, `o.MinZxid <= info.Zxid+1`},
+		{"internal/cluster/replica/core/reads.go", `min > v.Zxid()`, `min > v.Zxid()+1`},
+	}, "internal/cluster/replica/..."},
+
+	// Sessions.
+	{"epoch-forgotten", "a numbered request from an older attachment of the session is accepted", []edit{
+		{"fsm/once.go", `case r.Epoch != s.epoch:`, `case false:`},
+	}, "fsm"},
+	{"expiry-epoch", "an expiry is applied although a client has attached to the session again since", []edit{
+		{"fsm/session.go", `s.epoch == e.Epoch && `, ``},
+	}, "fsm"},
+	{"expiry-early-1", "after a change of leader, sessions expire one tick early", []edit{
+		{"session/tracker.go", `t.Changed(s.Session, s.Epoch, s.Timeout)`, `t.Changed(s.Session, s.Epoch, s.Timeout)
+			e := t.sessions[s.Session]
+			e.leave()
+			e.deadline -= 2 // one tick is added to what was promised
+			t.place(e)`},
+	}, ""},
+	{"expiry-early-10", "after a change of leader, sessions expire half a second early", []edit{
+		{"session/tracker.go", `t.Changed(s.Session, s.Epoch, s.Timeout)`, `t.Changed(s.Session, s.Epoch, s.Timeout)
+			e := t.sessions[s.Session]
+			e.leave()
+			e.deadline -= 11
+			t.place(e)`},
+	}, ""},
+	{"expiry-no-round", "a leader also expires sessions that became due after the start of the round that confirms it", []edit{
+		{"internal/cluster/replica/core/keepalives.go", `l.tracker.Due(r.began, expiryBatch)`, `l.tracker.Due(l.tracker.Now(), expiryBatch)`},
+	}, "internal/cluster/replica/..."},
+	{"alive-no-round", "a leader confirms a keep-alive without a round", []edit{
+		{"internal/cluster/replica/core/keepalives.go", `l.pendingRound.confirms = append(l.pendingRound.confirms, c)`, `l.endRound(&keepaliveRound{confirms: []confirm{c}})`},
+	}, "internal/cluster/replica/..."},
+	{"deadline-not-removed", "a leader confirms a keep-alive before the log has removed the recorded deadline of the session", []edit{
+		{"internal/cluster/replica/core/deadlines.go", `return recorded`, `return false`},
+	}, "internal/cluster/replica/..."},
+	{"deadline-after-attach", "the recorded deadline of a session stays when a client attaches to the session again", []edit{
+		{"fsm/session.go", `a.epoch+1, x.Nonce })
+		m.setDeadline(s, 0)`, `a.epoch+1, x.Nonce })`},
+	}, "fsm"},
+	{"deadline-late-report", "a new leader ignores keep-alives that other members received before it led", []edit{
+		{"session/tracker.go", `e.heard -= e.deadline - deadline`, ``},
+	}, "session"},
+	{"deadline-old-release", "a leader records deadlines although members of the old release can't decode them", []edit{
+		{"internal/cluster/replica/core/deadlines.go", `deadlineLevel = 2`, `deadlineLevel = 1`},
+	}, "internal/cluster/replica/..."},
+	{"ephemeral-left", "ephemeral nodes stay when a session is taken over", []edit{
+		{"fsm/session.go", `if len(keep) > 0 && keep[0] == path {`, `if why == TakenOver {
+				break
+			}
+			if len(keep) > 0 && keep[0] == path {`},
+	}, "fsm"},
+	{"ephemeral-left-one", "when a session with more than 3 ephemeral nodes is killed, one node stays", []edit{
+		{"fsm/session.go", `if len(keep) > 0 && keep[0] == path {`, `last := ""
+			for p := range s.ephemerals.After("") {
+				last = p
+			}
+			if why == Killed && s.ephemerals.Len() > 3 && path == last {
+				break
+			}
+			if len(keep) > 0 && keep[0] == path {`},
+	}, "fsm"},
+	{"window-off", "a session's answer is dropped one number too early, before it is acknowledged", []edit{
+		{"fsm/once.go", `if ack <= s.low {`, `if ack < s.next && ack > s.low {
+				ack++
+			}
+			if ack <= s.low {`},
+	}, "fsm"},
+
+	// Watches.
+	{"watch-lost-snapshot", "a waiting watch loses the events that come with an installed snapshot", []edit{
+		{"watch/cursor.go", `s.next = ended + 1`, `s.next = h.current + 1`},
+	}, "watch"},
+	{"watch-twice", "a watch gets its last event again after a snapshot is installed", []edit{
+		{"watch/cursor.go", `s.next = ended + 1`, `s.next = max(ended, h.chunks.oldest+1)`},
+	}, "watch"},
+	{"watch-lost-oldest", "a watch that resumes exactly at the oldest kept position loses one event", []edit{
+		{"watch/cursor.go", `h.moveTo(s, from+1)`, `if from != 0 && from == h.chunks.oldest {
+				from++
+			}
+			h.moveTo(s, from+1)`},
+	}, "watch"},
+	{"watch-split", "the events of one transaction are split over two answers, and the first part is repeated", []edit{
+		{"watch/stream.go", ` && all[i].Zxid != all[i-1].Zxid`, ``},
+	}, "watch"},
+	{"history-border", "the newest compacted position still counts as kept: a gap without history_gone", []edit{
+		{"watch/cursor.go", `case from < h.chunks.oldest:`, `case from+1 < h.chunks.oldest:`},
+		{"watch/cursor.go", `h.moveTo(s, from+1)`, `h.moveTo(s, max(from, h.chunks.oldest)+1)`},
+	}, "watch"},
+
+	// The state machine.
+	{"sequence-restart", "after a restart from a checkpoint, sequence numbers start one too low", []edit{
+		{"fsm/checkpoint.go", `return l.m, nil`, `for _, n := range l.m.nodes.All() {
+				if d := n.dir(); d != nil && d.creates > 1 {
+					d.creates--
+				}
+			}
+			return l.m, nil`},
+	}, "fsm"},
+	{"key-forgotten", "answers to idempotency keys are lost when the state is loaded from a checkpoint", []edit{
+		{"fsm/checkpoint.go", `return l.m, nil`, `for b, ok := l.m.keysByAge.Min(); ok; b, ok = l.m.keysByAge.Min() {
+				l.m.deleteKey(b)
+			}
+			return l.m, nil`},
+	}, "fsm"},
+	{"cas-older", "a compare-and-set succeeds with the previous version", []edit{
+		{"fsm/change.go", `c.Version != op.AnyVersion && c.Version != n.version`, `c.Version != op.AnyVersion && c.Version != n.version && c.Version != n.version-1`},
+	}, "fsm"},
+	{"lock-rule", "the state machine treats the second in the wait queue as a holder", []edit{
+		{"fsm/lock.go", `return at < int(max(1, rule.Slots))`, `return at <= int(max(1, rule.Slots))`},
+	}, "fsm"},
+	{"quota-kept", "deleting a node doesn't return its bytes to the quota", []edit{
+		{"fsm/tree.go", `m.addSize(dir, -nodes, -bytes)`, `m.addSize(dir, -nodes, 0*bytes)`},
+	}, "fsm"},
+
+	{"age-wall", "the cluster clock, which TTLs and keys depend on, follows the wall clock", []edit{
+		{"internal/cluster/replica/core/requests.go", `func (q *requests) sinceBatch() uint64 { return q.c.now.Mono - q.lastBatch }`, `
+			var lastWall = map[*requests]op.Time{}
+
+			func (q *requests) sinceBatch() uint64 {
+				since := q.c.now.Wall - cmp.Or(lastWall[q], q.c.now.Wall)
+				lastWall[q] = q.c.now.Wall
+				return uint64(max(0, since))
+			}`},
+	}, ""},
+
+	// Recipes.
+	{"lock-second", "the second in a lock's wait queue is granted the lock together with the first", []edit{
+		{"fsm/lock.go", `return at < int(max(1, rule.Slots))`, `return at <= int(max(1, rule.Slots))`},
+		{"internal/recipe/lock.go", `return p.rank.Position == 0`, `return p.rank.Position <= 1`},
+	}, "internal/recipe"},
+	{"fence-race", "two concurrent uses of a fence register may leave the lower token", []edit{
+		{"internal/recipe/fence.go", `op.Cond{Version: stat.Version, Mzxid: stat.Mzxid}`, `op.Cond{Version: op.AnyVersion, Mzxid: 0 * stat.Mzxid}`},
+	}, "internal/recipe"},
+	{"waiter-reads-all", "who gives up waiting for a lock reads all participants", []edit{
+		{"internal/recipe/lock.go", `if i, err := inspectFirst(`, `if i, err := inspect(`},
+	}, "internal/recipe"},
+	{"slot-wakes-all", "each release of a semaphore wakes all who wait", []edit{
+		{"internal/recipe/slot.go", `if res.Stat != nil {`, `if false && res.Stat != nil {`},
+	}, "internal/recipe"},
+	{"break-keeps-closed", "a lock that was broken stays closed for the rest of its minimum hold", []edit{
+		{"internal/recipe/force.go", `if i.MinHoldOf != 0 && h.Path`, `if false && h.Path`},
+	}, "internal/recipe"},
+	{"item-for-ever", "an item whose consumers die each time is never set aside", []edit{
+		{"internal/recipe/queue/receive.go", `err != nil || d.Attempts <= d.most`, `err != nil || d.Attempts > 0`},
+	}, "internal/recipe/queue"},
+	{"config-diff", "a diff of two configurations omits keys that only the older one has", []edit{
+		{"internal/recipe/settings/settings.go", `list = append(list, Difference{key, &v, nil})`, ``},
+	}, "internal/recipe/settings"},
+
+	// Versions of the state, and settings for all clients.
+	{"raised-early", "the state gets the version of the new release while a member runs the old one", []edit{
+		{"internal/cluster/replica/core/levels.go", `level = min(level, m.Speaks)`, `level = max(level, m.Speaks)`},
+	}, "internal/cluster/replica/..."},
+	{"upgrade-older", "an operator can finish an upgrade while a member runs the old release", []edit{
+		{"internal/cluster/replica/core/levels.go", `case len(older) > 0 || c.machine.Level() >= level:`, `case c.machine.Level() >= level:`},
+	}, "internal/cluster/replica/..."},
+	{"shares-early", "clients are told apart before all members know how", []edit{
+		{"fsm/shares.go", `return s.level >= 2`, `return s.level >= 1`},
+	}, "fsm"},
+	{"answers-taken", "one client may take all the room for kept answers", []edit{
+		{"fsm/shares.go", `return limit - (total-own)/2`, `return 2*limit - (total - own)`},
+	}, "fsm"},
+	{"memory-own", "a member with less memory than the others is given more data than it can hold", []edit{
+		{"internal/cluster/replica/core/memory.go", `n < m.limit)`, `false)`},
+	}, "internal/cluster/replica/..."},
+}

@@ -1,0 +1,21 @@
+package planted
+
+func init() {
+	bugs = append(bugs, []bug{
+		{"console-any-origin", "a page of another site may open the console's WebSocket", []edit{
+			{"api/console.go", `c.checkUpgrade()`, `error(nil)`},
+		}, "api"},
+		{"console-no-condition", "the console saves without compare-and-set", []edit{
+			{"internal/front/console/socket.go", `"If-Match": in.IfMatch, `, ``},
+		}, "api"},
+		{"console-half-body", "a save that breaks off stores a part of the data", []edit{
+			{"internal/front/console/socket.go", `feed.CloseWithError(err)`, `feed.Close()`},
+		}, "internal/front/console"},
+		{"console-hidden-names", "the console's search finds names that the caller may not read", []edit{
+			{"internal/front/console/view/view.go", `if !readable {`, `if !readable && false {`},
+		}, "api"},
+		{"console-foreign-session", "the console shows the session of another account", []edit{
+			{"internal/front/console/view/sessions.go", ` || !handler.MaySee(x.State(), s, x.Auth())`, ``},
+		}, "api"},
+	}...)
+}

@@ -1,0 +1,22 @@
+package planted
+
+// Bugs in coord doctor and coord debug.
+func init() {
+	bugs = append(bugs, []bug{
+		{"doctor-reveals-paths", "the vitals name a node in a directory that the caller may not list", []edit{
+			{"internal/front/vitals/caller.go", `if path == op.Root {`, `if true {`},
+		}, "cmd/coord"},
+		{"doctor-step-is-trend", "one large write looks like a disk that fills up", []edit{
+			{"internal/front/vitals/recorder.go", `min(rate(first, middle), rate(middle, last))`, `rate(first, last)`},
+		}, "cmd/coord"},
+		{"doctor-misses-jump-back", "a clock that jumps back isn't reported", []edit{
+			{"internal/front/vitals/recorder.go", `jump.Abs() > largest.Abs()`, `jump > largest`},
+		}, "cmd/coord"},
+		{"doctor-hot-paths-stay", "a full table of sampled paths never takes a new path", []edit{
+			{"internal/front/metrics/hotpaths.go", `delete(h.current, path)`, `_ = path`},
+		}, "internal/front/metrics"},
+		{"debug-keeps-debug-log", "the archive has debug messages, which may quote requests", []edit{
+			{"internal/front/vitals/log.go", `(tail, nil)`, `(tail, &slog.HandlerOptions{Level: slog.LevelDebug})`},
+		}, "internal/front/vitals"},
+	}...)
+}

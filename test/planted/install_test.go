@@ -1,0 +1,15 @@
+package planted
+
+func init() {
+	bugs = append(bugs, []bug{
+		{"install-ping-skips-loop", "a member whose disk hangs counts as alive", []edit{
+			{"internal/cluster/replica/ping.go", `r.enqueue(func(*Core) { close(answered) })`, `close(answered)`},
+		}, "internal/cluster/member"},
+		{"install-foreign-watchdog", "a member resets the watchdog of its parent process", []edit{
+			{"internal/cli/systemd.go", `pid != "" &&`, `false &&`},
+		}, "cmd/coord"},
+		{"install-dirty-revision", "a build with uncommitted changes claims to be its commit", []edit{
+			{"internal/cli/version.go", `revision += "+dirty"`, ``},
+		}, "cmd/coord"},
+	}...)
+}

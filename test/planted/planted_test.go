@@ -1,0 +1,54 @@
+// Package planted tests the tests: it adds known bugs to the code, one at a time, and expects a test to fail for each.
+//
+// Add a bug to the list in bugs_test.go for each new feature, as described in docs/testing.md.
+package planted
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// root is the module's directory, to which the paths in the list are relative.
+const root = "../.."
+
+// plant returns the new content of the files that the bug changes, by absolute path.
+func (b *bug) plant() (map[string]string, error) {
+	files := map[string]string{}
+	for _, e := range b.edits {
+		path, err := filepath.Abs(filepath.Join(root, e.file))
+		if err != nil {
+			return nil, err
+		}
+		if _, ok := files[path]; !ok {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				return nil, err
+			}
+			files[path] = string(text)
+		}
+		if n := strings.Count(files[path], e.old); n != 1 {
+			return nil, fmt.Errorf("%s contains this text %d times instead of once:\n\t%s", e.file, n, e.old)
+		}
+		files[path] = strings.Replace(files[path], e.old, e.new, 1)
+	}
+	return files, nil
+}
+
+// All bugs in the list can be added to the current code.
+func TestList(t *testing.T) {
+	seen := map[string]bool{}
+	for _, b := range bugs {
+		if seen[b.name] {
+			t.Errorf("two bugs are named %s", b.name)
+		}
+		seen[b.name] = true
+		if _, err := b.plant(); err != nil {
+			t.Errorf("%s can't be planted any more: %v\n"+
+				"Change its entry in test/planted/bugs_test.go so that it has this effect again: %s.\n"+
+				"Then check that a test catches it: go test -tags planted ./test/planted -run TestCaught/%s", b.name, err, b.does, b.name)
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package planted
+
+// Bugs in how requests are made from the structures of api/spec, and read into them.
+func init() {
+	bugs = append(bugs, []bug{
+		{"spec-acl-entry-selects", "PUT with an entry in ?acl is routed to the access control list", []edit{
+			{"internal/front/rest/router/router.go", `value != "" && rt.Has(v.Switch)`, `value != "" && false`},
+		}, "api/spec"},
+		{"spec-etag-ignored", "operations ignore if_match", []edit{
+			{"api/spec/operations.go", `cond, _ := ParseETag(c.IfMatch)`, `cond := op.Always`},
+		}, "api/spec"},
+		{"spec-base64-skipped", "data_base64 is read only together with data", []edit{
+			{"internal/front/rest/bind/bind.go", ` && f.Type != bytesType`, ``},
+		}, "api/spec"},
+		{"spec-max-ahead", "a client doesn't wait although exactly max_ahead others are ahead", []edit{
+			{"internal/recipe/lock.go", `> l.spec.MaxAhead`, `>= l.spec.MaxAhead`},
+		}, "coord/lock"},
+		{"spec-false-sent-as-true", "Ask sends an optional flag that is false as true", []edit{
+			{"coord/ask.go", `if x {`, `if true {`},
+		}, "api/spec"},
+	}...)
+}

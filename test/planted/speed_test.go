@@ -1,0 +1,44 @@
+package planted
+
+// Bugs in the code that saves time and memory.
+func init() {
+	bugs = append(bugs, []bug{
+		{"speed-replaced-entries", "entries that were replaced are read from the disk", []edit{
+			{"internal/cluster/storage/index.go", `append(entries[:l.first-base], some...)`, `append(entries[base-base:], some...)`},
+		}, "internal/cluster/storage"},
+		{"speed-evicts-unapplied", "entries leave memory before they are applied", []edit{
+			{"internal/cluster/replica/raftlog/log.go", ` && l.firstCached() <= upTo`, ``},
+		}, "internal/cluster/replica/raftlog"},
+		{"speed-sleeps-with-input", "a reader ends although a message is in its buffer", []edit{
+			{"internal/front/ws/idle.go", `len(s.left)+s.in.Buffered() > 0`, `len(s.left) > 0`},
+		}, "internal/front/ws"},
+		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
+			{"internal/front/ws/senders.go", "{\n\t\ts.startLocked()", `{`},
+		}, "internal/front/ws"},
+		{"speed-output-stays", "output that has waited for other connections is never sent", []edit{
+			{"internal/front/ws/writer.go", ` && (c.write == nil || c.write.frames == 0)`, ``},
+		}, "internal/front/ws"},
+		{"speed-endless-patience", "a request for a contended lock waits for a tick", []edit{
+			{"internal/cluster/replica/inbox.go", `maxPatience, b.signal`, `time.Hour, b.signal`},
+		}, "internal/cluster/replica"},
+		{"speed-scrape-misses", "a scrape lacks the latest requests", []edit{
+			{"internal/front/metrics/buffer.go", `f.m.requestBuffer.flush()`, ``},
+		}, "internal/front/metrics"},
+		{"speed-pre-vote-lost", "an early pre-vote is lost, and the election waits for a tick", []edit{
+			{"internal/cluster/replica/core/fastelection.go", `c.stepChecked(m.GetFrom(), m)`, ``},
+		}, "internal/cluster/replica/core"},
+		{"speed-ack-never-repeated", "a follower doesn't repeat a confirmation that was lost", []edit{
+			{"internal/cluster/replica/core/core.go", `c.ticked, c.lastAck = true, ack{}`, `c.ticked = true`},
+		}, "internal/cluster/replica/core"},
+		{"speed-frame-cut", "the rest of a frame is lost when the socket is full", []edit{
+			{"internal/cluster/peer/outgoing.go", `s.buffer.Write(rest)`, ``},
+		}, "internal/cluster/peer"},
+		{"speed-two-lengths", "the fast path takes a request with two lengths", []edit{
+			{"internal/front/rest/fastpath/request.go", ` && len(r.Header) == n+1`, ``},
+		}, "internal/front/rest/fastpath"},
+		{"speed-headers-stay", "a request has the credentials of the one before it", []edit{
+			{"internal/front/rest/fastpath/request.go", `clear(r.Header)`, ``},
+			{"internal/front/rest/fastpath/request.go", `len(r.Header) == n+1`, `len(r.Header) > n`},
+		}, "internal/front/rest/fastpath"},
+	}...)
+}

@@ -1,0 +1,174 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"log/slog"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/watch"
+)
+
+// coroutine is a goroutine of a member's process that runs only while the simulator resumes it. It can be interrupted
+// wherever it waits, and ends there if the process ends.
+type coroutine struct {
+	resume func()
+	stop   func()
+	yield  func(wait time.Duration) bool
+}
+
+// parked is the wait of a coroutine that something else resumes.
+const parked = -1
+
+// newCoroutine returns a coroutine that starts when it is resumed. If f returns an error, the process ends.
+func (l *process) newCoroutine(f func() error) *coroutine {
+	co := &coroutine{}
+	var err error
+	next, stop := iter.Pull(func(yield func(time.Duration) bool) {
+		co.yield = yield
+		err = f()
+	})
+	within := func(do func()) {
+		before := l.running
+		l.running = co
+		defer func() { l.running = before }()
+		do()
+	}
+	co.stop = func() { within(stop) }
+	co.resume = func() {
+		var wait time.Duration
+		var more bool
+		within(func() { wait, more = next() })
+		switch {
+		case !more && err != nil:
+			l.failed(err)
+			return
+		case more && wait != parked:
+			l.after(wait, co.resume)
+		}
+		if l.replica.Pending() {
+			l.wake()
+		}
+	}
+	return co
+}
+
+func (co *coroutine) pause(d time.Duration) error {
+	if !co.yield(d) {
+		return errDead
+	}
+	return nil
+}
+
+// Go runs a job beside the loop.
+func (l *process) Go(job func() error) {
+	co := l.newCoroutine(job)
+	l.jobs = append(l.jobs, co)
+	l.after(0, co.resume)
+}
+
+// pause makes the running coroutine wait.
+func (l *process) pause(d time.Duration) error {
+	switch l.running {
+	case nil:
+		return nil
+	case l.loop:
+		l.record()
+	}
+	return l.running.pause(d)
+}
+
+// slowDisk adds the latency of the simulated disk. The process can end in the middle of a write.
+type slowDisk struct {
+	replica.Disk
+	l *process
+}
+
+// write calls f after the latency of the disk. If the process ends until then, f may still have done a part of its work.
+func (d slowDisk) write(sync bool, f func() error) error {
+	l := d.l
+	if err := l.pause(l.m.disk.latency(sync)); err == nil {
+		return f()
+	}
+	if l.w.chance(60) {
+		l.access.failAfter(1+l.w.rng.IntN(6), nil)
+		if err := f(); err != nil {
+			l.w.count.CrashesInWrite++
+		}
+	}
+	return errDead
+}
+
+// Append also keeps the entries, which record needs when they are committed.
+func (d slowDisk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error {
+	d.l.notePropose(entries)
+	err := d.write(sync, func() error { return d.Disk.Append(hs, entries, sync) })
+	if err == nil {
+		for _, e := range entries {
+			d.l.m.entries[e.GetIndex()] = e
+		}
+	}
+	return err
+}
+
+// Flush implements replica.Disk.
+func (d slowDisk) Flush() error { return d.write(true, d.Disk.Flush) }
+
+// Install implements replica.Disk.
+func (d slowDisk) Install(in *replica.ReceivedSnapshot) error {
+	d.l.batchAt = d.l.w.now
+	d.l.replaced = &replacement{in, d.l.w.wrongStates[in.Machine.Digest()]}
+	err := d.write(true, func() error { return d.Disk.Install(in) })
+	d.l.installFailed = err != nil
+	return err
+}
+
+// Discard implements replica.Disk.
+func (d slowDisk) Discard(in *replica.ReceivedSnapshot) error {
+	return d.write(false, func() error { return d.Disk.Discard(in) })
+}
+
+// LogComplete implements replica.Disk.
+func (d slowDisk) LogComplete() error { return d.write(true, d.Disk.LogComplete) }
+
+// WriteCheckpoint implements replica.Disk. Its latency is that of the adapter's Pace.
+func (d slowDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error, error) {
+	l := d.l
+	if l.m.corrupted {
+		l.w.wrongStates[cut.Digest] = true
+	}
+	size, err, fatal := d.Disk.WriteCheckpoint(cut, h)
+	if err == nil {
+		l.w.count.Checkpoints++
+	}
+	return size, err, fatal
+}
+
+// noting is a slog.Handler that writes a member's log into the trace.
+type noting struct{ l *process }
+
+// Enabled implements slog.Handler.
+func (n noting) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
+
+// Handle implements slog.Handler. It omits durations: they are in real time, so they would differ between two runs.
+func (n noting) Handle(_ context.Context, r slog.Record) error {
+	line := fmt.Appendf(nil, "%v: %s", n.l.m, r.Message)
+	r.Attrs(func(a slog.Attr) bool {
+		if a.Value.Kind() != slog.KindDuration {
+			line = fmt.Appendf(line, " %s=%v", a.Key, a.Value)
+		}
+		return true
+	})
+	n.l.w.note("%s", line)
+	return nil
+}
+
+// WithAttrs implements slog.Handler. Nothing in a replica calls it.
+func (n noting) WithAttrs([]slog.Attr) slog.Handler { return n }
+
+// WithGroup implements slog.Handler. Nothing in a replica calls it.
+func (n noting) WithGroup(string) slog.Handler { return n }
