@@ -18,5 +18,5 @@
 //
 // If an answer has a status of 400 or above, a comment must begin with this status ("# 412: …"), and each such comment
 // needs an answer. `curl -N` is stopped after it has printed something, or all lines that the page shows. After an
-// answer with an id and a secret, $ID and $SECRET are set to them.
+// answer with a secret, $ID, $SESSION and $SECRET are set to its fields id, session and secret.
 package doctest

@@ -16,7 +16,8 @@ curl() {
     if grep -q '"secret":' "$DOC/body"; then
         ID=$(sed -n 's/.*"id":"\([^"]*\)".*/\1/p' "$DOC/body")
         SECRET=$(sed -n 's/.*"secret":"\([^"]*\)".*/\1/p' "$DOC/body")
-        echo "ID='$ID' SECRET='$SECRET'" >"$DOC/vars"
+        SESSION=$(sed -n 's/.*"session":"\([^"]*\)".*/\1/p' "$DOC/body")
+        echo "ID='$ID' SESSION='$SESSION' SECRET='$SECRET'" >"$DOC/vars"
     fi
     return $code
 }
@@ -28,7 +29,7 @@ stream() {
     pid=$!
     while kill -0 $pid 2>/dev/null && [ "$(wc -l <"$DOC/body")" -lt "$LINES_SHOWN" ]; do sleep 0.02; done
     kill $pid 2>/dev/null || true
-    wait $pid || true
+    wait $pid 2>/dev/null || true # some shells print "Terminated"
     head -n "$LINES_SHOWN" "$DOC/body" >"$DOC/shown"
     mv "$DOC/shown" "$DOC/body"
     [ -s "$DOC/body" ]
