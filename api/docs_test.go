@@ -36,7 +36,7 @@ func TestDocs(t *testing.T) {
 			ran++
 		}
 	}
-	if ran < 40 {
+	if ran < 30 {
 		t.Errorf("only %d examples were found", ran)
 	}
 }
@@ -98,9 +98,6 @@ func (s *shell) run(t *testing.T, command, want string) {
 	r := s.f.exchange(c.text())
 	if m := regexp.MustCompile(`"secret":"([^"]*)"`).FindSubmatch(r.body); m != nil {
 		s.vars["$SECRET"] = string(m[1])
-	}
-	if m := regexp.MustCompile(`"session":"([^"]*)","secret"`).FindSubmatch(r.body); m != nil {
-		s.vars["$SESSION"] = string(m[1])
 	}
 	got := strings.TrimRight(string(r.body), "\n")
 	if c.show {

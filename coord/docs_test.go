@@ -10,9 +10,13 @@ import (
 // Every Go block in the client's documentation is also in the examples. Package doctest runs the blocks that are whole
 // programs.
 func TestTour(t *testing.T) {
-	page, err := os.ReadFile("../docs/go-client.md")
-	if err != nil {
-		t.Fatal(err)
+	pages := ""
+	for _, name := range []string{"go-client.md", "locks.md", "queues.md"} {
+		text, err := os.ReadFile("../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages += string(text)
 	}
 	files, err := filepath.Glob("*/example_test.go")
 	if err != nil {
@@ -26,7 +30,7 @@ func TestTour(t *testing.T) {
 		}
 		examples += string(text)
 	}
-	blocks := strings.Split(string(page), "\n```go\n")[1:]
+	blocks := strings.Split(pages, "\n```go\n")[1:]
 	if len(blocks) < 10 {
 		t.Errorf("the pages have %d blocks of Go", len(blocks))
 	}

@@ -1,6 +1,6 @@
 // Package frame implements the binary protocol between the Go client and a member. It uses WebSocket messages with the
-// subprotocol coord.v1.bin, and each message has one or more frames. docs/websocket.md describes the format of each
-// frame and the order of frames.
+// subprotocol coord.v1.bin, and each message has one or more frames. docs/internals/binary-protocol.md describes the format
+// of each frame, and docs/websocket.md the order of frames.
 //
 // A frame has its kind, the length of its body as a varint, and the body in the encoding of op/wire. A sender puts all
 // waiting frames into one message. Each frame has exactly one encoding, and decoders reject every other form.
