@@ -10,25 +10,25 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
 // readConfig answers with a configuration. If it was never written, it is empty and has version 0.
 func (c *call) readConfig(in *spec.AppVersion) error {
 	app := in.App
-	if err := settings.CheckApp(app); err != nil {
+	if err := appconfig.CheckApp(app); err != nil {
 		return err
 	}
-	x, err := c.pollReading(settings.Filter(app), &in.Poll)
+	x, err := c.pollReading(appconfig.Filter(app), &in.Poll)
 	if err != nil {
 		return err
 	}
-	var all settings.Config
+	var all appconfig.Config
 	if in.Version != 0 {
-		all, err = settings.New(x).At(c.r.Context(), app, in.Version, op.ReadOptions{})
+		all, err = appconfig.New(x).At(c.r.Context(), app, in.Version, op.ReadOptions{})
 	} else {
-		all, err = settings.New(x).Get(c.r.Context(), app, op.ReadOptions{})
+		all, err = appconfig.New(x).Get(c.r.Context(), app, op.ReadOptions{})
 		all.Zxid = x.state.Zxid()
 	}
 	if err != nil {
@@ -46,16 +46,16 @@ func (c *call) readConfig(in *spec.AppVersion) error {
 }
 
 // respondConfig writes a configuration in the format f.
-func (c *call) respondConfig(app string, x settings.Config, f spec.Format) error {
+func (c *call) respondConfig(app string, x appconfig.Config, f spec.Format) error {
 	switch f {
 	case spec.Env:
-		list, err := settings.Variables(x.Values)
+		list, err := appconfig.Variables(x.Values)
 		if err != nil {
 			return err
 		}
-		c.respond(http.StatusOK, "text/x-env; charset=utf-8", settings.Assignments(list))
+		c.respond(http.StatusOK, "text/x-env; charset=utf-8", appconfig.Assignments(list))
 	case spec.YAML:
-		c.respond(http.StatusOK, "application/yaml", settings.YAML(x.Values))
+		c.respond(http.StatusOK, "application/yaml", appconfig.YAML(x.Values))
 	default:
 		c.respondJSON(http.StatusOK, spec.Config{ConfigVersion: handler.NewConfigVersion(app, x.Version), Values: x.Values, Next: x.Zxid})
 	}
@@ -65,7 +65,7 @@ func (c *call) respondConfig(app string, x settings.Config, f spec.Format) error
 func (c *call) putConfig(in *spec.ConfigChange) error {
 	x := c.newChange(in.App, &in.ConfigAuthor)
 	x.Values, x.Replace = in.Values, !in.Merge
-	return c.commit(in.App, func(ctx context.Context, s *settings.Settings) (settings.Committed, error) {
+	return c.commit(in.App, func(ctx context.Context, s *appconfig.Settings) (appconfig.Committed, error) {
 		return s.Commit(ctx, in.App, x)
 	})
 }
@@ -73,16 +73,16 @@ func (c *call) putConfig(in *spec.ConfigChange) error {
 func (c *call) rollBackConfig(in *spec.ConfigRollback) error {
 	x := c.newChange(in.App, &in.ConfigAuthor)
 	x.Keys = in.Keys
-	return c.commit(in.App, func(ctx context.Context, s *settings.Settings) (settings.Committed, error) {
+	return c.commit(in.App, func(ctx context.Context, s *appconfig.Settings) (appconfig.Committed, error) {
 		return s.Rollback(ctx, in.App, in.Version, x)
 	})
 }
 
 // newChange returns a change without its values: the author, the comment and the condition.
-func (c *call) newChange(app string, by *spec.ConfigAuthor) settings.Change {
-	x := settings.Change{Author: cmp.Or(by.Author, c.userName()), Comment: by.Comment}
+func (c *call) newChange(app string, by *spec.ConfigAuthor) appconfig.Change {
+	x := appconfig.Change{Author: cmp.Or(by.Author, c.userName()), Comment: by.Comment}
 	c.q.None("isn't supported here; send the configuration's ETag as If-Match", "version")
-	cond, conditional := c.condition(op.Join(settings.Dir, app), spec.IfVersion{})
+	cond, conditional := c.condition(op.Join(appconfig.Dir, app), spec.IfVersion{})
 	switch {
 	case c.createOnly():
 		if conditional {
@@ -108,14 +108,14 @@ func (c *call) userName() string {
 }
 
 // commit makes a change, only once for each idempotency key.
-func (c *call) commit(app string, f func(context.Context, *settings.Settings) (settings.Committed, error)) error {
+func (c *call) commit(app string, f func(context.Context, *appconfig.Settings) (appconfig.Committed, error)) error {
 	x, err := c.writingOnce()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := c.withTimeout()
 	defer cancel()
-	done, err := f(ctx, settings.New(x))
+	done, err := f(ctx, appconfig.New(x))
 	if err != nil {
 		return err
 	}

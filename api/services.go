@@ -8,14 +8,14 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
 // registerInstance registers an instance in the session of the request, or under a new lease.
 func (c *call) registerInstance(in *spec.Registration) error {
 	i := handler.InstanceOf(in)
-	if err := registry.CheckName(i.Service); err != nil {
+	if err := discovery.CheckName(i.Service); err != nil {
 		return err
 	}
 	lease, err := c.newLease(in)
@@ -40,7 +40,7 @@ func (c *call) registerInstance(in *spec.Registration) error {
 	defer cancel()
 	var made *spec.InstanceLease
 	if lease == nil {
-		i, err = registry.New(x).Register(ctx, i, in.Replace)
+		i, err = discovery.New(x).Register(ctx, i, in.Replace)
 	} else {
 		i, made, err = x.registerUnder(ctx, lease, i, in.Replace)
 	}
@@ -58,8 +58,8 @@ func (c *call) registerInstance(in *spec.Registration) error {
 }
 
 // holdInstance registers an instance until the connection ends.
-func (c *call) holdInstance(ttl time.Duration, i registry.Instance, replace bool) error {
-	dir := op.Join(registry.Dir, i.Service)
+func (c *call) holdInstance(ttl time.Duration, i discovery.Instance, replace bool) error {
+	dir := op.Join(discovery.Dir, i.Service)
 	x, err := c.join(dir, ttl)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (c *call) holdInstance(ttl time.Duration, i registry.Instance, replace bool
 	return c.long(func() error {
 		ctx, cancel := c.withTimeout()
 		defer cancel()
-		r := registry.New(x)
+		r := discovery.New(x)
 		i, err := r.Register(ctx, i, replace)
 		if err != nil {
 			return w.failed(err)
@@ -124,15 +124,15 @@ func (c *call) newLease(in *spec.Registration) (*leasing, error) {
 // registerUnder opens the lease and registers the instance under it. If this is a retry, the instance may already be registered
 // under the lease. It then stays unchanged.
 func (x *requestConn) registerUnder(
-	ctx context.Context, l *leasing, i registry.Instance, replace bool,
-) (registry.Instance, *spec.InstanceLease, error) {
+	ctx context.Context, l *leasing, i discovery.Instance, replace bool,
+) (discovery.Instance, *spec.InstanceLease, error) {
 	res, err := x.Do(ctx, l.open)
 	if err != nil {
 		return i, nil, err
 	}
 	x.session, x.key = res.Session.ID, nil
 	lease := &spec.InstanceLease{ID: x.session, Secret: l.secret, TTL: millis(res.Session.Timeout)}
-	r := registry.New(x)
+	r := discovery.New(x)
 	there, err := r.Instance(ctx, i.Service, i.ID, op.ReadOptions{})
 	if err == nil && there.Session == lease.ID {
 		return there, lease, nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -42,7 +42,7 @@ type Difference struct {
 	From, To *string
 }
 
-func version(v settings.Version) Version {
+func version(v appconfig.Version) Version {
 	out := Version{
 		Number: v.Number, Author: v.Author, Comment: v.Comment, Set: v.Set, Deleted: v.Deleted, RolledBackTo: v.RolledBack,
 		Zxid: v.Written,
@@ -53,32 +53,32 @@ func version(v settings.Version) Version {
 	return out
 }
 
-func configuration(app string, c settings.Config) Config {
+func configuration(app string, c appconfig.Config) Config {
 	return Config{App: app, Version: version(c.Version), Values: c.Values}
 }
 
 // Get reads the current configuration of an application. If there is none, the result is empty and has version 0; that
 // isn't an error. The name of an application is one path segment of up to 255 bytes that doesn't begin with a dot.
 func Get(ctx context.Context, c Source, app string) (Config, error) {
-	all, err := settings.New(c.Conn()).Get(ctx, app, op.ReadOptions{Level: op.Linearizable})
+	all, err := appconfig.New(c.Conn()).Get(ctx, app, op.ReadOptions{Level: op.Linearizable})
 	return configuration(app, all), err
 }
 
 // At reads an earlier version of a configuration. The last 100 versions are stored, with up to 4 MiB of values. For
 // others, the error is coord.ErrNoNode.
 func At(ctx context.Context, c Source, app string, number int64) (Config, error) {
-	all, err := settings.New(c.Conn()).At(ctx, app, number, op.ReadOptions{Level: op.Linearizable})
+	all, err := appconfig.New(c.Conn()).At(ctx, app, number, op.ReadOptions{Level: op.Linearizable})
 	return configuration(app, all), err
 }
 
 // Apps returns the names of the applications that have a configuration, sorted.
 func Apps(ctx context.Context, c Source) ([]string, error) {
-	return settings.New(c.Conn()).Apps(ctx, op.ReadOptions{Level: op.Linearizable})
+	return appconfig.New(c.Conn()).Apps(ctx, op.ReadOptions{Level: op.Linearizable})
 }
 
 // History returns the stored versions, newest first.
 func History(ctx context.Context, c Source, app string) ([]Version, error) {
-	list, err := settings.New(c.Conn()).History(ctx, app, op.ReadOptions{Level: op.Linearizable})
+	list, err := appconfig.New(c.Conn()).History(ctx, app, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ type KeyVersion struct {
 // KeyHistory returns the stored versions that changed a key, newest first. The oldest stored version is included if the
 // key has a value in it. KeyHistory reads all stored versions, so don't call it for each request of your program.
 func KeyHistory(ctx context.Context, c Source, app, key string) ([]KeyVersion, error) {
-	list, err := settings.New(c.Conn()).KeyHistory(ctx, app, key, op.ReadOptions{Level: op.Linearizable})
+	list, err := appconfig.New(c.Conn()).KeyHistory(ctx, app, key, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func KeyHistory(ctx context.Context, c Source, app, key string) ([]KeyVersion, e
 // Diff returns the differences between two configurations, sorted by key.
 func Diff(from, to Config) []Difference {
 	var all []Difference
-	for _, d := range settings.Diff(settings.Config{Values: from.Values}, settings.Config{Values: to.Values}) {
+	for _, d := range appconfig.Diff(appconfig.Config{Values: from.Values}, appconfig.Config{Values: to.Values}) {
 		all = append(all, Difference(d))
 	}
 	return all
@@ -124,7 +124,7 @@ func Diff(from, to Config) []Difference {
 func Watch(ctx context.Context, c Source, app string) iter.Seq2[Config, error] {
 	return func(yield func(Config, error) bool) {
 		conn := c.Conn()
-		w := settings.New(conn).Watch(app)
+		w := appconfig.New(conn).Watch(app)
 		defer w.Close()
 		for {
 			all, _, err := w.Next(ctx)
@@ -148,19 +148,19 @@ func why(c recipe.Conn, err error) error {
 }
 
 // CommitOption is an option of a change.
-type CommitOption func(*settings.Change)
+type CommitOption func(*appconfig.Change)
 
 // Author names the author of the change, with up to 512 bytes. coord doesn't verify it.
-func Author(name string) CommitOption { return func(x *settings.Change) { x.Author = name } }
+func Author(name string) CommitOption { return func(x *appconfig.Change) { x.Author = name } }
 
 // Comment says why the change is made, with up to 512 bytes.
-func Comment(text string) CommitOption { return func(x *settings.Change) { x.Comment = text } }
+func Comment(text string) CommitOption { return func(x *appconfig.Change) { x.Comment = text } }
 
 // IfUnchanged makes the change only if v is still the current version. Otherwise, the error is coord.ErrBadVersion, or
 // coord.ErrNoNode if the configuration was deleted. If v is version 0, there must be no configuration yet; otherwise
 // the error is coord.ErrNodeExists.
 func IfUnchanged(v Version) CommitOption {
-	return func(x *settings.Change) {
+	return func(x *appconfig.Change) {
 		x.If = &op.Cond{Version: op.AnyVersion, Mzxid: v.Zxid}
 		if v.Zxid == 0 {
 			x.If = &op.Cond{Absent: true}
@@ -183,7 +183,7 @@ func Set(ctx context.Context, c Source, app string, values map[string]string, op
 
 // Replace sets all values of a configuration. Keys that aren't in values are deleted. The result is like that of Set.
 func Replace(ctx context.Context, c Source, app string, values map[string]string, opts ...CommitOption) (Version, error) {
-	return Set(ctx, c, app, values, append(slices.Clone(opts), func(x *settings.Change) { x.Replace = true })...)
+	return Set(ctx, c, app, values, append(slices.Clone(opts), func(x *appconfig.Change) { x.Replace = true })...)
 }
 
 // Delete deletes keys in one transaction. It ignores keys that don't exist. The result is like that of Set.
@@ -226,7 +226,7 @@ func moved(err error) bool {
 // Rollback restores all values of an earlier version in one transaction, as a new version, which it returns. The error
 // is coord.ErrNoNode if the earlier version is no longer stored.
 func Rollback(ctx context.Context, c Source, app string, number int64, opts ...CommitOption) (Version, error) {
-	done, err := settings.New(c.Conn()).Rollback(ctx, app, number, change(opts))
+	done, err := appconfig.New(c.Conn()).Rollback(ctx, app, number, change(opts))
 	return version(done.Version), err
 }
 
@@ -237,19 +237,19 @@ func RollbackKeys(
 ) (Version, error) {
 	x := change(opts)
 	x.Keys = append([]string{}, keys...) // not nil, which means all keys
-	done, err := settings.New(c.Conn()).Rollback(ctx, app, number, x)
+	done, err := appconfig.New(c.Conn()).Rollback(ctx, app, number, x)
 	return version(done.Version), err
 }
 
-func change(opts []CommitOption) settings.Change {
-	x := settings.Change{Values: map[string]*string{}}
+func change(opts []CommitOption) appconfig.Change {
+	x := appconfig.Change{Values: map[string]*string{}}
 	for _, o := range opts {
 		o(&x)
 	}
 	return x
 }
 
-func commit(ctx context.Context, c Source, app string, x settings.Change) (Version, error) {
-	done, err := settings.New(c.Conn()).Commit(ctx, app, x)
+func commit(ctx context.Context, c Source, app string, x appconfig.Change) (Version, error) {
+	done, err := appconfig.New(c.Conn()).Commit(ctx, app, x)
 	return version(done.Version), err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -82,16 +82,16 @@ func Timeout(d time.Duration) Option { return func(b *binding) { b.first = d } }
 type Value[T any] struct {
 	name      string
 	conn      recipe.Conn
-	follow    *follow.Follower[settings.Config]
-	read      func(context.Context, op.ReadOptions) (settings.Config, error)
-	decode    func(settings.Config) (T, error)
+	follow    *follow.Follower[appconfig.Config]
+	read      func(context.Context, op.ReadOptions) (appconfig.Config, error)
+	decode    func(appconfig.Config) (T, error)
 	failed    func(error)
 	every     time.Duration
 	ctx       context.Context
 	end       context.CancelCauseFunc
 	ended     chan struct{}
 	confirmed time.Time       // start of the last successful linearizable read
-	latest    settings.Latest // the newest version that was read, valid or not
+	latest    appconfig.Latest // the newest version that was read, valid or not
 	invalid   error           // why latest is invalid; nil if it is valid
 
 	now atomic.Pointer[state[T]] // replaced by one goroutine at a time
@@ -163,7 +163,7 @@ func (v *Value[T]) prepare(b *binding) error {
 	if err != nil {
 		return err
 	}
-	v.decode = func(c settings.Config) (T, error) {
+	v.decode = func(c appconfig.Config) (T, error) {
 		value := initial
 		err := texts(reflect.ValueOf(&value).Elem(), c)
 		if x, ok := any(&value).(Validator); ok && err == nil {
@@ -174,7 +174,7 @@ func (v *Value[T]) prepare(b *binding) error {
 		}
 		return value, err
 	}
-	v.follow = follow.New(v.conn, filter, func(ctx context.Context, o op.ReadOptions) (settings.Config, op.Zxid, error) {
+	v.follow = follow.New(v.conn, filter, func(ctx context.Context, o op.ReadOptions) (appconfig.Config, op.Zxid, error) {
 		c, err := v.readTimed(ctx, o)
 		return c, c.Zxid, err
 	})
@@ -184,26 +184,26 @@ func (v *Value[T]) prepare(b *binding) error {
 // source returns how to decode the configuration, and a filter that matches its changes. It also sets v.read.
 func (v *Value[T]) source(
 	t reflect.Type, b *binding,
-) (texts func(reflect.Value, settings.Config) error, f watch.Filter, err error) {
+) (texts func(reflect.Value, appconfig.Config) error, f watch.Filter, err error) {
 	if v.name == "" || v.name[0] != '/' {
-		if err := settings.CheckApp(v.name); err != nil {
+		if err := appconfig.CheckApp(v.name); err != nil {
 			return nil, f, err
 		}
 		d, err := newDecoder(t, !b.lenient)
 		if err != nil {
 			return nil, f, err
 		}
-		s := settings.New(v.conn)
-		v.read = func(ctx context.Context, o op.ReadOptions) (settings.Config, error) { return s.Get(ctx, v.name, o) }
-		texts = func(to reflect.Value, c settings.Config) error { return d.decode(to, c.Values) }
-		return texts, settings.Filter(v.name), nil
+		s := appconfig.New(v.conn)
+		v.read = func(ctx context.Context, o op.ReadOptions) (appconfig.Config, error) { return s.Get(ctx, v.name, o) }
+		texts = func(to reflect.Value, c appconfig.Config) error { return d.decode(to, c.Values) }
+		return texts, appconfig.Filter(v.name), nil
 	}
 	if err := op.CheckPath(v.name); err != nil {
 		return nil, f, err
 	}
 	parse, err := parserOf(t, !b.lenient)
 	v.read = v.readNode
-	texts = func(to reflect.Value, c settings.Config) error {
+	texts = func(to reflect.Value, c appconfig.Config) error {
 		text, there := c.Values[""]
 		switch {
 		case !there && b.initial == nil:
@@ -222,24 +222,24 @@ func (v *Value[T]) source(
 }
 
 // readNode reads one node as a configuration whose only key is "".
-func (v *Value[T]) readNode(ctx context.Context, o op.ReadOptions) (settings.Config, error) {
+func (v *Value[T]) readNode(ctx context.Context, o op.ReadOptions) (appconfig.Config, error) {
 	res, err := v.conn.Read(ctx, &op.Get{Path: v.name}, o)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
-		return settings.Config{Zxid: e.Zxid}, nil
+		return appconfig.Config{Zxid: e.Zxid}, nil
 	}
 	if err != nil {
-		return settings.Config{}, err
+		return appconfig.Config{}, err
 	}
 	s := res.Stat
-	return settings.Config{
-		Version: settings.Version{Number: int64(s.Version), At: s.Mtime, Written: s.Mzxid}, Zxid: res.Zxid, Node: *s,
+	return appconfig.Config{
+		Version: appconfig.Version{Number: int64(s.Version), At: s.Mtime, Written: s.Mzxid}, Zxid: res.Zxid, Node: *s,
 		Values: map[string]string{"": string(res.Data)},
 	}, nil
 }
 
 // readTimed reads the configuration. After a linearizable read it stores the start time: at that time, nothing newer
 // existed. If the state is older than before, another cluster has replaced the first one.
-func (v *Value[T]) readTimed(ctx context.Context, o op.ReadOptions) (settings.Config, error) {
+func (v *Value[T]) readTimed(ctx context.Context, o op.ReadOptions) (appconfig.Config, error) {
 	began := time.Now()
 	c, err := v.read(ctx, o)
 	if err == nil && o.Level == op.Linearizable {
@@ -314,7 +314,7 @@ func (v *Value[T]) recheck(missed error) {
 }
 
 // take switches to a configuration if it is newer and valid.
-func (v *Value[T]) take(c settings.Config) {
+func (v *Value[T]) take(c appconfig.Config) {
 	existed := v.latest.Node.Czxid != 0
 	if !v.latest.Take(c) {
 		now := *v.now.Load()

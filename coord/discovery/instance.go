@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -22,9 +22,9 @@ type Status string
 
 // The statuses, from the best to the worst.
 const (
-	Passing  Status = Status(registry.Passing)
-	Warning  Status = Status(registry.Warning) // usable, but needs attention
-	Critical Status = Status(registry.Critical)
+	Passing  Status = Status(discovery.Passing)
+	Warning  Status = Status(discovery.Warning) // usable, but needs attention
+	Critical Status = Status(discovery.Critical)
 )
 
 var severity = map[Status]int{Passing: 0, Warning: 1, Critical: 2}
@@ -61,7 +61,7 @@ func reasonOf(err error) string {
 		}
 		return r
 	}, strings.ToValidUTF8(err.Error(), "?"))
-	return cut(text, registry.MaxReason)
+	return cut(text, discovery.MaxReason)
 }
 
 // cut shortens a text to size bytes, without splitting a character.
@@ -102,24 +102,24 @@ func (x Instance) String() string {
 	return fmt.Sprintf("%s/%s at %s, %s", x.Service, x.ID, x.HostPort(), cmp.Or(x.Status, Passing))
 }
 
-func (x Instance) record() (registry.Instance, error) {
+func (x Instance) record() (discovery.Instance, error) {
 	if x.Port < 1 || x.Port > 65535 {
-		return registry.Instance{}, op.Errorf(op.BadRequest, "the port %d; it must be 1 to 65535", x.Port)
+		return discovery.Instance{}, op.Errorf(op.BadRequest, "the port %d; it must be 1 to 65535", x.Port)
 	}
-	return registry.Instance{
+	return discovery.Instance{
 		Service: x.Service, ID: cmp.Or(x.ID, x.HostPort()), Address: x.Address, Port: uint16(x.Port), Tags: x.Tags,
-		Meta: x.Meta, Status: registry.Status(x.Status), Reason: x.Reason,
+		Meta: x.Meta, Status: discovery.Status(x.Status), Reason: x.Reason,
 	}, nil
 }
 
-func instance(r registry.Instance) Instance {
+func instance(r discovery.Instance) Instance {
 	return Instance{
 		Service: r.Service, ID: r.ID, Address: r.Address, Port: int(r.Port), Tags: r.Tags, Meta: r.Meta,
 		Status: Status(r.Status), Reason: r.Reason, Since: r.Since.Std(), Registered: r.Registered.Std(), Session: r.Session.String(),
 	}
 }
 
-func instances(list []registry.Instance) []Instance {
+func instances(list []discovery.Instance) []Instance {
 	all := make([]Instance, len(list))
 	for i, r := range list {
 		all[i] = instance(r)
@@ -134,7 +134,7 @@ type Source interface{ Conn() recipe.Conn }
 type Option func(*query)
 
 type query struct {
-	registry.Query
+	discovery.Query
 	level op.Level
 }
 
@@ -160,7 +160,7 @@ func Eventual() Option { return func(q *query) { q.level = op.Eventual } }
 // service often, for example for each request, use a Balancer or Watch, which read it only once.
 func Resolve(ctx context.Context, c Source, service string, opts ...Option) ([]Instance, error) {
 	q := queryOf(opts)
-	list, _, err := registry.New(c.Conn()).Resolve(ctx, service, q.Query, op.ReadOptions{Level: q.level})
+	list, _, err := discovery.New(c.Conn()).Resolve(ctx, service, q.Query, op.ReadOptions{Level: q.level})
 	if err != nil {
 		return nil, err
 	}
@@ -173,12 +173,12 @@ func Resolve(ctx context.Context, c Source, service string, opts ...Option) ([]I
 func Watch(ctx context.Context, c Source, service string, opts ...Option) iter.Seq2[[]Instance, error] {
 	return func(yield func([]Instance, error) bool) {
 		q, conn := queryOf(opts), c.Conn()
-		r := registry.New(conn)
+		r := discovery.New(conn)
 		w := r.Watch(service, q.Query)
 		defer w.Close()
 		next := w.Next
 		if q.level == op.Eventual {
-			next = func(ctx context.Context) ([]registry.Instance, op.Zxid, error) {
+			next = func(ctx context.Context) ([]discovery.Instance, op.Zxid, error) {
 				list, at, err := r.Resolve(ctx, service, q.Query, op.ReadOptions{Level: q.level})
 				w.Since(at)
 				next = w.Next

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -46,7 +46,7 @@ func OnStatus(f func(Status, error)) RegisterOption { return func(r *registering
 // Registration is a registered instance. It is safe for concurrent use.
 type Registration struct {
 	at      Instance
-	r       *registry.Registry
+	r       *discovery.Registry
 	checks  []Check
 	changed func(Status, error)
 	ctx     context.Context
@@ -85,7 +85,7 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 		return nil, err
 	}
 	r := &Registration{
-		r: registry.New(s.Conn()), checks: o.checks, changed: o.changed, own: health{x.Status, x.Reason},
+		r: discovery.New(s.Conn()), checks: o.checks, changed: o.changed, own: health{x.Status, x.Reason},
 		dirty: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 	}
 	for range r.checks {
@@ -93,7 +93,7 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 	}
 	now := r.healthLocked()
 	r.shown = now.status
-	rec.Status, rec.Reason = registry.Status(now.status), now.reason
+	rec.Status, rec.Reason = discovery.Status(now.status), now.reason
 	if rec, err = r.r.Register(ctx, rec, o.replace); err != nil {
 		return nil, err
 	}
@@ -239,7 +239,7 @@ func (r *Registration) write(ctx context.Context) error {
 		return nil
 	}
 	r.written = health{} // unknown until the write has succeeded
-	_, err := r.r.SetStatus(ctx, r.at.Service, r.at.ID, registry.Status(now.status), now.reason, true)
+	_, err := r.r.SetStatus(ctx, r.at.Service, r.at.ID, discovery.Status(now.status), now.reason, true)
 	if gone(err) {
 		r.end(ErrGone)
 		return ErrGone
@@ -253,7 +253,7 @@ func (r *Registration) write(ctx context.Context) error {
 // oversee ends the registration when the instance is deleted or replaced. Without permission to read the instance, the
 // next write detects that instead.
 func (r *Registration) oversee(s *coord.Session) {
-	path := op.Join(op.Join(registry.Dir, r.at.Service), r.at.ID)
+	path := op.Join(op.Join(discovery.Dir, r.at.Service), r.at.ID)
 	conn := s.Conn()
 	read := func(ctx context.Context, o op.ReadOptions) (mine bool, at op.Zxid, err error) {
 		res, err := conn.Read(ctx, &op.Get{Path: path}, o)

@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/suggest"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
 func newConfig(g *globals) *cobra.Command {
@@ -48,7 +48,7 @@ func appArgs(least, most int, others string) cobra.PositionalArgs {
 		case most >= 0 && len(args)-1 > most:
 			return usageError(c, fmt.Errorf("unexpected argument %q", args[1+most]))
 		}
-		if err := settings.CheckApp(args[0]); err != nil {
+		if err := appconfig.CheckApp(args[0]); err != nil {
 			return usageError(c, errors.New(detail(err)))
 		}
 		return nil
@@ -158,15 +158,15 @@ func (a *invocation) printConfig(x *appConfig) error {
 		}
 		a.out.json(x.Body)
 	case "env":
-		list, err := settings.Variables(x.Values)
+		list, err := appconfig.Variables(x.Values)
 		if err != nil {
 			return &exitError{
 				code: exitUsage, err: fmt.Errorf("%s can't be an environment", x.App), why: detail(err), next: "rename a key, or use -o yaml",
 			}
 		}
-		a.out.Write(settings.Assignments(list))
+		a.out.Write(appconfig.Assignments(list))
 	case "yaml":
-		a.out.Write(settings.YAML(x.Values))
+		a.out.Write(appconfig.YAML(x.Values))
 	default:
 		var rows [][]string
 		for _, key := range slices.Sorted(maps.Keys(x.Values)) {

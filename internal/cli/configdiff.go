@@ -11,7 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/config"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -63,7 +63,7 @@ func diffArgs(c *cobra.Command, words []string) (key string, n [2]int64, err err
 	if len(words) > 0 {
 		if _, err := strconv.ParseInt(words[0], 10, 64); err != nil {
 			key, words = words[0], words[1:]
-			if err := settings.CheckKey(key); err != nil {
+			if err := appconfig.CheckKey(key); err != nil {
 				return "", n, usageError(c, errors.New(detail(err)))
 			}
 		}
@@ -93,7 +93,7 @@ object per line, in which null means no value.`,
 			w := &configWatcher{a: a}
 			if len(args) == 2 {
 				w.key = args[1]
-				if err := settings.CheckKey(w.key); err != nil {
+				if err := appconfig.CheckKey(w.key); err != nil {
 					return usageError(a.c, errors.New(detail(err)))
 				}
 			}

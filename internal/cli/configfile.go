@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/userfile"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
 // valuesToSet reads the values from the arguments, a file or standard input.
@@ -70,7 +70,7 @@ func (a *invocation) valuesToSet(args []string, file string) (map[string]*string
 
 func (a *invocation) checkValues(values map[string]*string) error {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if err := settings.CheckApp(key); err != nil {
+		if err := appconfig.CheckApp(key); err != nil {
 			return usageError(a.c, errors.New("key "+detail(err)))
 		}
 		if v := values[key]; v != nil && strings.ToValidUTF8(*v, "") != *v {

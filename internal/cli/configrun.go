@@ -19,7 +19,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/child"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
 // runFlags are the flags of coord config run.
@@ -123,7 +123,7 @@ type outcome struct {
 
 func (s *configRunner) check() error {
 	usage := func(format string, args ...any) error { return usageError(s.a.c, fmt.Errorf(format, args...)) }
-	if err := settings.CheckApp(s.app); err != nil {
+	if err := appconfig.CheckApp(s.app); err != nil {
 		return usage("%s", detail(err))
 	}
 	if s.reload != "" {
@@ -237,7 +237,7 @@ func valuesOf(values map[string]string) template.FuncMap {
 // make returns the result of a version, without writing it.
 func (s *configRunner) make(x *appConfig) (*outcome, error) {
 	out := &outcome{files: map[string][]byte{}}
-	list, err := settings.Variables(x.Values)
+	list, err := appconfig.Variables(x.Values)
 	if err != nil {
 		return nil, errors.New(detail(err))
 	}
@@ -254,7 +254,7 @@ func (s *configRunner) make(x *appConfig) (*outcome, error) {
 	}
 	s.tellUnsafe(unsafe)
 	if s.envFile != "" {
-		out.files[s.envFile] = settings.Assignments(list)
+		out.files[s.envFile] = appconfig.Assignments(list)
 	}
 	for _, m := range s.made {
 		var b bytes.Buffer

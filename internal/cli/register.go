@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	registry "github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -82,7 +82,7 @@ func nameArg(c *cobra.Command, args []string) error {
 }
 
 func checkService(c *cobra.Command, name string) error {
-	if err := registry.CheckName(name); err != nil {
+	if err := discovery.CheckName(name); err != nil {
 		return usageError(c, errors.New(detail(err)))
 	}
 	return nil
@@ -187,7 +187,7 @@ func (f *following) follow(ctx context.Context) error {
 // until follows the service until there is an error, or ctx ends.
 func (f *following) until(ctx context.Context) error {
 	first := true
-	for ev, err := range f.a.follow(ctx, op.Join(registry.Dir, f.name), nil, coord.WithChildren()) {
+	for ev, err := range f.a.follow(ctx, op.Join(discovery.Dir, f.name), nil, coord.WithChildren()) {
 		if err != nil {
 			return err
 		}

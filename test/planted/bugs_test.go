@@ -276,8 +276,8 @@ var bugs = []bug{
 		{"internal/recipe/queue/receive.go", `err != nil || d.Attempts <= d.most`, `err != nil || d.Attempts > 0`},
 	}, "internal/recipe/queue"},
 	{"config-diff", "a diff of two configurations omits keys that only the older one has", []edit{
-		{"internal/recipe/settings/settings.go", `list = append(list, Difference{key, &v, nil})`, ``},
-	}, "internal/recipe/settings"},
+		{"internal/recipe/appconfig/appconfig.go", `list = append(list, Difference{key, &v, nil})`, ``},
+	}, "internal/recipe/appconfig"},
 
 	// Versions of the state, and settings for all clients.
 	{"raised-early", "the state gets the version of the new release while a member runs the old one", []edit{

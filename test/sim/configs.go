@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/lab/check"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
 // Some clients change the configuration of one application, and others follow it.
 const application = "shop"
 
-var configDir = op.Join(settings.Dir, application)
+var configDir = op.Join(appconfig.Dir, application)
 
 // configure changes the configuration, in one session after the other.
 func (c *client) configure() {
@@ -22,9 +22,9 @@ func (c *client) configure() {
 
 // change makes a new version: it changes some keys or all of them, or rolls back.
 func (s *conn) change() {
-	all := settings.New(s)
+	all := appconfig.New(s)
 	s.n++
-	x := settings.Change{Comment: fmt.Sprintf("c%d-%d", s.client.id, s.n), Values: map[string]*string{}, Replace: s.w.chance(20)}
+	x := appconfig.Change{Comment: fmt.Sprintf("c%d-%d", s.client.id, s.n), Values: map[string]*string{}, Replace: s.w.chance(20)}
 	for range 1 + s.w.rng.IntN(3) {
 		key, value := fmt.Sprint("k", s.w.rng.IntN(4)), x.Comment
 		if x.Values[key] = &value; s.w.chance(30) {
@@ -40,7 +40,7 @@ func (s *conn) change() {
 	}
 	commit := all.Commit
 	if back := now.Number - int64(s.w.rng.IntN(5)); back > 0 && s.w.chance(30) {
-		commit = func(ctx context.Context, app string, x settings.Change) (settings.Committed, error) {
+		commit = func(ctx context.Context, app string, x appconfig.Change) (appconfig.Committed, error) {
 			return all.Rollback(ctx, app, back, x)
 		}
 	}
@@ -60,7 +60,7 @@ func (s *conn) change() {
 // delayed.
 type follower struct {
 	id     int
-	latest settings.Latest
+	latest appconfig.Latest
 }
 
 // bind follows the configuration, in one session after the other, until the end of the run.
@@ -77,7 +77,7 @@ func (c *client) bind(b *follower) {
 }
 
 func (s *conn) followConfig(b *follower) {
-	w := settings.New(s).Watch(application)
+	w := appconfig.New(s).Watch(application)
 	defer w.Close()
 	var last *check.Shown
 	for {
@@ -91,7 +91,7 @@ func (s *conn) followConfig(b *follower) {
 		}
 		last = s.adopt(b, x)
 		if s.w.chance(20) { // also read the current version, besides following it
-			x, err := settings.New(s).Get(s.ctx, application, op.ReadOptions{Level: op.Linearizable})
+			x, err := appconfig.New(s).Get(s.ctx, application, op.ReadOptions{Level: op.Linearizable})
 			if s.expects(err, op.SessionExpired); err == nil {
 				last = s.adopt(b, x)
 			}
@@ -100,7 +100,7 @@ func (s *conn) followConfig(b *follower) {
 }
 
 // adopt uses a configuration if it is newer than the current one, and records which one is in use then.
-func (s *conn) adopt(b *follower, x settings.Config) *check.Shown {
+func (s *conn) adopt(b *follower, x appconfig.Config) *check.Shown {
 	latest := &b.latest
 	if latest.Take(x) {
 		s.w.count.TakenUp++

@@ -13,7 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -124,8 +124,8 @@ func (w *world) populate() {
 		w.spawn(func(t *task) { w.newClient(t, 850+id).provide() })
 	}
 	if w.profile.Providers > 0 {
-		w.spawn(func(t *task) { w.newClient(t, 900).discover(registry.Query{}) })
-		w.spawn(func(t *task) { w.newClient(t, 901).discover(registry.Query{Passing: true}) })
+		w.spawn(func(t *task) { w.newClient(t, 900).discover(discovery.Query{}) })
+		w.spawn(func(t *task) { w.newClient(t, 901).discover(discovery.Query{Passing: true}) })
 	}
 	for id := range w.profile.Configurers {
 		w.spawn(func(t *task) { w.newClient(t, 950+id).configure() })

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/lab/check"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -20,8 +20,8 @@ func (c *client) provide() {
 // register registers one of three ids, for which other clients compete. It changes the status for a while. Then it
 // deregisters the instance, or lets it end with the session.
 func (s *conn) register() {
-	r := registry.New(s)
-	x := registry.Instance{Service: service, ID: fmt.Sprint(s.client.id % 3), Address: "10.0.0.1", Port: 80}
+	r := discovery.New(s)
+	x := discovery.Instance{Service: service, ID: fmt.Sprint(s.client.id % 3), Address: "10.0.0.1", Port: 80}
 	_, err := r.Register(s.ctx, x, s.w.chance(50))
 	if s.expects(err, op.NodeExists, op.SessionExpired); err != nil {
 		return
@@ -29,7 +29,7 @@ func (s *conn) register() {
 	s.w.count.Registered++
 	for range s.w.rng.IntN(4) {
 		s.sleep(s.w.between(0, 500*time.Millisecond))
-		status := pick(s.w, []registry.Status{registry.Passing, registry.Warning, registry.Critical})
+		status := pick(s.w, []discovery.Status{discovery.Passing, discovery.Warning, discovery.Critical})
 		_, err := r.SetStatus(s.ctx, service, x.ID, status, "", true)
 		s.expects(err, op.NoNode, op.NotHolder, op.SessionExpired)
 	}
@@ -39,7 +39,7 @@ func (s *conn) register() {
 }
 
 // discover watches the service, in one session after the other.
-func (c *client) discover(q registry.Query) {
+func (c *client) discover(q discovery.Query) {
 	watcher := c.id
 	c.inSessions(func(s *conn) {
 		s.watchService(watcher, q)
@@ -47,8 +47,8 @@ func (c *client) discover(q registry.Query) {
 	})
 }
 
-func (s *conn) watchService(watcher int, q registry.Query) {
-	w := registry.New(s).Watch(service, q)
+func (s *conn) watchService(watcher int, q discovery.Query) {
+	w := discovery.New(s).Watch(service, q)
 	defer w.Close()
 	var last *check.Listing
 	for {
@@ -61,7 +61,7 @@ func (s *conn) watchService(watcher int, q registry.Query) {
 			return
 		}
 		last = &check.Listing{
-			Watcher: watcher, Group: op.Join(registry.Dir, service), Passing: q.Passing, Zxid: at, Open: true,
+			Watcher: watcher, Group: op.Join(discovery.Dir, service), Passing: q.Passing, Zxid: at, Open: true,
 		}
 		for _, x := range list {
 			last.Members = append(last.Members, x.ID+" "+x.Session.String())

@@ -12,7 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -115,17 +115,17 @@ func (a *response) service(ctx context.Context, what subject) error {
 	if err != nil {
 		return err
 	}
-	list, _, err := registry.New(conn{state: state}).Resolve(ctx, what.service, registry.Query{}, op.ReadOptions{})
+	list, _, err := discovery.New(conn{state: state}).Resolve(ctx, what.service, discovery.Query{}, op.ReadOptions{})
 	if err != nil {
 		return err
 	}
-	list = slices.DeleteFunc(list, func(x registry.Instance) bool { return what.tag != "" && !hasTag(x, what.tag) })
+	list = slices.DeleteFunc(list, func(x discovery.Instance) bool { return what.tag != "" && !hasTag(x, what.tag) })
 	if len(list) == 0 {
 		a.m.Rcode = dns.RcodeNameError
 		return nil
 	}
 	a.minimal(what.kind)
-	list = slices.DeleteFunc(list, func(x registry.Instance) bool { return x.Status != registry.Passing })
+	list = slices.DeleteFunc(list, func(x discovery.Instance) bool { return x.Status != discovery.Passing })
 	a.s.shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	list = list[:min(len(list), maxInstances)]
 	switch a.q.Qtype {
@@ -143,7 +143,7 @@ func (a *response) service(ctx context.Context, what subject) error {
 }
 
 // addresses adds the addresses of the instances. Host names are resolved in parallel.
-func (a *response) addresses(ctx context.Context, list []registry.Instance) {
+func (a *response) addresses(ctx context.Context, list []discovery.Instance) {
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()
 	var named []*hostEntry
@@ -162,13 +162,13 @@ func (a *response) addresses(ctx context.Context, list []registry.Instance) {
 }
 
 // hasTag reports whether the instance has the tag. It ignores case, as always in DNS.
-func hasTag(x registry.Instance, tag string) bool {
+func hasTag(x discovery.Instance, tag string) bool {
 	return slices.ContainsFunc(x.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
 }
 
 // srv adds the SRV record of an instance, and its address record. It leaves out an instance whose address isn't a valid
 // host name.
-func (a *response) srv(x registry.Instance) {
+func (a *response) srv(x discovery.Instance) {
 	rr := &dns.SRV{Hdr: header(a.q.Name, dns.TypeSRV), Weight: 1, Port: x.Port}
 	if addr, ok := x.IP(); ok {
 		rr.Target = hostName(addr.WithZone(""))

@@ -18,7 +18,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -42,11 +42,11 @@ func (w *testMember) View(context.Context, op.ReadOptions) (*fsm.View, op.ReadIn
 	return w.World.View(), op.ReadInfo{}, w.err
 }
 
-func (w *testMember) register(t testing.TB, x registry.Instance) {
+func (w *testMember) register(t testing.TB, x discovery.Instance) {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if _, err := registry.New(w.conn).Register(t.Context(), x, false); err != nil {
+	if _, err := discovery.New(w.conn).Register(t.Context(), x, false); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -54,7 +54,7 @@ func (w *testMember) register(t testing.TB, x registry.Instance) {
 // many registers n instances of the service big.
 func (w *testMember) many(t testing.TB, n int) {
 	for i := range n {
-		w.register(t, registry.Instance{
+		w.register(t, discovery.Instance{
 			Service: "big", ID: fmt.Sprint(i), Address: fmt.Sprintf("10.1.%d.%d", i/250, i%250), Port: 8080,
 		})
 	}
@@ -113,13 +113,13 @@ func (w *testMember) command(t *testing.T, s *Server, d *datadriven.TestData) st
 	switch d.Cmd {
 	case "register":
 		port, _ := strconv.ParseUint(arg(3), 10, 16)
-		x := registry.Instance{Service: arg(0), ID: arg(1), Address: arg(2), Port: uint16(port)}
+		x := discovery.Instance{Service: arg(0), ID: arg(1), Address: arg(2), Port: uint16(port)}
 		for _, a := range d.CmdArgs[4:] {
 			switch a.Key {
 			case "tags":
 				x.Tags = a.Vals
 			case "status":
-				x.Status = registry.Status(a.Vals[0])
+				x.Status = discovery.Status(a.Vals[0])
 			}
 		}
 		w.register(t, x)
@@ -127,7 +127,7 @@ func (w *testMember) command(t *testing.T, s *Server, d *datadriven.TestData) st
 	case "critical":
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if _, err := registry.New(w.conn).SetStatus(t.Context(), arg(0), arg(1), registry.Critical, "", false); err != nil {
+		if _, err := discovery.New(w.conn).SetStatus(t.Context(), arg(0), arg(1), discovery.Critical, "", false); err != nil {
 			t.Fatal(err)
 		}
 		return ""
@@ -268,8 +268,8 @@ func TestShuffled(t *testing.T) {
 func TestGoResolver(t *testing.T) {
 	w := newWorld()
 	w.many(t, 60) // more than fit into a UDP response
-	w.register(t, registry.Instance{Service: "web", ID: "a", Address: "10.0.0.7", Port: 8080, Tags: []string{"Blue"}})
-	w.register(t, registry.Instance{Service: "web", ID: "b", Address: "2001:db8::7", Port: 8081})
+	w.register(t, discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.7", Port: 8080, Tags: []string{"Blue"}})
+	w.register(t, discovery.Instance{Service: "web", ID: "b", Address: "2001:db8::7", Port: 8081})
 	s := serve(t, Config{Source: w})
 	r := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, s.Addr().String())

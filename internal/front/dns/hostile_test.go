@@ -12,7 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -77,7 +77,7 @@ func hostile(t testing.TB) map[string][]string {
 // TestHostile sends invalid packets. Each gets the expected response or none, and the server continues to work.
 func TestHostile(t *testing.T) {
 	w := newWorld()
-	w.register(t, registry.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80})
+	w.register(t, discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80})
 	s := serve(t, Config{Source: w})
 	for want, packets := range hostile(t) {
 		for _, packet := range packets {
@@ -132,7 +132,7 @@ func dial(t testing.TB, s *Server, network string) net.Conn {
 // other. The server closes connections without further data, and other clients aren't affected.
 func TestHostileTCP(t *testing.T) {
 	w := newWorld()
-	w.register(t, registry.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80})
+	w.register(t, discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80})
 	s := serve(t, Config{Source: w, patience: firstQueryTimeout})
 	query := ask(t, "web.service.coord.", dns.TypeA)
 	framed := string(binary.BigEndian.AppendUint16(nil, uint16(len(query)))) + string(query)
@@ -239,7 +239,7 @@ func FuzzQuery(f *testing.F) {
 	w := newWorld()
 	w.many(f, 100)
 	for i, address := range []string{"10.0.0.1", "::1", "fe80::1%eth0", "host.example.", "_", strings.Repeat("x.", 126)} {
-		w.register(f, registry.Instance{
+		w.register(f, discovery.Instance{
 			Service: "web", ID: fmt.Sprint(i), Address: address, Port: 80, Tags: []string{"v1", "a.b", `\000`},
 		})
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 )
 
 // zone is the only zone for which the server answers.
@@ -87,7 +87,7 @@ func serviceOf(labels []string) subject {
 		s.kind, s.service, labels = serviceSRV, name, labels[:1]
 	}
 	s.tag = unescape(strings.Join(labels[:len(labels)-1], ".")) // a tag may contain dots
-	if registry.CheckName(s.service) != nil {
+	if discovery.CheckName(s.service) != nil {
 		return subject{}
 	}
 	return s

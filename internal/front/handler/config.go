@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
 // NewConfigVersion describes a version of the configuration of app.
-func NewConfigVersion(app string, v settings.Version) spec.ConfigVersion {
+func NewConfigVersion(app string, v appconfig.Version) spec.ConfigVersion {
 	return spec.ConfigVersion{
 		App: app, Version: v.Number, Author: v.Author, Comment: v.Comment, Set: v.Set, Deleted: v.Deleted, RolledBackTo: v.RolledBack,
 		Time: v.At, Zxid: v.Written,
@@ -18,7 +18,7 @@ func NewConfigVersion(app string, v settings.Version) spec.ConfigVersion {
 
 // ListConfigs answers spec.ListConfigs.
 func ListConfigs(_ context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
-	all, err := readableNames(x, settings.Dir, spec.Page{})
+	all, err := readableNames(x, appconfig.Dir, spec.Page{})
 	return &spec.Apps{Apps: all.Names, Omitted: all.Omitted}, err
 }
 
@@ -27,13 +27,13 @@ func ReadConfigHistory(ctx context.Context, x Request, in *spec.AppKey) (*spec.C
 	out := &spec.ConfigHistory{App: in.App, Versions: []spec.KeyVersion{}}
 	if in.Key != nil {
 		out.Key = *in.Key
-		list, err := settings.New(x).KeyHistory(ctx, out.App, out.Key, op.ReadOptions{})
+		list, err := appconfig.New(x).KeyHistory(ctx, out.App, out.Key, op.ReadOptions{})
 		for _, v := range list {
 			out.Versions = append(out.Versions, spec.KeyVersion{ConfigVersion: NewConfigVersion(out.App, v.Version), Value: &v.Value})
 		}
 		return out, err
 	}
-	list, err := settings.New(x).History(ctx, out.App, op.ReadOptions{})
+	list, err := appconfig.New(x).History(ctx, out.App, op.ReadOptions{})
 	for _, v := range list {
 		out.Versions = append(out.Versions, spec.KeyVersion{ConfigVersion: NewConfigVersion(out.App, v)})
 	}
@@ -43,16 +43,16 @@ func ReadConfigHistory(ctx context.Context, x Request, in *spec.AppKey) (*spec.C
 // DiffConfig compares a version with another one, or with the current configuration.
 func DiffConfig(ctx context.Context, x Request, in *spec.AppVersions) (*spec.ConfigDiff, error) {
 	if in.Key != nil {
-		if err := settings.CheckKey(*in.Key); err != nil {
+		if err := appconfig.CheckKey(*in.Key); err != nil {
 			return nil, err
 		}
 	}
-	s := settings.New(x)
+	s := appconfig.New(x)
 	a, err := s.At(ctx, in.App, in.From, op.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}
-	var b settings.Config
+	var b appconfig.Config
 	if in.To == 0 {
 		b, err = s.Get(ctx, in.App, op.ReadOptions{})
 	} else {
@@ -62,7 +62,7 @@ func DiffConfig(ctx context.Context, x Request, in *spec.AppVersions) (*spec.Con
 		return nil, err
 	}
 	out := &spec.ConfigDiff{App: in.App, From: a.Number, To: b.Number, Changes: []spec.KeyChange{}}
-	for _, d := range settings.Diff(a, b) {
+	for _, d := range appconfig.Diff(a, b) {
 		if in.Key == nil || d.Key == *in.Key {
 			out.Changes = append(out.Changes, spec.KeyChange(d))
 		}

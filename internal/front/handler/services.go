@@ -6,19 +6,19 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
 
 // ServiceListChanges returns the filter of what changes the list of services.
 func ServiceListChanges(*spec.Poll) (watch.Filter, error) {
-	return watch.Filter{Path: registry.Dir, Scope: watch.Subtree}, nil
+	return watch.Filter{Path: discovery.Dir, Scope: watch.Subtree}, nil
 }
 
 // ServiceChanges returns the filter of what changes a service.
 func ServiceChanges(in *spec.Resolve) (watch.Filter, error) {
-	return registry.Filter(in.Service), registry.CheckName(in.Service)
+	return discovery.Filter(in.Service), discovery.CheckName(in.Service)
 }
 
 // RegisterInstance registers an instance in the client's session.
@@ -27,20 +27,20 @@ func RegisterInstance(ctx context.Context, x Claimant, in *spec.Registration) (*
 	if err := i.Check(); err != nil {
 		return nil, err
 	}
-	i, err := registry.New(x).Register(ctx, i, in.Replace)
+	i, err := discovery.New(x).Register(ctx, i, in.Replace)
 	return NewInstance(i), err
 }
 
 // InstanceOf returns the instance that a request registers.
-func InstanceOf(in *spec.Registration) registry.Instance {
-	return registry.Instance{
+func InstanceOf(in *spec.Registration) discovery.Instance {
+	return discovery.Instance{
 		Service: in.Service, ID: in.Instance, Address: in.Address, Port: uint16(in.Port), Tags: in.Tags, Meta: in.Meta,
-		Status: registry.Status(in.Status), Reason: in.Reason,
+		Status: discovery.Status(in.Status), Reason: in.Reason,
 	}
 }
 
 // NewInstance describes an instance.
-func NewInstance(x registry.Instance) *spec.Instance {
+func NewInstance(x discovery.Instance) *spec.Instance {
 	out := &spec.Instance{
 		Service: x.Service, ID: x.ID, Address: x.Address, Port: int(x.Port), Tags: append([]string{}, x.Tags...), Meta: x.Meta,
 		Status: string(x.Status), Reason: x.Reason, Since: x.Since, Registered: x.Registered, Session: x.Session,
@@ -54,8 +54,8 @@ func NewInstance(x registry.Instance) *spec.Instance {
 // ListServices answers spec.ListServices.
 func ListServices(ctx context.Context, x Request, _ *spec.Poll) (*spec.Services, error) {
 	out := &spec.Services{Services: []spec.Service{}, Next: x.State().Zxid()}
-	all, err := eachName(x, registry.Dir, spec.Page{}, func(name string) error {
-		s, err := registry.New(x).Count(ctx, name, op.ReadOptions{})
+	all, err := eachName(x, discovery.Dir, spec.Page{}, func(name string) error {
+		s, err := discovery.New(x).Count(ctx, name, op.ReadOptions{})
 		if s.Passing+s.Warning+s.Critical > 0 {
 			out.Services = append(out.Services, spec.Service{
 				Name: s.Name, Passing: s.Passing, Warning: s.Warning, Critical: s.Critical, Tags: append([]string{}, s.Tags...),
@@ -69,7 +69,7 @@ func ListServices(ctx context.Context, x Request, _ *spec.Poll) (*spec.Services,
 
 // ResolveService answers spec.ResolveService.
 func ResolveService(ctx context.Context, x Request, in *spec.Resolve) (*spec.Instances, error) {
-	list, _, err := registry.New(x).Resolve(ctx, in.Service, registry.Query{Passing: in.Passing, Tags: in.Tags}, op.ReadOptions{})
+	list, _, err := discovery.New(x).Resolve(ctx, in.Service, discovery.Query{Passing: in.Passing, Tags: in.Tags}, op.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -82,10 +82,10 @@ func ResolveService(ctx context.Context, x Request, in *spec.Resolve) (*spec.Ins
 
 // ReadInstance answers spec.ReadInstance.
 func ReadInstance(ctx context.Context, x Request, in *spec.InstanceName) (*spec.Instance, error) {
-	if err := registry.CheckName(in.Service); err != nil {
+	if err := discovery.CheckName(in.Service); err != nil {
 		return nil, err
 	}
-	i, err := registry.New(x).Instance(ctx, in.Service, in.Instance, op.ReadOptions{})
+	i, err := discovery.New(x).Instance(ctx, in.Service, in.Instance, op.ReadOptions{})
 	return NewInstance(i), noInstance(err, in)
 }
 
@@ -98,18 +98,18 @@ func noInstance(err error, in *spec.InstanceName) error {
 
 // UpdateInstance answers spec.UpdateInstance.
 func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*spec.Instance, error) {
-	if err := registry.CheckName(in.Service); err != nil {
+	if err := discovery.CheckName(in.Service); err != nil {
 		return nil, err
 	}
-	i, err := registry.New(x).SetStatus(ctx, in.Service, in.Instance, registry.Status(in.Status), in.Reason, false)
+	i, err := discovery.New(x).SetStatus(ctx, in.Service, in.Instance, discovery.Status(in.Status), in.Reason, false)
 	return NewInstance(i), noInstance(err, &in.InstanceName)
 }
 
 // DeregisterInstance removes an instance: with a session only one of that session.
 func DeregisterInstance[C recipe.Conn](ctx context.Context, x C, in *spec.InstanceName) (*spec.Deregistered, error) {
-	if err := registry.CheckName(in.Service); err != nil {
+	if err := discovery.CheckName(in.Service); err != nil {
 		return nil, err
 	}
-	err := registry.New(x).Deregister(ctx, in.Service, in.Instance, x.Session() != 0)
+	err := discovery.New(x).Deregister(ctx, in.Service, in.Instance, x.Session() != 0)
 	return &spec.Deregistered{Service: in.Service, ID: in.Instance, Deregistered: true}, noInstance(err, in)
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -32,13 +32,13 @@ type recipeCounts struct {
 	waiters    int64
 	oldestWait time.Duration
 	elections  int64 // with at least one candidate
-	instances  map[registry.Status]int64
+	instances  map[discovery.Status]int64
 }
 
 func countRecipes(v *fsm.View, now time.Time) recipeCounts {
 	c := recipeCounts{
 		held:      map[fsm.Mode]int64{fsm.Mutex: 0, fsm.SharedLock: 0, fsm.Semaphore: 0},
-		instances: map[registry.Status]int64{registry.Passing: 0, registry.Warning: 0, registry.Critical: 0},
+		instances: map[discovery.Status]int64{discovery.Passing: 0, discovery.Warning: 0, discovery.Critical: 0},
 	}
 	for _, lock := range children(v, recipe.LocksDir, false, maxCounted) {
 		l := v.Line(lock.Path)
@@ -59,10 +59,10 @@ func countRecipes(v *fsm.View, now time.Time) recipeCounts {
 
 func (c *recipeCounts) countInstances(v *fsm.View) {
 	left := maxCounted
-	for _, service := range children(v, registry.Dir, false, maxCounted) {
+	for _, service := range children(v, discovery.Dir, false, maxCounted) {
 		instances := children(v, service.Path, true, left)
 		for _, n := range instances {
-			if status, ok := registry.StatusOf(n.Data); ok {
+			if status, ok := discovery.StatusOf(n.Data); ok {
 				c.instances[status]++
 			}
 		}

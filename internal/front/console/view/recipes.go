@@ -9,7 +9,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe/queue"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -79,7 +79,7 @@ func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 
 // configs lists applications with their newest versions.
 func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	list, hidden, err := names(x, settings.Dir, q)
+	list, hidden, err := names(x, appconfig.Dir, q)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
 
 // config lists the current values of an application.
 func config(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	c, err := settings.New(x).Get(ctx, q.Name, op.ReadOptions{})
+	c, err := appconfig.New(x).Get(ctx, q.Name, op.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}

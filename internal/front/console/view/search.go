@@ -8,8 +8,8 @@ import (
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/queue"
-	"github.com/coord-kv/coord/internal/recipe/registry"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -26,8 +26,8 @@ const hitsOfKind = 5
 func search(_ context.Context, x handler.Request, q *Query) (any, error) {
 	hits := []link{}
 	for _, kind := range []struct{ screen, dir, label string }{
-		{"locks", recipe.LocksDir, "Lock"}, {"elections", recipe.ElectionsDir, "Election"}, {"services", registry.Dir, "Service"},
-		{"queues", queue.Dir, "Queue"}, {"config", settings.Dir, "Configuration"},
+		{"locks", recipe.LocksDir, "Lock"}, {"elections", recipe.ElectionsDir, "Election"}, {"services", discovery.Dir, "Service"},
+		{"queues", queue.Dir, "Queue"}, {"config", appconfig.Dir, "Configuration"},
 	} {
 		list, _, _ := names(x, kind.dir, q)
 		for _, name := range first(list, hitsOfKind) {

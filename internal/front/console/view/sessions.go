@@ -6,7 +6,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -52,7 +52,7 @@ func holding(x handler.Request, path string) link {
 	dir := op.Parent(path)
 	rank := x.State().Read(&op.Rank{Path: path}, x.Auth()).Rank
 	switch base, name := op.Parent(dir), op.Base(dir); {
-	case base == registry.Dir:
+	case base == discovery.Dir:
 		return link{"services", name, "Instance of"}
 	case rank == nil:
 	case base == recipe.LocksDir && int(rank.Position) < x.State().Line(dir).Held:

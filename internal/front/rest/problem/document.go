@@ -10,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -59,7 +59,7 @@ func New(err error, keyed bool) *spec.Problem {
 	if e.Stat != nil {
 		p.Current = &spec.Current{ETag: e.Stat.ETag(), Version: int64(e.Stat.Version), Zxid: e.Stat.Mzxid}
 	}
-	if conflict, ok := errors.AsType[*settings.Conflict](err); ok && p.Current != nil {
+	if conflict, ok := errors.AsType[*appconfig.Conflict](err); ok && p.Current != nil {
 		p.Current.Version = conflict.Number
 	}
 	return p

@@ -1,4 +1,4 @@
-package settings_test
+package appconfig_test
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
-	"github.com/coord-kv/coord/internal/recipe/settings"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -54,7 +54,7 @@ type play struct {
 
 func (p *play) command(t *testing.T, d *datadriven.TestData) string {
 	ctx, conn := context.Background(), p.w.Guest()
-	s, latest := settings.New(conn), op.ReadOptions{}
+	s, latest := appconfig.New(conn), op.ReadOptions{}
 	arg := func(i int) string { return d.CmdArgs[i].Key }
 	number := func(i int) int64 {
 		n, err := strconv.ParseInt(arg(i), 10, 64)
@@ -82,7 +82,7 @@ func (p *play) command(t *testing.T, d *datadriven.TestData) string {
 	case "diff":
 		return diff(ctx, s, arg(0), number(1), number(2))
 	case "rollback":
-		x := settings.Change{Author: "ann"}
+		x := appconfig.Change{Author: "ann"}
 		for _, a := range d.CmdArgs[2:] {
 			x.Keys = append(x.Keys, a.Key)
 		}
@@ -109,7 +109,7 @@ func (p *play) command(t *testing.T, d *datadriven.TestData) string {
 		}
 		return fill(ctx, s, arg(0), number(1), strings.Repeat(char, int(number(2))))
 	case "watch":
-		p.events, _ = conn.Watch(ctx, settings.Filter(arg(0)), p.w.View().Zxid())
+		p.events, _ = conn.Watch(ctx, appconfig.Filter(arg(0)), p.w.View().Zxid())
 		return ""
 	case "events":
 		list, pos, err := p.events.Next(ctx)
@@ -123,8 +123,8 @@ func (p *play) command(t *testing.T, d *datadriven.TestData) string {
 	return ""
 }
 
-func change(t *testing.T, args []datadriven.CmdArg) settings.Change {
-	x := settings.Change{Values: map[string]*string{}, Author: "ann", Comment: "because"}
+func change(t *testing.T, args []datadriven.CmdArg) appconfig.Change {
+	x := appconfig.Change{Values: map[string]*string{}, Author: "ann", Comment: "because"}
 	for _, a := range args {
 		switch {
 		case a.Key == "replace":
@@ -152,19 +152,19 @@ func etag(t *testing.T, s string) *op.Cond {
 	return &op.Cond{Version: int32(v), Mzxid: op.Zxid(z)}
 }
 
-func show(c settings.Committed, err error) string {
+func show(c appconfig.Committed, err error) string {
 	if err != nil {
 		return fmt.Sprintln(err)
 	}
 	return fmt.Sprintf("etag %s: %s", c.Node.ETag(), showVersion(c.Version))
 }
 
-func showVersion(v settings.Version) string {
+func showVersion(v appconfig.Version) string {
 	return fmt.Sprintf("version %d by %q: %q, set=%d deleted=%d rolled_back=%d at=%d\n", v.Number, v.Author, v.Comment, v.Set,
 		v.Deleted, v.RolledBack, v.At%1e9)
 }
 
-func showConfig(c settings.Config, err error) string {
+func showConfig(c appconfig.Config, err error) string {
 	if err != nil {
 		return fmt.Sprintln(err)
 	}
@@ -175,7 +175,7 @@ func showConfig(c settings.Config, err error) string {
 	return out
 }
 
-func showHistory(list []settings.Version, err error) string {
+func showHistory(list []appconfig.Version, err error) string {
 	if len(list) > 10 {
 		return fmt.Sprintf("%d versions, %d to %d %v\n", len(list), list[0].Number, list[len(list)-1].Number, err)
 	}
@@ -186,7 +186,7 @@ func showHistory(list []settings.Version, err error) string {
 	return out
 }
 
-func showKeyHistory(list []settings.KeyVersion, err error) string {
+func showKeyHistory(list []appconfig.KeyVersion, err error) string {
 	out := fmt.Sprintln(err)
 	for _, v := range list {
 		value := "nothing"
@@ -198,7 +198,7 @@ func showKeyHistory(list []settings.KeyVersion, err error) string {
 	return out
 }
 
-func diff(ctx context.Context, s *settings.Settings, app string, from, to int64) string {
+func diff(ctx context.Context, s *appconfig.Settings, app string, from, to int64) string {
 	a, err := s.At(ctx, app, from, op.ReadOptions{})
 	if err != nil {
 		return fmt.Sprintln(err)
@@ -214,16 +214,16 @@ func diff(ctx context.Context, s *settings.Settings, app string, from, to int64)
 		return strconv.Quote(*v)
 	}
 	out := ""
-	for _, d := range settings.Diff(a, b) {
+	for _, d := range appconfig.Diff(a, b) {
 		out += fmt.Sprintf("%s: %s -> %s\n", d.Key, text(d.From), text(d.To))
 	}
 	return out
 }
 
-func fill(ctx context.Context, s *settings.Settings, app string, times int64, text string) string {
+func fill(ctx context.Context, s *appconfig.Settings, app string, times int64, text string) string {
 	for i := range times {
 		v := strconv.FormatInt(i, 10) + text
-		if _, err := s.Commit(ctx, app, settings.Change{Values: map[string]*string{"big": &v}}); err != nil {
+		if _, err := s.Commit(ctx, app, appconfig.Change{Values: map[string]*string{"big": &v}}); err != nil {
 			return fmt.Sprintln(err)
 		}
 	}
@@ -256,7 +256,7 @@ func playSeed(seed uint64) (failure error) {
 		}
 	}
 	w.Go(func() {
-		watch := settings.New(w.Guest()).Watch("app")
+		watch := appconfig.New(w.Guest()).Watch("app")
 		for {
 			c, at, err := watch.Next(ctx)
 			if err != nil || fmt.Sprint(c.Values) != truth[at] {
@@ -276,7 +276,7 @@ func playSeed(seed uint64) (failure error) {
 		}
 	}
 	w.Run()
-	versions, err := settings.New(w.Guest()).History(ctx, "app", op.ReadOptions{})
+	versions, err := appconfig.New(w.Guest()).History(ctx, "app", op.ReadOptions{})
 	there := map[string]int{}
 	for _, v := range versions {
 		if there[v.Comment]++; there[v.Comment] > 1 {
@@ -293,10 +293,10 @@ func playSeed(seed uint64) (failure error) {
 
 // committer commits with unique comments, and records which commits were acknowledged.
 func committer(ctx context.Context, w *recipetest.World, n int, acked map[string]bool, fail func(string, ...any)) {
-	s := settings.New(w.Guest())
+	s := appconfig.New(w.Guest())
 	for i := range 4 {
 		value, comment := strconv.Itoa(w.Rand.IntN(1000)), fmt.Sprintf("try-%d-%d", n, i)
-		x := settings.Change{Comment: comment, Replace: w.Chance(4), Values: map[string]*string{"shared": &value}}
+		x := appconfig.Change{Comment: comment, Replace: w.Chance(4), Values: map[string]*string{"shared": &value}}
 		x.Values[fmt.Sprint("own-", n)] = &value
 		base, err := s.Get(ctx, "app", op.ReadOptions{Level: op.Eventual})
 		if err == nil && base.Number > 0 && w.Chance(2) {

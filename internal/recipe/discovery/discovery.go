@@ -1,4 +1,4 @@
-// Package registry implements service discovery: the instances of a service, with their addresses and health.
+// Package discovery implements service discovery: the instances of a service, with their addresses and health.
 //
 // An instance is an ephemeral node, /services/NAME/ID, with JSON data: address, port, tags, meta and status. The client
 // that registers an instance also sets its status; coord makes no health checks. The node is deleted when the client's
@@ -11,7 +11,7 @@
 //
 // Limitations: an instance that has died stays until its session expires, and a registered instance may not be
 // reachable from every client. Clients must be able to try another instance.
-package registry
+package discovery
 
 import (
 	"cmp"

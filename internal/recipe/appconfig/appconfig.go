@@ -1,4 +1,4 @@
-// Package settings stores the configuration of applications: values that can be changed together, with a history of who
+// Package appconfig stores the configuration of applications: values that can be changed together, with a history of who
 // changed them and why.
 //
 // A value is a node, /config/APP/KEY, so every client that can read and watch nodes can use it. A commit changes any
@@ -23,7 +23,7 @@
 // next version includes it, but it has no version and no author of its own, and doesn't make a commit fail. New keys
 // and versions get the ACL of the application's node. To read its digest entries, a client that commits needs the
 // permission to administer the node.
-package settings
+package appconfig
 
 import (
 	"bytes"

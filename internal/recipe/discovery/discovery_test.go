@@ -1,4 +1,4 @@
-package registry_test
+package discovery_test
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
-	"github.com/coord-kv/coord/internal/recipe/registry"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -35,7 +35,7 @@ var (
 //	next WATCH          shows the next result of the watch, or that there is none
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		p := &play{w: recipetest.New(1), conns: map[string]*recipetest.Conn{}, watches: map[string]*registry.Watch{}}
+		p := &play{w: recipetest.New(1), conns: map[string]*recipetest.Conn{}, watches: map[string]*discovery.Watch{}}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return p.command(t, d) })
 	})
 }
@@ -43,7 +43,7 @@ func TestScenarios(t *testing.T) {
 type play struct {
 	w       *recipetest.World
 	conns   map[string]*recipetest.Conn
-	watches map[string]*registry.Watch
+	watches map[string]*discovery.Watch
 }
 
 func (p *play) command(t *testing.T, d *datadriven.TestData) string {
@@ -61,27 +61,27 @@ func (p *play) command(t *testing.T, d *datadriven.TestData) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		x := registry.Instance{Service: arg(1), ID: arg(2), Address: arg(3), Port: uint16(port), Tags: values(d, "tags")}
+		x := discovery.Instance{Service: arg(1), ID: arg(2), Address: arg(3), Port: uint16(port), Tags: values(d, "tags")}
 		for _, s := range values(d, "status") {
-			x.Status = registry.Status(s)
+			x.Status = discovery.Status(s)
 		}
-		return show(registry.New(p.conns[arg(0)]).Register(ctx, x, d.HasArg("replace")))
+		return show(discovery.New(p.conns[arg(0)]).Register(ctx, x, d.HasArg("replace")))
 	case "status":
-		r := registry.New(p.conns[arg(0)])
-		return show(r.SetStatus(ctx, arg(1), arg(2), registry.Status(arg(3)), d.Input, d.HasArg("mine")))
+		r := discovery.New(p.conns[arg(0)])
+		return show(r.SetStatus(ctx, arg(1), arg(2), discovery.Status(arg(3)), d.Input, d.HasArg("mine")))
 	case "deregister":
-		return fmt.Sprintln(registry.New(p.conns[arg(0)]).Deregister(ctx, arg(1), arg(2), d.HasArg("mine")))
+		return fmt.Sprintln(discovery.New(p.conns[arg(0)]).Deregister(ctx, arg(1), arg(2), d.HasArg("mine")))
 	case "resolve":
-		return showList(registry.New(p.w.Guest()).Resolve(ctx, arg(0), query(d), op.ReadOptions{}))
+		return showList(discovery.New(p.w.Guest()).Resolve(ctx, arg(0), query(d), op.ReadOptions{}))
 	case "count":
 		s := ""
 		for i := range d.CmdArgs {
-			x, err := registry.New(p.w.Guest()).Count(ctx, arg(i), op.ReadOptions{})
+			x, err := discovery.New(p.w.Guest()).Count(ctx, arg(i), op.ReadOptions{})
 			s += fmt.Sprintf("%s passing=%d warning=%d critical=%d %v %v\n", x.Name, x.Passing, x.Warning, x.Critical, x.Tags, err)
 		}
 		return s
 	case "watch":
-		p.watches[arg(0)] = registry.New(p.w.Guest()).Watch(arg(1), query(d))
+		p.watches[arg(0)] = discovery.New(p.w.Guest()).Watch(arg(1), query(d))
 		return ""
 	case "next":
 		out := "nothing\n"
@@ -103,11 +103,11 @@ func values(d *datadriven.TestData, key string) []string {
 	return nil
 }
 
-func query(d *datadriven.TestData) registry.Query {
-	return registry.Query{Passing: d.HasArg("passing"), Tags: values(d, "tags")}
+func query(d *datadriven.TestData) discovery.Query {
+	return discovery.Query{Passing: d.HasArg("passing"), Tags: values(d, "tags")}
 }
 
-func show(x registry.Instance, err error) string {
+func show(x discovery.Instance, err error) string {
 	if err != nil {
 		return fmt.Sprintln(err)
 	}
@@ -119,7 +119,7 @@ func show(x registry.Instance, err error) string {
 		x.Since%1e9, x.Registered%1e9, x.Session, x.Tags, why)
 }
 
-func showList(list []registry.Instance, at op.Zxid, err error) string {
+func showList(list []discovery.Instance, at op.Zxid, err error) string {
 	s := fmt.Sprintln("at", at, err)
 	for _, x := range list {
 		s += show(x, nil)
@@ -142,9 +142,9 @@ func playSeed(seed uint64) (failure error) {
 	truth := map[op.Zxid]string{0: "[]"}
 	w.Applied = func(v *fsm.View) { truth[v.Zxid()] = idsIn(v) }
 	var shown string
-	q := registry.Query{Passing: true}
+	q := discovery.Query{Passing: true}
 	w.Go(func() {
-		watch, before := registry.New(w.Guest()).Watch("web", q), op.Zxid(0)
+		watch, before := discovery.New(w.Guest()).Watch("web", q), op.Zxid(0)
 		for {
 			list, at, err := watch.Next(ctx)
 			shown = ids(list)
@@ -180,13 +180,13 @@ func playSeed(seed uint64) (failure error) {
 
 // instanceLife registers and removes two instances. Other programs use one of the ids too.
 func instanceLife(ctx context.Context, w *recipetest.World, c *recipetest.Conn, n int) {
-	r := registry.New(c)
+	r := discovery.New(c)
 	for range 4 {
 		id := []string{"shared", fmt.Sprint("own-", n)}[w.Rand.IntN(2)]
-		x := registry.Instance{Service: "web", ID: id, Address: "10.0.0.1", Port: 80}
+		x := discovery.Instance{Service: "web", ID: id, Address: "10.0.0.1", Port: 80}
 		switch w.Rand.IntN(4) {
 		case 0:
-			r.SetStatus(ctx, "web", id, registry.Critical, "", false)
+			r.SetStatus(ctx, "web", id, discovery.Critical, "", false)
 		case 1:
 			r.Deregister(ctx, "web", id, w.Chance(2))
 		default:
@@ -195,7 +195,7 @@ func instanceLife(ctx context.Context, w *recipetest.World, c *recipetest.Conn, 
 	}
 }
 
-func ids(list []registry.Instance) string {
+func ids(list []discovery.Instance) string {
 	all := []string{}
 	for _, x := range list {
 		all = append(all, x.ID+"/"+x.Session.String())
