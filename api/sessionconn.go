@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -33,7 +34,7 @@ type sessionConn struct {
 
 var (
 	_ handler.Session = (*sessionConn)(nil)
-	_ recipe.Owner    = (*sessionConn)(nil)
+	_ lock.Owner      = (*sessionConn)(nil)
 )
 
 // connect returns a connection for a session whose secret the caller has sent. The caller of connect must call close.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -67,7 +68,7 @@ type Campaign struct {
 	ElectionName
 	Patience
 	Claim
-	recipe.CandidateOptions
+	lock.CandidateOptions
 }
 
 // Owned returns the candidate that the request names.

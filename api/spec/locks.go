@@ -2,6 +2,7 @@ package spec
 
 import (
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -45,7 +46,7 @@ type Acquire struct {
 	LockName
 	Patience
 	Claim
-	recipe.Options
+	lock.Options
 	Shared bool `json:"shared" doc:"hold the lock together with others that set this flag"`
 	Limit  int  `json:"limit" min:"1" max:"1000000" doc:"make the lock a semaphore with this many holders; all clients must give the same number"`
 }
@@ -177,7 +178,7 @@ type Participant struct {
 	Owner   string       `json:"owner"`
 	Token   op.Zxid      `json:"token"`
 	Session op.SessionID `json:"session" schema:"MaybeSessionID"`
-	recipe.Label
+	lock.Label
 	Priority  int       `json:"priority,omitempty"`
 	Shared    bool      `json:"shared,omitempty"`
 	Since     op.Time   `json:"since"`

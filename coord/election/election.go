@@ -32,6 +32,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -52,34 +53,34 @@ var (
 )
 
 // Option is an option of a candidate.
-type Option func(*recipe.Candidacy)
+type Option func(*lock.Candidacy)
 
 // Candidate sets the candidate's id, which people see and which Transfer needs. The default is the session's ID. The
 // maximum is 512 bytes.
-func Candidate(id string) Option { return func(c *recipe.Candidacy) { c.ID = id } }
+func Candidate(id string) Option { return func(c *lock.Candidacy) { c.ID = id } }
 
 // Value sets a text that clients can read while the candidate is the leader, such as its address. The maximum is 4 KiB.
-func Value(value string) Option { return func(c *recipe.Candidacy) { c.Value = value } }
+func Value(value string) Option { return func(c *lock.Candidacy) { c.Value = value } }
 
 // Priority sets the priority of the candidate, from -1,000,000 to 1,000,000. Higher ones become leader first. The
 // default is 0.
-func Priority(n int) Option { return func(c *recipe.Candidacy) { c.Priority = n } }
+func Priority(n int) Option { return func(c *lock.Candidacy) { c.Priority = n } }
 
 // OnWait sets a function to call with the number of candidates ahead, whenever it changes. The campaigning goroutine
 // calls it.
-func OnWait(f func(ahead int)) Option { return func(c *recipe.Candidacy) { c.Waiting = f } }
+func OnWait(f func(ahead int)) Option { return func(c *lock.Candidacy) { c.Waiting = f } }
 
 // Election is an election in which a session can be a candidate. It has no resources and needs no closing. It is safe
 // for concurrent use.
 type Election struct {
 	s *coord.Session
-	c recipe.Candidacy
+	c lock.Candidacy
 }
 
 // New returns an election, without starting a candidacy. The name is one path segment below /elections, or the path of
 // a directory, which begins with a slash. An invalid name or option is reported by the methods.
 func New(s *coord.Session, name string, opts ...Option) *Election {
-	e := &Election{s, recipe.Candidacy{Name: name}}
+	e := &Election{s, lock.Candidacy{Name: name}}
 	for _, o := range opts {
 		o(&e.c)
 	}
@@ -90,7 +91,7 @@ func New(s *coord.Session, name string, opts ...Option) *Election {
 // candidate, and the error matches ctx's error. If Transfer to another candidate removes this one, it enters the
 // wait queue again at the end.
 func (e *Election) Campaign(ctx context.Context) (*Term, error) {
-	r, err := recipe.NewElection(e.s.Conn(), e.c)
+	r, err := lock.NewElection(e.s.Conn(), e.c)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +149,7 @@ func (t *Term) lead(ctx context.Context, f func(context.Context, *Term) error) (
 type Term struct {
 	id    string
 	token coord.Token
-	won   *recipe.Term
+	won   *lock.Term
 	hold  *hold.Hold
 }
 
@@ -186,7 +187,7 @@ type Leader struct {
 	Since     time.Time // by the cluster clock
 }
 
-func leaderOf(l recipe.Leader) Leader {
+func leaderOf(l lock.Leader) Leader {
 	if l.Token == 0 {
 		return Leader{}
 	}
@@ -198,7 +199,7 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) { return LeaderOf
 
 // LeaderOf returns the leader of an election, or the zero Leader if there is none.
 func LeaderOf(ctx context.Context, via Via, name string) (Leader, error) {
-	l, err := recipe.LeaderOf(ctx, via.Conn(), name)
+	l, err := lock.LeaderOf(ctx, via.Conn(), name)
 	return leaderOf(l), err
 }
 
@@ -212,9 +213,9 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 // element: ctx's error, or the reason why the Client or Session has ended.
 func Observe(ctx context.Context, via Via, name string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
-		o, err := recipe.Observe(via.Conn(), name)
+		o, err := lock.Observe(via.Conn(), name)
 		for err == nil {
-			var l recipe.Leader
+			var l lock.Leader
 			if l, err = o.Next(ctx); err == nil && !yield(leaderOf(l), nil) {
 				return
 			}
@@ -237,7 +238,7 @@ func (e *Election) Inspect(ctx context.Context) (*Info, error) { return Inspect(
 // Inspect returns the leader, the candidates and the history of an election. The error is ErrNoElection if there are
 // none.
 func Inspect(ctx context.Context, via Via, name string) (*Info, error) {
-	i, err := recipe.InspectElection(ctx, via.Conn(), name)
+	i, err := lock.InspectElection(ctx, via.Conn(), name)
 	if err != nil {
 		return nil, err
 	}
@@ -254,5 +255,5 @@ func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
 // old leader's context ends when its client notices the loss. If it uses Run, it becomes a candidate again, behind the
 // others. The error is ErrNoCandidate if there is no such candidate.
 func Transfer(ctx context.Context, via Via, name, to, by string) error {
-	return recipe.Transfer(ctx, via.Conn(), name, to, by)
+	return lock.Transfer(ctx, via.Conn(), name, to, by)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -47,14 +48,14 @@ func NewRegister(via Via, resource string) *Register { return &Register{via, res
 
 // Pass implements Store. It takes one write if the token is new.
 func (r *Register) Pass(ctx context.Context, token coord.Zxid) error {
-	_, err := recipe.Pass(ctx, r.via.Conn(), r.resource, token)
+	_, err := lock.Pass(ctx, r.via.Conn(), r.resource, token)
 	return err
 }
 
 // Highest returns the highest token so far, and the time of its first use by the cluster clock. The error is
 // coord.ErrNoNode if there was no use yet.
 func (r *Register) Highest(ctx context.Context) (coord.Zxid, time.Time, error) {
-	f, err := recipe.ReadFence(ctx, r.via.Conn(), r.resource)
+	f, err := lock.ReadFence(ctx, r.via.Conn(), r.resource)
 	if err != nil {
 		return 0, time.Time{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 )
 
 // Via is a *coord.Client or a *coord.Session.
@@ -35,7 +36,7 @@ type Delayed struct {
 	Until time.Time  // an estimate, because the cluster clock decides
 }
 
-func infoOf(i *recipe.Info) *Info {
+func infoOf(i *lock.Info) *Info {
 	if i == nil {
 		return nil
 	}
@@ -51,7 +52,7 @@ func infoOf(i *recipe.Info) *Info {
 
 // Inspect returns the holders, the waiters and the history of a lock. The error is ErrNoLock if there are none.
 func Inspect(ctx context.Context, via Via, name string) (*Info, error) {
-	i, err := recipe.Inspect(ctx, via.Conn(), name)
+	i, err := lock.Inspect(ctx, via.Conn(), name)
 	return infoOf(i), err
 }
 
@@ -66,7 +67,7 @@ func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
 // holder's context ends when its client notices the loss. Break also opens a lock that only a Delay or AtLeast keeps
 // closed. The error is ErrNotHeld if there is no such holder.
 func Break(ctx context.Context, via Via, name string, token coord.Zxid, by string) error {
-	_, err := recipe.Break(ctx, via.Conn(), name, token, by)
+	_, err := lock.Break(ctx, via.Conn(), name, token, by)
 	return err
 }
 
@@ -91,9 +92,9 @@ func (e *HeldError) Holder() (coord.Contender, bool) {
 	return e.Info.Holders[0], true
 }
 
-// explain converts a recipe.HeldError to a HeldError.
+// explain converts a lock.HeldError to a HeldError.
 func explain(err error) error {
-	if o, ok := errors.AsType[*recipe.HeldError](err); ok {
+	if o, ok := errors.AsType[*lock.HeldError](err); ok {
 		return &HeldError{infoOf(o.Info), err}
 	}
 	return err

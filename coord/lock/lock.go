@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -26,19 +27,19 @@ var (
 )
 
 // Option is an option of a lock.
-type Option func(*recipe.Spec)
+type Option func(*lock.Spec)
 
 // Owner names the holder, for people who look at the lock. Within a session, two goroutines that may wait for each
 // other's lock need different owners. The default is the session's ID. The maximum is 512 bytes.
-func Owner(name string) Option { return func(s *recipe.Spec) { s.Owner = name } }
+func Owner(name string) Option { return func(s *lock.Spec) { s.Owner = name } }
 
 // Metadata adds a text for people who look at the lock, of up to 4 KiB.
-func Metadata(text string) Option { return func(s *recipe.Spec) { s.Metadata = text } }
+func Metadata(text string) Option { return func(s *lock.Spec) { s.Metadata = text } }
 
 // AtLeast sets the minimum time that an exclusive lock stays taken after it was granted, even if its holder unlocks it
 // or dies. It prevents that a short job runs again on another machine whose clock is a little behind. d is in whole
 // milliseconds, up to 24 hours.
-func AtLeast(d time.Duration) Option { return func(s *recipe.Spec) { s.AtLeast = d } }
+func AtLeast(d time.Duration) Option { return func(s *lock.Spec) { s.AtLeast = d } }
 
 // Delay sets a lock delay: if the holder's session expires, is taken over, or is ended by another client, an exclusive
 // lock stays closed to others for this time. A program that notices the loss late can use it to stop. Unlocking, or
@@ -49,32 +50,32 @@ func AtLeast(d time.Duration) Option { return func(s *recipe.Spec) { s.AtLeast =
 // time.
 //
 // d is in whole milliseconds of the cluster clock, up to 24 hours.
-func Delay(d time.Duration) Option { return func(s *recipe.Spec) { s.Delay = d } }
+func Delay(d time.Duration) Option { return func(s *lock.Spec) { s.Delay = d } }
 
 // MaxAhead makes Lock return ErrHeld instead of waiting if more than n clients are ahead, including holders. It keeps
 // waiters from piling up behind a slow holder.
-func MaxAhead(n int) Option { return func(s *recipe.Spec) { s.MaxAhead = n } }
+func MaxAhead(n int) Option { return func(s *lock.Spec) { s.MaxAhead = n } }
 
 // OnWait sets a function to call with the number of clients ahead in the wait queue, whenever it changes. 0 means that
 // only the minimum hold of the previous holder is left. The waiting goroutine calls it.
-func OnWait(f func(ahead int)) Option { return func(s *recipe.Spec) { s.Waiting = f } }
+func OnWait(f func(ahead int)) Option { return func(s *lock.Spec) { s.Waiting = f } }
 
 // Mutex is a lock that a session can acquire. It has no resources and needs no closing. It is safe for concurrent use,
 // but not reentrant: if the session already holds the lock with the same owner, the error is ErrHeld.
 type Mutex struct {
 	s    *coord.Session
-	spec recipe.Spec
+	spec lock.Spec
 }
 
 // New returns an exclusive lock, without acquiring it. The name is one path segment below /locks, or the path of a
 // directory, which begins with a slash. An invalid name or option is reported when the lock is acquired. The lock also
 // excludes the readers of a NewRW with the same name.
 func New(s *coord.Session, name string, opts ...Option) *Mutex {
-	m := newMutex(s, recipe.Spec{Name: name, Mode: recipe.Write}, opts)
+	m := newMutex(s, lock.Spec{Name: name, Mode: lock.Write}, opts)
 	return &m
 }
 
-func newMutex(s *coord.Session, spec recipe.Spec, opts []Option) Mutex {
+func newMutex(s *coord.Session, spec lock.Spec, opts []Option) Mutex {
 	for _, o := range opts {
 		o(&spec)
 	}
@@ -91,8 +92,8 @@ type RWMutex struct {
 // NewRW returns a read-write lock, without acquiring it. AtLeast and Delay apply only to writers. See New for the name.
 func NewRW(s *coord.Session, name string, opts ...Option) *RWMutex {
 	m := &RWMutex{
-		Mutex: newMutex(s, recipe.Spec{Name: name, Mode: recipe.Write}, opts),
-		read:  newMutex(s, recipe.Spec{Name: name, Mode: recipe.Read}, opts),
+		Mutex: newMutex(s, lock.Spec{Name: name, Mode: lock.Write}, opts),
+		read:  newMutex(s, lock.Spec{Name: name, Mode: lock.Read}, opts),
 	}
 	m.read.spec.AtLeast, m.read.spec.Delay = 0, 0
 	return m
@@ -104,22 +105,22 @@ func (m *RWMutex) Reader() *Mutex { return &m.read }
 // NewSemaphore returns a lock that up to n clients can hold at once, with n from 1 to 1,000,000. All clients must use
 // the same n; with another one, the error is ErrMixed. The tokens of a semaphore don't increase from holder to holder.
 func NewSemaphore(s *coord.Session, name string, n int, opts ...Option) *Mutex {
-	m := newMutex(s, recipe.Spec{Name: name, Mode: recipe.Slot, Slots: n}, opts)
+	m := newMutex(s, lock.Spec{Name: name, Mode: lock.Slot, Slots: n}, opts)
 	return &m
 }
 
 // Lock acquires the lock. If it is free, this takes one round trip. Otherwise the client waits in the order of arrival.
 // When ctx ends, Lock leaves the wait queue, and the error is a *HeldError that also matches ctx's error. Lock still
 // waits for the answer to a request in progress, at most until the session ends.
-func (m *Mutex) Lock(ctx context.Context) (*Held, error) { return m.take(ctx, (*recipe.Lock).Acquire) }
+func (m *Mutex) Lock(ctx context.Context) (*Held, error) { return m.take(ctx, (*lock.Lock).Acquire) }
 
 // TryLock acquires the lock if it is free. Otherwise the error is a *HeldError.
-func (m *Mutex) TryLock(ctx context.Context) (*Held, error) { return m.take(ctx, (*recipe.Lock).Try) }
+func (m *Mutex) TryLock(ctx context.Context) (*Held, error) { return m.take(ctx, (*lock.Lock).Try) }
 
-type taking = func(*recipe.Lock, context.Context) (*recipe.Grant, error)
+type taking = func(*lock.Lock, context.Context) (*lock.Grant, error)
 
 func (m *Mutex) take(ctx context.Context, how taking) (*Held, error) {
-	l, err := recipe.NewLock(m.s.Conn(), m.spec)
+	l, err := lock.NewLock(m.s.Conn(), m.spec)
 	if err != nil {
 		return nil, err
 	}
@@ -130,9 +131,9 @@ func (m *Mutex) take(ctx context.Context, how taking) (*Held, error) {
 	return m.held(g)
 }
 
-func (m *Mutex) held(g *recipe.Grant) (*Held, error) {
+func (m *Mutex) held(g *lock.Grant) (*Held, error) {
 	dir, err := recipe.Dir(recipe.LocksDir, m.spec.Name)
-	t := coord.Token{Dir: dir, Zxid: g.Token, Shared: m.spec.Mode == recipe.Read, Slots: m.spec.Slots}
+	t := coord.Token{Dir: dir, Zxid: g.Token, Shared: m.spec.Mode == lock.Read, Slots: m.spec.Slots}
 	return &Held{name: m.spec.Name, token: t, grant: g, hold: hold.Begin(m.s, g.Lost)}, err
 }
 
@@ -164,7 +165,7 @@ func (m *Mutex) Inspect(ctx context.Context) (*Info, error) { return Inspect(ctx
 type Held struct {
 	name  string
 	token coord.Token
-	grant *recipe.Grant
+	grant *lock.Grant
 	hold  *hold.Hold
 }
 
@@ -196,18 +197,18 @@ func (h *Held) Unlock(ctx context.Context) error {
 // couldn't be acquired. Locks that were already acquired are unlocked, but one with AtLeast stays taken for its minimum
 // time.
 func LockAll(ctx context.Context, locks ...*Mutex) ([]*Held, error) {
-	return takeAll(ctx, locks, recipe.AcquireAll)
+	return takeAll(ctx, locks, lock.AcquireAll)
 }
 
 // TryLockAll acquires several locks of one session if all of them are free. Otherwise it acquires none.
 func TryLockAll(ctx context.Context, locks ...*Mutex) ([]*Held, error) {
-	return takeAll(ctx, locks, recipe.TryAll)
+	return takeAll(ctx, locks, lock.TryAll)
 }
 
-type takingAll = func(context.Context, recipe.Conn, ...recipe.Spec) ([]*recipe.Grant, error)
+type takingAll = func(context.Context, recipe.Conn, ...lock.Spec) ([]*lock.Grant, error)
 
 func takeAll(ctx context.Context, locks []*Mutex, how takingAll) ([]*Held, error) {
-	var specs []recipe.Spec
+	var specs []lock.Spec
 	for _, m := range locks {
 		if m.s != locks[0].s {
 			return nil, &coord.Error{Code: op.BadRequest, Detail: "the locks belong to different sessions"}

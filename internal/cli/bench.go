@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -295,7 +295,7 @@ func (b *bench) locks(ctx context.Context, name func(w int) string) (*tally, err
 			return nil, err
 		}
 		return func(ctx context.Context, w, _ int) error {
-			l, err := recipe.NewLock(s.Conn(), recipe.Spec{Name: name(w), Options: recipe.Options{Owner: fmt.Sprintf("worker %d", w)}})
+			l, err := lock.NewLock(s.Conn(), lock.Spec{Name: name(w), Options: lock.Options{Owner: fmt.Sprintf("worker %d", w)}})
 			if err != nil {
 				return err
 			}

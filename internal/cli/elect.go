@@ -9,13 +9,13 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/election"
-	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 )
 
 // electFlags are the flags of coord elect.
 type electFlags struct {
 	wrapFlags
-	recipe.CandidateOptions
+	lock.CandidateOptions
 }
 
 func newElect(g *globals) *cobra.Command {
@@ -52,7 +52,7 @@ func (o *electFlags) run(ctx context.Context, a *invocation, args []string) erro
 	s, done, err := o.acquire(ctx, a, func(ctx context.Context, s *coord.Session) (err error) {
 		limited, cancel := o.limited(ctx, a)
 		defer cancel()
-		e = election.New(s, name, func(c *recipe.Candidacy) { c.CandidateOptions = o.CandidateOptions },
+		e = election.New(s, name, func(c *lock.Candidacy) { c.CandidateOptions = o.CandidateOptions },
 			election.OnWait(a.waiting("election", name)))
 		t, err = e.Campaign(limited)
 		return err

@@ -15,7 +15,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/lock"
-	"github.com/coord-kv/coord/internal/recipe"
+	algorithm "github.com/coord-kv/coord/internal/recipe/lock"
 )
 
 // lockFlags are the flags of coord lock.
@@ -171,7 +171,7 @@ func (o *lockFlags) mutexes(s *coord.Session, a *invocation, names []string) (al
 
 func (o *lockFlags) mutex(s *coord.Session, a *invocation, name string) *lock.Mutex {
 	o.Owner = o.name
-	opts := []lock.Option{func(s *recipe.Spec) { s.Options = o.Options }, lock.OnWait(a.waiting("lock", name))}
+	opts := []lock.Option{func(s *algorithm.Spec) { s.Options = o.Options }, lock.OnWait(a.waiting("lock", name))}
 	switch {
 	case o.Shared:
 		return lock.NewRW(s, name, opts...).Reader()

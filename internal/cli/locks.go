@@ -15,7 +15,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -204,7 +204,7 @@ func (a *invocation) showLock(l *spec.Lock) {
 }
 
 func (a *invocation) holders(all []spec.Participant) {
-	labels, _ := columns(recipe.Label{})
+	labels, _ := columns(lock.Label{})
 	rows := [][]string{append([]string{"HOLDER", "TOKEN", "SINCE", "HELD FOR", "EXPIRES IN", "SESSION"}, labels...)}
 	for _, h := range all {
 		_, cells := columns(h.Label)
@@ -216,7 +216,7 @@ func (a *invocation) holders(all []spec.Participant) {
 }
 
 func (a *invocation) waiters(all []spec.Participant) {
-	labels, _ := columns(recipe.Label{})
+	labels, _ := columns(lock.Label{})
 	rows := [][]string{append([]string{"WAITER", "POSITION", "WAITING", "SESSION"}, labels...)}
 	for i, w := range all {
 		_, cells := columns(w.Label)

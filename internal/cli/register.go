@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	registry "github.com/coord-kv/coord/internal/recipe/discovery"
+	algorithm "github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -224,7 +224,7 @@ func (r *registering) complete() error {
 			r.opts = append(r.opts, discovery.Replace())
 		}
 	}
-	x := registry.Instance{
+	x := algorithm.Instance{
 		Service: r.x.Service, ID: r.x.ID, Address: r.x.Address, Port: uint16(r.port), Tags: r.tags, Meta: r.meta,
 	}
 	if err := x.Check(); err != nil { // before the program starts

@@ -1,12 +1,8 @@
-// Package recipe implements locks and elections, and the packages below it other recipes. The same code runs in the Go
-// client over its connection, in the server for HTTP clients, and in the simulator.
-//
-// A recipe has no goroutines, timers or clock. It waits only in calls of a Conn, whose implementation therefore
-// controls the time and the end of waiting.
 package recipe
 
 import (
 	"context"
+	"errors"
 
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -47,10 +43,18 @@ func Await(ctx context.Context, c Conn, f watch.Filter, from op.Zxid, o op.Op) (
 		_, at, err = events.Next(ctx)
 		events.Close()
 	}
-	if ignoreGap(err) != nil {
+	if IgnoreGap(err) != nil {
 		return nil, err
 	}
 	return c.Read(ctx, o, op.ReadOptions{Level: op.Eventual, MinZxid: max(at, from)})
+}
+
+// IgnoreGap ignores history_gone, for callers that read the state again afterwards.
+func IgnoreGap(err error) error {
+	if errors.Is(err, &op.Error{Code: op.HistoryGone}) {
+		return nil
+	}
+	return err
 }
 
 // Events returns the changes of a watch in order, without gaps. Only one goroutine at a time may use it.

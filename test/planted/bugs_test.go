@@ -258,20 +258,20 @@ var bugs = []bug{
 	// Recipes.
 	{"lock-second", "the second in a lock's wait queue is granted the lock together with the first", []edit{
 		{"fsm/lock.go", `return at < int(max(1, rule.Slots))`, `return at <= int(max(1, rule.Slots))`},
-		{"internal/recipe/lock.go", `return p.rank.Position == 0`, `return p.rank.Position <= 1`},
-	}, "internal/recipe"},
+		{"internal/recipe/lock/lock.go", `return p.rank.Position == 0`, `return p.rank.Position <= 1`},
+	}, "internal/recipe/lock"},
 	{"fence-race", "two concurrent uses of a fence register may leave the lower token", []edit{
-		{"internal/recipe/fence.go", `op.Cond{Version: stat.Version, Mzxid: stat.Mzxid}`, `op.Cond{Version: op.AnyVersion, Mzxid: 0 * stat.Mzxid}`},
-	}, "internal/recipe"},
+		{"internal/recipe/lock/fence.go", `op.Cond{Version: stat.Version, Mzxid: stat.Mzxid}`, `op.Cond{Version: op.AnyVersion, Mzxid: 0 * stat.Mzxid}`},
+	}, "internal/recipe/lock"},
 	{"waiter-reads-all", "who gives up waiting for a lock reads all participants", []edit{
-		{"internal/recipe/lock.go", `if i, err := inspectFirst(`, `if i, err := inspect(`},
-	}, "internal/recipe"},
+		{"internal/recipe/lock/lock.go", `if i, err := inspectFirst(`, `if i, err := inspect(`},
+	}, "internal/recipe/lock"},
 	{"slot-wakes-all", "each release of a semaphore wakes all who wait", []edit{
-		{"internal/recipe/slot.go", `if res.Stat != nil {`, `if false && res.Stat != nil {`},
-	}, "internal/recipe"},
+		{"internal/recipe/lock/slot.go", `if res.Stat != nil {`, `if false && res.Stat != nil {`},
+	}, "internal/recipe/lock"},
 	{"break-keeps-closed", "a lock that was broken stays closed for the rest of its minimum hold", []edit{
-		{"internal/recipe/force.go", `if i.MinHoldOf != 0 && h.Path`, `if false && h.Path`},
-	}, "internal/recipe"},
+		{"internal/recipe/lock/force.go", `if i.MinHoldOf != 0 && h.Path`, `if false && h.Path`},
+	}, "internal/recipe/lock"},
 	{"item-for-ever", "an item whose consumers die each time is never set aside", []edit{
 		{"internal/recipe/queue/receive.go", `err != nil || d.Attempts <= d.most`, `err != nil || d.Attempts > 0`},
 	}, "internal/recipe/queue"},

@@ -13,7 +13,7 @@ func init() {
 			{"internal/front/rest/bind/bind.go", ` && f.Type != bytesType`, ``},
 		}, "api/spec"},
 		{"spec-max-ahead", "a client doesn't wait although exactly max_ahead others are ahead", []edit{
-			{"internal/recipe/lock.go", `> l.spec.MaxAhead`, `>= l.spec.MaxAhead`},
+			{"internal/recipe/lock/lock.go", `> l.spec.MaxAhead`, `>= l.spec.MaxAhead`},
 		}, "coord/lock"},
 		{"spec-false-sent-as-true", "Ask sends an optional flag that is false as true", []edit{
 			{"coord/ask.go", `if x {`, `if true {`},

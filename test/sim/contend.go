@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -35,9 +36,9 @@ func (s *conn) takePart() {
 	switch meddle := s.w.chance(10); {
 	case meddle && prize == election:
 		to := fmt.Sprint(500 + s.w.rng.IntN(s.w.profile.Contenders))
-		s.meddled(recipe.Transfer(s.ctx, s, election, to, "ops"))
+		s.meddled(lock.Transfer(s.ctx, s, election, to, "ops"))
 	case meddle:
-		_, err := recipe.Break(s.ctx, s, prize, 0, "ops")
+		_, err := lock.Break(s.ctx, s, prize, 0, "ops")
 		s.meddled(err)
 	case prize == election:
 		s.campaign()
@@ -53,19 +54,19 @@ func (s *conn) meddled(err error) {
 	s.expects(err, op.NoLock, op.NotHolder, op.NotLeaderCandidate, op.SessionExpired)
 }
 
-func (s *conn) spec(name string) (spec recipe.Spec, rule op.Rule) {
-	spec = recipe.Spec{Name: name, Options: recipe.Options{Owner: fmt.Sprint(s.client.id)}, Rand: names{s.w}}
+func (s *conn) spec(name string) (spec lock.Spec, rule op.Rule) {
+	spec = lock.Spec{Name: name, Options: lock.Options{Owner: fmt.Sprint(s.client.id)}, Rand: names{s.w}}
 	switch {
 	case name == semaphore:
-		spec.Mode, spec.Slots, rule.Slots = recipe.Slot, 2, 2
+		spec.Mode, spec.Slots, rule.Slots = lock.Slot, 2, 2
 	case name == shared && s.w.chance(50):
-		spec.Mode, rule.Shared = recipe.Read, true
+		spec.Mode, rule.Shared = lock.Read, true
 	case name == shared:
-		spec.Mode = recipe.Write
+		spec.Mode = lock.Write
 	case s.w.chance(20):
 		spec.AtLeast = time.Duration(1+s.w.rng.IntN(1000)) * time.Millisecond
 	}
-	if (spec.Mode == recipe.Exclusive || spec.Mode == recipe.Write) && s.w.chance(60) {
+	if (spec.Mode == lock.Exclusive || spec.Mode == lock.Write) && s.w.chance(60) {
 		spec.Delay = time.Duration(1+s.w.rng.IntN(5000)) * time.Millisecond
 	}
 	return spec, rule
@@ -73,7 +74,7 @@ func (s *conn) spec(name string) (spec recipe.Spec, rule op.Rule) {
 
 func (s *conn) lock(name string) {
 	spec, rule := s.spec(name)
-	l, err := recipe.NewLock(s, spec)
+	l, err := lock.NewLock(s, spec)
 	if err != nil {
 		panic(err)
 	}
@@ -102,9 +103,9 @@ func (s *conn) lock(name string) {
 }
 
 func (s *conn) campaign() {
-	e, err := recipe.NewElection(s, recipe.Candidacy{
+	e, err := lock.NewElection(s, lock.Candidacy{
 		Name: election, Rand: names{s.w},
-		CandidateOptions: recipe.CandidateOptions{ID: fmt.Sprint(s.client.id), Priority: s.w.rng.IntN(3) / 2},
+		CandidateOptions: lock.CandidateOptions{ID: fmt.Sprint(s.client.id), Priority: s.w.rng.IntN(3) / 2},
 	})
 	if err != nil {
 		panic(err)
@@ -207,7 +208,7 @@ func (s *conn) use(fence op.Op, resource string, token op.Zxid) {
 		}
 		defer by.leave()
 	}
-	_, err := recipe.Pass(by.ctx, by, resource, token)
+	_, err := lock.Pass(by.ctx, by, resource, token)
 	by.expects(err, op.StaleToken, op.SessionExpired)
 }
 
@@ -236,7 +237,7 @@ func (c *client) observe() {
 }
 
 func (s *conn) watchLeaders() {
-	o, err := recipe.Observe(s, election)
+	o, err := lock.Observe(s, election)
 	if err != nil {
 		panic(err)
 	}

@@ -2,11 +2,11 @@ package hold
 
 import (
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 )
 
 // Contenders converts participants to the type of the client's API.
-func Contenders(list []recipe.Participant) []coord.Contender {
+func Contenders(list []lock.Participant) []coord.Contender {
 	var out []coord.Contender
 	for _, c := range list {
 		out = append(out, coord.Contender{
@@ -18,7 +18,7 @@ func Contenders(list []recipe.Participant) []coord.Contender {
 }
 
 // History converts past holders to the type of the client's API.
-func History(list []recipe.PastHolder) []coord.Tenure {
+func History(list []lock.PastHolder) []coord.Tenure {
 	var out []coord.Tenure
 	for _, t := range list {
 		past := coord.Tenure{

@@ -6,18 +6,19 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
 // StartCampaign answers spec.StartCampaign.
 func StartCampaign(ctx context.Context, x Claimant, in *spec.Campaign) (*spec.Elected, *Held, error) {
-	e, err := recipe.NewElection(x, recipe.Candidacy{Name: in.Name, CandidateOptions: in.CandidateOptions, Waiting: x.Waiting})
+	e, err := lock.NewElection(x, lock.Candidacy{Name: in.Name, CandidateOptions: in.CandidateOptions, Waiting: x.Waiting})
 	if err != nil {
 		return nil, nil, err
 	}
-	var t *recipe.Term
+	var t *lock.Term
 	resumed, err := x.Resume(func(op.Zxid) (err error) {
-		t, err = recipe.InTerm(x.Context(), x, in.Name)
+		t, err = lock.InTerm(x.Context(), x, in.Name)
 		return err
 	})
 	if !resumed && err == nil {
@@ -43,7 +44,7 @@ func Resign(ctx context.Context, x Claimant, in *spec.ElectionTerm) (*spec.Resig
 	if err != nil || waited {
 		return &spec.Resigned{Election: in.Name, Withdrawn: true}, err
 	}
-	t, err := recipe.InTerm(ctx, x, in.Name)
+	t, err := lock.InTerm(ctx, x, in.Name)
 	if err == nil && term != 0 && term != t.Token {
 		err = &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: "the session leads " + in.Name + " in another term"}
 	}
@@ -63,7 +64,7 @@ func RenewTerm(ctx context.Context, x Session, in *spec.ElectionName) (*spec.Ren
 	if err != nil {
 		return nil, err
 	}
-	t, err := recipe.InTerm(ctx, x, in.Name)
+	t, err := lock.InTerm(ctx, x, in.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +73,7 @@ func RenewTerm(ctx context.Context, x Session, in *spec.ElectionName) (*spec.Ren
 
 // TransferElection answers spec.TransferElection.
 func TransferElection(ctx context.Context, x Session, in *spec.Transfer) (*spec.Transferred, error) {
-	if err := recipe.Transfer(ctx, x, in.Name, in.To, in.By); err != nil {
+	if err := lock.Transfer(ctx, x, in.Name, in.To, in.By); err != nil {
 		return nil, err
 	}
 	return &spec.Transferred{Election: in.Name, To: in.To}, nil
@@ -81,7 +82,7 @@ func TransferElection(ctx context.Context, x Session, in *spec.Transfer) (*spec.
 // AwaitLeader waits for another leader than that of the term in.Since. A client that sends the term of the last answer misses
 // no leader: if the term is over already, this returns at once.
 func AwaitLeader(ctx context.Context, x Session, in *spec.ObserveElection) error {
-	o, err := recipe.ObserveAfter(x, in.Name, *in.Since)
+	o, err := lock.ObserveAfter(x, in.Name, *in.Since)
 	if err == nil {
 		_, err = o.Next(ctx)
 	}
@@ -90,17 +91,17 @@ func AwaitLeader(ctx context.Context, x Session, in *spec.ObserveElection) error
 
 // ReadElection answers spec.ReadElection.
 func ReadElection(ctx context.Context, x Session, in *spec.ObserveElection) (*spec.Election, error) {
-	i, err := recipe.InspectElection(ctx, x, in.Name)
+	i, err := lock.InspectElection(ctx, x, in.Name)
 	switch {
 	case errors.Is(err, &op.Error{Code: op.NoLock}) && in.Since != nil: // there may be no candidate yet
-		i = &recipe.ElectionInfo{Info: recipe.Info{Name: in.Name}}
+		i = &lock.ElectionInfo{Info: lock.Info{Name: in.Name}}
 	case err != nil:
 		return nil, err
 	}
 	return electionOf(ctx, x, i), nil
 }
 
-func electionOf(ctx context.Context, x Session, i *recipe.ElectionInfo) *spec.Election {
+func electionOf(ctx context.Context, x Session, i *lock.ElectionInfo) *spec.Election {
 	out := &spec.Election{Election: i.Name}
 	var leader []spec.Participant
 	leader, out.Candidates, out.History = participants(ctx, x, &i.Info)
@@ -119,7 +120,7 @@ func electionOf(ctx context.Context, x Session, i *recipe.ElectionInfo) *spec.El
 func ListElections(ctx context.Context, x Session, in *spec.Page) (*spec.Elections, error) {
 	out := &spec.Elections{Elections: []spec.Election{}}
 	page, err := eachName(x, recipe.ElectionsDir, *in, func(name string) error {
-		i, err := recipe.InspectElection(ctx, x, name)
+		i, err := lock.InspectElection(ctx, x, name)
 		if err == nil && len(i.Holders)+len(i.Waiters) > 0 {
 			i.History = nil
 			out.Elections = append(out.Elections, *electionOf(ctx, x, i))

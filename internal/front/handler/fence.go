@@ -5,13 +5,13 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
-	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
 // ReadFence answers spec.ReadFence.
 func ReadFence(ctx context.Context, x Session, in *spec.Named) (*spec.Fence, error) {
-	f, err := recipe.ReadFence(ctx, x, in.Name)
+	f, err := lock.ReadFence(ctx, x, in.Name)
 	if err != nil {
 		return nil, errcode.Explain(err, op.NoNode, "the register of %q has seen no token yet", in.Name)
 	}
@@ -20,7 +20,7 @@ func ReadFence(ctx context.Context, x Session, in *spec.Named) (*spec.Fence, err
 
 // PassFence answers spec.PassFence.
 func PassFence(ctx context.Context, x Session, in *spec.FenceToken) (*spec.Fence, error) {
-	f, err := recipe.Pass(ctx, x, in.Name, in.Token)
+	f, err := lock.Pass(ctx, x, in.Name, in.Token)
 	if err != nil {
 		return nil, err
 	}

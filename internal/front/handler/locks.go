@@ -5,25 +5,26 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
 // AcquireLock answers spec.AcquireLock.
 func AcquireLock(ctx context.Context, x Claimant, in *spec.Acquire) (*spec.Grant, *Held, error) {
-	s := recipe.Spec{Name: in.Name, Mode: recipe.Write, Slots: in.Limit, Options: in.Options, Waiting: x.Waiting}
+	s := lock.Spec{Name: in.Name, Mode: lock.Write, Slots: in.Limit, Options: in.Options, Waiting: x.Waiting}
 	switch {
 	case in.Limit > 0:
-		s.Mode = recipe.Slot
+		s.Mode = lock.Slot
 	case in.Shared:
-		s.Mode = recipe.Read
+		s.Mode = lock.Read
 	}
-	l, err := recipe.NewLock(x, s)
+	l, err := lock.NewLock(x, s)
 	if err != nil {
 		return nil, nil, err
 	}
-	var g *recipe.Grant
+	var g *lock.Grant
 	resumed, err := x.Resume(func(token op.Zxid) (err error) {
-		g, err = recipe.Held(x.Context(), x, in.Name, token)
+		g, err = lock.Held(x.Context(), x, in.Name, token)
 		return err
 	})
 	switch {
@@ -53,7 +54,7 @@ func ReleaseLock(ctx context.Context, x Claimant, in *spec.LockToken) (*spec.Rel
 	if err != nil || waited {
 		return &spec.Released{Lock: in.Name, Withdrawn: true}, err
 	}
-	g, err := recipe.Held(ctx, x, in.Name, token)
+	g, err := lock.Held(ctx, x, in.Name, token)
 	if err == nil {
 		err = g.Release(ctx)
 	}
@@ -66,7 +67,7 @@ func ReleaseLock(ctx context.Context, x Claimant, in *spec.LockToken) (*spec.Rel
 
 // BreakLock answers spec.BreakLock.
 func BreakLock(ctx context.Context, x Session, in *spec.Break) (*spec.Broken, error) {
-	h, err := recipe.Break(ctx, x, in.Name, in.Token, in.By)
+	h, err := lock.Break(ctx, x, in.Name, in.Token, in.By)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +80,7 @@ func RenewLock(ctx context.Context, x Session, in *spec.LockToken) (*spec.Renewe
 	if err != nil {
 		return nil, err
 	}
-	g, err := recipe.Held(ctx, x, in.Name, in.Token)
+	g, err := lock.Held(ctx, x, in.Name, in.Token)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,7 @@ func RenewLock(ctx context.Context, x Session, in *spec.LockToken) (*spec.Renewe
 
 // ReadLock answers spec.ReadLock.
 func ReadLock(ctx context.Context, x Session, in *spec.LockName) (*spec.Lock, error) {
-	i, err := recipe.Inspect(ctx, x, in.Name)
+	i, err := lock.Inspect(ctx, x, in.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -99,9 +100,9 @@ func ReadLock(ctx context.Context, x Session, in *spec.LockName) (*spec.Lock, er
 // ListLocks lists the locks that are held or waited for.
 func ListLocks(ctx context.Context, x Session, in *spec.Page) (*spec.Locks, error) {
 	out := &spec.Locks{Locks: []spec.Lock{}, Deadlocks: [][]spec.Wait{}}
-	var infos []*recipe.Info
+	var infos []*lock.Info
 	page, err := eachName(x, recipe.LocksDir, *in, func(name string) error {
-		i, err := recipe.Inspect(ctx, x, name)
+		i, err := lock.Inspect(ctx, x, name)
 		if err == nil && (len(i.Holders)+len(i.Waiters) > 0 || i.MinHoldOf != 0 || i.Delayed != nil) {
 			i.History = nil
 			infos, out.Locks = append(infos, i), append(out.Locks, lockOf(ctx, x, i))
@@ -112,7 +113,7 @@ func ListLocks(ctx context.Context, x Session, in *spec.Page) (*spec.Locks, erro
 		return nil, err
 	}
 	out.Next, out.Omitted = page.Next, page.Omitted
-	for _, circle := range recipe.Deadlocks(infos) {
+	for _, circle := range lock.Deadlocks(infos) {
 		var waits []spec.Wait
 		for _, w := range circle {
 			waits = append(waits, spec.Wait(w))

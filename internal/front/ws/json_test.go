@@ -18,12 +18,12 @@ import (
 // newJSONCodec returns a codec that decodes all requests.
 func newJSONCodec() *jsonCodec {
 	return &jsonCodec{messages: map[string]Message{
-		"lock":       NewMessage[spec.Acquire](spec.AcquireLock.Info, nil),
-		"unlock":     NewMessage[spec.LockToken](spec.ReleaseLock.Info, nil),
-		"campaign":   NewMessage[spec.Campaign](spec.StartCampaign.Info, nil),
-		"resign":     NewMessage[spec.ElectionTerm](spec.Resign.Info, nil),
-		"register":   NewMessage[spec.Registration](spec.RegisterInstance.Info, nil),
-		"deregister": NewMessage[spec.InstanceName](spec.DeregisterInstance.Info, nil),
+		"lock":       NewMessage(spec.AcquireLock.Info, func() any { return new(spec.Acquire) }, nil),
+		"unlock":     NewMessage(spec.ReleaseLock.Info, func() any { return new(spec.LockToken) }, nil),
+		"campaign":   NewMessage(spec.StartCampaign.Info, func() any { return new(spec.Campaign) }, nil),
+		"resign":     NewMessage(spec.Resign.Info, func() any { return new(spec.ElectionTerm) }, nil),
+		"register":   NewMessage(spec.RegisterInstance.Info, func() any { return new(spec.Registration) }, nil),
+		"deregister": NewMessage(spec.DeregisterInstance.Info, func() any { return new(spec.InstanceName) }, nil),
 	}}
 }
 

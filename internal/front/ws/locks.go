@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -66,8 +67,8 @@ type recipeConn struct {
 }
 
 var (
-	_ recipe.Conn  = (*recipeConn)(nil)
-	_ recipe.Owner = (*recipeConn)(nil)
+	_ recipe.Conn = (*recipeConn)(nil)
+	_ lock.Owner  = (*recipeConn)(nil)
 )
 
 // recipeConn returns the recipeConn of this connection. Only the reader calls it.

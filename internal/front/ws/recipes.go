@@ -10,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/encode"
-	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -66,7 +66,7 @@ type wsParticipant struct {
 
 var (
 	_ handler.Claimant = (*wsParticipant)(nil)
-	_ recipe.Owner     = (*wsParticipant)(nil)
+	_ lock.Owner       = (*wsParticipant)(nil)
 )
 
 func (x *wsParticipant) Connected() context.Context { return x.wait }
@@ -81,7 +81,7 @@ func (x *wsParticipant) Resume(hold func(op.Zxid) error) (bool, error) {
 	if !x.resumed {
 		return false, nil
 	}
-	holders, waiters, err := recipe.Own(x.ctx, x, x.k.dir)
+	holders, waiters, err := lock.Own(x.ctx, x, x.k.dir)
 	if err != nil {
 		return false, err
 	}
@@ -97,7 +97,7 @@ func (x *wsParticipant) Resume(hold func(op.Zxid) error) (bool, error) {
 		if !x.left(&w) {
 			continue
 		}
-		if err := recipe.Withdraw(x, w); err != nil {
+		if err := lock.Withdraw(x, w); err != nil {
 			return false, err
 		}
 	}
@@ -105,7 +105,7 @@ func (x *wsParticipant) Resume(hold func(op.Zxid) error) (bool, error) {
 }
 
 // left reports whether p belongs to this session and owner, but to no request of this connection.
-func (x *wsParticipant) left(p *recipe.Participant) bool {
+func (x *wsParticipant) left(p *lock.Participant) bool {
 	if p.Session != x.Session() || p.Owner != cmp.Or(x.k.owner, p.Session.String()) {
 		return false
 	}

@@ -37,7 +37,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -126,7 +125,7 @@ func CheckApp(app string) error { return checkName(app) }
 func CheckKey(key string) error { return checkName(key) }
 
 func checkName(name string) error {
-	if err := group.CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return err
 	}
 	if name[0] == '.' {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -34,7 +33,7 @@ type Barrier struct {
 
 // New returns the barrier with this name, which is one path segment. The error is bad_path.
 func New(c recipe.Conn, name string) (*Barrier, error) {
-	if err := group.CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
 	return &Barrier{c, op.Join(Dir, name)}, nil

@@ -38,7 +38,7 @@ type Double struct {
 // NewDouble returns the double barrier with this name for n members, at least 1. Each member needs its own session, and
 // all must pass the same n. The error is bad_path or bad_request.
 func NewDouble(c recipe.Conn, name string, n int) (*Double, error) {
-	if err := group.CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
 	if n < 1 {

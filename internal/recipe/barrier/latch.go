@@ -8,7 +8,6 @@ import (
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -32,7 +31,7 @@ type Latch struct {
 
 // NewLatch returns the latch with this name, which is one path segment. The error is bad_path.
 func NewLatch(c recipe.Conn, name string) (*Latch, error) {
-	if err := group.CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
 	return &Latch{c, op.Join(LatchesDir, name)}, nil
@@ -103,7 +102,7 @@ func (l *Latch) count(res *op.Result) (Count, error) {
 // id has already counted or the latch is open. With the id "", each call counts separately; only a retry of the same
 // request doesn't. The error is no_node if the latch doesn't exist.
 func (l *Latch) CountDown(ctx context.Context, id string) (Count, error) {
-	if err := group.CheckName(id); id != "" && err != nil {
+	if err := recipe.CheckName(id); id != "" && err != nil {
 		return Count{}, err
 	}
 	var was Count

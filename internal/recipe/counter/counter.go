@@ -16,7 +16,6 @@ import (
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -35,7 +34,7 @@ type Counter struct {
 
 // New returns the counter with this name, which is one path segment. It needs no session. The error is bad_path.
 func New(c recipe.Conn, name string) (*Counter, error) {
-	if err := group.CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
 	return &Counter{conn: c, path: op.Join(Dir, name)}, nil

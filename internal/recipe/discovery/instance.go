@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 )
@@ -155,7 +156,7 @@ func (x *Instance) Check() error {
 	if err := checkAddress(x.Address); err != nil { // before the id, which may be derived from it
 		return err
 	}
-	if err := group.CheckName(x.ID); err != nil {
+	if err := recipe.CheckName(x.ID); err != nil {
 		return err
 	}
 	if err := checkHealth(cmp.Or(x.Status, Passing), x.Reason); err != nil {

@@ -38,7 +38,7 @@ type Member struct {
 
 // New returns the group with this name, which is one path segment. The error is bad_path.
 func New(c recipe.Conn, name string) (*Group, error) {
-	if err := CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
 	return At(c, op.Join(Dir, name)), nil
@@ -47,30 +47,11 @@ func New(c recipe.Conn, name string) (*Group, error) {
 // At returns the group with the directory dir, which must be a valid path.
 func At(c recipe.Conn, dir string) *Group { return &Group{conn: c, dir: dir} }
 
-// maxName is the maximum length of a name in bytes.
-const maxName = 255
-
-// CheckName returns a bad_path error unless name is one path segment of up to 255 bytes.
-func CheckName(name string) error {
-	if len(name) > maxName {
-		return op.Errorf(op.BadPath, "the name has %d bytes (limit %d)", len(name), maxName)
-	}
-	path, why := op.Join(op.Root, name), "it must be one segment of a path"
-	err := op.CheckPath(path)
-	if e, ok := errors.AsType[*op.Error](err); ok && op.Depth(path) == 1 && e.Detail != "" {
-		why = e.Detail
-	}
-	if err != nil || op.Depth(path) != 1 {
-		return op.Errorf(op.BadPath, "%.64q isn't a valid name: %s", name, why)
-	}
-	return nil
-}
-
 // Join adds a member with this id and data. If this session already has the member, Join changes its data. If another
 // session has it, replace replaces it in one transaction; otherwise the error is node_exists. Two clients with the same
 // id and replace would replace each other endlessly.
 func (g *Group) Join(ctx context.Context, id string, data []byte, replace bool) (m Member, err error) {
-	if err := CheckName(id); err != nil {
+	if err := recipe.CheckName(id); err != nil {
 		return Member{}, err
 	}
 	for range races {
@@ -235,7 +216,7 @@ func (g *Group) Leave(ctx context.Context, id string, mine bool) (err error) {
 
 // Member reads one member. The error is no_node if it doesn't exist.
 func (g *Group) Member(ctx context.Context, id string, o op.ReadOptions) (Member, error) {
-	if err := CheckName(id); err != nil {
+	if err := recipe.CheckName(id); err != nil {
 		return Member{}, err
 	}
 	res, err := g.conn.Read(ctx, &op.Get{Path: op.Join(g.dir, id)}, o)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
-	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -83,7 +82,7 @@ type Once struct {
 
 // New returns the job with this name, which is one path segment. The error is bad_path.
 func New(c recipe.Conn, name string) (*Once, error) {
-	if err := group.CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
 	return &Once{c, op.Join(Dir, name)}, nil

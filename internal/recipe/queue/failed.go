@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/coord-kv/coord/internal/recipe/group"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -135,7 +135,7 @@ func (q *Queue) Failed(ctx context.Context, p Page, o op.ReadOptions) (list []Fa
 // Retry moves a failed item back to its old position in the queue, and resets its number of receipts. The error is
 // no_node if there is no such item, or quota_exceeded if the queue is full.
 func (q *Queue) Retry(ctx context.Context, id string) error {
-	if err := group.CheckName(id); err != nil {
+	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
 	res, err := q.conn.Read(ctx, &op.Get{Path: q.aside(id)}, op.ReadOptions{Level: op.Linearizable})
@@ -153,7 +153,7 @@ func (q *Queue) Retry(ctx context.Context, id string) error {
 
 // Drop deletes a failed item. The error is no_node if there is no such item.
 func (q *Queue) Drop(ctx context.Context, id string) error {
-	if err := group.CheckName(id); err != nil {
+	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
 	_, err := q.conn.Do(ctx, &op.Delete{Path: q.aside(id), If: op.Always, Recursive: true})

@@ -32,7 +32,6 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -61,7 +60,7 @@ type Queue struct {
 
 // New returns the queue with this name, which is one path segment. The error is bad_path.
 func New(c recipe.Conn, name string) (*Queue, error) {
-	if err := group.CheckName(name); err != nil {
+	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
 	return &Queue{c, op.Join(Dir, name)}, nil
@@ -216,7 +215,7 @@ func (q *Queue) Ack(ctx context.Context, id string, claim op.Zxid) error {
 // Return returns the item to its old position. If it has reached the maximum number of receipts, it becomes a failed
 // item. The error is not_holder if the claim has already ended.
 func (q *Queue) Return(ctx context.Context, id string, claim op.Zxid) error {
-	if err := group.CheckName(id); err != nil {
+	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
 	if aside, err := q.exhausted(ctx, id); err != nil {
@@ -230,7 +229,7 @@ func (q *Queue) Return(ctx context.Context, id string, claim op.Zxid) error {
 }
 
 func (q *Queue) end(ctx context.Context, id string, o *op.Txn) error {
-	if err := group.CheckName(id); err != nil {
+	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
 	_, err := q.conn.Do(ctx, o)

@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -39,7 +40,7 @@ type party struct {
 // onlyFirst selects what a row of a list shows.
 var onlyFirst = &Query{Limit: 1}
 
-func newContest(i *recipe.Info, q *Query) contest {
+func newContest(i *lock.Info, q *Query) contest {
 	c := contest{
 		Name: i.Name, Mode: i.Mode, Slots: i.Slots, KeptAfter: i.MinHoldOf,
 		Holders: parties(i.Holders, &Query{Limit: q.Limit}), Waiters: parties(i.Waiters, q),
@@ -53,8 +54,8 @@ func newContest(i *recipe.Info, q *Query) contest {
 	return c
 }
 
-func parties(all []recipe.Participant, q *Query) page[party] {
-	out, _ := describe(cut(all, 0, q), func(p recipe.Participant) (party, error) {
+func parties(all []lock.Participant, q *Query) page[party] {
+	out, _ := describe(cut(all, 0, q), func(p lock.Participant) (party, error) {
 		return party{Owner: p.Owner, Token: p.Token, Session: p.Session, Since: p.Since}, nil
 	})
 	return out
@@ -84,16 +85,16 @@ func locks(ctx context.Context, x handler.Request, q *Query) (any, error) {
 		page[contest]
 		Deadlock []spec.Wait `json:"deadlock,omitempty"`
 	}
-	var infos []*recipe.Info
+	var infos []*lock.Info
 	out.page, err = describe(cut(list, hidden, q), func(name string) (contest, error) {
-		i, err := recipe.Inspect(ctx, x, name)
+		i, err := lock.Inspect(ctx, x, name)
 		if err != nil {
 			return contest{}, err
 		}
 		i.History, infos = nil, append(infos, i)
 		return newContest(i, onlyFirst), nil
 	})
-	if cycles := recipe.Deadlocks(infos); len(cycles) > 0 {
+	if cycles := lock.Deadlocks(infos); len(cycles) > 0 {
 		for _, w := range first(cycles[0], q.Limit) {
 			out.Deadlock = append(out.Deadlock, spec.Wait(w))
 		}
@@ -101,8 +102,8 @@ func locks(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	return out, err
 }
 
-func lock(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	i, err := recipe.Inspect(ctx, x, q.Name)
+func showLock(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	i, err := lock.Inspect(ctx, x, q.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func elections(ctx context.Context, x handler.Request, q *Query) (any, error) {
 }
 
 func election(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	i, err := recipe.InspectElection(ctx, x, q.Name)
+	i, err := lock.InspectElection(ctx, x, q.Name)
 	if err != nil {
 		return nil, err
 	}

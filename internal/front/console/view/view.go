@@ -42,7 +42,7 @@ func (v View) Answer(ctx context.Context, x handler.Request, q *Query) (*any, er
 // All has the views by name.
 var All = map[string]View{
 	"children": children, "events": events, "rights": rights, "search": search,
-	"locks": locks, "lock": lock, "elections": elections, "election": election, "sessions": sessions, "session": session,
+	"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
 	"services": services, "service": service, "queues": queues, "queue": queueItems, "configs": configs, "config": config,
 }
 

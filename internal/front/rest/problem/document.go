@@ -9,13 +9,13 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
-	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
 // addHolder adds the holder of a lock and the number of waiters.
-func addHolder(p *spec.Problem, i *recipe.Info) {
+func addHolder(p *spec.Problem, i *lock.Info) {
 	if i == nil {
 		return
 	}
@@ -48,7 +48,7 @@ func New(err error, keyed bool) *spec.Problem {
 	if status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
 		p.RetryAfter = 1
 	}
-	if busy, ok := errors.AsType[*recipe.HeldError](err); ok {
+	if busy, ok := errors.AsType[*lock.HeldError](err); ok {
 		addHolder(p, busy.Info)
 	} else if e.Code == op.LockHeld {
 		p.Retryable, p.Hint = false, OwnHint

@@ -1,10 +1,11 @@
-package recipe
+package lock
 
 import (
 	"context"
 	"errors"
 	"strconv"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,13 +22,13 @@ type Fence struct {
 }
 
 // ReadFence returns the state of a register. The error is no_node if no token was used yet.
-func ReadFence(ctx context.Context, r Reader, resource string) (Fence, error) {
+func ReadFence(ctx context.Context, r recipe.Reader, resource string) (Fence, error) {
 	f, _, err := readFence(ctx, r, resource)
 	return f, err
 }
 
-func readFence(ctx context.Context, r Reader, resource string) (Fence, *op.Stat, error) {
-	path, err := Dir(FencesDir, resource)
+func readFence(ctx context.Context, r recipe.Reader, resource string) (Fence, *op.Stat, error) {
+	path, err := recipe.Dir(recipe.FencesDir, resource)
 	if err != nil {
 		return Fence{}, nil, err
 	}
@@ -45,8 +46,8 @@ func readFence(ctx context.Context, r Reader, resource string) (Fence, *op.Stat,
 // Pass checks a token against the register of a resource. If no higher token was used before, it stores the token and
 // returns nil. Otherwise the error is stale_token. Each attempt is one transaction. If several run at the same time,
 // some of them have to read the register again.
-func Pass(ctx context.Context, c Conn, resource string, token op.Zxid) (_ Fence, err error) {
-	path, err := Dir(FencesDir, resource)
+func Pass(ctx context.Context, c recipe.Conn, resource string, token op.Zxid) (_ Fence, err error) {
+	path, err := recipe.Dir(recipe.FencesDir, resource)
 	if err != nil {
 		return Fence{}, err
 	}

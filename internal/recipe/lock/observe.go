@@ -1,10 +1,11 @@
-package recipe
+package lock
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -22,8 +23,8 @@ type Leader struct {
 }
 
 // LeaderOf returns the current leader. It doesn't see a leader of another client library, because that has no term.
-func LeaderOf(ctx context.Context, r Reader, name string) (Leader, error) {
-	dir, err := Dir(ElectionsDir, name)
+func LeaderOf(ctx context.Context, r recipe.Reader, name string) (Leader, error) {
+	dir, err := recipe.Dir(recipe.ElectionsDir, name)
 	if err != nil {
 		return Leader{}, err
 	}
@@ -64,7 +65,7 @@ func leaderIn(res *op.Result, at op.Zxid) Leader {
 
 // Observer follows the leader of an election. Only one goroutine at a time may use it.
 type Observer struct {
-	conn  Conn
+	conn  recipe.Conn
 	name  string
 	dir   string
 	begun bool
@@ -72,8 +73,8 @@ type Observer struct {
 }
 
 // Observe returns an Observer that starts with the current leader.
-func Observe(c Conn, name string) (*Observer, error) {
-	dir, err := Dir(ElectionsDir, name)
+func Observe(c recipe.Conn, name string) (*Observer, error) {
+	dir, err := recipe.Dir(recipe.ElectionsDir, name)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +83,7 @@ func Observe(c Conn, name string) (*Observer, error) {
 
 // ObserveAfter returns an Observer that starts with the next leader after this term. Term 0 means that there was no
 // leader.
-func ObserveAfter(c Conn, name string, term op.Zxid) (*Observer, error) {
+func ObserveAfter(c recipe.Conn, name string, term op.Zxid) (*Observer, error) {
 	o, err := Observe(c, name)
 	if err == nil {
 		o.begun, o.last.Token = true, term
@@ -118,9 +119,9 @@ func (o *Observer) change(ctx context.Context) error {
 	}
 	events, err := o.conn.Watch(ctx, f, o.last.Zxid)
 	if err != nil {
-		return ignoreGap(err)
+		return recipe.IgnoreGap(err)
 	}
 	defer events.Close()
 	_, _, err = events.Next(ctx)
-	return ignoreGap(err)
+	return recipe.IgnoreGap(err)
 }

@@ -1,10 +1,11 @@
-package recipe
+package lock
 
 import (
 	"context"
 	"errors"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -129,7 +130,7 @@ func (l *Lock) watchOrphan(ctx context.Context, p *queuePosition) (came []string
 
 // reclaimerBehind reports whether a participant behind p can reclaim the lock.
 func (l *Lock) reclaimerBehind(ctx context.Context, p *queuePosition) (bool, error) {
-	for n, err := range children(ctx, l.conn, l.dir, true) {
+	for n, err := range recipe.Children(ctx, l.conn, l.dir) {
 		if err != nil || l.isReclaimer(p, op.Base(n.Path), n.Data, &n.Stat) {
 			return err == nil, err
 		}

@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"cmp"
@@ -6,18 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
-
-// Reader is the part of a Conn that is needed to read a lock.
-type Reader interface {
-	Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error)
-}
 
 // Participant is a holder or waiter of a lock, or a candidate.
 type Participant struct {
@@ -96,12 +91,12 @@ const (
 
 // Inspect reads the holders, waiters and recent holders of a lock. The error is no_lock if the lock has neither
 // participants nor a history.
-func Inspect(ctx context.Context, r Reader, name string) (*Info, error) {
-	dir, err := Dir(LocksDir, name)
+func Inspect(ctx context.Context, r recipe.Reader, name string) (*Info, error) {
+	dir, err := recipe.Dir(recipe.LocksDir, name)
 	if err != nil {
 		return nil, err
 	}
-	i, err := inspect(ctx, r, nameOf(LocksDir, dir), dir)
+	i, err := inspect(ctx, r, nameOf(recipe.LocksDir, dir), dir)
 	if err != nil {
 		return nil, err
 	}
@@ -110,10 +105,10 @@ func Inspect(ctx context.Context, r Reader, name string) (*Info, error) {
 }
 
 // inspect reads a wait queue. All participants are in Waiters; split finds the holders.
-func inspect(ctx context.Context, r Reader, name, dir string) (*Info, error) {
+func inspect(ctx context.Context, r recipe.Reader, name, dir string) (*Info, error) {
 	i := &Info{Name: name, Dir: dir}
 	found := false
-	for n, err := range children(ctx, r, dir, true) {
+	for n, err := range recipe.Children(ctx, r, dir) {
 		switch {
 		case errors.Is(err, &op.Error{Code: op.NoNode}):
 		case err != nil:
@@ -131,7 +126,7 @@ const fullListing = 100
 
 // inspectFirst is like inspect, for a caller that only needs to know who is in the way. Of a long wait queue, it lists
 // only the first participant. Otherwise, a thousand waiters that give up would read a million nodes.
-func inspectFirst(ctx context.Context, r Reader, name, dir string) (*Info, error) {
+func inspectFirst(ctx context.Context, r recipe.Reader, name, dir string) (*Info, error) {
 	res, err := r.Read(ctx, &op.Children{Path: dir, Limit: fullListing, WithData: true, WithStat: true}, linearizable)
 	if err != nil || !res.More {
 		return inspect(ctx, r, name, dir)
@@ -158,7 +153,7 @@ func inspectFirst(ctx context.Context, r Reader, name, dir string) (*Info, error
 var linearizable = op.ReadOptions{Level: op.Linearizable}
 
 // read adds the node at path, if it exists.
-func (i *Info) read(ctx context.Context, r Reader, path string) error {
+func (i *Info) read(ctx context.Context, r recipe.Reader, path string) error {
 	res, err := r.Read(ctx, &op.Get{Path: path}, linearizable)
 	if err == nil {
 		i.add(op.Node{Path: path, Data: res.Data, Stat: *res.Stat})
@@ -170,7 +165,7 @@ func (i *Info) read(ctx context.Context, r Reader, path string) error {
 }
 
 // complete sorts the participants and reads the history. found says that the directory isn't empty.
-func (i *Info) complete(ctx context.Context, r Reader, found bool) error {
+func (i *Info) complete(ctx context.Context, r recipe.Reader, found bool) error {
 	slices.SortFunc(i.Waiters, func(a, b Participant) int {
 		return cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(a.Path, b.Path))
 	})
@@ -244,7 +239,7 @@ func (i *Info) split() {
 
 // readHistory reads the latest grants that have ended, and the start times of the current ones. It reports whether
 // there is any record.
-func (i *Info) readHistory(ctx context.Context, r Reader) (found bool, err error) {
+func (i *Info) readHistory(ctx context.Context, r recipe.Reader) (found bool, err error) {
 	inLine := make(map[op.Zxid]int, len(i.Waiters))
 	for at, c := range i.Waiters {
 		if c.kind != op.TTL { // otherwise its session and the grant have ended
@@ -280,54 +275,6 @@ func pastHolderOf(n op.Node) PastHolder {
 	return PastHolder{
 		Token: cmp.Or(t.Token, n.Stat.Czxid), Owner: t.Owner, Session: t.Session, Since: n.Stat.Ctime, Until: n.Stat.Mtime,
 		Ended: t.Ended, By: t.By,
-	}
-}
-
-// Children yields the children of a node with their data and stat. It reads them in pages.
-func Children(ctx context.Context, r Reader, dir string) iter.Seq2[op.Node, error] {
-	return children(ctx, r, dir, true)
-}
-
-// children yields the children of a node, with data and stat if full is set. It reads them in pages.
-func children(ctx context.Context, r Reader, dir string, full bool) iter.Seq2[op.Node, error] {
-	return childrenAfter(ctx, r, &op.Children{Path: dir, WithData: full, WithStat: full})
-}
-
-func childrenAfter(ctx context.Context, r Reader, o *op.Children) iter.Seq2[op.Node, error] {
-	return func(yield func(op.Node, error) bool) {
-		for {
-			res, err := r.Read(ctx, o, linearizable)
-			if err != nil {
-				yield(op.Node{}, err)
-				return
-			}
-			for _, n := range res.Nodes {
-				if !yield(n, nil) {
-					return
-				}
-			}
-			if !res.More {
-				return
-			}
-			next := *o
-			next.After = op.Base(res.Nodes[len(res.Nodes)-1].Path)
-			o = &next
-		}
-	}
-}
-
-// Names yields the names of the locks below LocksDir, or the elections below ElectionsDir, in byte order.
-// They have participants, or had some a moment ago.
-func Names(ctx context.Context, r Reader, base string) iter.Seq2[string, error] {
-	return func(yield func(string, error) bool) {
-		for n, err := range childrenAfter(ctx, r, &op.Children{Path: base}) {
-			if errors.Is(err, &op.Error{Code: op.NoNode}) {
-				return
-			}
-			if !yield(op.Base(n.Path), err) || err != nil {
-				return
-			}
-		}
 	}
 }
 

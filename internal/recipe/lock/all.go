@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"cmp"
@@ -7,21 +7,22 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
 // AcquireAll acquires several locks, or none. It acquires them in the order of their directories, so that clients that
 // do the same can't deadlock. The grants are in the order of the specs. The error names the lock that failed.
-func AcquireAll(ctx context.Context, c Conn, specs ...Spec) ([]*Grant, error) {
+func AcquireAll(ctx context.Context, c recipe.Conn, specs ...Spec) ([]*Grant, error) {
 	return all(c, specs, func(l *Lock) (*Grant, error) { return l.Acquire(ctx) })
 }
 
 // TryAll acquires several locks if all of them are free.
-func TryAll(ctx context.Context, c Conn, specs ...Spec) ([]*Grant, error) {
+func TryAll(ctx context.Context, c recipe.Conn, specs ...Spec) ([]*Grant, error) {
 	return all(c, specs, func(l *Lock) (*Grant, error) { return l.Try(ctx) })
 }
 
-func all(c Conn, specs []Spec, take func(*Lock) (*Grant, error)) ([]*Grant, error) {
+func all(c recipe.Conn, specs []Spec, take func(*Lock) (*Grant, error)) ([]*Grant, error) {
 	locks, order, err := sorted(c, specs)
 	if err != nil {
 		return nil, err
@@ -40,7 +41,7 @@ func all(c Conn, specs []Spec, take func(*Lock) (*Grant, error)) ([]*Grant, erro
 }
 
 // sorted returns the locks and the order in which to acquire them.
-func sorted(c Conn, specs []Spec) (locks []*Lock, order []int, err error) {
+func sorted(c recipe.Conn, specs []Spec) (locks []*Lock, order []int, err error) {
 	for i, s := range specs {
 		l, err := NewLock(c, s)
 		if err != nil {

@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -264,7 +265,7 @@ func stopped() {
 }
 
 func (s *scenario) list(path string) {
-	for n, err := range children(context.Background(), s.admin(), path, true) {
+	for n, err := range recipe.Children(context.Background(), s.admin(), path) {
 		if err != nil {
 			s.say("%v", err)
 			return

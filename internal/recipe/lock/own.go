@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -16,7 +17,7 @@ type Owner interface {
 }
 
 // Own returns the participants of the lock or election in dir that belong to the session of c.
-func Own(ctx context.Context, c Conn, dir string) (holders, waiters []Participant, err error) {
+func Own(ctx context.Context, c recipe.Conn, dir string) (holders, waiters []Participant, err error) {
 	paths, err := ephemerals(ctx, c, dir)
 	if err != nil {
 		return nil, nil, err
@@ -43,7 +44,7 @@ func Own(ctx context.Context, c Conn, dir string) (holders, waiters []Participan
 }
 
 // Withdraw removes a waiter of c's session from the wait queue, if it is still there.
-func Withdraw(c Conn, w Participant) error {
+func Withdraw(c recipe.Conn, w Participant) error {
 	l := waitQueue{conn: c, dir: op.Parent(w.Path)}
 	p := &queuePosition{path: w.Path, token: w.Token}
 	if w.Slots > 0 {
@@ -60,11 +61,11 @@ func holds(name string, rank *op.RankInfo) bool {
 	return int(rank.Position) < max(1, locknode.Slots(name))
 }
 
-func ephemerals(ctx context.Context, c Conn, dir string) (paths []string, err error) {
+func ephemerals(ctx context.Context, c recipe.Conn, dir string) (paths []string, err error) {
 	if o, ok := c.(Owner); ok {
 		return o.Ephemerals(ctx, dir)
 	}
-	for n, err := range children(ctx, c, dir, true) {
+	for n, err := range recipe.Children(ctx, c, dir) {
 		switch {
 		case errors.Is(err, &op.Error{Code: op.NoNode}):
 		case err != nil:
@@ -78,8 +79,8 @@ func ephemerals(ctx context.Context, c Conn, dir string) (paths []string, err er
 
 // Held returns the grant of a lock that the session holds, for a program that has stored only the token. Token 0 means
 // the only grant of the session. The error is not_holder.
-func Held(ctx context.Context, c Conn, name string, token op.Zxid) (*Grant, error) {
-	dir, err := Dir(LocksDir, name)
+func Held(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Grant, error) {
+	dir, err := recipe.Dir(recipe.LocksDir, name)
 	if err != nil {
 		return nil, err
 	}

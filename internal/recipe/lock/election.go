@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -39,8 +40,8 @@ type Election struct {
 const maxPriority = 1_000_000
 
 // NewElection returns an election without starting the candidacy. The error is bad_path, bad_request or too_large.
-func NewElection(conn Conn, c Candidacy) (*Election, error) {
-	dir, err := Dir(ElectionsDir, c.Name)
+func NewElection(conn recipe.Conn, c Candidacy) (*Election, error) {
+	dir, err := recipe.Dir(recipe.ElectionsDir, c.Name)
 	if err == nil {
 		err = checkTexts(c.CandidateOptions)
 	}
@@ -330,7 +331,7 @@ func (t *Term) Lost(ctx context.Context) error {
 
 // InTerm returns the term in which the session leads an election, for a program that has stored only the session. The
 // error is not_holder.
-func InTerm(ctx context.Context, c Conn, name string) (*Term, error) {
+func InTerm(ctx context.Context, c recipe.Conn, name string) (*Term, error) {
 	l, err := LeaderOf(ctx, c, name)
 	if err != nil {
 		return nil, err
@@ -339,7 +340,7 @@ func InTerm(ctx context.Context, c Conn, name string) (*Term, error) {
 	if l.Token == 0 || l.Session != c.Session() {
 		return nil, never
 	}
-	dir, _ := Dir(ElectionsDir, name)
+	dir, _ := recipe.Dir(recipe.ElectionsDir, name)
 	t := &Term{Name: name, Token: l.Token, Path: op.Join(dir, l.node), ID: l.ID, queue: waitQueue{conn: c, dir: dir}}
 	res, err := c.Read(ctx, &op.Exists{Path: t.Path}, linearizable)
 	if err != nil {
@@ -362,19 +363,19 @@ type ElectionInfo struct {
 
 // InspectElection reads the leader, the candidates and the recent leaders. The error is no_lock if the election has
 // neither candidates nor a history.
-func InspectElection(ctx context.Context, r Reader, name string) (*ElectionInfo, error) {
+func InspectElection(ctx context.Context, r recipe.Reader, name string) (*ElectionInfo, error) {
 	return lookAt(ctx, r, name, inspect)
 }
 
 func lookAt(
-	ctx context.Context, r Reader, name string, look func(context.Context, Reader, string, string) (*Info, error),
+	ctx context.Context, r recipe.Reader, name string, look func(context.Context, recipe.Reader, string, string) (*Info, error),
 ) (*ElectionInfo, error) {
 	l, err := LeaderOf(ctx, r, name)
 	if err != nil {
 		return nil, err
 	}
-	dir, _ := Dir(ElectionsDir, name)
-	i, err := look(ctx, r, nameOf(ElectionsDir, dir), dir)
+	dir, _ := recipe.Dir(recipe.ElectionsDir, name)
+	i, err := look(ctx, r, nameOf(recipe.ElectionsDir, dir), dir)
 	if err != nil {
 		return nil, err
 	}
@@ -395,7 +396,7 @@ func (i *Info) closeTerm(l Leader) {
 // including the leader's, which ends the term. Those that still campaign enter the wait queue again at its end. by is
 // recorded as the one who did it. The error is not_leader_candidate if there is no such candidate, and mixed_dialect if
 // there are candidates of another client library.
-func Transfer(ctx context.Context, c Conn, name, to, by string) error {
+func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) error {
 	i, err := InspectElection(ctx, c, name)
 	if err != nil {
 		return err
@@ -417,7 +418,7 @@ func Transfer(ctx context.Context, c Conn, name, to, by string) error {
 }
 
 // deleteAhead deletes the nodes of all but the last participant, if that one still exists.
-func deleteAhead(ctx context.Context, c Conn, i *ElectionInfo, line []Participant, by string) error {
+func deleteAhead(ctx context.Context, c recipe.Conn, i *ElectionInfo, line []Participant, by string) error {
 	to := line[len(line)-1]
 	var then []op.Op
 	if i.Leader.Token != 0 {

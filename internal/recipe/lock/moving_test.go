@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -112,7 +113,7 @@ func TestTakenOutWhileConfirming(t *testing.T) {
 	waiter.blur = func(o op.Op) (bool, bool) {
 		if x, ok := o.(*op.Txn); ok && len(x.Else) == 1 && x.Else[0].Verb() == op.VerbExists {
 			waiter.blur, confirming = nil, true
-			for n := range children(t.Context(), w.admin(), "/locks/x", false) {
+			for n := range recipe.Children(t.Context(), w.admin(), "/locks/x") {
 				w.apply(&op.Request{Op: &op.Delete{Path: n.Path, If: op.Always}}, 0)
 			}
 		}

@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -235,7 +236,7 @@ func (c *conn) Ephemerals(_ context.Context, dir string) ([]string, error) {
 	return slices.Collect(s.EphemeralsIn(dir)), nil
 }
 
-func (c *conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (Events, error) {
+func (c *conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
 	s, err := c.w.history.Subscribe(f, from)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -17,14 +18,14 @@ const breakAttempts = 10
 // lock delay and the rest of a minimum hold don't apply: whoever uses force is expected to know that the holder is
 // gone. Break also opens a lock that only a delay or a minimum hold keeps closed. The caller needs permission to delete
 // children of the lock's directory. The error is not_holder if there is no such holder.
-func Break(ctx context.Context, c Conn, name string, token op.Zxid, by string) (h *Participant, err error) {
-	dir, err := Dir(LocksDir, name)
+func Break(ctx context.Context, c recipe.Conn, name string, token op.Zxid, by string) (h *Participant, err error) {
+	dir, err := recipe.Dir(recipe.LocksDir, name)
 	if err != nil {
 		return nil, err
 	}
 	look := inspectFirst // lists only the first participant of a long wait queue, which is usually the right one
 	for range breakAttempts {
-		i, lookErr := look(ctx, c, nameOf(LocksDir, dir), dir)
+		i, lookErr := look(ctx, c, nameOf(recipe.LocksDir, dir), dir)
 		if lookErr != nil {
 			return nil, lookErr
 		}
@@ -43,7 +44,7 @@ func Break(ctx context.Context, c Conn, name string, token op.Zxid, by string) (
 // errChanged means that the lock has changed since it was read.
 var errChanged = &op.Error{Code: op.BadVersion}
 
-func breakHolder(ctx context.Context, c Conn, i *Info, token op.Zxid, by string) (*Participant, error) {
+func breakHolder(ctx context.Context, c recipe.Conn, i *Info, token op.Zxid, by string) (*Participant, error) {
 	all := i.Holders
 	if i.Delayed != nil {
 		all = []Participant{i.Delayed.node}

@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -112,7 +113,7 @@ func (g *game) settleDown() {
 			g.fail("%s waits for ever", task.name)
 		}
 	}
-	for n, err := range children(context.Background(), g.admin(), "/locks/x", true) {
+	for n, err := range recipe.Children(context.Background(), g.admin(), "/locks/x") {
 		if err == nil {
 			g.fail("%s is left", n.Path)
 		}

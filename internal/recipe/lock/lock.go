@@ -1,4 +1,5 @@
-package recipe
+// Package lock has the algorithms of locks, semaphores and elections, which share one wait queue, and fence registers.
+package lock
 
 import (
 	"cmp"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -60,8 +62,8 @@ type Lock struct {
 }
 
 // NewLock returns a lock without acquiring it. The error is bad_path, bad_request or too_large.
-func NewLock(c Conn, s Spec) (*Lock, error) {
-	dir, err := Dir(LocksDir, s.Name)
+func NewLock(c recipe.Conn, s Spec) (*Lock, error) {
+	dir, err := recipe.Dir(recipe.LocksDir, s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -415,7 +417,7 @@ func (l *Lock) ahead(p *queuePosition) int {
 // heldError returns an error that describes the holder.
 func (l *Lock) heldError(cause error) error {
 	e := &HeldError{Err: &op.Error{Code: op.LockHeld, Outcome: op.Decided, Path: l.dir}, Cause: cause}
-	if i, err := inspectFirst(l.conn.Context(), l.conn, nameOf(LocksDir, l.dir), l.dir); err == nil {
+	if i, err := inspectFirst(l.conn.Context(), l.conn, nameOf(recipe.LocksDir, l.dir), l.dir); err == nil {
 		i.split()
 		e.Info = i
 	}

@@ -1,4 +1,4 @@
-package recipe_test
+package lock_test
 
 import (
 	"context"
@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/counter"
 	"github.com/coord-kv/coord/internal/recipe/group"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
@@ -81,9 +81,9 @@ func passing(take func(c *recipetest.Conn) (release func() error, err error)) fu
 	}
 }
 
-func lock(mode recipe.Mode, slots int) func(c *recipetest.Conn) (func() error, error) {
+func takeLock(mode lock.Mode, slots int) func(c *recipetest.Conn) (func() error, error) {
 	return func(c *recipetest.Conn) (func() error, error) {
-		l, err := recipe.NewLock(c, recipe.Spec{Name: "x", Mode: mode, Slots: slots})
+		l, err := lock.NewLock(c, lock.Spec{Name: "x", Mode: mode, Slots: slots})
 		if err != nil {
 			return nil, err
 		}
@@ -96,15 +96,15 @@ func lock(mode recipe.Mode, slots int) func(c *recipetest.Conn) (func() error, e
 }
 
 var scales = []scale{
-	{"lock passed on", passing(lock(recipe.Write, 0))},
-	{"slot of 3 passed on", passing(lock(recipe.Slot, 3))},
+	{"lock passed on", passing(takeLock(lock.Write, 0))},
+	{"slot of 3 passed on", passing(takeLock(lock.Slot, 3))},
 	{"lock asked for in vain", func(_ *testing.B, w *recipetest.World, n int) func(int) {
-		passing(lock(recipe.Write, 0))(nil, w, n)
-		l := must(recipe.NewLock(w.Open(), recipe.Spec{Name: "x", Mode: recipe.Write}))
+		passing(takeLock(lock.Write, 0))(nil, w, n)
+		l := must(lock.NewLock(w.Open(), lock.Spec{Name: "x", Mode: lock.Write}))
 		return func(int) { l.Try(ctx) }
 	}},
 	{"leader replaced", passing(func(c *recipetest.Conn) (func() error, error) {
-		e, err := recipe.NewElection(c, recipe.Candidacy{Name: "x"})
+		e, err := lock.NewElection(c, lock.Candidacy{Name: "x"})
 		if err != nil {
 			return nil, err
 		}
@@ -116,7 +116,7 @@ var scales = []scale{
 	})},
 	{"leader observed by all", func(b *testing.B, w *recipetest.World, n int) func(int) {
 		for range n {
-			o := must(recipe.Observe(w.Open(), "x"))
+			o := must(lock.Observe(w.Open(), "x"))
 			w.Go(func() {
 				for {
 					if _, err := o.Next(ctx); err != nil {
@@ -128,7 +128,7 @@ var scales = []scale{
 		w.Settle()
 		c := w.Open()
 		return func(int) { // a candidate arrives behind the leader and leaves again
-			e := must(recipe.NewElection(c, recipe.Candidacy{Name: "x"}))
+			e := must(lock.NewElection(c, lock.Candidacy{Name: "x"}))
 			if err := must(e.Campaign(ctx)).Resign(ctx); err != nil {
 				b.Fatal(err)
 			}

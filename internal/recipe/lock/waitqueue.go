@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -17,7 +18,7 @@ import (
 // waitQueue is a directory with an ephemeral sequence node for each participant, in the order of arrival. The state
 // machine maintains the order. Locks and elections use it.
 type waitQueue struct {
-	conn  Conn
+	conn  recipe.Conn
 	dir   string
 	data  []byte        // of the participant's node
 	delay time.Duration // time for which the node outlives its session; see op.Create.Lingering
@@ -200,7 +201,7 @@ func (l *waitQueue) refresh(ctx context.Context, p *queuePosition) error {
 
 // await is like refresh, but first waits for a change after p.zxid that matches f.
 func (l *waitQueue) await(ctx context.Context, p *queuePosition, f watch.Filter) error {
-	res, err := Await(ctx, l.conn, f, p.zxid, &op.Rank{Path: p.path})
+	res, err := recipe.Await(ctx, l.conn, f, p.zxid, &op.Rank{Path: p.path})
 	return p.update(res, err)
 }
 
@@ -233,27 +234,19 @@ func (l *waitQueue) awaitDeleted(ctx context.Context, p *queuePosition, f watch.
 func (l *waitQueue) awaitEvents(ctx context.Context, p *queuePosition, f watch.Filter, enough func([]op.Event) bool) error {
 	events, err := l.conn.Watch(ctx, f, p.zxid)
 	if err != nil {
-		return ignoreGap(err)
+		return recipe.IgnoreGap(err)
 	}
 	defer events.Close()
 	for {
 		list, at, err := events.Next(ctx)
 		if err != nil {
-			return ignoreGap(err)
+			return recipe.IgnoreGap(err)
 		}
 		p.zxid = at
 		if enough(list) {
 			return nil
 		}
 	}
-}
-
-// ignoreGap ignores history_gone, because all callers read the state again afterwards.
-func ignoreGap(err error) error {
-	if errors.Is(err, &op.Error{Code: op.HistoryGone}) {
-		return nil
-	}
-	return err
 }
 
 // during returns a context that ends with ctx or the session.
@@ -322,7 +315,7 @@ func printable(data []byte) string {
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic("recipe: " + err.Error())
+		panic("lock: " + err.Error())
 	}
 	return b
 }

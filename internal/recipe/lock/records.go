@@ -1,4 +1,4 @@
-package recipe
+package lock
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -63,9 +64,9 @@ func ending(dir, path string, czxid op.Zxid, record string, t historyRecord) []o
 
 // latestRecords reads the last keepRecords records of a lock or election, in order. tidy ensures that there are few
 // others.
-func latestRecords(ctx context.Context, r Reader, dir string) ([]op.Node, error) {
+func latestRecords(ctx context.Context, r recipe.Reader, dir string) ([]op.Node, error) {
 	var last []op.Node
-	for n, err := range children(ctx, r, historyOf(dir), true) {
+	for n, err := range recipe.Children(ctx, r, historyOf(dir)) {
 		if errors.Is(err, &op.Error{Code: op.NoNode}) {
 			return nil, nil
 		}
@@ -78,7 +79,7 @@ func latestRecords(ctx context.Context, r Reader, dir string) ([]op.Node, error)
 }
 
 // recordOf returns the path of the record with this token, or "" if it isn't among the latest.
-func recordOf(ctx context.Context, r Reader, dir string, token op.Zxid) (string, error) {
+func recordOf(ctx context.Context, r recipe.Reader, dir string, token op.Zxid) (string, error) {
 	records, err := latestRecords(ctx, r, dir)
 	for _, n := range records {
 		if pastHolderOf(n).Token == token {
