@@ -11,14 +11,17 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table of metrics in docs/operations.md again")
+var update = flag.Bool("update", false, "write the table of metrics in docs/metrics.md again")
 
-const operations = "../../docs/operations.md"
+const (
+	operations = root + "/docs/operations.md"
+	metrics    = root + "/docs/metrics.md"
+)
 
-// TestMetricsTable: the table of metrics in docs/operations.md is up to date. The names come from a file that a test of
+// TestMetricsTable: the table of metrics in docs/metrics.md is up to date. The names come from a file that a test of
 // package api compares with the real metrics.
 func TestMetricsTable(t *testing.T) {
-	text, err := os.ReadFile(operations)
+	text, err := os.ReadFile(metrics)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,16 +33,16 @@ func TestMetricsTable(t *testing.T) {
 	before, rest, ok := strings.Cut(string(text), begin)
 	_, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		t.Fatalf("%s has no markers for the table", operations)
+		t.Fatalf("%s has no markers for the table", metrics)
 	}
 	want := before + begin + metricsTable(string(list)) + end + after
 	if want == string(text) {
 		return
 	}
 	if !*update {
-		t.Fatalf("%s is out of date: go test ./test/doctest -run TestMetricsTable -update", operations)
+		t.Fatalf("%s is out of date: go test ./test/doctest -run TestMetricsTable -update", metrics)
 	}
-	if err := os.WriteFile(operations, []byte(want), 0o644); err != nil {
+	if err := os.WriteFile(metrics, []byte(want), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
