@@ -1,4 +1,5 @@
-// Package doctest runs the examples of README.md and docs/*.md against real servers. It has only tests.
+// Package doctest runs the examples of README.md, docs/ and docs/internals/ against real servers, and checks their
+// links. It has only tests.
 //
 // The blocks of a page run in their order, in a directory for the page, and can call coord and curl. A page starts with
 // one member at localhost:7070. Ports 7000 to 7999 are replaced by free ones. The text after the language of a block
@@ -10,6 +11,7 @@
 //	```sh terminals            each command in the background, until the end of the page; these are the members of a cluster,
 //	                           which replaces the first member, and the test waits until all are ready
 //	```sh no-run: REASON       not run, for this reason
+//	```console no-run: drill   not run here: TestAlerts in internal/cli causes the fault, and runs the commands
 //	```yaml coord              not run, but must be a valid configuration file
 //	```go                      if it begins with "package main", as a program in the module that the page has created; the tests
 //	                           of package coord check other blocks

@@ -52,22 +52,14 @@ func TestExamples(t *testing.T) {
 			t.Skipf("the examples need %s, which isn't installed", need)
 		}
 	}
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(pages) < 3 {
-		t.Fatal(pages, err)
-	}
-	for _, name := range append(pages, "../../README.md") {
+	for _, name := range pages(t, "README.md", "docs/*.md", "docs/internals/*.md") {
 		if filepath.Base(name) == "api.md" {
 			continue
 		}
-		t.Run(filepath.Base(name), func(t *testing.T) {
+		t.Run(strings.TrimPrefix(strings.TrimPrefix(name, root+"/"), "docs/"), func(t *testing.T) {
 			t.Parallel()
-			text, err := os.ReadFile(name)
-			if err != nil {
-				t.Fatal(err)
-			}
 			p := &page{t: t, dir: t.TempDir(), notes: t.TempDir(), ports: map[string]int{}}
-			for _, b := range blocks(string(text)) {
+			for _, b := range blocks(readPage(t, name)) {
 				p.run(b)
 			}
 		})
