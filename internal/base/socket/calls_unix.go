@@ -1,4 +1,4 @@
-//go:build unix && !(linux && !race && (amd64 || arm64))
+//go:build unix
 
 package socket
 
