@@ -11,9 +11,9 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/queue"
-	"github.com/coord-kv/coord/internal/recipe/settings"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -89,10 +89,10 @@ func limitTables(t *testing.T) map[string][][]any {
 			{"attempts for an item", queue.DefaultAttempts, "the same, up to " + cell(queue.MostAttempts), "the item is set aside"},
 			{"priority of an item", queue.MaxPriority, "", op.BadRequest},
 			{"count of a latch", barrier.MaxCount, "", op.BadRequest},
-			{"keys of a configuration", settings.MaxKeys, "", op.TooLarge},
-			{"size of its keys and values", byteCount(settings.MaxBytes), "", op.TooLarge},
-			{"its versions", settings.KeptCount, "", "the oldest are deleted"},
-			{"size of their values", byteCount(settings.KeptBytes), "", "the oldest are deleted"},
+			{"keys of a configuration", appconfig.MaxKeys, "", op.TooLarge},
+			{"size of its keys and values", byteCount(appconfig.MaxBytes), "", op.TooLarge},
+			{"its versions", appconfig.KeptCount, "", "the oldest are deleted"},
+			{"size of their values", byteCount(appconfig.KeptBytes), "", "the oldest are deleted"},
 		},
 		"fixed": {
 			{"what", "limit", "beyond it"},
