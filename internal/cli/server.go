@@ -27,7 +27,6 @@ import (
 	"github.com/coord-kv/coord/internal/front/dns"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/internal/server/gcpace"
-	"github.com/coord-kv/coord/internal/server/timerslack"
 )
 
 // server runs one or several members of a cluster in this process, with their front ends.
@@ -60,9 +59,6 @@ func (s *server) run(ctx context.Context) error {
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
 	s.limitConns()
-	if len(s.members) == 1 { // several members would sync on all processors at once
-		s.log.Debug("timer slack", "raised", timerslack.Raise())
-	}
 	var running []*running
 	for _, spec := range s.members {
 		r, err := s.open(spec)

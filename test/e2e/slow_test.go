@@ -88,19 +88,6 @@ func openConns(t *testing.T, p *process) int {
 	return 0
 }
 
-// A member tries to raise its timer slack. The tests of package timerslack show when that works.
-func TestTimerSlack(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 0)
-	p := c.add(t)
-	p.flags = []string{"--log-level", "debug"}
-	c.start(p)
-	c.waitReady(p)
-	if p.terminate(); !strings.Contains(p.log.String(), `msg="timer slack" raised=`) {
-		t.Errorf("the log doesn't mention it:\n%s", p.log)
-	}
-}
-
 // TestFewFiles: a member with a low limit of open files reserves those that it needs itself. Clients open more
 // connections than there are files, and the member can still write, which needs new files for its log.
 func TestFewFiles(t *testing.T) {
