@@ -14,6 +14,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -96,7 +98,24 @@ type Config struct {
 	// Lab serves the requests below /ui/lab, without this prefix, and the console links to it. It may be nil.
 	Lab http.Handler
 
+	// NoFastPath lets net/http serve all requests. Otherwise Serve reads the simplest ones itself, which is faster.
+	NoFastPath bool
+
+	// Guard is the result of NewGuard, if other front ends share it. By default, the server has its own.
+	Guard *access.Guard
+
 	Limits Limits
+}
+
+func (c Config) withDefaults() Config {
+	c.Logger, c.Limits = cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), c.Limits.withDefaults()
+	if c.Now == nil {
+		c.Now = time.Now
+	}
+	if c.Metrics == nil {
+		c.Metrics = NewMetrics()
+	}
+	return c
 }
 
 // Limits limit what clients can use of a member. A zero field stands for the default in DefaultLimits.

@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"hash/maphash"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -40,7 +39,7 @@ type Server struct {
 	status   statusCache
 	ws       *ws.Server
 
-	development bool // see Config.Development
+	development, noFastPath bool // see Config
 
 	version  string
 	servedBy []string // the member's name, as the value of a header
@@ -63,31 +62,17 @@ func New(c Config) (*Server, error) {
 	if c.Backend == nil || c.Name == "" {
 		panic("api: Config needs a Backend and a Name")
 	}
+	if c = c.withDefaults(); c.Guard == nil {
+		c.Guard = NewGuard(c)
+	}
 	s := &Server{
-		backend: c.Backend, name: c.Name, log: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), now: c.Now,
-		limits: c.Limits.withDefaults(), version: c.Version, servedBy: []string{c.Name}, settings: c.Settings,
-		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8], development: c.Development,
+		backend: c.Backend, name: c.Name, log: c.Logger, now: c.Now, limits: c.Limits, metrics: c.Metrics.Metrics,
+		guard: c.Guard, frontend: c.Guard.Frontend(), audit: c.Guard.Audit(),
+		version: c.Version, servedBy: []string{c.Name}, settings: c.Settings,
+		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
+		development: c.Development, noFastPath: c.NoFastPath,
 	}
-	if s.now == nil {
-		s.now = time.Now
-	}
-	if c.Metrics == nil {
-		c.Metrics = NewMetrics()
-	}
-	s.metrics = c.Metrics.Metrics
 	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now}
-	s.frontend = frontend.New(frontend.Config{
-		Conns: s.limits.Conns, ConnsPerIP: s.limits.ConnsPerIP, Requests: s.limits.Requests, Polls: s.limits.Watches,
-		Watches: s.limits.Subscriptions, PipelinedRequests: s.limits.PipelinedRequests,
-		BodyBytes: s.limits.BodyBytes, AnswerBytes: s.limits.AnswerBytes,
-		Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: s.log, Refused: s.metrics.Rejected,
-	})
-	s.frontend.AllowHostsBy(c.AllowsHost)
-	s.audit = audit.New(cmp.Or(c.Audit, io.Discard), s.name)
-	s.guard = access.New(access.Config{
-		Member: s.backend, Frontend: s.frontend, Audit: s.audit, AuditWrites: c.AuditWrites, Development: c.Development,
-		Log: s.log, Now: s.now, Timeout: s.limits.RequestTimeout, Anonymous: s.metrics.AnonymousRequest,
-	})
 	for _, origin := range c.AllowedOrigins {
 		origin = canonicalOrigin(origin)
 		s.pages[origin] = true
@@ -121,6 +106,9 @@ func (s *Server) Handler() http.Handler { return http.HandlerFunc(s.serveHTTP) }
 // streams end, and requests in progress have DrainTimeout to finish. Several calls with different listeners may run at once.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	srv := s.httpServer()
+	if s.noFastPath {
+		return s.serve(ctx, srv, nil, func() error { return srv.Serve(s.listen(ln, false)) })
+	}
 	fast := fastpath.Listen(s.listen(ln, false), srv, frequent...)
 	return s.serve(ctx, srv, fast, func() error { return srv.Serve(fast) })
 }

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
@@ -420,4 +423,20 @@ func checkEndpoints(c *cobra.Command, list []string) ([]string, error) {
 		return nil, usageError(c, errors.New("--endpoints: there is no endpoint"))
 	}
 	return all, nil
+}
+
+// localEndpoint returns the endpoint of the administration socket that COORD_DATA_DIR leads to, or "" if no member listens
+// there or this user may not connect.
+func localEndpoint() string {
+	dir := os.Getenv("COORD_DATA_DIR")
+	if dir == "" {
+		return ""
+	}
+	path := filepath.Join(dir, storage.AdminSocket)
+	conn, err := net.Dial("unix", path)
+	if err != nil {
+		return ""
+	}
+	conn.Close()
+	return "unix:" + path
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/lab"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
 )
@@ -59,9 +60,9 @@ it. The data stays for the next start.`,
 			if o.members == 3 {
 				l := lab.New()
 				defer l.Close()
-				s.lab = l
+				s.Lab = l
 			}
-			return s.run(c.Context())
+			return explain(server.Run(c.Context(), *s))
 		},
 	}
 	f := c.Flags()
@@ -92,7 +93,7 @@ func fromOldNames(f *pflag.FlagSet) error {
 	return nil
 }
 
-func (o *devOptions) server(io stdio) (*server, error) {
+func (o *devOptions) server(io stdio) (*server.Config, error) {
 	host, port, _ := net.SplitHostPort(o.cfg.Listen)
 	o.host = host
 	o.port, _ = strconv.Atoi(port) // the option has already checked both
@@ -112,8 +113,8 @@ func (o *devOptions) server(io stdio) (*server, error) {
 	for _, w := range o.cfg.Warnings(op.DefaultLimits().SessionMin) {
 		log.Warn(w)
 	}
-	s := &server{log: log, cfg: o.cfg, dev: true, ready: func() { o.welcome(io) }}
-	if s.members, err = o.specs(); err != nil {
+	s := &server.Config{Options: o.cfg, Version: buildVersion(), Log: log, Development: true, Ready: func() { o.welcome(io) }}
+	if s.Members, err = o.specs(); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -121,28 +122,28 @@ func (o *devOptions) server(io stdio) (*server, error) {
 
 // specs returns the members with their directories: the data directory itself for one member, and three directories
 // below it for three.
-func (o *devOptions) specs() ([]memberSpec, error) {
-	specs := make([]memberSpec, o.members)
+func (o *devOptions) specs() ([]server.Member, error) {
+	specs := make([]server.Member, o.members)
 	var list []peer.Member
 	for i := range specs {
 		s := &specs[i]
-		s.name = fmt.Sprintf("n%d", i+1)
-		s.dir, s.memory = filepath.Join(o.dataDir, s.name), o.memory
-		s.listen = net.JoinHostPort(o.host, strconv.Itoa(o.port+i))
+		s.Name = fmt.Sprintf("n%d", i+1)
+		s.Dir, s.Memory = filepath.Join(o.dataDir, s.Name), o.memory
+		s.Listen = net.JoinHostPort(o.host, strconv.Itoa(o.port+i))
 		addr := "127.0.0.1:0" // a single member needs no address for other members
 		if o.members > 1 {
 			ln, err := net.Listen("tcp", addr)
 			if err != nil {
 				return nil, err
 			}
-			s.peers, addr = ln, ln.Addr().String()
+			s.Peers, addr = ln, ln.Addr().String()
 		}
-		list = append(list, peer.Member{Name: s.name, Addr: addr})
+		list = append(list, peer.Member{Name: s.Name, Addr: addr})
 	}
 	for i := range specs {
-		specs[i].list = list
+		specs[i].Cluster = list
 	}
-	specs[0].dns = o.dns
+	specs[0].DNS = o.dns
 	if other := o.otherSize(); other != "" {
 		return nil, fmt.Errorf("%s holds the data of %s: start it with --members %d, or use another --data-dir",
 			o.dataDir, other, 4-o.members)

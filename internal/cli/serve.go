@@ -5,16 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"github.com/coord-kv/coord/internal/base/certs"
-	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/front/vitals"
+	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
 )
@@ -63,39 +62,43 @@ func serve(ctx context.Context, io stdio, cfg *config.Config) error {
 	for _, w := range cfg.Warnings(op.DefaultLimits().SessionMin) {
 		log.Warn(w)
 	}
-	spec := memberSpec{name: cfg.Name, dir: cfg.DataDir, listen: cfg.Listen, dns: cfg.DNSListen, list: cfg.Members()}
-	if cfg.TLSDir != "" {
-		if spec.certs, err = certs.Open(cfg.TLSDir, cfg.Name, log); err != nil {
-			return tlsFilesError(exitOther, err) // not exitUsage: a restart may succeed, after a renewal or once the clock is set
-		}
-		spec.plain = cfg.PlainListen
-	}
-	if len(spec.list) > 1 {
-		if spec.peers, err = net.Listen("tcp", cfg.PeerListen); err != nil {
-			return explain(fmt.Errorf("couldn't listen for other members: %w", err))
-		}
-	}
-	s := &server{log: log, cfg: cfg, members: []memberSpec{spec}}
+	return explain(server.Run(ctx, server.Config{
+		Options: cfg, Version: buildVersion(), Log: log, Audit: io.messages(),
+		Ready: func() {
+			log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
+				"tls", cfg.TLSDir != "")
+		},
+	}))
+}
+
+// explain adds the exit code and the next step to an error.
+func explain(err error) error {
+	var corrupt *storage.CorruptError
+	var refused *storage.RefusedError
+	var file *server.FileError
 	switch {
-	case cfg.Audit == "off":
-	case cfg.AuditLog == "":
-		s.audit = io.messages()
-	default:
-		file := &audit.File{Path: cfg.AuditLog, Fallback: io.messages(), Log: log}
-		if err := file.Open(); err != nil {
-			return &exitError{code: exitOther, err: err, why: "audit-log must be in an existing directory that this user can write to"}
-		}
-		defer file.Close()
-		s.audit = file
+	case err == nil:
+		return nil
+	case errors.As(err, &file) && file.Option == "tls-dir":
+		return tlsFilesError(exitOther, err) // not exitUsage: a restart may succeed, after a renewal or once the clock is set
+	case file != nil:
+		return &exitError{code: exitOther, err: err, why: file.Option + " must be in an existing directory that this user can write to"}
+	case errors.Is(err, syscall.EADDRINUSE):
+		return &exitError{code: exitOther, err: err, why: "another process listens there: stop it, or choose another port"}
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return &exitError{code: exitOther, err: err, why: "this machine has no such address: use one of its addresses, or :7070 for all interfaces"}
+	case errors.Is(err, syscall.EACCES):
+		return &exitError{code: exitOther, err: err, why: "this user lacks the permission: use a port above 1023, and a directory that the user can write to"}
+	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ENOTDIR):
+		return &exitError{code: exitOther, err: err, why: "the directory can't be created: check its path"}
+	case errors.Is(err, syscall.EROFS):
+		return &exitError{code: exitOther, err: err, why: "that file system is read-only: choose a directory on another one"}
+	case errors.Is(err, storage.ErrDisk):
+		return &exitError{code: exitDisk, err: err, why: "the member has stopped because the result of the write is unknown: check the disk, then start the member again"}
+	case errors.As(err, &corrupt), errors.As(err, &refused):
+		return &exitError{code: exitDamaged, err: err}
 	}
-	s.ready = func() {
-		log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
-			"tls", spec.certs != nil)
-		if err := notifySystemd(systemdReady); err != nil {
-			log.Warn("couldn't tell systemd that the service is ready", "error", err)
-		}
-	}
-	return s.run(ctx)
+	return &exitError{code: exitOther, err: err}
 }
 
 func newCheckConfig(io stdio) *cobra.Command {

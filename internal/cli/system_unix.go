@@ -4,7 +4,6 @@ package cli
 
 import (
 	"io/fs"
-	"math"
 	"os"
 	"syscall"
 
@@ -23,15 +22,6 @@ var reloadSignals = map[string]syscall.Signal{
 
 // reloadHint is the message for a signal that isn't in reloadSignals.
 const reloadHint = "it is SIGHUP, SIGUSR1, SIGUSR2, SIGINT, SIGTERM, SIGQUIT or SIGWINCH"
-
-// openFiles returns the limit of open files. Go has already raised it to the hard limit.
-func openFiles() int {
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {
-		return math.MaxInt32
-	}
-	return int(limit.Cur)
-}
 
 func keepOwner(f *os.File, old fs.FileInfo) error {
 	info, err := f.Stat()

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -28,8 +27,6 @@ func signalName(s syscall.Signal) string {
 var reloadSignals map[string]syscall.Signal
 
 const reloadHint = "Windows has no signals; use --restart"
-
-func openFiles() int { return math.MaxInt32 }
 
 // keepOwner makes replaceFiles write an existing file in place, which keeps its owner and its access control list.
 func keepOwner(*os.File, fs.FileInfo) error { return fs.ErrPermission }

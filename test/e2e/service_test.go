@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -146,4 +147,19 @@ func serveAlone(t *testing.T, name, dir string) (string, int) {
 	cmd := exec.CommandContext(ctx, binary, "serve", "--name", name, "--data-dir", dir, "--listen", freeAddr(t))
 	out, _ := cmd.CombinedOutput()
 	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// TestFastHTTP: the option decides which code serves a connection, and the responses are the same.
+func TestFastHTTP(t *testing.T) {
+	t.Parallel()
+	for _, fast := range []bool{true, false} {
+		p := (&cluster{t: t, env: []string{fmt.Sprint("COORD_FAST_HTTP=", fast)}}).startMembers(t, 1).members[0]
+		p.must(t, "PUT", "/v1/nodes/a", "hello", nil)
+		if got, _ := p.must(t, "GET", "/v1/nodes/a?raw", "", nil); got != "hello" {
+			t.Errorf("fast-http=%t: read %q", fast, got)
+		}
+		if stacks, _ := p.must(t, "GET", "/debug/pprof/goroutine?debug=1", "", nil); strings.Contains(stacks, "/fastpath.") != fast {
+			t.Errorf("fast-http=%t, but the goroutines are:\n%s", fast, stacks)
+		}
+	}
 }

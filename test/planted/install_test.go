@@ -6,8 +6,8 @@ func init() {
 			{"internal/cluster/replica/ping.go", `r.enqueue(func(*Core) { close(answered) })`, `close(answered)`},
 		}, "internal/cluster/member"},
 		{"install-foreign-watchdog", "a member resets the watchdog of its parent process", []edit{
-			{"internal/cli/systemd.go", `pid != "" &&`, `false &&`},
-		}, "cmd/coord"},
+			{"internal/server/systemd.go", `pid != "" &&`, `false &&`},
+		}, "internal/server"},
 		{"install-dirty-revision", "a build with uncommitted changes claims to be its commit", []edit{
 			{"internal/cli/version.go", `revision += "+dirty"`, ``},
 		}, "cmd/coord"},

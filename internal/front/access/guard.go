@@ -64,6 +64,12 @@ func New(c Config) *Guard {
 	return g
 }
 
+// Frontend returns the pools, which all front ends with this guard share.
+func (g *Guard) Frontend() *frontend.Frontend { return g.cfg.Frontend }
+
+// Audit returns the audit log.
+func (g *Guard) Audit() *audit.Log { return g.cfg.Audit }
+
 // Caller is the sender of a request, or the client of a connection. It must not change once it is admitted.
 type Caller struct {
 	frontend.Caller

@@ -45,6 +45,8 @@ type Config struct {
 	PlainListen string // empty if there is no second address for clients
 	Insecure    bool
 
+	FastHTTP bool
+
 	AllowHosts   []string
 	AllowOrigins []string
 	Super        string
@@ -76,7 +78,7 @@ type Config struct {
 func New() *Config {
 	return &Config{
 		Listen: endpoint.Default.Authority(), PeerListen: "127.0.0.1:7071",
-		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security",
+		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security", FastHTTP: true,
 		BackupEvery: 24 * hour, BackupKeep: 7,
 		Tick: replica.DefaultTick, ElectionTimeout: replica.DefaultElectionTicks * replica.DefaultTick,
 		HandOverTimeout:  5 * time.Second,
@@ -134,6 +136,8 @@ func (c *Config) memberOptions() []Option {
 		option("auto-replace", "let a member that comes back with an empty directory replace its old self, without coord members replace; "+
 			"set it on all members", boolean{&c.AutoReplace}),
 		option("auto-replace-after", "how long the old member must have been silent for auto-replace", duration{&c.AutoReplaceAfter, second, 24 * hour}),
+		option("fast-http", "answer simple HTTP/1.1 requests for nodes, transactions, sessions and leases without Go's net/http; "+
+			"turn it off if a client or proxy has trouble with it", boolean{&c.FastHTTP}),
 		option("log-level", "minimum level of log messages", choice{&c.LogLevel, []string{"debug", "info", "warn", "error"}}),
 		option("log-format", "format of the log on standard error", choice{&c.LogFormat, []string{"text", "json"}}),
 	}

@@ -1,6 +1,13 @@
-package cli
+package server
 
-import "fmt"
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/coord-kv/coord/api"
+)
 
 // ownFiles is the number of open files that are reserved for the members of this process: logs, checkpoints and
 // streams. A member that can't open a file stops, and clients must not be able to cause that by opening connections.
@@ -16,4 +23,20 @@ func maxConns(may, members, files int) (int, string) {
 	}
 	return room, fmt.Sprintf("at most %d connections are taken, not %d, because this process may open no more than %d files: "+
 		"raise that (ulimit -n, or LimitNOFILE= of systemd)", room, may, files)
+}
+
+// limitConns reduces the number of connections, so that enough open files are left for the members themselves.
+func (s *server) limitConns() {
+	l := &s.Options.Limits
+	all := 2 * cmp.Or(l.Conns, api.DefaultLimits().Conns) // see api.Limits
+	conns, why := maxConns(all, len(s.Members), openFiles())
+	if why == "" {
+		return
+	}
+	level := slog.LevelInfo // no warning if the limit is only the default
+	if l.Conns != api.DefaultLimits().Conns {
+		level = slog.LevelWarn
+	}
+	s.Log.Log(context.Background(), level, why)
+	l.Conns = max(1, conns/2)
 }

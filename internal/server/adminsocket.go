@@ -1,4 +1,4 @@
-package cli
+package server
 
 import (
 	"errors"
@@ -34,20 +34,4 @@ func listenAdmin(dir string) (net.Listener, error) {
 		return nil, err
 	}
 	return ln, nil
-}
-
-// localEndpoint returns the endpoint of the administration socket that COORD_DATA_DIR leads to, or "" if no member listens
-// there or this user may not connect.
-func localEndpoint() string {
-	dir := os.Getenv("COORD_DATA_DIR")
-	if dir == "" {
-		return ""
-	}
-	path := filepath.Join(dir, storage.AdminSocket)
-	conn, err := net.Dial("unix", path)
-	if err != nil {
-		return ""
-	}
-	conn.Close()
-	return "unix:" + path
 }

@@ -1,0 +1,27 @@
+package api
+
+import (
+	"cmp"
+	"io"
+
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
+)
+
+// NewGuard returns what all front ends of a member share: the pools that limit clients, the check of credentials, and
+// the audit log.
+func NewGuard(c Config) *access.Guard {
+	c = c.withDefaults()
+	l := c.Limits
+	pools := frontend.New(frontend.Config{
+		Conns: l.Conns, ConnsPerIP: l.ConnsPerIP, Requests: l.Requests, Polls: l.Watches,
+		Watches: l.Subscriptions, PipelinedRequests: l.PipelinedRequests, BodyBytes: l.BodyBytes, AnswerBytes: l.AnswerBytes,
+		Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: c.Logger, Refused: c.Metrics.Rejected,
+	})
+	pools.AllowHostsBy(c.AllowsHost)
+	return access.New(access.Config{
+		Member: c.Backend, Frontend: pools, Audit: audit.New(cmp.Or(c.Audit, io.Discard), c.Name), AuditWrites: c.AuditWrites,
+		Development: c.Development, Log: c.Logger, Now: c.Now, Timeout: l.RequestTimeout, Anonymous: c.Metrics.AnonymousRequest,
+	})
+}

@@ -1,0 +1,5 @@
+package server
+
+import "math"
+
+func openFiles() int { return math.MaxInt32 }

@@ -1,0 +1,194 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+
+	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/cluster/backup"
+	"github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/front/dns"
+	"github.com/coord-kv/coord/internal/server/config"
+)
+
+// Member describes one member of this process.
+type Member struct {
+	Name, Dir string
+	Memory    bool          // it keeps all data in memory
+	Listen    string        // address for clients
+	DNS       string        // address for DNS; "" for none
+	Peers     net.Listener  // for other members; nil if there are none
+	Cluster   []peer.Member // all members
+
+	plain string       // second address for clients, without TLS; "" for none
+	certs *certs.Store // nil without TLS
+}
+
+// configured returns the member that the options describe.
+func (s *server) configured() (m Member, err error) {
+	o := s.Options
+	m = Member{Name: o.Name, Dir: o.DataDir, Listen: o.Listen, DNS: o.DNSListen, Cluster: o.Members()}
+	if o.TLSDir != "" {
+		if m.certs, err = certs.Open(o.TLSDir, o.Name, s.Log); err != nil {
+			return m, &FileError{"tls-dir", err}
+		}
+		m.plain = o.PlainListen
+	}
+	if len(m.Cluster) > 1 {
+		if m.Peers, err = net.Listen("tcp", o.PeerListen); err != nil {
+			return m, fmt.Errorf("couldn't listen for other members: %w", err)
+		}
+	}
+	return m, nil
+}
+
+// running is a member with its front ends.
+type running struct {
+	member   *member.Member
+	http     *api.Server
+	listener net.Listener
+	dns      *dns.Server  // nil if there is none
+	plain    net.Listener // nil without plain-listen
+	admin    net.Listener // nil if there is no administration socket
+	certs    *certs.Store // nil without TLS
+
+	backups *backup.Schedule // nil without backup-dir
+}
+
+func (r *running) serve(ctx context.Context) error {
+	if r.certs != nil {
+		return r.http.ServeTLS(ctx, r.listener, r.certs.HTTPS())
+	}
+	return r.http.Serve(ctx, r.listener)
+}
+
+// reload opens the files again that an operator may have replaced. It is called on SIGHUP.
+func (r *running) reload() {
+	if r.certs != nil {
+		r.certs.Reload()
+	}
+}
+
+func (s *server) open(spec Member) (*running, error) {
+	ln, err := net.Listen("tcp", spec.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("couldn't listen for clients: %w", err)
+	}
+	log := s.Log
+	if len(s.Members) > 1 {
+		log = log.With("member", spec.Name)
+	}
+	metrics := api.NewMetrics()
+	m, err := member.Open(s.memberConfig(spec, log, metrics))
+	if err != nil {
+		ln.Close()
+		return nil, err
+	}
+	c := api.Config{
+		Backend: m, Name: spec.Name, Version: s.Version, Logger: log, Metrics: metrics,
+		AllowedHosts: s.Options.AllowHosts, AllowedOrigins: s.Options.AllowOrigins, Super: s.Options.Super, Limits: s.Options.Limits,
+		Settings: s.settings(spec), Audit: s.Audit, AuditWrites: s.Options.Audit == "writes", Development: s.Development, Lab: s.Lab,
+		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
+		NoFastPath: !s.Options.FastHTTP,
+	}
+	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
+	front, err := api.New(c)
+	if err != nil {
+		ln.Close()
+		return nil, errors.Join(err, m.Close())
+	}
+	r := &running{member: m, http: front, listener: ln, certs: spec.certs, backups: s.backupSchedule(m, metrics)}
+	if !spec.Memory {
+		if r.admin, err = listenAdmin(spec.Dir); err != nil && !s.Development {
+			log.Warn("there is no administration socket", "error", err)
+		}
+	}
+	if spec.plain != "" {
+		if r.plain, err = net.Listen("tcp", spec.plain); err != nil {
+			r.close()
+			return nil, fmt.Errorf("couldn't listen for clients without TLS: %w", err)
+		}
+	}
+	if spec.DNS != "" {
+		r.dns, err = dns.Listen(spec.DNS, dns.Config{Source: m, Logger: log, Observe: metrics.DNSQueryDone})
+		if err != nil {
+			r.close()
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// settings returns the options of a member, for clients. coord dev sets them itself.
+func (s *server) settings(spec Member) []api.Setting {
+	c := *s.Options
+	c.Name, c.DataDir, c.Listen, c.DNSListen = spec.Name, spec.Dir, spec.Listen, spec.DNS
+	if len(spec.Cluster) > 1 {
+		c.Cluster = spec.Cluster
+	}
+	given, all := s.Options.Effective(), c.Effective()
+	for i := range all {
+		if all[i].Value != given[i].Value {
+			all[i].From = "coord dev"
+		}
+	}
+	return all
+}
+
+func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metrics) member.Config {
+	c := member.Config{
+		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
+		Logger: log, Observe: metrics.Metrics, History: s.Options.History, AcceptCutTail: s.Options.AcceptCutTail,
+		Replica: replica.Config{
+			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
+			RaiseAfter: s.Options.RaiseLevelAfter, MaxData: s.maxData(),
+		},
+		TLS:  peer.TLS{Certs: spec.certs, Optional: s.Options.PlainPeers()},
+		Disk: storage.Options{SegmentBytes: s.Options.SegmentBytes},
+	}
+	if s.Options.AutoReplace {
+		c.ReplaceAfter = s.Options.AutoReplaceAfter
+	}
+	if spec.Memory {
+		c.Replica.MinFreeSpace = 0
+	}
+	return c
+}
+
+// maxData returns the maximum size of the state for each member. Members in one process share its memory.
+func (s *server) maxData() int64 {
+	return cmp.Or(s.Options.MaxData, config.MaxDataOf(memory.Available())/int64(len(s.Members)))
+}
+
+func (r *running) close() {
+	for _, ln := range []net.Listener{r.listener, r.plain, r.admin} {
+		if ln != nil {
+			ln.Close()
+		}
+	}
+	if r.dns != nil {
+		r.dns.Close()
+	}
+	r.member.Close()
+}
+
+// backupSchedule returns the schedule of a member, or nil without backup-dir.
+func (s *server) backupSchedule(member backup.Source, metrics *api.Metrics) *backup.Schedule {
+	if s.Options.BackupDir == "" {
+		return nil
+	}
+	schedule := &backup.Schedule{
+		Source: member, Dir: s.Options.BackupDir, Every: s.Options.BackupEvery, Keep: s.Options.BackupKeep, MinFree: s.Options.SpaceMark, Log: s.Log,
+	}
+	metrics.ObserveBackups(schedule.Newest)
+	return schedule
+}

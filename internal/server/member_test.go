@@ -1,0 +1,22 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/server/config"
+)
+
+// TestDevSettings: the members of coord dev say who has configured them.
+func TestDevSettings(t *testing.T) {
+	from := map[string]api.Setting{}
+	for _, s := range (&server{Config{Options: config.New()}}).settings(Member{Name: "n2"}) {
+		from[s.Name] = s
+	}
+	if got := from["name"]; got.Value != "n2" || got.From != "coord dev" {
+		t.Errorf("the name: %+v", got)
+	}
+	if got := from["tick"]; got.Value != "50ms" || got.From != "default" {
+		t.Errorf("the tick: %+v", got)
+	}
+}

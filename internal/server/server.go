@@ -1,0 +1,170 @@
+package server
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/server/gcpace"
+)
+
+// Config says what Run runs.
+type Config struct {
+	Options *config.Config // for all members
+	Members []Member       // default: the one member that Options describe
+	Version string         // of the program
+	Log     *slog.Logger
+	Audit   io.Writer // gets the audit log, unless Options turn it off or name a file; may be nil
+
+	Development bool         // see api.Config
+	Lab         http.Handler // may be nil
+	Ready       func()       // called when all front ends are listening; may be nil
+}
+
+// FileError means that the files which an option names can't be used.
+type FileError struct {
+	Option string
+	Err    error
+}
+
+func (e *FileError) Error() string { return e.Err.Error() }
+func (e *FileError) Unwrap() error { return e.Err }
+
+type server struct{ Config }
+
+// Run serves until ctx ends or a member fails. The package comment has the order in which it starts and stops the parts.
+func Run(ctx context.Context, c Config) error {
+	s := &server{c}
+	if len(s.Members) == 0 {
+		m, err := s.configured()
+		if err != nil {
+			return err
+		}
+		s.Members = []Member{m}
+	}
+	if s.Options.Audit == "off" {
+		s.Audit = nil
+	} else if s.Options.AuditLog != "" {
+		file := &audit.File{Path: s.Options.AuditLog, Fallback: s.Audit, Log: s.Log}
+		if err := file.Open(); err != nil {
+			return &FileError{"audit-log", err}
+		}
+		defer file.Close()
+		s.Audit = file
+	}
+	return s.run(ctx)
+}
+
+func (s *server) run(ctx context.Context) error {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	s.limitConns()
+	var running []*running
+	for _, spec := range s.Members {
+		r, err := s.open(spec)
+		if err != nil {
+			for _, r := range running {
+				r.close()
+			}
+			return err
+		}
+		running = append(running, r)
+	}
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	g, life := errgroup.WithContext(life)
+	g.Go(func() error { gcpace.Run(life); return nil })
+	for _, r := range running {
+		g.Go(func() error { return r.member.Run(life) })
+		if r.backups != nil {
+			g.Go(func() error { r.backups.Run(life); return nil })
+		}
+		g.Go(func() error { feedWatchdog(life, s.Log, r.member.Ping); return nil })
+		if r.certs != nil {
+			g.Go(func() error { r.certs.Run(life); return nil })
+		}
+	}
+	g.Go(func() error { s.reloadOn(life, hangups, running); return nil })
+	g.Go(func() error {
+		defer stop()
+		return s.serveFrontends(ctx, life, running)
+	})
+	s.announce()
+	return g.Wait()
+}
+
+func (s *server) announce() {
+	if s.Ready != nil {
+		s.Ready()
+	}
+	if err := notifySystemd(systemdReady); err != nil {
+		s.Log.Warn("couldn't tell systemd that the service is ready", "error", err)
+	}
+}
+
+// reloadOn reloads the members and reopens the audit log after each signal, until ctx ends.
+func (s *server) reloadOn(ctx context.Context, signals <-chan os.Signal, all []*running) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-signals:
+			for _, r := range all {
+				r.reload()
+			}
+			if file, ok := s.Audit.(*audit.File); ok {
+				if err := file.Open(); err != nil {
+					s.Log.Error("the old audit log stays in use", "error", err)
+				}
+			}
+		}
+	}
+}
+
+// serveFrontends serves clients until ctx ends. It also stops if a member fails, which ends life.
+func (s *server) serveFrontends(ctx, life context.Context, all []*running) error {
+	serving, stopServing := context.WithCancel(life)
+	defer stopServing()
+	var g errgroup.Group
+	for _, r := range all {
+		g.Go(func() error { return r.serve(serving) })
+		if r.plain != nil {
+			g.Go(func() error { return r.http.Serve(serving, r.plain) })
+		}
+		if r.admin != nil {
+			g.Go(func() error { return r.http.ServeAdmin(serving, r.admin) })
+		}
+		if r.dns != nil {
+			g.Go(func() error { return r.dns.Run(serving) })
+		}
+	}
+	select {
+	case <-ctx.Done():
+	case <-life.Done():
+	}
+	for _, r := range all {
+		r.http.StartDraining()
+	}
+	if len(all) == 1 && life.Err() == nil { // members of one process stop together, so no other one could take over
+		s.handOver(life, all[0])
+	}
+	stopServing()
+	return g.Wait()
+}
+
+func (s *server) handOver(ctx context.Context, r *running) {
+	ctx, cancel := context.WithTimeout(ctx, s.Options.HandOverTimeout)
+	defer cancel()
+	if err := r.member.HandOver(ctx); err != nil {
+		s.Log.Warn("stopping as leader", "error", err)
+	}
+}
