@@ -136,6 +136,7 @@ func TestLayers(t *testing.T) {
 		"internal/cluster/peer":    {raft, bbolt, "op", "fsm", "session", "watch", "internal/cluster/replica", "internal/cluster/storage", "internal/cluster/member", "api", "coord"},
 		"internal/cluster/vfs":     {"op", "fsm", "internal/cluster/storage", "internal/cluster/replica", "net"},
 		"internal/lab/check":       append(slices.Clone(consensus), "fsm", "session", "watch", "api", "coord"),
+		"test/check":               append(slices.Clone(consensus), "fsm", "session", "watch", "api", "coord"),
 		"internal/cluster/member":  {"api", "coord", "cmd", "test/sim"},
 	}
 	all := packages(t)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/replica"
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 	"github.com/coord-kv/coord/watch"
 )
 

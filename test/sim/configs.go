@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 )
 
 // Some clients change the configuration of one application, and others follow it.

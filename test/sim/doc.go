@@ -6,7 +6,7 @@
 // random source, so the same seed gives the same trace, byte for byte.
 //
 // [Run] plays one seed: a cluster starts, clients work while faults come and go, then everything is healed, the cluster
-// has to recover, and the checkers of internal/lab/check judge what happened. A [Report] tells what they said and how often
+// has to recover, and the checkers of test/check judge what happened. A [Report] tells what they said and how often
 // the things happened that are worth testing.
 //
 // # Limitations

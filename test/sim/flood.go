@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 	"github.com/coord-kv/coord/watch"
 )
 

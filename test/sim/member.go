@@ -12,8 +12,8 @@ import (
 	adapter "github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 )
 
 // member is a member of the cluster, whether its process is running or not.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 )
 
 // operator adds, replaces, promotes and removes members, wipes disks, and starts a machine for each open seat.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 )
 
 // schedules are run once in each period: one at least once, the other at most once.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 )
 
 // Some clients register instances of a service and change their status, and two others watch the service.

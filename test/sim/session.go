@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 	"github.com/coord-kv/coord/watch"
 )
 

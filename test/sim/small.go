@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/counter"
 	"github.com/coord-kv/coord/internal/recipe/group"
 	queues "github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
 )
 
 // Some clients use the smaller recipes: a queue, a counter, a double barrier for two, latches and a group.

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/lab/check"
+	"github.com/coord-kv/coord/test/check"
 )
 
 // world contains everything in a run, and its time.

@@ -7,8 +7,17 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
+// Moment is a time, and a position in the order of the lab's events.
+type Moment struct {
+	Order int64         // from 1, or 0 for never
+	At    time.Duration // since the start
+}
+
+// Never reports whether the moment never came.
+func (m Moment) Never() bool { return m.Order == 0 }
+
 // Operation is a client's operation on one node, lock, barrier or queue, as that client saw it. A client has one operation in
-// progress at a time. Unlike the checkers of a History, a Guarantee needs no log, so it can judge a running cluster.
+// progress at a time.
 type Operation struct {
 	ID, Client string
 	Kind       Kind
