@@ -1,15 +1,15 @@
 // Command coord is a coordination service and its client in one binary.
 //
-//	coord dev      a service for development, in one process
+//	coord dev      a cluster for development, in one process
 //	coord serve    one member of a cluster
-//	coord get, set, create, rm, ls, tree, stat, watch, txn, session, lease, services
-//	coord lock, elect, service register   run a program while holding a lock, leading, or as an instance of a service
-//	coord barrier, barriers, latch, counter, queue, group   wait for others, count, share work, be there
-//	coord config   values of applications, changed live, and programs kept supplied with them
-//	coord status   how a cluster is; coord check says it to monitoring
+//	coord status   the health of a cluster; coord check is for monitoring, and coord doctor finds the causes of faults
+//	coord help     all other commands
 //
-// Ports, unless told otherwise: 7070 for HTTP (API, metrics, health), 7071 for the other members. A member keeps
-// everything in its data directory and writes logs to standard error. Exit codes are listed by `coord help exit-codes`.
+// By default, a member listens on port 7070 for clients (API, console, metrics, health) and on 7071 for the other
+// members. It keeps its state in its data directory, where admin.sock gives local access, and logs to standard error.
+// SIGINT and SIGTERM stop it. "coord help exit-codes" lists the exit codes, and docs/operations.md the repairs.
+//
+// The commands are in internal/cli, and internal/server puts a member together.
 package main
 
 import "github.com/coord-kv/coord/internal/cli"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/backup"
 )
 
@@ -24,9 +25,9 @@ func TestIncompleteDownload(t *testing.T) {
 		timeout string
 		code    int
 	}{
-		"a proxy ends the answer": {func(*http.Request) {}, "2m", exitOther},
-		"the connection breaks":   {func(*http.Request) { panic(http.ErrAbortHandler) }, "2m", exitUnavailable},
-		"the member stands still": {func(r *http.Request) { <-r.Context().Done() }, "100ms", exitUnavailable},
+		"a proxy ends the answer": {func(*http.Request) {}, "2m", command.ExitOther},
+		"the connection breaks":   {func(*http.Request) { panic(http.ErrAbortHandler) }, "2m", command.ExitUnavailable},
+		"the member stands still": {func(r *http.Request) { <-r.Context().Done() }, "100ms", command.ExitUnavailable},
 	} {
 		member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Write(whole.Bytes()[:whole.Len()/2])
@@ -36,7 +37,7 @@ func TestIncompleteDownload(t *testing.T) {
 		dir := t.TempDir()
 		for _, file := range []string{"-", dir + "/b"} {
 			var out bytes.Buffer
-			code := Run(t.Context(), []string{"backup", file, "-e", member.URL, "--timeout", c.timeout}, stdio{strings.NewReader(""), &out, &out})
+			code := Run(t.Context(), []string{"backup", file, "-e", member.URL, "--timeout", c.timeout}, command.Stdio{In: strings.NewReader(""), Out: &out, Err: &out})
 			if left, _ := os.ReadDir(dir); code != c.code || len(left) > 0 {
 				t.Errorf("%s, to %s: exit code %d, files %v, output %q", name, file, code, left, &out)
 			}

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,10 +26,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -101,7 +102,7 @@ type result struct {
 
 func execute(ctx context.Context, stdin string, args ...string) result {
 	var out, errs lockedBuffer
-	code := Run(ctx, args, stdio{strings.NewReader(stdin), &out, &errs})
+	code := Run(ctx, args, command.Stdio{In: strings.NewReader(stdin), Out: &out, Err: &errs})
 	return result{out.String(), errs.String(), code}
 }
 
@@ -209,25 +210,6 @@ func words(line string) (all []string) {
 	return all
 }
 
-// TestCodes shows what each error code becomes: exit code and the third line.
-func TestCodes(t *testing.T) {
-	datadriven.RunTest(t, "testdata/codes.txt", func(t *testing.T, d *datadriven.TestData) string {
-		var b strings.Builder
-		for _, code := range op.Codes() {
-			err := failed(&op.Error{Code: code, Path: "/a/b", Detail: "why"}, "do it")
-			e := err.(*exitError)
-			fmt.Fprintf(&b, "%-22s %d  %s\n", code, e.code, e.next)
-			if e.code == 0 {
-				t.Errorf("%s has no exit code", code)
-			}
-			if regexp.MustCompile(`(GET|PUT|POST|DELETE) |[{}]`).MatchString(e.next) {
-				t.Errorf("%s: the next thing to do is HTTP: %s", code, e.next)
-			}
-		}
-		return b.String()
-	})
-}
-
 // TestNotCoord: if an answer isn't from coord, its HTTP status determines the exit code.
 func TestNotCoord(t *testing.T) {
 	for status, want := range map[int]int{401: 6, 403: 6, 404: 3, 405: 1, 500: 1} {
@@ -251,7 +233,7 @@ func start(t *testing.T, args ...string) *process {
 	var ctx context.Context
 	ctx, r.interrupt = context.WithCancel(context.Background())
 	t.Cleanup(r.interrupt)
-	go func() { r.code <- Run(ctx, args, stdio{strings.NewReader(""), &r.out, &r.err}) }()
+	go func() { r.code <- Run(ctx, args, command.Stdio{In: strings.NewReader(""), Out: &r.out, Err: &r.err}) }()
 	return r
 }
 
@@ -278,7 +260,7 @@ func TestHold(t *testing.T) {
 	if code := <-r.code; code != 0 {
 		t.Errorf("exit %d\n%s", code, r.err.String())
 	}
-	if got := execute(t.Context(), "", "get", "/held", "-e", url); got.code != exitNotFound {
+	if got := execute(t.Context(), "", "get", "/held", "-e", url); got.code != command.ExitNotFound {
 		t.Errorf("the node is still there: %+v", got)
 	}
 }
@@ -292,7 +274,7 @@ func TestHeldSessionEnds(t *testing.T) {
 	if got := execute(t.Context(), "", "session", "close", id, "--kill", "-e", url); got.code != 0 {
 		t.Fatalf("%+v", got)
 	}
-	if code := <-r.code; code != exitNotFound || !strings.Contains(r.err.String(), "its ephemeral nodes are deleted") {
+	if code := <-r.code; code != command.ExitNotFound || !strings.Contains(r.err.String(), "its ephemeral nodes are deleted") {
 		t.Errorf("exit %d\n%s", code, r.err.String())
 	}
 }
@@ -324,11 +306,11 @@ func TestHistoryGone(t *testing.T) {
 	}
 	for _, more := range [][]string{nil, {"--exec", "true"}} {
 		r := execute(t.Context(), "", append([]string{"watch", "/x", "--since", "1", "-e", url}, more...)...)
-		if r.code != exitHistoryGone || !strings.Contains(r.err, "oldest position kept is ") {
+		if r.code != command.ExitHistoryGone || !strings.Contains(r.err, "oldest position kept is ") {
 			t.Errorf("%v: %+v", more, r)
 		}
 	}
-	if r := execute(t.Context(), "", "watch", "/x", "--nope", "--exec", "true"); r.code != exitUsage {
+	if r := execute(t.Context(), "", "watch", "/x", "--nope", "--exec", "true"); r.code != command.ExitUsage {
 		t.Errorf("a wrong flag: %+v", r)
 	}
 }
@@ -352,7 +334,7 @@ func TestLargeRemoval(t *testing.T) {
 		}
 	}
 	r := execute(t.Context(), "", "rm", "-R", "/big", "--if-version", "7")
-	if r.code != exitConflict {
+	if r.code != command.ExitConflict {
 		t.Errorf("under a condition that doesn't hold: %+v", r)
 	}
 	r = execute(t.Context(), "", "rm", "-R", "/big", "--if-version", "0")
@@ -380,7 +362,7 @@ func TestFlagsAnywhere(t *testing.T) {
 		}
 	}
 	r := execute(t.Context(), "", "-e", url, "create", "/y", "-e")
-	if r.code != exitUsage || !strings.Contains(r.err, "--hold") {
+	if r.code != command.ExitUsage || !strings.Contains(r.err, "--hold") {
 		t.Errorf("create -e: %+v", r)
 	}
 }
@@ -420,7 +402,7 @@ func TestSources(t *testing.T) {
 		t.Errorf("the file: %v, %v", info, err)
 	}
 	os.Chmod(file, 0o644)
-	if r := execute(t.Context(), "", "context", "ls"); r.code != exitUsage || !strings.Contains(r.err, "chmod 600") {
+	if r := execute(t.Context(), "", "context", "ls"); r.code != command.ExitUsage || !strings.Contains(r.err, "chmod 600") {
 		t.Errorf("a file that others can read: %+v", r)
 	}
 }
@@ -454,28 +436,9 @@ func TestContextsFile(t *testing.T) {
 	}
 }
 
-// TestSeparateExec: arguments after the program are passed to it.
-func TestSeparateExec(t *testing.T) {
-	for line, want := range map[string]string{
-		"watch /x --exec cmd -e --now":    "watch /x --exec=cmd -- -e --now",
-		"watch /x --exec=cmd -e":          "watch /x --exec=cmd -- -e",
-		"watch /x --exec -- cmd -e":       "watch /x --exec=cmd -- -e",
-		"watch /x --exec cmd -- a":        "watch /x --exec=cmd -- a",
-		"watch /x --exec":                 "watch /x --exec",
-		"watch --exec cmd":                "watch --exec=cmd --",
-		"set /x -- --exec a":              "set /x -- --exec a",
-		"set /x --exec a":                 "set /x --exec a",
-		"-e h watch /x --once --exec c d": "-e h watch /x --once --exec=c -- d",
-	} {
-		if got := strings.Join(separateExec(strings.Fields(line)), " "); got != want {
-			t.Errorf("%s: got %s, want %s", line, got, want)
-		}
-	}
-}
-
 // TestHelp: every command says what it is for and gives an example.
 func TestHelp(t *testing.T) {
-	visit(newRoot(stdio{}), func(c *cobra.Command) {
+	visit(newRoot(command.Stdio{}), func(c *cobra.Command) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: the summary is %q", c.CommandPath(), c.Short)
 		}
@@ -601,4 +564,37 @@ func standIn(t *testing.T, words []string, old bool) string {
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
 	return s.URL
+}
+
+// TestMessagesArePlain: names chosen by other clients can't control the user's terminal.
+func TestMessagesArePlain(t *testing.T) {
+	service := startMember(t)
+	name := url.QueryEscape("x\x1b]0;title\x07\nfake: line\x1b[31m")
+	for _, path := range []string{"locks/l?ttl=5m&owner=", "elections/e?ttl=5m&candidate=", "once/o?ttl=5m&every=1h&owner="} {
+		answer, err := http.Post(service+"/v1/"+path+name, "", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer.Body.Close()
+		if answer.StatusCode >= 300 {
+			t.Fatalf("%s is answered %s", path, answer.Status)
+		}
+	}
+	for _, command := range []string{
+		"lock l --try -- true", "elect e --wait 10ms -- true", "once o -- true", "locks acquire l", "locks release l",
+		"lock l -v --wait 10ms -- true",
+	} {
+		r := execute(t.Context(), "", append([]string{"-e", service}, strings.Fields(command)...)...)
+		if strings.ContainsAny(r.err, "\x1b\x07") || strings.Contains(r.err, "\nfake: line") {
+			t.Errorf("coord %s says %q", command, r.err)
+		}
+	}
+}
+
+// TestVersionFlag: as with most commands, --version does what version does.
+func TestVersionFlag(t *testing.T) {
+	version, flag := execute(t.Context(), "", "version"), execute(t.Context(), "", "--version")
+	if flag != version || flag.code != command.ExitOK || !strings.HasPrefix(flag.out, "coord ") {
+		t.Errorf("version: %+v, --version: %+v", version, flag)
+	}
 }

@@ -1,27 +1,27 @@
 package cli
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/cli/admincmd"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/nodecmd"
+	"github.com/coord-kv/coord/internal/cli/recipecmd"
+	"github.com/coord-kv/coord/internal/cli/servecmd"
 )
 
-// addClient adds the commands that need a service. Their flags are also added to the root, so that they can be given
-// before the command. Commands that run a service don't have them.
-func addClient(root *cobra.Command, io stdio) {
-	g := newGlobals(io)
-	for _, c := range [...]*cobra.Command{
-		newGet(g), newSet(g), newCreate(g), newRm(g), newStat(g), newLs(g), newTree(g), newWatch(g), newTxn(g),
-		newSession(g), newLease(g), newConfig(g), newServices(g), newStatus(g), newCheck(g), newUpgrade(g), newLimits(g), newQuotas(g), newBench(g),
-		newLock(g), newLocks(g), newElect(g), newElections(g), newOnce(g), newBarrier(g), newBarriers(g), newLatch(g), newCounter(g), newQueue(g), newGroup(g),
-		newAccounts(g), newRules(g), newWhoami(g), newMembers(g), newBackup(g), newDoctor(g), newDebug(g),
-	} {
-		c.GroupID = "client"
+// addCommands adds all commands. The global flags are also added to the root, so that they can be given before the
+// command.
+func addCommands(root *cobra.Command, io command.Stdio) {
+	g := command.NewGlobals(io)
+	for _, c := range slices.Concat(nodecmd.Commands(g), recipecmd.Commands(g), admincmd.Commands(g), servecmd.Commands(g)) {
+		c.GroupID = cmp.Or(c.GroupID, "client")
 		root.AddCommand(c)
 	}
-	root.AddCommand(newContext(g), newDocs(io))
+	root.AddCommand(command.Contexts(g), newDocs(io), newVersion(io), newExitCodes())
 	for _, c := range root.Commands() {
 		c.SuggestFor = commandSynonyms[c.Name()]
 		for _, sub := range c.Commands() {
@@ -29,18 +29,8 @@ func addClient(root *cobra.Command, io stdio) {
 		}
 	}
 	root.TraverseChildren = true
-	g.addTo(root)
-	parent(root)
-}
-
-// suggestCommands returns the commands that a user may have meant by word.
-func suggestCommands(c *cobra.Command, word string) []string {
-	for _, sub := range c.Commands() {
-		if slices.Contains(sub.SuggestFor, word) {
-			return []string{sub.Name()}
-		}
-	}
-	return c.SuggestionsFor(word)
+	g.WithFlags(root)
+	command.Parent(root)
 }
 
 // commandSynonyms has the names of similar commands of other services, by the name of our command.
@@ -58,47 +48,4 @@ var commandSynonyms = map[string][]string{
 	"backup":   {"snapshot", "dump"},
 	"dev":      {"start", "run"},
 	"serve":    {"server", "agent"},
-}
-
-// exclusive allows only one of the flags.
-func exclusive(c *cobra.Command, names ...string) {
-	before := c.PreRunE
-	c.PreRunE = func(c *cobra.Command, args []string) error {
-		first := ""
-		for _, name := range names {
-			switch given := c.Flags().Changed(name); {
-			case given && first != "":
-				return usageError(c, fmt.Errorf("--%s and --%s can't be given together", first, name))
-			case given:
-				first = name
-			}
-		}
-		if before != nil {
-			return before(c, args)
-		}
-		return nil
-	}
-}
-
-// parent makes c a command that only has subcommands. Without one it shows its help, and an unknown one is an error.
-func parent(c *cobra.Command) *cobra.Command {
-	c.Args = cobra.ArbitraryArgs
-	c.SuggestionsMinimumDistance = 2 // number of letters
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return c.Help()
-		}
-		return noCommand(c, args[0])
-	}
-	return c
-}
-
-// noCommand returns the error for an unknown subcommand of c.
-func noCommand(c *cobra.Command, word string) error {
-	e := &exitError{code: exitUsage, why: "usage: " + c.UseLine(), next: c.CommandPath() + " --help"}
-	e.err = fmt.Errorf("%s has no command %q", c.CommandPath(), word)
-	if near := suggestCommands(c, word); len(near) > 0 {
-		e.why = "did you mean " + strings.Join(near, ", or ") + "?"
-	}
-	return e
 }

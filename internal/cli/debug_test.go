@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/front/frontend"
 )
 
@@ -76,8 +77,8 @@ func TestDebug(t *testing.T) {
 	run(0, "set", "/db", "s3cret-value")
 	token := run(0, "accounts", "add", "shop", "--ttl", "1h")
 	name := run(0, "debug", "--cpu", "1s")
-	run(exitOther, "debug", name) // must not replace it
-	run(exitUsage, "debug", "--cpu", "2m")
+	run(command.ExitOther, "debug", name) // must not replace it
+	run(command.ExitUsage, "debug", "--cpu", "2m")
 
 	archive, err := os.ReadFile(name)
 	if err != nil {

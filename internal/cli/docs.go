@@ -11,39 +11,40 @@ import (
 	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
 // newDocs returns a command for packaging. It is hidden, because users don't need it.
-func newDocs(io stdio) *cobra.Command {
-	c := parent(&cobra.Command{Use: "docs", Short: "Write the documentation of the command", Hidden: true})
+func newDocs(io command.Stdio) *cobra.Command {
+	c := command.Parent(&cobra.Command{Use: "docs", Short: "Write the documentation of the command", Hidden: true})
 	c.AddCommand(&cobra.Command{
 		Use:   "man DIR",
 		Short: "Write a manual page for each command into a directory, which is created if it doesn't exist",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usageError(c, errors.New("it takes one argument, the directory"))
+				return command.UsageError(c, errors.New("it takes one argument, the directory"))
 			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
-				return failed(err, "make %s", args[0])
+				return command.Failed(err, "make %s", args[0])
 			}
 			c.Root().DisableAutoGenTag = true // without the date, the output is reproducible
 			c.Root().Long += "\n\n" + newExitCodes().Long
 			visit(c.Root(), func(c *cobra.Command) { c.Long = fenced(c.Long) }) // the generator of manual pages reads the text as Markdown
 			if err := doc.GenManTree(c.Root(), &doc.GenManHeader{Section: "1", Source: "coord"}, args[0]); err != nil {
-				return failed(err, "write manual pages into %s", args[0])
+				return command.Failed(err, "write manual pages into %s", args[0])
 			}
 			return nil
 		},
 	}, &cobra.Command{
 		Use:   "markdown",
 		Short: "Write docs/cli.md to standard output",
-		Args:  noArgs,
+		Args:  command.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return writeMarkdown(io.out, c.Root())
+			return writeMarkdown(io.Out, c.Root())
 		},
 	})
 	return c

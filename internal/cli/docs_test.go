@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // TestManPages: every command has a page, the first one has the exit codes, and tables stay tables.
@@ -16,7 +18,7 @@ func TestManPages(t *testing.T) {
 	if r := execute(t.Context(), "", "docs", "man", dir); r.code != 0 {
 		t.Fatalf("%+v", r)
 	}
-	visit(newRoot(stdio{strings.NewReader(""), io.Discard, io.Discard}), func(c *cobra.Command) {
+	visit(newRoot(command.Stdio{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}), func(c *cobra.Command) {
 		name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 		page, err := os.ReadFile(filepath.Join(dir, name+".1"))
 		switch {

@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
@@ -196,7 +197,7 @@ func (d *drill) shell(line string) result {
 	}
 	switch {
 	case words[0] == "coord":
-		return execute(context.WithValue(d.Context(), clientOptionsKey{}, []coord.Option{d.dialer()}), "yes\n", words[1:]...)
+		return execute(command.WithClientOptions(d.Context(), d.dialer()), "yes\n", words[1:]...)
 	case line == "systemctl start coord":
 		d.startAll()
 	case words[0] == "curl": // curl URL [-X METHOD -d BODY] [| grep TEXT]
@@ -294,7 +295,7 @@ func certificateFor(left time.Duration) func(*drill, *drillNode) {
 		plan, err := certs.Prepare("certs", []certs.Subject{subject}, time.Now().Add(left).AddDate(-2, 0, 0))
 		d.check(err)
 		d.check(vfs.OS().MkdirAll("certs/" + n.cfg.Name))
-		d.check(replaceFiles(plan.Files))
+		d.check(command.ReplaceFiles(plan.Files))
 		n.cfg.TLS.Certs, err = certs.Open("certs/"+n.cfg.Name, n.cfg.Name, n.cfg.Logger)
 		d.check(err)
 	}

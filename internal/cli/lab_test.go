@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // TestLab causes a stale read with commands alone.
@@ -20,12 +22,12 @@ func TestLab(t *testing.T) {
 		}
 		return got.out
 	}
-	expect("lab --listen other.example:0", exitUsage, "only on loopback")
-	expect("lab cut n3"+at, exitConflict, "no cluster yet")
+	expect("lab --listen other.example:0", command.ExitUsage, "only on loopback")
+	expect("lab cut n3"+at, command.ExitConflict, "no cluster yet")
 	members := urls.FindAllString(expect("lab reset stale-read"+at, 0, "n3=http://127.0.0.1:"), -1)
-	expect("lab cut"+at, exitUsage, "the member is missing")
-	expect("lab cut n4"+at, exitUsage, "n1, n2, n3")
-	expect("lab clock n3 NaN"+at, exitUsage, "0.25 to 4")
+	expect("lab cut"+at, command.ExitUsage, "the member is missing")
+	expect("lab cut n4"+at, command.ExitUsage, "n1, n2, n3")
+	expect("lab clock n3 NaN"+at, command.ExitUsage, "0.25 to 4")
 	expect("lab cut n3"+at, 0, "")
 	expect("set /door shut --timeout 2m -e "+members[0], 0, "")
 	expect("get /door --timeout 2m --consistency eventual -e "+members[2], 0, "open")

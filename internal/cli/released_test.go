@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
@@ -22,7 +23,7 @@ var writeBaseline = flag.String("write-baseline", "", "`file` into which TestRel
 // names may be hidden. The names of flags are also those of environment variables and of keys in the configuration file.
 func TestReleased(t *testing.T) {
 	if *writeBaseline != "" {
-		if err := os.WriteFile(*writeBaseline, []byte(commandLine(newRoot(stdio{}))), 0o644); err != nil {
+		if err := os.WriteFile(*writeBaseline, []byte(commandLine(newRoot(command.Stdio{}))), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -36,7 +37,7 @@ func TestReleased(t *testing.T) {
 }
 
 func checkReleased(t *testing.T, baseline string) {
-	root := newRoot(stdio{})
+	root := newRoot(command.Stdio{})
 	text, err := os.ReadFile(baseline)
 	if err != nil {
 		t.Fatal(err)

@@ -1,44 +1,33 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
-// stdio has the standard streams of a command: data goes to out, and everything else to err.
-type stdio struct {
-	in       io.Reader
-	out, err io.Writer
-}
-
-func newRoot(io stdio) *cobra.Command {
+func newRoot(io command.Stdio) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "coord",
 		Short: "A coordination service: a replicated tree with sessions, watches and locks",
 		Long: "coord keeps a small tree of nodes consistent on several machines, and notifies watchers of changes.\n" +
 			"Start with `coord dev`, then talk to it with curl or with the other commands.",
-		Version:       versionLine(),
+		Version:       command.VersionLine(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.SetIn(io.in)
-	root.SetOut(io.out)
-	root.SetErr(io.err)
+	root.SetIn(io.In)
+	root.SetOut(io.Out)
+	root.SetErr(io.Err)
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.SetFlagErrorFunc(flagError)
+	root.SetFlagErrorFunc(command.FlagError)
 	root.AddGroup(&cobra.Group{ID: "server", Title: "Run the service:"}, &cobra.Group{ID: "client", Title: "Use it:"},
 		&cobra.Group{ID: "other", Title: "Other:"})
 	root.SetHelpCommandGroupID("other")
 	root.SetCompletionCommandGroupID("other")
-	root.AddCommand(newDev(io), newLab(io), newServe(io), newCheckConfig(io), newRestore(io), newTLS(io), newVersion(io), newExitCodes())
-	addClient(root, io)
+	addCommands(root, io)
 	strictHelp(root)
 	return root
 }
@@ -50,50 +39,21 @@ func strictHelp(root *cobra.Command) {
 	for _, c := range root.Commands() {
 		switch c.Name() {
 		case "completion":
-			parent(c)
+			command.Parent(c)
 		case "help":
 			c.Run, c.RunE = nil, func(_ *cobra.Command, args []string) error {
 				of, rest, err := root.Find(args)
 				switch {
 				case of == nil || err != nil:
-					return noCommand(root, args[0])
+					return command.NoCommand(root, args[0])
 				case len(rest) > 0:
-					return noCommand(of, rest[0])
+					return command.NoCommand(of, rest[0])
 				}
 				of.InitDefaultHelpFlag()
 				return of.Help()
 			}
 		}
 	}
-}
-
-func usageError(c *cobra.Command, err error) error {
-	return &exitError{code: exitUsage, err: err, why: "usage: " + c.UseLine(), next: c.CommandPath() + " --help"}
-}
-
-// noArgs allows no arguments.
-func noArgs(c *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return usageError(c, fmt.Errorf("unexpected argument %q", args[0]))
-	}
-	return nil
-}
-
-// fromEnvironment sets the flags that aren't on the command line from environment variables: COORD_ and the flag's name
-// in capitals. It ignores empty variables.
-func fromEnvironment(flags *pflag.FlagSet) error {
-	var errs []error
-	flags.VisitAll(func(f *pflag.Flag) {
-		name := config.EnvName(f.Name)
-		v := os.Getenv(name)
-		if v == "" || f.Changed {
-			return
-		}
-		if err := flags.Set(f.Name, v); err != nil {
-			errs = append(errs, fmt.Errorf("%s=%q: %w", name, v, err))
-		}
-	})
-	return errors.Join(errs...)
 }
 
 func newExitCodes() *cobra.Command {
@@ -127,5 +87,17 @@ serve and dev also end with:
 
   65  the data directory is damaged, or belongs to another member, cluster or version
   74  a write to the data directory failed; the member stops, because the state of its disk is unknown`,
+	}
+}
+
+func newVersion(io command.Stdio) *cobra.Command {
+	return &cobra.Command{
+		Use:     "version",
+		Short:   "Print the version",
+		GroupID: "other",
+		Args:    command.NoArgs,
+		Run: func(*cobra.Command, []string) {
+			fmt.Fprintln(io.Out, command.VersionLine())
+		},
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // An instance is registered while its program runs, with the status of its check.
@@ -82,13 +84,13 @@ func TestRegisterEnds(t *testing.T) {
 		t.Errorf("the id is taken: exit %d:\n%s", r.code, r.err)
 	}
 	second := registered("--replace")
-	if code := <-p.code; code != exitLost || !strings.Contains(p.err.String(), "so sleep was stopped") {
+	if code := <-p.code; code != command.ExitLost || !strings.Contains(p.err.String(), "so sleep was stopped") {
 		t.Errorf("replaced: exit %d:\n%s", code, p.err.String())
 	}
 	if r := execute(t.Context(), "", "rm", "/services/web/a", "-e", url); r.code != 0 {
 		t.Fatal(r.err)
 	}
-	if code := <-second.code; code != exitConflict {
+	if code := <-second.code; code != command.ExitConflict {
 		t.Errorf("deregistered: exit %d:\n%s", code, second.err.String())
 	}
 }
@@ -98,7 +100,7 @@ func TestRegisterHangs(t *testing.T) {
 	url := startMember(t)
 	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer hangs.Close()
-	if r := execute(t.Context(), "", "service", "register", "web", "--port", "80", "--check-timeout", "0s"); r.code != exitUsage ||
+	if r := execute(t.Context(), "", "service", "register", "web", "--port", "80", "--check-timeout", "0s"); r.code != command.ExitUsage ||
 		!strings.Contains(r.err, "--check-timeout is at least 10ms") {
 		t.Errorf("exit %d:\n%s", r.code, r.err)
 	}

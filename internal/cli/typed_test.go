@@ -6,8 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/errcode"
-	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // A suggested command keeps all arguments, and uses the same service.
@@ -75,36 +74,9 @@ func TestProposalsWork(t *testing.T) {
 				continue
 			}
 			words := strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00")
-			if again := execute(t.Context(), "", words...); again.code == exitUsage || again.code == exitUnavailable {
+			if again := execute(t.Context(), "", words...); again.code == command.ExitUsage || again.code == command.ExitUnavailable {
 				t.Errorf("coord %q proposes %s:\n%s", line, m[1], again.err)
 			}
-		}
-	}
-}
-
-// A command that may have been done is proposed again with its key, if it takes one.
-func TestProposeAgain(t *testing.T) {
-	unknown := &op.Error{Code: op.OutcomeUnknown, Detail: "no answer"}
-	for line, want := range map[string]string{
-		"set /x 1 -e h:1":                           "coord set /x 1 -e h:1 --idempotency-key k-1",
-		"set /x --idempotency-key=k-1 -- -5":        "coord set /x --idempotency-key k-1 -- -5",
-		"-e h:1 --idempotency-key k-1 rm /x":        "coord -e h:1 rm /x --idempotency-key k-1",
-		"counter add hits --timeout 1s -e h:1 -- 2": errcode.Of(op.OutcomeUnknown).Command,
-	} {
-		root := newRoot(stdio{})
-		words := strings.Fields(line)
-		c, _, err := root.Find(words)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.SetContext(withTyped(t.Context(), words))
-		if f := c.Flags().Lookup("idempotency-key"); f != nil {
-			f.Value.Set("k-1") // as writing.write does
-		}
-		e := failed(unknown, "do it").(*exitError)
-		(&invocation{c: c}).complete(e)
-		if e.next != want {
-			t.Errorf("coord %s: %s, want %s", line, e.next, want)
 		}
 	}
 }

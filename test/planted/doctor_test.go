@@ -5,13 +5,13 @@ func init() {
 	bugs = append(bugs, []bug{
 		{"doctor-reveals-paths", "the vitals name a node in a directory that the caller may not list", []edit{
 			{"internal/front/vitals/caller.go", `if path == op.Root {`, `if true {`},
-		}, "cmd/coord"},
+		}, "internal/cli"},
 		{"doctor-step-is-trend", "one large write looks like a disk that fills up", []edit{
 			{"internal/front/vitals/recorder.go", `min(rate(first, middle), rate(middle, last))`, `rate(first, last)`},
-		}, "cmd/coord"},
+		}, "internal/cli"},
 		{"doctor-misses-jump-back", "a clock that jumps back isn't reported", []edit{
 			{"internal/front/vitals/recorder.go", `jump.Abs() > largest.Abs()`, `jump > largest`},
-		}, "cmd/coord"},
+		}, "internal/cli"},
 		{"doctor-hot-paths-stay", "a full table of sampled paths never takes a new path", []edit{
 			{"internal/front/metrics/hotpaths.go", `delete(h.current, path)`, `_ = path`},
 		}, "internal/front/metrics"},

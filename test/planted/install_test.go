@@ -9,7 +9,7 @@ func init() {
 			{"internal/server/systemd.go", `pid != "" &&`, `false &&`},
 		}, "internal/server"},
 		{"install-dirty-revision", "a build with uncommitted changes claims to be its commit", []edit{
-			{"internal/cli/version.go", `revision += "+dirty"`, ``},
-		}, "cmd/coord"},
+			{"internal/cli/command/version.go", `revision += "+dirty"`, ``},
+		}, "internal/cli/command"},
 	}...)
 }

@@ -1,0 +1,175 @@
+package admincmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cluster/backup"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/op"
+)
+
+func newBackup(g *command.Globals) *cobra.Command {
+	var dir string
+	c := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Save all data of a cluster in a file",
+		Long: `Save all data of a running cluster in a file, or write it to standard output if FILE is "-". The backup has
+every write that was acknowledged before. Only an administrator may take it. An existing FILE is replaced only when the
+new backup is complete and its checksums match. --timeout limits each wait for the member, not the whole download.
+
+If the cluster has lost its majority for good, --data-dir makes the backup from the directory of a stopped member.
+docs/backup.md has the steps.`,
+		Example: `  coord backup coord.backup
+  coord backup - | gzip > coord.backup.gz
+  coord backup --data-dir /var/lib/coord last.backup`,
+		Args: backupArgs(0),
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			file, err := userfile.Path(args[0])
+			write := func(w io.Writer) (backup.Info, error) { return downloadBackup(a, ctx, w) }
+			switch {
+			case err != nil:
+				return command.UsageError(a.Cmd, err)
+			case file == "-" && command.IsTerminal(a.IO.Out):
+				return command.UsageError(a.Cmd, errors.New("a backup is binary data: name a file, or redirect standard output"))
+			case file != "-" && storage.HasLog(filepath.Dir(file)):
+				return command.UsageError(a.Cmd, fmt.Errorf("%s is in a data directory, whose member would refuse to start: choose another place", file))
+			case dir != "":
+				write = func(w io.Writer) (backup.Info, error) { return backUpDir(a, dir, w) }
+			}
+			return backupError(a.Cmd, "take a backup", saveBackup(a, file, write))
+		}),
+	}
+	command.FileVar(c.Flags(), &dir, "data-dir", "", "", "data directory of a stopped member, to read instead of a running cluster")
+	c.SuggestionsMinimumDistance = 2
+	c.AddCommand(newBackupVerify(g), newBackupShow(g))
+	return g.WithFlags(c)
+}
+
+// backupArgs checks that there is the name of a backup, and at most extra other arguments.
+func backupArgs(extra int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0 || args[0] == "":
+			return command.UsageError(c, errors.New("the name of the backup file is missing"))
+		case len(args) > 1 && c.HasSubCommands():
+			return command.NoCommand(c, args[0])
+		case len(args) > 1+extra:
+			return command.UsageError(c, fmt.Errorf("unexpected argument %q", args[1+extra]))
+		}
+		return nil
+	}
+}
+
+// backupError converts an error about a file to that of a command. It returns nil for nil.
+func backupError(c *cobra.Command, what string, err error) error {
+	if _, converted := errors.AsType[*command.Error](err); converted || err == nil {
+		return err
+	}
+	if c.Context().Err() != nil {
+		err = errors.New("interrupted")
+	}
+	return &command.Error{
+		Code: command.ExitOther, Err: errors.New("couldn't " + what), Why: command.OneLine(err.Error()),
+		Next: c.CommandPath() + " --help",
+	}
+}
+
+func saveBackup(a *command.Invocation, file string, write func(io.Writer) (backup.Info, error)) error {
+	if file == "-" {
+		info, err := write(a.IO.Out)
+		if err == nil {
+			a.Note("saved %s", backupSummary(info))
+		}
+		return err
+	}
+	info, err := backup.Save(file, write)
+	switch {
+	case err != nil:
+		return err
+	case a.Output == "json":
+		return a.Out.Encode(info)
+	}
+	a.Note("saved %s", backupSummary(info))
+	return nil
+}
+
+func backupSummary(i backup.Info) string {
+	when := ""
+	if !i.Time.IsZero() {
+		when = " as of " + i.Time.Format(time.DateTime+" MST")
+	}
+	size := mebibytes(i.Bytes)
+	if i.Bytes < 1<<20 {
+		size = command.Plural(int(i.Bytes), "byte")
+	}
+	return fmt.Sprintf("%s%s, zxid %d, %s", command.Plural(int(i.Nodes), "node"), when, i.Zxid, size)
+}
+
+func downloadBackup(a *command.Invocation, ctx context.Context, w io.Writer) (backup.Info, error) {
+	asking, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	body, err := a.Client.Backup(asking)
+	if err != nil {
+		return backup.Info{}, notBackedUp(err)
+	}
+	defer body.Close()
+	defer context.AfterFunc(ctx, func() { body.Close() })()
+	return backup.Check(io.TeeReader(timedReader{body, a.Timeout}, w), "the download")
+}
+
+func notBackedUp(err error) error {
+	out, _ := errors.AsType[*command.Error](command.Failed(err, "take a backup"))
+	if errors.Is(err, &op.Error{Code: op.Denied}) {
+		out.Next = "set COORD_TOKEN to an administrator's token, or on a member's machine use --endpoints unix:DATA-DIR/admin.sock"
+	}
+	return out
+}
+
+// timedReader ends a download if one Read takes too long. The time that a slow consumer takes doesn't count.
+type timedReader struct {
+	body  io.ReadCloser
+	limit time.Duration
+}
+
+func (r timedReader) Read(p []byte) (int, error) {
+	timer := time.AfterFunc(r.limit, func() { r.body.Close() })
+	n, err := r.body.Read(p)
+	if !timer.Stop() {
+		err = fmt.Errorf("the member sent nothing for %s (--timeout)", r.limit)
+	}
+	if err != nil && err != io.EOF {
+		err = &command.Error{
+			Code: command.ExitUnavailable, Err: errors.New("the download of the backup broke off"), Why: err.Error(),
+			Next: "try again",
+		}
+	}
+	return n, err
+}
+
+func backUpDir(a *command.Invocation, dir string, w io.Writer) (backup.Info, error) {
+	socket := filepath.Join(dir, storage.AdminSocket)
+	if conn, err := net.Dial("unix", socket); err == nil {
+		conn.Close()
+		return backup.Info{}, fmt.Errorf("a member is running in %s: use --endpoints %s instead of --data-dir, or stop the member if "+
+			"the majority is lost", dir, command.Pasteable("unix:"+socket))
+	}
+	s, err := backup.ReadDir(dir)
+	if err != nil {
+		return backup.Info{}, err
+	}
+	a.Note("last entry: term %d, index %d", s.Last.Term, s.Last.Index)
+	if s.Truncated {
+		a.Note("a power failure has damaged the end of this log: writes that the member acknowledged may be missing")
+	}
+	return backup.Write(w, s.State.View(), s.Cluster, s.Time)
+}

@@ -1,0 +1,76 @@
+package admincmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+)
+
+func newLimits(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "limits [NAME=VALUE...]",
+		Short: "Show or set the limits for requests, for all members",
+		Long: `Show the limits for requests: sizes, numbers, and the range of session timeouts. They are part of the
+replicated state. With arguments, set these limits and leave the others unchanged. That needs the permission
+to administer the root node.`,
+		Example: `  coord limits
+  coord limits data_bytes=2097152 session_max=1h`,
+		Args: cobra.ArbitraryArgs,
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			l, err := printLimits(a, ctx, args)
+			if err != nil {
+				return command.Failed(err, "show or set the limits")
+			}
+			if a.Output == "json" {
+				a.Out.JSON(l.Body)
+				return nil
+			}
+			var values map[string]json.RawMessage // a newer member may have more limits than spec.Limits
+			if err := json.Unmarshal(l.Body, &values); err != nil {
+				return command.Failed(err, "read the limits")
+			}
+			rows := [][]string{}
+			for _, name := range slices.Sorted(maps.Keys(values)) {
+				rows = append(rows, []string{name, strings.Trim(string(values[name]), `"`)})
+			}
+			a.Out.Table(rows)
+			return nil
+		}),
+	})
+}
+
+func printLimits(a *command.Invocation, ctx context.Context, args []string) (*coord.Answer, error) {
+	if len(args) == 0 {
+		_, answer, err := coord.Ask(ctx, a.Client, spec.ShowLimits, &spec.None{}, a.ReadHeader())
+		return answer, err
+	}
+	named := map[string]any{}
+	for _, arg := range args {
+		name, value, ok := strings.Cut(arg, "=")
+		if !ok {
+			return nil, command.UsageError(a.Cmd, fmt.Errorf("%q is not NAME=VALUE", arg))
+		}
+		if _, twice := named[name]; twice {
+			return nil, command.UsageError(a.Cmd, fmt.Errorf("%s is given twice", name))
+		}
+		named[name] = value
+		if n, err := strconv.ParseInt(value, 10, 64); err == nil {
+			named[name] = n
+		}
+	}
+	body, err := json.Marshal(named)
+	if err != nil {
+		return nil, err
+	}
+	return a.SendJSON(ctx, spec.SetLimits.Info, body, command.WriteOptions{})
+}

@@ -1,0 +1,205 @@
+package admincmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/op"
+)
+
+func newRules(g *command.Globals) *cobra.Command {
+	c := command.Parent(&cobra.Command{
+		Use:     "rules",
+		Aliases: []string{"rule"},
+		Short:   "Rules: who may do what at a path and below it",
+		Long: `A rule says who may do what at a path and below it. Only the nearest rule at or above a path counts.
+
+Without rules, the cluster is open. The first rule must be that of /, and names the administrators. From then on,
+callers may only do what a rule grants. Only administrators may use these commands.`,
+	})
+	c.AddCommand(setRule(g), listRules(g), testRule(g), removeRule(g))
+	return c
+}
+
+const listRulesCommand = "coord rules ls"
+
+// namedRights are the usual sets of permissions, with their letters in the order of the server's answers.
+var namedRights = map[string]spec.Perms{"read": "r", "write": "cdrw", "admin": "cdrwa"}
+
+// parseGrant reads WHO=RIGHT. The subject of a certificate and the hash of a password contain "=" too.
+func parseGrant(arg string) (spec.ACLEntry, error) {
+	at := strings.LastIndexByte(arg, '=')
+	right := strings.ToLower(strings.TrimSpace(arg[at+1:]))
+	perms, ok := cmp.Or(namedRights[right], spec.Perms(right)).Parse()
+	if at <= 0 || !ok || perms == 0 || namedRights[right] == "" && len(right) != len(perms.String()) { // "add" isn't a and d
+		return spec.ACLEntry{}, fmt.Errorf("%q is not WHO=RIGHT, such as shop=write; the rights are read, write, admin, or letters of cdrwa", arg)
+	}
+	who := spec.ParseIdentity(arg[:at])
+	return spec.ACLEntry{Scheme: who.Scheme, ID: who.ID, Perms: spec.Perms(perms.String())}, nil
+}
+
+// grants formats the entries of a rule as the arguments of "rules set".
+func grants(acl spec.ACL) string {
+	var all []string
+	for _, e := range acl {
+		who, right := e.Scheme+":"+e.ID, string(e.Perms)
+		if e.Scheme == "user" || e.Scheme == "world" {
+			who = e.ID
+		}
+		for name, perms := range namedRights {
+			if perms == e.Perms {
+				right = name
+			}
+		}
+		all = append(all, command.Pasteable(who+"="+right))
+	}
+	return cmp.Or(strings.Join(all, " "), "(only administrators)")
+}
+
+func setRule(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "set PATH WHO=RIGHT...",
+		Short: "Set the rule of a path, replacing the one that it has",
+		Long: `Set the rule of a path, replacing the one that it has. The path needn't exist. A lock, a queue or another recipe is
+protected by the rule of its node, such as /locks/nightly or /queues/jobs.
+
+WHO is an account, anyone, x509:SUBJECT, ip:ADDRESS[/BITS] or digest:NAME:HASH. RIGHT is one of these, or letters:
+
+  read   r      read and watch
+  write  cdrw   also create, delete and write; this is what recipes need
+  admin  cdrwa  also set ACLs and quotas; on /, everything everywhere`,
+		Example: "  coord rules set / ops=admin\n  coord rules set /app shop=write anyone=read\n  coord rules set /locks/deploy x509:CN=ci=write",
+		Args: func(c *cobra.Command, args []string) error {
+			return positional("path", "first WHO=RIGHT, such as shop=write,")(c, args[:min(len(args), 2)])
+		},
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			if err := command.CheckPath(a.Cmd, args[0]); err != nil {
+				return err
+			}
+			in := spec.RuleSettings{NodePath: spec.NodePath{Path: args[0]}}
+			for _, arg := range args[1:] {
+				e, err := parseGrant(arg)
+				if err != nil {
+					return command.UsageError(a.Cmd, err)
+				}
+				in.ACL = append(in.ACL, e)
+			}
+			r, answer, err := coord.Ask(ctx, a.Client, spec.PutRule, &in)
+			if err != nil {
+				next := listAccountsCommand
+				if in.Path != op.Root && errors.Is(err, &op.Error{Code: op.PreconditionFailed}) {
+					next = "coord rules set --help"
+				}
+				return adminFailed(err, next, "set the rule of %s", in.Path)
+			}
+			a.Shown(answer.Body, r.Path+": "+grants(r.ACL))
+			return nil
+		}),
+	})
+}
+
+func listRules(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:     "ls",
+		Short:   "List the rules",
+		Example: "  coord rules ls",
+		Args:    command.NoArgs,
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ListRules, &spec.None{}, a.ReadHeader())
+			if err != nil {
+				return adminFailed(err, listRulesCommand, "list the rules")
+			}
+			if len(l.Rules) == 0 {
+				a.Note("there are no rules: the cluster is open to every caller")
+			}
+			rows := [][]string{{"PATH", "GRANTS"}}
+			for _, r := range l.Rules {
+				rows = append(rows, []string{r.Path, grants(r.ACL)})
+			}
+			return wholeList(a, "rules", answer, rows)
+		}),
+	})
+}
+
+func testRule(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:     "test WHO PATH",
+		Short:   "Show what somebody may do at a path, and which rule says so",
+		Example: "  coord rules test shop /app/x\n  coord rules test ip:10.0.0.5 /services/web",
+		Args:    positional("account", "path"),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			if err := op.CheckPath(args[1]); err != nil {
+				return command.UsageError(a.Cmd, errors.New(command.Reason(err)))
+			}
+			r, answer, err := coord.Ask(ctx, a.Client, spec.ReadRule, &spec.RuleQuery{NodePath: spec.NodePath{Path: args[1]}, For: args[0]}, a.ReadHeader())
+			switch {
+			case err != nil:
+				return adminFailed(err, listAccountsCommand, "test the rules")
+			case a.Output == "json":
+				a.Out.JSON(answer.Body)
+			default:
+				a.Out.Line("%s %s", command.Plain(args[0]), describeRights(r))
+			}
+			return nil
+		}),
+	})
+}
+
+func describeRights(r *spec.Rights) string {
+	why := "there are no rules"
+	switch {
+	case r.Administrator:
+		return "may do everything everywhere: administrator by rule /"
+	case r.Rule != nil:
+		why = "rule " + r.Rule.Path
+	}
+	if r.DeniedByACL != "" {
+		why += "; but the node's ACL denies " + permWords(r.DeniedByACL)
+	}
+	return fmt.Sprintf("may %s %s: %s", cmp.Or(permWords(r.Perms), "not use"), r.Path, why)
+}
+
+// permWords returns letters of permissions as words, such as "read, write and create".
+func permWords(letters string) string {
+	var words []string
+	for _, word := range []string{"read", "write", "create", "delete", "administer"} {
+		if strings.Contains(letters, word[:1]) {
+			words = append(words, word)
+		}
+	}
+	if last := len(words) - 1; last > 0 {
+		return strings.Join(words[:last], ", ") + " and " + words[last]
+	}
+	return strings.Join(words, "")
+}
+
+func removeRule(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:     "remove PATH",
+		Aliases: []string{"rm"},
+		Short:   "Remove the rule of a path",
+		Long:    "Remove the rule of a path. The next rule above applies then. The rule of / can only be removed last, which opens the cluster.",
+		Example: "  coord rules remove /app",
+		Args:    command.PathArgs(0),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			_, answer, err := coord.Ask(ctx, a.Client, spec.DeleteRule, &spec.NodePath{Path: args[0]})
+			if err != nil {
+				return adminFailed(err, listRulesCommand, "remove the rule of %s", args[0])
+			}
+			line := "the rule of " + args[0] + " is removed"
+			if args[0] == op.Root {
+				line += ": the cluster is open to every caller"
+			}
+			a.Shown(answer.Body, line)
+			return nil
+		}),
+	})
+}

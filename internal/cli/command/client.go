@@ -1,0 +1,385 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/op"
+)
+
+// Globals are the flags of every command that needs a service. They can be given before or after the command.
+type Globals struct {
+	IO          Stdio
+	flags       *pflag.FlagSet
+	Endpoints   []string
+	context     string
+	User        string
+	Timeout     time.Duration
+	Output      string
+	Consistency string
+	minZxid     uint64
+	Quiet       bool
+	Verbose     bool
+	Color       string
+	tls         clientTLS
+	password    string // from the environment or the context, because other users of the machine can see flags
+	token       string // from the same places
+
+	extra []coord.Option // see WithClientOptions
+}
+
+type clientOptionsKey struct{}
+
+// WithClientOptions returns a context in which commands give further options to their clients. Tests use it to reach
+// members that run on virtual time.
+func WithClientOptions(ctx context.Context, opts ...coord.Option) context.Context {
+	return context.WithValue(ctx, clientOptionsKey{}, opts)
+}
+
+// NewGlobals returns the global flags with their defaults.
+func NewGlobals(io Stdio) *Globals {
+	g := &Globals{IO: io, flags: pflag.NewFlagSet("global", pflag.ContinueOnError)}
+	f := g.flags
+	f.StringSliceVarP(&g.Endpoints, "endpoints", "e", []string{endpoint.Default.String()}, "members of the cluster; the next one is used if one fails")
+	f.StringVarP(&g.context, "context", "c", "", "context to use instead of the current one; see coord context")
+	f.StringVar(&g.User, "user", "", "user name for the password in COORD_PASSWORD; accounts use COORD_TOKEN instead")
+	f.DurationVar(&g.Timeout, "timeout", 10*time.Second, "maximum time to wait for an answer")
+	f.StringVarP(&g.Output, "output", "o", "table", "output format: table, json or raw")
+	f.StringVar(&g.Consistency, "consistency", "", "consistency of reads: "+models+" (default: linearizable)")
+	f.Uint64Var(&g.minZxid, "min-zxid", 0, "oldest state that may be read")
+	f.BoolVarP(&g.Quiet, "quiet", "q", false, "print only data and errors")
+	f.BoolVarP(&g.Verbose, "verbose", "v", false, "print each request to standard error")
+	f.StringVar(&g.Color, "color", "auto", "when to use colours: auto, always or never; NO_COLOR means never")
+	g.tls.register(f)
+	return g
+}
+
+// WithFlags adds the global flags to c, and returns c. If c has its own flag with the same letter, the global one has no
+// letter there.
+func (g *Globals) WithFlags(c *cobra.Command) *cobra.Command {
+	g.flags.VisitAll(func(f *pflag.Flag) {
+		if f.Shorthand != "" && c.Flags().ShorthandLookup(f.Shorthand) != nil {
+			f = withoutShorthand(f)
+		}
+		c.Flags().AddFlag(f)
+	})
+	return c
+}
+
+func withoutShorthand(f *pflag.Flag) *pflag.Flag {
+	without := *f
+	without.Shorthand = ""
+	return &without
+}
+
+// Prepare completes and checks the flags. The command line overrides the environment, which overrides the context.
+func (g *Globals) Prepare(c *cobra.Command) error {
+	g.extra, _ = c.Context().Value(clientOptionsKey{}).([]coord.Option)
+	given := map[string]bool{}
+	c.Flags().VisitAll(func(f *pflag.Flag) { given[f.Name] = f.Changed }) // a copy without a letter isn't in g.flags
+	g.flags.VisitAll(func(f *pflag.Flag) { f.Changed = f.Changed || given[f.Name] })
+	if err := FromEnvironment(g.flags); err != nil {
+		return UsageError(c, err)
+	}
+	g.password, g.token = os.Getenv("COORD_PASSWORD"), envToken()
+	if err := g.applyContext(); err != nil {
+		return err
+	}
+	if g.hasDefaultEndpoint() && g.token == "" && g.User == "" { // with credentials, the caller wants their rights and no more
+		g.Endpoints = []string{cmp.Or(localEndpoint(), g.Endpoints[0])}
+	}
+	if len(g.Endpoints) == 1 && strings.HasPrefix(g.Endpoints[0], "unix:") {
+		g.token = "" // the socket needs none, and must work for an operator whose token is no longer valid
+	}
+	if err := g.tls.prepare(g); err != nil {
+		return err
+	}
+	if err := g.check(c); err != nil {
+		return UsageError(c, err)
+	}
+	if _, set := os.LookupEnv("COORD_PASSWORD"); g.User != "" && g.password == "" && g.token == "" && !set {
+		g.Note("COORD_PASSWORD is not set: %s comes with an empty password", Plain(g.User)) // a different identity
+	}
+	return nil
+}
+
+// envToken returns COORD_TOKEN without the line end or byte order mark of a file that it was read from.
+func envToken() string { return strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\ufeff") }
+
+func (g *Globals) hasDefaultEndpoint() bool {
+	return !g.flags.Changed("endpoints") && slices.Equal(g.Endpoints, []string{endpoint.Default.String()})
+}
+
+// OutputsAnnotation is the annotation with additional output formats of a command.
+const OutputsAnnotation = "outputs"
+
+func (g *Globals) check(c *cobra.Command) error {
+	forms := []string{"table", "json", "raw"}
+	if more := c.Annotations[OutputsAnnotation]; more != "" {
+		forms = append(strings.Split(more, ","), forms...)
+	}
+	if last := len(forms) - 1; !slices.Contains(forms, g.Output) {
+		return fmt.Errorf("--output %q: use %s or %s", g.Output, strings.Join(forms[:last], ", "), forms[last])
+	}
+	if !slices.Contains([]string{"auto", "always", "never"}, g.Color) {
+		return fmt.Errorf("--color %q: use auto, always or never", g.Color)
+	}
+	if g.Timeout <= 0 {
+		return fmt.Errorf("--timeout %s: it must be more than 0", g.Timeout)
+	}
+	if name, _, more := strings.Cut(g.User, ":"); more { // the rest may be a password, so don't print it
+		return fmt.Errorf("--user %q contains a password; use only the name, and set COORD_PASSWORD", name)
+	}
+	if g.token != "" && !spec.IsToken(g.token) {
+		return fmt.Errorf("COORD_TOKEN is not a token: %s", spec.TokenForm)
+	}
+	if g.Consistency == "" {
+		return nil
+	}
+	level, age, ok := op.CutLevel(g.Consistency)
+	if !ok {
+		return fmt.Errorf("--consistency %q: use %s", g.Consistency, models)
+	}
+	if level == op.Bounded {
+		if _, err := time.ParseDuration(age); err != nil {
+			return fmt.Errorf("--consistency %q: %q is not a duration such as 500ms", g.Consistency, age)
+		}
+		g.Consistency = level.String() + "; max=" + age
+	} else {
+		g.Consistency = level.String() // members of the first release accept only the names of levels
+	}
+	return nil
+}
+
+const models = "strong, linearizable, sequential, causal, session, read-your-writes, monotonic-reads, bounded:500ms or eventual"
+
+// client returns a client that hasn't connected yet. It replaces the endpoints with their URLs, each once.
+func (g *Globals) client(c *cobra.Command) (*coord.Client, error) {
+	endpoints, err := checkEndpoints(c, g.Endpoints)
+	if err != nil {
+		return nil, err
+	}
+	g.Endpoints = endpoints
+	return coord.New(append(g.ClientOptions(), coord.WithEndpoints(endpoints...))...)
+}
+
+// Dial returns a client that is connected to a member.
+func (g *Globals) Dial(ctx context.Context, opts ...coord.Option) (*coord.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
+	defer cancel()
+	return coord.Dial(ctx, append(append(g.ClientOptions(), coord.WithEndpoints(g.Endpoints...)), opts...)...)
+}
+
+// ClientOptions returns the options of a client, except for the endpoints.
+func (g *Globals) ClientOptions() (opts []coord.Option) {
+	opts = append(opts, coord.WithTLS(g.tls.config))
+	if g.User != "" {
+		opts = append(opts, coord.WithBasicAuth(g.User, cmp.Or(g.password, g.token)))
+	} else {
+		opts = append(opts, coord.WithToken(g.token))
+	}
+	if g.Verbose {
+		opts = append(opts, coord.WithLogger(slog.New(&requestLog{g})))
+	}
+	return append(opts, g.extra...)
+}
+
+// requestLog shows the log of the client on standard error, for --verbose: requests in a short form, all else with its attributes.
+type requestLog struct{ g *Globals }
+
+func (*requestLog) Enabled(context.Context, slog.Level) bool { return true }
+
+func (l *requestLog) Handle(_ context.Context, r slog.Record) error {
+	text, attrs := r.Message, map[string]slog.Value{}
+	r.Attrs(func(a slog.Attr) bool {
+		attrs[a.Key] = a.Value
+		text += " " + a.String()
+		return true
+	})
+	if r.Message == "request" {
+		result, member := "ok", ""
+		if err, failed := attrs["error"].Any().(error); failed {
+			result = Reason(err)
+		}
+		if name := attrs["member"].String(); name != "" {
+			member = " (" + name + ")"
+		}
+		text = fmt.Sprintf("%s %s: %s%s in %s", attrs["method"], attrs["url"], result, member, attrs["took"].Duration().Round(100*time.Microsecond))
+	}
+	_, err := fmt.Fprintln(l.g.IO.Messages(), OneLine(text))
+	return err
+}
+
+func (l *requestLog) WithAttrs([]slog.Attr) slog.Handler { return l }
+func (l *requestLog) WithGroup(string) slog.Handler      { return l }
+
+// Note prints a message for the user that isn't data.
+func (g *Globals) Note(format string, args ...any) {
+	if !g.Quiet {
+		fmt.Fprintln(g.IO.Messages(), OneLine(fmt.Sprintf(format, args...)))
+	}
+}
+
+// Invocation is one run of a command: its flags, a client and the output.
+type Invocation struct {
+	*Globals
+	Client *coord.Client
+	Cmd    *cobra.Command
+	Out    *Printer
+}
+
+// AskFunc runs a command that needs a service.
+type AskFunc = func(ctx context.Context, a *Invocation, args []string) error
+
+// Asks returns the RunE function of a command that needs a service. Its context ends after --timeout.
+func (g *Globals) Asks(f AskFunc) func(*cobra.Command, []string) error {
+	return g.AsksForever(func(ctx context.Context, a *Invocation, args []string) error {
+		ctx, cancel := context.WithTimeout(ctx, g.Timeout)
+		defer cancel()
+		return f(ctx, a, args)
+	})
+}
+
+// AsksForever is like Asks, but the context doesn't end after --timeout. It is for commands that run until they are
+// interrupted, which limit each request themselves.
+func (g *Globals) AsksForever(f AskFunc) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		if err := g.Prepare(c); err != nil {
+			return err
+		}
+		cl, err := g.client(c)
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+		a := &Invocation{g, cl, c, NewPrinter(g)}
+		if err := f(c.Context(), a, args); err != nil {
+			a.Out.Flush()
+			if e, ok := errors.AsType[*Error](err); ok {
+				a.complete(e)
+			}
+			return err
+		}
+		return a.Out.Flush()
+	}
+}
+
+// complete makes sure that the proposed command can be typed as shown. If the failed command may have taken effect, it
+// is proposed again only if that is safe.
+func (a *Invocation) complete(e *Error) {
+	if e.no != "" && e.Next == nextFor(e.no, errcode.Of(op.NoNode).Command) {
+		e.Next = nextFor(a.topMissing(e.no), errcode.Of(op.NoNode).Command)
+	}
+	if !e.Again {
+		e.Next = Typed(a.Cmd).SameService(a.Cmd, e.Next)
+	}
+	const name = "idempotency-key"
+	flag := a.Cmd.Flags().Lookup(name)
+	if !e.unknown || flag == nil {
+		return
+	}
+	key := flag.Value.String()
+	e.Again = true
+	e.Why += "; with its idempotency key, the same command is done at most once"
+	e.Next = cmp.Or(Typed(a.Cmd).Again(name, key), "give --"+name+" "+key+" to the same command")
+}
+
+// topMissing returns the highest missing node above path, whose parent can be listed.
+func (a *Invocation) topMissing(path string) string {
+	ctx, cancel := context.WithTimeout(a.Cmd.Context(), a.Timeout)
+	defer cancel()
+	for up := op.Parent(path); up != op.Root && up != ""; up = op.Parent(up) {
+		if _, _, err := a.ReadNode(ctx, up); !errors.Is(err, &op.Error{Code: op.NoNode}) {
+			break
+		}
+		path = up
+	}
+	return path
+}
+
+// NoteMore prints how to get the next page of a list.
+func (a *Invocation) NoteMore(after string) {
+	a.Note("there is more: %s", cmp.Or(Typed(a.Cmd).Again("after", after), "--after "+Pasteable(after)))
+}
+
+// PathArgs checks that there is the path of a node, and at most extra other arguments.
+func PathArgs(extra int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0:
+			return UsageError(c, errors.New("the path of a node is missing"))
+		case len(args) > 1+extra:
+			return UsageError(c, fmt.Errorf("unexpected argument %q", args[1+extra]))
+		}
+		return CheckPath(c, args[0])
+	}
+}
+
+// CheckPath returns a usage error if path isn't the path of a node, and proposes a corrected command if it can.
+func CheckPath(c *cobra.Command, path string) error {
+	err := op.CheckPath(path)
+	if err == nil {
+		return nil
+	}
+	e := &Error{Code: ExitUsage, Next: c.CommandPath() + " --help"}
+	e.Err = fmt.Errorf("%.200q is not the path of a node", path)
+	if b, ok := errors.AsType[*op.Error](err); ok {
+		e.Why = b.Detail
+	}
+	if fixed := "/" + strings.Trim(path, "/"); op.CheckPath(fixed) == nil {
+		e.Why = cmp.Or(e.Why, "a path begins with a slash and doesn't end in one")
+		e.Next = cmp.Or(Typed(c).with(c, 0, fixed), e.Next)
+	}
+	return e
+}
+
+// checkEndpoints returns the URLs of endpoints, each once.
+func checkEndpoints(c *cobra.Command, list []string) ([]string, error) {
+	var all []string
+	for _, text := range list {
+		e, err := endpoint.Parse(text, false)
+		if err != nil {
+			return nil, UsageError(c, fmt.Errorf("--endpoints: %w", err))
+		}
+		if !slices.Contains(all, e.String()) {
+			all = append(all, e.String())
+		}
+	}
+	if len(all) == 0 {
+		return nil, UsageError(c, errors.New("--endpoints: there is no endpoint"))
+	}
+	return all, nil
+}
+
+// localEndpoint returns the endpoint of the administration socket that COORD_DATA_DIR leads to, or "" if no member listens
+// there or this user may not connect.
+func localEndpoint() string {
+	dir := os.Getenv("COORD_DATA_DIR")
+	if dir == "" {
+		return ""
+	}
+	path := filepath.Join(dir, storage.AdminSocket)
+	conn, err := net.Dial("unix", path)
+	if err != nil {
+		return ""
+	}
+	conn.Close()
+	return "unix:" + path
+}

@@ -1,0 +1,102 @@
+package command
+
+import (
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/coord-kv/coord/internal/server/config"
+)
+
+// Explain returns the command that shows the global flags and where their values come from.
+func Explain(g *Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "explain",
+		Short: "Show the settings of this command line tool, and where each comes from",
+		Long: `Show the settings of this command line tool, and where each comes from: a flag, an environment
+variable, a context or the default, in this order of precedence. It sends no request, and doesn't show
+configurations of applications.`,
+		Example: "  coord config explain\n  COORD_TIMEOUT=3s coord config explain -o json",
+		Args:    NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			said := map[string]string{}
+			c.Flags().VisitAll(func(f *pflag.Flag) {
+				env := config.EnvName(f.Name)
+				switch {
+				case f.Changed:
+					said[f.Name] = "--" + f.Name
+				case os.Getenv(env) != "":
+					said[f.Name] = env
+				}
+			})
+			if err := g.Prepare(c); err != nil {
+				return err
+			}
+			return g.explain(said)
+		},
+	})
+}
+
+// explain prints the settings. said has the source of each one that doesn't come from a context or the default.
+func (g *Globals) explain(said map[string]string) error {
+	all, err := loadContexts()
+	if err != nil {
+		return err
+	}
+	name := all.Current
+	if g.context != "" {
+		name = g.context
+	}
+	used := name != "" && said["endpoints"] == ""
+	p := NewPrinter(g)
+	rows := [][]string{{"SETTING", "VALUE", "FROM"}}
+	form := map[string]map[string]string{}
+	add := func(name, value, from string) {
+		rows = append(rows, []string{name, Plain(value), from})
+		form[name] = map[string]string{"value": value, "from": from}
+	}
+	g.flags.VisitAll(func(f *pflag.Flag) {
+		value, from := f.Value.String(), said[f.Name]
+		switch {
+		case from != "":
+		case used && f.Name == "endpoints", used && (f.Name == "user" || f.Name == "tls-dir") && value != "":
+			from = "context " + name
+		case f.Name == "endpoints" && strings.HasPrefix(g.Endpoints[0], "unix:"):
+			from = "COORD_DATA_DIR"
+		case f.Name == "context" && name != "":
+			from = "coord context use"
+		default:
+			from = "default"
+		}
+		switch f.Name {
+		case "endpoints":
+			value = strings.Join(g.Endpoints, ",")
+		case "context":
+			value = name
+		}
+		add(f.Name, value, from)
+	})
+	addSecret := func(what, value string) {
+		switch env := config.EnvName(what); {
+		case value == "":
+			add(what, "", "default")
+		case os.Getenv(env) != "":
+			add(what, "(set)", env)
+		default:
+			add(what, "(set)", "context "+name)
+		}
+	}
+	addSecret("password", g.password)
+	addSecret("token", g.token)
+	if g.Output == "json" {
+		err = p.Encode(form)
+	} else {
+		p.Table(rows)
+	}
+	if err != nil {
+		return err
+	}
+	return p.Flush()
+}

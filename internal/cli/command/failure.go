@@ -1,0 +1,92 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/op"
+)
+
+const noServerHint = "is it running? coord dev starts a service; --endpoints or COORD_ENDPOINTS says where it is"
+
+// Failed converts the error of a request to that of a command: what couldn't be done, why, and what to do next.
+func Failed(err error, what string, args ...any) error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	out := &Error{Code: ExitOther, Err: fmt.Errorf("couldn't "+what, args...), Why: Reason(err), Next: "coord status"}
+	if e, ok := errors.AsType[*op.Error](err); ok {
+		info := errcode.Of(e.Code)
+		out.Code, out.Next, out.unknown = info.Exit, nextFor(e.Path, info.Command), e.Code == op.OutcomeUnknown
+		if e.Code == op.NoNode {
+			out.no = e.Path
+		}
+	}
+	switch {
+	case errors.Is(err, coord.ErrUnreachable):
+		out.Next = UnreachableHint(out.Why)
+	case errors.Is(err, context.Canceled):
+		out.Why, out.Next = "interrupted", "try again"
+	}
+	return out
+}
+
+// nextFor inserts the path into a proposed command. Without a path, it removes the placeholder.
+func nextFor(path, next string) string {
+	parent := "/"
+	if p := op.Parent(path); op.CheckPath(path) == nil && p != "" {
+		parent = p
+	}
+	next = strings.ReplaceAll(next, "{parent}", Pasteable(parent))
+	return strings.TrimRight(strings.ReplaceAll(next, "{path}", Pasteable(path)), " ")
+}
+
+// Pasteable returns s in a form that can be copied from a terminal into a shell. Characters that a terminal can't show
+// are written as escapes in $'…', which interactive shells support.
+func Pasteable(s string) string {
+	if printable([]byte(s)) && !strings.ContainsAny(s, "\n\t") {
+		return ShellQuote(s)
+	}
+	var b strings.Builder
+	for len(s) > 0 {
+		r, n := utf8.DecodeRuneInString(s)
+		switch {
+		case r == '\'' || r == '\\':
+			b.WriteString(`\` + s[:n])
+		case unicode.IsPrint(r) && (r != utf8.RuneError || n > 1):
+			b.WriteString(s[:n])
+		default:
+			for _, c := range []byte(s[:n]) {
+				fmt.Fprintf(&b, `\%03o`, c)
+			}
+		}
+		s = s[n:]
+	}
+	return "$'" + b.String() + "'"
+}
+
+// ShellQuote returns s as one word for any shell.
+func ShellQuote(s string) string {
+	plain := func(r rune) bool {
+		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-:=@%+,", r)
+	}
+	if s != "" && strings.IndexFunc(s, func(r rune) bool { return !plain(r) }) < 0 {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// Reason returns the reason for an error, on one line.
+func Reason(err error) string {
+	text := err.Error()
+	if e, ok := err.(*op.Error); ok && e.Detail != "" { // which names the path if that helps
+		text = e.Code.String() + ": " + e.Detail
+	}
+	return strings.NewReplacer("\n", " ", context.DeadlineExceeded.Error(), "gave up when --timeout was over").Replace(text)
+}

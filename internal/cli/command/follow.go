@@ -1,0 +1,72 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"log/slog"
+	"net/http"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/op"
+)
+
+// Follow yields a Bookmark with the position at which the watch starts, and then the events. Without since, it starts
+// now. It ends without an error when ctx ends.
+func (a *Invocation) Follow(ctx context.Context, path string, since *op.Zxid, opts ...coord.WatchOption) iter.Seq2[coord.Event, error] {
+	return func(yield func(coord.Event, error) bool) {
+		limited, cancel := context.WithTimeout(ctx, a.Timeout)
+		defer cancel()
+		// Dial would try for the whole timeout if no member runs.
+		if _, _, err := coord.Ask(limited, a.Client, spec.WhoAmI, &spec.None{}); errors.Is(err, coord.ErrUnreachable) {
+			yield(coord.Event{}, err)
+			return
+		}
+		client, err := a.Dial(ctx, coord.WithLogger(slog.New(&connectionNotes{a: a})), coord.WithProxy(http.ProxyFromEnvironment))
+		if err != nil {
+			yield(coord.Event{}, err)
+			return
+		}
+		defer client.Close()
+		from := op.Zxid(0)
+		if since != nil {
+			from = *since
+		}
+		_, err = client.Exists(limited, path, coord.AtLeast(from))
+		if err != nil && !errors.Is(err, coord.ErrDenied) { // the nodes below it may be readable
+			yield(coord.Event{}, err)
+			return
+		}
+		if since == nil {
+			from = client.Zxid()
+		}
+		if !yield(coord.Event{Type: coord.Bookmark, Zxid: from}, nil) {
+			return
+		}
+		for ev, err := range client.Watch(ctx, path, append(opts, coord.Since(from), coord.WithBookmarks())...) {
+			if ctx.Err() != nil || !yield(ev, err) {
+				return
+			}
+		}
+	}
+}
+
+// connectionNotes prints notes about lost connections, which the Go client logs and replaces.
+type connectionNotes struct{ a *Invocation }
+
+func (n *connectionNotes) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelInfo }
+
+func (n *connectionNotes) Handle(_ context.Context, r slog.Record) error {
+	r.Attrs(func(attr slog.Attr) bool {
+		if attr.Key == "error" {
+			n.a.Note("%s: %v; continuing with any member that answers", r.Message, attr.Value)
+		}
+		return true
+	})
+	return nil
+}
+
+func (n *connectionNotes) WithAttrs([]slog.Attr) slog.Handler { return n }
+
+func (n *connectionNotes) WithGroup(string) slog.Handler { return n }

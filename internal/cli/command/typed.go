@@ -1,0 +1,177 @@
+package command
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// TypedLine is the command line as typed by the user, without the program's name. Proposed commands are made by
+// changing its words, so that no other argument is lost.
+type TypedLine []string
+
+type typedKey struct{}
+
+// WithTyped returns a context with the typed command line.
+func WithTyped(ctx context.Context, words []string) context.Context {
+	return context.WithValue(ctx, typedKey{}, TypedLine(words))
+}
+
+// Typed returns the command line that c runs for.
+func Typed(c *cobra.Command) TypedLine {
+	line, _ := c.Context().Value(typedKey{}).(TypedLine)
+	return line
+}
+
+// argument returns the position of c's argument n in the line, counted from 0, or -1 if there is none. It calls flag
+// for each flag before it.
+func (l TypedLine) argument(c *cobra.Command, n int, flag func(*pflag.Flag, string)) int {
+	path := []*cobra.Command{c}
+	c.VisitParents(func(p *cobra.Command) { path = slices.Insert(path, 0, p) })
+	rest := []string(l)
+	for i := 0; ; i++ {
+		flags := path[min(i, len(path)-1)].Flags() // after the subcommand, the same letter can be another flag
+		flags.SetInterspersed(false)               // parse only up to the next argument
+		err := flags.ParseAll(rest, func(f *pflag.Flag, value string) error { flag(f, value); return nil })
+		flags.SetInterspersed(true)
+		if err != nil || flags.NArg() == 0 {
+			return -1
+		}
+		rest = slices.Clone(flags.Args())
+		if i == len(path)-1+n {
+			return len(l) - len(rest)
+		}
+		rest = rest[1:]
+	}
+}
+
+func noFlag(*pflag.Flag, string) {}
+
+// longestProposal is the maximum length of a proposed command in bytes. A longer one probably contains a large value.
+const longestProposal = 1000
+
+// command returns the words as a shell command, or "" if it would be too long.
+func (l TypedLine) command() string {
+	line := "coord"
+	for _, word := range l {
+		line += " " + Pasteable(word)
+		if len(line) > longestProposal {
+			return ""
+		}
+	}
+	return line
+}
+
+// Proposal returns a command with these names as arguments, quoted for a shell.
+func Proposal(command string, names ...string) string {
+	line := "coord " + command
+	if slices.ContainsFunc(names, func(s string) bool { return strings.HasPrefix(s, "-") }) {
+		line += " --"
+	}
+	for _, name := range names {
+		line += " " + Pasteable(name)
+	}
+	return line
+}
+
+// Again returns the line with a flag, which replaces the same flag if the line has it.
+func (l TypedLine) Again(flag string, value ...string) string {
+	end := slices.IndexFunc(l, func(s string) bool { return s == "--" || s == "--exec" || strings.HasPrefix(s, "--exec=") })
+	if end < 0 {
+		end = len(l)
+	}
+	var changed TypedLine
+	for i := 0; i < end; i++ {
+		switch {
+		case l[i] == "--"+flag:
+			i += len(value)
+		case !strings.HasPrefix(l[i], "--"+flag+"="):
+			changed = append(changed, l[i])
+		}
+	}
+	changed = append(append(changed, "--"+flag), value...)
+	return append(changed, l[end:]...).command()
+}
+
+// withDashes returns the line with the missing -- before the program, or "" if there is no program.
+func (l TypedLine) withDashes(c *cobra.Command) string {
+	at := l.argument(c, 1, noFlag)
+	if at < 0 || slices.Contains(l[:at], "--") {
+		return ""
+	}
+	return slices.Insert(slices.Clone(l), at, "--").command()
+}
+
+// with returns the line with another word as c's argument n, or "" if there is no such argument.
+func (l TypedLine) with(c *cobra.Command, n int, word string) string {
+	at := l.argument(c, n, noFlag)
+	if at < 0 {
+		return ""
+	}
+	changed := slices.Clone(l)
+	changed[at] = word
+	return changed.command()
+}
+
+// SameService adds the flags for the endpoints and the user from this line to a proposed command.
+func (l TypedLine) SameService(c *cobra.Command, next string) string {
+	said, next, ok := cutCommand(next)
+	if !ok || strings.HasSuffix(next, " --help") {
+		return said + next
+	}
+	l = SeparateExec(l)
+	if at := slices.Index(l, "--"); at >= 0 {
+		l = l[:at] // the rest belongs to a program
+	}
+	flags := ""
+	l.argument(c, len(l), func(f *pflag.Flag, value string) {
+		if f.Name == "endpoints" || f.Name == "context" || f.Name == "user" || isTLSFlag(f.Name) {
+			flags += " --" + f.Name + " " + Pasteable(value)
+		}
+	})
+	if strings.Contains(next, " -- ") { // flags aren't possible after it
+		return said + "coord" + flags + strings.TrimPrefix(next, "coord")
+	}
+	return said + next + flags
+}
+
+// cutCommand splits a hint into its text and the command at its end, if there is one.
+func cutCommand(next string) (words, command string, ok bool) {
+	if strings.HasPrefix(next, "coord ") {
+		return "", next, true
+	}
+	words, command, ok = strings.Cut(next, ": coord ")
+	if !ok {
+		return next, "", false
+	}
+	return words + ": ", "coord " + command, true
+}
+
+// SeparateExec adds "--" after the program of watch --exec, so that the rest of the line are its arguments.
+func SeparateExec(args []string) []string {
+	at := slices.IndexFunc(args, func(s string) bool {
+		return s == "--" || s == "--exec" || strings.HasPrefix(s, "--exec=")
+	})
+	if at < 0 || args[at] == "--" || !slices.Contains(args[:at], "watch") {
+		return args
+	}
+	before, rest := args[:at:at], args[at+1:]
+	if args[at] == "--exec" {
+		if len(rest) > 0 && rest[0] == "--" {
+			rest = rest[1:]
+		}
+		if len(rest) == 0 {
+			return args
+		}
+		before, rest = append(before, "--exec="+rest[0]), rest[1:]
+	} else {
+		before = append(before, args[at])
+	}
+	if len(rest) > 0 && rest[0] == "--" {
+		rest = rest[1:]
+	}
+	return append(append(before, "--"), rest...)
+}

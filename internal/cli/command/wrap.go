@@ -1,0 +1,500 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/op"
+)
+
+// Exit codes of commands that run another program, in addition to those of the program.
+const (
+	ExitLost        = 123 // the lock (or leadership, item, membership) was lost, and the program was stopped
+	ExitNotAcquired = 124 // it wasn't acquired in time
+	ExitWrapper     = 125 // coord itself failed
+)
+
+// WrapperCodes is the part of the help about exit codes.
+const WrapperCodes = `
+Exit codes: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program can't be
+run; 124 (or that of -E) if the wait for %[1]s ended without success; 123 if %[1]s was lost before the program ended;
+125 if coord itself failed.`
+
+// WrapperEnv is the part of the help about how the program runs.
+const WrapperEnv = `
+The program runs without a shell, in its own process group. coord forwards SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1
+and SIGUSR2 to the group. After the program has ended, coord stops the processes that it has left behind, except
+daemons.
+
+If %[1]s is lost, the program and its children get SIGTERM and, after --grace, SIGKILL. By then, another client may
+already have taken its place. If no member can be reached, or if this command is killed or suspended, the program is
+stopped before another client can take its place. The time between the two signals is then at most a third of --ttl.
+Only writes with the fencing token are always safe.
+
+The program's environment has COORD_ENDPOINTS, COORD_SESSION, COORD_SESSION_SECRET_FILE (a file that exists while the
+program runs), and:
+`
+
+// WrapFlags are the flags of commands that run a program while they hold something.
+type WrapFlags struct {
+	ttl, grace, MaxWait time.Duration
+	NotGot              int
+	Holder              string // name for people
+	shell               bool
+	identity            string // of its sessions; a new session ends the old one with the same identity
+	secret              []byte // of the latest session
+}
+
+// AddTo adds the flags to c. nameFlag is the flag for the name of the holder.
+func (w *WrapFlags) AddTo(c *cobra.Command, nameFlag, nameHelp string) {
+	f := c.Flags()
+	f.DurationVar(&w.MaxWait, "wait", 0, "maximum time to wait (default: no limit)")
+	f.IntVarP(&w.NotGot, "conflict-exit-code", "E", ExitNotAcquired, "exit code if the wait ends without success; use -E 0 -q to skip silently")
+	f.DurationVar(&w.ttl, "ttl", op.DefaultSessionTimeout, "how long the lock (or leadership, item, membership) is kept if this command is killed or cut off")
+	f.DurationVar(&w.grace, "grace", child.DefaultGrace, "time between SIGTERM and SIGKILL")
+	f.StringVar(&w.Holder, nameFlag, "", nameHelp+" (default: a unique name)")
+	f.BoolVar(&w.shell, "shell", false, "run the words after -- as a command line of /bin/sh")
+}
+
+// CheckFlags returns a usage error for invalid flags.
+func (w *WrapFlags) CheckFlags(c *cobra.Command) error {
+	for name, d := range map[string]time.Duration{"wait": w.MaxWait, "grace": w.grace} {
+		if d < 0 {
+			return UsageError(c, fmt.Errorf("--%s %s: use 0 or more", name, d))
+		}
+	}
+	if err := CheckTTL("ttl", w.ttl); err != nil {
+		return UsageError(c, err)
+	}
+	if w.NotGot < 0 || w.NotGot > 255 {
+		return UsageError(c, fmt.Errorf("--conflict-exit-code %d: use 0 to 255", w.NotGot))
+	}
+	if w.Holder == "" {
+		w.Holder = uniqueName()
+	}
+	if at := c.ArgsLenAtDash(); at >= 0 && !w.shell { // before the command waits, or receives an item
+		program := c.Flags().Args()[at]
+		if err := exec.Command(program).Err; err != nil {
+			return CannotRun(program, err)
+		}
+	}
+	return nil
+}
+
+// uniqueName returns a unique name for this process. Containers can have the same host name and process number, so only
+// the random part makes it unique. The other parts are for people.
+func uniqueName() string {
+	host, _ := os.Hostname()
+	return fmt.Sprintf("%s:%d-%s", host, os.Getpid(), strings.ToLower(rand.Text()[:8]))
+}
+
+// CheckTTL refuses a timeout that no session can have. The cluster itself may have stricter limits.
+func CheckTTL(flag string, ttl time.Duration) error {
+	if ttl < time.Millisecond || ttl%time.Millisecond != 0 {
+		return fmt.Errorf("--%s %s: use at least 1ms, in whole milliseconds", flag, ttl)
+	}
+	return nil
+}
+
+// NoteTTL prints a note if the session has another timeout than requested.
+func (a *Invocation) NoteTTL(asked, granted time.Duration) {
+	switch {
+	case granted > asked:
+		a.Note("--ttl %s is less than this cluster grants: it is %s", asked, granted)
+	case granted < asked:
+		a.Note("--ttl %s is more than this cluster grants: it is %s", asked, granted)
+	}
+}
+
+// Wrapper completes a command that runs a program. Errors of coord itself get the exit code 125.
+func (g *Globals) Wrapper(c *cobra.Command) *cobra.Command {
+	run := c.RunE
+	c.Args, c.PreRunE = g.Wrapped(ProgramArgs), g.Wrapped(c.PreRunE)
+	c.RunE = g.Wrapped(func(c *cobra.Command, args []string) error {
+		SurviveHangup(syscall.SIGPIPE)
+		return run(c, args)
+	})
+	c.DisableFlagsInUseLine = true
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		e := FlagError(c, err).(*Error)
+		if meantFlag(c, err) == "" { // it may be a flag of the program
+			e.Next = cmp.Or(Typed(c).withDashes(c), e.Next)
+		}
+		return asWrapper(e)
+	})
+	return g.WithFlags(c)
+}
+
+// MaybeWrapper is like Wrapper, for a command that can also run without a program. In that case, name checks the
+// arguments, and the exit codes are the usual ones. If a flag is invalid, it isn't known whether there is a program.
+func (g *Globals) MaybeWrapper(c *cobra.Command, name cobra.PositionalArgs) *cobra.Command {
+	alone := c.RunE
+	c = g.Wrapper(c)
+	program, run := c.Args, c.RunE
+	c.Args = func(c *cobra.Command, args []string) error {
+		if c.ArgsLenAtDash() < 0 && len(args) < 2 {
+			return name(c, args)
+		}
+		if err := program(c, args); err != nil {
+			return err
+		}
+		return asWrapper(name(c, args[:1]))
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) < 2 {
+			return alone(c, args)
+		}
+		return run(c, args)
+	}
+	return c
+}
+
+// Wrapped returns f with the exit code 125 for coord's own errors. f may be nil.
+func (g *Globals) Wrapped(f func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	if f == nil {
+		return nil
+	}
+	return func(c *cobra.Command, args []string) error {
+		err := asWrapper(f(c, args))
+		if e, ok := errors.AsType[*Error](err); ok && e.Code == ExitOK { // with -E 0, this isn't a failure
+			e.Silent = e.Silent || g.Quiet
+		}
+		return err
+	}
+}
+
+// asWrapper changes the exit code of coord's own errors, so that it can't be mistaken for that of the program.
+func asWrapper(err error) error {
+	if e, ok := errors.AsType[*Error](err); ok && !e.Child {
+		e.Code = ExitWrapper
+	}
+	return err
+}
+
+// ProgramArgs checks the arguments: a name, --, and a program with its arguments.
+func ProgramArgs(c *cobra.Command, args []string) error {
+	before := c.ArgsLenAtDash()
+	switch {
+	case len(args) == 0 || before == 0:
+		return UsageError(c, errors.New("the name is missing"))
+	case before < 0 && len(args) == 1:
+		return UsageError(c, errors.New("-- and a program are missing"))
+	case before != 1 && len(args) > 1:
+		e := UsageError(c, fmt.Errorf("%q is before --, where only the name is allowed", args[1])).(*Error)
+		if before < 0 {
+			e.Next = cmp.Or(Typed(c).withDashes(c), e.Next)
+		}
+		return e
+	case len(args) == 1:
+		return UsageError(c, errors.New("a program is missing after --"))
+	}
+	return nil
+}
+
+// WhileTaken calls f again while it reports that another session has what the command needs, for at most the time in
+// which that session can expire. The session may belong to an earlier run that was killed.
+func (a *Invocation) WhileTaken(ctx context.Context, what string, ttl time.Duration, f func() bool) {
+	if !f() {
+		return
+	}
+	patience := ttl + ttl/5
+	a.Note("%s is there already; waiting up to %s for that to end", what, patience)
+	for end := time.Now().Add(patience); time.Now().Before(end); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(patience/50, time.Second)):
+		}
+		if !f() {
+			return
+		}
+	}
+}
+
+// OfSession reports whether the error is about an existing ephemeral node.
+func OfSession(err error) bool {
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && e.Code == op.NodeExists && e.Stat != nil && e.Stat.EphemeralOwner != 0
+}
+
+// signalError is the cause if a signal has interrupted the command.
+type signalError struct{ syscall.Signal }
+
+func (s signalError) Error() string { return "interrupted by " + signalName(s.Signal) }
+
+// UntilSignal returns a context that ends with the first of these signals.
+func UntilSignal(ctx context.Context, signals ...os.Signal) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, signals...)
+	go func() {
+		select {
+		case s := <-c:
+			cancel(signalError{s.(syscall.Signal)})
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, func() { signal.Stop(c); cancel(nil) }
+}
+
+// Interrupted returns the error of a command that was interrupted before its program started.
+func Interrupted(ctx context.Context, what string) error {
+	code := child.Signalled + int(syscall.SIGINT)
+	if s, ok := errors.AsType[signalError](context.Cause(ctx)); ok {
+		code = child.Signalled + int(s.Signal)
+	}
+	return &Error{Child: true, Code: code, Err: errors.New(what), Why: context.Cause(ctx).Error()}
+}
+
+// OpenSession opens a session, which ends the previous one of this command. Call closeAll to end it.
+func (w *WrapFlags) OpenSession(ctx context.Context, a *Invocation) (s *coord.Session, closeAll func(), err error) {
+	w.identity = cmp.Or(w.identity, a.Cmd.CommandPath()+" "+rand.Text())
+	limited, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	late := time.AfterFunc(time.Second, func() { a.Note("no member answers yet; trying for %s (--timeout)", a.Timeout) })
+	defer late.Stop()
+	client, err := a.Dial(limited)
+	if err == nil {
+		if s, err = client.Session(limited, coord.TTL(w.ttl), coord.Name(w.Holder), coord.Identity(w.identity, w.secret)); err != nil {
+			client.Close()
+		}
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, nil, Interrupted(ctx, "opened no session")
+	case err != nil:
+		return nil, nil, NotReached(err, "open a session")
+	}
+	if w.secret == nil {
+		a.NoteTTL(w.ttl, s.TTL())
+	}
+	w.secret = s.Secret()
+	return s, func() {
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+		defer cancel()
+		s.Close(limited) // if it fails, the session expires
+		client.Close()
+	}, nil
+}
+
+// Obtain opens a session and calls get, which waits for something; both together take at most --wait. If the session
+// is lost before get succeeds, for example in a long outage, Obtain repeats both. That is safe, because no program is
+// running yet. If no session could be opened, the error is for the user, otherwise it is that of get.
+func (w *WrapFlags) Obtain(
+	ctx context.Context, a *Invocation, get func(context.Context, *coord.Session) error,
+) (s *coord.Session, closeAll func(), err error) {
+	if s, closeAll, err = w.OpenSession(ctx, a); err != nil {
+		return nil, nil, err
+	}
+	waiting, cancel := ctx, func() {}
+	if w.MaxWait > 0 {
+		waiting, cancel = context.WithTimeout(ctx, w.MaxWait)
+	}
+	defer cancel()
+	for {
+		err = get(waiting, s)
+		if !errors.Is(err, coord.ErrSessionExpired) || waiting.Err() != nil {
+			return s, closeAll, err
+		}
+		a.Note("the session was lost; waiting again in a new one")
+		go closeAll() // in the background, because it may have to wait; the new session ends the old one anyway
+		for s = nil; s == nil; {
+			if s, closeAll, err = w.OpenSession(waiting, a); err == nil {
+				break
+			}
+			select {
+			case <-waiting.Done():
+				return nil, nil, err
+			case <-time.After(time.Second):
+			}
+		}
+	}
+}
+
+// NotReached is like ClientFailed, for a request that has to connect first.
+func NotReached(err error, what string) error {
+	out := ClientFailed(err, "%s", what).(*Error)
+	if errors.Is(err, context.DeadlineExceeded) {
+		out.Next = UnreachableHint(out.Why)
+	}
+	return out
+}
+
+// ClientFailed converts an error of the Go client to that of a command.
+func ClientFailed(err error, what string, args ...any) error {
+	out := Failed(err, what, args...)
+	if e, ok := out.(*Error); ok && errors.Is(err, coord.ErrSessionExpired) {
+		e.Next = "run it again: it opens a session of its own"
+	}
+	return out
+}
+
+// Hold is what the command holds while the program runs.
+type Hold struct {
+	What    string          // for example lock "nightly"
+	See     string          // the command that shows it
+	Ctx     context.Context // ends when it is lost
+	Release func(context.Context) error
+	Env     []string
+
+	// Optional:
+	Stdin io.Reader                                 // for the program (default: that of this command)
+	Ended func(context.Context, child.Result) error // called instead of Release after the program has ended, with the command's context
+}
+
+// RunProgram runs the program while t is held, releases t, and returns the result.
+func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Session, t Hold, args []string) error {
+	release := func() error {
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+		defer cancel()
+		return t.Release(limited)
+	}
+	if ctx.Err() != nil {
+		release()
+		return Interrupted(ctx, "gave "+t.What+" back before anything ran")
+	}
+	if w.shell {
+		args = child.Shell(strings.Join(args, " "))
+	}
+	stdin := a.IO.In
+	if t.Stdin != nil {
+		stdin = t.Stdin
+	}
+	began, reserve := time.Now(), min(w.grace, s.TTL()/3)
+	p, err := child.Start(child.Command{
+		Args: args, Stdin: stdin, Stdout: a.IO.Out, Stderr: a.IO.Err, Grace: w.grace, Deadline: s.ValidUntil(), Reserve: reserve,
+		Env:        append(t.Env, "COORD_SESSION="+s.ID(), "COORD_ENDPOINTS="+strings.Join(a.Endpoints, ",")),
+		SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
+	})
+	late := time.Since(began)
+	if err != nil {
+		release()
+		if errors.Is(err, child.ErrTimeOver) {
+			return tooLateToRun(t, args[0])
+		}
+		return CannotRun(args[0], err)
+	}
+	if ctx.Err() != nil { // before signals were the program's
+		p.Signal(syscall.SIGTERM)
+	}
+	late = max(late, w.guard(s, t.Ctx, p, reserve))
+	r := p.Wait()
+	if r.Reason == child.ErrTimeOver {
+		r.Reason = outOfTouch(late)
+	}
+	var gone error
+	if t.Ended != nil {
+		gone = t.Ended(ctx, r)
+	} else {
+		gone = release()
+	}
+	if r.Reason != nil || errors.Is(gone, coord.ErrSessionExpired) || errors.Is(gone, &op.Error{Code: op.NotHolder}) {
+		return lost(t, args[0], r, gone)
+	}
+	if gone != nil {
+		a.Note("%s could not be given back, and expires: %v", t.What, gone)
+	}
+	if r.Code != 0 {
+		return &Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", args[0])}
+	}
+	return nil
+}
+
+// outOfTouch returns the reason for stopping a program whose session couldn't be confirmed in time. late is how long
+// this process was suspended.
+func outOfTouch(late time.Duration) error {
+	if late > time.Second {
+		return errors.New("this command stood still, or the machine slept, for so long that somebody else may have it by now")
+	}
+	return errors.New("the service could not be reached for so long that somebody else may get it soon")
+}
+
+// guard stops the program when the hold is lost. If the session can't be confirmed, it stops the program early enough
+// that nothing of it runs when another client can take its place. The program's supervisor measures this time, because
+// this process may be suspended or killed. guard returns after the program has ended, with the longest time for which
+// this process was suspended.
+func (w *WrapFlags) guard(s *coord.Session, held context.Context, p *child.Process, reserve time.Duration) (late time.Duration) {
+	lost := held.Done()
+	var until time.Time
+	for {
+		if t := s.ValidUntil(); !t.Equal(until) { // it is earlier after the machine has slept
+			until = t
+			p.SetDeadline(until)
+		}
+		looked := time.Now()
+		wait := max(time.Until(until.Add(-reserve))/8, 10*time.Millisecond) // check more often when less time is left
+		again := time.NewTimer(wait)
+		select {
+		case <-p.Done():
+			again.Stop()
+			return late
+		case <-lost:
+			p.Stop(context.Cause(held), w.grace)
+			lost = nil
+		case <-again.C:
+		}
+		again.Stop()
+		late = max(late, time.Since(looked)-wait)
+	}
+}
+
+func lost(t Hold, program string, r child.Result, gone error) error {
+	e := &Error{Child: true, Code: ExitLost, Next: t.See}
+	reason := r.Reason
+	if reason == nil {
+		e.Err = fmt.Errorf("%s was lost just before %s ended, with status %d", t.What, program, r.Code)
+		reason = gone
+	} else {
+		e.Err = fmt.Errorf("%s was lost while %s ran, which was stopped, with status %d", t.What, program, r.Code)
+	}
+	e.Why = strings.ReplaceAll(reason.Error(), "\n", " ")
+	return e
+}
+
+func tooLateToRun(t Hold, program string) error {
+	return &Error{
+		Child: true, Code: ExitLost, Next: t.See, Err: fmt.Errorf("%s was lost before %s could start", t.What, program),
+		Why: "the session was about to expire, because this command stood still or the service could not be reached",
+	}
+}
+
+// CannotRun returns the error for a program that couldn't be started, with the exit code of a shell.
+func CannotRun(program string, err error) error {
+	e := &Error{Child: true, Code: child.StartCode(err), Err: fmt.Errorf("couldn't run %s", program), Why: err.Error()}
+	e.Next = "is it there, and spelled as it is called?"
+	if e.Code == child.CannotExecute {
+		e.Next = "is it executable, and does a script begin with #! and its interpreter?"
+	}
+	return e
+}
+
+// Limited returns ctx, which also ends after --wait if that is given.
+func (w *WrapFlags) Limited(ctx context.Context, a *Invocation) (context.Context, context.CancelFunc) {
+	if a.Cmd.Flags().Changed("wait") {
+		return context.WithTimeout(ctx, w.MaxWait)
+	}
+	return ctx, func() {}
+}
+
+// SurviveHangup keeps this process running when its terminal or the reader of its output is closed. Further output is
+// lost. Commands that serve or hold something call it. Others end, as usual in a pipeline.
+//
+// The signals are caught and not ignored, because a program that this process starts would inherit that.
+func SurviveHangup(signals ...os.Signal) {
+	signal.Notify(make(chan os.Signal, 1), signals...)
+}

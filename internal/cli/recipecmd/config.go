@@ -1,0 +1,483 @@
+package recipecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/suggest"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
+)
+
+func newConfig(g *command.Globals) *cobra.Command {
+	c := command.Parent(&cobra.Command{
+		Use:   "config",
+		Short: "Configurations of applications, with history and rollback",
+		Long: `Store configurations of applications. A change can set several values at once. The history shows each
+change with its author, time and reason, and each version can be restored. See docs/app-config.md for an
+introduction. For the options of coord itself, see docs/configuration.md, and for those of this tool, coord
+config explain.
+
+The values are nodes below /config/APP. To delete an application with its history, run coord rm -R /config/APP.`,
+	})
+	c.AddCommand(configLs(g), configGet(g), configSet(g), configRm(g), configHistory(g), configDiff(g), configRollback(g), configWatch(g),
+		newConfigRun(g), command.Explain(g))
+	return c
+}
+
+// appArgs checks that there is the name of an application, and between least and most other arguments.
+func appArgs(least, most int, others string) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0:
+			return command.UsageError(c, errors.New("the name of an application is missing"))
+		case len(args)-1 < least:
+			return command.UsageError(c, fmt.Errorf("%s is missing", others))
+		case most >= 0 && len(args)-1 > most:
+			return command.UsageError(c, fmt.Errorf("unexpected argument %q", args[1+most]))
+		}
+		if err := appconfig.CheckApp(args[0]); err != nil {
+			return command.UsageError(c, errors.New(detail(err)))
+		}
+		return nil
+	}
+}
+
+func configLs(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:     "ls",
+		Short:   "List the applications that have a configuration",
+		Example: "  coord config ls",
+		Args:    command.NoArgs,
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.ReadHeader())
+			if err != nil {
+				return command.Failed(err, "list the configurations")
+			}
+			a.NoteHidden(answer.Body)
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+				return nil
+			}
+			for _, app := range l.Apps {
+				a.Out.Line("%s", command.Plain(app))
+			}
+			return nil
+		}),
+	})
+}
+
+func configGet(g *command.Globals) *cobra.Command {
+	number := int64(0)
+	c := &cobra.Command{
+		Use:   "get APP [KEY]",
+		Short: "Print the values of an application, or one of them",
+		Long: `Print the values of an application, or one of them.
+
+-o env prints assignments for a shell. The names are in capitals, with _ for characters that a variable can't have.
+Variables such as PATH, which could run other programs, are left out. -o yaml prints a file for coord config set -f.
+-o raw prints the exact bytes of one value.
+
+Exit code 3: the configuration or the key doesn't exist, or the version is no longer stored. eval ignores the exit
+code, so store the assignments in a variable first, as in the example.`,
+		Example: `  coord config get shop
+  coord config get shop limit
+  coord config get shop -o env --version 7
+  values=$(coord config get shop -o env) && eval "$values"`,
+		Annotations: map[string]string{command.OutputsAnnotation: "env,yaml"},
+		Args:        appArgs(0, 1, ""),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			x, err := readConfig(a, ctx, args[0], spec.AppVersion{Version: number}, a.ReadHeader())
+			if err != nil {
+				return command.Failed(err, "get the configuration of %s", args[0])
+			}
+			if unwritten(x) {
+				return noConfig(a, ctx, args[0], "configuration")
+			}
+			if len(args) == 1 {
+				return printConfig(a, x)
+			}
+			value, ok := x.Values[args[1]]
+			if !ok {
+				return &command.Error{
+					Code: command.ExitNotFound, Err: fmt.Errorf("%s has no key %q", args[0], args[1]),
+					Why: fmt.Sprintf("version %d has %s", x.Version, command.Plural(len(x.Values), "key")), Next: command.Proposal("config get", args[0]),
+				}
+			}
+			switch a.Output {
+			case "raw":
+				_, err = a.Out.WriteString(value)
+				return err
+			case "table":
+				a.Out.Value([]byte(value))
+				return nil
+			}
+			x.Values = map[string]string{args[1]: value}
+			x.Body = nil
+			return printConfig(a, x)
+		}),
+	}
+	c.Flags().Int64Var(&number, "version", 0, "version to print (default: the current one)")
+	return g.WithFlags(c)
+}
+
+// unwritten reports whether x is the answer for an application without a configuration.
+func unwritten(x *appConfig) bool { return x.Version == 0 && len(x.Values) == 0 }
+
+// noConfig returns the error if there is no configuration. The name may be misspelt, so it looks for similar ones.
+func noConfig(a *command.Invocation, ctx context.Context, app, what string) error {
+	e := &command.Error{
+		Code: command.ExitNotFound, Err: fmt.Errorf("there is no %s of %s", what, app), Why: "nobody has written one",
+		Next: "coord config ls",
+	}
+	if l, _, err := coord.Ask(ctx, a.Client, spec.ListConfigs, &spec.None{}, a.ReadHeader()); err == nil {
+		if meant := suggest.Nearest(app, l.Apps); meant != "" {
+			e.Why += "; did you mean " + command.Plain(meant) + "?"
+		}
+	}
+	return e
+}
+
+func printConfig(a *command.Invocation, x *appConfig) error {
+	switch a.Output {
+	case "json":
+		if x.Body == nil {
+			return a.Out.Encode(x.Values)
+		}
+		a.Out.JSON(x.Body)
+	case "env":
+		list, err := appconfig.Variables(x.Values)
+		if err != nil {
+			return &command.Error{
+				Code: command.ExitUsage, Err: fmt.Errorf("%s can't be an environment", x.App), Why: detail(err), Next: "rename a key, or use -o yaml",
+			}
+		}
+		a.Out.Write(appconfig.Assignments(list))
+	case "yaml":
+		a.Out.Write(appconfig.YAML(x.Values))
+	default:
+		var rows [][]string
+		for _, key := range slices.Sorted(maps.Keys(x.Values)) {
+			rows = append(rows, []string{command.Plain(key), command.Cell([]byte(x.Values[key]))})
+		}
+		a.Out.Table(rows)
+		if a.Output == "table" {
+			a.Note("version %d%s", x.Version, by(&x.ConfigVersion))
+		}
+	}
+	return nil
+}
+
+func by(v *spec.ConfigVersion) string {
+	if v.Version == 0 {
+		return ": nobody has written one"
+	}
+	return " of " + command.Stamp(v.Time.Std()) + ", by " + command.Plain(v.Author)
+}
+
+// committing are the flags of commands that make a new version.
+type committing struct {
+	command.WriteFlags
+	author, comment string
+	base            int64
+}
+
+func (o *committing) addTo(c *cobra.Command) {
+	o.WriteFlags.AddTo(c, false)
+	f := c.Flags()
+	f.StringVar(&o.author, "author", "", "author of the change (default: your name on this machine)")
+	f.StringVarP(&o.comment, "message", "m", "", "reason for the change")
+	f.Int64Var(&o.base, "if-version", 0, "change only if this is the current version; 0: only if there is no configuration yet")
+}
+
+// set changes values. With merge, other keys keep their values.
+func (o *committing) set(ctx context.Context, a *command.Invocation, app string, values map[string]*string, merge bool) error {
+	in := &spec.ConfigChange{AppName: spec.AppName{App: app}, Merge: merge, Values: values, ConfigAuthor: o.by(a)}
+	return o.commit(ctx, a, app, func(w command.WriteOptions) (*spec.ConfigVersion, *coord.Answer, error) {
+		return coord.Ask(ctx, a.Client, spec.PutConfig, in, w.Header())
+	})
+}
+
+func (o *committing) by(a *command.Invocation) spec.ConfigAuthor {
+	return spec.ConfigAuthor{Author: cmp.Or(o.author, author(a)), Comment: o.comment}
+}
+
+// commit makes a new version and prints it.
+func (o *committing) commit(
+	ctx context.Context, a *command.Invocation, app string, change func(command.WriteOptions) (*spec.ConfigVersion, *coord.Answer, error),
+) error {
+	w, before := o.WriteOptions(a.Cmd), int64(-1) // unknown
+	if a.Cmd.Flags().Changed("if-version") {
+		now, err := readConfig(a, ctx, app, spec.AppVersion{})
+		if err != nil {
+			return command.Failed(err, "look at the configuration of %s", app)
+		}
+		if now.Version != o.base {
+			return &command.Error{
+				Code: command.ExitConflict, Err: fmt.Errorf("%s is at version %d, not %d", app, now.Version, o.base),
+				Why: fmt.Sprintf("version %d%s", now.Version, by(&now.ConfigVersion)), Next: command.Proposal("config diff", app),
+			}
+		}
+		w.IfMatch, w.Absent, before = now.etag(), now.etag() == "", now.Version
+	} else if a.Output != "json" && !a.Quiet {
+		if now, err := readConfig(a, ctx, app, spec.AppVersion{}); err == nil {
+			before = now.Version
+		}
+	}
+	v, answer, err := change(w)
+	if err != nil {
+		out := command.Failed(err, "change the configuration of %s", app).(*command.Error)
+		if out.Code == command.ExitConflict || out.Code == command.ExitNotFound {
+			out.Next = command.Proposal("config history", app)
+		}
+		if before == 0 { // there is no earlier version
+			out.Next = "coord config ls"
+		}
+		return out
+	}
+	switch {
+	case a.Output == "json":
+		a.Out.JSON(answer.Body)
+	case v.Version == before:
+		a.Out.Line("%s version %d: nothing to change", app, v.Version)
+	case !a.Quiet:
+		a.Out.Line("%s version %d: %s", app, v.Version, changed(v))
+	}
+	return nil
+}
+
+func changed(v *spec.ConfigVersion) string {
+	what := fmt.Sprintf("%d set, %d deleted", v.Set, v.Deleted)
+	if v.RolledBackTo > 0 {
+		what += fmt.Sprintf(", as at version %d", v.RolledBackTo)
+	}
+	return what
+}
+
+// author returns the author for the history: user@host, or "" with --user, because coord knows the user then.
+func author(a *command.Invocation) string {
+	if a.User != "" {
+		return ""
+	}
+	return whoami()
+}
+
+// whoami returns user@host.
+func whoami() string {
+	name, host := "", ""
+	if u, err := user.Current(); err == nil {
+		name = u.Username
+	}
+	host, _ = os.Hostname()
+	return strings.ToValidUTF8(name+"@"+host, "?")
+}
+
+func configSet(g *command.Globals) *cobra.Command {
+	o, file, replace := &committing{}, "", false
+	c := &cobra.Command{
+		Use:   "set APP KEY VALUE|- | APP KEY=VALUE... | APP [KEY] -f FILE",
+		Short: "Set values of an application as a new version",
+		Long: `Set values of an application in one transaction, as a new version. Other keys keep their values, unless
+you add --replace. "-" reads a value from standard input. With KEY, -f FILE contains the exact bytes of its
+value. Without KEY, it contains several values:
+
+  YAML or JSON   a mapping. Keys of nested mappings are joined with dots, and a list is stored as JSON
+  .env           assignments like those of Docker Compose, in a file such as .env, .env.production or shop.env. Variables
+                 in values aren't replaced
+
+A file without values is an error, so that a failed template can't delete everything; use {} for no values. If nothing
+changes, there is no new version.
+
+Exit code 4: --if-version isn't the current version. Nothing was changed.`,
+		Example: `  coord config set shop limit 50 -m 'more for the holidays'
+  coord config set shop limit=50 motd='open all night' --if-version 3
+  coord config set shop -f shop.yaml --replace
+  coord config set shop tls.cert -f cert.pem`,
+		Args: appArgs(0, -1, ""),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			values, err := valuesToSet(a, args[1:], file)
+			if err != nil {
+				return err
+			}
+			return o.set(ctx, a, args[0], values, !replace)
+		}),
+	}
+	command.FileVar(c.Flags(), &file, "file", "f", "", `file with values, or with one value; "-" is standard input`)
+	c.Flags().BoolVar(&replace, "replace", false, "delete all other keys")
+	o.addTo(c)
+	c.SetFlagErrorFunc(command.ValueFlagError)
+	return g.WithFlags(c)
+}
+
+func configRm(g *command.Globals) *cobra.Command {
+	o := &committing{}
+	c := &cobra.Command{
+		Use:     "rm APP KEY...",
+		Short:   "Delete keys of an application as a new version",
+		Long:    "Delete keys of an application, all at once, as a new version. Keys that there aren't count as deleted.",
+		Example: "  coord config rm shop motd",
+		Args:    appArgs(1, -1, "a key"),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			values := map[string]*string{}
+			for _, key := range args[1:] {
+				values[key] = nil
+			}
+			if err := checkValues(a, values); err != nil {
+				return err
+			}
+			return o.set(ctx, a, args[0], values, true)
+		}),
+	}
+	o.addTo(c)
+	return g.WithFlags(c)
+}
+
+func configHistory(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "history APP [KEY]",
+		Short: "List the stored versions, or those that changed a key",
+		Long: "List the versions that are kept, the newest first: 100, or 4 MiB of values. With KEY, those that have changed it.\n" +
+			"Exit code 3: there is none.",
+		Example: "  coord config history shop\n  coord config history shop limit",
+		Args:    appArgs(0, 1, ""),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			key := ""
+			if len(args) == 2 {
+				key = args[1]
+			}
+			h, answer, err := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: args[0]}, Key: given(key)}, a.ReadHeader())
+			if err != nil {
+				return command.Failed(err, "list the versions of %s", args[0])
+			}
+			switch {
+			case len(h.Versions) > 0:
+			case key != "":
+				return &command.Error{
+					Code: command.ExitNotFound, Err: fmt.Errorf("no version of %s has changed key %q", args[0], key),
+					Why: "of those that are kept", Next: command.Proposal("config history", args[0]),
+				}
+			default:
+				return noConfig(a, ctx, args[0], "history")
+			}
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+				return nil
+			}
+			rows := [][]string{{"VERSION", "TIME", "AUTHOR", "CHANGE", "COMMENT"}}
+			for i := range h.Versions {
+				v := &h.Versions[i]
+				what := changed(&v.ConfigVersion)
+				if key != "" {
+					what = "-"
+					if v.Value != nil {
+						what = optional(*v.Value)
+					}
+				}
+				rows = append(rows, []string{strconv.FormatInt(v.Version, 10), command.Stamp(v.Time.Std()), command.Plain(v.Author), what, command.Plain(v.Comment)})
+			}
+			if a.Output == "raw" {
+				rows = rows[1:]
+			}
+			a.Out.Table(rows)
+			return nil
+		}),
+	})
+}
+
+func optional(v *string) string {
+	if v == nil {
+		return "-"
+	}
+	return command.Cell([]byte(*v))
+}
+
+// versionArg parses the number of a version.
+func versionArg(c *cobra.Command, s string) (int64, error) {
+	n, err := strconv.ParseInt(s, 10, 64)
+	if err != nil || n < 1 {
+		return 0, command.UsageError(c, fmt.Errorf("%q is not the number of a version; they begin at 1", s))
+	}
+	return n, nil
+}
+
+// previousVersion returns the version before the current one.
+func previousVersion(a *command.Invocation, ctx context.Context, app string) (int64, error) {
+	h, _, err := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: app}})
+	if err != nil {
+		return 0, command.Failed(err, "list the versions of %s", app)
+	}
+	if len(h.Versions) == 0 {
+		return 0, noConfig(a, ctx, app, "configuration")
+	}
+	if len(h.Versions) < 2 {
+		return 0, &command.Error{
+			Code: command.ExitNotFound, Err: fmt.Errorf("%s has no version before the newest", app),
+			Why: command.Plural(len(h.Versions), "version") + " kept", Next: command.Proposal("config history", app),
+		}
+	}
+	return h.Versions[1].Version, nil
+}
+
+func configRollback(g *command.Globals) *cobra.Command {
+	o, keys := &committing{}, []string(nil)
+	c := &cobra.Command{
+		Use:   "rollback APP [VERSION]",
+		Short: "Restore the values of an earlier version",
+		Long: `Restore the values of an earlier version in one transaction, as a new version. VERSION defaults to the
+one before the current version, which undoes the last change. A second rollback then repeats the change.
+
+Exit code 3: the version is no longer stored.`,
+		Example: "  coord config rollback shop 3 -m '50 was too much'\n  coord config rollback shop 3 --key limit",
+		Args:    appArgs(0, 1, ""),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) (err error) {
+			n := int64(0)
+			if len(args) == 2 {
+				n, err = versionArg(a.Cmd, args[1])
+			} else {
+				n, err = previousVersion(a, ctx, args[0])
+			}
+			if err != nil {
+				return err
+			}
+			in := &spec.ConfigRollback{AppName: spec.AppName{App: args[0]}, Version: n, Keys: keys, ConfigAuthor: o.by(a)}
+			return o.commit(ctx, a, args[0], func(w command.WriteOptions) (*spec.ConfigVersion, *coord.Answer, error) {
+				return coord.Ask(ctx, a.Client, spec.RollBackConfig, in, w.Header())
+			})
+		}),
+	}
+	c.Flags().StringArrayVar(&keys, "key", nil, "key to restore, instead of all; can be repeated")
+	o.addTo(c)
+	return g.WithFlags(c)
+}
+
+// appConfig is a configuration at one version, with the answer that contained it.
+type appConfig struct {
+	*coord.Answer
+	*spec.Config
+}
+
+// etag returns the ETag without its quotes; "" if there is no configuration.
+func (c *appConfig) etag() string { return strings.Trim(c.Header.Get("Etag"), `"`) }
+
+// readConfig reads the configuration of an application. which may select a version, or wait for a change.
+func readConfig(a *command.Invocation, ctx context.Context, app string, which spec.AppVersion, h ...http.Header) (*appConfig, error) {
+	which.App = app
+	x, answer, err := coord.Ask(ctx, a.Client, spec.ReadConfig, &which, h...)
+	if err != nil {
+		return nil, err
+	}
+	return &appConfig{answer, x}, nil
+}

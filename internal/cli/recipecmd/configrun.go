@@ -1,0 +1,497 @@
+package recipecmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"text/template"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
+)
+
+// runFlags are the flags of coord config run.
+type runFlags struct {
+	reload    string
+	restart   bool
+	templates []string
+	envFile   string
+	prefix    string
+	allowed   []string
+	require   bool
+	grace     time.Duration
+	settle    time.Duration
+	spread    time.Duration
+}
+
+func newConfigRun(g *command.Globals) *cobra.Command {
+	o := &runFlags{}
+	c := &cobra.Command{
+		Use:   "run APP [--reload SIGNAL|--restart] [--template FILE:DEST]... -- CMD [ARG...]",
+		Short: "Run a program with a configuration, and restart or reload it after changes",
+		Long: `Run a program with the values of an application as environment variables. Their names are the keys in
+capitals, with _ for characters that a variable can't have. --prefix adds a prefix.
+
+When the configuration changes, the program is restarted: it gets SIGTERM and, after --grace, SIGKILL. With --reload
+it gets a signal instead, such as SIGHUP. Its environment can't change then, so pass the values in files:
+
+  --template FILE:DEST   writes DEST from the template FILE, in the format of Go's text/template. {{value "db.url"}} is a
+                         value that must exist, {{valueOr "limit" "20"}} a value with a default, and {{.Values}} has all
+                         values. {{.App}} is the application, and {{.Version}} the version
+  --env-file DEST        writes the values to DEST as assignments, like coord config get -o env
+
+Changes that follow each other within --settle are applied together. Before a restart, the command also waits for a
+random time of up to --spread, so that not all machines restart the program at once. Restarts at the same time are
+then unlikely, but possible.
+
+Before the program gets its signal, all files are written, or none. If a file is a symbolic link, its target is
+replaced, and keeps its mode and owner. Only you can read a new file. If a new version can't be applied, for example
+because a template fails or two keys give the same variable name, the command reports the reason and leaves the files
+and the program as they are. If a file can't be written, it retries. While no member can be reached, the program
+continues to run.
+
+Variables such as PATH, LD_PRELOAD, BASH_ENV or NODE_OPTIONS could be used to run other programs. They are left out,
+unless --prefix gives them another name or --allow-env names them.
+
+If the application has no configuration, the program runs without values, and the command prints a note. With
+--require, that is an error.
+
+The program runs without a shell, in its own process group, and signals are forwarded to it. Its environment also has
+COORD_CONFIG_APP, COORD_CONFIG_VERSION and COORD_ENDPOINTS.
+
+Exit codes: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program can't be
+run; 125 if coord itself failed, or the first configuration can't be applied.`,
+		Example: `  coord config run shop -- ./server
+  coord config run shop --reload SIGHUP --template nginx.conf.tmpl:/etc/nginx/nginx.conf -- nginx -g 'daemon off;'`,
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			s := &configRunner{runFlags: o, a: a, app: args[0], args: args[1:]}
+			if err := s.check(); err != nil {
+				return err
+			}
+			return s.run(ctx)
+		}),
+	}
+	f := c.Flags()
+	f.StringVar(&o.reload, "reload", "", "signal to send to the program after a change, instead of restarting it")
+	f.BoolVar(&o.restart, "restart", false, "restart the program after a change (the default)")
+	f.StringArrayVar(&o.templates, "template", nil, "FILE:DEST: write DEST from a template; can be repeated")
+	command.FileVar(f, &o.envFile, "env-file", "", "", "file to which the values are written as assignments")
+	f.BoolVar(&o.require, "require", false, "fail if the application has no configuration")
+	f.StringVar(&o.prefix, "prefix", "", "prefix of the variables, such as SHOP_")
+	f.StringSliceVar(&o.allowed, "allow-env", nil, "variables such as PATH that the configuration may set")
+	f.DurationVar(&o.settle, "settle", time.Second, "time without further changes after which a change is applied")
+	f.DurationVar(&o.spread, "spread", 5*time.Second, "maximum random delay before a restart; 0 by default with --reload")
+	f.DurationVar(&o.grace, "grace", child.DefaultGrace, "time between SIGTERM and SIGKILL")
+	command.Exclusive(c, "reload", "restart")
+	return g.Wrapper(c)
+}
+
+// configRunner runs a program with a configuration, and applies changes.
+type configRunner struct {
+	*runFlags
+	a      *command.Invocation
+	app    string
+	args   []string
+	signal syscall.Signal // 0 to restart the program
+	made   []renderedFile // the files of --template
+	told   string         // the last note about variables that are left out
+}
+
+// renderedFile is a file that is written from a template.
+type renderedFile struct {
+	template     *template.Template
+	source, dest string
+}
+
+// outcome is the result of a version: environment variables and files.
+type outcome struct {
+	env   []string
+	files map[string][]byte // by name
+}
+
+func (s *configRunner) check() error {
+	usage := func(format string, args ...any) error {
+		return command.UsageError(s.a.Cmd, fmt.Errorf(format, args...))
+	}
+	if err := appconfig.CheckApp(s.app); err != nil {
+		return usage("%s", detail(err))
+	}
+	if s.reload != "" {
+		if s.signal = reloadSignals[strings.TrimPrefix(strings.ToUpper(s.reload), "SIG")]; s.signal == 0 {
+			return usage("--reload %q: %s", s.reload, reloadHint)
+		}
+		s.reload = "SIG" + strings.TrimPrefix(strings.ToUpper(s.reload), "SIG")
+	}
+	for name, d := range map[string]time.Duration{"grace": s.grace, "settle": s.settle, "spread": s.spread} {
+		if d < 0 {
+			return usage("--%s %s: it is 0 or more", name, d)
+		}
+	}
+	if s.signal != 0 && !s.a.Cmd.Flags().Changed("spread") {
+		s.spread = 0
+	}
+	if strings.ContainsAny(s.prefix, "=\x00 ") {
+		return usage("--prefix %q: a variable's name has letters, digits and _", s.prefix)
+	}
+	written := map[string]bool{}
+	if s.envFile != "" {
+		written[samePlace(s.envFile)] = true
+	}
+	for _, spec := range s.templates {
+		m, err := readTemplate(spec)
+		if err != nil {
+			return usage("--template %w", err)
+		}
+		at := samePlace(m.dest)
+		if written[at] {
+			return usage("%s would be written twice", m.dest)
+		}
+		written[at] = true
+		s.made = append(s.made, m)
+	}
+	for _, m := range s.made {
+		if written[samePlace(m.source)] {
+			return usage("%s is a template, and would be overwritten", m.source)
+		}
+	}
+	return nil
+}
+
+// samePlace returns the same text for all names of a file. The file needn't exist.
+func samePlace(name string) string {
+	if to, err := command.LinkTarget(name); err == nil {
+		name = to
+	}
+	dir, err := filepath.EvalSymlinks(filepath.Dir(name))
+	if err != nil {
+		dir = filepath.Dir(name)
+	}
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
+	}
+	return filepath.Join(dir, filepath.Base(name))
+}
+
+// maxTemplate is the maximum size of a template in bytes.
+const maxTemplate = 4 << 20
+
+// readTemplate reads the template of a flag FILE:DEST.
+func readTemplate(spec string) (m renderedFile, err error) {
+	at := strings.LastIndexByte(spec, ':')
+	if at > 2 && spec[at-2] == ':' && filepath.VolumeName(spec[at-1:]) != "" { // DEST has a drive letter
+		at -= 2
+	}
+	if at < 1 || at == len(spec)-1 {
+		return m, fmt.Errorf("%q: it is FILE:DEST", spec)
+	}
+	if m.source, err = userfile.Path(spec[:at]); err != nil {
+		return m, err
+	}
+	if m.dest, err = userfile.Path(spec[at+1:]); err != nil {
+		return m, err
+	}
+	raw, err := userfile.Read(m.source, maxTemplate)
+	if err != nil {
+		return m, err
+	}
+	text, err := userfile.Text(raw)
+	if err == nil && text == "" {
+		err = errors.New("it is empty")
+	}
+	if err != nil {
+		return m, fmt.Errorf("%s: %w", m.source, err)
+	}
+	m.template, err = template.New(filepath.Base(m.source)).Option("missingkey=error").Funcs(valuesOf(nil)).Parse(text)
+	return m, err
+}
+
+// valuesOf returns the functions for templates.
+func valuesOf(values map[string]string) template.FuncMap {
+	return template.FuncMap{
+		"value": func(key string) (string, error) {
+			v, ok := values[key]
+			if !ok {
+				return "", fmt.Errorf("there is no key %q", key)
+			}
+			return v, nil
+		},
+		"valueOr": func(key, other string) string {
+			if v, ok := values[key]; ok {
+				return v
+			}
+			return other
+		},
+	}
+}
+
+// make returns the result of a version, without writing it.
+func (s *configRunner) make(x *appConfig) (*outcome, error) {
+	out := &outcome{files: map[string][]byte{}}
+	list, err := appconfig.Variables(x.Values)
+	if err != nil {
+		return nil, errors.New(detail(err))
+	}
+	var unsafe []string
+	for i := range list {
+		v := &list[i]
+		v.Name = s.prefix + v.Name
+		v.Allowed = slices.Contains(s.allowed, v.Name)
+		if v.LeftOut() {
+			unsafe = append(unsafe, v.Name)
+			continue
+		}
+		out.env = append(out.env, v.Name+"="+v.Value)
+	}
+	s.tellUnsafe(unsafe)
+	if s.envFile != "" {
+		out.files[s.envFile] = appconfig.Assignments(list)
+	}
+	for _, m := range s.made {
+		var b bytes.Buffer
+		data := struct {
+			App     string
+			Version int64
+			Values  map[string]string
+		}{s.app, x.Version, x.Values}
+		if err := m.template.Funcs(valuesOf(x.Values)).Execute(&b, data); err != nil {
+			return nil, err
+		}
+		out.files[m.dest] = b.Bytes()
+	}
+	return out, nil
+}
+
+func (o *outcome) same(p *outcome) bool {
+	return slices.Equal(o.env, p.env) && maps.EqualFunc(o.files, p.files, bytes.Equal)
+}
+
+// tellUnsafe prints a note about variables that are left out, once for each set of names.
+func (s *configRunner) tellUnsafe(names []string) {
+	all := strings.Join(names, ",")
+	if all == "" || all == s.told {
+		return
+	}
+	s.told = all
+	s.a.Note("%s of %s: left out, because it changes what programs run; --allow-env %[1]s passes it on, --prefix renames it", all, s.app)
+}
+
+// errRenewed is the reason for stopping a program in order to restart it.
+var errRenewed = errors.New("the configuration has changed")
+
+// run runs the program, and restarts it after changes, until it ends by itself.
+func (s *configRunner) run(ctx context.Context) error {
+	first, cancel := context.WithTimeout(ctx, s.a.Timeout)
+	x, err := readConfig(s.a, first, s.app, spec.AppVersion{}, s.a.ReadHeader())
+	cancel()
+	if err != nil {
+		return command.Failed(err, "get the configuration of %s", s.app)
+	}
+	if err := s.written(ctx, x); err != nil {
+		return err
+	}
+	now, err := s.make(x)
+	if err == nil {
+		err = command.ReplaceFiles(now.files)
+	}
+	if err != nil {
+		return &command.Error{
+			Code: command.ExitWrapper, Err: fmt.Errorf("couldn't use version %d of %s", x.Version, s.app), Why: err.Error(),
+			Next: command.Proposal("config get", s.app),
+		}
+	}
+	following, stop := context.WithCancel(context.WithoutCancel(ctx))
+	changes, ended := make(chan *appConfig), make(chan struct{})
+	go func() {
+		defer close(ended)
+		s.follow(following, x, changes)
+	}()
+	defer func() { stop(); <-ended }()
+	for {
+		p, err := s.start(x, now)
+		if err != nil {
+			return command.CannotRun(s.args[0], err)
+		}
+		if ctx.Err() != nil { // before signals were the program's
+			p.Signal(syscall.SIGTERM)
+		}
+		x, now = s.oversee(p, x, now, changes)
+		r := p.Wait()
+		switch {
+		case r.Reason == errRenewed && ctx.Err() == nil:
+			s.a.Note("version %d of %s: restarting %s", x.Version, s.app, s.args[0])
+		case r.Code != 0:
+			return &command.Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", s.args[0])}
+		default:
+			return nil
+		}
+	}
+}
+
+// written prints a note if the application has no configuration. With --require, that is an error.
+func (s *configRunner) written(ctx context.Context, x *appConfig) error {
+	if !unwritten(x) {
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, s.a.Timeout)
+	defer cancel()
+	e := noConfig(s.a, limited, s.app, "configuration").(*command.Error)
+	if s.require {
+		e.Code = command.ExitWrapper
+		return e
+	}
+	s.a.Note("%v: %s; %s has no values from it", e.Err, e.Why, s.args[0])
+	return nil
+}
+
+func (s *configRunner) start(x *appConfig, now *outcome) (*child.Process, error) {
+	return child.Start(child.Command{
+		Args: s.args, Stdin: s.a.IO.In, Stdout: s.a.IO.Out, Stderr: s.a.IO.Err, Grace: s.grace,
+		Env: append(slices.Clone(now.env), "COORD_CONFIG_APP="+s.app, fmt.Sprintf("COORD_CONFIG_VERSION=%d", x.Version),
+			"COORD_ENDPOINTS="+strings.Join(s.a.Endpoints, ",")),
+	})
+}
+
+// oversee applies changes while the program runs. It returns the applied configuration when the program has ended or
+// was stopped for a restart.
+func (s *configRunner) oversee(
+	p *child.Process, x *appConfig, now *outcome, changes <-chan *appConfig,
+) (*appConfig, *outcome) {
+	var newest *appConfig
+	var due <-chan time.Time
+	wait, failure := burst{}, ""
+	for {
+		select {
+		case <-p.Done():
+			return x, now
+		case newest = <-changes:
+			first := wait.first.IsZero()
+			due = time.After(wait.changed(time.Now(), s.settle, s.spread))
+			if first && wait.delay >= time.Second {
+				s.a.Note("version %d of %s will be applied in %s", newest.Version, s.app, (s.settle + wait.delay).Round(time.Second))
+			}
+			continue
+		case <-due:
+			wait = burst{}
+		}
+		next, err := s.make(newest)
+		if err == nil && next.same(now) && failure == "" {
+			continue
+		}
+		retry := ""
+		if err == nil {
+			if err = command.ReplaceFiles(next.files); err != nil {
+				retry = "; trying again"
+				due = time.After(retryPause)
+			}
+		}
+		if err != nil {
+			if why := fmt.Sprintf("version %d of %s can't be used, so version %d stays in use: %v%s",
+				newest.Version, s.app, x.Version, err, retry); why != failure {
+				s.a.Note("%s", why)
+				failure = why
+			}
+			continue
+		}
+		unchanged := next.same(now)
+		x, now, failure = newest, next, ""
+		if unchanged {
+			continue // the change was reverted before it could be applied
+		}
+		if s.signal == 0 {
+			p.Stop(errRenewed, s.grace)
+			return x, now
+		}
+		s.a.Note("version %d of %s: %s gets %s", x.Version, s.app, s.args[0], s.reload)
+		p.Signal(s.signal)
+	}
+}
+
+// retryPause is the time until the next attempt after a file couldn't be written.
+const retryPause = 2 * time.Second
+
+// burst is a series of changes that follow each other quickly. The zero value has none.
+type burst struct {
+	first time.Time
+	delay time.Duration // random, so that not all machines restart at once
+}
+
+// changed returns how long to wait after a change: until there was no other one for settle, or at most maxSettles times
+// as long if the changes don't end, plus the random delay.
+func (b *burst) changed(now time.Time, settle, spread time.Duration) time.Duration {
+	if b.first.IsZero() {
+		b.first = now
+		if spread > 0 {
+			b.delay = rand.N(spread)
+		}
+	}
+	return min(settle, b.first.Add(maxSettles*settle).Sub(now)) + b.delay
+}
+
+// maxSettles limits the wait for the end of a burst, as a multiple of settle.
+const maxSettles = 10
+
+const (
+	followWait  = 10 * time.Second
+	followPause = time.Second // after a failure
+)
+
+// follow sends each configuration after x, until ctx ends.
+func (s *configRunner) follow(ctx context.Context, x *appConfig, changes chan<- *appConfig) {
+	for reached := true; ctx.Err() == nil; {
+		next, err := s.next(ctx, x, reached)
+		if err != nil {
+			if reached && ctx.Err() == nil {
+				s.a.Note("can't read the configuration of %s: %s; the last version stays in use", s.app, command.Reason(err))
+			}
+			reached = false
+			select {
+			case <-time.After(followPause):
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if !reached {
+			s.a.Note("the configuration of %s can be read again", s.app)
+		}
+		reached = true
+		different := next.etag() != x.etag() || !maps.Equal(next.Values, x.Values)
+		if different && next.Version == 0 && x.Version > 0 {
+			s.a.Note("the configuration of %s was deleted; the last version stays in use", s.app)
+			x.Next = next.Next
+			continue
+		}
+		if x = next; !different {
+			continue
+		}
+		select {
+		case changes <- x:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// next waits for a change after x. If the service couldn't be reached before, it reads the current configuration
+// instead, because a different cluster may answer now, whose zxids can't be compared with that of x.
+func (s *configRunner) next(ctx context.Context, x *appConfig, reached bool) (*appConfig, error) {
+	// The time is for all endpoints together.
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(s.a.Endpoints))*(followWait+s.a.Timeout))
+	defer cancel()
+	if !reached {
+		return readConfig(s.a, ctx, s.app, spec.AppVersion{})
+	}
+	poll := spec.Poll{Since: &x.Next, Patience: spec.Patience{Wait: new(followWait)}}
+	return readConfig(s.a, ctx, s.app, spec.AppVersion{Poll: poll})
+}

@@ -1,0 +1,92 @@
+package recipecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/election"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/lock"
+)
+
+// electFlags are the flags of coord elect.
+type electFlags struct {
+	command.WrapFlags
+	lock.CandidateOptions
+}
+
+func newElect(g *command.Globals) *cobra.Command {
+	o := &electFlags{}
+	c := &cobra.Command{
+		Use:   "elect NAME [--value TEXT] [--priority N] -- CMD [ARG...]",
+		Short: "Run a program while this machine is the leader",
+		Long: `Become a candidate, run a program after being elected, and resign when the program ends. If the
+leadership is lost, the program is stopped and the command ends. To campaign again, restart the command, for
+example with Restart=always of systemd. The name is one path segment below /elections.
+` + fmt.Sprintf(command.WrapperEnv, "the leadership") + `
+  COORD_ELECTION        the name of the election
+  COORD_LEADER_TERM     a number that increases with each term. After the end of the term, writes with
+                        --fence "term:$COORD_ELECTION=$COORD_LEADER_TERM" are refused
+  COORD_FENCING_TOKEN   the same number
+` + fmt.Sprintf(command.WrapperCodes, "the leadership"),
+		Example: `  coord elect scheduler --value 10.0.0.1:80 -- ./scheduler
+  coord elect scheduler --candidate host-1 --priority 10 -- ./scheduler`,
+		RunE: g.AsksForever(o.run),
+	}
+	o.AddTo(c, "candidate", "name of the candidate, for people and for transfers")
+	command.ParamFlags(c, &o.CandidateOptions)
+	return g.Wrapper(c)
+}
+
+func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
+	if err := o.CheckFlags(a.Cmd); err != nil {
+		return err
+	}
+	name := args[0]
+	o.ID = o.Holder
+	var e *election.Election
+	var t *election.Term
+	s, done, err := o.Obtain(ctx, a, func(ctx context.Context, s *coord.Session) (err error) {
+		limited, cancel := o.Limited(ctx, a)
+		defer cancel()
+		e = election.New(s, name, func(c *lock.Candidacy) { c.CandidateOptions = o.CandidateOptions },
+			election.OnWait(noteWaiting(a, "election", name)))
+		t, err = e.Campaign(limited)
+		return err
+	})
+	if s == nil {
+		return err
+	}
+	defer done()
+	if err != nil {
+		return o.notElected(ctx, e, name, err)
+	}
+	term := fmt.Sprint(t.Token().Zxid)
+	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
+		What: fmt.Sprintf("the leadership of %q", name), See: command.Proposal("elections show", name),
+		Ctx: t.Context(), Release: t.Resign,
+		Env: []string{"COORD_ELECTION=" + name, "COORD_LEADER_TERM=" + term, "COORD_FENCING_TOKEN=" + term},
+	}, args[1:])
+}
+
+// notElected returns the error if the candidate wasn't elected in time.
+func (o *electFlags) notElected(ctx context.Context, e *election.Election, name string, err error) error {
+	if ctx.Err() != nil {
+		return command.Interrupted(ctx, fmt.Sprintf("withdrew from election %q", name))
+	}
+	if !errors.Is(err, context.DeadlineExceeded) {
+		return command.ClientFailed(err, "stand for election %q", name)
+	}
+	out := &command.Error{
+		Child: true, Code: o.NotGot, Err: fmt.Errorf("not elected in %q", name),
+		Why: fmt.Sprintf("gave up after %s (--wait)", o.MaxWait), Next: command.Proposal("elections show", name),
+	}
+	if l, err := e.Leader(ctx); err == nil && l.Candidate != "" {
+		out.Err = fmt.Errorf("the leader of %q is %s, term %d", name, l.Candidate, l.Token)
+	}
+	return out
+}

@@ -1,0 +1,395 @@
+package recipecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/lock"
+	"github.com/coord-kv/coord/op"
+)
+
+func newLocks(g *command.Globals) *cobra.Command {
+	c := command.Parent(&cobra.Command{
+		Use:   "locks",
+		Short: "Show, break, acquire and release locks",
+		Long: `Show holders and waiters of locks, break a lock, and acquire and release locks in a script. To run a
+program while holding a lock, coord lock is better: it keeps the lock alive, and stops the program if the lock
+is lost.`,
+	})
+	c.AddCommand(listLocks(g), showLock(g), breakLock(g), acquireLock(g), releaseLock(g))
+	return c
+}
+
+// recipeName allows one argument, the name of a lock or an election.
+func recipeName(what string) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0:
+			return command.UsageError(c, fmt.Errorf("the name of %s is missing", what))
+		case len(args) > 1:
+			return command.UsageError(c, fmt.Errorf("unexpected argument %q", args[1]))
+		}
+		return nil
+	}
+}
+
+// allPages reads all pages of a list, and returns them also as JSON. next returns the start of the page after a given
+// one.
+func allPages[T any](ctx context.Context, a *command.Invocation, r spec.Route[spec.Page, T], next func(*T) string) (pages []*T, bodies [][]byte, err error) {
+	for in := (&spec.Page{}); ; {
+		page, answer, err := coord.Ask(ctx, a.Client, r, in, a.ReadHeader())
+		if err != nil {
+			return nil, nil, err
+		}
+		pages, bodies = append(pages, page), append(bodies, answer.Body)
+		if in.After = next(page); in.After == "" {
+			return pages, bodies, nil
+		}
+	}
+}
+
+func listLocks(g *command.Globals) *cobra.Command {
+	sort := ""
+	c := g.WithFlags(&cobra.Command{
+		Use:   "ls",
+		Short: "List the locks",
+		Long: `List the locks that have holders or waiters: the holder, how long it has held the lock, and the number
+of waiters. If clients are deadlocked, they are listed after the table; coord locks break resolves a
+deadlock.`,
+		Example: "  coord locks ls --sort waiters\n  coord locks ls -o json",
+		Args:    command.NoArgs,
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
+			if !slices.Contains([]string{"name", "waiters", "age"}, sort) {
+				return command.UsageError(a.Cmd, fmt.Errorf("--sort %q: use name, waiters or age", sort))
+			}
+			all, bodies, err := allPages(ctx, a, spec.ListLocks, func(l *spec.Locks) string { return l.Next })
+			if err != nil {
+				return command.Failed(err, "list the locks")
+			}
+			return printLocks(a, all, bodies, sort)
+		}),
+	})
+	c.Flags().StringVar(&sort, "sort", "name", "order of the list: name, waiters (most first) or age (held longest first)")
+	return c
+}
+
+func printLocks(a *command.Invocation, all []*spec.Locks, bodies [][]byte, sort string) error {
+	var locks []spec.Lock
+	var circles [][]spec.Wait
+	for _, page := range all {
+		locks, circles = append(locks, page.Locks...), append(circles, page.Deadlocks...)
+	}
+	a.NoteHidden(bodies...)
+	if a.Output == "json" {
+		whole, err := command.MergePages(bodies, "locks")
+		if err != nil {
+			return err
+		}
+		return a.Out.Encode(whole)
+	}
+	order(locks, sort)
+	rows := [][]string{{"NAME", "MODE", "HOLDER", "TOKEN", "HELD FOR", "WAITERS"}}
+	for _, l := range locks {
+		if a.Output == "raw" {
+			a.Out.Line("%s", l.Lock)
+			continue
+		}
+		rows = append(rows, lockRow(&l))
+	}
+	if a.Output != "raw" {
+		a.Out.Table(rows)
+	}
+	for _, circle := range circles {
+		var waits []string
+		for _, w := range circle {
+			waits = append(waits, fmt.Sprintf("%s (%s) waits for %s, who is before it at %s", command.Plain(w.Owner), w.Session, w.For, command.Plain(w.Lock)))
+		}
+		a.Note("deadlock: %s", strings.Join(waits, "; "))
+	}
+	return nil
+}
+
+// order sorts locks, which are already sorted by name.
+func order(locks []spec.Lock, by string) {
+	since := func(l spec.Lock) op.Time {
+		if len(l.Holders) == 0 {
+			return math.MaxInt64
+		}
+		return l.Holders[0].Since
+	}
+	slices.SortStableFunc(locks, func(x, y spec.Lock) int {
+		switch by {
+		case "waiters":
+			return cmp.Compare(len(y.Waiters), len(x.Waiters))
+		case "age":
+			return cmp.Compare(since(x), since(y))
+		}
+		return 0
+	})
+}
+
+func lockRow(l *spec.Lock) []string {
+	row := []string{command.Plain(l.Lock), command.Plain(l.Mode), "-", "-", "-", strconv.Itoa(len(l.Waiters))}
+	if n := len(l.Holders); n > 0 {
+		h := &l.Holders[0]
+		row[2], row[3], row[4] = command.Plain(h.Owner), command.Decimal(h.Token), command.Span(h.HeldFor)
+		if n > 1 {
+			row[2] += fmt.Sprintf(" and %d more", n-1)
+		}
+	} else if d := l.Delayed; d != nil {
+		row[2], row[3] = fmt.Sprintf("(only %s until %s)", command.Plain(d.Owner), command.Stamp(d.Until.Std())), command.Decimal(d.Token)
+	} else if l.KeptAfter != nil {
+		row[2], row[3] = "(kept after its holder)", command.Decimal(*l.KeptAfter)
+	}
+	return row
+}
+
+func showLock(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "show NAME",
+		Short: "Show the holder, the waiters and past holders of a lock",
+		Long: `Show the holder of a lock, with its token, since when it has held the lock, and when its session
+expires without further keep-alives. Also show the waiters in order, and the recent holders with the reason
+why each one lost the lock.`,
+		Example: "  coord locks show nightly\n  coord locks show nightly -o json",
+		Args:    recipeName("a lock"),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			l, answer, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: args[0]}, a.ReadHeader())
+			if err != nil {
+				return command.Failed(err, "show lock %q", args[0])
+			}
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+				return nil
+			}
+			if a.Output == "raw" {
+				for _, h := range l.Holders {
+					a.Out.Line("%s", command.Plain(h.Owner)) // one line for each holder
+				}
+				return nil
+			}
+			printLock(a, l)
+			return nil
+		}),
+	})
+}
+
+func printLock(a *command.Invocation, l *spec.Lock) {
+	mode := command.Plain(l.Mode)
+	if l.Limit > 0 {
+		mode += fmt.Sprintf(" of %d", l.Limit)
+	}
+	a.Out.Table([][]string{{"lock", command.Plain(l.Lock)}, {"mode", mode}})
+	if l.KeptAfter != nil {
+		a.Out.Line("kept for a while after token %d (at least)", *l.KeptAfter)
+	}
+	if d := l.Delayed; d != nil {
+		a.Out.Line("closed to all but %s until %s: the session of its holder, token %d, ended at %s (delay)",
+			command.Plain(d.Owner), command.Stamp(d.Until.Std()), d.Token, command.Stamp(d.Since.Std()))
+	}
+	printHolders(a, l.Holders)
+	printWaiters(a, l.Waiters)
+	printHistory(a, l.History)
+}
+
+func printHolders(a *command.Invocation, all []spec.Participant) {
+	labels, _ := command.Columns(lock.Label{})
+	rows := [][]string{append([]string{"HOLDER", "TOKEN", "SINCE", "HELD FOR", "EXPIRES IN", "SESSION"}, labels...)}
+	for _, h := range all {
+		_, cells := command.Columns(h.Label)
+		rows = append(rows, append([]string{
+			command.Plain(h.Owner), command.Decimal(h.Token), command.Stamp(h.Since.Std()), command.Span(h.HeldFor), cmp.Or(command.Span(h.ExpiresIn), "?"), sessionText(h.Session),
+		}, cells...))
+	}
+	printSection(a, rows)
+}
+
+func printWaiters(a *command.Invocation, all []spec.Participant) {
+	labels, _ := command.Columns(lock.Label{})
+	rows := [][]string{append([]string{"WAITER", "POSITION", "WAITING", "SESSION"}, labels...)}
+	for i, w := range all {
+		_, cells := command.Columns(w.Label)
+		rows = append(rows, append([]string{command.Plain(w.Owner), strconv.Itoa(i + 1), command.Span(w.Waiting), sessionText(w.Session)}, cells...))
+	}
+	printSection(a, rows)
+}
+
+func printHistory(a *command.Invocation, all []spec.PastHolder) {
+	rows := [][]string{{"PAST", "TOKEN", "SINCE", "UNTIL", "ENDED", "BY"}}
+	for _, t := range all {
+		until := "-"
+		if t.Until != nil {
+			until = command.Stamp(t.Until.Std())
+		}
+		rows = append(rows, []string{command.Plain(t.Owner), command.Decimal(t.Token), command.Stamp(t.Since.Std()), until, t.Released, command.Plain(t.By)})
+	}
+	printSection(a, rows)
+}
+
+// printSection prints another table, unless it has only a header.
+func printSection(a *command.Invocation, rows [][]string) {
+	if len(rows) > 1 {
+		a.Out.Line("")
+		a.Out.Table(rows)
+	}
+}
+
+func breakLock(g *command.Globals) *cobra.Command {
+	yes, in := false, spec.Break{}
+	c := g.WithFlags(&cobra.Command{
+		Use:   "break NAME [-y]",
+		Short: "Take a lock from its holder",
+		Long: `Take a lock from its holder. At a terminal, the command asks for confirmation unless -y is given. The next waiter gets
+the lock, with a higher token, and the lock's history says who has broken it. The old holder is told, but may continue for a
+moment: only writes with a fencing token are safe from it. This also ends a lock delay (--delay) or a minimum hold
+(--at-least).`,
+		Example: "  coord locks break nightly\n  coord locks break nightly --token 41 -y",
+		Args:    recipeName("a lock"),
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			if !yes && !command.Confirm(a.IO, fmt.Sprintf("Take lock %q from its holder, who may still be working?", args[0])) {
+				return &command.Error{Code: command.ExitOther, Err: fmt.Errorf("didn't break lock %q", args[0])}
+			}
+			ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+			defer cancel()
+			in.Name, in.By = args[0], cmp.Or(in.By, author(a))
+			b, answer, err := coord.Ask(ctx, a.Client, spec.BreakLock, &in)
+			if err != nil {
+				return withNextStep(command.Failed(err, "break lock %q", args[0]), command.Proposal("locks show", args[0]), op.NotHolder)
+			}
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+				return nil
+			}
+			a.Note("taken from %s (%s), token %d", command.Plain(b.Broken.Owner), sessionText(b.Broken.Session), b.Broken.Token)
+			return nil
+		}),
+	})
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask for confirmation")
+	c.Flags().StringVar(&in.By, "by", "", byUsage)
+	command.ParamFlags(c, &in)
+	return c
+}
+
+// byUsage is the help for --by.
+const byUsage = "who does this, for the history (default: --user, or your name on this machine)"
+
+func acquireLock(g *command.Globals) *cobra.Command {
+	in := spec.Acquire{}
+	c := g.WithFlags(&cobra.Command{
+		Use:   "acquire NAME",
+		Short: "Acquire a lock in a script",
+		Long: `Acquire a lock and exit. Nothing keeps the lock alive: it is free after --ttl, unless you run coord session keepalive
+before. The lock belongs to the session of COORD_SESSION. If that isn't set, a session is made for the lock, and ends when
+the lock is released.
+
+-o raw prints lines for a shell to evaluate. They set COORD_LOCK, COORD_FENCING_TOKEN, COORD_SESSION and
+COORD_SESSION_SECRET.
+
+Exit code 4: the lock is held.`,
+		Example: `  eval "$(coord locks acquire nightly --ttl 10m -o raw)"
+  coord set /report done -p --fence "$COORD_LOCK=$COORD_FENCING_TOKEN"
+  coord locks release nightly --token "$COORD_FENCING_TOKEN"`,
+		Args: recipeName("a lock"),
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			if err := command.CheckParams(a.Cmd, &in); err != nil {
+				return err
+			}
+			w := command.WriteOptions{Session: command.SessionID(""), Secret: command.SessionSecret()}
+			// One attempt at each endpoint may take as long as the wait.
+			ctx, cancel := context.WithTimeout(ctx, a.Timeout+in.For(0)*time.Duration(len(a.Endpoints)))
+			defer cancel()
+			in.Name = args[0]
+			got, answer, err := coord.Ask(ctx, a.Client, spec.AcquireLock, &in, w.Header())
+			if err != nil {
+				return lockHeld(command.Failed(err, "acquire lock %q", args[0]), args[0])
+			}
+			printGranted(a, got, answer, cmp.Or(got.Secret, w.Secret))
+			return nil
+		}),
+	})
+	command.ParamFlags(c, &in)
+	return c
+}
+
+// lockHeld adds the command that shows the lock if the error is that it is held.
+func lockHeld(err error, name string) error {
+	if e, ok := errors.AsType[*command.Error](err); ok && e.Code == command.ExitConflict {
+		e.Next = command.Proposal("locks show", name)
+	}
+	return err
+}
+
+func printGranted(a *command.Invocation, got *spec.Grant, answer *coord.Answer, secret string) {
+	switch a.Output {
+	case "json":
+		a.Out.JSON(answer.Body)
+	case "raw":
+		a.Out.Line("export COORD_LOCK=%s", command.ShellQuote(got.Lock))
+		a.Out.Line("export COORD_FENCING_TOKEN=%d", got.Token)
+		a.Out.Line("export COORD_SESSION=%s", got.Session)
+		a.Out.Line("export COORD_SESSION_SECRET=%s", secret)
+	default:
+		a.Out.Table([][]string{
+			{"lock", command.Plain(got.Lock)}, {"token", command.Decimal(got.Token)}, {"session", got.Session.String()}, {"secret", command.Plain(got.Secret)},
+			{"expires in", got.ExpiresIn.String()},
+		})
+	}
+}
+
+func releaseLock(g *command.Globals) *cobra.Command {
+	in := spec.LockToken{}
+	c := g.WithFlags(&cobra.Command{
+		Use:     "release NAME [--token N]",
+		Short:   "Release a lock that this session holds",
+		Long:    "Release a lock that the session of COORD_SESSION holds. Its secret is read from COORD_SESSION_SECRET.",
+		Example: `  coord locks release nightly --token "$COORD_FENCING_TOKEN"`,
+		Args:    recipeName("a lock"),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			w, err := actingSession(a)
+			if err != nil {
+				return err
+			}
+			in.Name = args[0]
+			_, answer, err := coord.Ask(ctx, a.Client, spec.ReleaseLock, &in, w.Header())
+			if err != nil {
+				return lockHeld(command.Failed(err, "release lock %q", args[0]), args[0])
+			}
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+			}
+			return nil
+		}),
+	})
+	command.ParamFlags(c, &in)
+	return c
+}
+
+// actingSession returns the session from the environment.
+func actingSession(a *command.Invocation) (command.WriteOptions, error) {
+	w := command.WriteOptions{Session: command.SessionID(""), Secret: command.SessionSecret()}
+	switch {
+	case w.Session == "":
+		return w, command.UsageError(a.Cmd, errors.New("COORD_SESSION isn't set; it must be the session that holds the lock"))
+	case w.Secret == "":
+		return w, command.NoSecret(w.Session)
+	}
+	return w, nil
+}
+
+// sessionText returns the id of a session, or "" if there is none.
+func sessionText(id op.SessionID) string {
+	text, _ := id.MarshalText()
+	return string(text)
+}

@@ -1,0 +1,112 @@
+package recipecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/coord/once"
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/cli/command"
+)
+
+// onceFlags are the flags of coord once.
+type onceFlags struct {
+	command.WrapFlags
+	every             time.Duration
+	atMostOnce, retry bool
+}
+
+func newOnce(g *command.Globals) *cobra.Command {
+	o := &onceFlags{}
+	c := &cobra.Command{
+		Use:   "once NAME [--every 23h] -- CMD [ARG...]",
+		Short: "Run a program on one machine in each period",
+		Long: `Run a program, unless another machine is running it or has already run it in this period. In that case
+the command does nothing, and its exit code is 0, or that of -E. A period begins when the program starts, and
+lasts for --every, by the cluster clock. Make it a little shorter than the interval of your schedule: the
+default of 23h is for a daily job, and 55m is good for an hourly one.
+
+The node /once/NAME/last shows the last run and its result. A failed run counts as the run of this period. With
+--retry it doesn't, and the next coord once runs the program again. If the machine that runs the program dies, the
+next coord once runs it again after --ttl. With --at-most-once, none does in this period.
+
+With curl, use /v1/once. docs/locks.md has an example.
+` + fmt.Sprintf(command.WrapperEnv, "the run") + `
+  COORD_ONCE            the name
+` + `
+Exit codes: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program can't be
+run; 0 (or that of -E) if there is nothing to do; 123 if the run was lost before the program ended; 125 if coord itself
+failed.`,
+		Example: `  coord once backup --every 23h -- ./backup.sh
+  coord get /once/backup/last`,
+		RunE: g.AsksForever(o.run),
+	}
+	o.AddTo(c, "owner", "name of the machine or program, for the record")
+	f := c.Flags()
+	f.DurationVar(&o.every, "every", 23*time.Hour, "length of a period; the default is for a daily job")
+	f.BoolVar(&o.atMostOnce, "at-most-once", false, "don't run the program again in this period if the machine that runs it dies")
+	f.BoolVar(&o.retry, "retry", false, "a failed run doesn't count")
+	f.MarkHidden("wait") // the command doesn't wait
+	code := f.Lookup("conflict-exit-code")
+	code.Usage, code.DefValue, o.NotGot = "exit code if there is nothing to do", "0", 0
+	return g.Wrapper(c)
+}
+
+func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
+	if err := o.CheckFlags(a.Cmd); err != nil {
+		return err
+	}
+	if o.every < time.Millisecond || o.every%time.Millisecond != 0 {
+		return command.UsageError(a.Cmd, fmt.Errorf("--every %s: use at least 1ms, in whole milliseconds", o.every))
+	}
+	s, done, err := o.OpenSession(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer done()
+	name := args[0]
+	opts := []once.Option{once.Owner(o.Holder)}
+	if o.atMostOnce {
+		opts = append(opts, once.AtMostOnce())
+	}
+	limited, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	r, err := once.New(s, name, o.every, opts...).Begin(limited)
+	switch {
+	case errors.Is(err, once.ErrDone), errors.Is(err, once.ErrRunning):
+		a.Note("nothing to do for %q: %s", name, strings.TrimPrefix(err.Error(), "once: "))
+		if errors.Is(err, once.ErrDone) {
+			a.Note("to begin a new period now: %s", command.Typed(a.Cmd).SameService(a.Cmd, command.Proposal("rm", "/once/"+name+"/period")))
+		}
+		if o.NotGot == 0 {
+			return nil
+		}
+		return &command.Error{Child: true, Silent: true, Code: o.NotGot, Err: err}
+	case ctx.Err() != nil:
+		return command.Interrupted(ctx, fmt.Sprintf("did not begin %q", name))
+	case err != nil:
+		return command.ClientFailed(err, "begin %q", name)
+	}
+	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
+		What: fmt.Sprintf("the run of %q", name), See: command.Proposal("ls -l", "/once/"+name), Ctx: r.Context(),
+		Env:     []string{"COORD_ONCE=" + name},
+		Release: func(ctx context.Context) error { return r.Fail(ctx, "it could not be run") },
+		Ended:   func(ctx context.Context, p child.Result) error { return o.end(ctx, a, r, p) },
+	}, args[1:])
+}
+
+// end records the result of the program.
+func (o *onceFlags) end(ctx context.Context, a *command.Invocation, r *once.Run, p child.Result) error {
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+	defer cancel()
+	status := fmt.Sprintf("exit code %d", p.Code)
+	if p.Code != 0 && o.retry || p.Reason != nil {
+		return r.Fail(limited, status)
+	}
+	return r.End(limited, status)
+}

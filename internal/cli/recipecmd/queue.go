@@ -1,0 +1,253 @@
+package recipecmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/op"
+)
+
+func newQueue(g *command.Globals) *cobra.Command {
+	c := command.Parent(&cobra.Command{
+		Use:     "queue",
+		Aliases: []string{"queues"},
+		Short:   "Queues: distribute work among consumers",
+		Long: `A queue gives each item to one consumer at a time, until it is acknowledged. If a consumer fails or
+dies, its item goes to another one. Items come out by priority, highest first, and within a priority in the
+order in which they were pushed. An item that fails repeatedly is moved to the failed items, so that it
+doesn't delay the others: see coord queue failed.`,
+	})
+	c.AddCommand(pushItem(g), popItem(g), listQueues(g), failedItems(g), retryItems(g), dropItems(g), queueLimits(g),
+		removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queue rm jobs"))
+	return c
+}
+
+func pushItem(g *command.Globals) *cobra.Command {
+	in, key := spec.Push{}, ""
+	c := &cobra.Command{
+		Use:   "push NAME [ITEM|-]",
+		Short: "Add an item to a queue, and print its id",
+		Long: `Add an item to a queue, and print its id. The queue is created if it doesn't exist. "-" reads the item
+from standard input.`,
+		Example: "  coord queue push jobs 'resize cat.png'\n  coord queue push jobs - --priority 9 < job.json",
+		Args:    aName("queue", 1),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			data, err := a.Data(args)
+			if err != nil {
+				return err
+			}
+			in.Name, in.Bytes = args[0], data
+			p, answer, err := coord.Ask(ctx, a.Client, spec.PushItem, &in, command.WriteOptions{Key: key}.Header())
+			if err != nil {
+				return command.Failed(err, "push to queue %q", args[0])
+			}
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+			} else {
+				a.Out.Line("%s", p.ID)
+			}
+			return nil
+		}),
+	}
+	command.ParamFlags(c, &in)
+	c.Flags().StringVar(&key, "idempotency-key", "", "key that makes a retry safe: the item is added only once")
+	c.SetFlagErrorFunc(command.ValueFlagError)
+	return g.WithFlags(c)
+}
+
+// popFlags are the flags of coord queue pop.
+type popFlags struct {
+	command.WrapFlags
+	try bool
+}
+
+func popItem(g *command.Globals) *cobra.Command {
+	o := &popFlags{}
+	c := &cobra.Command{
+		Use:   "pop NAME [--try|--wait 30s] [-- CMD [ARG...]]",
+		Short: "Receive an item from a queue: print it, or run a program with it",
+		Long: `Receive the first item of a queue, and wait if there is none. Without a program, the command prints the
+item and acknowledges it.
+
+With a program, the item is its standard input. If the program ends with 0, the item is acknowledged. Otherwise it is
+returned to its old position, and another consumer can receive it. After 5 attempts (see coord queue limits), it
+becomes a failed item.
+` + fmt.Sprintf(command.WrapperEnv, "the item") + `
+  COORD_QUEUE           the name of the queue
+  COORD_ITEM            the id of the item
+  COORD_ITEM_TOKEN      a number that increases each time the item is received
+  COORD_ITEM_ATTEMPTS   number of times that the item was received, including this one
+` + fmt.Sprintf(command.WrapperCodes, "an item") + `
+
+Without a program, the exit code is 3 if there was no item with --try, or none before the end of --wait.`,
+		Example: `  coord queue pop jobs --try
+  while coord queue pop jobs -- ./work.sh; do :; done`,
+		RunE: g.AsksForever(o.run),
+	}
+	o.AddTo(c, "consumer", "name of the consumer, for people")
+	c.Flags().BoolVar(&o.try, "try", false, "don't wait")
+	command.Exclusive(c, "try", "wait")
+	return g.MaybeWrapper(c, aName("queue", 0))
+}
+
+func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
+	if err := o.CheckFlags(a.Cmd); err != nil {
+		return err
+	}
+	var x *queue.Item
+	s, done, err := o.Obtain(ctx, a, func(ctx context.Context, s *coord.Session) (err error) {
+		x, err = o.take(ctx, a, s, args[0])
+		return err
+	})
+	if s == nil {
+		return err
+	}
+	defer done()
+	if err != nil {
+		return o.notTaken(ctx, args, err)
+	}
+	if len(args) == 1 {
+		return printItem(a, ctx, args[0], x)
+	}
+	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
+		What: fmt.Sprintf("item %s of queue %q", x.ID, args[0]), See: command.Proposal("queue ls", args[0]),
+		Ctx: x.Context(), Release: x.Return, Stdin: bytes.NewReader(x.Data),
+		Env: []string{"COORD_QUEUE=" + args[0], "COORD_ITEM=" + x.ID, fmt.Sprintf("COORD_ITEM_TOKEN=%d", x.Token), fmt.Sprintf("COORD_ITEM_ATTEMPTS=%d", x.Attempts)},
+		Ended: func(ctx context.Context, r child.Result) error {
+			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+			defer cancel()
+			if r.Code == 0 && r.Reason == nil {
+				return x.Ack(limited)
+			}
+			return x.Return(limited)
+		},
+	}, args[1:])
+}
+
+func (o *popFlags) take(ctx context.Context, a *command.Invocation, s *coord.Session, name string) (*queue.Item, error) {
+	q := queue.New(s, name)
+	if o.try || a.Verbose || command.IsTerminal(a.IO.Err) {
+		limited, cancel := context.WithTimeout(ctx, a.Timeout)
+		defer cancel()
+		if x, err := q.TryReceive(limited); o.try || !errors.Is(err, queue.ErrEmpty) {
+			return x, err
+		}
+		a.Note("waiting for an item of queue %q", name) // otherwise the command seems to hang
+	}
+	limited, cancel := o.Limited(ctx, a)
+	defer cancel()
+	return q.Receive(limited)
+}
+
+// printItem prints the item and acknowledges it. If it can't be printed, it is returned to the queue.
+func printItem(a *command.Invocation, ctx context.Context, name string, x *queue.Item) error {
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+	defer cancel()
+	switch a.Output {
+	case "raw":
+		a.Out.Write(x.Data)
+	case "json":
+		a.Out.Encode(withData(map[string]any{"queue": name, "id": x.ID, "priority": x.Priority}, x.Data))
+	default:
+		a.Out.Value(x.Data)
+	}
+	if err := a.Out.Flush(); err != nil {
+		x.Return(limited)
+		return err
+	}
+	if err := x.Ack(limited); err != nil {
+		return command.ClientFailed(err, "acknowledge item %s of queue %q, which was printed", x.ID, name)
+	}
+	return nil
+}
+
+func (o *popFlags) notTaken(ctx context.Context, args []string, err error) error {
+	name := args[0]
+	switch {
+	case ctx.Err() != nil:
+		return command.Interrupted(ctx, fmt.Sprintf("took nothing from queue %q", name))
+	case !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, queue.ErrEmpty):
+		return command.ClientFailed(err, "take an item from queue %q", name)
+	}
+	e := &command.Error{
+		Child: true, Code: o.NotGot, Err: fmt.Errorf("queue %q has no available item", name), Why: "it is empty, or other consumers have its items",
+		Next: command.Proposal("queue ls", name),
+	}
+	if o.MaxWait > 0 {
+		e.Why += fmt.Sprintf("; gave up after %s (--wait)", o.MaxWait)
+	}
+	if len(args) == 1 {
+		e.Child, e.Code = false, command.ExitNotFound
+	}
+	return e
+}
+
+func listQueues(g *command.Globals) *cobra.Command {
+	p := spec.Page{}
+	c := &cobra.Command{
+		Use:   "ls [NAME]",
+		Short: "List the queues, or the items of one in the order in which they are received",
+		Long: `List the queues, with the number of items, of items that consumers have, and of failed items. With
+NAME, list the items of this queue in the order in which they are received. -o raw prints names or ids.`,
+		Example: "  coord queue ls\n  coord queue ls jobs",
+		Args:    maybeName("queue"),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			if len(args) == 0 {
+				return printQueues(a, ctx, p)
+			}
+			return printItems(a, ctx, args[0], p)
+		}),
+	}
+	addPage(c, &p)
+	return g.WithFlags(c)
+}
+
+func printQueues(a *command.Invocation, ctx context.Context, p spec.Page) error {
+	rows := [][]string{{"QUEUE", "ITEMS", "TAKEN", "FAILED"}}
+	return a.Listing("queues", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
+		l, answer, err := coord.Ask(ctx, a.Client, spec.ListQueues, &p, a.ReadHeader())
+		if err != nil {
+			return nil, "", nil, command.Failed(err, "list the queues")
+		}
+		var rows [][]string
+		for _, name := range l.Names {
+			row := []string{command.Plain(name), "", "", ""}
+			if a.Output == "table" {
+				q, _, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.ReadHeader())
+				if errors.Is(err, &op.Error{Code: op.NoNode}) {
+					continue // it was deleted in the meantime
+				}
+				if err != nil {
+					return nil, "", nil, command.Failed(err, "look at queue %q", name)
+				}
+				row[1], row[2], row[3] = fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Failed)
+			}
+			rows = append(rows, row)
+		}
+		return answer.Body, l.Next, rows, nil
+	})
+}
+
+func printItems(a *command.Invocation, ctx context.Context, name string, p spec.Page) error {
+	rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "ITEM"}}
+	return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
+		l, answer, err := coord.Ask(ctx, a.Client, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
+		if err != nil {
+			return nil, "", nil, withNextStep(command.Failed(err, "list queue %q", name), "coord queue ls", op.NoNode)
+		}
+		var rows [][]string
+		for _, x := range l.Items {
+			rows = append(rows, []string{x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), command.Plain(sessionText(x.Session)), command.Cell(x.Bytes())})
+		}
+		return answer.Body, l.Next, rows, nil
+	})
+}

@@ -1,0 +1,151 @@
+package recipecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/op"
+)
+
+func failedItems(g *command.Globals) *cobra.Command {
+	p := spec.Page{}
+	c := &cobra.Command{
+		Use:   "failed NAME",
+		Short: "List the failed items",
+		Long: `List the failed items. An item fails if it was received as often as coord queue limits allows without
+being acknowledged. coord queue retry puts failed items back, and coord queue drop deletes them. -o raw prints
+ids.`,
+		Example: "  coord queue failed jobs",
+		Args:    aName("queue", 0),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "SET ASIDE", "ITEM"}}
+			return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
+				l, answer, err := coord.Ask(ctx, a.Client, spec.ListFailedItems, &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: p}, a.ReadHeader())
+				if err != nil {
+					return nil, "", nil, command.Failed(err, "list what queue %q has set aside", args[0])
+				}
+				var rows [][]string
+				for _, x := range l.Items {
+					rows = append(rows, []string{x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), command.Stamp(x.Since.Std()), command.Cell(x.Bytes())})
+				}
+				return answer.Body, l.Next, rows, nil
+			})
+		}),
+	}
+	addPage(c, &p)
+	return g.WithFlags(c)
+}
+
+func retryItems(g *command.Globals) *cobra.Command {
+	return settleFailed(g, &cobra.Command{
+		Use:     "retry NAME ID...|--all",
+		Short:   "Put failed items back into their queue",
+		Long:    "Put items that were set aside back into their queue, at their old places, as if nobody had taken them yet.",
+		Example: "  coord queue retry jobs 99-0000000017\n  coord queue retry jobs --all",
+	}, "put back", spec.ReturnFailedItem)
+}
+
+func dropItems(g *command.Globals) *cobra.Command {
+	return settleFailed(g, &cobra.Command{
+		Use:     "drop NAME ID...|--all",
+		Short:   "Delete failed items",
+		Long:    "Delete items that were set aside, for good.",
+		Example: "  coord queue drop jobs 99-0000000017\n  coord queue drop jobs --all",
+	}, "drop", spec.DropFailedItem)
+}
+
+// settleFailed returns a command that does the same with some or all failed items.
+func settleFailed(
+	g *command.Globals, c *cobra.Command, what string, r spec.Route[spec.FailedName, spec.FailedSettled],
+) *cobra.Command {
+	all := false
+	c.Args = func(c *cobra.Command, args []string) error {
+		switch {
+		case len(args) == 0:
+			return aName("queue", 0)(c, args)
+		case all == (len(args) > 1):
+			return command.UsageError(c, errors.New("say which items by their ids, or --all"))
+		}
+		return nil
+	}
+	c.RunE = g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+		ids := args[1:]
+		for after := ""; all; {
+			in := &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: spec.Page{After: after}}
+			l, _, err := coord.Ask(ctx, a.Client, spec.ListFailedItems, in, a.ReadHeader())
+			if err != nil {
+				return command.Failed(err, "list what queue %q has set aside", args[0])
+			}
+			for _, x := range l.Items {
+				ids = append(ids, x.ID)
+			}
+			if after = l.Next; after == "" {
+				break
+			}
+		}
+		for _, id := range ids {
+			in := &spec.FailedName{Named: spec.Named{Name: args[0]}, ItemName: spec.ItemName{Item: id}}
+			_, answer, err := coord.Ask(ctx, a.Client, r, in)
+			if err != nil {
+				return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, args[0]), command.Proposal("queue failed", args[0]), op.NoNode)
+			}
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+			}
+		}
+		return nil
+	})
+	c.Flags().BoolVar(&all, "all", false, "all failed items")
+	return g.WithFlags(c)
+}
+
+func queueLimits(g *command.Globals) *cobra.Command {
+	var items, bytes, attempts int64
+	c := &cobra.Command{
+		Use:   "limits NAME [--attempts N] [--items N] [--bytes N]",
+		Short: "Show or set the limits of a queue",
+		Long: `Show the limits of a queue: the number and total size of its items, and how often an item can be
+received before it becomes a failed item. With flags, set these limits. The queue is created if it doesn't
+exist.`,
+		Example: "  coord queue limits jobs\n  coord queue limits jobs --attempts 20",
+		Args:    aName("queue", 0),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			name := spec.Named{Name: args[0]}
+			q, answer, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: name}, a.ReadHeader())
+			set := items != 0 || bytes != 0 || attempts != 0
+			if set && errors.Is(err, &op.Error{Code: op.NoNode}) {
+				q, err = &spec.Queue{MaxItems: queue.DefaultItems, MaxBytes: queue.DefaultBytes}, nil
+			}
+			if err != nil {
+				return command.Failed(err, "look at the limits of queue %q", args[0])
+			}
+			in := spec.QueueLimits{
+				Named: name, MaxItems: cmp.Or(items, q.MaxItems), MaxBytes: cmp.Or(bytes, q.MaxBytes),
+				MaxAttempts: cmp.Or(attempts, q.MaxAttempts, queue.DefaultAttempts),
+			}
+			if set {
+				if _, answer, err = coord.Ask(ctx, a.Client, spec.ConfigureQueue, &in); err != nil {
+					return command.Failed(err, "set the limits of queue %q", args[0])
+				}
+			}
+			if a.Output == "json" {
+				a.Out.JSON(answer.Body)
+				return nil
+			}
+			a.Out.Table([][]string{{"items", fmt.Sprint(in.MaxItems)}, {"bytes", fmt.Sprint(in.MaxBytes)}, {"attempts", fmt.Sprint(in.MaxAttempts)}})
+			return nil
+		}),
+	}
+	c.Flags().Int64Var(&items, "items", 0, "maximum number of items (default: 10000)")
+	c.Flags().Int64Var(&bytes, "bytes", 0, "maximum total size of the items in bytes (default: 67108864)")
+	c.Flags().Int64Var(&attempts, "attempts", 0, "number of times that an item is received before it fails (default: 5)")
+	return g.WithFlags(c)
+}

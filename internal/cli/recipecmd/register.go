@@ -1,0 +1,425 @@
+package recipecmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/discovery"
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	algorithm "github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/op"
+)
+
+// registerFlags are the flags of coord service register.
+type registerFlags struct {
+	id, address string
+	port        int
+	tags        []string
+	meta        map[string]string
+	checks      []string
+	interval    time.Duration
+	timeout     time.Duration
+	ttl         time.Duration
+	grace       time.Duration
+	drain       time.Duration
+	replace     bool
+}
+
+func newRegister(g *command.Globals) *cobra.Command {
+	o := &registerFlags{}
+	c := &cobra.Command{
+		Use:   "register NAME --port PORT [-- CMD [ARG...]]",
+		Short: "Run a program as an instance of a service, or hold a registration",
+		Long: `Run a program as an instance of a service. The instance is registered after the program has started. It
+is deregistered when the program ends, or when the command gets SIGINT or SIGTERM, so that clients stop using
+it. With --drain, the signal is forwarded to the program only after that time, when clients and load balancers
+have noticed; a second signal is forwarded at once. Without CMD, the instance is registered until the command
+is interrupted.
+
+If an earlier run of this command was killed, its instance stays registered for up to --ttl. Without --id, the new
+instance replaces it, because it has the same address and port. With --id, or if the only known address is 127.0.0.1,
+the command waits until the old instance is gone. If that takes longer, another program uses the id, and the command
+fails.
+
+With --check, the instance is critical until its checks pass, and again after three failures in a row. A check is a
+URL:
+
+  http://host:port/path    passes with status 200 to 299; 429 is a warning. https works too
+  tcp://host:port          passes if a connection can be opened
+  grpc://host:port/NAME    passes if grpc.health.v1 reports SERVING for NAME; without NAME, for the whole server
+
+A program that hangs becomes critical, but continues to run. Restarting it is the task of its supervisor. To limit its
+run time, use timeout(1): -- timeout 1h CMD.
+
+If the session is lost, for example because no member could be reached for longer than --ttl, the program continues,
+and is registered again as soon as possible. If this command is killed, the instance is removed after --ttl.
+
+The program runs without a shell, in its own process group, and signals are forwarded to it. Its environment has
+COORD_SERVICE, COORD_INSTANCE and COORD_ENDPOINTS.
+
+Exit codes with CMD: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program
+can't be run; 125 if it can't be registered, or coord itself failed; 123 if another client has deregistered or
+replaced the instance, after which the program was stopped with SIGTERM and, after --grace, SIGKILL. Without CMD: 0 if
+interrupted, and 4 instead of 123.`,
+		Example: "  coord service register web --port 8080 --check http://localhost:8080/health -- ./server --port 8080\n" +
+			"  coord service register db --port 5432 --address 10.0.0.7 --tag primary --check tcp://10.0.0.7:5432",
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			r := &registering{registerFlags: o, a: a, args: args[1:]}
+			if err := r.prepare(args[0]); err != nil {
+				return command.UsageError(a.Cmd, err)
+			}
+			return r.run(ctx)
+		}),
+	}
+	f := c.Flags()
+	f.IntVar(&o.port, "port", 0, "port of the instance; required")
+	f.StringVar(&o.address, "address", "", "address of the instance (default: the address from which this machine reaches coord)")
+	f.StringVar(&o.id, "id", "", "id of the instance (default: address:port)")
+	f.StringArrayVar(&o.tags, "tag", nil, "tag of the instance; can be repeated")
+	f.StringToStringVar(&o.meta, "meta", nil, "metadata as name=value; can be repeated")
+	f.StringArrayVar(&o.checks, "check", nil, "URL of a health check; can be repeated, and the worst result counts")
+	f.DurationVar(&o.interval, "check-interval", 10*time.Second, "time between two runs of a check, after it has passed once")
+	f.DurationVar(&o.timeout, "check-timeout", 5*time.Second, "maximum time for one run of a check")
+	f.DurationVar(&o.ttl, "ttl", op.DefaultSessionTimeout, "how long the instance stays registered if this command is killed or cut off")
+	f.DurationVar(&o.grace, "grace", child.DefaultGrace, "time between SIGTERM and SIGKILL if the program must be stopped")
+	f.DurationVar(&o.drain, "drain", 0, "time between deregistration and forwarding SIGINT or SIGTERM to the program")
+	f.BoolVar(&o.replace, "replace", false, "replace an instance with this id, for example of an earlier run")
+	return g.MaybeWrapper(c, nameArg)
+}
+
+// registering is an instance that this command keeps registered, and its program.
+type registering struct {
+	*registerFlags
+	a      *command.Invocation
+	args   []string // the program; empty if there is none
+	x      discovery.Instance
+	opts   []discovery.RegisterOption
+	client *coord.Client
+	was    discovery.Status // status in the last note
+
+	unreachable bool // the address was detected, and only this machine can use it
+
+	identity string // of all sessions that this command opens
+	secret   []byte // of the latest session
+}
+
+// prepare checks the flags. Its errors are usage errors.
+func (r *registering) prepare(service string) error {
+	r.x = discovery.Instance{Service: service, ID: r.id, Address: r.address, Port: r.port, Tags: r.tags, Meta: r.meta}
+	if r.port < 1 || r.port > 65535 {
+		return errors.New("--port says where the instance listens, 1 to 65535")
+	}
+	for _, u := range r.checks {
+		c, err := checkOf(u)
+		if err != nil {
+			return err
+		}
+		c.Interval, c.Timeout = r.interval, r.timeout
+		r.opts = append(r.opts, discovery.WithChecks(c))
+	}
+	if err := command.CheckTTL("ttl", r.ttl); err != nil {
+		return err
+	}
+	switch {
+	case r.interval < time.Second/100:
+		return errors.New("--check-interval is at least 10ms")
+	case r.timeout < time.Second/100:
+		return errors.New("--check-timeout is at least 10ms")
+	}
+	if r.drain < 0 || r.drain > 0 && len(r.args) == 0 {
+		return errors.New("--drain is 0 or more, and for a program")
+	}
+	if r.replace {
+		r.opts = append(r.opts, discovery.Replace())
+	}
+	r.opts = append(r.opts, discovery.OnStatus(r.tell))
+	return nil
+}
+
+// checkOf returns the health check for a URL.
+func checkOf(s string) (discovery.Check, error) {
+	u, err := url.Parse(s)
+	if err != nil || u.Hostname() == "" {
+		return discovery.Check{}, fmt.Errorf("--check %q is not a URL such as http://localhost:8080/health", s)
+	}
+	switch u.Scheme {
+	case "http", "https":
+		return discovery.HTTP(s), nil
+	case "tcp", "grpc":
+		if u.Port() == "" || u.User != nil || u.RawQuery != "" || u.Scheme == "tcp" && strings.Trim(u.Path, "/") != "" {
+			return discovery.Check{}, fmt.Errorf("--check %q: use %s://host:port", s, u.Scheme)
+		}
+		if u.Scheme == "tcp" {
+			return discovery.TCP(u.Host), nil
+		}
+		return discovery.GRPC(u.Host, strings.Trim(u.Path, "/")), nil
+	}
+	return discovery.Check{}, fmt.Errorf("--check %q: it must begin with http://, https://, tcp:// or grpc://", s)
+}
+
+func (r *registering) tell(s discovery.Status, why error) {
+	switch {
+	case why == nil:
+		r.a.Note("%s is %s", r.name(), s)
+	case s != r.was:
+		r.a.Note("%s is %s: %s", r.name(), s, strings.ReplaceAll(why.Error(), "\n", " "))
+	}
+	r.was = s
+}
+
+func (r *registering) name() string { return r.x.Service + "/" + r.x.ID }
+
+func (r *registering) run(ctx context.Context) error {
+	client, err := r.a.Dial(ctx)
+	if err != nil {
+		return &command.Error{
+			Code: command.ExitUnavailable, Err: errors.New("couldn't reach the service"), Why: command.Reason(err),
+			Next: command.UnreachableHint(command.Reason(err)),
+		}
+	}
+	defer client.Close()
+	r.client, r.identity = client, "coord service register "+rand.Text()
+	if err := r.complete(); err != nil {
+		return err
+	}
+	s, err := r.session(ctx)
+	if err != nil {
+		return command.ClientFailed(err, "open a session")
+	}
+	if len(r.args) == 0 {
+		err := r.keep(ctx, s)
+		if errors.Is(err, discovery.ErrGone) {
+			return &command.Error{
+				Code: command.ExitConflict, Err: fmt.Errorf("%s is not registered any more", r.name()), Why: goneWhy,
+				Next: command.Proposal("services show", r.x.Service),
+			}
+		}
+		return err
+	}
+	return r.wrap(ctx, s)
+}
+
+const goneWhy = "somebody has deregistered it, or registered another instance of the same id with --replace"
+
+// complete finds values that weren't given.
+func (r *registering) complete() error {
+	if r.x.Address == "" {
+		addr, err := localAddress(r.a.Endpoints)
+		if err != nil {
+			return &command.Error{
+				Code: command.ExitOther, Err: errors.New("couldn't find the address of this machine"), Why: err.Error(),
+				Next: "give it with --address",
+			}
+		}
+		r.x.Address = addr
+	}
+	ip, err := netip.ParseAddr(r.x.Address)
+	local := err == nil && ip.IsLoopback() // every machine has this address
+	if r.x.ID == "" {
+		r.x.ID = r.x.HostPort()
+		if !local && !r.replace {
+			r.opts = append(r.opts, discovery.Replace())
+		}
+	}
+	x := algorithm.Instance{
+		Service: r.x.Service, ID: r.x.ID, Address: r.x.Address, Port: uint16(r.port), Tags: r.tags, Meta: r.meta,
+	}
+	if err := x.Check(); err != nil { // before the program starts
+		return command.UsageError(r.a.Cmd, errors.New(detail(err)))
+	}
+	r.unreachable = local && r.address == ""
+	return nil
+}
+
+// detail returns the text of an error without its code.
+func detail(err error) string {
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Detail != "" {
+		return e.Detail
+	}
+	return err.Error()
+}
+
+// localAddress returns the address from which this machine can reach one of the endpoints. It sends nothing.
+func localAddress(endpoints []string) (string, error) {
+	var last error
+	for _, e := range endpoints {
+		member, err := endpoint.Parse(e, false)
+		if err != nil {
+			last = err
+			continue
+		}
+		c, err := net.Dial("udp", member.Authority())
+		if err != nil {
+			last = err
+			continue
+		}
+		defer c.Close()
+		return c.LocalAddr().(*net.UDPAddr).IP.String(), nil
+	}
+	return "", last
+}
+
+// session opens a session, which replaces the previous one.
+func (r *registering) session(ctx context.Context) (*coord.Session, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
+	defer cancel()
+	s, err := r.client.Session(ctx, coord.TTL(r.ttl), coord.Name("service "+r.name()), coord.Identity(r.identity, r.secret))
+	if err != nil {
+		return nil, err
+	}
+	if r.secret == nil { // only for the first session; later ones get the same timeout
+		r.a.NoteTTL(r.ttl, s.TTL())
+	}
+	r.secret = s.Secret()
+	return s, nil
+}
+
+// wrap runs the program and keeps the instance registered.
+func (r *registering) wrap(ctx context.Context, s *coord.Session) error {
+	p, err := child.Start(child.Command{
+		Args: r.args, Stdin: r.a.IO.In, Stdout: r.a.IO.Out, Stderr: r.a.IO.Err, Grace: r.grace, Drain: r.drain,
+		Env: []string{
+			"COORD_SERVICE=" + r.x.Service, "COORD_INSTANCE=" + r.x.ID, "COORD_ENDPOINTS=" + strings.Join(r.a.Endpoints, ","),
+		},
+	})
+	if err != nil {
+		r.leave(ctx, s, nil)
+		return command.CannotRun(r.args[0], err)
+	}
+	if ctx.Err() != nil { // before signals were the program's
+		p.Signal(syscall.SIGTERM)
+	}
+	life, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		<-p.Done()
+		stop()
+	}()
+	err = r.keep(life, s)
+	if err != nil {
+		p.Stop(err, r.grace)
+	}
+	result := p.Wait()
+	if result.Reason == nil {
+		return r.ended(result)
+	}
+	if errors.Is(err, discovery.ErrGone) {
+		return &command.Error{
+			Child: true, Code: command.ExitLost, Err: fmt.Errorf("%s is not registered any more, so %s was stopped", r.name(), r.args[0]),
+			Why: goneWhy, Next: command.Proposal("services show", r.x.Service),
+		}
+	}
+	return err
+}
+
+// ended returns the error after the program has ended by itself. It prints nothing, because the program has already
+// done that.
+func (r *registering) ended(result child.Result) error {
+	if result.Code == 0 {
+		return nil
+	}
+	return &command.Error{Child: true, Silent: true, Code: result.Code, Err: fmt.Errorf("%s ended with %d", r.args[0], result.Code)}
+}
+
+// keep keeps the instance registered, at first in session s, until ctx ends. Then it deregisters the instance, if that
+// is possible in time. The error is discovery.ErrGone if another client has deregistered or replaced the instance,
+// otherwise the reason why the first registration failed.
+func (r *registering) keep(ctx context.Context, s *coord.Session) error {
+	for first := true; ; first = false {
+		reg, err := r.register(ctx, s)
+		if first && command.OfSession(err) {
+			r.a.WhileTaken(ctx, r.name(), s.TTL(), func() bool {
+				reg, err = r.register(ctx, s)
+				return command.OfSession(err)
+			})
+		}
+		switch {
+		case err == nil:
+			r.a.Note("%s is registered at %s", r.name(), r.x.HostPort())
+			if first && r.unreachable {
+				r.a.Note("other machines can't reach it there; --address says where they can")
+			}
+			select {
+			case <-ctx.Done():
+			case <-reg.Context().Done():
+				err = context.Cause(reg.Context())
+			}
+		case !first && errors.Is(err, coord.ErrNodeExists):
+			err = discovery.ErrGone // while the session was lost
+		}
+		gone := errors.Is(err, discovery.ErrGone)
+		switch {
+		case gone:
+			r.leave(ctx, s, reg)
+			return err
+		case ctx.Err() != nil:
+			r.leave(ctx, s, reg)
+			return nil
+		}
+		if first && reg == nil {
+			r.leave(ctx, s, nil)
+			return r.refused(err)
+		}
+		r.a.Note("%s is to be registered again: %s", r.name(), command.Reason(err))
+		if s, err = r.again(ctx); err != nil {
+			return nil // interrupted before the instance was registered
+		}
+	}
+}
+
+// refused explains why the instance couldn't be registered.
+func (r *registering) refused(err error) error {
+	out := command.ClientFailed(err, "register %s", r.name())
+	if e, ok := errors.AsType[*coord.Error](err); ok && e.Code == op.NodeExists {
+		return &command.Error{Code: command.ExitConflict, Err: out, Why: e.Detail, Next: "give another --id, or --replace to take this one"}
+	}
+	return out
+}
+
+// register registers the instance.
+func (r *registering) register(ctx context.Context, s *coord.Session) (*discovery.Registration, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
+	defer cancel()
+	return discovery.Register(ctx, s, r.x, r.opts...)
+}
+
+// again opens a new session, and retries until that succeeds.
+func (r *registering) again(ctx context.Context) (*coord.Session, error) {
+	for {
+		pause := time.NewTimer(time.Second)
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+			pause.Stop()
+			return nil, ctx.Err()
+		}
+		if s, err := r.session(ctx); err == nil {
+			return s, nil
+		}
+	}
+}
+
+// leave deregisters the instance and ends its session. If no member can be reached, the session expires.
+func (r *registering) leave(ctx context.Context, s *coord.Session, reg *discovery.Registration) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(r.a.Timeout, r.ttl))
+	defer cancel()
+	if reg != nil {
+		reg.Close(ctx)
+	}
+	if err := s.Close(ctx); err != nil && s.Context().Err() == nil {
+		r.a.Note("%s stays registered for up to %s: %s", r.name(), r.ttl, command.Reason(err))
+	}
+}

@@ -1,0 +1,7 @@
+package recipecmd
+
+import "syscall"
+
+var reloadSignals map[string]syscall.Signal
+
+const reloadHint = "Windows has no signals; use --restart"

@@ -1,0 +1,156 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/front/vitals"
+	"github.com/coord-kv/coord/internal/server"
+	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
+)
+
+func newServe(io command.Stdio) *cobra.Command {
+	cfg := config.New()
+	c := &cobra.Command{
+		Use:     "serve",
+		Short:   "Run one member of a cluster",
+		GroupID: "server",
+		Long: `Run one member of a cluster.
+
+All members get the same --cluster list. A new cluster starts when all of its members run. After that, a majority is
+enough. After SIGTERM, the member hands over its leadership, finishes the requests in progress, and stops.
+
+If the cluster exists, a member with an empty directory waits for "coord members add" or "coord members replace".
+
+Each option can be set by a flag, an environment variable (COORD_ and its name in capitals: COORD_DATA_DIR), or in the
+YAML file that --config names (data-dir: /var/lib/coord). Flags override environment variables, which override the
+file. ` + "`coord check-config FILE`" + ` checks a file.`,
+		Example: `  coord serve --config /etc/coord.yaml
+  coord serve --name n1 --data-dir /var/lib/coord --cluster n1=10.0.0.1:7071,n2=10.0.0.2:7071,n3=10.0.0.3:7071 \
+      --listen 10.0.0.1:7070 --peer-listen 10.0.0.1:7071`,
+		Args: command.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if err := canServe(); err != nil {
+				return err
+			}
+			if err := cfg.Load(c.Flags(), os.LookupEnv); err != nil {
+				return command.ConfigError(c, err)
+			}
+			return serve(c.Context(), io, cfg)
+		},
+	}
+	cfg.Register(c.Flags())
+	return c
+}
+
+func serve(ctx context.Context, io command.Stdio, cfg *config.Config) error {
+	command.SurviveHangup(syscall.SIGPIPE, syscall.SIGHUP)
+	log, err := newLogger(io, cfg.LogLevel, cfg.LogFormat)
+	if err != nil {
+		return err
+	}
+	log.Info("starting", "version", command.Version(), "member", cfg.Name, "options", strings.Join(cfg.Given(), " "))
+	for _, w := range cfg.Warnings(op.DefaultLimits().SessionMin) {
+		log.Warn(w)
+	}
+	return explain(server.Run(ctx, server.Config{
+		Options: cfg, Version: command.Version(), Log: log, Audit: io.Messages(),
+		Ready: func() {
+			log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
+				"tls", cfg.TLSDir != "")
+		},
+	}))
+}
+
+// explain adds the exit code and the next step to an error.
+func explain(err error) error {
+	var corrupt *storage.CorruptError
+	var refused *storage.RefusedError
+	var file *server.FileError
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &file) && file.Option == "tls-dir":
+		return command.TLSFilesError(command.ExitOther, err) // not ExitUsage: a restart may succeed, after a renewal or once the clock is set
+	case file != nil:
+		return &command.Error{
+			Code: command.ExitOther, Err: err, Why: file.Option + " must be in an existing directory that this user can write to",
+		}
+	case errors.Is(err, syscall.EADDRINUSE):
+		return &command.Error{Code: command.ExitOther, Err: err, Why: "another process listens there: stop it, or choose another port"}
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return &command.Error{
+			Code: command.ExitOther, Err: err, Why: "this machine has no such address: use one of its addresses, or :7070 for all interfaces",
+		}
+	case errors.Is(err, syscall.EACCES):
+		return &command.Error{
+			Code: command.ExitOther, Err: err, Why: "this user lacks the permission: use a port above 1023, and a directory that the user can write to",
+		}
+	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ENOTDIR):
+		return &command.Error{Code: command.ExitOther, Err: err, Why: "the directory can't be created: check its path"}
+	case errors.Is(err, syscall.EROFS):
+		return &command.Error{Code: command.ExitOther, Err: err, Why: "that file system is read-only: choose a directory on another one"}
+	case errors.Is(err, storage.ErrDisk):
+		return &command.Error{
+			Code: command.ExitDisk, Err: err, Why: "the member has stopped because the result of the write is unknown: check the disk, then start the member again",
+		}
+	case errors.As(err, &corrupt), errors.As(err, &refused):
+		return &command.Error{Code: command.ExitDamaged, Err: err}
+	}
+	return &command.Error{Code: command.ExitOther, Err: err}
+}
+
+func newCheckConfig(io command.Stdio) *cobra.Command {
+	return &cobra.Command{
+		Use:     "check-config FILE",
+		Short:   "Check a configuration file",
+		GroupID: "server",
+		Long: `Check a configuration file of ` + "`coord serve`" + `, and print all errors with their line numbers.
+The exit code is 2 if there are any.
+
+Only the file is checked, not the flags and environment variables that override it.`,
+		Example: `  coord check-config /etc/coord.yaml`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return command.UsageError(c, errors.New("expected one argument, the file"))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			missing, err := config.CheckFile(args[0])
+			if err != nil {
+				return command.ConfigError(c, err)
+			}
+			fmt.Fprintf(io.Out, "%s: ok\n", args[0])
+			for _, name := range missing {
+				fmt.Fprintf(io.Out, "%s is required and not in the file: set --%[1]s or %s\n", name, config.EnvName(name))
+			}
+			return nil
+		},
+	}
+}
+
+func newLogger(io command.Stdio, level, format string) (*slog.Logger, error) {
+	var l slog.Level
+	if err := l.UnmarshalText([]byte(level)); err != nil {
+		return nil, fmt.Errorf("--log-level %q: use debug, info, warn or error", level)
+	}
+	opts := &slog.HandlerOptions{Level: l}
+	switch format {
+	case "text":
+		return vitals.KeepLog(slog.NewTextHandler(io.Err, opts)), nil
+	case "json":
+		return vitals.KeepLog(slog.NewJSONHandler(io.Messages(), opts)), nil
+	}
+	return nil, fmt.Errorf("--log-format %q: use text or json", format)
+}
