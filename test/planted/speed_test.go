@@ -15,9 +15,6 @@ func init() {
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
 			{"internal/front/ws/senders.go", "{\n\t\ts.startLocked()", `{`},
 		}, "internal/front/ws"},
-		{"speed-output-stays", "output that has waited for other connections is never sent", []edit{
-			{"internal/front/ws/writer.go", ` && (c.write == nil || c.write.frames == 0)`, ``},
-		}, "internal/front/ws"},
 		{"speed-endless-patience", "a request for a contended lock waits for a tick", []edit{
 			{"internal/cluster/replica/inbox.go", `maxPatience, b.signal`, `time.Hour, b.signal`},
 		}, "internal/cluster/replica"},

@@ -211,8 +211,6 @@ func (c *wsConn) pause() {
 	if c.read.handed {
 		c.read.handed = false
 		c.s.backend.Drive()
-	} else if c.read.sending {
-		c.s.sending.Enter()
 	}
 	c.mu.Lock()
 	c.atWork = false

@@ -13,7 +13,6 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/base/cohort"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
@@ -68,8 +67,6 @@ type Limits struct {
 
 // Server serves connections after the HTTP upgrade.
 type Server struct {
-	sending cohort.Stage // of readers that have answered a read themselves
-
 	backend   Backend
 	name      string
 	status    func() *op.Status
@@ -170,7 +167,6 @@ const (
 	wsHeldBytes    = 8 << 20          // total size of the messages whose requests are in progress; one more message may be read
 	wsScratch      = 16 << 10         // maximum size of a message that is read into a shared buffer and then copied
 	wsShort        = 4 << 10          // maximum size of an answer whose encoding time is ignored
-	wsHoldBytes    = 1 << 10          // maximum size of output that waits for other connections to encode theirs
 	wsFlush        = 32 << 10         // size of the buffered frames after which they are sent as one message
 	wsPingAfter    = 20 * time.Second // time without a frame from the client after which it gets a ping
 	wsCloseTimeout = time.Second      // maximum time for the answer to a close frame

@@ -14,17 +14,11 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// runWriter sends output until there is none left. With mayHold, it encodes short output without sending it, and must then be
-// called again. That way, many connections encode before any enters the kernel, which is faster (see package cohort).
-func (c *wsConn) runWriter(mayHold bool) (held bool) {
+// runWriter sends output until there is none left.
+func (c *wsConn) runWriter() {
 	for {
-		w, more := c.takeWork()
-		w.mayHold = more && mayHold && c.write.frames == 0 && w.pong == nil && !w.ping && w.ending == nil
-		if !more || !c.send(w) {
-			return false
-		}
-		if c.write.frames > 0 {
-			return true
+		if w, more := c.takeWork(); !more || !c.send(w) {
+			return
 		}
 	}
 }
@@ -102,7 +96,6 @@ type wsWork struct {
 	ping     bool
 	bookmark bool
 	ending   *wsEnd
-	mayHold  bool // short output may stay in the buffer until the next round
 }
 
 // takeWork takes the output that is ready. It returns false if there is none, and then the writer must end. The next
@@ -110,7 +103,7 @@ type wsWork struct {
 func (c *wsConn) takeWork() (work wsWork, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.woken && (c.write == nil || c.write.frames == 0) {
+	if !c.woken {
 		c.restLocked()
 		return wsWork{}, false
 	}
@@ -129,7 +122,7 @@ func (c *wsConn) takeWorkLocked() wsWork {
 	c.woken = false
 	c.lendLocked()
 	c.write.at = 0
-	w := wsWork{c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending, false}
+	w := wsWork{c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending}
 	c.locks.news, c.locks.notes = nil, nil
 	c.direct, c.done, c.ready, c.pong, c.pingDue, c.bookmarksDue = nil, nil, nil, nil, false, false
 	for _, watch := range w.ready {
@@ -157,9 +150,6 @@ func (c *wsConn) writeRound(w wsWork) (last bool, err error) {
 		if err := c.deliverAll(w.ready, w.bookmark); err != nil {
 			return false, err
 		}
-	}
-	if w.mayHold && len(c.write.buf) <= wsHoldBytes {
-		return false, nil
 	}
 	if err := c.flush(); err != nil {
 		return false, err

@@ -154,7 +154,6 @@ func (c *conn) watch() {
 
 // Write sets a deadline only if it has to wait.
 func (c *conn) Write(p []byte) (int, error) {
-	c.l.sending.Enter()
 	rest := c.out.Try(p)
 	if len(rest) == 0 {
 		return len(p), nil

@@ -8,14 +8,10 @@ import (
 	"net"
 	"net/http"
 	"sync"
-
-	"github.com/coord-kv/coord/internal/base/cohort"
 )
 
 // Listener is a listener for http.Server.Serve. Accept returns only the connections that need the server.
 type Listener struct {
-	sending cohort.Stage
-
 	net.Listener
 	server   *http.Server
 	prefixes []string
