@@ -5,29 +5,26 @@ package planted
 import (
 	"encoding/json"
 	"flag"
-	"hash/fnv"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 var (
-	order  = flag.String("order", "", "shuffle the bugs; the same text, such as a commit, gives the same order")
+	sample = flag.Bool("sample", false, "plant only the bugs of CI's sample")
 	tests  = flag.String("tests", "", "packages whose tests must catch the bugs (default: those of the list, then test/sim)")
-	budget = flag.Duration("budget", 0, "plant no further bug after this time (default: no limit)")
 )
 
 // TestCaught adds each bug and expects a test to fail.
 func TestCaught(t *testing.T) {
-	begin, done := time.Now(), 0
-	for _, b := range shuffled(*order) {
-		if *budget > 0 && time.Since(begin) > *budget {
-			break
+	done := 0
+	for _, b := range bugs {
+		if *sample && !slices.Contains(sampled, b.name) {
+			continue
 		}
 		t.Run(b.name, func(t *testing.T) {
 			done++
@@ -58,18 +55,6 @@ func TestCaught(t *testing.T) {
 }
 
 var failed = regexp.MustCompile(`Test\w+`)
-
-// shuffled returns the bugs in an order that depends only on text. If text is empty, it is the order of the list.
-func shuffled(text string) []bug {
-	if text == "" {
-		return bugs
-	}
-	h := fnv.New64a()
-	h.Write([]byte(text))
-	list := append([]bug(nil), bugs...)
-	rand.New(rand.NewPCG(h.Sum64(), 0)).Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	return list
-}
 
 // overlay writes the changed files, and the file that makes the go command use them.
 func (b *bug) overlay(t *testing.T) string {

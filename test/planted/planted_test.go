@@ -1,6 +1,6 @@
 // Package planted tests the tests: it adds known bugs to the code, one at a time, and expects a test to fail for each.
 //
-// Add a bug to the list in bugs_test.go for each new feature, as described in docs/testing.md.
+// Add a bug to the list in bugs_test.go for each new feature, as described in docs/internals/testing.md.
 package planted
 
 import (
@@ -13,6 +13,11 @@ import (
 
 // root is the module's directory, to which the paths in the list are relative.
 const root = "../.."
+
+// sampled are the bugs that CI plants. They are spread over the parts of coord, and some are left to the simulator.
+var sampled = []string{
+	"cas-older", "watch-twice", "no-log-sync", "read-lease", "expiry-early-1", "lock-second", "backup-unchecked", "tls-claimed-name",
+}
 
 // plant returns the new content of the files that the bug changes, by absolute path.
 func (b *bug) plant() (map[string]string, error) {
@@ -45,10 +50,20 @@ func TestList(t *testing.T) {
 			t.Errorf("two bugs are named %s", b.name)
 		}
 		seen[b.name] = true
+		for p := range strings.FieldsSeq(b.tests) {
+			if tests, _ := filepath.Glob(filepath.Join(root, strings.TrimSuffix(p, "/..."), "*_test.go")); len(tests) == 0 {
+				t.Errorf("%s should be caught in %s, which has no tests", b.name, p)
+			}
+		}
 		if _, err := b.plant(); err != nil {
 			t.Errorf("%s can't be planted any more: %v\n"+
 				"Change its entry in test/planted/bugs_test.go so that it has this effect again: %s.\n"+
 				"Then check that a test catches it: go test -tags planted ./test/planted -run TestCaught/%s", b.name, err, b.does, b.name)
+		}
+	}
+	for _, name := range sampled {
+		if !seen[name] {
+			t.Errorf("the sample has %s, which isn't in the list", name)
 		}
 	}
 }
