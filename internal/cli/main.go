@@ -1,7 +1,3 @@
-// Package cli builds the tree of coord's commands, runs a command line, and writes the help and the manual pages.
-//
-// The commands are in four packages, none of which imports another: nodecmd, recipecmd, admincmd and servecmd. Package
-// command has what they share. The scenarios in testdata test all of them.
 package cli
 
 import (

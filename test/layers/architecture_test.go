@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-const architecture = "../../docs/architecture.md"
+const architecture = "../../docs/internals/architecture.md"
 
-// diagram is the picture of the packages in docs/architecture.md.
+// diagram is the picture of the packages in docs/internals/architecture.md.
 type diagram struct {
 	boxes  map[string][]string // packages of each box, which contains those below them too
 	arrows map[string][]string // boxes that an arrow leads to from each box
@@ -63,7 +63,7 @@ func (d diagram) reaches(from, to string) bool {
 }
 
 // TestDiagram: in the packages that the command consists of, every import follows the arrows of the diagram, and every
-// arrow stands for an import. Packages without a box are helpers, which import no package that has one.
+// arrow stands for an import.
 func TestDiagram(t *testing.T) {
 	page, err := os.ReadFile(architecture)
 	if err != nil {
@@ -82,7 +82,7 @@ func TestDiagram(t *testing.T) {
 			}
 			a, b := d.box(from), d.box(name(other))
 			imported[[2]string{a, b}] = true
-			if b != "" && (a == "" || !d.reaches(a, b)) {
+			if a == "" || b == "" || !d.reaches(a, b) {
 				t.Errorf("%s imports %s, but no path of arrows in %s allows it", from, name(other), architecture)
 			}
 		}
@@ -98,25 +98,43 @@ func TestDiagram(t *testing.T) {
 	}
 }
 
-// TestPackageTable: docs/architecture.md describes every package, or a parent of it, and none that doesn't exist.
-func TestPackageTable(t *testing.T) {
-	page, err := os.ReadFile(architecture)
-	if err != nil {
-		t.Fatal(err)
+// TestGroups: each folder of internal is a group. Its doc.go names every folder below it, and says what it may import.
+func TestGroups(t *testing.T) {
+	groups, err := filepath.Glob("../../internal/*")
+	if err != nil || len(groups) == 0 {
+		t.Fatal("there are no groups: ", err)
 	}
-	var described []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `([\\w/]+)` \\| ").FindAllStringSubmatch(string(page), -1) {
-		described = append(described, m[1])
-	}
-	all := packages(t)
-	for path, p := range all {
-		if strings.HasPrefix(p.ImportPath, module) && path != "internal" && !within(path, append(described, "docs")...) {
-			t.Errorf("%s doesn't describe package %s", architecture, path)
+	for _, group := range groups {
+		comment := parse(t, filepath.Join(group, "doc.go")).Doc.Text()
+		if !strings.Contains(comment, "This group may import") {
+			t.Errorf("%s/doc.go doesn't say what the group may import", group)
+		}
+		entries, err := os.ReadDir(group)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, e := range entries {
+			if e.IsDir() && e.Name() != "testdata" && !regexp.MustCompile(`\b`+e.Name()+`\b`).MatchString(comment) {
+				t.Errorf("%s/doc.go doesn't describe the folder %s", group, e.Name())
+			}
 		}
 	}
-	for _, path := range described {
-		if _, ok := all[path]; !ok {
-			t.Errorf("%s describes package %s, which doesn't exist", architecture, path)
+}
+
+// TestNamedFiles: the files and folders that the pages for contributors name exist.
+func TestNamedFiles(t *testing.T) {
+	pages, _ := filepath.Glob("../../docs/internals/*.md")
+	adrs, _ := filepath.Glob("../../docs/adr/*.md")
+	path := regexp.MustCompile("[` ](?:\\./)?((?:api|cmd|coord|fsm|internal|op|session|test|watch)(?:/[a-z0-9_-]+)+(?:\\.go)?)[` ]")
+	for _, page := range slices.Concat(pages, adrs, []string{"../../CONTRIBUTING.md"}) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range path.FindAllStringSubmatch(string(text), -1) {
+			if _, err := os.Stat("../../" + m[1]); err != nil {
+				t.Errorf("%s names %s, which doesn't exist", page, m[1])
+			}
 		}
 	}
 }

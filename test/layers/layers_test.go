@@ -112,7 +112,7 @@ func TestCoreHasNoClock(t *testing.T) {
 
 func parse(t *testing.T, file string) *ast.File {
 	t.Helper()
-	f, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
+	f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,6 +138,12 @@ func TestLayers(t *testing.T) {
 		"internal/lab/check":       append(slices.Clone(consensus), "fsm", "session", "watch", "api", "coord"),
 		"test/check":               append(slices.Clone(consensus), "fsm", "session", "watch", "api", "coord"),
 		"internal/cluster/member":  {"api", "coord", "cmd", "test/sim"},
+		"internal/server":          {"github.com/spf13/cobra"},
+		"cmd/coord":                {"test", "testing"},
+	}
+	families := []string{"internal/cli/nodecmd", "internal/cli/recipecmd", "internal/cli/admincmd", "internal/cli/servecmd"}
+	for _, each := range families {
+		forbidden[each] = families
 	}
 	all := packages(t)
 	for each := range all {

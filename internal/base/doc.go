@@ -1,0 +1,11 @@
+// Package base has no code. The packages below it know nothing of coord, and could be libraries of their own:
+//
+//	certs      reads, reloads and creates TLS certificates
+//	deadline   limits how long a request waits
+//	memory     finds out how much memory the process may use
+//	socket     reads and writes sockets without waiting
+//	suggest    finds the name that a misspelt one may mean
+//	userfile   reads files that users write, in the encodings that editors and other programs use
+//
+// This group may import no other package of coord.
+package base

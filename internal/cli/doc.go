@@ -1,0 +1,18 @@
+// Package cli builds the tree of coord's commands, runs a command line, and writes the help and the manual pages. The
+// scenarios in testdata test all commands.
+//
+// The commands are in four packages, none of which imports another:
+//
+//	nodecmd     nodes, transactions, watches, sessions and quotas
+//	recipecmd   locks, elections, queues and the other recipes
+//	admincmd    status, members, accounts, backups, certificates, diagnosis and benchmarks
+//	servecmd    serve, dev, lab and check-config; internal/server does their work
+//
+// They are built from:
+//
+//	command     what all commands share: flags, contexts, the client, output, exit codes, running a program
+//	child       runs the program of "coord lock NAME -- CMD" and similar commands under a supervisor
+//	doctor      derives the findings of "coord doctor" from the health and the vitals of the members
+//
+// This group may import all other groups, and the Go client. Only cmd/coord imports it.
+package cli

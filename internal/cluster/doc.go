@@ -1,0 +1,13 @@
+// Package cluster has no code. The packages below it replicate the state machine: consensus, the log, and the streams
+// between members. Read them in this order:
+//
+//	replica   drives Raft with a disk, a network and a clock. Its package core has Raft, the state machine, sessions and
+//	          waiting requests, without I/O, so that the simulator can run it
+//	storage   a data directory: write-ahead log, checkpoints, manifest
+//	vfs       the file system below storage, and one in memory that simulates power failures
+//	peer      streams between members, and the first start of a cluster
+//	member    builds one member from these; it is the Backend of the front ends
+//	backup    writes, schedules, verifies and restores backups
+//
+// This group may import base, fsm, session, watch and op. It knows no client protocol, and never imports front.
+package cluster

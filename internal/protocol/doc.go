@@ -1,0 +1,12 @@
+// Package protocol has no code. The packages below it define what clients and members must agree on, so a change here
+// must stay compatible with every release:
+//
+//	frame      the binary protocol between the Go client and a member
+//	encode     op's types as JSON
+//	errcode    what each error code means: HTTP status, exit code, hints, and whether a retry makes sense
+//	endpoint   the addresses at which clients find members
+//	health     the verdict on a cluster, for GET /v1/cluster/health and coord status
+//	locknode   the names of lock nodes, which the recipes build and the state machine reads
+//
+// This group may import watch and op.
+package protocol

@@ -1,0 +1,22 @@
+// Package recipe has what all recipes share: [Conn], names and directories. Each folder below it has one algorithm:
+//
+//	lock        locks, semaphores, elections and fence registers
+//	queue       queues with acknowledgements
+//	barrier     barriers and latches
+//	counter     counters
+//	group       groups of live members
+//	once        jobs that run once in a period
+//	discovery   services and their instances
+//	appconfig   the configuration of applications, with versions
+//
+// The folders attempt, follow and waitqueue have steps that several recipes take, and recipetest runs recipes against a
+// state machine in all interleavings that a seed chooses.
+//
+// The same code runs in the Go client over its connection, in a member for HTTP and WebSocket clients, and in the
+// simulator. The files with a recipe's name in coord, api/spec, front/handler and cli/recipecmd only translate.
+//
+// A recipe has no goroutines, timers or clock. It waits only in calls of a Conn, whose implementation therefore
+// controls the time and the end of waiting.
+//
+// This group may import protocol, watch and op.
+package recipe
