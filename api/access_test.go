@@ -90,7 +90,7 @@ func TestScenariosInClosedCluster(t *testing.T) {
 		f, ended := newClosed(t), false
 		f.m.tell(func() { // the scenarios expect that nothing has happened yet
 			fresh := newMember()
-			*(*op.Zxid)(reflect.ValueOf(f.m.machine).Elem().FieldByName("zxid").Addr().UnsafePointer()) = 0
+			*(*op.Zxid)(reflect.ValueOf(f.m.machine.State).Elem().FieldByName("zxid").Addr().UnsafePointer()) = 0
 			f.m.machine.Apply(&op.Batch{})
 			f.m.history, f.m.wall, f.m.hurried = fresh.history, fresh.wall, true
 		})
