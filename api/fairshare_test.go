@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // fillUp lets other clients take everything of a pool until empty is called.
@@ -56,12 +57,13 @@ func TestUnwantedBody(t *testing.T) {
 
 // TestSilentUploads: a client whose uploads have stalled doesn't block the uploads of others.
 func TestSilentUploads(t *testing.T) {
+	testenv.NeedLoopbackRange(t)
 	f := newFixture(t, func(c *Config) { c.Limits.Requests, c.Limits.BodyTimeout = 4, wsPatience })
 	upload := func(from string) net.Conn {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 		conn, err := d.Dial("tcp", f.addr)
 		if err != nil {
-			t.Skipf("this system has no other loopback address: %v", err)
+			t.Fatal(err)
 		}
 		t.Cleanup(func() { conn.Close() })
 		io.WriteString(conn, "PUT /v1/nodes/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\n")

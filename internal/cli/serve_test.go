@@ -5,11 +5,13 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestNotifyReady: a unit of systemd with Type=notify has started when the member takes requests.
 func TestNotifyReady(t *testing.T) {
-	dir := t.TempDir()
+	dir := testenv.SocketDir(t)
 	systemd, err := net.ListenPacket("unixgram", filepath.Join(dir, "notify"))
 	if err != nil {
 		t.Fatal(err)

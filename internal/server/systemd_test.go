@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestWatchdog: systemd receives one message for each answer of the member's loop, and only if it watches this process.
 func TestWatchdog(t *testing.T) {
-	systemd, err := net.ListenPacket("unixgram", filepath.Join(t.TempDir(), "notify"))
+	systemd, err := net.ListenPacket("unixgram", filepath.Join(testenv.SocketDir(t), "notify"))
 	if err != nil {
 		t.Fatal(err)
 	}

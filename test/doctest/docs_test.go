@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 //go:embed preamble.sh
@@ -47,11 +49,7 @@ const patience = 2 * time.Minute
 
 // TestExamples runs the examples of every page except docs/api.md, which has its own test in package api.
 func TestExamples(t *testing.T) {
-	for _, need := range []string{"sh", "curl", "sed", "tr"} {
-		if _, err := exec.LookPath(need); err != nil {
-			t.Skipf("the examples need %s, which isn't installed", need)
-		}
-	}
+	testenv.NeedPrograms(t, "curl", "gzip", "gunzip")
 	for _, name := range pages(t, "README.md", "docs/*.md", "docs/internals/*.md") {
 		if filepath.Base(name) == "api.md" {
 			continue

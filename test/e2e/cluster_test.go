@@ -20,6 +20,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 var binary string
@@ -105,7 +107,7 @@ func (c *cluster) add(t *testing.T) *process {
 	if c.prepare != nil {
 		c.prepare(p)
 	}
-	p.dir, p.list = filepath.Join(t.TempDir(), p.name), p.name+"="+p.peers
+	p.dir, p.list = filepath.Join(testenv.SocketDir(t), p.name), p.name+"="+p.peers
 	c.members = append(c.members, p)
 	return p
 }

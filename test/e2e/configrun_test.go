@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // configured writes the configuration.
@@ -40,12 +42,12 @@ while :; do sleep 0.05; done`)
 	c.configured(`{"a.b":"1","a-b":"2"}`) // both keys become the same variable
 	c.configured(`{"limit":"2"}`)
 	now := expect("2 3 shop")
-	if alive(old) {
+	if testenv.Alive(old) {
 		t.Error("a process of the old program is still running")
 	}
 	r.cmd.Process.Signal(syscall.SIGUSR1)
 	r.says(7, "version 3 of shop: restarting sh")
-	if alive(now) {
+	if testenv.Alive(now) {
 		t.Error("a process of the program is still running after the command has ended")
 	}
 }

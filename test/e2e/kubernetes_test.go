@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // mount issues the certificate and updates the volume as the kubelet does: each file is a link into ..data, which is a
@@ -72,7 +74,10 @@ func TestKubernetesSecret(t *testing.T) {
 	env = append(env, "COORD_LISTEN="+strings.TrimPrefix(first.http, "127.0.0.1"))
 	expectOutput(t, 0, "", env, binary, "check", "--member", "-q") // the health check of the image
 	expectOutput(t, 0, "certificate of coord-0 expires on "+cert.NotAfter.UTC().Format(time.DateOnly), env, binary, "status", "--wait", "healthy")
-	expectOutput(t, 0, "", nil, "curl", "-fsS", "--cacert", ca+"/ca.crt", "-H", "Host: coord-0.coord-members.coord.svc", "https://"+first.http+"/v1/cluster")
+	t.Run("curl", func(t *testing.T) {
+		testenv.NeedPrograms(t, "curl")
+		expectOutput(t, 0, "", nil, "curl", "-fsS", "--cacert", ca+"/ca.crt", "-H", "Host: coord-0.coord-members.coord.svc", "https://"+first.http+"/v1/cluster")
+	})
 
 	for i, key := range []*pem.Block{
 		{Type: "EC PRIVATE KEY", Bytes: orPanic(x509.MarshalECPrivateKey(ecKey))},

@@ -24,6 +24,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -341,8 +342,8 @@ func unpackOldData(t *testing.T, r release) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	if err := errors.Join(os.Chmod(dir, 0o700), unpack(z, dir)); err != nil {
+	dir := testenv.SocketDir(t)
+	if err := unpack(z, dir); err != nil {
 		t.Fatal(err)
 	}
 	return dir

@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // instances returns the registered instances of the service web.
@@ -75,7 +77,7 @@ func TestRegisterDrain(t *testing.T) {
 	}
 	r.cmd.Process.Signal(syscall.SIGTERM)
 	c.awaitInstances("127.0.0.1", false)
-	if !alive(r.cmd.Process.Pid) {
+	if !testenv.Alive(r.cmd.Process.Pid) {
 		t.Error("the program has already ended")
 	}
 	r.cmd.Process.Signal(syscall.SIGTERM)

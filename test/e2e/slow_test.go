@@ -11,12 +11,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestSlowConnectionsHarmNobody opens ten thousand connections that send a part of a request and then nothing. An
 // ordinary client must still be served, and the connections must use little memory. They come from several addresses,
 // because one address may not have so many, and the member has long timeouts, so that all are open at the same time.
 func TestSlowConnectionsHarmNobody(t *testing.T) {
+	testenv.NeedLinux(t, "/proc")
 	conns := 10_000
 	if limit := openFiles(t); limit < uint64(conns)+2_000 {
 		conns = int(limit) / 2
@@ -91,6 +94,7 @@ func openConns(t *testing.T, p *process) int {
 // TestFewFiles: a member with a low limit of open files reserves those that it needs itself. Clients open more
 // connections than there are files, and the member can still write, which needs new files for its log.
 func TestFewFiles(t *testing.T) {
+	testenv.NeedLoopbackRange(t)
 	const files = 300
 	t.Setenv("COORD_HEADER_TIMEOUT", "1h")
 	t.Setenv("COORD_SEGMENT_SIZE", "1MiB")
@@ -158,7 +162,7 @@ func residentMiB(t *testing.T, p *process) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
-		t.Skip("this system has no /proc")
+		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(status)) {
 		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {

@@ -4,14 +4,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestStandardStreams: if a standard stream is closed, full or an endless device, the command stores nothing unintended
 // and doesn't report success wrongly. A closed standard output isn't an error.
 func TestStandardStreams(t *testing.T) {
-	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip(err)
-	}
+	testenv.NeedLinux(t, "/dev/full")
 	c := startCluster(t, 1)
 	t.Setenv("COORD_ENDPOINTS", c.members[0].http)
 	t.Setenv("COORD_TIMEOUT", "60s")

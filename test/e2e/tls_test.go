@@ -17,6 +17,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // orPanic returns the result of a step that only prepares a test.
@@ -122,6 +123,7 @@ func TestTLSCluster(t *testing.T) {
 	}
 
 	t.Run("curl", func(t *testing.T) {
+		testenv.NeedPrograms(t, "curl")
 		curl := func(want string, args ...string) {
 			t.Helper()
 			expectOutput(t, 0, want, nil, append([]string{"curl", "-isS", "--cacert", ca}, args...)...)

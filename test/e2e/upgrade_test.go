@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // release is an earlier release, with what the tests need to know about its formats.
@@ -82,6 +83,7 @@ func upgradeFrom(t *testing.T, r release) {
 
 // build builds the release, if the checkout has its commit.
 func (r release) build(t *testing.T) string {
+	testenv.NeedPrograms(t, "git")
 	dir := t.TempDir()
 	archive := exec.Command("git", "archive", "--format=tar", r.commit)
 	archive.Dir = "../.."
@@ -90,7 +92,7 @@ func (r release) build(t *testing.T) string {
 		t.Fatal(err)
 	}
 	if err := archive.Start(); err != nil {
-		t.Skip("git isn't installed: ", err)
+		t.Fatal(err)
 	}
 	err = unpack(out, dir)
 	if archive.Wait() != nil {

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // command is a run of the binary, whose standard output is read line by line.
@@ -110,18 +112,11 @@ func (r *command) says(code int, words ...string) {
 // ended waits until a killed process has ended, which happens shortly after its files are closed.
 func ended(t *testing.T, pid int) {
 	t.Helper()
-	for end := time.Now().Add(slowest); alive(pid); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(slowest); testenv.Alive(pid); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("process %d is still running", pid)
 		}
 	}
-}
-
-// alive reports whether a process is running. A zombie isn't.
-func alive(pid int) bool {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	_, state, _ := strings.Cut(string(stat), ") ")
-	return err == nil && !strings.HasPrefix(state, "Z")
 }
 
 const holding = `echo held; while :; do sleep 0.05; done`
@@ -185,8 +180,8 @@ while :; do sleep 0.05; done`)
 		t.Fatalf("not broken: %d %s", code, text)
 	}
 	out, code := r.ends()
-	if code != 123 || out != "told\n" || alive(grandchild) {
-		t.Errorf("exit code %d, output %q, grandchild is alive: %t\n%s", code, out, alive(grandchild), &r.errs)
+	if code != 123 || out != "told\n" || testenv.Alive(grandchild) {
+		t.Errorf("exit code %d, output %q, grandchild is alive: %t\n%s", code, out, testenv.Alive(grandchild), &r.errs)
 	}
 	for _, w := range []string{`lock "nightly" was lost while sh ran`, "no longer holds the lock: broken by ops", "see: coord locks show nightly"} {
 		if !strings.Contains(r.errs.String(), w) {
@@ -217,7 +212,7 @@ func TestLockEnvironment(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.command("lock", "nightly", "--owner", "cron-1", "--", "sh", "-c", `
-printf '%s\n' "$1" "$COORD_LOCK" "$COORD_SESSION_SECRET_FILE" "$(stat -L -c %a $COORD_SESSION_SECRET_FILE)"
+printf '%s\n' "$1" "$COORD_LOCK" "$COORD_SESSION_SECRET_FILE" "$(ls -lL "$COORD_SESSION_SECRET_FILE")"
 "$2" set /report x -q -p --fence "$COORD_LOCK=$COORD_FENCING_TOKEN" && "$2" create /mine -q -e
 read end`, "sh", "a  b; $HOME *", binary)
 	if word := r.line(); word != "a  b; $HOME *" {
@@ -227,7 +222,7 @@ read end`, "sh", "a  b; $HOME *", binary)
 		t.Errorf("COORD_LOCK is %q", name)
 	}
 	file := r.line()
-	if mode := r.line(); mode != "600" {
+	if mode := r.line(); !strings.HasPrefix(mode, "-rw-------") {
 		t.Errorf("the secret's file has mode %s", mode)
 	}
 	r.says(1) // the exit code of read, which has no standard input
@@ -319,6 +314,8 @@ func waitFor(t *testing.T, c *cluster, part string) string {
 // TestLockKilled: when the command is killed, all processes that its program has started end, in whatever process group
 // or session they are. The file with the secret is deleted.
 func TestLockKilled(t *testing.T) {
+	testenv.NeedLinux(t, "a way to adopt orphans")
+	testenv.NeedPrograms(t, "setsid", "timeout")
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.command("lock", "nightly", "--ttl", "2m", "--grace", "100ms", "--", "sh", "-c", `
@@ -355,6 +352,8 @@ func TestLockPaused(t *testing.T) {
 
 // TestOrphans: orphans of the program are reaped while the program runs, but a daemon continues to run.
 func TestOrphans(t *testing.T) {
+	testenv.NeedLinux(t, "a way to adopt orphans")
+	testenv.NeedPrograms(t, "setsid", "ps")
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.command("lock", "nightly", "--", "sh", "-c", `
@@ -363,7 +362,7 @@ until [ "$(ps -o stat= --ppid $PPID | grep -c Z)" = 0 ]; do sleep 0.01; done
 echo $(setsid sh -c 'echo $$; exec sleep 1000 >/dev/null 2>&1' &)`)
 	daemon := r.pid()
 	r.says(0)
-	if !alive(daemon) {
+	if !testenv.Alive(daemon) {
 		t.Error("the daemon was stopped")
 	}
 	syscall.Kill(daemon, syscall.SIGKILL)

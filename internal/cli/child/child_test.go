@@ -5,7 +5,6 @@ package child_test
 import (
 	"bufio"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // patient is a grace period that no test reaches.
@@ -85,22 +85,6 @@ func (c *runningScript) pid() int {
 		c.t.Fatal(err)
 	}
 	return id
-}
-
-// runs reports whether a process is running. Zombies aren't.
-func runs(pid int) bool {
-	s := state(pid)
-	return s != "" && s != "Z" && s != "X"
-}
-
-// state returns the state of a process, a letter as in proc(5), or "" if it doesn't exist.
-func state(pid int) string {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	_, after, ok := strings.Cut(string(stat), ") ")
-	if err != nil || !ok {
-		return ""
-	}
-	return after[:1]
 }
 
 // waitFor waits for a condition, for as long as a slow machine may take.
@@ -217,7 +201,7 @@ func TestStopKills(t *testing.T) {
 	if r := p.Wait(); r != (child.Result{Code: 137, Signal: syscall.SIGKILL, Reason: errLost}) {
 		t.Errorf("%+v", r)
 	}
-	if runs(grandchild) || runs(leader) {
+	if testenv.Alive(grandchild) || testenv.Alive(leader) {
 		t.Error("it still runs")
 	}
 }
@@ -226,7 +210,7 @@ func TestStopKills(t *testing.T) {
 func TestStoppedHears(t *testing.T) {
 	p := run(t, child.Command{}, `trap 'exit 3' TERM; echo $$; kill -STOP $$; while :; do sleep 0.01; done`)
 	pid := p.pid()
-	waitFor(t, "the program has stopped itself", func() bool { return state(pid) == "T" })
+	waitFor(t, "the program has stopped itself", func() bool { return testenv.ProcessState(pid) == "T" })
 	p.Stop(errLost, patient)
 	if r := p.Wait(); r.Code != 3 {
 		t.Errorf("%+v", r)
@@ -237,13 +221,13 @@ func TestStoppedHears(t *testing.T) {
 func TestNothingStays(t *testing.T) {
 	p := run(t, child.Command{Grace: patient}, `sleep 1000 & echo $!; exit 5`)
 	polite := p.pid()
-	if r := p.Wait(); r != (child.Result{Code: 5}) || runs(polite) {
-		t.Errorf("%+v, it runs: %t", r, runs(polite))
+	if r := p.Wait(); r != (child.Result{Code: 5}) || testenv.Alive(polite) {
+		t.Errorf("%+v, it runs: %t", r, testenv.Alive(polite))
 	}
 	p = run(t, child.Command{Grace: 10 * time.Millisecond}, `trap '' TERM; sleep 1000 & echo $!; exit 5`)
 	deaf := p.pid()
-	if r := p.Wait(); r != (child.Result{Code: 5}) || runs(deaf) {
-		t.Errorf("%+v, it runs: %t", r, runs(deaf))
+	if r := p.Wait(); r != (child.Result{Code: 5}) || testenv.Alive(deaf) {
+		t.Errorf("%+v, it runs: %t", r, testenv.Alive(deaf))
 	}
 }
 
@@ -295,5 +279,5 @@ func TestParentKilled(t *testing.T) {
 		t.Errorf("it says %q", lines.Text())
 	}
 	parent.Wait()
-	waitFor(t, "the program has ended", func() bool { return !runs(pid) }) // its files are closed before it ends
+	waitFor(t, "the program has ended", func() bool { return !testenv.Alive(pid) }) // its files are closed before it ends
 }
