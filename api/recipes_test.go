@@ -103,6 +103,17 @@ func TestItemLease(t *testing.T) {
 	f.until(t, "/v1/queues/jobs", `"length":0`)
 }
 
+// TestLargeItem: an item may be larger than what a transaction may read.
+func TestLargeItem(t *testing.T) {
+	f, data := newFixture(t), strings.Repeat("large", 100_000)
+	f.must("POST", "/v1/queues/jobs/items", data)
+	var in struct{ Data string }
+	r := f.must("POST", "/v1/queues/jobs/receive?ttl=30s", "")
+	if json.Unmarshal(r.body, &in); in.Data != data {
+		t.Errorf("received %.100s", r.body)
+	}
+}
+
 // TestOnceLease: a run without a session gets a lease, which ends with the run. If there is nothing to run, no lease remains.
 func TestOnceLease(t *testing.T) {
 	f := newFixture(t)

@@ -221,3 +221,132 @@ func TestFaults(t *testing.T) {
 		}
 	})
 }
+
+// failAll receives and returns items until all have failed.
+func failAll(w *clustertest.World, q *queue.Queue) {
+	w.Helper()
+	for {
+		x, err := q.TryReceive(w.Context())
+		if errors.Is(err, queue.ErrEmpty) {
+			return
+		}
+		if err := clustertest.Must(x, err).Return(w.Context()); err != nil {
+			w.Fatal(err)
+		}
+	}
+}
+
+func failedItems(ctx context.Context, q *queue.Queue) (all []queue.Failed, err error) {
+	for x, err := range q.Failed(ctx) {
+		if err != nil {
+			return all, err
+		}
+		all = append(all, x)
+	}
+	return all, nil
+}
+
+// TestFailedItems: an item fails after its last attempt. Retry puts it back at its old position with new attempts, and Drop
+// deletes it.
+func TestFailedItems(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), queue.New(w.Session(), "jobs")
+		if all, err := failedItems(ctx, q); all != nil || err != nil {
+			t.Errorf("a queue that doesn't exist: %+v, %v", all, err)
+		}
+		if err := q.Configure(ctx, queue.Limits{Items: 2, Bytes: 100, Attempts: 2}); err != nil {
+			t.Fatal(err)
+		}
+		a, b := clustertest.Must(q.Push(ctx, []byte("a"), queue.Priority(3))), clustertest.Must(q.Push(ctx, []byte("b")))
+		failAll(w, q)
+		all := clustertest.Must(failedItems(ctx, q))
+		if len(all) != 2 || all[1].ID != b {
+			t.Fatalf("the failed items are %+v", all)
+		}
+		if x := all[0]; x.ID != a || string(x.Data) != "a" || x.Priority != 3 || x.Attempts != 2 || x.Pushed.IsZero() || x.Since.Before(x.Pushed) {
+			t.Errorf("the first failed item is %+v", x)
+		}
+
+		later := clustertest.Must(q.Push(ctx, []byte("later"), queue.Priority(3)))
+		if err := q.Retry(ctx, a); err != nil {
+			t.Fatal(err)
+		}
+		if x := clustertest.Must(q.TryReceive(ctx)); x.ID != a || string(x.Data) != "a" || x.Attempts != 1 {
+			t.Errorf("received %+v after the retry of %s", x, a)
+		}
+		if err := q.Retry(ctx, b); !errors.Is(err, queue.ErrFull) {
+			t.Errorf("a retry into a full queue: %v", err)
+		}
+		if err := q.Drop(ctx, b); err != nil {
+			t.Errorf("Drop after a refused retry: %v", err)
+		}
+		for _, id := range []string{a, b, later} { // retried, dropped, never failed
+			if retry, drop := q.Retry(ctx, id), q.Drop(ctx, id); !errors.Is(retry, coord.ErrNoNode) || !errors.Is(drop, coord.ErrNoNode) {
+				t.Errorf("%s isn't a failed item: Retry: %v, Drop: %v", id, retry, drop)
+			}
+		}
+		if i := clustertest.Must(q.Info(ctx)); i.Len != 2 || i.Failed != 0 {
+			t.Errorf("at the end: %+v", i)
+		}
+	})
+}
+
+// TestManyFailedItems: Failed yields each item once and in order, although it reads them in pages.
+func TestManyFailedItems(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), queue.New(w.Session(), "jobs")
+		if err := q.Configure(ctx, queue.Limits{Items: 2000, Bytes: 64 << 20, Attempts: 1}); err != nil {
+			t.Fatal(err)
+		}
+		// The size of an answer ends the first pages, and the number of items the next one.
+		var want, got []string
+		for _, size := range append(slices.Repeat([]int{1 << 20}, 10), make([]int, 1100)...) {
+			want = append(want, clustertest.Must(q.Push(ctx, make([]byte, size))))
+			failAll(w, q)
+		}
+		for _, x := range clustertest.Must(failedItems(ctx, q)) {
+			if got = append(got, x.ID); x.Attempts != 1 {
+				t.Errorf("item %s has %d attempts", x.ID, x.Attempts)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%d items failed, but Failed yields %d, or in another order", len(want), len(got))
+		}
+	})
+}
+
+func TestFailedItemErrors(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q, invalid := w.Context(), queue.New(w.Client, "jobs"), queue.New(w.Client, "a/b")
+		_, listed := failedItems(ctx, invalid)
+		for i, err := range []error{listed, invalid.Retry(ctx, "x"), invalid.Drop(ctx, "x"), q.Retry(ctx, "a/b"), q.Drop(ctx, ""), q.Drop(ctx, "..")} {
+			if !errors.Is(err, coord.ErrBadPath) {
+				t.Errorf("invalid name %d: %v", i, err)
+			}
+		}
+		w.Client.Close()
+		if _, err := failedItems(ctx, q); !errors.Is(err, coord.ErrClosed) {
+			t.Errorf("with a closed client: %v", err)
+		}
+	})
+}
+
+// TestLargeItem: an item may be larger than what a transaction may read, also for a consumer that waits.
+func TestLargeItem(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q, data := w.Context(), queue.New(w.Session(), "jobs"), slices.Repeat([]byte("large"), 200_000)
+		got := make(chan *queue.Item)
+		go func() { got <- clustertest.Must(q.Receive(ctx)) }()
+		synctest.Wait()
+		id := clustertest.Must(q.Push(ctx, data))
+		first := <-got
+		if err := first.Return(ctx); err != nil {
+			t.Fatal(err)
+		}
+		for i, x := range []*queue.Item{first, clustertest.Must(q.TryReceive(ctx))} {
+			if x.ID != id || !slices.Equal(x.Data, data) || x.Attempts != i+1 || x.Pushed.IsZero() {
+				t.Errorf("receipt %d: item %s with %d bytes and %d attempts, pushed at %v", i+1, x.ID, len(x.Data), x.Attempts, x.Pushed)
+			}
+		}
+	})
+}

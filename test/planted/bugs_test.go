@@ -275,6 +275,9 @@ var bugs = []bug{
 	{"item-for-ever", "an item whose consumers die each time is never set aside", []edit{
 		{"internal/recipe/queue/receive.go", `err != nil || d.Attempts <= d.most`, `err != nil || d.Attempts > 0`},
 	}, "internal/recipe/queue"},
+	{"queue-large-item", "an item that is too large for a transaction to read blocks the queue", []edit{
+		{"internal/recipe/queue/receive.go", `!is(err, op.TooLarge)`, `true`},
+	}, "coord/queue"},
 	{"config-diff", "a diff of two configurations omits keys that only the older one has", []edit{
 		{"internal/recipe/appconfig/appconfig.go", `list = append(list, Difference{key, &v, nil})`, ``},
 	}, "internal/recipe/appconfig"},

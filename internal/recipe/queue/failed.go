@@ -129,6 +129,14 @@ func (q *Queue) Failed(ctx context.Context, p Page, o op.ReadOptions) (list []Fa
 	if p.Limit > 0 && len(list) > int(p.Limit) {
 		return list[:p.Limit], true, nil
 	}
+	if n := len(list); res.More && n > 0 && list[n-1].About == (About{}) { // the page ends between an item and its About
+		about, err := q.conn.Read(ctx, &op.Get{Path: q.about(list[n-1].ID)}, op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid})
+		if err == nil {
+			json.Unmarshal(about.Data, &list[n-1].About)
+		} else if !is(err, op.NoNode) {
+			return nil, false, err
+		}
+	}
 	return list, res.More, nil
 }
 

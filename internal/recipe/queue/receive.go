@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,12 +36,14 @@ var ErrEmpty error = &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: "no
 // in progress isn't cancelled when ctx ends: afterwards, the item is either received or available to others.
 func (q *Queue) TryReceive(ctx context.Context) (*Delivery, error) {
 	return q.deliver(ctx, func() (*op.Result, error) {
-		return attempt.Do(context.WithoutCancel(ctx), q.conn, func() ([]op.Op, error) {
-			id, _, err := q.first(ctx, op.ReadOptions{Level: op.Linearizable})
-			if err == nil && id == "" {
-				return nil, attempt.Refuse(ErrEmpty)
-			}
-			return q.claiming(id), err
+		return q.claimWith(ctx, func(claiming func(string) []op.Op) (*op.Result, error) {
+			return attempt.Do(context.WithoutCancel(ctx), q.conn, func() ([]op.Op, error) {
+				id, _, err := q.first(ctx, op.ReadOptions{Level: op.Linearizable})
+				if err == nil && id == "" {
+					return nil, attempt.Refuse(ErrEmpty)
+				}
+				return claiming(id), err
+			})
 		})
 	})
 }
@@ -110,7 +113,9 @@ func (q *Queue) awaitFirst(ctx context.Context, p *waitqueue.Place) (*op.Result,
 			return nil, err
 		}
 		if id != "" {
-			res, err := q.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: append(q.claiming(id), p.Leaving())})
+			res, err := q.claimWith(ctx, func(claiming func(string) []op.Op) (*op.Result, error) {
+				return q.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: append(claiming(id), p.Leaving())})
+			})
 			e, failed := errors.AsType[*op.Error](err)
 			if !failed || !(e.Code == op.NodeExists && e.Path == q.claim(id) || e.Code == op.NoNode && e.Path == q.item(id)) {
 				return res, err
@@ -182,6 +187,30 @@ func (q *Queue) claiming(id string) []op.Op {
 		&op.Get{Path: q.item(id)}, &op.Create{Path: q.claim(id), Kind: op.Ephemeral, Parents: true},
 		&op.Create{Path: q.count(id), Kind: op.TTL, TTL: attemptsKept, Parents: true, Replace: true}, &op.Get{Path: q.dir},
 	}
+}
+
+// claimWith calls commit with the operations that claim an item. A transaction may read only Limits.ReadBytes, so a larger
+// item is claimed without its data, which is read afterwards.
+func (q *Queue) claimWith(ctx context.Context, commit func(claiming func(id string) []op.Op) (*op.Result, error)) (*op.Result, error) {
+	res, err := commit(q.claiming)
+	if !is(err, op.TooLarge) {
+		return res, err
+	}
+	res, err = commit(func(id string) []op.Op {
+		ops := q.claiming(id)
+		ops[0] = &op.Check{Path: q.item(id), If: op.Always}
+		return ops
+	})
+	if err != nil {
+		return nil, err
+	}
+	ctx, claim := context.WithoutCancel(ctx), &res.Results[1]
+	item, err := q.conn.Read(ctx, &op.Get{Path: q.item(op.Base(claim.Path))}, op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid})
+	if err != nil {
+		q.conn.Do(ctx, exactly(claim.Path, claim.Stat.Czxid)) // if this fails too, the claim ends with the session
+		return nil, err
+	}
+	return &op.Result{Results: slices.Concat([]op.Result{*item}, res.Results[1:])}, nil // a copy, because res may be shared
 }
 
 // delivered returns the claimed item. If the session has ended in the meantime, the claim has too, and it returns an
