@@ -66,3 +66,22 @@ func TestParseConsistency(t *testing.T) {
 		}
 	}
 }
+
+// TestModelOptions: each named model is served at the level that its documentation states.
+func TestModelOptions(t *testing.T) {
+	client := coordtest.Start(t, 1).Client(t)
+	for name, test := range map[string]struct {
+		option coord.ReadOption
+		want   op.Level
+	}{
+		"Strong":             {coord.Strong(), op.Linearizable},
+		"SessionConsistency": {coord.SessionConsistency(), op.Sequential},
+		"ReadYourWrites":     {coord.ReadYourWrites(), op.Sequential},
+		"MonotonicReads":     {coord.MonotonicReads(), op.Sequential},
+	} {
+		var info coord.ReadInfo
+		if _, err := client.Exists(t.Context(), "/", coord.Eventual(), test.option, coord.Info(&info)); err != nil || info.Level != test.want {
+			t.Errorf("%s was served as %v, want %v: %v", name, info.Level, test.want, err)
+		}
+	}
+}

@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -135,4 +137,14 @@ func TestEndpoints(t *testing.T) {
 	}
 	resp.Body.Close()
 	http.DefaultClient.CloseIdleConnections()
+}
+
+func TestLogger(t *testing.T) {
+	var log strings.Builder
+	synctest.Test(t, func(t *testing.T) {
+		coordtest.Start(t, 1, coordtest.InMemory(), coordtest.Logger(slog.New(slog.NewTextHandler(&log, nil))))
+	})
+	if !strings.Contains(log.String(), "leader") {
+		t.Errorf("the log doesn't show the election:\n%s", &log)
+	}
 }

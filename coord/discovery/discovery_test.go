@@ -105,6 +105,9 @@ func TestRegister(t *testing.T) {
 			got.Status != discovery.Passing || got.Since.IsZero() || !got.Since.Equal(got.Registered) {
 			t.Errorf("%+v", got)
 		}
+		if text := got.String(); text != "web/[::1]:80 at [::1]:80, passing" {
+			t.Errorf("the instance is shown as %q", text)
+		}
 		register(t, s, "b")
 		if got := resolve(t, c, discovery.Tag("v1")); got != "b passing" {
 			t.Error(got)

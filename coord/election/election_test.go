@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -232,5 +234,66 @@ func TestBadElections(t *testing.T) {
 		for name, err := range election.Names(w.Context(), w.Client) {
 			t.Errorf("%s, %v", name, err)
 		}
+	})
+}
+
+// TestObserveAsCandidate: a candidate sees each leader, and the number of candidates ahead of it.
+func TestObserveAsCandidate(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, s := w.Context(), w.Session()
+		var ahead []int
+		a := election.New(w.Session(), "boss", election.Candidate("a"), election.Value("here"))
+		b := election.New(s, "boss", election.Candidate("b"), election.OnWait(func(n int) { ahead = append(ahead, n) }))
+		next, stop := iter.Pull2(b.Observe(ctx))
+		defer stop()
+		if l, err, _ := next(); l != (election.Leader{}) || err != nil {
+			t.Errorf("without a candidate: %+v, %v", l, err)
+		}
+		first := clustertest.Must(a.Campaign(ctx))
+		if l, err, _ := next(); l.Candidate != "a" || l.Value != "here" || l.Token != first.Token().Zxid {
+			t.Errorf("the first leader: %+v, %v", l, err)
+		}
+		won := make(chan *election.Term)
+		go func() { won <- clustertest.Must(b.Campaign(ctx)) }()
+		synctest.Wait()
+		if err := first.Resign(ctx); err != nil {
+			t.Fatal(err)
+		}
+		second := <-won
+		if !slices.Equal(ahead, []int{1}) {
+			t.Errorf("OnWait was called with %v", ahead)
+		}
+		l, err, _ := next()
+		if l == (election.Leader{}) && err == nil { // between two terms
+			l, err, _ = next()
+		}
+		if l.Candidate != "b" || l.Token != second.Token().Zxid || l.Session != s.ID() {
+			t.Errorf("the second leader: %+v, %v", l, err)
+		}
+	})
+}
+
+// TestObserveEnds: the last element is the reason for the end.
+func TestObserveEnds(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ends := func(ctx context.Context, e *election.Election, end func(), want error) {
+			t.Helper()
+			var errs []error
+			for _, err := range e.Observe(ctx) {
+				if err == nil {
+					end()
+				} else {
+					errs = append(errs, err)
+				}
+			}
+			if len(errs) != 1 || !errors.Is(errs[0], want) {
+				t.Errorf("the errors are %v, want %v", errs, want)
+			}
+		}
+		s := w.Session()
+		ctx, cancel := context.WithCancel(w.Context())
+		ends(ctx, election.New(s, "a/b"), cancel, coord.ErrBadPath)
+		ends(ctx, election.New(s, "boss"), cancel, context.Canceled)
+		ends(w.Context(), election.New(s, "boss"), func() { w.Cluster.ExpireSession(s.ID()) }, coord.ErrSessionExpired)
 	})
 }

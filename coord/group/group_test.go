@@ -153,3 +153,16 @@ func TestFaults(t *testing.T) {
 		}
 	})
 }
+
+// TestMembershipID: ID returns the id under which other clients see the member.
+func TestMembershipID(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		m := clustertest.Must(group.Join(w.Context(), w.Session(), "workers", "w1"))
+		for list, err := range group.Watch(w.Context(), w.Client, "workers") {
+			if err != nil || len(list) != 1 || list[0].ID != "w1" || m.ID() != "w1" {
+				t.Errorf("member %q, in the group %v: %v", m.ID(), shown(list), err)
+			}
+			break
+		}
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,9 @@ func TestExclusive(t *testing.T) {
 		}
 		if h, ok := held.Holder(); !ok || h.Owner != "a" || h.Metadata != "in rack 7" || h.Token != first.Token().Zxid {
 			t.Errorf("the holder is %+v", h)
+		}
+		if text := held.Error(); first.Name() != "nightly" || !strings.Contains(text, "nightly is held by a") {
+			t.Errorf("the error for lock %q is %q", first.Name(), text)
 		}
 		got := make(chan *lock.Held, 1)
 		go func() { got <- clustertest.Must(b.Lock(w.Context())) }()
