@@ -3,6 +3,7 @@
 //	certs      reads, reloads and creates TLS certificates
 //	deadline   limits how long a request waits
 //	memory     finds out how much memory the process may use
+//	phrase     words quantities for messages
 //	socket     reads and writes sockets without waiting
 //	suggest    finds the name that a misspelt one may mean
 //	userfile   reads files that users write, in the encodings that editors and other programs use

@@ -8,5 +8,5 @@
 //	health     the verdict on a cluster, for GET /v1/cluster/health and coord status
 //	locknode   the names of lock nodes, which the recipes build and the state machine reads
 //
-// This group may import watch and op.
+// This group may import watch, op and base.
 package protocol

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/backup"
@@ -108,11 +109,11 @@ func backupSummary(i backup.Info) string {
 	if !i.Time.IsZero() {
 		when = " as of " + i.Time.Format(time.DateTime+" MST")
 	}
-	size := mebibytes(i.Bytes)
+	size := phrase.Mebibytes(i.Bytes)
 	if i.Bytes < 1<<20 {
-		size = command.Plural(int(i.Bytes), "byte")
+		size = phrase.Plural(int(i.Bytes), "byte")
 	}
-	return fmt.Sprintf("%s%s, zxid %d, %s", command.Plural(int(i.Nodes), "node"), when, i.Zxid, size)
+	return fmt.Sprintf("%s%s, zxid %d, %s", phrase.Plural(int(i.Nodes), "node"), when, i.Zxid, size)
 }
 
 func downloadBackup(a *command.Invocation, ctx context.Context, w io.Writer) (backup.Info, error) {

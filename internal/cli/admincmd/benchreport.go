@@ -15,6 +15,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
@@ -91,7 +92,7 @@ func (l *benchLimits) bottleneck(latency, network time.Duration) string {
 	case 2*network >= latency:
 		return fmt.Sprintf("the network: the round trips of an operation take %s", round(network))
 	case l.clientBusy >= 0.8:
-		return fmt.Sprintf("this program: it was busy %.0f%% of the time on %s", 100*l.clientBusy, command.Plural(runtime.GOMAXPROCS(0), "core"))
+		return fmt.Sprintf("this program: it was busy %.0f%% of the time on %s", 100*l.clientBusy, phrase.Plural(runtime.GOMAXPROCS(0), "core"))
 	case l.member == "":
 		return "the cluster; without its metrics, disk and processor can't be told apart"
 	}

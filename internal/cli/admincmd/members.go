@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
@@ -112,7 +113,7 @@ func countVoters(ms *spec.Members) (voters, up int) {
 // faultTolerance says how many voters may fail.
 func faultTolerance(ms *spec.Members) string {
 	voters, up := countVoters(ms)
-	counts := fmt.Sprintf("%s, %d up: ", command.Plural(voters, "voter"), up)
+	counts := fmt.Sprintf("%s, %d up: ", phrase.Plural(voters, "voter"), up)
 	switch spare := up - voters/2 - 1; {
 	case spare < 0:
 		return counts + "no majority, so writes are refused"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/health"
 )
 
@@ -13,7 +14,7 @@ func stateLines(s *health.State) (all []string) {
 		all = append(all, fmt.Sprintf("state version %d%s", s.Version, nextVersion(s)))
 	}
 	if s.MemoryLimit != 0 {
-		all = append(all, fmt.Sprintf("data: %s of the %s that there is memory for", mebibytes(s.MemoryUsed), mebibytes(s.MemoryLimit)))
+		all = append(all, fmt.Sprintf("data: %s of the %s that there is memory for", phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit)))
 	}
 	return all
 }
@@ -28,11 +29,4 @@ func nextVersion(s *health.State) string {
 	default:
 		return fmt.Sprintf("; version %d follows in %s, or now by coord upgrade. Until then the old release can start again", u.Level, u.In)
 	}
-}
-
-func mebibytes(n int64) string {
-	if n < 10<<20 {
-		return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-	}
-	return fmt.Sprintf("%d MiB", n>>20)
 }

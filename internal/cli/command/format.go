@@ -10,14 +10,6 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Plural returns a number with its noun, such as "1 node" or "2 nodes".
-func Plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
 // Decimal formats a zxid.
 func Decimal(z op.Zxid) string { return strconv.FormatUint(uint64(z), 10) }
 

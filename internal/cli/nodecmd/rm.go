@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
 )
@@ -46,7 +47,7 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 			case a.Output == "json":
 				return a.Out.Encode(map[string]any{"path": path, "deleted": n})
 			case a.Output == "table" && !a.Quiet:
-				a.Out.Line("%s deleted, %s", path, command.Plural(int(n), "node"))
+				a.Out.Line("%s deleted, %s", path, phrase.Plural(int(n), "node"))
 			}
 			return nil
 		}),
@@ -70,7 +71,7 @@ func remove(ctx context.Context, a *command.Invocation, path string, recursive b
 		d := &subtreeDeleter{a: a, root: path, cond: spec.If{IfVersion: v, IfMatch: w.IfMatch}, fence: w.Fence}
 		a.Note("%s is too large for one request: it is deleted in steps, not at once", path)
 		if err := d.subtree(ctx, path); err != nil {
-			a.Note("%s were deleted before this", command.Plural(int(d.deleted), "node"))
+			a.Note("%s were deleted before this", phrase.Plural(int(d.deleted), "node"))
 			return d.deleted, err
 		}
 		return d.deleted, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 )
@@ -102,11 +103,11 @@ func resultCell(r *spec.OpResult) string {
 	case r.Rank != nil:
 		return "rank " + fmt.Sprint(r.Rank.Position)
 	case r.Deleted != nil:
-		return command.Plural(int(*r.Deleted), "node")
+		return phrase.Plural(int(*r.Deleted), "node")
 	case r.Op == "get":
 		return command.Cell(r.Bytes())
 	case r.Op == "children" || r.Op == "subtree":
-		return command.Plural(len(r.Children)+len(r.Nodes), "node")
+		return phrase.Plural(len(r.Children)+len(r.Nodes), "node")
 	case r.Stat != nil:
 		return fmt.Sprintf("version %d, etag %s", r.Stat.Version, r.Stat.ETag)
 	}

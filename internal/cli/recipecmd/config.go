@@ -17,6 +17,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/suggest"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
@@ -114,7 +115,7 @@ code, so store the assignments in a variable first, as in the example.`,
 			if !ok {
 				return &command.Error{
 					Code: command.ExitNotFound, Err: fmt.Errorf("%s has no key %q", args[0], args[1]),
-					Why: fmt.Sprintf("version %d has %s", x.Version, command.Plural(len(x.Values), "key")), Next: command.Proposal("config get", args[0]),
+					Why: fmt.Sprintf("version %d has %s", x.Version, phrase.Plural(len(x.Values), "key")), Next: command.Proposal("config get", args[0]),
 				}
 			}
 			switch a.Output {
@@ -425,7 +426,7 @@ func previousVersion(a *command.Invocation, ctx context.Context, app string) (in
 	if len(h.Versions) < 2 {
 		return 0, &command.Error{
 			Code: command.ExitNotFound, Err: fmt.Errorf("%s has no version before the newest", app),
-			Why: command.Plural(len(h.Versions), "version") + " kept", Next: command.Proposal("config history", app),
+			Why: phrase.Plural(len(h.Versions), "version") + " kept", Next: command.Proposal("config history", app),
 		}
 	}
 	return h.Versions[1].Version, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
@@ -237,7 +238,7 @@ func (f *following) print(s *spec.Instances, body []byte) {
 func (f *following) changes(s *spec.Instances) {
 	before, now := map[string]spec.Instance{}, map[string]bool{}
 	if f.last == nil {
-		f.a.Note("%s has %s; now comes what changes", f.name, command.Plural(len(s.Instances), "instance"))
+		f.a.Note("%s has %s; now comes what changes", f.name, phrase.Plural(len(s.Instances), "instance"))
 		f.last = &spec.Instances{}
 	}
 	for _, x := range f.last.Instances {

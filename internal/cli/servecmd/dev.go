@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -198,7 +199,7 @@ Try:
   coord lock nightly -- sleep 5                                  (and the same in another terminal)
 
 Press Ctrl-C to stop.
-`, command.Version(), command.Plural(o.members, "member"), strings.Join(urls, "  "), urls[0], data, o.forCommands(urls))
+`, command.Version(), phrase.Plural(o.members, "member"), strings.Join(urls, "  "), urls[0], data, o.forCommands(urls))
 }
 
 // forCommands returns the line that sets COORD_ENDPOINTS, or "" if the default address works.

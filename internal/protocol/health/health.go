@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -234,7 +235,7 @@ func (r *Report) withoutQuorum(why string) {
 	r.Status = NoQuorum
 	switch {
 	case r.Cluster == "" && r.Up < r.Voters:
-		r.say("a new cluster begins once all of its %s have started; missing: %s", plural(r.Voters, "member"), r.down())
+		r.say("a new cluster begins once all of its %s have started; missing: %s", phrase.Plural(r.Voters, "member"), r.down())
 		r.Next = "start " + r.down() + " with the same --cluster list"
 	case r.Cluster == "":
 		r.say("the members of this new cluster are finding each other")
@@ -247,7 +248,7 @@ func (r *Report) withoutQuorum(why string) {
 			reads = "all other reads wait until a member has caught up with a leader"
 		}
 		r.say("%d of %s answer and %d are needed: writes and linearizable reads are refused; %s",
-			r.Up, plural(r.Voters, "member"), r.Needed, reads)
+			r.Up, phrase.Plural(r.Voters, "member"), r.Needed, reads)
 		r.Next = "start " + r.down() + " again"
 	default:
 		r.say("there is no leader just now, and an election takes about a second: %s", why)
@@ -258,7 +259,7 @@ func (r *Report) withoutQuorum(why string) {
 func (r *Report) withQuorum() {
 	if r.Up < r.Voters {
 		r.Status = Degraded
-		r.say("%d of %s answer; %s", r.Up, plural(r.Voters, "member"), r.margin())
+		r.say("%d of %s answer; %s", r.Up, phrase.Plural(r.Voters, "member"), r.margin())
 		r.Next = "start " + r.down() + " again"
 	}
 	if len(r.Silent) > 0 {
@@ -310,13 +311,6 @@ func (r *Report) down() string {
 		return "the missing members"
 	}
 	return strings.Join(names, " and ")
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // OwnState returns what a member says about itself, for its State.

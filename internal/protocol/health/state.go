@@ -1,6 +1,10 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/coord-kv/coord/internal/base/phrase"
+)
 
 // State describes the replicated state, which is the same on all members.
 type State struct {
@@ -37,7 +41,7 @@ func (s *State) warnings() (all []string) {
 			s.MemoryUsed*100/s.MemoryLimit))
 	}
 	if s.OverQuota > 0 {
-		all = append(all, fmt.Sprintf("%s above a soft quota: coord quotas lists them", plural(s.OverQuota, "subtree")))
+		all = append(all, fmt.Sprintf("%s above a soft quota: coord quotas lists them", phrase.Plural(s.OverQuota, "subtree")))
 	}
 	return all
 }

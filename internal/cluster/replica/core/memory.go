@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -103,5 +104,5 @@ func (m *memory) log() {
 // why explains why writes are refused, and what to do.
 func (m *memory) why() string {
 	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): delete nodes, or raise the limit; writes then "+
-		"continue", mebibytes(m.c.machine.Size()), m.c.Name(m.lowest))
+		"continue", phrase.Mebibytes(m.c.machine.Size()), m.c.Name(m.lowest))
 }

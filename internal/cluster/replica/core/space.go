@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -20,9 +21,9 @@ func (c *Core) Free(bytes int64) {
 	d.free = bytes
 	switch has := d.hasSpace(c.cfg.Self); {
 	case had && !has:
-		c.cfg.Log(Warn, "the data directory's disk has less free space than writes require (--space-mark)", "free", mebibytes(bytes), "space-mark", mebibytes(c.cfg.MinFreeSpace))
+		c.cfg.Log(Warn, "the data directory's disk has less free space than writes require (--space-mark)", "free", phrase.Mebibytes(bytes), "space-mark", phrase.Mebibytes(c.cfg.MinFreeSpace))
 	case !had && has:
-		c.cfg.Log(Info, "the data directory's disk has enough free space again", "free", mebibytes(bytes), "space-mark", mebibytes(c.cfg.MinFreeSpace))
+		c.cfg.Log(Info, "the data directory's disk has enough free space again", "free", phrase.Mebibytes(bytes), "space-mark", phrase.Mebibytes(c.cfg.MinFreeSpace))
 	}
 }
 
@@ -61,8 +62,6 @@ func (c *Core) missing() *op.Error {
 	return op.Errorf(op.Starting, "this member's disk is full, so it misses the latest changes; ask another member")
 }
 
-func mebibytes(n int64) string { return fmt.Sprintf("%dMiB", max(0, n)>>20) }
-
 // lowSpace reports whether writes must be refused, because the leader or half of the voters have less free space than
 // Config.MinFreeSpace. The result must not influence the state machine, because members may get different ones.
 func (d *digests) lowSpace() bool {
@@ -91,10 +90,10 @@ func (d *digests) whyNoSpace() string {
 		if id != d.c.cfg.Self {
 			free = d.states[id].Free
 		}
-		full = append(full, fmt.Sprintf("member %s has %s", d.c.Name(id), mebibytes(free)))
+		full = append(full, fmt.Sprintf("member %s has %s", d.c.Name(id), phrase.Mebibytes(free)))
 	}
 	return fmt.Sprintf("too little free space on the disk of the data directory: %s, and writes require %s (--space-mark): "+
-		"free space there, or delete nodes; writes then continue", strings.Join(full, ", "), mebibytes(d.c.cfg.MinFreeSpace))
+		"free space there, or delete nodes; writes then continue", strings.Join(full, ", "), phrase.Mebibytes(d.c.cfg.MinFreeSpace))
 }
 
 // hasSpace reports whether a member has enough free space, as far as this member knows.
@@ -113,7 +112,7 @@ func (d *digests) yieldSpace() {
 		return
 	}
 	if next := c.successor(); next != 0 && d.hasSpace(next) {
-		c.cfg.Log(Warn, "the disk is nearly full: transferring leadership to a member with more space", "free", mebibytes(d.free), "peer", c.Name(next))
+		c.cfg.Log(Warn, "the disk is nearly full: transferring leadership to a member with more space", "free", phrase.Mebibytes(d.free), "peer", c.Name(next))
 		c.HandOver()
 	}
 }
