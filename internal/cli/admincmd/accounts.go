@@ -71,7 +71,7 @@ func accountName(arg string) spec.AccountName {
 	return spec.AccountName{Account: strings.ToLower(strings.TrimSpace(arg))}
 }
 
-func readAccount(a *command.Invocation, ctx context.Context, name spec.AccountName) (*spec.Account, error) {
+func readAccount(ctx context.Context, a *command.Invocation, name spec.AccountName) (*spec.Account, error) {
 	account, _, err := coord.Ask(ctx, a.Client, spec.ReadAccount, &name)
 	return account, err
 }
@@ -155,7 +155,7 @@ func addAccount(g *command.Globals) *cobra.Command {
 				return err
 			}
 			in.AccountName, token.Name = accountName(args[0]), "first"
-			account, err := readAccount(a, ctx, in.AccountName)
+			account, err := readAccount(ctx, a, in.AccountName)
 			if err == nil {
 				return adminFailed(op.Errorf(op.NodeExists, "the account exists"), command.Proposal("accounts token add", in.Account), "add %q", in.Account)
 			}
@@ -228,7 +228,7 @@ func setAccount(g *command.Globals) *cobra.Command {
 			}
 			in.AccountName = accountName(args[0])
 			var answer *coord.Answer
-			_, err := readAccount(a, ctx, in.AccountName) // a misspelt name must not create an account
+			_, err := readAccount(ctx, a, in.AccountName) // a misspelt name must not create an account
 			if err == nil {
 				_, answer, err = coord.Ask(ctx, a.Client, spec.PutAccount, &in)
 			}
@@ -281,7 +281,7 @@ func addToken(g *command.Globals) *cobra.Command {
 			if err := token.prepare(a); err != nil {
 				return err
 			}
-			account, err := readAccount(a, ctx, accountName(args[0]))
+			account, err := readAccount(ctx, a, accountName(args[0]))
 			if err != nil {
 				return adminFailed(err, listAccountsCommand, "add a token to %q", args[0])
 			}

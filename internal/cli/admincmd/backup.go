@@ -36,7 +36,7 @@ docs/backup.md has the steps.`,
 		Args: backupArgs(0),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			file, err := userfile.Path(args[0])
-			write := func(w io.Writer) (backup.Info, error) { return downloadBackup(a, ctx, w) }
+			write := func(w io.Writer) (backup.Info, error) { return downloadBackup(ctx, a, w) }
 			switch {
 			case err != nil:
 				return command.UsageError(a.Cmd, err)
@@ -116,7 +116,7 @@ func backupSummary(i backup.Info) string {
 	return fmt.Sprintf("%s%s, zxid %d, %s", phrase.Plural(int(i.Nodes), "node"), when, i.Zxid, size)
 }
 
-func downloadBackup(a *command.Invocation, ctx context.Context, w io.Writer) (backup.Info, error) {
+func downloadBackup(ctx context.Context, a *command.Invocation, w io.Writer) (backup.Info, error) {
 	asking, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	body, err := a.Client.Backup(asking)

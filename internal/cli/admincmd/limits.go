@@ -27,7 +27,7 @@ to administer the root node.`,
   coord limits data_bytes=2097152 session_max=1h`,
 		Args: cobra.ArbitraryArgs,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			l, err := printLimits(a, ctx, args)
+			l, err := printLimits(ctx, a, args)
 			if err != nil {
 				return command.Failed(err, "show or set the limits")
 			}
@@ -49,7 +49,7 @@ to administer the root node.`,
 	})
 }
 
-func printLimits(a *command.Invocation, ctx context.Context, args []string) (*coord.Answer, error) {
+func printLimits(ctx context.Context, a *command.Invocation, args []string) (*coord.Answer, error) {
 	if len(args) == 0 {
 		_, answer, err := coord.Ask(ctx, a.Client, spec.ShowLimits, &spec.None{}, a.ReadHeader())
 		return answer, err

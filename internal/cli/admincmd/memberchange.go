@@ -34,7 +34,7 @@ func changeCommand(g *command.Globals, c *cobra.Command, describe func(args []st
 	c.RunE = g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 		x := describe(args)
 		x.Name = strings.TrimSpace(cmp.Or(x.Name, args[0]))
-		before, err := readMembers(a, ctx)
+		before, err := readMembers(ctx, a)
 		if err != nil {
 			return changeFailed(err, x.verb, x.Name)
 		}
@@ -101,7 +101,7 @@ func (x *memberChange) await(ctx context.Context, a *command.Invocation, ms *spe
 			a.Note("%s", text)
 		}
 		time.Sleep(changePoll)
-		next, err := readMembers(a, ctx)
+		next, err := readMembers(ctx, a)
 		if err != nil {
 			out := changeFailed(err, "wait for the change of", x.Name)
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {

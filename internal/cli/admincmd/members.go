@@ -44,7 +44,7 @@ stop waiting, the change continues.`,
 }
 
 func listMembers(ctx context.Context, a *command.Invocation, _ []string) error {
-	ms, err := readMembers(a, ctx)
+	ms, err := readMembers(ctx, a)
 	if err != nil {
 		return command.Failed(err, "list the members")
 	}
@@ -72,7 +72,7 @@ func listMembers(ctx context.Context, a *command.Invocation, _ []string) error {
 	return nil
 }
 
-func readMembers(a *command.Invocation, ctx context.Context) (*spec.Members, error) {
+func readMembers(ctx context.Context, a *command.Invocation) (*spec.Members, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	ms, _, err := coord.Ask(ctx, a.Client, spec.ShowMembers, &spec.None{})

@@ -295,9 +295,9 @@ func (o *creation) create(ctx context.Context, a *command.Invocation, node strin
 // createHeld creates the node in a new session, and keeps the session alive until ctx ends.
 func (o *creation) createHeld(ctx context.Context, a *command.Invocation, node string, data []byte) error {
 	if !o.sequence {
-		a.WhileTaken(ctx, node, o.sessionTTL, func() bool { return hasEphemeral(a, ctx, node) })
+		a.WhileTaken(ctx, node, o.sessionTTL, func() bool { return hasEphemeral(ctx, a, node) })
 	}
-	l, err := openKept(a, ctx, &spec.OpenSession{TTL: o.sessionTTL, Name: "coord create " + node})
+	l, err := openKept(ctx, a, &spec.OpenSession{TTL: o.sessionTTL, Name: "coord create " + node})
 	if err != nil {
 		return err
 	}
@@ -316,7 +316,7 @@ func (o *creation) createHeld(ctx context.Context, a *command.Invocation, node s
 
 // hasEphemeral reports whether there is an ephemeral node at this path. It ignores errors, because creating the node
 // returns them too.
-func hasEphemeral(a *command.Invocation, ctx context.Context, node string) bool {
+func hasEphemeral(ctx context.Context, a *command.Invocation, node string) bool {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	n, _, err := a.ReadNode(ctx, node)

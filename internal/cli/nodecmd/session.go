@@ -358,7 +358,7 @@ type keptSession struct {
 }
 
 // openKept opens a session to keep alive.
-func openKept(a *command.Invocation, ctx context.Context, in *spec.OpenSession) (*keptSession, error) {
+func openKept(ctx context.Context, a *command.Invocation, in *spec.OpenSession) (*keptSession, error) {
 	command.SurviveHangup(syscall.SIGPIPE)
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()

@@ -101,12 +101,12 @@ code, so store the assignments in a variable first, as in the example.`,
 		Annotations: map[string]string{command.OutputsAnnotation: "env,yaml"},
 		Args:        appArgs(0, 1, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			x, err := readConfig(a, ctx, args[0], spec.AppVersion{Version: number}, a.ReadHeader())
+			x, err := readConfig(ctx, a, args[0], spec.AppVersion{Version: number}, a.ReadHeader())
 			if err != nil {
 				return command.Failed(err, "get the configuration of %s", args[0])
 			}
 			if unwritten(x) {
-				return noConfig(a, ctx, args[0], "configuration")
+				return noConfig(ctx, a, args[0], "configuration")
 			}
 			if len(args) == 1 {
 				return printConfig(a, x)
@@ -139,7 +139,7 @@ code, so store the assignments in a variable first, as in the example.`,
 func unwritten(x *appConfig) bool { return x.Version == 0 && len(x.Values) == 0 }
 
 // noConfig returns the error if there is no configuration. The name may be misspelt, so it looks for similar ones.
-func noConfig(a *command.Invocation, ctx context.Context, app, what string) error {
+func noConfig(ctx context.Context, a *command.Invocation, app, what string) error {
 	e := &command.Error{
 		Code: command.ExitNotFound, Err: fmt.Errorf("there is no %s of %s", what, app), Why: "nobody has written one",
 		Next: "coord config ls",
@@ -222,7 +222,7 @@ func (o *committing) commit(
 ) error {
 	w, before := o.WriteOptions(a.Cmd), int64(-1) // unknown
 	if a.Cmd.Flags().Changed("if-version") {
-		now, err := readConfig(a, ctx, app, spec.AppVersion{})
+		now, err := readConfig(ctx, a, app, spec.AppVersion{})
 		if err != nil {
 			return command.Failed(err, "look at the configuration of %s", app)
 		}
@@ -234,7 +234,7 @@ func (o *committing) commit(
 		}
 		w.IfMatch, w.Absent, before = now.etag(), now.etag() == "", now.Version
 	} else if a.Output != "json" && !a.Quiet {
-		if now, err := readConfig(a, ctx, app, spec.AppVersion{}); err == nil {
+		if now, err := readConfig(ctx, a, app, spec.AppVersion{}); err == nil {
 			before = now.Version
 		}
 	}
@@ -371,7 +371,7 @@ func configHistory(g *command.Globals) *cobra.Command {
 					Why: "of those that are kept", Next: command.Proposal("config history", args[0]),
 				}
 			default:
-				return noConfig(a, ctx, args[0], "history")
+				return noConfig(ctx, a, args[0], "history")
 			}
 			if a.Output == "json" {
 				a.Out.JSON(answer.Body)
@@ -415,13 +415,13 @@ func versionArg(c *cobra.Command, s string) (int64, error) {
 }
 
 // previousVersion returns the version before the current one.
-func previousVersion(a *command.Invocation, ctx context.Context, app string) (int64, error) {
+func previousVersion(ctx context.Context, a *command.Invocation, app string) (int64, error) {
 	h, _, err := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: app}})
 	if err != nil {
 		return 0, command.Failed(err, "list the versions of %s", app)
 	}
 	if len(h.Versions) == 0 {
-		return 0, noConfig(a, ctx, app, "configuration")
+		return 0, noConfig(ctx, a, app, "configuration")
 	}
 	if len(h.Versions) < 2 {
 		return 0, &command.Error{
@@ -448,7 +448,7 @@ Exit code 3: the version is no longer stored.`,
 			if len(args) == 2 {
 				n, err = versionArg(a.Cmd, args[1])
 			} else {
-				n, err = previousVersion(a, ctx, args[0])
+				n, err = previousVersion(ctx, a, args[0])
 			}
 			if err != nil {
 				return err
@@ -474,7 +474,7 @@ type appConfig struct {
 func (c *appConfig) etag() string { return strings.Trim(c.Header.Get("Etag"), `"`) }
 
 // readConfig reads the configuration of an application. which may select a version, or wait for a change.
-func readConfig(a *command.Invocation, ctx context.Context, app string, which spec.AppVersion, h ...http.Header) (*appConfig, error) {
+func readConfig(ctx context.Context, a *command.Invocation, app string, which spec.AppVersion, h ...http.Header) (*appConfig, error) {
 	which.App = app
 	x, answer, err := coord.Ask(ctx, a.Client, spec.ReadConfig, &which, h...)
 	if err != nil {

@@ -30,7 +30,7 @@ and FROM to the one before it. An argument that is a number is a version.`,
 				return err
 			}
 			if n[0] == 0 {
-				if n[0], err = previousVersion(a, ctx, args[0]); err != nil {
+				if n[0], err = previousVersion(ctx, a, args[0]); err != nil {
 					return err
 				}
 			}
@@ -38,7 +38,7 @@ and FROM to the one before it. An argument that is a number is a version.`,
 			d, answer, err := coord.Ask(ctx, a.Client, spec.DiffConfig, &spec.AppVersions{AppName: app, From: n[0], To: n[1], Key: given(key)}, a.ReadHeader())
 			if err != nil {
 				if h, _, unread := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: app}); unread == nil && len(h.Versions) == 0 {
-					return noConfig(a, ctx, args[0], "configuration")
+					return noConfig(ctx, a, args[0], "configuration")
 				}
 				return withNextStep(command.Failed(err, "compare versions of %s", args[0]), command.Proposal("config history", args[0]), op.NoNode)
 			}

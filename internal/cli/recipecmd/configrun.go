@@ -294,7 +294,7 @@ var errRenewed = errors.New("the configuration has changed")
 // run runs the program, and restarts it after changes, until it ends by itself.
 func (s *configRunner) run(ctx context.Context) error {
 	first, cancel := context.WithTimeout(ctx, s.a.Timeout)
-	x, err := readConfig(s.a, first, s.app, spec.AppVersion{}, s.a.ReadHeader())
+	x, err := readConfig(first, s.a, s.app, spec.AppVersion{}, s.a.ReadHeader())
 	cancel()
 	if err != nil {
 		return command.Failed(err, "get the configuration of %s", s.app)
@@ -347,7 +347,7 @@ func (s *configRunner) written(ctx context.Context, x *appConfig) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, s.a.Timeout)
 	defer cancel()
-	e := noConfig(s.a, limited, s.app, "configuration").(*command.Error)
+	e := noConfig(limited, s.a, s.app, "configuration").(*command.Error)
 	if s.require {
 		e.Code = command.ExitWrapper
 		return e
@@ -490,8 +490,8 @@ func (s *configRunner) next(ctx context.Context, x *appConfig, reached bool) (*a
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(s.a.Endpoints))*(followWait+s.a.Timeout))
 	defer cancel()
 	if !reached {
-		return readConfig(s.a, ctx, s.app, spec.AppVersion{})
+		return readConfig(ctx, s.a, s.app, spec.AppVersion{})
 	}
 	poll := spec.Poll{Since: &x.Next, Patience: spec.Patience{Wait: new(followWait)}}
-	return readConfig(s.a, ctx, s.app, spec.AppVersion{Poll: poll})
+	return readConfig(ctx, s.a, s.app, spec.AppVersion{Poll: poll})
 }

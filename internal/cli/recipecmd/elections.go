@@ -132,7 +132,7 @@ line each time, and -o raw the leader's value.`,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			term, first := op.Zxid(0), true
 			for {
-				e, body, err := nextLeader(a, ctx, args[0], term, first)
+				e, body, err := nextLeader(ctx, a, args[0], term, first)
 				switch {
 				case ctx.Err() != nil && !first:
 					return nil // interrupted
@@ -152,7 +152,7 @@ line each time, and -o raw the leader's value.`,
 
 // nextLeader returns the current election the first time. Later it waits until there is another leader or some time has
 // passed. The election needn't have candidates yet.
-func nextLeader(a *command.Invocation, ctx context.Context, name string, term op.Zxid, first bool) (e *spec.Election, body []byte, err error) {
+func nextLeader(ctx context.Context, a *command.Invocation, name string, term op.Zxid, first bool) (e *spec.Election, body []byte, err error) {
 	in, timeout := spec.ObserveElection{ElectionName: spec.ElectionName{Name: name}}, a.Timeout
 	if !first {
 		wait := observing

@@ -148,12 +148,12 @@ other quickly are printed as one. -o json prints all members after each change, 
 				return command.NotReached(err, "connect")
 			}
 			defer client.Close()
-			return followGroup(a, ctx, client, args[0])
+			return followGroup(ctx, a, client, args[0])
 		}),
 	})
 }
 
-func followGroup(a *command.Invocation, ctx context.Context, client *coord.Client, name string) error {
+func followGroup(ctx context.Context, a *command.Invocation, client *coord.Client, name string) error {
 	before := map[string]group.Member{}
 	for list, err := range group.Watch(ctx, client, name) {
 		if ctx.Err() != nil {

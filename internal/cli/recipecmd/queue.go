@@ -116,7 +116,7 @@ func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string
 		return o.notTaken(ctx, args, err)
 	}
 	if len(args) == 1 {
-		return printItem(a, ctx, args[0], x)
+		return printItem(ctx, a, args[0], x)
 	}
 	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
 		What: fmt.Sprintf("item %s of queue %q", x.ID, args[0]), See: command.Proposal("queue ls", args[0]),
@@ -149,7 +149,7 @@ func (o *popFlags) take(ctx context.Context, a *command.Invocation, s *coord.Ses
 }
 
 // printItem prints the item and acknowledges it. If it can't be printed, it is returned to the queue.
-func printItem(a *command.Invocation, ctx context.Context, name string, x *queue.Item) error {
+func printItem(ctx context.Context, a *command.Invocation, name string, x *queue.Item) error {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 	defer cancel()
 	switch a.Output {
@@ -202,16 +202,16 @@ NAME, list the items of this queue in the order in which they are received. -o r
 		Args:    maybeName("queue"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if len(args) == 0 {
-				return printQueues(a, ctx, p)
+				return printQueues(ctx, a, p)
 			}
-			return printItems(a, ctx, args[0], p)
+			return printItems(ctx, a, args[0], p)
 		}),
 	}
 	addPage(c, &p)
 	return g.WithFlags(c)
 }
 
-func printQueues(a *command.Invocation, ctx context.Context, p spec.Page) error {
+func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error {
 	rows := [][]string{{"QUEUE", "ITEMS", "TAKEN", "FAILED"}}
 	return a.Listing("queues", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := coord.Ask(ctx, a.Client, spec.ListQueues, &p, a.ReadHeader())
@@ -237,7 +237,7 @@ func printQueues(a *command.Invocation, ctx context.Context, p spec.Page) error 
 	})
 }
 
-func printItems(a *command.Invocation, ctx context.Context, name string, p spec.Page) error {
+func printItems(ctx context.Context, a *command.Invocation, name string, p spec.Page) error {
 	rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "ITEM"}}
 	return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := coord.Ask(ctx, a.Client, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
