@@ -19,5 +19,5 @@
 // change. When Wait returns, the state may have changed again: a barrier may be closed, for example.
 //
 // The same barriers are available with curl below /v1/barriers and /v1/latches, and with the commands coord barrier and
-// coord latch.
+// coord latches.
 package barrier

@@ -17,7 +17,7 @@
 // change in each round trip, which is some hundred per second. To count more frequent events, sum them up in the
 // program and add the sum from time to time.
 //
-// The same counters are available with curl below /v1/counters, and with the command coord counter.
+// The same counters are available with curl below /v1/counters, and with the command coord counters.
 package counter
 
 import (

@@ -21,7 +21,7 @@
 //
 // After each change, every watching client reads the whole group again. Each membership uses one goroutine.
 //
-// The same groups are available with curl below /v1/groups, and with the command coord group.
+// The same groups are available with curl below /v1/groups, and with the command coord groups.
 package group
 
 import (

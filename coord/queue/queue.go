@@ -28,7 +28,7 @@
 // The queue is meant for hundreds of jobs per second, not for messages, because each receipt reads the names of all
 // items that consumers have. Each item is a node in the memory of all members. Store large data elsewhere.
 //
-// The same queues are available with curl below /v1/queues, and with the command coord queue.
+// The same queues are available with curl below /v1/queues, and with the command coord queues.
 package queue
 
 import (

@@ -468,7 +468,7 @@ func TestMan(t *testing.T) {
 	if r := execute(t.Context(), "", "docs", "man", dir); r.code != 0 {
 		t.Fatalf("%+v", r)
 	}
-	for _, name := range []string{"coord.1", "coord-get.1", "coord-session-open.1"} {
+	for _, name := range []string{"coord.1", "coord-get.1", "coord-sessions-open.1"} {
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Contains(b, []byte(".TH")) {
 			t.Errorf("%s: %v", name, err)
 		}

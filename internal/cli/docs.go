@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,10 +35,7 @@ func newDocs(io command.Stdio) *cobra.Command {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return command.Failed(err, "make %s", args[0])
 			}
-			c.Root().DisableAutoGenTag = true // without the date, the output is reproducible
-			c.Root().Long += "\n\n" + newExitCodes().Long
-			visit(c.Root(), func(c *cobra.Command) { c.Long = fenced(c.Long) }) // the generator of manual pages reads the text as Markdown
-			if err := doc.GenManTree(c.Root(), &doc.GenManHeader{Section: "1", Source: "coord"}, args[0]); err != nil {
+			if err := writeManPages(args[0], c.Root()); err != nil {
 				return command.Failed(err, "write manual pages into %s", args[0])
 			}
 			return nil
@@ -50,36 +51,64 @@ func newDocs(io command.Stdio) *cobra.Command {
 	return c
 }
 
+// writeManPages writes a manual page for each command. Only that of the root lists the global flags.
+func writeManPages(dir string, root *cobra.Command) error {
+	header := doc.GenManHeader{Section: "1", Source: "coord"}
+	root.DisableAutoGenTag = true // without the date, the output is reproducible
+	root.Long += "\n\n" + newExitCodes().Long
+	var errs []error
+	visit(root, func(c *cobra.Command) {
+		if c.IsAdditionalHelpTopicCommand() {
+			return
+		}
+		c.Long = fenced(cmp.Or(c.Long, c.Short+".")) // the generator reads the text as Markdown
+		if _, global := splitFlags(c); c != root && global.HasFlags() {
+			c.Long += "\n\nIt takes the global flags, which coord(1) lists."
+			global.VisitAll(func(f *pflag.Flag) { f.Hidden = true }) // the root shares them, but its page is written first
+		}
+		var page bytes.Buffer
+		errs = append(errs, doc.GenMan(c, new(header), &page), os.WriteFile(filepath.Join(dir, anchor(c)+".1"), page.Bytes(), 0o644))
+	})
+	return errors.Join(errs...)
+}
+
 // writeMarkdown writes all commands as one page.
 func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	m := &markdown{}
 	m.printf("# The command\n\n")
 	m.printf("This page is made from the command itself by `coord docs markdown`; a test checks that it is up to date. ")
 	m.printf("What a\ncommand prints is data on standard output; everything else goes to standard error.\n\n")
-	visit(root, func(c *cobra.Command) {
-		if c.Runnable() && c != root {
-			m.printf("- [%s](#%s): %s\n", c.CommandPath(), anchor(c), c.Short)
+	m.printf("A plural noun manages things with `ls`, `show` and `rm`; `lock`, `elect`, `once` and `barrier` run a program. ")
+	m.printf("`list` works for\n`ls`, and `remove` and `delete` for `rm`. A noun's singular works too, except for `locks` and `barriers`.\n\n")
+	m.printf("| | commands |\n|---|---|\n")
+	for _, g := range groups(root) {
+		var links []string
+		for _, c := range slices.DeleteFunc(g.commands, fromCobra) {
+			links = append(links, fmt.Sprintf("[%s](#%s)", c.Name(), anchor(c)))
 		}
-	})
+		m.printf("| %s | %s |\n", g.title, strings.Join(links, ", "))
+	}
 	m.globalFlags(root)
 	visit(root, func(c *cobra.Command) {
 		if c != root {
-			m.command(c, root)
+			m.command(c)
 		}
 	})
 	_, err := io.WriteString(w, m.String())
 	return err
 }
 
-// visit calls f for all visible commands, parents first.
+// visit calls f for the visible commands that have a page, in the order of the help, parents first.
 func visit(c *cobra.Command, f func(*cobra.Command)) {
 	f(c)
-	for _, sub := range c.Commands() {
-		if !sub.Hidden && sub.Name() != "help" && sub.Name() != "completion" {
+	for _, g := range groups(c) {
+		for _, sub := range slices.DeleteFunc(g.commands, fromCobra) {
 			visit(sub, f)
 		}
 	}
 }
+
+func fromCobra(c *cobra.Command) bool { return c.Name() == "help" || c.Name() == "completion" }
 
 func anchor(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
 
@@ -89,17 +118,17 @@ type markdown struct{ strings.Builder }
 func (m *markdown) printf(format string, args ...any) { fmt.Fprintf(m, format, args...) }
 
 func (m *markdown) globalFlags(root *cobra.Command) {
-	m.printf("\n## Flags of every command that asks a service\n\n")
-	m.printf("They can be given before or after the command. Each can be given in the environment too.\n\n")
+	m.printf("\n## Global flags\n\n")
+	m.printf("Commands that send requests to a cluster take these flags, before or after the command. Each can be given in the\n")
+	m.printf("environment too. If a command has a flag of its own with the same letter, the letter means that flag after the command.\n\n")
 	m.printf("| flag | environment | |\n|---|---|---|\n")
-	root.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "help" {
-			m.printf("| %s | `%s` | %s |\n", flagName(f), config.EnvName(f.Name), flagUsage(f))
-		}
+	_, global := splitFlags(root)
+	global.VisitAll(func(f *pflag.Flag) {
+		m.printf("| %s | `%s` | %s |\n", flagName(f), config.EnvName(f.Name), flagUsage(f))
 	})
 }
 
-func (m *markdown) command(c, root *cobra.Command) {
+func (m *markdown) command(c *cobra.Command) {
 	text := c.Long
 	if text == "" {
 		text = c.Short + "."
@@ -108,14 +137,17 @@ func (m *markdown) command(c, root *cobra.Command) {
 	if c.Example != "" {
 		m.printf("\n```sh no-run: it stands alone\n%s\n```\n", unindent(c.Example))
 	}
-	var rows strings.Builder
-	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "help" && !f.Hidden && root.Flags().Lookup(f.Name) == nil {
-			fmt.Fprintf(&rows, "| %s | %s |\n", flagName(f), flagUsage(f))
+	if own, _ := splitFlags(c); own.HasFlags() {
+		m.printf("\n| flag | |\n|---|---|\n")
+		own.VisitAll(func(f *pflag.Flag) { m.printf("| %s | %s |\n", flagName(f), flagUsage(f)) })
+	}
+	if c.HasSubCommands() {
+		m.printf("\n")
+	}
+	for _, g := range groups(c) {
+		for _, sub := range g.commands {
+			m.printf("- [%s](#%s): %s\n", sub.CommandPath(), anchor(sub), sub.Short)
 		}
-	})
-	if rows.Len() > 0 {
-		m.printf("\n| flag | |\n|---|---|\n%s", rows.String())
 	}
 }
 

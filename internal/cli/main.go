@@ -24,7 +24,7 @@ func Main(release, commit string) {
 func Run(ctx context.Context, args []string, io command.Stdio) int {
 	root := newRoot(io)
 	root.SetArgs(command.SeparateExec(args))
-	err := root.ExecuteContext(command.WithTyped(ctx, args))
+	c, err := root.ExecuteContextC(command.WithTyped(ctx, args))
 	if err == nil {
 		return command.ExitOK
 	}
@@ -32,6 +32,7 @@ func Run(ctx context.Context, args []string, io command.Stdio) int {
 	if !errors.As(err, &e) {
 		e = &command.Error{Code: command.ExitUsage, Err: err, Next: "coord help"}
 	}
+	suggestNoun(c, e)
 	e.Print(io.Messages())
 	return e.Code
 }

@@ -23,10 +23,7 @@ func newRoot(io command.Stdio) *cobra.Command {
 	root.SetErr(io.Err)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(command.FlagError)
-	root.AddGroup(&cobra.Group{ID: "server", Title: "Run the service:"}, &cobra.Group{ID: "client", Title: "Use it:"},
-		&cobra.Group{ID: "other", Title: "Other:"})
-	root.SetHelpCommandGroupID("other")
-	root.SetCompletionCommandGroupID("other")
+	root.SetUsageFunc(writeUsage)
 	addCommands(root, io)
 	strictHelp(root)
 	return root
@@ -73,8 +70,8 @@ func newExitCodes() *cobra.Command {
 
 status and check have other exit codes, which --help shows.
 
-Commands that run a program (lock, elect, once, barrier, queue pop, group join, service register, config run, watch
---exec) end with the exit code of the program, or with:
+Commands that run a program (lock, elect, once, barrier, queues pop, groups join, services register, config run,
+watch --exec) end with the exit code of the program, or with:
 
   123  the lock (or leadership, item, membership) was lost, and the program was stopped
   124  it wasn't acquired in time; -E CODE sets another code
@@ -92,10 +89,9 @@ serve and dev also end with:
 
 func newVersion(io command.Stdio) *cobra.Command {
 	return &cobra.Command{
-		Use:     "version",
-		Short:   "Print the version",
-		GroupID: "other",
-		Args:    command.NoArgs,
+		Use:   "version",
+		Short: "Print the version",
+		Args:  command.NoArgs,
 		Run: func(*cobra.Command, []string) {
 			fmt.Fprintln(io.Out, command.VersionLine())
 		},

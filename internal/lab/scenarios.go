@@ -62,7 +62,7 @@ var scenarios = []*scenario{{
 	Why: "A consistency model describes single operations. An addition consists of two: a read and a write. " +
 		"Another client's write can come between them.",
 	Remedy: "Send the `ETag` of the read as `If-Match`. If the node has changed, the write fails with status 412, and the client reads again. " +
-		"For numbers, `coord counter` does this for you.",
+		"For numbers, `coord counters` does this for you.",
 	Cost: "The check costs nothing without a conflict. Each conflict costs another read and another write.",
 }, {
 	ID: "paused-holder", Name: "Paused lock holder", Path: "/report", initial: "empty", Clients: 2, Focus: onlyHolder.ID,

@@ -20,9 +20,8 @@ import (
 
 func newAccounts(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
-		Use:     "accounts",
-		Aliases: []string{"account"},
-		Short:   "Accounts and their tokens",
+		Use:   "accounts",
+		Short: "Manage accounts and their tokens",
 		Long: `An account is the identity of a person or a program. A caller proves it with one of the account's tokens, which
 commands read from COORD_TOKEN. "coord rules" says what each account may do.
 
@@ -249,12 +248,11 @@ func setAccount(g *command.Globals) *cobra.Command {
 
 func removeAccount(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
-		Use:     "remove ACCOUNT",
-		Aliases: []string{"rm"},
-		Short:   "Remove an account with its tokens and its entries in rules",
+		Use:   "rm ACCOUNT",
+		Short: "Remove an account with its tokens and its entries in rules",
 		Long: `Remove an account with its tokens and its entries in rules. Its connections end within a second. Its sessions
 expire, which releases its locks.`,
-		Example: "  coord accounts remove intern",
+		Example: "  coord accounts rm intern",
 		Args:    positional("name of the account"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			out, answer, err := coord.Ask(ctx, a.Client, spec.DeleteAccount, new(accountName(args[0])))
@@ -295,10 +293,9 @@ func addToken(g *command.Globals) *cobra.Command {
 
 func removeToken(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
-		Use:     "remove ACCOUNT NAME",
-		Aliases: []string{"rm"},
+		Use:     "rm ACCOUNT NAME",
 		Short:   "Remove a token; its connections end within a second",
-		Example: "  coord accounts token remove shop first",
+		Example: "  coord accounts token rm shop first",
 		Args:    positional("name of the account", "name of the token"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			in := spec.TokenName{AccountName: accountName(args[0]), Name: strings.ToLower(args[1])}

@@ -14,33 +14,30 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
-const listMembersCommand = "coord members"
+const listMembersCommand = "coord members ls"
 
 func newMembers(g *command.Globals) *cobra.Command {
-	c := g.WithFlags(&cobra.Command{
-		Use:     "members",
-		Aliases: []string{"member"},
-		Short:   "List, add, replace and remove the members of the cluster",
-		Long: `List the members of the cluster, and what a change of them waits for. BEHIND counts log entries. LEVEL is the newest
-state version that a member supports.
+	c := command.Parent(&cobra.Command{
+		Use:   "members",
+		Short: "List, add, replace and remove the members of the cluster",
+		Long: `List the members of the cluster, and change them while it serves.
 
 Only administrators may change the members. In a cluster without rules, run the commands on a member's machine, as its
 user, with -e unix:DATA_DIR/admin.sock.
 
 One change runs at a time. The commands wait until it is complete, or for --timeout if that flag is given. If they
 stop waiting, the change continues.`,
-		Example:                    "  coord members\n  coord -e unix:/var/lib/coord/admin.sock members replace n2",
-		SuggestionsMinimumDistance: 2,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 || len(args) == 1 && (args[0] == "ls" || args[0] == "list") {
-				return nil
-			}
-			return command.NoCommand(c, args[0])
-		},
-		RunE: g.Asks(listMembers),
 	})
 	c.AddCommand(addMember(g), promoteMember(g), replaceMember(g), removeMember(g), leadMember(g))
-	return c
+	return g.ListsAlone(c, &cobra.Command{
+		Use:   "ls",
+		Short: "List the members, and what a change of them waits for",
+		Long: `List the members of the cluster, and what a change of them waits for. BEHIND counts log entries. LEVEL is the newest
+state version that a member supports.`,
+		Example: "  coord members ls\n  coord -e unix:/var/lib/coord/admin.sock members ls",
+		Args:    command.NoArgs,
+		RunE:    g.Asks(listMembers),
+	})
 }
 
 func listMembers(ctx context.Context, a *command.Invocation, _ []string) error {
@@ -202,14 +199,13 @@ A majority of the voters must be up. If the new member fails before it has joine
 
 func removeMember(g *command.Globals) *cobra.Command {
 	return cancellableChange(g, &cobra.Command{
-		Use:     "remove NAME",
-		Aliases: []string{"rm"},
-		Short:   "Remove a member, or cancel its addition",
+		Use:   "rm NAME",
+		Short: "Remove a member, or cancel its addition",
 		Long: `Remove a member, or cancel its addition. A leader transfers leadership first. The removed member exits with 65, and
 its directory can't be used again.
 
 Exit code 4: it is the last voter, or no majority of the remaining voters is up.`,
-		Example: "  coord members remove n4",
+		Example: "  coord members rm n4",
 	}, memberChange{remove: true, verb: "remove", result: "is removed", done: func(_, now *spec.Seat) bool { return now == nil }})
 }
 

@@ -25,9 +25,8 @@ func newRestore(io command.Stdio) *cobra.Command {
 	cfg := config.New()
 	var above uint64
 	c := &cobra.Command{
-		Use:     "restore FILE",
-		Short:   "Create a new cluster from a backup",
-		GroupID: "server",
+		Use:   "restore FILE",
+		Short: "Create a new cluster from a backup",
 		Long: `Create the data directory of a new cluster's first member from a backup; "-" is standard input. Run it for one
 member only, as the user and with the options of its "coord serve". The other members start on empty directories, and
 copy the data from the first.

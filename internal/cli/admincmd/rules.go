@@ -17,9 +17,8 @@ import (
 
 func newRules(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
-		Use:     "rules",
-		Aliases: []string{"rule"},
-		Short:   "Rules: who may do what at a path and below it",
+		Use:   "rules",
+		Short: "Set who may do what at a path and below it",
 		Long: `A rule says who may do what at a path and below it. Only the nearest rule at or above a path counts.
 
 Without rules, the cluster is open. The first rule must be that of /, and names the administrators. From then on,
@@ -183,11 +182,10 @@ func permWords(letters string) string {
 
 func removeRule(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
-		Use:     "remove PATH",
-		Aliases: []string{"rm"},
+		Use:     "rm PATH",
 		Short:   "Remove the rule of a path",
 		Long:    "Remove the rule of a path. The next rule above applies then. The rule of / can only be removed last, which opens the cluster.",
-		Example: "  coord rules remove /app",
+		Example: "  coord rules rm /app",
 		Args:    command.PathArgs(0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			_, answer, err := coord.Ask(ctx, a.Client, spec.DeleteRule, &spec.NodePath{Path: args[0]})

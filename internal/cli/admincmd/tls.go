@@ -16,7 +16,7 @@ import (
 )
 
 func newTLS(io command.Stdio) *cobra.Command {
-	c := command.Parent(&cobra.Command{Use: "tls", Short: "Create and renew TLS certificates", GroupID: "server"})
+	c := command.Parent(&cobra.Command{Use: "tls", Short: "Create and renew TLS certificates"})
 	c.AddCommand(tlsInit(io))
 	return c
 }

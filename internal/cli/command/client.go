@@ -58,7 +58,7 @@ func NewGlobals(io Stdio) *Globals {
 	g := &Globals{IO: io, flags: pflag.NewFlagSet("global", pflag.ContinueOnError)}
 	f := g.flags
 	f.StringSliceVarP(&g.Endpoints, "endpoints", "e", []string{endpoint.Default.String()}, "members of the cluster; the next one is used if one fails")
-	f.StringVarP(&g.context, "context", "c", "", "context to use instead of the current one; see coord context")
+	f.StringVarP(&g.context, "context", "c", "", "context to use instead of the current one; see coord contexts")
 	f.StringVar(&g.User, "user", "", "user name for the password in COORD_PASSWORD; accounts use COORD_TOKEN instead")
 	f.DurationVar(&g.Timeout, "timeout", 10*time.Second, "maximum time to wait for an answer")
 	f.StringVarP(&g.Output, "output", "o", "table", "output format: table, json or raw")
@@ -68,7 +68,16 @@ func NewGlobals(io Stdio) *Globals {
 	f.BoolVarP(&g.Verbose, "verbose", "v", false, "print each request to standard error")
 	f.StringVar(&g.Color, "color", "auto", "when to use colours: auto, always or never; NO_COLOR means never")
 	g.tls.register(f)
+	f.VisitAll(func(f *pflag.Flag) { f.Annotations = map[string][]string{globalAnnotation: nil} })
 	return g
+}
+
+const globalAnnotation = "global"
+
+// IsGlobal reports whether f is a global flag. The name doesn't tell: serve has its own --tls-dir.
+func IsGlobal(f *pflag.Flag) bool {
+	_, ok := f.Annotations[globalAnnotation]
+	return ok
 }
 
 // WithFlags adds the global flags to c, and returns c. If c has its own flag with the same letter, the global one has no

@@ -36,7 +36,7 @@ type aContext struct {
 }
 
 // forFile is the next step if the file is invalid.
-const forFile = "correct the file, or remove it and use coord context add"
+const forFile = "correct the file, or remove it and use coord contexts add"
 
 // maxContexts is the maximum size of the file.
 const maxContexts = 1 << 20
@@ -171,7 +171,7 @@ func (g *Globals) applyContext() error {
 	if !ok {
 		return &Error{
 			Code: ExitUsage, Err: fmt.Errorf("there is no context %q", name),
-			Why: "only names that were added can be used", Next: "coord context ls",
+			Why: "only names that were added can be used", Next: "coord contexts ls",
 		}
 	}
 	if g.flags.Changed("endpoints") {
@@ -191,9 +191,8 @@ func (g *Globals) applyContext() error {
 // Contexts returns the command that edits the file of contexts.
 func Contexts(g *Globals) *cobra.Command {
 	c := Parent(&cobra.Command{
-		Use:     "context",
-		Short:   "Store the endpoints of several clusters",
-		GroupID: "other",
+		Use:   "contexts",
+		Short: "Store the endpoints of several clusters",
 		Long: `Store the endpoints of several clusters with names, in ~/.config/coord/contexts.yaml. Only you can read
 this file.
 
@@ -201,7 +200,7 @@ A command uses the first endpoints that are set: --endpoints, COORD_ENDPOINTS, t
 COORD_CONTEXT, the current context. The default is the socket admin.sock in COORD_DATA_DIR if a member listens
 there and no credentials are set, otherwise ` + endpoint.Default.String() + `.`,
 	})
-	c.AddCommand(contextLs(g.IO), contextAdd(g.IO), contextUse(g.IO), contextRm(g.IO))
+	c.AddCommand(contextLs(g.IO), contextAdd(g.IO), contextUse(g.IO), contextRm(g.IO), Explain(g))
 	return c
 }
 
@@ -241,7 +240,7 @@ func (all *contexts) has(name string) error {
 	}
 	return &Error{
 		Code: ExitNotFound, Err: fmt.Errorf("there is no context %q", name),
-		Why: "only names that were added can be used", Next: "coord context ls",
+		Why: "only names that were added can be used", Next: "coord contexts ls",
 	}
 }
 
@@ -249,7 +248,7 @@ func contextLs(io Stdio) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ls",
 		Short:   "List the contexts; the current one is marked with a star",
-		Example: "  coord context ls",
+		Example: "  coord contexts ls",
 		Args:    NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			all, err := loadContexts()
@@ -277,8 +276,8 @@ func contextAdd(io Stdio) *cobra.Command {
 		Use:   "add NAME --endpoints URL,...",
 		Short: "Add a context, or replace it",
 		Long:  "Add a context, or replace it. The first one becomes the current one. It stores the token in COORD_TOKEN, or with\n--user the password in COORD_PASSWORD.",
-		Example: `  coord context add prod --endpoints http://n1:7070,http://n2:7070,http://n3:7070 --use
-  COORD_PASSWORD=secret coord context add staging -e http://s1:7070 --user ann`,
+		Example: `  coord contexts add prod --endpoints http://n1:7070,http://n2:7070,http://n3:7070 --use
+  COORD_PASSWORD=secret coord contexts add staging -e http://s1:7070 --user ann`,
 		Args: oneName,
 	}
 	c.RunE = edits(func(all *contexts, name string) error {
@@ -311,7 +310,7 @@ func contextUse(io Stdio) *cobra.Command {
 	return &cobra.Command{
 		Use:     "use NAME",
 		Short:   "Make a context the current one",
-		Example: "  coord context use prod",
+		Example: "  coord contexts use prod",
 		Args:    oneName,
 		RunE: edits(func(all *contexts, name string) error {
 			all.Current = name
@@ -324,7 +323,7 @@ func contextRm(io Stdio) *cobra.Command {
 	return &cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a context",
-		Example: "  coord context rm staging",
+		Example: "  coord contexts rm staging",
 		Args:    oneName,
 		RunE: edits(func(all *contexts, name string) error {
 			if err := all.has(name); err != nil {

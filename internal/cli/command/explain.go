@@ -16,9 +16,8 @@ func Explain(g *Globals) *cobra.Command {
 		Use:   "explain",
 		Short: "Show the settings of this command line tool, and where each comes from",
 		Long: `Show the settings of this command line tool, and where each comes from: a flag, an environment
-variable, a context or the default, in this order of precedence. It sends no request, and doesn't show
-configurations of applications.`,
-		Example: "  coord config explain\n  COORD_TIMEOUT=3s coord config explain -o json",
+variable, a context or the default, in this order of precedence. It sends no request.`,
+		Example: "  coord contexts explain\n  COORD_TIMEOUT=3s coord contexts explain -o json",
 		Args:    NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			said := map[string]string{}
@@ -66,7 +65,7 @@ func (g *Globals) explain(said map[string]string) error {
 		case f.Name == "endpoints" && strings.HasPrefix(g.Endpoints[0], "unix:"):
 			from = "COORD_DATA_DIR"
 		case f.Name == "context" && name != "":
-			from = "coord context use"
+			from = "coord context use" // scripts may compare this value, so it keeps the singular
 		default:
 			from = "default"
 		}

@@ -29,6 +29,6 @@ func NoSecret(id string) error {
 	return &Error{
 		Code: ExitDenied, Err: fmt.Errorf("the secret of session %s is missing", id),
 		Why:  "requests in a session need its secret",
-		Next: "set COORD_SESSION_SECRET to what coord session open printed",
+		Next: "set COORD_SESSION_SECRET to what coord sessions open printed",
 	}
 }

@@ -68,3 +68,16 @@ func NoArgs(c *cobra.Command, args []string) error {
 	}
 	return nil
 }
+
+// ListsAlone adds the command ls to the parent c, and returns c. Without a subcommand, c then runs ls instead of showing
+// its help. Both get the global flags.
+func (g *Globals) ListsAlone(c, ls *cobra.Command) *cobra.Command {
+	c.AddCommand(g.WithFlags(ls))
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return NoCommand(c, args[0])
+		}
+		return ls.RunE(c, nil)
+	}
+	return g.WithFlags(c)
+}

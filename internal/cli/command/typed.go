@@ -105,6 +105,16 @@ func (l TypedLine) withDashes(c *cobra.Command) string {
 	return slices.Insert(slices.Clone(l), at, "--").command()
 }
 
+// AsSubcommand returns c's first argument, and the line in which that argument is a subcommand of noun, which replaces
+// c. Both are "" if c has no argument, or if the line has a program after --.
+func (l TypedLine) AsSubcommand(c *cobra.Command, noun string) (verb, line string) {
+	name, first := l.argument(c, -1, noFlag), l.argument(c, 0, noFlag)
+	if first < 0 || slices.Contains(l, "--") {
+		return "", ""
+	}
+	return l[first], slices.Concat(l[:name], TypedLine{noun, l[first]}, l[name+1:first], l[first+1:]).command()
+}
+
 // with returns the line with another word as c's argument n, or "" if there is no such argument.
 func (l TypedLine) with(c *cobra.Command, n int, word string) string {
 	at := l.argument(c, n, noFlag)

@@ -68,7 +68,7 @@ func polling(c *Cluster) (all []Finding) {
 func quotas(c *Cluster) []Finding {
 	if n := c.Health.State.OverQuota; n > 0 {
 		return []Finding{finding(Warning, fmt.Sprintf("subtrees above their soft quota: %d", n),
-			step("delete data there, or raise the quota", "coord", "quotas"))}
+			step("delete data there, or raise the quota", "coord", "quotas", "ls"))}
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func tokens(c *Cluster) (all []Finding) {
 	for _, t := range c.newest().Tokens {
 		left := timeOf(t.Expires).Sub(c.Now)
 		problem := fmt.Sprintf("the token %s of the account %s %s", t.Name, t.Account, expiry(left))
-		remove := step("remove the old token when no client uses it", "coord", "accounts", "token", "remove", t.Account, t.Name)
+		remove := step("remove the old token when no client uses it", "coord", "accounts", "token", "rm", t.Account, t.Name)
 		switch {
 		case left > tokenWarning:
 		case !t.Successor:

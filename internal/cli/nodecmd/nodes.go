@@ -188,7 +188,7 @@ default is no data.
 
 An ephemeral node (-e) is deleted when its session ends. This command ends at once, so the node needs a session:
 
-  --session ID   a session that you keep alive yourself; its secret is read from COORD_SESSION_SECRET. See coord session
+  --session ID   a session that you keep alive yourself; its secret is read from COORD_SESSION_SECRET. See coord sessions
   --hold         a new session that this command keeps alive. The command runs until it is interrupted (Ctrl-C, SIGTERM).
                  Then it ends the session, and the node is deleted. If the command is killed, the node is deleted after
                  --session-ttl. If the node of an earlier run still exists, the command waits that long
@@ -257,7 +257,7 @@ func (o *creation) check(c *cobra.Command) error {
 			return &command.Error{
 				Code: command.ExitUsage, Err: errors.New("-e needs a session, or --hold"),
 				Why:  "an ephemeral node lives as long as a session, and this command ends at once",
-				Next: "give --hold to keep the node until Ctrl-C, or --session ID and COORD_SESSION_SECRET of coord session open",
+				Next: "give --hold to keep the node until Ctrl-C, or --session ID and COORD_SESSION_SECRET of coord sessions open",
 			}
 		case command.SessionSecret() == "":
 			return command.NoSecret(o.session)

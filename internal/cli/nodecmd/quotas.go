@@ -12,13 +12,16 @@ import (
 )
 
 func newQuotas(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
+	c := command.Parent(&cobra.Command{
 		Use:   "quotas",
-		Short: "List the quotas and their usage",
-		Long: `List the quotas and their usage. A quota limits the number of nodes in a subtree, and the size of their
-data. If a soft limit is exceeded, there is a warning here, in the log and in "coord status". Writes that
-would exceed a hard limit are refused.`,
-		Example: `  coord quotas`,
+		Short: "Show the quotas of subtrees",
+		Long: `A quota limits the number of nodes in a subtree, and the size of their data. If a soft limit is exceeded, there is a
+warning in "coord quotas ls", in the log and in "coord status". Writes that would exceed a hard limit are refused.`,
+	})
+	return g.ListsAlone(c, &cobra.Command{
+		Use:     "ls",
+		Short:   "List the quotas and their usage",
+		Example: "  coord quotas ls",
 		Args:    command.NoArgs,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			l, answer, err := coord.Ask(ctx, a.Client, spec.ListQuotas, &spec.None{}, a.ReadHeader())

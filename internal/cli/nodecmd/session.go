@@ -19,7 +19,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// sessionCommands are the commands of coord session or coord lease, which do the same with different names.
+// sessionCommands are the commands of coord sessions or coord leases, which do the same with different names.
 type sessionCommands struct {
 	spec.SessionRoutes
 	g    *command.Globals
@@ -47,8 +47,8 @@ func newSession(g *command.Globals) *cobra.Command {
 		`An ephemeral node exists as long as the session that created it. A session exists as long as a client keeps
 it alive.
 
-	eval "$(coord session open --ttl 1m -o raw)"     # sets COORD_SESSION and COORD_SESSION_SECRET
-	coord session keepalive --hold &
+	eval "$(coord sessions open --ttl 1m -o raw)"     # sets COORD_SESSION and COORD_SESSION_SECRET
+	coord sessions keepalive --hold &
 	coord create /workers/w1 10.0.0.1:80 -e -p
 
 Only open shows the secret. To keep a single node, coord create -e --hold is simpler.`)
@@ -60,13 +60,13 @@ func newLease(g *command.Globals) *cobra.Command {
 		`A lease is a session that is kept alive only by explicit requests, never by a connection. Its nodes are
 ephemeral, and are deleted when it ends.
 
-	eval "$(coord lease grant --ttl 10m -o raw)"     # sets COORD_SESSION and COORD_SESSION_SECRET
+	eval "$(coord leases grant --ttl 10m -o raw)"     # sets COORD_SESSION and COORD_SESSION_SECRET
 	coord create /reservations/seat-7 ann -e -p
-	coord lease keepalive                            # within ten minutes, again and again`)
+	coord leases keepalive                            # within ten minutes, again and again`)
 }
 
 func (f *sessionCommands) command(short, begin, end, long string) *cobra.Command {
-	c := command.Parent(&cobra.Command{Use: f.noun, Aliases: []string{f.noun + "s"}, Short: short, Long: strings.ReplaceAll(long, "\t", "  ")})
+	c := command.Parent(&cobra.Command{Use: f.noun + "s", Short: short, Long: strings.ReplaceAll(long, "\t", "  ")})
 	c.AddCommand(f.open(begin), f.show(), f.list(), f.keepAlive(), f.close(end))
 	if f.noun == "session" {
 		c.AddCommand(f.setTTL())
@@ -100,8 +100,8 @@ func (f *sessionCommands) open(verb string) *cobra.Command {
 		Long: strings.ToUpper(verb[:1]) + verb[1:] + " a " + f.noun + ` and print its id and secret. The secret can't be shown again later.
 
 -o raw prints lines for a shell to evaluate, which set COORD_SESSION and COORD_SESSION_SECRET.`,
-		Example: "  coord " + f.noun + " " + verb + " --ttl 1m\n" +
-			"  eval \"$(coord " + f.noun + " " + verb + " --ttl 1m --name worker-1 -o raw)\"",
+		Example: "  coord " + f.noun + "s " + verb + " --ttl 1m\n" +
+			"  eval \"$(coord " + f.noun + "s " + verb + " --ttl 1m --name worker-1 -o raw)\"",
 		Args: command.NoArgs,
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			if err := command.CheckTTL("ttl", in.TTL); err != nil {
@@ -135,7 +135,7 @@ func (f *sessionCommands) show() *cobra.Command {
 	return f.g.WithFlags(&cobra.Command{
 		Use:     "show [ID]",
 		Short:   "Show a " + f.noun + ", its remaining time and its nodes",
-		Example: "  coord " + f.noun + " show s-5",
+		Example: "  coord " + f.noun + "s show s-5",
 		Args:    f.idArgs,
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			s, answer, err := coord.Ask(ctx, a.Client, f.Read, &spec.SessionName{ID: f.id(args)}, a.ReadHeader())
@@ -178,7 +178,7 @@ func (f *sessionCommands) list() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "ls",
 		Short:   "List the " + f.noun + "s",
-		Example: "  coord " + f.noun + " ls\n  coord " + f.noun + " ls -o json",
+		Example: "  coord " + f.noun + "s ls\n  coord " + f.noun + "s ls -o json",
 		Args:    command.NoArgs,
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			rows := [][]string{{"ID", "KIND", "TTL", "NODES", "OPENED", "NAME"}}
@@ -249,7 +249,7 @@ its ttl, counted from the start of the command.
 With --hold, the command repeats this until it is interrupted. Then the ` + f.noun + ` expires after its ttl.
 
 Exit code 3: it has ended. 5: with --hold, it couldn't be kept alive, so it has expired or will.`,
-		Example: "  coord " + f.noun + " keepalive s-5\n  coord " + f.noun + " keepalive --hold &",
+		Example: "  coord " + f.noun + "s keepalive s-5\n  coord " + f.noun + "s keepalive --hold &",
 		Args:    f.idArgs,
 		RunE: f.g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			l := &keptSession{SessionRoutes: f.SessionRoutes, a: a, id: f.id(args), secret: command.SessionSecret()}
@@ -282,7 +282,7 @@ func (f *sessionCommands) setTTL() *cobra.Command {
 		Use:     "ttl DURATION [ID]",
 		Short:   "Change the ttl of a session or lease",
 		Long:    "Change the ttl of a session or lease. Its secret is read from COORD_SESSION_SECRET.",
-		Example: "  coord session ttl 1m s-5",
+		Example: "  coord sessions ttl 1m s-5",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return command.UsageError(c, errors.New("the duration is missing, such as 1m"))
@@ -317,13 +317,13 @@ func (f *sessionCommands) close(verb string) *cobra.Command {
 	kill := false
 	c := &cobra.Command{
 		Use:     verb + " [ID]",
-		Aliases: []string{"kill"}, // for sessions of other clients
+		Aliases: []string{"rm", "kill"}, // kill is for sessions of other clients
 		Short:   "End a " + f.noun + " and delete its nodes",
 		Long: "End a " + f.noun + ` and delete its nodes at once. Its secret is read from COORD_SESSION_SECRET.
 
 --kill, or the command kill instead of ` + verb + `, ends the ` + f.noun + ` of another client. That needs the
 permission to administer the root. Nodes that were created with a ttl then stay for that time.`,
-		Example: "  coord " + f.noun + " " + verb + " s-5\n  coord " + f.noun + " " + verb + " s-5 --kill",
+		Example: "  coord " + f.noun + "s " + verb + " s-5\n  coord " + f.noun + "s " + verb + " s-5 --kill",
 		Args:    f.idArgs,
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			id, secret := f.id(args), command.SessionSecret()

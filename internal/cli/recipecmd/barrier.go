@@ -165,18 +165,17 @@ func showBarrier(g *command.Globals) *cobra.Command {
 }
 
 func waitBarrier(g *command.Globals) *cobra.Command {
-	return waitCommand(g, "barriers wait NAME", "Wait until a barrier is lifted", "barrier", "coord barriers wait upgrade --wait 10m",
+	return waitCommand(g, "Wait until a barrier is lifted", "barrier", "coord barriers wait upgrade --wait 10m",
 		func(ctx context.Context, c *coord.Client, name string) error { return barrier.New(c, name).Wait(ctx) })
 }
 
 // waitCommand returns a command that waits for a recipe.
-func waitCommand(g *command.Globals,
-	use, short, what, example string, wait func(ctx context.Context, c *coord.Client, name string) error,
+func waitCommand(
+	g *command.Globals, short, what, example string, wait func(ctx context.Context, c *coord.Client, name string) error,
 ) *cobra.Command {
 	var limit time.Duration
-	_, use, _ = cutWord(use)
 	c := &cobra.Command{
-		Use:   use,
+		Use:   "wait NAME",
 		Short: short,
 		Long: short + `. The wait continues if connections or members fail.
 
@@ -214,36 +213,26 @@ Exit code 5: the wait took longer than --wait.`,
 	return g.WithFlags(c)
 }
 
-func cutWord(s string) (first, rest string, ok bool) {
-	for i := range s {
-		if s[i] == ' ' {
-			return s[:i], s[i+1:], true
-		}
-	}
-	return s, "", false
-}
-
 func newLatch(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
-		Use:     "latch",
-		Aliases: []string{"latches"},
-		Short:   "Latches: wait until a number of events have happened",
+		Use:   "latches",
+		Short: "Wait until a number of events have happened",
 		Long: `A latch starts at a number. It opens when it has been counted down to zero, and stays open. All
 participants may set it. Each one counts with its own id, which counts only once, also if the command is
 repeated.
 
-  coord latch set loaded 3
-  coord latch count loaded --id shard-1     # and so on
-  coord latch wait loaded`,
+  coord latches set loaded 3
+  coord latches count loaded --id shard-1     # and so on
+  coord latches wait loaded`,
 	})
 	c.AddCommand(setLatch(g), countLatch(g), showLatch(g),
-		listNamed(g, "latch", "List the latches that are set", spec.ListLatches, func(l spec.Latches) spec.Names { return spec.Names(l) }),
-		waitCommand(g, "latch wait NAME", "Wait until a latch is set and open", "latch",
-			"coord latch wait loaded --wait 10m",
+		listNamed(g, "latches", "List the latches that are set", spec.ListLatches, func(l spec.Latches) spec.Names { return spec.Names(l) }),
+		waitCommand(g, "Wait until a latch is set and open", "latch",
+			"coord latches wait loaded --wait 10m",
 			func(ctx context.Context, c *coord.Client, name string) error {
 				return barrier.NewLatch(c, name).Wait(ctx)
 			}),
-		removeNamed(g, "latch", spec.DeleteLatch, "so that it can be created again", "coord latch rm loaded"))
+		removeNamed(g, "latch", spec.DeleteLatch, "so that it can be created again", "coord latches rm loaded"))
 	return c
 }
 
@@ -261,7 +250,7 @@ func setLatch(g *command.Globals) *cobra.Command {
 		Long: `Set the number at which a latch starts. If it is already set to this number, nothing changes.
 
 Exit code 4: it is set to another number.`,
-		Example: "  coord latch set loaded 3",
+		Example: "  coord latches set loaded 3",
 		Args:    aNameAnd("latch", "count"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			n, err := wholeNumber(a.Cmd, args[1])
@@ -270,7 +259,7 @@ Exit code 4: it is set to another number.`,
 			}
 			l, answer, err := coord.Ask(ctx, a.Client, spec.SetLatch, &spec.LatchCount{Named: spec.Named{Name: args[0]}, Count: n})
 			if err != nil {
-				return withNextStep(command.Failed(err, "set latch %q", args[0]), command.Proposal("latch show", args[0]), op.NodeExists)
+				return withNextStep(command.Failed(err, "set latch %q", args[0]), command.Proposal("latches show", args[0]), op.NodeExists)
 			}
 			a.Shown(answer.Body, latchLine(args[0], l))
 			return nil
@@ -287,13 +276,13 @@ func countLatch(g *command.Globals) *cobra.Command {
 each run counts.
 
 Exit code 3: the latch is not set.`,
-		Example: "  coord latch count loaded --id shard-1",
+		Example: "  coord latches count loaded --id shard-1",
 		Args:    aName("latch", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			in.Name = args[0]
 			l, answer, err := coord.Ask(ctx, a.Client, spec.CountDown, &in)
 			if err != nil {
-				return withNextStep(command.Failed(err, "count latch %q down", args[0]), "set it first, such as: "+command.Proposal("latch set", args[0], "3"), op.NoNode)
+				return withNextStep(command.Failed(err, "count latch %q down", args[0]), "set it first, such as: "+command.Proposal("latches set", args[0], "3"), op.NoNode)
 			}
 			a.Shown(answer.Body, latchLine(args[0], l))
 			return nil
@@ -307,12 +296,12 @@ func showLatch(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:     "show NAME",
 		Short:   "Show how much a latch has been counted down, and by which ids",
-		Example: "  coord latch show loaded",
+		Example: "  coord latches show loaded",
 		Args:    aName("latch", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			l, answer, err := coord.Ask(ctx, a.Client, spec.AwaitLatch, &spec.AwaitNamed{Named: spec.Named{Name: args[0]}})
 			if err != nil {
-				return withNextStep(command.Failed(err, "show latch %q", args[0]), "set it first, such as: "+command.Proposal("latch set", args[0], "3"), op.NoNode)
+				return withNextStep(command.Failed(err, "show latch %q", args[0]), "set it first, such as: "+command.Proposal("latches set", args[0], "3"), op.NoNode)
 			}
 			a.Shown(answer.Body, latchLine(args[0], l))
 			if a.Output == "json" || a.Quiet {

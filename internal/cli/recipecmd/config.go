@@ -26,16 +26,18 @@ import (
 func newConfig(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
 		Use:   "config",
-		Short: "Configurations of applications, with history and rollback",
+		Short: "Store configurations of applications, with history and rollback",
 		Long: `Store configurations of applications. A change can set several values at once. The history shows each
 change with its author, time and reason, and each version can be restored. See docs/app-config.md for an
 introduction. For the options of coord itself, see docs/configuration.md, and for those of this tool, coord
-config explain.
+contexts explain.
 
 The values are nodes below /config/APP. To delete an application with its history, run coord rm -R /config/APP.`,
 	})
+	explain := command.Explain(g) // another spelling of coord contexts explain
+	explain.Hidden = true
 	c.AddCommand(configLs(g), configGet(g), configSet(g), configRm(g), configHistory(g), configDiff(g), configRollback(g), configWatch(g),
-		newConfigRun(g), command.Explain(g))
+		newConfigRun(g), explain)
 	return c
 }
 

@@ -15,16 +15,15 @@ import (
 
 func newCounter(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
-		Use:     "counter",
-		Aliases: []string{"counters"},
-		Short:   "Counters: numbers that many clients can change",
+		Use:   "counters",
+		Short: "Read and change numbers that many clients share",
 		Long: `A counter is a number that many clients can change. It starts at 0. Each addition takes effect once,
 even if connections or members fail. If the command fails, the addition had no effect, except with exit code
 5, where the outcome is unknown.`,
 	})
-	c.AddCommand(getCounter(g), addCounter(g), setCounter(g), listNamed(g, "counter", "List the counters", spec.ListCounters,
+	c.AddCommand(getCounter(g), addCounter(g), setCounter(g), listNamed(g, "counters", "List the counters", spec.ListCounters,
 		func(l spec.Counters) spec.Names { return spec.Names(l) }),
-		removeNamed(g, "counter", spec.DeleteCounter, "which is 0 then", "coord counter rm hits"))
+		removeNamed(g, "counter", spec.DeleteCounter, "which is 0 then", "coord counters rm hits"))
 	return c
 }
 
@@ -48,8 +47,9 @@ func printCounter(a *command.Invocation, v *spec.Counter, answer *coord.Answer) 
 func getCounter(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:     "get NAME",
+		Aliases: []string{"show"},
 		Short:   "Print the value of a counter",
-		Example: "  coord counter get hits",
+		Example: "  coord counters get hits",
 		Args:    aName("counter", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			v, answer, err := coord.Ask(ctx, a.Client, spec.ReadCounter, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.ReadHeader())
@@ -70,7 +70,7 @@ func addCounter(g *command.Globals) *cobra.Command {
 		Long: `Add N to a counter, and print the new value. N defaults to 1. Write -- before a negative N.
 
 Exit code 4: the new value would be outside of --min and --max. Nothing was changed.`,
-		Example: "  coord counter add hits\n  coord counter add seats --min 0 -- -1",
+		Example: "  coord counters add hits\n  coord counters add seats --min 0 -- -1",
 		Args:    aName("counter", 1),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if len(args) > 1 {
@@ -82,7 +82,7 @@ Exit code 4: the new value would be outside of --min and --max. Nothing was chan
 			in.Name = args[0]
 			v, answer, err := coord.Ask(ctx, a.Client, spec.AddToCounter, &in)
 			if err != nil {
-				return withNextStep(command.Failed(err, "add to counter %q", args[0]), command.Proposal("counter get", args[0]), op.PreconditionFailed)
+				return withNextStep(command.Failed(err, "add to counter %q", args[0]), command.Proposal("counters get", args[0]), op.PreconditionFailed)
 			}
 			printCounter(a, v, answer)
 			return nil
@@ -102,7 +102,7 @@ func setCounter(g *command.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "set NAME N",
 		Short:   "Set the value of a counter",
-		Example: "  coord counter set seats 100",
+		Example: "  coord counters set seats 100",
 		Args:    aNameAnd("counter", "value"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			n, err := wholeNumber(a.Cmd, args[1])

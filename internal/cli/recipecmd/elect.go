@@ -26,7 +26,10 @@ func newElect(g *command.Globals) *cobra.Command {
 		Short: "Run a program while this machine is the leader",
 		Long: `Become a candidate, run a program after being elected, and resign when the program ends. If the
 leadership is lost, the program is stopped and the command ends. To campaign again, restart the command, for
-example with Restart=always of systemd. The name is one path segment below /elections.
+example with Restart=always of systemd.
+
+The name is one path segment, such as scheduler for /elections/scheduler, or a path that begins with a slash, such
+as /app/leader.
 ` + fmt.Sprintf(command.WrapperEnv, "the leadership") + `
   COORD_ELECTION        the name of the election
   COORD_LEADER_TERM     a number that increases with each term. After the end of the term, writes with

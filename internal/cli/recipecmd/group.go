@@ -16,17 +16,16 @@ import (
 
 func newGroup(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
-		Use:     "group",
-		Aliases: []string{"groups"},
-		Short:   "Groups: which programs are running",
+		Use:   "groups",
+		Short: "Join a group, and see which programs are running",
 		Long: `A group has members, each with an id and some data. A member stays in the group while its program runs.
 To register addresses and health checks, see coord services.`,
 	})
-	c.AddCommand(joinGroup(g), listGroup(g), watchGroup(g))
+	c.AddCommand(joinGroup(g), listGroups(g), showGroup(g), watchGroup(g))
 	return c
 }
 
-// joinFlags are the flags of coord group join.
+// joinFlags are the flags of coord groups join.
 type joinFlags struct {
 	command.WrapFlags
 	data    string
@@ -45,8 +44,8 @@ With --replace it takes the id at once.
   COORD_GROUP           the name of the group
   COORD_MEMBER          the id of the member
 ` + fmt.Sprintf(command.WrapperCodes, "the membership"),
-		Example: `  coord group join workers --id "$(hostname)" --data 10.0.0.1:80 -- ./worker
-  coord group join workers --id w1 --replace -- ./worker`,
+		Example: `  coord groups join workers --id "$(hostname)" --data 10.0.0.1:80 -- ./worker
+  coord groups join workers --id w1 --replace -- ./worker`,
 		RunE: g.AsksForever(o.run),
 	}
 	o.AddTo(c, "id", "id of the member")
@@ -87,19 +86,18 @@ func (o *joinFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		return out
 	}
 	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
-		What: fmt.Sprintf("the membership of %q in group %q", o.Holder, args[0]), See: command.Proposal("group ls", args[0]),
+		What: fmt.Sprintf("the membership of %q in group %q", o.Holder, args[0]), See: command.Proposal("groups show", args[0]),
 		Ctx: m.Context(), Release: m.Leave, Env: []string{"COORD_GROUP=" + args[0], "COORD_MEMBER=" + o.Holder},
 	}, args[1:])
 }
 
-func listGroup(g *command.Globals) *cobra.Command {
+func listGroups(g *command.Globals) *cobra.Command {
 	p := spec.Page{}
 	c := &cobra.Command{
-		Use:   "ls [NAME]",
-		Short: "List the groups, or the members of a group",
-		Long: `List the groups, or with NAME the members of this group. A group without members isn't an error, and
-disappears from the list after a moment. -o raw prints names or ids.`,
-		Example: "  coord group ls\n  coord group ls workers",
+		Use:     "ls",
+		Short:   "List the groups",
+		Long:    "List the groups. A group without members disappears from the list after a moment. -o raw prints names.",
+		Example: "  coord groups ls",
 		Args:    maybeName("group"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if len(args) == 0 {
@@ -108,29 +106,44 @@ disappears from the list after a moment. -o raw prints names or ids.`,
 			if p != (spec.Page{}) {
 				return command.UsageError(a.Cmd, errors.New("--limit and --after are for the list of groups; a group is read as one state"))
 			}
-			l, answer, err := coord.Ask(ctx, a.Client, spec.ReadGroup, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.ReadHeader())
-			if err != nil {
-				return command.Failed(err, "list group %q", args[0])
-			}
-			if a.Output == "json" {
-				a.Out.JSON(answer.Body)
-				return nil
-			}
-			rows := [][]string{{"ID", "SESSION", "SINCE", "DATA"}}
-			for _, m := range l.Members {
-				rows = append(rows, []string{command.Plain(m.ID), sessionText(m.Session), command.Stamp(m.Since.Std()), command.Cell(m.Bytes())})
-				if a.Output == "raw" {
-					a.Out.Line("%s", m.ID)
-				}
-			}
-			if a.Output != "raw" {
-				a.Out.Table(rows)
-			}
-			return nil
+			return printGroup(ctx, a, args)
 		}),
 	}
 	addPage(c, &p)
 	return g.WithFlags(c)
+}
+
+func showGroup(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:     "show NAME",
+		Short:   "Show the members of a group",
+		Long:    "Show the members of a group. A group without members isn't an error. -o raw prints their ids.",
+		Example: "  coord groups show workers",
+		Args:    aName("group", 0),
+		RunE:    g.Asks(printGroup),
+	})
+}
+
+func printGroup(ctx context.Context, a *command.Invocation, args []string) error {
+	l, answer, err := coord.Ask(ctx, a.Client, spec.ReadGroup, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.ReadHeader())
+	if err != nil {
+		return command.Failed(err, "list group %q", args[0])
+	}
+	if a.Output == "json" {
+		a.Out.JSON(answer.Body)
+		return nil
+	}
+	rows := [][]string{{"ID", "SESSION", "SINCE", "DATA"}}
+	for _, m := range l.Members {
+		rows = append(rows, []string{command.Plain(m.ID), sessionText(m.Session), command.Stamp(m.Since.Std()), command.Cell(m.Bytes())})
+		if a.Output == "raw" {
+			a.Out.Line("%s", m.ID)
+		}
+	}
+	if a.Output != "raw" {
+		a.Out.Table(rows)
+	}
+	return nil
 }
 
 func watchGroup(g *command.Globals) *cobra.Command {
@@ -140,7 +153,7 @@ func watchGroup(g *command.Globals) *cobra.Command {
 		Long: `Print the members of a group, and then each change, until interrupted: "+" and the id of a new member,
 "-" if a member has left, and "~" if its data has changed. No change is missed, but changes that follow each
 other quickly are printed as one. -o json prints all members after each change, on one line.`,
-		Example: "  coord group watch workers",
+		Example: "  coord groups watch workers",
 		Args:    aName("group", 0),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			client, err := a.Dial(ctx)

@@ -32,7 +32,8 @@ func newLock(g *command.Globals) *cobra.Command {
 		Use:   "lock NAME... [--try|--wait 30s] [--shared|--limit N] -- CMD [ARG...]",
 		Short: "Run a program while holding a lock",
 		Long: `Acquire a lock, run a program, and release the lock when the program ends. Waiting commands get the
-lock in the order of arrival. The name is one path segment below /locks.
+lock in the order of arrival. The name is one path segment, such as nightly for /locks/nightly, or a path that
+begins with a slash, such as /app/locks/db.
 
 With several names, the command acquires all locks or none. It acquires them in the order of their names, so that two
 such commands can't deadlock. One coord lock inside another can.

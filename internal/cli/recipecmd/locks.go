@@ -290,7 +290,7 @@ func acquireLock(g *command.Globals) *cobra.Command {
 	c := g.WithFlags(&cobra.Command{
 		Use:   "acquire NAME",
 		Short: "Acquire a lock in a script",
-		Long: `Acquire a lock and exit. Nothing keeps the lock alive: it is free after --ttl, unless you run coord session keepalive
+		Long: `Acquire a lock and exit. Nothing keeps the lock alive: it is free after --ttl, unless you run coord sessions keepalive
 before. The lock belongs to the session of COORD_SESSION. If that isn't set, a session is made for the lock, and ends when
 the lock is released.
 

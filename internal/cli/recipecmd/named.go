@@ -37,7 +37,7 @@ func aNameAnd(what, more string) cobra.PositionalArgs {
 	}
 }
 
-// maybeName checks that there is at most a name.
+// maybeName checks that there is at most a name. It is for the commands ls that, with a name, do what show does.
 func maybeName(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -92,7 +92,7 @@ func removeNamed(g *command.Globals, what string, r spec.Route[spec.Named, spec.
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			_, answer, err := coord.Ask(ctx, a.Client, r, &spec.Named{Name: args[0]})
 			if err != nil {
-				return withNextStep(command.Failed(err, "remove %s %q", what, args[0]), "coord "+what+" ls", op.NoNode)
+				return withNextStep(command.Failed(err, "remove %s %q", what, args[0]), a.Cmd.Parent().CommandPath()+" ls", op.NoNode)
 			}
 			a.Shown(answer.Body, args[0]+" is removed")
 			return nil

@@ -18,16 +18,15 @@ import (
 
 func newQueue(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
-		Use:     "queue",
-		Aliases: []string{"queues"},
-		Short:   "Queues: distribute work among consumers",
+		Use:   "queues",
+		Short: "Distribute work among consumers",
 		Long: `A queue gives each item to one consumer at a time, until it is acknowledged. If a consumer fails or
 dies, its item goes to another one. Items come out by priority, highest first, and within a priority in the
 order in which they were pushed. An item that fails repeatedly is moved to the failed items, so that it
-doesn't delay the others: see coord queue failed.`,
+doesn't delay the others: see coord queues failed.`,
 	})
-	c.AddCommand(pushItem(g), popItem(g), listQueues(g), failedItems(g), retryItems(g), dropItems(g), queueLimits(g),
-		removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queue rm jobs"))
+	c.AddCommand(pushItem(g), popItem(g), listQueues(g), showQueue(g), failedItems(g), retryItems(g), dropItems(g), queueLimits(g),
+		removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queues rm jobs"))
 	return c
 }
 
@@ -38,7 +37,7 @@ func pushItem(g *command.Globals) *cobra.Command {
 		Short: "Add an item to a queue, and print its id",
 		Long: `Add an item to a queue, and print its id. The queue is created if it doesn't exist. "-" reads the item
 from standard input.`,
-		Example: "  coord queue push jobs 'resize cat.png'\n  coord queue push jobs - --priority 9 < job.json",
+		Example: "  coord queues push jobs 'resize cat.png'\n  coord queues push jobs - --priority 9 < job.json",
 		Args:    aName("queue", 1),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			data, err := a.Data(args)
@@ -64,7 +63,7 @@ from standard input.`,
 	return g.WithFlags(c)
 }
 
-// popFlags are the flags of coord queue pop.
+// popFlags are the flags of coord queues pop.
 type popFlags struct {
 	command.WrapFlags
 	try bool
@@ -79,7 +78,7 @@ func popItem(g *command.Globals) *cobra.Command {
 item and acknowledges it.
 
 With a program, the item is its standard input. If the program ends with 0, the item is acknowledged. Otherwise it is
-returned to its old position, and another consumer can receive it. After 5 attempts (see coord queue limits), it
+returned to its old position, and another consumer can receive it. After 5 attempts (see coord queues limits), it
 becomes a failed item.
 ` + fmt.Sprintf(command.WrapperEnv, "the item") + `
   COORD_QUEUE           the name of the queue
@@ -89,8 +88,8 @@ becomes a failed item.
 ` + fmt.Sprintf(command.WrapperCodes, "an item") + `
 
 Without a program, the exit code is 3 if there was no item with --try, or none before the end of --wait.`,
-		Example: `  coord queue pop jobs --try
-  while coord queue pop jobs -- ./work.sh; do :; done`,
+		Example: `  coord queues pop jobs --try
+  while coord queues pop jobs -- ./work.sh; do :; done`,
 		RunE: g.AsksForever(o.run),
 	}
 	o.AddTo(c, "consumer", "name of the consumer, for people")
@@ -119,7 +118,7 @@ func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string
 		return printItem(ctx, a, args[0], x)
 	}
 	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
-		What: fmt.Sprintf("item %s of queue %q", x.ID, args[0]), See: command.Proposal("queue ls", args[0]),
+		What: fmt.Sprintf("item %s of queue %q", x.ID, args[0]), See: command.Proposal("queues show", args[0]),
 		Ctx: x.Context(), Release: x.Return, Stdin: bytes.NewReader(x.Data),
 		Env: []string{"COORD_QUEUE=" + args[0], "COORD_ITEM=" + x.ID, fmt.Sprintf("COORD_ITEM_TOKEN=%d", x.Token), fmt.Sprintf("COORD_ITEM_ATTEMPTS=%d", x.Attempts)},
 		Ended: func(ctx context.Context, r child.Result) error {
@@ -180,7 +179,7 @@ func (o *popFlags) notTaken(ctx context.Context, args []string, err error) error
 	}
 	e := &command.Error{
 		Child: true, Code: o.NotGot, Err: fmt.Errorf("queue %q has no available item", name), Why: "it is empty, or other consumers have its items",
-		Next: command.Proposal("queue ls", name),
+		Next: command.Proposal("queues show", name),
 	}
 	if o.MaxWait > 0 {
 		e.Why += fmt.Sprintf("; gave up after %s (--wait)", o.MaxWait)
@@ -194,16 +193,31 @@ func (o *popFlags) notTaken(ctx context.Context, args []string, err error) error
 func listQueues(g *command.Globals) *cobra.Command {
 	p := spec.Page{}
 	c := &cobra.Command{
-		Use:   "ls [NAME]",
-		Short: "List the queues, or the items of one in the order in which they are received",
-		Long: `List the queues, with the number of items, of items that consumers have, and of failed items. With
-NAME, list the items of this queue in the order in which they are received. -o raw prints names or ids.`,
-		Example: "  coord queue ls\n  coord queue ls jobs",
+		Use:     "ls",
+		Short:   "List the queues",
+		Long:    "List the queues, with the number of items, of items that consumers have, and of failed items. -o raw prints names.",
+		Example: "  coord queues ls",
 		Args:    maybeName("queue"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if len(args) == 0 {
 				return printQueues(ctx, a, p)
 			}
+			return printItems(ctx, a, args[0], p)
+		}),
+	}
+	addPage(c, &p)
+	return g.WithFlags(c)
+}
+
+func showQueue(g *command.Globals) *cobra.Command {
+	p := spec.Page{}
+	c := &cobra.Command{
+		Use:     "show NAME",
+		Short:   "Show the items of a queue",
+		Long:    "Show the items of a queue, in the order in which they are received. -o raw prints their ids.",
+		Example: "  coord queues show jobs",
+		Args:    aName("queue", 0),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			return printItems(ctx, a, args[0], p)
 		}),
 	}
@@ -242,7 +256,7 @@ func printItems(ctx context.Context, a *command.Invocation, name string, p spec.
 	return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := coord.Ask(ctx, a.Client, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
 		if err != nil {
-			return nil, "", nil, withNextStep(command.Failed(err, "list queue %q", name), "coord queue ls", op.NoNode)
+			return nil, "", nil, withNextStep(command.Failed(err, "list queue %q", name), "coord queues ls", op.NoNode)
 		}
 		var rows [][]string
 		for _, x := range l.Items {

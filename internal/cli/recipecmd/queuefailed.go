@@ -20,10 +20,10 @@ func failedItems(g *command.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "failed NAME",
 		Short: "List the failed items",
-		Long: `List the failed items. An item fails if it was received as often as coord queue limits allows without
-being acknowledged. coord queue retry puts failed items back, and coord queue drop deletes them. -o raw prints
+		Long: `List the failed items. An item fails if it was received as often as coord queues limits allows without
+being acknowledged. coord queues retry puts failed items back, and coord queues drop deletes them. -o raw prints
 ids.`,
-		Example: "  coord queue failed jobs",
+		Example: "  coord queues failed jobs",
 		Args:    aName("queue", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "SET ASIDE", "ITEM"}}
@@ -49,7 +49,7 @@ func retryItems(g *command.Globals) *cobra.Command {
 		Use:     "retry NAME ID...|--all",
 		Short:   "Put failed items back into their queue",
 		Long:    "Put items that were set aside back into their queue, at their old places, as if nobody had taken them yet.",
-		Example: "  coord queue retry jobs 99-0000000017\n  coord queue retry jobs --all",
+		Example: "  coord queues retry jobs 99-0000000017\n  coord queues retry jobs --all",
 	}, "put back", spec.ReturnFailedItem)
 }
 
@@ -58,7 +58,7 @@ func dropItems(g *command.Globals) *cobra.Command {
 		Use:     "drop NAME ID...|--all",
 		Short:   "Delete failed items",
 		Long:    "Delete items that were set aside, for good.",
-		Example: "  coord queue drop jobs 99-0000000017\n  coord queue drop jobs --all",
+		Example: "  coord queues drop jobs 99-0000000017\n  coord queues drop jobs --all",
 	}, "drop", spec.DropFailedItem)
 }
 
@@ -95,7 +95,7 @@ func settleFailed(
 			in := &spec.FailedName{Named: spec.Named{Name: args[0]}, ItemName: spec.ItemName{Item: id}}
 			_, answer, err := coord.Ask(ctx, a.Client, r, in)
 			if err != nil {
-				return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, args[0]), command.Proposal("queue failed", args[0]), op.NoNode)
+				return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, args[0]), command.Proposal("queues failed", args[0]), op.NoNode)
 			}
 			if a.Output == "json" {
 				a.Out.JSON(answer.Body)
@@ -115,7 +115,7 @@ func queueLimits(g *command.Globals) *cobra.Command {
 		Long: `Show the limits of a queue: the number and total size of its items, and how often an item can be
 received before it becomes a failed item. With flags, set these limits. The queue is created if it doesn't
 exist.`,
-		Example: "  coord queue limits jobs\n  coord queue limits jobs --attempts 20",
+		Example: "  coord queues limits jobs\n  coord queues limits jobs --attempts 20",
 		Args:    aName("queue", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			name := spec.Named{Name: args[0]}

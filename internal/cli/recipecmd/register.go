@@ -23,7 +23,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// registerFlags are the flags of coord service register.
+// registerFlags are the flags of coord services register.
 type registerFlags struct {
 	id, address string
 	port        int
@@ -74,8 +74,8 @@ Exit codes with CMD: that of the program; 128 plus the number of the signal that
 can't be run; 125 if it can't be registered, or coord itself failed; 123 if another client has deregistered or
 replaced the instance, after which the program was stopped with SIGTERM and, after --grace, SIGKILL. Without CMD: 0 if
 interrupted, and 4 instead of 123.`,
-		Example: "  coord service register web --port 8080 --check http://localhost:8080/health -- ./server --port 8080\n" +
-			"  coord service register db --port 5432 --address 10.0.0.7 --tag primary --check tcp://10.0.0.7:5432",
+		Example: "  coord services register web --port 8080 --check http://localhost:8080/health -- ./server --port 8080\n" +
+			"  coord services register db --port 5432 --address 10.0.0.7 --tag primary --check tcp://10.0.0.7:5432",
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			r := &registering{registerFlags: o, a: a, args: args[1:]}
 			if err := r.prepare(args[0]); err != nil {
@@ -191,7 +191,7 @@ func (r *registering) run(ctx context.Context) error {
 		}
 	}
 	defer client.Close()
-	r.client, r.identity = client, "coord service register "+rand.Text()
+	r.client, r.identity = client, "coord services register "+rand.Text()
 	if err := r.complete(); err != nil {
 		return err
 	}

@@ -21,12 +21,10 @@ import (
 
 func newServices(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{
-		Use:     "services",
-		Aliases: []string{"service"},
-		Short:   "Register instances of services, and find them",
+		Use:   "services",
+		Short: "Register instances of services, and find them",
 		Long: `A service has a name, and instances with their addresses, tags and health. An instance is removed when
-the session that registered it ends. See docs/discovery.md for an introduction. coord service is another name
-for this command.`,
+the session that registered it ends. See docs/discovery.md for an introduction.`,
 	})
 	c.AddCommand(newRegister(g), listServices(g), showService(g), watchService(g))
 	return c

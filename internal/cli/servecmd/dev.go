@@ -39,9 +39,8 @@ type devOptions struct {
 func newDev(io command.Stdio) *cobra.Command {
 	o := &devOptions{cfg: config.New()}
 	c := &cobra.Command{
-		Use:     "dev",
-		Short:   "Run a service for development in this process",
-		GroupID: "server",
+		Use:   "dev",
+		Short: "Run a service for development in this process",
 		Long: `Run a service for development: one or three members in this process. Only this machine can use it,
 unless you set --listen.
 

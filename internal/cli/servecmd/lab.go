@@ -29,9 +29,8 @@ const labAddress = "127.0.0.1:7060"
 
 func newLab(io command.Stdio) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "lab",
-		Short:   "See consistency models hold and break on a real cluster",
-		GroupID: "server",
+		Use:   "lab",
+		Short: "See consistency models hold and break on a real cluster",
 		Long: `Open a page that shows consistency models hold and break. The lab has its own cluster of three members in
 memory, and controls their links, processes and clocks. Only this machine can use it. Press Ctrl-C to stop it.
 

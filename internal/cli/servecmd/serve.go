@@ -22,9 +22,8 @@ import (
 func newServe(io command.Stdio) *cobra.Command {
 	cfg := config.New()
 	c := &cobra.Command{
-		Use:     "serve",
-		Short:   "Run one member of a cluster",
-		GroupID: "server",
+		Use:   "serve",
+		Short: "Run one member of a cluster",
 		Long: `Run one member of a cluster.
 
 All members get the same --cluster list. A new cluster starts when all of its members run. After that, a majority is
@@ -112,9 +111,8 @@ func explain(err error) error {
 
 func newCheckConfig(io command.Stdio) *cobra.Command {
 	return &cobra.Command{
-		Use:     "check-config FILE",
-		Short:   "Check a configuration file",
-		GroupID: "server",
+		Use:   "check-config FILE",
+		Short: "Check a configuration file",
 		Long: `Check a configuration file of ` + "`coord serve`" + `, and print all errors with their line numbers.
 The exit code is 2 if there are any.
 

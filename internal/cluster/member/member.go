@@ -230,7 +230,7 @@ func (m *Member) checkList() error {
 	case len(names) > 1 && len(m.cfg.Members) == 1 && m.cfg.Listener == nil:
 		return m.refuse(fmt.Sprintf("it belongs to a cluster with the members %q, but this member is configured to run alone", names), "list the members in --cluster")
 	case slices.ContainsFunc(m.cfg.Members, func(p peer.Member) bool { return !slices.Contains(names, p.Name) }):
-		m.log.Info("the cluster list has names that haven't joined; see `coord members`", "members", names)
+		m.log.Info("the cluster list has names that haven't joined; see `coord members ls`", "members", names)
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ var table = map[op.Code]Info{
 	op.NoSession: {
 		Title: "No such session or lease", Status: 404, Exit: 3, ZooKeeper: -101,
 		HTTP:    "List them with GET /v1/sessions, or open one with POST /v1/sessions.",
-		Command: "coord session ls",
+		Command: "coord sessions ls",
 		Go:      "Open a new session.",
 	},
 	op.NoLock: {
@@ -173,7 +173,7 @@ var table = map[op.Code]Info{
 	op.SessionExpired: {
 		Title: "The session has ended", Status: 410, Exit: 3, ZooKeeper: -112,
 		HTTP:    "Open a new one with POST /v1/sessions and create its ephemeral nodes again.",
-		Command: "coord session open",
+		Command: "coord sessions open",
 		Go:      "Open a new session and create its ephemeral nodes again.",
 	},
 	op.ClusterChanged: {

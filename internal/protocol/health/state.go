@@ -41,7 +41,7 @@ func (s *State) warnings() (all []string) {
 			s.MemoryUsed*100/s.MemoryLimit))
 	}
 	if s.OverQuota > 0 {
-		all = append(all, fmt.Sprintf("%s above a soft quota: coord quotas lists them", phrase.Plural(s.OverQuota, "subtree")))
+		all = append(all, fmt.Sprintf("%s above a soft quota: see coord quotas ls", phrase.Plural(s.OverQuota, "subtree")))
 	}
 	return all
 }

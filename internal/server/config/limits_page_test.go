@@ -84,7 +84,7 @@ func limitTables(t *testing.T) map[string][][]any {
 		},
 		"recipes": {
 			{"what", "limit", "setting", "beyond it"},
-			{"items of a queue", queue.DefaultItems, "`coord queue limits`, up to " + cell(queue.MostItems), op.QuotaExceeded},
+			{"items of a queue", queue.DefaultItems, "`coord queues limits`, up to " + cell(queue.MostItems), op.QuotaExceeded},
 			{"data of a queue", byteCount(queue.DefaultBytes), "the same, up to " + cell(byteCount(queue.MostBytes)), op.QuotaExceeded},
 			{"attempts for an item", queue.DefaultAttempts, "the same, up to " + cell(queue.MostAttempts), "the item is set aside"},
 			{"priority of an item", queue.MaxPriority, "", op.BadRequest},

@@ -11,15 +11,15 @@ const urlOf = (name = '') => '/v1/queues/' + encodeURIComponent(name)
 /** @type {Record<'push' | 'retry' | 'drop', (name: string, item: string) => Command>} */
 const commands = {
   push: (name, body) => ({
-    title: 'Push an item', method: 'POST', url: `${urlOf(name)}/items`, body, coord: ['queue', 'push', '--', name, body],
+    title: 'Push an item', method: 'POST', url: `${urlOf(name)}/items`, body, coord: ['queues', 'push', '--', name, body],
     go: golang`id, err := queue.New(client, ${name}).Push(ctx, []byte(${body}))`,
   }),
   retry: (name, id) => ({
-    title: 'Retry a failed item', method: 'POST', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}/return`, coord: ['queue', 'retry', '--', name, id],
+    title: 'Retry a failed item', method: 'POST', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}/return`, coord: ['queues', 'retry', '--', name, id],
     go: golang`err := queue.New(client, ${name}).Retry(ctx, ${id})`,
   }),
   drop: (name, id) => ({
-    title: 'Drop a failed item', method: 'DELETE', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}`, coord: ['queue', 'drop', '--', name, id],
+    title: 'Drop a failed item', method: 'DELETE', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}`, coord: ['queues', 'drop', '--', name, id],
     go: golang`err := queue.New(client, ${name}).Drop(ctx, ${id})`,
   }),
 }
@@ -42,7 +42,7 @@ function Details({ name = '' }) {
   const { data, problem } = useLive(view('queue', { name }))
   const failed = data?.failed[0]
   useCommands(
-    { title: 'List the items', url: `${urlOf(name)}/items`, coord: ['queue', 'ls', '--', name], go: golang`items := queue.New(client, ${name}).Items(ctx)` },
+    { title: 'List the items', url: `${urlOf(name)}/items`, coord: ['queues', 'show', '--', name], go: golang`items := queue.New(client, ${name}).Items(ctx)` },
     commands.push(name, 'ITEM'), failed && commands.retry(name, failed.id), failed && commands.drop(name, failed.id),
   )
   if (!data) return html`<${Missing} problem=${problem} />`
@@ -67,11 +67,11 @@ const list = {
     { title: 'In progress', width: 96, class: 'num', cell: q => count(q.received) },
     { title: 'Failed', width: 84, class: 'num', cell: q => html`<${Flag} kind=${q.failed && 'warn'}>${count(q.failed)}<//>` },
   ],
-  empty: { title: 'There is no queue', command: coord('queue', 'push', 'jobs', 'hello') },
+  empty: { title: 'There is no queue', command: coord('queues', 'push', 'jobs', 'hello') },
   Details,
 }
 
 export function Queues() {
-  useCommands({ title: 'List the queues', url: '/v1/queues', coord: ['queue', 'ls'], go: 'page, _, err := coord.Ask(ctx, client, spec.ListQueues, &spec.Page{})' })
+  useCommands({ title: 'List the queues', url: '/v1/queues', coord: ['queues', 'ls'], go: 'page, _, err := coord.Ask(ctx, client, spec.ListQueues, &spec.Page{})' })
   return html`<${ListScreen} ...${list} />`
 }

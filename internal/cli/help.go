@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/coord-kv/coord/internal/cli/command"
+)
+
+// rootGroups has the commands of the root, in the order of the help.
+var rootGroups = []struct{ title, names string }{
+	{"Nodes", "get set create rm ls tree stat watch txn"},
+	{"Run a program", "lock elect once barrier"},
+	{"Coordinate", "locks elections queues barriers latches counters groups services config sessions leases"},
+	{"Run members", "dev serve check-config tls restore lab"},
+	{"Operate", "status check doctor members backup upgrade limits quotas bench debug"},
+	{"Access", "accounts rules whoami"},
+	{"This tool", "contexts completion version help"},
+	{"Topics of coord help", "exit-codes"},
+}
+
+// group is a list of commands with a title.
+type group struct {
+	title    string
+	commands []*cobra.Command
+}
+
+// groups returns the visible subcommands of c, in the order of the help.
+func groups(c *cobra.Command) (all []group) {
+	if c.HasParent() {
+		if visible := slices.DeleteFunc(slices.Clone(c.Commands()), func(sub *cobra.Command) bool { return sub.Hidden }); len(visible) > 0 {
+			all = append(all, group{"Commands", visible})
+		}
+		return all
+	}
+	for _, each := range rootGroups {
+		g := group{title: each.title}
+		for name := range strings.FieldsSeq(each.names) {
+			g.commands = append(g.commands, subcommand(c, name))
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+// splitFlags returns the flags of c: its own, and the global ones if it takes them.
+func splitFlags(c *cobra.Command) (own, global *pflag.FlagSet) {
+	own, global = pflag.NewFlagSet("own", pflag.ContinueOnError), pflag.NewFlagSet("global", pflag.ContinueOnError)
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		switch {
+		case command.IsGlobal(f):
+			global.AddFlag(f)
+		case f.Name != "help" && !f.Hidden:
+			own.AddFlag(f)
+		}
+	})
+	return own, global
+}
+
+// writeUsage writes the part of the help that follows the description. It shows no aliases.
+func writeUsage(c *cobra.Command) error {
+	var b strings.Builder
+	section := func(title, text string) {
+		if text != "" {
+			fmt.Fprintf(&b, "\n%s:\n%s\n", title, strings.TrimRight(text, "\n"))
+		}
+	}
+	b.WriteString("Usage:\n")
+	if !c.HasSubCommands() || c.HasExample() { // a parent without an example only leads to its subcommands
+		fmt.Fprintf(&b, "  %s\n", c.UseLine())
+	}
+	if c.HasSubCommands() {
+		fmt.Fprintf(&b, "  %s COMMAND\n", c.CommandPath())
+	}
+	section("Examples", c.Example)
+	for _, g := range groups(c) {
+		var list strings.Builder
+		for _, sub := range g.commands {
+			fmt.Fprintf(&list, "  %-*s %s\n", sub.NamePadding(), sub.Name(), sub.Short)
+		}
+		section(g.title, list.String())
+	}
+	own, global := splitFlags(c)
+	section("Flags", own.FlagUsages())
+	section("Global flags", global.FlagUsages())
+	if c.HasSubCommands() {
+		fmt.Fprintf(&b, "\nUse \"%s COMMAND --help\" for more about a command.\n", c.CommandPath())
+	}
+	_, err := io.WriteString(c.OutOrStderr(), b.String())
+	return err
+}
