@@ -13,13 +13,13 @@ import (
 // that usually follows, in one round trip. While it waits, it counts as a watch, not as a request.
 
 // startAwait adds the watch. It starts once the state has reached since, because a position in the future is an error.
-func (c *wsConn) startAwait(r *wsRequest, f *frame.Await) {
+func (c *conn) startAwait(r *request, f *frame.Await) {
 	if !isRead(f.Op.Verb()) {
 		c.finishWith(r, op.Errorf(op.BadRequest, "%s is not a read", f.Op.Verb()))
 		return
 	}
 	r.op = f.Op
-	w := &wsWatch{id: f.ID, await: r, pos: f.Since}
+	w := &subscription{id: f.ID, await: r, pos: f.Since}
 	w.filter = watch.Filter{Path: f.Path, Scope: f.Scope, Types: f.Types, Auth: c.who().Auth}
 	if err := c.reserve(w); err != nil {
 		c.finishWith(r, err)
@@ -46,7 +46,7 @@ func (c *wsConn) startAwait(r *wsRequest, f *frame.Await) {
 func historyGone(err error) bool { return errors.Is(err, &op.Error{Code: op.HistoryGone}) }
 
 // deliverAwait answers the await if there was a change.
-func (c *wsConn) deliverAwait(w *wsWatch) error {
+func (c *conn) deliverAwait(w *subscription) error {
 	switch {
 	case !c.isOpen(w) || c.sessionOver() != nil: // it has ended in the meantime
 		return nil
@@ -67,7 +67,7 @@ func (c *wsConn) deliverAwait(w *wsWatch) error {
 }
 
 // beginAwait starts the watch. The first call of OnReady's function follows at once.
-func (c *wsConn) beginAwait(w *wsWatch) {
+func (c *conn) beginAwait(w *subscription) {
 	w.begun = true
 	stream, err := c.s.backend.Watch(w.filter, w.pos)
 	switch {
@@ -85,7 +85,7 @@ func (c *wsConn) beginAwait(w *wsWatch) {
 
 // park releases what the request holds, except its place as a watch, and removes its timeout. It returns false if the
 // request was given up.
-func (c *wsConn) park(r *wsRequest) bool {
+func (c *conn) park(r *request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pending[requestID(r.frame)] != r {
@@ -99,7 +99,7 @@ func (c *wsConn) park(r *wsRequest) bool {
 
 // awaited reads from a state that has reached z, and answers the await. Until then it keeps its place as a watch, so
 // that a client that doesn't read its answers can't cause any number of them.
-func (c *wsConn) awaited(w *wsWatch, z op.Zxid) {
+func (c *conn) awaited(w *subscription, z op.Zxid) {
 	w.close()
 	c.mu.Lock()
 	wanted := c.pending[w.id] == w.await
@@ -116,7 +116,7 @@ func (c *wsConn) awaited(w *wsWatch, z op.Zxid) {
 }
 
 // appendAwaited appends the answer of an await, or its error.
-func (c *wsConn) appendAwaited(r *wsRequest, f *frame.Await) error {
+func (c *conn) appendAwaited(r *request, f *frame.Await) error {
 	if r.watch != nil {
 		c.remove(r.watch)
 	}

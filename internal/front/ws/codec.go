@@ -10,13 +10,13 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// wsCodec encodes and decodes messages in one of the two formats. Both contain the same frames.
-type wsCodec interface {
+// codec encodes and decodes messages in one of the two formats. Both contain the same frames.
+type codec interface {
 	messageType() int
 	// next returns the next request of a message, or io.EOF at its end. The request is a frame.Frame or, only in JSON,
-	// a *lockRequest. After a *wsRefused error, which applies to one request, the next one can be read. After any other
+	// a *recipeRequest. After a *refusal error, which applies to one request, the next one can be read. After any other
 	// error, the rest of the message is ignored.
-	next(in *wsInput) (any, error)
+	next(in *decoding) (any, error)
 	// append appends a frame.
 	append(b []byte, f frame.Frame) []byte
 	// appendReply appends the result of o.
@@ -27,28 +27,28 @@ type wsCodec interface {
 	message(b []byte) (message, rest []byte)
 }
 
-// wsInput is a message that is being decoded.
-type wsInput struct {
+// decoding is a message that is being decoded.
+type decoding struct {
 	message []byte
 	begun   bool
 	frames  frame.Decoder // valid if begun is set
 }
 
-// wsRefused is the error of an invalid request that has an id, so that it can be answered.
-type wsRefused struct {
+// refusal is the error of an invalid request that has an id, so that it can be answered.
+type refusal struct {
 	id  uint64
 	op  string // name of the operation; "" if it is unknown
 	err error
 }
 
-func (e *wsRefused) Error() string { return e.err.Error() }
+func (e *refusal) Error() string { return e.err.Error() }
 
 // binCodec is the binary format of internal/protocol/frame.
 type binCodec struct{}
 
 func (binCodec) messageType() int { return websocket.BinaryMessage }
 
-func (binCodec) next(in *wsInput) (any, error) {
+func (binCodec) next(in *decoding) (any, error) {
 	if !in.begun {
 		in.begun, in.frames = true, *frame.FromClient(in.message)
 	}

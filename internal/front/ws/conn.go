@@ -17,7 +17,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// wsConn is one WebSocket connection.
+// conn is one WebSocket connection.
 //
 // The reader is a goroutine that reads requests and passes them to the member. Before it waits for more input, it
 // drives the member and sends what is ready. If something is ready while the reader waits, one of the senders
@@ -27,48 +27,48 @@ import (
 // The goroutine that drives the member delivers the answers. It only appends them to done and calls signal. The writer
 // encodes an answer, or takes the next events of a watch, only after it has sent the previous ones, so a client that
 // doesn't read causes no memory use. If a read needn't wait, the reader answers it itself.
-type wsConn struct {
+type conn struct {
 	s     *Server
 	ws    *websocket.Conn
-	codec wsCodec
+	codec codec
 
 	caller atomic.Pointer[access.Caller] // hello replaces it if it has credentials
 
 	limit int64         // maximum size of a message in bytes
 	seen  atomic.Uint64 // the latest state that the client has seen
-	read  wsReader
-	write *wsWriter // nil while nothing is sent
-	sweep wsSweep
+	read  input
+	write *batch // nil while nothing is sent
+	sweep schedule
 
-	nextToSend *wsConn // guarded by senders.mu
-	ended      func()  // see Client.Ended
+	nextToSend *conn  // guarded by senders.mu
+	ended      func() // see Client.Ended
 
 	mu           sync.Mutex
-	room         sync.Cond             // signalled when a request was answered, and when the connection or its writer has ended
-	atWork       bool                  // the reader is working, and will check for output before it waits
-	writing      bool                  // a goroutine is sending: the writer or the reader
-	woken        bool                  // there is new output, so the sender must check again before it ends
-	written      bool                  // nothing can be sent any more
-	pending      map[uint64]*wsRequest // by id; like all maps here, nil while it is empty
-	done         []*wsRequest          // requests whose answers aren't sent yet
+	room         sync.Cond           // signalled when a request was answered, and when the connection or its writer has ended
+	atWork       bool                // the reader is working, and will check for output before it waits
+	writing      bool                // a goroutine is sending: the writer or the reader
+	woken        bool                // there is new output, so the sender must check again before it ends
+	written      bool                // nothing can be sent any more
+	pending      map[uint64]*request // by id; like all maps here, nil while it is empty
+	done         []*request          // requests whose answers aren't sent yet
 	direct       []frame.Frame
 	count        int   // number of requests that aren't answered yet
 	active       int   // number of those that don't wait for a lock or a change, without pings
 	held         int64 // total size of their messages
-	watches      map[uint64]*wsWatch
-	ready        []*wsWatch // watches that may have something to send
-	locks        lockRequests
+	watches      map[uint64]*subscription
+	ready        []*subscription // watches that may have something to send
+	recipes      recipes
 	pong         *string // payload of the last WebSocket ping that isn't answered yet
 	pingDue      bool
 	bookmarksDue bool          // for quiet watches
 	receivedAt   time.Duration // when the last frame arrived; all times here are the server's uptime
 	limited      bool          // there is a deadline for reading
-	session      wsSession
-	ending       *wsEnd // set only once
+	session      session
+	ending       *ending // set only once
 }
 
-// wsReader has the fields that only the reader uses.
-type wsReader struct {
+// input has the fields that only the reader uses.
+type input struct {
 	greeted   bool
 	inMessage bool          // the rest of a message is expected
 	busy      bool          // the last message came soon after the one before
@@ -82,13 +82,13 @@ type wsReader struct {
 	stop      func()        // stops following the session
 }
 
-// wsWriter has the fields that only the sender uses. It is returned to a pool when nothing is left to send.
-type wsWriter struct {
+// batch has the fields that only the sender uses. It is returned to a pool when nothing is left to send.
+type batch struct {
 	buf     []byte
-	frames  int          // number of frames in buf
-	answers []*wsRequest // requests whose answers aren't encoded yet
-	events  []op.Zxid    // the events in buf whose delivery time is measured
-	taken   int64        // memory budget that large answers in buf use
+	frames  int        // number of frames in buf
+	answers []*request // requests whose answers aren't encoded yet
+	events  []op.Zxid  // the events in buf whose delivery time is measured
+	taken   int64      // memory budget that large answers in buf use
 
 	at time.Duration // when the latest answers were appended; 0 if the clock wasn't read yet
 
@@ -96,11 +96,11 @@ type wsWriter struct {
 
 	// Reused for each answer.
 	reply frame.Reply
-	now   wsRequest // a read that is answered at once
+	now   request // a read that is answered at once
 }
 
-// wsEnd describes how a connection ends.
-type wsEnd struct {
+// ending describes how a connection ends.
+type ending struct {
 	code  int
 	text  string
 	frame frame.Frame // sent before err; may be nil
@@ -108,57 +108,57 @@ type wsEnd struct {
 	err   error       // the last frame; may be nil
 }
 
-// wsRequest is a request in progress.
-type wsRequest struct {
-	frame   any   // frame.Frame or *lockRequest
+// request is a request in progress.
+type request struct {
+	frame   any   // frame.Frame or *recipeRequest
 	op      op.Op // of a read or write
 	start   time.Duration
-	msg     *wsMessage
-	bytes   int64         // counted in wsConn.held
+	msg     *message
+	bytes   int64         // counted in conn.held
 	repeat  bool          // the request may be a retry, so an earlier copy may have taken effect
-	abandon func() bool   // gives the request up; guarded by wsConn.mu; nil if it can't be given up
-	watch   *wsWatch      // the watch to start
-	parked  bool          // an await that has waited; it no longer counts in wsConn.count
-	active  bool          // counts in wsConn.active
+	abandon func() bool   // gives the request up; guarded by conn.mu; nil if it can't be given up
+	watch   *subscription // the watch to start
+	parked  bool          // an await that has waited; it no longer counts in conn.count
+	active  bool          // counts in conn.active
 	shared  bool          // counts as one of the client's pipelined requests
 	audit   *access.Write // nil if the audit log needs no record
-	ended   *wsWatch      // the watch that this request ends
+	ended   *subscription // the watch that this request ends
 
 	res  *op.Result
 	view *fsm.View
 	info op.ReadInfo
-	form any // answer to a lockRequest
+	form any // answer to a recipeRequest
 	err  error
 }
 
-// wsMessage is a message. Its memory is used until all of its requests are answered.
-type wsMessage struct {
-	c       *wsConn
+// message is a message. Its memory is used until all of its requests are answered.
+type message struct {
+	c       *conn
 	who     *access.Caller // when the message arrived
 	bytes   int64
 	counted int64 // bytes that count in the client's share
 	refs    atomic.Int32
 }
 
-func (m *wsMessage) release() {
+func (m *message) release() {
 	if m.refs.Add(-1) == 0 && m.counted > 0 {
 		m.c.s.frontend.Bodies.Give(m.who.Client, m.counted)
 	}
 }
 
-func (c *wsConn) who() *access.Caller { return c.caller.Load() }
+func (c *conn) who() *access.Caller { return c.caller.Load() }
 
-func newWSConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes int64) *wsConn {
-	c := &wsConn{
-		s: s, ws: ws, receivedAt: s.uptime(), read: wsReader{stop: func() {}},
-		sweep: wsSweep{next: &nextOfNone},
+func newConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes int64) *conn {
+	c := &conn{
+		s: s, ws: ws, receivedAt: s.uptime(), read: input{stop: func() {}},
+		sweep: schedule{next: &nextOfNone},
 	}
 	c.room.L = &c.mu
 	c.caller.Store(&who)
-	if s, ok := ws.NetConn().(*wsSocket); ok {
+	if s, ok := ws.NetConn().(*netConn); ok {
 		s.reader = c
 	}
-	c.codec, c.limit = wsCodec(&jsonCodec{messages: c.s.messages}), 2*requestBytes // JSON escapes and base64 make a message longer
+	c.codec, c.limit = codec(&jsonCodec{messages: c.s.messages}), 2*requestBytes // JSON escapes and base64 make a message longer
 	if ws.Subprotocol() == frame.Subprotocol {
 		c.codec, c.limit = binCodec{}, requestBytes+64<<10
 	}
@@ -168,7 +168,7 @@ func newWSConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes in
 	return c
 }
 
-func (c *wsConn) controlPing(data string) {
+func (c *conn) controlPing(data string) {
 	c.received()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -178,7 +178,7 @@ func (c *wsConn) controlPing(data string) {
 
 // serve reads until the connection ends, and waits for all of its goroutines. If the connection is idle, the goroutine exits
 // within runReader, and another one calls serve later.
-func (c *wsConn) serve() {
+func (c *conn) serve() {
 	c.runReader()
 	defer c.s.sockets.leave(c)
 	defer c.ended()
@@ -196,7 +196,7 @@ func (c *wsConn) serve() {
 }
 
 // signal makes sure that new output is sent. Call it with mu held, after adding something that takeWork returns.
-func (c *wsConn) signal() {
+func (c *conn) signal() {
 	c.woken = true
 	if !c.writing && !c.written && !c.atWork {
 		c.writing = true
@@ -206,7 +206,7 @@ func (c *wsConn) signal() {
 
 // pause is called before the reader waits. It drives the member and sends the output, which is cheaper than waking a
 // writer. If the client doesn't read its answers, pause blocks until the write timeout, and no more requests are read.
-func (c *wsConn) pause() {
+func (c *conn) pause() {
 	c.read.now = 0
 	if c.read.handed {
 		c.read.handed = false
@@ -230,7 +230,7 @@ func (c *wsConn) pause() {
 // startSending makes the reader the sender until it pauses, so that it can answer the request itself. It returns false
 // if there is another sender, or if the request can't be answered because of its id, its session or the end of the
 // connection.
-func (c *wsConn) startSending(id uint64) bool {
+func (c *conn) startSending(id uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ending != nil || c.session.ended != nil || !c.isFreeLocked(id) {
@@ -245,7 +245,7 @@ func (c *wsConn) startSending(id uint64) bool {
 }
 
 // stopSending ends the reader's role as the sender. If there is new output, it starts a writer.
-func (c *wsConn) stopSending() {
+func (c *conn) stopSending() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.woken {
@@ -256,7 +256,7 @@ func (c *wsConn) stopSending() {
 }
 
 // resume is called after the reader has waited for input.
-func (c *wsConn) resume() {
+func (c *conn) resume() {
 	c.mu.Lock()
 	c.atWork = true
 	c.read.ending = c.ending != nil
@@ -264,7 +264,7 @@ func (c *wsConn) resume() {
 }
 
 // awaitRoom waits while full returns true and the connection isn't ending. Only the reader calls it, with mu held.
-func (c *wsConn) awaitRoom(full func() bool) {
+func (c *conn) awaitRoom(full func() bool) {
 	if c.ending != nil || !full() {
 		return
 	}
@@ -278,7 +278,7 @@ func (c *wsConn) awaitRoom(full func() bool) {
 
 // awaitIdle waits until no request is in progress. A short message is read even if its client has used up its share of the
 // memory, but only one at a time on each connection.
-func (c *wsConn) awaitIdle() {
+func (c *conn) awaitIdle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awaitRoom(func() bool { return c.active > 0 })
@@ -286,8 +286,8 @@ func (c *wsConn) awaitIdle() {
 
 // endWriting waits until the writer has sent the last frames, and prevents that another one starts. The timeout is
 // short, because the client may no longer read.
-func (c *wsConn) endWriting() {
-	c.ws.NetConn().SetWriteDeadline(time.Now().Add(wsCloseTimeout))
+func (c *conn) endWriting() {
+	c.ws.NetConn().SetWriteDeadline(time.Now().Add(closeTimeout))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.writing {
@@ -298,14 +298,14 @@ func (c *wsConn) endWriting() {
 
 // end lets the writer send what is ready and the last frames, and close the connection. Only the first call has an
 // effect.
-func (c *wsConn) end(e wsEnd) {
+func (c *conn) end(e ending) {
 	c.mu.Lock()
 	c.endLocked(e)
 	c.mu.Unlock()
 }
 
 // endLocked is like end, but is called with mu held.
-func (c *wsConn) endLocked(e wsEnd) {
+func (c *conn) endLocked(e ending) {
 	if c.ending == nil {
 		c.ending = &e
 	}
@@ -314,25 +314,25 @@ func (c *wsConn) endLocked(e wsEnd) {
 }
 
 // fail ends the connection with an error.
-func (c *wsConn) fail(code int, err *op.Error) { c.end(failure(code, err)) }
+func (c *conn) fail(code int, err *op.Error) { c.end(failure(code, err)) }
 
-func failure(code int, err *op.Error) wsEnd {
-	return wsEnd{code: code, text: err.Code.String(), err: err}
+func failure(code int, err *op.Error) ending {
+	return ending{code: code, text: err.Code.String(), err: err}
 }
 
-func (c *wsConn) isEnding() bool {
+func (c *conn) isEnding() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ending != nil
 }
 
-func (c *wsConn) recoverReader() {
+func (c *conn) recoverReader() {
 	if p := recover(); p != nil {
 		c.panicked(p)
 	}
 }
 
-func (c *wsConn) runReader() {
+func (c *conn) runReader() {
 	defer c.recoverReader()
 	c.resume() // the poller may have read input already
 	for {
@@ -352,17 +352,17 @@ func (c *wsConn) runReader() {
 }
 
 // readFailed ends the connection after a read error.
-func (c *wsConn) readFailed(err error) {
+func (c *conn) readFailed(err error) {
 	closed, isClose := errors.AsType[*websocket.CloseError](err)
 	switch {
 	case isClose && closed.Code != websocket.CloseAbnormalClosure:
-		c.end(wsEnd{code: websocket.CloseNormalClosure})
-		c.ws.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(closed.Code, ""), time.Now().Add(wsCloseTimeout))
+		c.end(ending{code: websocket.CloseNormalClosure})
+		c.ws.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(closed.Code, ""), time.Now().Add(closeTimeout))
 	case isTimeout(err) && !c.isEnding():
 		c.s.metrics.SlowConsumer()
 		c.fail(frame.CloseSlow, op.Errorf(op.Timeout, "no frame from the client for too long"))
 	default:
-		c.end(wsEnd{code: websocket.CloseProtocolError})
+		c.end(ending{code: websocket.CloseProtocolError})
 	}
 }
 
@@ -377,7 +377,7 @@ var errNoText, errNoBinary = op.Errorf(op.BadRequest, "messages are binary in "+
 	op.Errorf(op.BadRequest, "messages are text in "+JSON)
 
 // readMessage reads the next message. It returns neither a message nor an error if the connection is ending.
-func (c *wsConn) readMessage() (*wsMessage, []byte, error) {
+func (c *conn) readMessage() (*message, []byte, error) {
 	kind, r, err := c.ws.NextReader()
 	if err != nil {
 		return nil, nil, err
@@ -396,7 +396,7 @@ func (c *wsConn) readMessage() (*wsMessage, []byte, error) {
 		c.fail(frame.CloseProtocol, wrong)
 		return nil, nil, nil
 	}
-	m := &wsMessage{c: c, who: c.who()}
+	m := &message{c: c, who: c.who()}
 	m.refs.Store(1)
 	p, err := c.readAll(m, r)
 	if err != nil || p == nil {
@@ -406,16 +406,16 @@ func (c *wsConn) readMessage() (*wsMessage, []byte, error) {
 	return m, p, nil
 }
 
-// scratch has buffers of up to wsScratch bytes, which readers use while a message arrives.
+// scratch has buffers of up to scratchBytes bytes, which readers use while a message arrives.
 var scratch = sync.Pool{New: func() any { return new(make([]byte, 0, 512)) }}
 
 // readAll reads a message within the limits. It counts the bytes that have arrived, not the announced length. A short
 // message is copied out of the shared buffer.
-func (c *wsConn) readAll(m *wsMessage, r io.Reader) ([]byte, error) {
+func (c *conn) readAll(m *message, r io.Reader) ([]byte, error) {
 	lent := scratch.Get().(*[]byte)
 	defer scratch.Put(lent)
 	p, err := c.readInto((*lent)[:0], m, r)
-	if err != nil || p == nil || cap(p) > wsScratch {
+	if err != nil || p == nil || cap(p) > scratchBytes {
 		return p, err
 	}
 	*lent = p
@@ -423,7 +423,7 @@ func (c *wsConn) readAll(m *wsMessage, r io.Reader) ([]byte, error) {
 }
 
 // readInto appends a message to p. It returns neither a message nor an error if the connection is ending.
-func (c *wsConn) readInto(p []byte, m *wsMessage, r io.Reader) ([]byte, error) {
+func (c *conn) readInto(p []byte, m *message, r io.Reader) ([]byte, error) {
 	for {
 		if len(p) == cap(p) {
 			p = append(p, make([]byte, cap(p))...)[:len(p)]
@@ -446,29 +446,29 @@ func (c *wsConn) readInto(p []byte, m *wsMessage, r io.Reader) ([]byte, error) {
 		case m.bytes > c.limit:
 			c.fail(websocket.CloseMessageTooBig, &op.Error{Code: op.TooLarge, Have: m.bytes, Limit: c.limit})
 			return nil, nil
-		case full != nil && m.bytes > wsScratch:
+		case full != nil && m.bytes > scratchBytes:
 			c.fail(websocket.CloseTryAgainLater, problem.Of(full).What)
 			return nil, nil
 		}
 	}
 }
 
-// inputs are used while a message is decoded.
-var inputs = sync.Pool{New: func() any { return new(wsInput) }}
+// decodings are used while a message is decoded.
+var decodings = sync.Pool{New: func() any { return new(decoding) }}
 
-func (in *wsInput) free() {
-	*in = wsInput{}
-	inputs.Put(in)
+func (in *decoding) free() {
+	*in = decoding{}
+	decodings.Put(in)
 }
 
 // take processes all requests of a message.
-func (c *wsConn) take(m *wsMessage, p []byte) {
-	in := inputs.Get().(*wsInput)
+func (c *conn) take(m *message, p []byte) {
+	in := decodings.Get().(*decoding)
 	defer in.free()
 	in.message = p
 	for {
 		f, err := c.codec.next(in)
-		refused, isRefused := err.(*wsRefused)
+		refused, isRefused := err.(*refusal)
 		switch {
 		case err == io.EOF:
 			return
@@ -495,7 +495,7 @@ func protocolError(err error) *op.Error {
 }
 
 // arrived returns the arrival time of the current input. It reads the clock only once between two waits.
-func (c *wsConn) arrived() time.Duration {
+func (c *conn) arrived() time.Duration {
 	if c.read.now == 0 {
 		c.read.now = c.s.uptime()
 	}
@@ -503,7 +503,7 @@ func (c *wsConn) arrived() time.Duration {
 }
 
 // received records that the client is alive, which ends a deadline for reading. Before hello, it doesn't.
-func (c *wsConn) received() {
+func (c *conn) received() {
 	now := c.arrived()
 	c.mu.Lock()
 	c.receivedAt = now
@@ -519,7 +519,7 @@ func (c *wsConn) received() {
 
 // limitLocked sets a deadline for reading, which the next frame ends. A client that sends frames regularly never gets a
 // deadline, so its messages needn't move one.
-func (c *wsConn) limitLocked(in time.Duration) {
+func (c *conn) limitLocked(in time.Duration) {
 	if c.limited || c.ending != nil {
 		return
 	}

@@ -76,7 +76,7 @@ func newServer() *Server {
 }
 
 // connect returns both ends of a new connection with a session.
-func connect(t *testing.T) (*wsConn, *client) {
+func connect(t *testing.T) (*conn, *client) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -86,30 +86,30 @@ func connect(t *testing.T) (*wsConn, *client) {
 }
 
 // connectTo is connect for a listener and a function that connects to it.
-func connectTo(t *testing.T, ln net.Listener, dial func(network, addr string) (net.Conn, error)) (*wsConn, *client) {
+func connectTo(t *testing.T, ln net.Listener, dial func(network, addr string) (net.Conn, error)) (*conn, *client) {
 	t.Helper()
 	s := newServer()
 	h := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		conn, _, err := s.Upgrade(w, r, nil)
+		ws, _, err := s.Upgrade(w, r, nil)
 		if err != nil {
 			t.Error(err)
 			return
 		}
-		s.Serve(conn, Client{RequestBytes: 1 << 20, Ended: func() {}})
+		s.Serve(ws, Client{RequestBytes: 1 << 20, Ended: func() {}})
 	})}
 	go h.Serve(ln)
 	t.Cleanup(func() { h.Close() })
 	d := websocket.Dialer{Subprotocols: []string{frame.Subprotocol}, NetDial: dial}
-	conn, _, err := d.Dial("ws://127.0.0.1/", nil)
+	ws, _, err := d.Dial("ws://127.0.0.1/", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		conn.Close()
+		ws.Close()
 		s.Stop()
 		s.Wait(context.Background())
 	})
-	c := &client{t, conn, nil}
+	c := &client{t, ws, nil}
 	c.send(&frame.Hello{ID: 1, Open: &frame.Open{Secret: make([]byte, bind.SecretBytes), TTL: ttl}})
 	if _, ok := c.next().(*frame.Welcome); !ok {
 		t.Fatal("no welcome")
@@ -169,8 +169,8 @@ func (c *client) next() frame.Frame {
 
 // TestKeepAliveAge: a keep-alive that is sent later contains the time since the client's last frame.
 func TestKeepAliveAge(t *testing.T) {
-	c := &wsConn{s: newServer(), sweep: wsSweep{next: &nextOfNone}, receivedAt: 2 * time.Second}
-	c.session = wsSession{id: 1, ttl: 12 * time.Second, began: time.Second}
+	c := &conn{s: newServer(), sweep: schedule{next: &nextOfNone}, receivedAt: 2 * time.Second}
+	c.session = session{id: 1, ttl: 12 * time.Second, began: time.Second}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if b := c.keepAliveLocked(4 * time.Second); b != nil {
@@ -214,12 +214,12 @@ func TestIdle(t *testing.T) {
 		s := c.s
 		due := func(want int) {
 			t.Helper()
-			time.Sleep(s.wsTick() * 3 / 2) // between two ticks
+			time.Sleep(s.sweepInterval() * 3 / 2) // between two ticks
 			synctest.Wait()
 			if got := len(s.sockets.due(s.uptime(), nil)); got != want {
 				t.Errorf("%d connections are due, want %d", got, want)
 			}
-			time.Sleep(s.wsTick() / 2)
+			time.Sleep(s.sweepInterval() / 2)
 		}
 		due(0)
 		client.send(&frame.Write{ID: 2, Op: &op.Create{Path: "/a"}})

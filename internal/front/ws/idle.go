@@ -12,7 +12,7 @@ import (
 const idleAfter = time.Second
 
 // sleepAfterMessage ends the reader's goroutine if the connection is idle.
-func (c *wsConn) sleepAfterMessage() {
+func (c *conn) sleepAfterMessage() {
 	previous := c.read.messageAt
 	c.read.messageAt = c.arrived()
 	c.read.busy = previous != 0 && c.read.messageAt-previous < idleAfter
@@ -21,11 +21,11 @@ func (c *wsConn) sleepAfterMessage() {
 
 // sleep is sleepAfterMessage for a ping or a pong. The WebSocket library doesn't return after those, so only Goexit can end
 // the goroutine. The library has consumed the frame by then, and holds no lock.
-func (c *wsConn) sleep() {
+func (c *conn) sleep() {
 	if c.read.inMessage || c.read.busy && c.arrived()-c.read.messageAt < idleAfter {
 		return
 	}
-	s, ok := c.ws.NetConn().(*wsSocket)
+	s, ok := c.ws.NetConn().(*netConn)
 	if !ok || s.poller == nil || len(s.left)+s.in.Buffered() > 0 {
 		return
 	}
@@ -37,10 +37,10 @@ func (c *wsConn) sleep() {
 	}
 }
 
-func (s *wsSocket) maySleepLocked() bool { return !s.closed && s.deadline == nil }
+func (s *netConn) maySleepLocked() bool { return !s.closed && s.deadline == nil }
 
 // hasInput is called by the poller, which acts as the reader meanwhile. It doesn't block.
-func (s *wsSocket) hasInput() {
+func (s *netConn) hasInput() {
 	s.mu.Lock()
 	asleep := s.asleep
 	s.asleep = false
@@ -60,13 +60,13 @@ func (s *wsSocket) hasInput() {
 	}
 }
 
-func (s *wsSocket) wake() {
+func (s *netConn) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wakeLocked()
 }
 
-func (s *wsSocket) wakeLocked() {
+func (s *netConn) wakeLocked() {
 	if s.asleep {
 		s.asleep = false
 		s.poller.forget(s)
@@ -75,7 +75,7 @@ func (s *wsSocket) wakeLocked() {
 }
 
 // SetReadDeadline implements net.Conn.
-func (s *wsSocket) SetReadDeadline(t time.Time) error {
+func (s *netConn) SetReadDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.deadline != nil {
@@ -89,7 +89,7 @@ func (s *wsSocket) SetReadDeadline(t time.Time) error {
 }
 
 // Close implements net.Conn.
-func (s *wsSocket) Close() error {
+func (s *netConn) Close() error {
 	s.mu.Lock()
 	if s.closed = true; s.poller != nil {
 		s.poller.forget(s)

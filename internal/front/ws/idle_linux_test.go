@@ -13,8 +13,8 @@ import (
 
 // awaitSleep waits until c has no reader, and makes its next message count as one of an idle connection. It reports whether a
 // reader has got a message since the last call.
-func awaitSleep(c *wsConn) (read bool) {
-	s := c.ws.NetConn().(*wsSocket)
+func awaitSleep(c *conn) (read bool) {
+	s := c.ws.NetConn().(*netConn)
 	for asleep := false; !asleep; runtime.Gosched() {
 		s.mu.Lock()
 		if asleep = s.asleep; asleep {
@@ -51,7 +51,7 @@ func TestIdleConnectionWithPongs(t *testing.T) {
 	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
 	ping, pongs := pingMessage(1), make(chan bool, 2)
 	awaitSleep(c)
-	s := c.ws.NetConn().(*wsSocket)
+	s := c.ws.NetConn().(*netConn)
 	s.mu.Lock()
 	handle := c.ws.PongHandler()
 	c.ws.SetPongHandler(func(data string) error {
@@ -77,10 +77,10 @@ func TestIdleConnectionWithPongs(t *testing.T) {
 }
 
 func TestIdleConnectionEnds(t *testing.T) {
-	for name, end := range map[string]func(*wsConn, *client){
-		"closed by the client": func(_ *wsConn, c *client) { c.ws.Close() },
-		"closed by the member": func(c *wsConn, _ *client) { c.ws.Close() },
-		"deadline":             func(c *wsConn, _ *client) { c.ws.SetReadDeadline(time.Now()) },
+	for name, end := range map[string]func(*conn, *client){
+		"closed by the client": func(_ *conn, c *client) { c.ws.Close() },
+		"closed by the member": func(c *conn, _ *client) { c.ws.Close() },
+		"deadline":             func(c *conn, _ *client) { c.ws.SetReadDeadline(time.Now()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, client := connect(t)
@@ -89,10 +89,10 @@ func TestIdleConnectionEnds(t *testing.T) {
 			select {
 			case <-c.s.sockets.none:
 			case <-time.After(30 * time.Second):
-				c.ws.NetConn().(*wsSocket).wake()
+				c.ws.NetConn().(*netConn).wake()
 				t.Fatal("the connection doesn't end")
 			}
-			if n := len(c.ws.NetConn().(*wsSocket).poller.sockets); n > 0 {
+			if n := len(c.ws.NetConn().(*netConn).poller.sockets); n > 0 {
 				t.Errorf("the poller still has %d sockets", n)
 			}
 		})

@@ -34,7 +34,7 @@ func (*jsonCodec) message(b []byte) (message, rest []byte) {
 	return message, rest
 }
 
-func (c *jsonCodec) next(in *wsInput) (any, error) {
+func (c *jsonCodec) next(in *decoding) (any, error) {
 	if in.begun {
 		return nil, io.EOF
 	}
@@ -65,10 +65,10 @@ func (c *jsonCodec) request(message []byte) (any, error) {
 		k := read(o)
 		k.id, f = id, k
 	} else if f = c.frame(id, verb, o); f == nil {
-		return nil, &wsRefused{id, "", op.Errorf(op.Unsupported, "unknown operation %.64q; see docs/websocket.md", verb)}
+		return nil, &refusal{id, "", op.Errorf(op.Unsupported, "unknown operation %.64q; see docs/websocket.md", verb)}
 	}
 	if err := o.Finish(); err != nil {
-		return nil, &wsRefused{id, verb, err}
+		return nil, &refusal{id, verb, err}
 	}
 	return f, nil
 }
@@ -341,7 +341,7 @@ type limitsForm struct {
 func (c *jsonCodec) appendWelcome(b []byte, f *frame.Welcome) []byte {
 	w := welcomeForm{
 		Session: f.Session, Secret: c.secret, Epoch: f.Epoch, NextSeq: f.NextSeq, Member: f.Member, Cluster: handler.HexID("c", f.Cluster),
-		Oldest: f.Oldest, KeyWindow: spec.Duration(f.KeyWindow), Limits: limitsForm{f.Message, f.Requests, f.Watches, wsMaxLockRequests},
+		Oldest: f.Oldest, KeyWindow: spec.Duration(f.KeyWindow), Limits: limitsForm{f.Message, f.Requests, f.Watches, maxRecipeRequests},
 		Endpoints: f.Endpoints,
 	}
 	if f.Session != 0 {

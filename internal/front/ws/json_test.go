@@ -38,7 +38,7 @@ func TestDocsOps(t *testing.T) {
 		"campaign", "resign", "register", "deregister",
 	} {
 		message, _ := json.Marshal(map[string]any{"id": 1, "op": verb})
-		if _, err := newJSONCodec().next(&wsInput{message: message}); err != nil && strings.Contains(err.Error(), "there is no operation") {
+		if _, err := newJSONCodec().next(&decoding{message: message}); err != nil && strings.Contains(err.Error(), "there is no operation") {
 			t.Errorf("%s: %v", verb, err)
 		}
 		if !strings.Contains(string(page), `"op":"`+verb+`"`) {
@@ -66,14 +66,14 @@ func FuzzJSON(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, message []byte) {
-		codec, in := newJSONCodec(), &wsInput{message: message}
+		codec, in := newJSONCodec(), &decoding{message: message}
 		for {
 			x, err := codec.next(in)
 			if err == io.EOF {
 				return
 			}
 			if err != nil {
-				if refused, ok := err.(*wsRefused); ok {
+				if refused, ok := err.(*refusal); ok {
 					err = refused.err
 				}
 				if p := problem.New(err, false); p.Code == op.Internal.String() {
@@ -113,12 +113,12 @@ func TestManyFaults(t *testing.T) {
 		"meta":         `{"id":2,"op":"register","meta":{` + repeat(50_000, field) + `}}`,
 		"types":        `{"id":2,"op":"watch","path":"/","types":[` + repeat(50_000, empty) + `]}`,
 	} {
-		f, err := newJSONCodec().next(&wsInput{message: []byte(message)})
+		f, err := newJSONCodec().next(&decoding{message: []byte(message)})
 		if err == nil {
 			t.Errorf("%s: decoded as %+v", name, f)
 			continue
 		}
-		if refused, ok := err.(*wsRefused); ok {
+		if refused, ok := err.(*refusal); ok {
 			err = refused.err
 		}
 		if said := (&jsonCodec{}).appendFailed(nil, 2, err); len(said) > 8<<10 {
@@ -132,7 +132,7 @@ func BenchmarkEventsEncoded(b *testing.B) {
 	e := frame.Event{Event: op.Event{Zxid: 1 << 20, Type: op.Changed, Path: "/app/config", Version: 7}}
 	with := e
 	with.HasData, with.Data = true, []byte(strings.Repeat("x", 100))
-	for name, codec := range map[string]wsCodec{"binary": binCodec{}, "JSON": newJSONCodec()} {
+	for name, codec := range map[string]codec{"binary": binCodec{}, "JSON": newJSONCodec()} {
 		for what, e := range map[string]frame.Event{"": e, " with data": with} {
 			b.Run(name+what, func(b *testing.B) {
 				b.ReportAllocs()

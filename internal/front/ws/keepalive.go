@@ -13,7 +13,7 @@ import (
 
 // takeKeepAlive handles input that is one ping or pong and nothing else, and reports whether it has. It doesn't block. All other
 // input, including invalid frames, is left to the WebSocket library.
-func (c *wsConn) takeKeepAlive(input []byte) (taken bool) {
+func (c *conn) takeKeepAlive(input []byte) (taken bool) {
 	defer c.recoverReader()
 	kind, payload, ok := shortFrame(input)
 	switch {
@@ -30,8 +30,8 @@ func (c *wsConn) takeKeepAlive(input []byte) (taken bool) {
 	return true
 }
 
-func (c *wsConn) takePing(message []byte) bool {
-	in := inputs.Get().(*wsInput)
+func (c *conn) takePing(message []byte) bool {
+	in := decodings.Get().(*decoding)
 	defer in.free()
 	in.message = message
 	f, err := c.codec.next(in)

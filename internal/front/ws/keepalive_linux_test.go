@@ -33,7 +33,7 @@ func TestKeepAlivesStartNoReader(t *testing.T) {
 	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
 	client.ws.SetPingHandler(func(string) error { return nil })
 	awaitSleep(c)
-	s := c.ws.NetConn().(*wsSocket)
+	s := c.ws.NetConn().(*netConn)
 	s.mu.Lock()
 	byReader := func(string) error { t.Error("a reader has got a control frame"); return nil }
 	c.ws.SetPingHandler(byReader)
@@ -137,7 +137,7 @@ func TestKeepAliveOfFullConnection(t *testing.T) {
 func TestEndAfterKeepAlive(t *testing.T) {
 	c, client := connect(t)
 	awaitSleep(c)
-	s := c.ws.NetConn().(*wsSocket)
+	s := c.ws.NetConn().(*netConn)
 	s.mu.Lock() // both arrive before the poller reads
 	client.ws.NetConn().Write(clientFrame(final|websocket.PongMessage, nil))
 	client.ws.NetConn().(*net.TCPConn).CloseWrite()
@@ -151,7 +151,7 @@ func TestEndAfterKeepAlive(t *testing.T) {
 
 func TestKeepAliveAsJSON(t *testing.T) {
 	for message, want := range map[string]bool{`{"id":2,"op":"ping"}`: true, `{"id":2,"op":"get","path":"/"}`: false, `{"id":2,"op":"ping"`: false} {
-		c := &wsConn{s: newServer(), codec: new(jsonCodec), sweep: wsSweep{next: &nextOfNone}, read: wsReader{greeted: true}, atWork: true}
+		c := &conn{s: newServer(), codec: new(jsonCodec), sweep: schedule{next: &nextOfNone}, read: input{greeted: true}, atWork: true}
 		if got := c.takeKeepAlive(clientFrame(final|websocket.TextMessage, []byte(message))); got != want || (len(c.done) == 1) != want {
 			t.Errorf("%s: taken: %t, with %d answers", message, got, len(c.done))
 		}
@@ -160,8 +160,8 @@ func TestKeepAliveAsJSON(t *testing.T) {
 
 func TestReusedPongHasNoError(t *testing.T) {
 	for range 100 { // the pool may drop one
-		pongRequest(wsPing{id: 1}, 0, io.EOF).drop()
-		if r := pongRequest(wsPing{id: 2}, ttl, nil); r.err != nil || *r.frame.(*frame.Pong) != (frame.Pong{ID: 2, TTL: ttl}) {
+		pongRequest(ping{id: 1}, 0, io.EOF).drop()
+		if r := pongRequest(ping{id: 2}, ttl, nil); r.err != nil || *r.frame.(*frame.Pong) != (frame.Pong{ID: 2, TTL: ttl}) {
 			t.Fatalf("got %+v, %v", r.frame, r.err)
 		}
 	}

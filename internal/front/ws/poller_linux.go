@@ -15,7 +15,7 @@ type poller struct {
 	fd   int
 
 	mu      sync.Mutex
-	sockets map[int32]*wsSocket // by descriptor
+	sockets map[int32]*netConn // by descriptor
 }
 
 // newPoller returns nil if the system provides no poller.
@@ -25,7 +25,7 @@ func newPoller() *poller {
 		return nil
 	}
 	syscall.SetNonblock(fd, true)
-	p := &poller{file: os.NewFile(uintptr(fd), "epoll"), fd: fd, sockets: map[int32]*wsSocket{}}
+	p := &poller{file: os.NewFile(uintptr(fd), "epoll"), fd: fd, sockets: map[int32]*netConn{}}
 	raw, err := p.file.SyscallConn()
 	if err != nil || p.file.SetReadDeadline(time.Time{}) != nil { // only files in Go's poller have deadlines
 		p.close()
@@ -58,7 +58,7 @@ func (p *poller) wakeReady(fd uintptr) (done bool) {
 }
 
 // watch makes the poller call s.hasInput whenever there is input, until forget. It reports whether that is possible.
-func (p *poller) watch(s *wsSocket) (ok bool) {
+func (p *poller) watch(s *netConn) (ok bool) {
 	s.raw.Control(func(fd uintptr) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -70,7 +70,7 @@ func (p *poller) watch(s *wsSocket) (ok bool) {
 }
 
 // forget must be called before s is closed.
-func (p *poller) forget(s *wsSocket) {
+func (p *poller) forget(s *netConn) {
 	s.raw.Control(func(fd uintptr) {
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -23,7 +23,7 @@ func isAsked(v op.Verb) bool { return isRead(v) || isCheck(v) }
 
 // readNow answers a read at once, and returns false if that isn't possible. Such a read doesn't count as a request in
 // progress, because it uses only space in the buffer.
-func (c *wsConn) readNow(f *frame.Read) bool {
+func (c *conn) readNow(f *frame.Read) bool {
 	if !isAsked(f.Op.Verb()) {
 		return false
 	}
@@ -34,17 +34,17 @@ func (c *wsConn) readNow(f *frame.Read) bool {
 		return false
 	}
 	r := &c.write.now
-	*r = wsRequest{frame: f, op: f.Op, start: start, view: v, info: info}
+	*r = request{frame: f, op: f.Op, start: start, view: v, info: info}
 	c.appendDone(r)
-	*r = wsRequest{}
-	if c.write.frames++; len(c.write.buf) >= wsFlush {
+	*r = request{}
+	if c.write.frames++; len(c.write.buf) >= flushBytes {
 		c.pause()
 		c.resume()
 	}
 	return true
 }
 
-func (c *wsConn) startRead(r *wsRequest, f *frame.Read) {
+func (c *conn) startRead(r *request, f *frame.Read) {
 	if !isAsked(f.Op.Verb()) {
 		c.finishWith(r, op.Errorf(op.BadRequest, "%s is not a read", f.Op.Verb()))
 		return
@@ -54,7 +54,7 @@ func (c *wsConn) startRead(r *wsRequest, f *frame.Read) {
 }
 
 // atLeastSeen implements sequential consistency: a read isn't older than what this connection has already returned.
-func (c *wsConn) atLeastSeen(o op.ReadOptions) op.ReadOptions {
+func (c *conn) atLeastSeen(o op.ReadOptions) op.ReadOptions {
 	if o.Level == op.Sequential {
 		o.MinZxid = max(o.MinZxid, op.Zxid(c.seen.Load()))
 	}
@@ -62,7 +62,7 @@ func (c *wsConn) atLeastSeen(o op.ReadOptions) op.ReadOptions {
 }
 
 // viewLater waits for a state that is fresh enough, and then finishes the request.
-func (c *wsConn) viewLater(r *wsRequest, o op.ReadOptions) {
+func (c *conn) viewLater(r *request, o op.ReadOptions) {
 	o = c.atLeastSeen(o)
 	c.read.handed = c.read.handed || o.Level != op.Eventual
 	c.view(r, o)
@@ -70,7 +70,7 @@ func (c *wsConn) viewLater(r *wsRequest, o op.ReadOptions) {
 
 // view finishes the request with a state as fresh as o requires. It reports whether the request has to wait for such a
 // state.
-func (c *wsConn) view(r *wsRequest, o op.ReadOptions) (later bool) {
+func (c *conn) view(r *request, o op.ReadOptions) (later bool) {
 	abandon := c.s.backend.ViewLater(o, func(v *fsm.View, info op.ReadInfo, err error) {
 		r.view, r.info, r.err = v, info, err
 		c.finish(r)
@@ -81,7 +81,7 @@ func (c *wsConn) view(r *wsRequest, o op.ReadOptions) (later bool) {
 	return abandon != nil
 }
 
-func (c *wsConn) appendRead(r *wsRequest, o op.Op) error {
+func (c *conn) appendRead(r *request, o op.Op) error {
 	if over := c.sessionOver(); over != nil {
 		r.err = over
 	}
@@ -107,7 +107,7 @@ var found = sync.Pool{New: func() any { return new(op.Result) }}
 
 // appendFound executes the read and appends the result or the error. If there isn't enough memory for a large result,
 // that is the error.
-func (c *wsConn) appendFound(r *wsRequest, o op.Op) *op.Error {
+func (c *conn) appendFound(r *request, o op.Op) *op.Error {
 	res := found.Get().(*op.Result)
 	err := c.appendLarge(handler.Listed(r.view, o), func() {
 		*res = r.view.Read(o, c.who().Auth)
@@ -125,7 +125,7 @@ func (c *wsConn) appendFound(r *wsRequest, o op.Op) *op.Error {
 
 // appendLarge calls f, which appends about size nodes or events. If the result exceeds the memory budget, it removes it
 // again and returns the error.
-func (c *wsConn) appendLarge(size int, f func()) *op.Error {
+func (c *conn) appendLarge(size int, f func()) *op.Error {
 	from := len(c.write.buf)
 	c.s.frontend.CatchUp(size, f)
 	taken, err := c.s.frontend.TakeAnswer(c.who().Client, len(c.write.buf)-from)

@@ -4,168 +4,412 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"sync"
+	"time"
 
-	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
 )
 
-// Message decodes a request of a recipe.
-type Message func(*bind.Object) *lockRequest
+// Requests in JSON that the server carries out as recipes: locks, candidacies and service instances. The binary format
+// has none, because its clients run recipes themselves.
+//
+// Each request has a goroutine, because a recipe may wait. If the connection ends, so does the wait, and the client
+// leaves the wait queue. What was already granted belongs to the session. After a reconnect, the same request returns
+// it again.
 
-// NewMessage returns a decoder for the requests of a route, which f answers. f also returns what was acquired, or nil.
-func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.Claimant, any) (any, *handler.Held, error)) Message {
-	fields := bind.NewBinding(i).JSON
-	return func(o *bind.Object) *lockRequest {
-		in, k := newIn(), &lockRequest{verb: i.Message, kind: i.Kind(), wait: handler.AsLongAsConnected}
-		bind.Fill(in, fields, o)
-		bind.Check(in, o)
-		if n, ok := in.(named); ok {
-			k.name, k.dir = directory(o, n)
-		}
-		if p, ok := in.(claimed); ok {
-			k.claims, k.owner, k.wait = true, p.Owned(), p.Observing().For(handler.AsLongAsConnected)
-			p.Observing().Wait = &k.wait
-		}
-		k.run = func(ctx context.Context, x *recipeConn, k *lockRequest) (any, *handler.Held, error) {
-			return f(ctx, &wsParticipant{x, k}, in)
-		}
-		return k
-	}
+// maxRecipeRequests is the maximum number of such requests on one connection that wait or hold something.
+const maxRecipeRequests = 128
+
+// recipeRequest is one such request. The fields after run are guarded by conn.mu.
+type recipeRequest struct {
+	id     uint64
+	verb   string
+	kind   string // "lock", "election" or another kind of object
+	claims bool   // the request acquires something, and may wait for it
+	dir    string
+	name   string
+	owner  string        // as in the request
+	wait   time.Duration // maximum time, or handler.AsLongAsConnected
+	run    func(ctx context.Context, x *recipeConn, k *recipeRequest) (form any, held *handler.Held, err error)
+
+	req      *request
+	cancel   context.CancelFunc
+	answered chan struct{} // closed when the wait has ended
+	ahead    int           // last known number of participants ahead
+	waited   bool
+	queued   bool // in recipes.news
+	token    op.Zxid
+	held     *handler.Held // nil while the request waits
 }
 
-// named is implemented by the parameters of requests about something that has a directory.
-type named interface {
-	Dir() (name, dir string, err error)
+// recipes has the recipe requests of a connection. All fields except going are guarded by conn.mu.
+type recipes struct {
+	open  map[*recipeRequest]bool
+	news  []*recipeRequest // requests whose position in the wait queue has changed
+	notes [][]byte         // encoded messages about losses
+	going sync.WaitGroup
+	conn  *recipeConn // created for the first request
 }
 
-// claimed is implemented by the parameters of requests that acquire something.
-type claimed interface {
-	Observing() *spec.Patience
-	Owned() string
-}
-
-// directory returns the name and directory that a request refers to.
-func directory(o *bind.Object, in named) (name, dir string) {
-	name, dir, err := in.Dir()
-	if err != nil && len(o.Faults.Fields) == 0 {
-		o.Fault("name", "%s", problem.Of(err).What.Detail)
-	}
-	return name, dir
-}
-
-// wsParticipant is the session of a connection, as used by one request.
-type wsParticipant struct {
-	*recipeConn
-	k *lockRequest
+// recipeConn gives recipes access to the session of the connection.
+type recipeConn struct {
+	c       *conn
+	resumed bool
+	ctx     context.Context // ends with the session; recipes can still clean up after the connection has ended
+	end     context.CancelCauseFunc
+	wait    context.Context // ends with the connection
+	hangUp  context.CancelFunc
 }
 
 var (
-	_ handler.Claimant = (*wsParticipant)(nil)
-	_ lock.Owner       = (*wsParticipant)(nil)
+	_ recipe.Conn = (*recipeConn)(nil)
+	_ lock.Owner  = (*recipeConn)(nil)
 )
 
-func (x *wsParticipant) Connected() context.Context { return x.wait }
-
-func (x *wsParticipant) Waiting(ahead int) { x.c.moved(x.k, ahead) }
-
-// Lease is empty: the connection keeps the session alive.
-func (x *wsParticipant) Lease(string) spec.Lease { return spec.Lease{} }
-
-// Resume also removes the session from the wait queue where no request of this connection waits.
-func (x *wsParticipant) Resume(hold func(op.Zxid) error) (bool, error) {
-	if !x.resumed {
-		return false, nil
-	}
-	holders, waiters, err := lock.Own(x.ctx, x, x.k.dir)
-	if err != nil {
-		return false, err
-	}
-	for _, h := range holders {
-		if !x.left(&h) {
-			continue
-		}
-		if err := hold(h.Token); !errors.Is(err, &op.Error{Code: op.NotHolder}) {
-			return err == nil, err
-		}
-	}
-	for _, w := range append(holders, waiters...) {
-		if !x.left(&w) {
-			continue
-		}
-		if err := lock.Withdraw(x, w); err != nil {
-			return false, err
-		}
-	}
-	return false, nil
-}
-
-// left reports whether p belongs to this session and owner, but to no request of this connection.
-func (x *wsParticipant) left(p *lock.Participant) bool {
-	if p.Session != x.Session() || p.Owner != cmp.Or(x.k.owner, p.Session.String()) {
-		return false
-	}
-	x.c.mu.Lock()
-	defer x.c.mu.Unlock()
-	for other := range x.c.locks.open {
-		same := other != x.k && other.claims && other.kind == x.k.kind && other.dir == x.k.dir && other.owner == x.k.owner
-		if same && (other.held == nil || other.token == p.Token) {
-			return false
-		}
-	}
-	return true
-}
-
-func (x *wsParticipant) Withdraw(dir string, token op.Zxid) (op.Zxid, bool, error) {
-	mine, err := x.c.lockRequestOf(x.k.kind, dir, token)
-	if mine == nil || err != nil {
-		return token, false, err
-	}
-	mine.cancelWait()
-	return mine.token, !x.c.settle(mine), nil
-}
-
-func (x *wsParticipant) Drop(string) {}
-
-// cancelWait cancels the wait of a request, and returns when it has ended.
-func (k *lockRequest) cancelWait() {
-	k.cancel()
-	<-k.answered
-}
-
-// settle removes a request, so that the client isn't told about a loss, and reports whether it held something.
-func (c *wsConn) settle(k *lockRequest) bool {
+// recipeConn returns the recipeConn of this connection. Only the reader calls it.
+func (c *conn) recipeConn() *recipeConn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.locks.open, k)
-	return k.held != nil
-}
-
-// appendForm appends the answer of a recipe.
-func appendForm(b []byte, id uint64, form any) []byte {
-	b = append(appendRequestID(b, id), `,"ok":`...)
-	return append(append(trimmed(b, form), '}'), '\n')
-}
-
-func appendProgress(b []byte, id uint64, ahead int) []byte {
-	b = encode.AppendInt(append(appendRequestID(b, id), `,"progress":{`...), "position", int64(ahead))
-	return append(b, "}}\n"...)
-}
-
-func appendLost(b []byte, k *lockRequest, why, detail string) []byte {
-	token := "token"
-	if k.kind == "election" {
-		token = "term"
+	x := c.recipes.conn
+	if x == nil {
+		x = &recipeConn{c: c, resumed: c.read.resumed}
+		x.ctx, x.end = context.WithCancelCause(context.Background())
+		x.wait, x.hangUp = context.WithCancel(x.ctx)
+		c.recipes.conn, c.recipes.open = x, make(map[*recipeRequest]bool)
 	}
-	b = append(append(append(b, `{"`...), k.kind...), `":{"name":`...)
-	b = encode.AppendZxid(append(encode.AppendString(b, k.name), ','), token, k.token)
-	b = encode.AppendString(append(b, `,"lost":`...), why)
-	if detail != "" {
-		b = encode.AppendString(append(b, `,"detail":`...), detail)
+	if c.ending != nil { // sessionChanged may have been called before x existed
+		x.hangUp()
 	}
-	return append(b, "}}\n"...)
+	return x
+}
+
+// Session returns the session of the connection.
+func (x *recipeConn) Session() op.SessionID { return x.c.session.id }
+
+// Context returns a context that ends with the session.
+func (x *recipeConn) Context() context.Context { return x.ctx }
+
+// Do executes o, and waits at most for the request timeout.
+func (x *recipeConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
+	defer cancel()
+	res := x.c.s.guard.Do(ctx, x.c.who(), &op.Request{Session: x.Session(), Op: o})
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	x.c.show(res.Zxid)
+	return res, nil
+}
+
+// Read reads from a state that is as fresh as ro requires.
+func (x *recipeConn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
+	defer cancel()
+	v, _, err := x.c.s.backend.View(ctx, ro)
+	if err != nil {
+		return nil, handler.ReadError(err)
+	}
+	res := v.Read(o, x.c.who().Auth)
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	return &res, nil
+}
+
+// Ephemerals returns the session's ephemeral nodes in a directory.
+func (x *recipeConn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
+	defer cancel()
+	return handler.Ephemerals(ctx, x.c.s.backend, x.Session(), dir)
+}
+
+// Watch follows the changes on this member.
+func (x *recipeConn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
+	f.Auth = x.c.who().Auth
+	s, err := x.c.s.backend.Watch(f, from)
+	if err != nil {
+		return nil, err
+	}
+	return &recipeEvents{s, x.c.s.frontend.Draining()}, nil
+}
+
+// recipeEvents is a stream whose Next also ends when the server stops.
+type recipeEvents struct {
+	*watch.Stream
+	draining <-chan struct{}
+}
+
+// Next waits for events.
+func (e *recipeEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
+	for {
+		events, pos, err := e.Take(handler.TakeEvents)
+		if len(events) > 0 || err != nil {
+			return events, pos, err
+		}
+		select {
+		case <-e.Ready():
+		case <-e.draining:
+			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
+		case <-ctx.Done():
+			return nil, pos, ctx.Err()
+		}
+	}
+}
+
+// startRecipe starts a goroutine for the request. It releases the memory of the message first, because the request
+// may wait for a long time.
+func (c *conn) startRecipe(r *request, k *recipeRequest) {
+	if c.session.id == 0 {
+		c.finishWith(r, op.Errorf(op.NoSession, "%s needs a session, and this connection has none; open one with hello", k.verb))
+		return
+	}
+	c.releaseMessage(r)
+	x := c.recipeConn()
+	ctx := x.wait
+	if k.wait == handler.AsLongAsConnected {
+		ctx, k.cancel = context.WithCancel(ctx)
+	} else {
+		ctx, k.cancel = context.WithTimeout(ctx, k.wait)
+	}
+	k.req, k.answered = r, make(chan struct{})
+	if err := c.admit(k); err != nil {
+		k.cancel()
+		c.finishWith(r, err)
+		return
+	}
+	c.recipes.going.Go(func() {
+		defer c.dismiss(k)
+		defer func() {
+			if p := recover(); p != nil {
+				c.panicked(p)
+				k.endWait()
+			}
+		}()
+		c.runRecipe(ctx, x, k)
+	})
+}
+
+// releaseMessage releases what the request's message uses.
+func (c *conn) releaseMessage(r *request) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.releaseMessageLocked(r)
+}
+
+// releaseMessageLocked is like releaseMessage, but is called with mu held.
+func (c *conn) releaseMessageLocked(r *request) {
+	c.held -= r.bytes
+	r.bytes = 0
+	c.leaveActiveLocked(r)
+	c.room.Signal()
+	r.msg.release()
+	r.msg = &message{c: c}
+	r.msg.refs.Store(1)
+}
+
+// admit adds a request unless the connection has too many. Requests that release something have a higher limit, so that
+// they are possible when no more can be acquired.
+func (c *conn) admit(k *recipeRequest) error {
+	most := maxRecipeRequests
+	if !k.claims {
+		most *= 2
+	} else if err := c.s.guard.Throttle(c.who()); err != nil {
+		return err
+	} else if err := c.s.frontend.Polls.Take(c.who().Client, 1); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.recipes.open) < most {
+		c.recipes.open[k] = true
+		return nil
+	}
+	if k.claims {
+		c.s.frontend.Polls.Give(c.who().Client, 1)
+	}
+	return &op.Error{
+		Code: op.Overloaded, Limit: maxRecipeRequests,
+		Detail: "too many lock requests on this connection; open another one",
+	}
+}
+
+// dismiss is called at the end of a request's goroutine.
+func (c *conn) dismiss(k *recipeRequest) {
+	k.cancel()
+	if k.claims {
+		c.s.frontend.Polls.Give(c.who().Client, 1)
+	}
+}
+
+// runRecipe carries out a request and answers it. If something was granted, it waits for its loss and reports
+// that.
+func (c *conn) runRecipe(ctx context.Context, x *recipeConn, k *recipeRequest) {
+	form, held, err := k.run(ctx, x, k)
+	if !c.answerRecipe(k, form, held, err) {
+		return
+	}
+	for {
+		err := held.Lost(x.wait)
+		e, ok := errors.AsType[*op.Error](err)
+		switch {
+		case !ok || e.Code == op.SessionExpired || e.Code == op.Draining || x.wait.Err() != nil:
+			return // the client is informed by other messages
+		case e.Code == op.NotHolder:
+			c.lose(k, "broken", e.Detail)
+			return
+		}
+		c.s.log.Debug("couldn't find out whether a lock is held", "connection", c.who().Request.String(), "error", err)
+		select { // assume that the lock is still held, and retry
+		case <-time.After(time.Second):
+		case <-x.wait.Done():
+		}
+	}
+}
+
+// answerRecipe answers a request, unless its session has ended in the meantime. It reports whether the request now
+// holds something.
+func (c *conn) answerRecipe(k *recipeRequest, form any, held *handler.Held, err error) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k.endWait()
+	if !c.recipes.open[k] {
+		return false
+	}
+	if err != nil || held == nil {
+		delete(c.recipes.open, k)
+	} else {
+		k.held, k.token = held, held.Token
+	}
+	if k.waited {
+		k.req.start = c.s.uptime() // the metrics don't include the wait
+	}
+	k.req.form, k.req.err = form, err
+	c.finishLocked(k.req)
+	return err == nil && held != nil
+}
+
+// endWait marks the wait as ended. Only the request's goroutine calls it, and may do so twice.
+func (k *recipeRequest) endWait() {
+	select {
+	case <-k.answered:
+	default:
+		close(k.answered)
+	}
+}
+
+// moved records the number of participants ahead. A client that reads slowly gets only the latest number.
+func (c *conn) moved(k *recipeRequest, ahead int) {
+	c.mu.Lock()
+	k.ahead, k.waited = ahead, true
+	if !k.queued && c.recipes.open[k] {
+		k.queued = true
+		c.recipes.news = append(c.recipes.news, k)
+		c.signal()
+	}
+	c.mu.Unlock()
+}
+
+// lose reports to the client that it has lost something, unless the client has released it.
+func (c *conn) lose(k *recipeRequest, why, detail string) {
+	c.mu.Lock()
+	c.loseLocked(k, why, detail)
+	c.mu.Unlock()
+}
+
+func (c *conn) loseLocked(k *recipeRequest, why, detail string) {
+	if c.recipes.open[k] {
+		delete(c.recipes.open, k)
+		c.recipes.notes = append(c.recipes.notes, appendLost(nil, k, why, detail))
+		c.signal()
+	}
+}
+
+// endRecipesLocked is called when the session has ended. It reports everything that was held as lost, and answers
+// waiting requests with an error. Later results of their recipes are ignored.
+func (c *conn) endRecipesLocked(leaving bool) {
+	if c.recipes.conn == nil {
+		return
+	}
+	all := make([]*recipeRequest, 0, len(c.recipes.open))
+	for k := range c.recipes.open {
+		all = append(all, k)
+	}
+	slices.SortFunc(all, func(a, b *recipeRequest) int { return cmp.Compare(a.id, b.id) })
+	for _, k := range all {
+		switch {
+		case k.held == nil:
+			k.req.err = &op.Error{Code: op.SessionExpired, Outcome: op.Decided, Detail: "the session has ended"}
+			c.finishLocked(k.req)
+		case !leaving:
+			c.loseLocked(k, op.SessionExpired.String(), "")
+		}
+		delete(c.recipes.open, k)
+	}
+	c.recipes.conn.end(handler.ErrSessionEnded)
+}
+
+// stopWaiting ends all waits, because the connection is ending. It is called by the reader, or with mu held.
+func (c *conn) stopWaiting() {
+	if c.recipes.conn != nil {
+		c.recipes.conn.hangUp()
+	}
+}
+
+// hangUp waits until all recipe requests have ended.
+func (c *conn) hangUp() {
+	if c.recipes.conn != nil {
+		c.recipes.going.Wait()
+		c.recipes.conn.end(errHungUp)
+	}
+}
+
+// errHungUp is the cause if the context of a recipeConn ends with its connection.
+var errHungUp = errors.New("the connection has ended")
+
+// recipeRequestOf finds what the connection holds or waits for in a directory, by its token, or without a token if it is
+// the only one. It returns nil if there is none; the session may still hold something that it acquired on an earlier
+// connection.
+func (c *conn) recipeRequestOf(kind, dir string, token op.Zxid) (*recipeRequest, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var found *recipeRequest
+	for k := range c.recipes.open {
+		if !k.claims || k.kind != kind || k.dir != dir || token != 0 && k.token != token {
+			continue
+		}
+		if found != nil {
+			return nil, op.Errorf(op.BadRequest, "this connection has several requests for %s; add the token", dir)
+		}
+		found = k
+	}
+	return found, nil
+}
+
+// appendRecipeNews appends changed positions in wait queues, and losses.
+func (c *conn) appendRecipeNews(news []*recipeRequest, notes [][]byte) error {
+	for _, k := range news {
+		c.mu.Lock()
+		waits, ahead := c.recipes.open[k] && k.held == nil, k.ahead
+		k.queued = false
+		c.mu.Unlock()
+		if !waits {
+			continue
+		}
+		c.write.buf = appendProgress(c.write.buf, k.id, ahead)
+		if err := c.appended(); err != nil {
+			return err
+		}
+	}
+	for _, note := range notes {
+		c.write.buf = append(c.write.buf, note...)
+		if err := c.appended(); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -23,7 +23,7 @@ import (
 // The reader starts requests, and the writer answers them.
 
 // handle processes one frame. It returns false if the connection is ending.
-func (c *wsConn) handle(m *wsMessage, f any) bool {
+func (c *conn) handle(m *message, f any) bool {
 	hello, isHello := f.(*frame.Hello)
 	switch {
 	case isHello == c.read.greeted:
@@ -59,15 +59,15 @@ func (c *wsConn) handle(m *wsMessage, f any) bool {
 		c.unwatch(r, f.Watch)
 	case *frame.Bye:
 		c.bye(r)
-	case *lockRequest:
-		c.startLockRequest(r, f)
+	case *recipeRequest:
+		c.startRecipe(r, f)
 	}
 	return true
 }
 
 func requestID(f any) uint64 {
 	switch f := f.(type) {
-	case *lockRequest:
+	case *recipeRequest:
 		return f.id
 	case *frame.Write:
 		return f.ID
@@ -87,13 +87,13 @@ func requestID(f any) uint64 {
 
 // begin adds a request. While there are too many, it waits and the reader reads nothing, so the client is slowed down
 // by its socket. It returns nil if the connection is ending.
-func (c *wsConn) begin(m *wsMessage, f any) *wsRequest {
-	r := &wsRequest{frame: f, start: c.arrived(), msg: m, bytes: weight(f, m.bytes)}
+func (c *conn) begin(m *message, f any) *request {
+	r := &request{frame: f, start: c.arrived(), msg: m, bytes: weight(f, m.bytes)}
 	id := requestID(f)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awaitRoom(func() bool {
-		return c.count >= c.s.limits.ConnRequests || c.held >= wsHeldBytes || !c.enterActiveLocked(r)
+		return c.count >= c.s.limits.ConnRequests || c.held >= maxHeldBytes || !c.enterActiveLocked(r)
 	})
 	switch {
 	case c.ending != nil:
@@ -106,7 +106,7 @@ func (c *wsConn) begin(m *wsMessage, f any) *wsRequest {
 		return nil
 	}
 	if c.pending == nil {
-		c.pending = make(map[uint64]*wsRequest)
+		c.pending = make(map[uint64]*request)
 	}
 	c.pending[id] = r
 	c.sweep.next.Store(0)
@@ -120,7 +120,7 @@ func (c *wsConn) begin(m *wsMessage, f any) *wsRequest {
 // enterActiveLocked counts a request that doesn't wait for a lock or a change, and reports whether the client may have
 // another one. Each connection may always have one, so it continues to work, slowly, after the client has used up its
 // share.
-func (c *wsConn) enterActiveLocked(r *wsRequest) bool {
+func (c *conn) enterActiveLocked(r *request) bool {
 	if c.active > 0 {
 		if !c.s.frontend.Pipelined.TryTake(c.who().Client, 1) {
 			return false
@@ -133,7 +133,7 @@ func (c *wsConn) enterActiveLocked(r *wsRequest) bool {
 }
 
 // leaveActiveLocked is the opposite of enterActiveLocked. It may be called more than once.
-func (c *wsConn) leaveActiveLocked(r *wsRequest) {
+func (c *conn) leaveActiveLocked(r *request) {
 	if r.active {
 		r.active = false
 		c.active--
@@ -145,13 +145,13 @@ func (c *wsConn) leaveActiveLocked(r *wsRequest) {
 }
 
 // isFreeLocked reports whether a new request may use the id.
-func (c *wsConn) isFreeLocked(id uint64) bool {
+func (c *conn) isFreeLocked(id uint64) bool {
 	_, used := c.pending[id]
 	_, watched := c.watches[id]
 	return id != 0 && !used && !watched
 }
 
-// weight returns how much a request counts in wsConn.held: the size of its message, or of the expected answer if that
+// weight returns how much a request counts in conn.held: the size of its message, or of the expected answer if that
 // is much larger.
 func weight(f any, bytes int64) int64 {
 	w, ok := f.(*frame.Write)
@@ -160,14 +160,14 @@ func weight(f any, bytes int64) int64 {
 	}
 	t, ok := w.Op.(*op.Txn)
 	if ok && slices.ContainsFunc(slices.Concat(t.Then, t.Else), func(o op.Op) bool { return isRead(o.Verb()) }) {
-		return max(bytes, wsHeldBytes/2)
+		return max(bytes, maxHeldBytes/2)
 	}
 	return bytes
 }
 
 // refuse answers an invalid request.
-func (c *wsConn) refuse(id uint64, name string, err error) {
-	r := &wsRequest{frame: &frame.Unwatch{ID: id}, start: c.s.uptime(), err: &wsRefused{id, name, err}}
+func (c *conn) refuse(id uint64, name string, err error) {
+	r := &request{frame: &frame.Unwatch{ID: id}, start: c.s.uptime(), err: &refusal{id, name, err}}
 	c.mu.Lock()
 	c.awaitRoom(func() bool { return c.count >= c.s.limits.ConnRequests })
 	c.count++
@@ -176,14 +176,14 @@ func (c *wsConn) refuse(id uint64, name string, err error) {
 }
 
 // finish passes a request to the writer. It must not block, because the goroutine that drives the member calls it.
-func (c *wsConn) finish(r *wsRequest) {
+func (c *conn) finish(r *request) {
 	c.mu.Lock()
 	c.finishLocked(r)
 	c.mu.Unlock()
 }
 
 // finishLocked is like finish, but is called with mu held.
-func (c *wsConn) finishLocked(r *wsRequest) {
+func (c *conn) finishLocked(r *request) {
 	id := requestID(r.frame)
 	if c.pending[id] != r { // it was given up
 		return
@@ -193,18 +193,18 @@ func (c *wsConn) finishLocked(r *wsRequest) {
 }
 
 // answerLocked passes a request that is no longer pending to the writer.
-func (c *wsConn) answerLocked(r *wsRequest) {
+func (c *conn) answerLocked(r *request) {
 	c.done = append(c.done, r)
 	c.signal()
 }
 
-func (c *wsConn) finishWith(r *wsRequest, err error) {
+func (c *conn) finishWith(r *request, err error) {
 	r.err = err
 	c.finish(r)
 }
 
 // abandonable stores how to give up a request.
-func (c *wsConn) abandonable(r *wsRequest, abandon func() bool) {
+func (c *conn) abandonable(r *request, abandon func() bool) {
 	c.mu.Lock()
 	r.abandon = abandon
 	c.mu.Unlock()
@@ -212,9 +212,9 @@ func (c *wsConn) abandonable(r *wsRequest, abandon func() bool) {
 
 // giveUp answers the requests that have reached the request timeout. The outcome is refused if they can't take effect
 // any more, otherwise unknown.
-func (c *wsConn) giveUp(now time.Duration) {
+func (c *conn) giveUp(now time.Duration) {
 	c.mu.Lock()
-	var late []*wsRequest
+	var late []*request
 	for id, r := range c.pending {
 		if now-r.start > c.s.limits.RequestTimeout && r.abandon != nil {
 			late = append(late, r)
@@ -222,14 +222,14 @@ func (c *wsConn) giveUp(now time.Duration) {
 		}
 	}
 	c.mu.Unlock()
-	slices.SortFunc(late, func(a, b *wsRequest) int { return cmp.Compare(requestID(a.frame), requestID(b.frame)) })
+	slices.SortFunc(late, func(a, b *request) int { return cmp.Compare(requestID(a.frame), requestID(b.frame)) })
 	for _, r := range late {
 		c.answerGivenUp(r)
 	}
 }
 
 // answerGivenUp gives up a request that is no longer pending, and answers it.
-func (c *wsConn) answerGivenUp(r *wsRequest) {
+func (c *conn) answerGivenUp(r *request) {
 	g := r.withoutAnswer()
 	g.err = c.tooLate(g, r.abandon())
 	c.mu.Lock()
@@ -239,7 +239,7 @@ func (c *wsConn) answerGivenUp(r *wsRequest) {
 
 // endable reports whether a client can end the request with unwatch. That applies to writes without a sequence number,
 // because there must be no gap in these numbers.
-func (r *wsRequest) endable() bool {
+func (r *request) endable() bool {
 	if r == nil || r.abandon == nil {
 		return false
 	}
@@ -249,14 +249,14 @@ func (r *wsRequest) endable() bool {
 
 // withoutAnswer returns a copy of the request for another answer. The backend may still set the result of the original,
 // which is then ignored.
-func (r *wsRequest) withoutAnswer() *wsRequest {
-	return &wsRequest{
+func (r *request) withoutAnswer() *request {
+	return &request{
 		frame: r.frame, op: r.op, start: r.start, parked: r.parked, active: r.active, shared: r.shared, msg: r.msg, bytes: r.bytes,
 		repeat: r.repeat, watch: r.watch, audit: r.audit,
 	}
 }
 
-func (c *wsConn) tooLate(r *wsRequest, surely bool) *op.Error {
+func (c *conn) tooLate(r *request, surely bool) *op.Error {
 	_, isWrite := r.frame.(*frame.Write)
 	switch {
 	case !isWrite:
@@ -271,7 +271,7 @@ func (c *wsConn) tooLate(r *wsRequest, surely bool) *op.Error {
 
 // abandonAll gives up all requests after the connection and its writer have ended. It returns those that the audit log
 // still needs.
-func (c *wsConn) abandonAll() (audited []*wsRequest) {
+func (c *conn) abandonAll() (audited []*request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range c.pending {
@@ -279,7 +279,7 @@ func (c *wsConn) abandonAll() (audited []*wsRequest) {
 			r.abandon()
 		}
 		if r.audit != nil {
-			audited = append(audited, &wsRequest{audit: r.audit, err: &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}})
+			audited = append(audited, &request{audit: r.audit, err: &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}})
 		}
 		c.leaveActiveLocked(r)
 		r.drop()
@@ -296,7 +296,7 @@ func (c *wsConn) abandonAll() (audited []*wsRequest) {
 }
 
 // drop releases what a request uses. A request that couldn't be decoded uses nothing. r must not be used afterwards.
-func (r *wsRequest) drop() {
+func (r *request) drop() {
 	if _, ok := r.frame.(*frame.Pong); ok {
 		pongs.Put(r)
 		return
@@ -310,7 +310,7 @@ func (r *wsRequest) drop() {
 	}
 }
 
-func (c *wsConn) startWrite(r *wsRequest, w *frame.Write) {
+func (c *conn) startWrite(r *request, w *frame.Write) {
 	if err := c.checkWrite(w); err != nil {
 		c.finishWith(r, err)
 		return
@@ -322,7 +322,7 @@ func (c *wsConn) startWrite(r *wsRequest, w *frame.Write) {
 		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.epoch
 		r.repeat = w.Seq <= c.read.seq
 	case w.Key != "":
-		req.Key = wsKey(frontend.Principal(c.session.id, c.who().Auth), w)
+		req.Key = idempotencyKey(frontend.Principal(c.session.id, c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
 	}
 	if err := c.s.guard.Throttle(c.who()); err != nil {
@@ -334,7 +334,7 @@ func (c *wsConn) startWrite(r *wsRequest, w *frame.Write) {
 }
 
 // doLater submits a write, which is answered when it was decided.
-func (c *wsConn) doLater(r *wsRequest, req *op.Request) {
+func (c *conn) doLater(r *request, req *op.Request) {
 	c.read.handed, r.audit = true, c.s.guard.Begin(c.who(), req)
 	c.abandonable(r, c.s.backend.DoLater(req, func(res *op.Result) {
 		r.res = res
@@ -342,7 +342,7 @@ func (c *wsConn) doLater(r *wsRequest, req *op.Request) {
 	}))
 }
 
-func wsKey(principal string, w *frame.Write) *op.Key {
+func idempotencyKey(principal string, w *frame.Write) *op.Key {
 	k := &op.Key{Principal: principal, Key: w.Key}
 	sum := sha256.Sum256(op.AppendOp([]byte("ws"), w.Op)) // the prefix separates these hashes from those of the HTTP API
 	copy(k.Hash[:], sum[:])
@@ -350,7 +350,7 @@ func wsKey(principal string, w *frame.Write) *op.Key {
 }
 
 // checkWrite refuses invalid writes. A client can't send Attach, because hello does that.
-func (c *wsConn) checkWrite(w *frame.Write) error {
+func (c *conn) checkWrite(w *frame.Write) error {
 	verb := w.Op.Verb()
 	if x, ok := w.Op.(*op.SetTimeout); ok && x.Session == 0 {
 		x.Session = c.session.id
@@ -377,7 +377,7 @@ func validKey(key string) bool {
 }
 
 // answer sends the answer of a request.
-func (c *wsConn) answer(r *wsRequest) error {
+func (c *conn) answer(r *request) error {
 	defer r.drop()
 	c.appendDone(r)
 	c.mu.Lock()
@@ -392,7 +392,7 @@ func (c *wsConn) answer(r *wsRequest) error {
 }
 
 // appendDone appends the answer, and records the request in the metrics.
-func (c *wsConn) appendDone(r *wsRequest) {
+func (c *conn) appendDone(r *request) {
 	from := len(c.write.buf)
 	verb, err := c.appendAnswer(r)
 	code := op.OK
@@ -402,15 +402,15 @@ func (c *wsConn) appendDone(r *wsRequest) {
 		c.s.guard.Failed(c.who(), audit.Action{Op: verb}, e)
 	}
 	// Several short answers that are sent together share one reading of the clock.
-	if c.write.at == 0 || len(c.write.buf)-from > wsShort {
+	if c.write.at == 0 || len(c.write.buf)-from > shortAnswer {
 		c.write.at = c.s.uptime()
 	}
 	c.s.metrics.RequestDone(metrics.WebSocket, verb, code, max(0, c.write.at-r.start))
 }
 
 // appendAnswer appends the answer, and returns the operation and the error for the metrics.
-func (c *wsConn) appendAnswer(r *wsRequest) (verb string, err error) {
-	if refused, ok := errors.AsType[*wsRefused](r.err); ok {
+func (c *conn) appendAnswer(r *request) (verb string, err error) {
+	if refused, ok := errors.AsType[*refusal](r.err); ok {
 		c.write.buf = c.codec.appendFailed(c.write.buf, refused.id, refused.err)
 		return cmp.Or(refused.op, "none"), refused.err
 	}
@@ -426,9 +426,9 @@ func (c *wsConn) appendAnswer(r *wsRequest) (verb string, err error) {
 	case *frame.Unwatch:
 		return "unwatch", c.appendUnwatched(r)
 	case *frame.Bye:
-		c.end(wsEnd{code: websocket.CloseNormalClosure})
+		c.end(ending{code: websocket.CloseNormalClosure})
 		return "bye", c.appendWritten(r)
-	case *lockRequest:
+	case *recipeRequest:
 		if r.err != nil {
 			c.write.buf = c.codec.appendFailed(c.write.buf, f.id, r.err)
 		} else {
@@ -443,14 +443,14 @@ func (c *wsConn) appendAnswer(r *wsRequest) (verb string, err error) {
 }
 
 // result returns the result of a write that is finished.
-func (r *wsRequest) result() *op.Result {
+func (r *request) result() *op.Result {
 	if r.err != nil {
 		return &op.Result{Err: problem.Of(handler.ReadError(r.err)).What}
 	}
 	return r.res
 }
 
-func (c *wsConn) appendWritten(r *wsRequest) error {
+func (c *conn) appendWritten(r *request) error {
 	res := r.result()
 	r.audit.End(res)
 	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
@@ -466,7 +466,7 @@ func (c *wsConn) appendWritten(r *wsRequest) error {
 	return nil
 }
 
-func (c *wsConn) appendReply(r *wsRequest, info op.ReadInfo, res *op.Result) {
+func (c *conn) appendReply(r *request, info op.ReadInfo, res *op.Result) {
 	reply := &c.write.reply
 	*reply = frame.Reply{ID: requestID(r.frame), Info: info, Result: res}
 	c.write.buf = c.codec.appendReply(c.write.buf, r.op, reply)
@@ -474,7 +474,7 @@ func (c *wsConn) appendReply(r *wsRequest, info op.ReadInfo, res *op.Result) {
 }
 
 // bye ends the session and the connection.
-func (c *wsConn) bye(r *wsRequest) {
+func (c *conn) bye(r *request) {
 	if c.session.id == 0 {
 		r.res = &op.Result{}
 		c.finish(r)

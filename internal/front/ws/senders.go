@@ -14,7 +14,7 @@ type senders struct {
 }
 
 // add makes a goroutine call c.runWriter. It doesn't block.
-func (s *senders) add(c *wsConn) {
+func (s *senders) add(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.woken.push(c)
@@ -41,9 +41,9 @@ func (s *senders) run() {
 }
 
 // connQueue is linked by nextToSend.
-type connQueue struct{ first, last *wsConn }
+type connQueue struct{ first, last *conn }
 
-func (q *connQueue) push(c *wsConn) {
+func (q *connQueue) push(c *conn) {
 	if q.first == nil {
 		q.first = c
 	} else {
@@ -52,7 +52,7 @@ func (q *connQueue) push(c *wsConn) {
 	q.last = c
 }
 
-func (q *connQueue) pop() *wsConn {
+func (q *connQueue) pop() *conn {
 	c := q.first
 	if c == q.last {
 		*q = connQueue{}

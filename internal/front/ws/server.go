@@ -111,7 +111,7 @@ var writeBuffers sync.Pool
 
 // Upgrade does the handshake. If it fails, answered reports whether an HTTP answer is no longer possible. The caller has checked
 // the origin.
-func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request, header http.Header) (conn *websocket.Conn, answered bool, err error) {
+func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request, header http.Header) (ws *websocket.Conn, answered bool, err error) {
 	var refused error
 	// Without a ReadBufferSize, the library uses socketTaker's buffer. There is no compression, because a small message could
 	// then decompress to a large one.
@@ -123,14 +123,14 @@ func (s *Server) Upgrade(w http.ResponseWriter, r *http.Request, header http.Hea
 			refused = problem.WithStatus(status, op.BadRequest, "%s", reason)
 		},
 	}
-	conn, err = u.Upgrade(socketTaker{w}, r, header)
+	ws, err = u.Upgrade(socketTaker{w}, r, header)
 	if refused != nil {
 		return nil, false, refused
 	}
 	if err != nil {
 		return nil, true, op.Errorf(op.BadRequest, "the handshake failed: %s", err)
 	}
-	return conn, true, nil
+	return ws, true, nil
 }
 
 // Client describes the client of a connection.
@@ -144,12 +144,12 @@ type Client struct {
 //
 // The goroutine has a small stack. The stack, buffers and other memory of the HTTP request are freed when its handler returns.
 // That saves 40 % of the memory of an idle session.
-func (s *Server) Serve(conn *websocket.Conn, with Client) {
-	c := newWSConn(s, conn, with.Caller, with.RequestBytes)
+func (s *Server) Serve(ws *websocket.Conn, with Client) {
+	c := newConn(s, ws, with.Caller, with.RequestBytes)
 	c.ended = with.Ended
 	c.limitLocked(s.limits.BodyTimeout) // until the first message
 	if !s.enterSocket(c) {
-		conn.Close()
+		ws.Close()
 		with.Ended()
 		return
 	}
@@ -164,11 +164,11 @@ func (s *Server) Wait(ctx context.Context) { s.sockets.wait(ctx) }
 
 // Limits and timeouts of one connection, in addition to those in Limits.
 const (
-	wsHeldBytes    = 8 << 20          // total size of the messages whose requests are in progress; one more message may be read
-	wsScratch      = 16 << 10         // maximum size of a message that is read into a shared buffer and then copied
-	wsShort        = 4 << 10          // maximum size of an answer whose encoding time is ignored
-	wsFlush        = 32 << 10         // size of the buffered frames after which they are sent as one message
-	wsPingAfter    = 20 * time.Second // time without a frame from the client after which it gets a ping
-	wsCloseTimeout = time.Second      // maximum time for the answer to a close frame
-	wsMaxSilences  = 3                // the connection is closed after this multiple of the time
+	maxHeldBytes = 8 << 20          // total size of the messages whose requests are in progress; one more message may be read
+	scratchBytes = 16 << 10         // maximum size of a message that is read into a shared buffer and then copied
+	shortAnswer  = 4 << 10          // maximum size of an answer whose encoding time is ignored
+	flushBytes   = 32 << 10         // size of the buffered frames after which they are sent as one message
+	pingAfter    = 20 * time.Second // time without a frame from the client after which it gets a ping
+	closeTimeout = time.Second      // maximum time for the answer to a close frame
+	maxSilences  = 3                // the connection is closed after this multiple of the time
 )

@@ -23,13 +23,13 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// wsSession is the session of a connection and the state of its keep-alives. The reader sets id and epoch before any
-// other goroutine reads them. The other fields are guarded by wsConn.mu.
+// session is the session of a connection and the state of its keep-alives. The reader sets id and epoch before any
+// other goroutine reads them. The other fields are guarded by conn.mu.
 //
 // Every frame proves that the client is alive. The connection passes keep-alives to the member, one at a time, and at
 // most every third of the timeout unless there is a ping. A ping is answered when a keep-alive that began after it was
 // confirmed.
-type wsSession struct {
+type session struct {
 	id    op.SessionID // 0 if the connection has no session
 	epoch uint64
 
@@ -40,28 +40,28 @@ type wsSession struct {
 	confirming bool          // a keep-alive waits for its confirmation
 	began      time.Duration // start of the latest keep-alive
 	waiting    time.Duration // start of the first keep-alive since the last confirmation; 0 if all are confirmed
-	next       *wsKeepAlive  // the next keep-alive if pings wait for it, otherwise nil
+	next       *keepAlive    // the next keep-alive if pings wait for it, otherwise nil
 }
 
-type wsPing struct {
+type ping struct {
 	id    uint64
 	start time.Duration
 }
 
 // lostAt returns when the connection is closed unless a keep-alive is confirmed before.
-func (s *wsSession) lostAt() time.Duration { return s.waiting + s.ttl/2 + 1 }
+func (s *session) lostAt() time.Duration { return s.waiting + s.ttl/2 + 1 }
 
 // silence returns the time without a frame after which the client gets a ping.
-func (s *wsSession) silence() time.Duration {
+func (s *session) silence() time.Duration {
 	if s.id == 0 {
-		return wsPingAfter
+		return pingAfter
 	}
-	return min(max(s.ttl/3, time.Second), wsPingAfter)
+	return min(max(s.ttl/3, time.Second), pingAfter)
 }
 
 // hello opens or resumes a session if the client asks for one, and sends the welcome. It blocks the reader, because
 // later requests depend on the session and the identity.
-func (c *wsConn) hello(f *frame.Hello) bool {
+func (c *conn) hello(f *frame.Hello) bool {
 	c.pause()
 	start := c.s.uptime()
 	w, err := c.greetOnNewStack(f)
@@ -87,7 +87,7 @@ func (c *wsConn) hello(f *frame.Hello) bool {
 }
 
 // failHello answers hello with an error, and ends the connection.
-func (c *wsConn) failHello(id uint64, err error) {
+func (c *conn) failHello(id uint64, err error) {
 	e := problem.Of(err).What
 	code := websocket.CloseTryAgainLater
 	switch e.Code {
@@ -100,12 +100,12 @@ func (c *wsConn) failHello(id uint64, err error) {
 	case op.BadRequest, op.UnknownField, op.TooLarge:
 		code = frame.CloseProtocol
 	}
-	c.end(wsEnd{code: code, text: e.Code.String(), id: id, err: err})
+	c.end(ending{code: code, text: e.Code.String(), id: id, err: err})
 }
 
 // greetOnNewStack calls greet in a new goroutine. Opening a session may drive the member, which needs a large stack.
 // The reader would keep that stack as long as the connection exists.
-func (c *wsConn) greetOnNewStack(f *frame.Hello) (w *frame.Welcome, err error) {
+func (c *conn) greetOnNewStack(f *frame.Hello) (w *frame.Welcome, err error) {
 	done := make(chan any)
 	go func() {
 		defer func() { done <- recover() }()
@@ -117,7 +117,7 @@ func (c *wsConn) greetOnNewStack(f *frame.Hello) (w *frame.Welcome, err error) {
 	return w, err
 }
 
-func (c *wsConn) greet(f *frame.Hello) (*frame.Welcome, error) {
+func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	if err := c.checkHello(f); err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (c *wsConn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	w.Session, w.Epoch, w.NextSeq, w.Zxid = info.ID, info.Epoch, info.NextSeq, res.Zxid
 	w.TTL = time.Duration(info.Timeout) * time.Millisecond
 	c.mu.Lock()
-	c.session = wsSession{id: info.ID, epoch: info.Epoch, ttl: w.TTL, began: c.s.uptime()}
+	c.session = session{id: info.ID, epoch: info.Epoch, ttl: w.TTL, began: c.s.uptime()}
 	c.mu.Unlock()
 	c.read.seq = info.NextSeq - 1
 	c.read.resumed = f.Resume != nil
@@ -166,7 +166,7 @@ func explainHello(err error, f *frame.Hello) error {
 }
 
 // checkHello refuses an invalid hello.
-func (c *wsConn) checkHello(f *frame.Hello) error {
+func (c *conn) checkHello(f *frame.Hello) error {
 	switch {
 	case f.ID == 0:
 		return op.Errorf(op.BadRequest, "hello must have an id above 0")
@@ -181,7 +181,7 @@ func (c *wsConn) checkHello(f *frame.Hello) error {
 }
 
 // signIn checks the credentials of hello, and makes sure that the connection lasts only as long as its client is admitted.
-func (c *wsConn) signIn(ctx context.Context, credentials string) error {
+func (c *conn) signIn(ctx context.Context, credentials string) error {
 	if credentials != "" {
 		who := *c.who()
 		user, secret := access.Split(credentials)
@@ -222,17 +222,17 @@ func sessionOp(f *frame.Hello) op.Op {
 // sessionOver returns an error if the session has ended. The end is reported here before the deletion of the session's
 // nodes is visible in states and events. Check sessionOver after reading a state and before sending it: then a client
 // never sees that the nodes are gone while its session seems to be alive.
-func (c *wsConn) sessionOver() *op.Error {
+func (c *conn) sessionOver() *op.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.session.ended
 }
 
 // sessionChanged is called by the goroutine that drives the member when the session has changed.
-func (c *wsConn) sessionChanged(s fsm.SessionChange) {
+func (c *conn) sessionChanged(s fsm.SessionChange) {
 	c.mu.Lock()
 	if s.Ended {
-		c.endLockRequestsLocked(c.session.leaving)
+		c.endRecipesLocked(c.session.leaving)
 	}
 	switch {
 	case s.Ended && c.session.leaving:
@@ -251,13 +251,13 @@ func (c *wsConn) sessionChanged(s fsm.SessionChange) {
 	c.mu.Unlock()
 }
 
-func sessionEnd(code int, id op.SessionID, err *op.Error) wsEnd {
-	return wsEnd{code: code, text: err.Code.String(), frame: &frame.SessionEnded{Session: id, Err: err}}
+func sessionEnd(code int, id op.SessionID, err *op.Error) ending {
+	return ending{code: code, text: err.Code.String(), frame: &frame.SessionEnded{Session: id, Err: err}}
 }
 
 // ping adds a ping to the next keep-alive, which is sent after the whole message was processed.
-func (c *wsConn) ping(id uint64) bool {
-	p := wsPing{id, c.s.uptime()}
+func (c *conn) ping(id uint64) bool {
+	p := ping{id, c.s.uptime()}
 	now := c.arrived()
 	c.mu.Lock()
 	c.receivedAt = now // the sweep may send the keep-alive before the message was processed
@@ -282,10 +282,10 @@ func (c *wsConn) ping(id uint64) bool {
 	return !ended
 }
 
-// wsKeepAlive is a keep-alive and the pings that wait for its confirmation. It is reused after they were answered.
-type wsKeepAlive struct {
-	c     *wsConn
-	asked []wsPing
+// keepAlive is a keep-alive and the pings that wait for its confirmation. It is reused after they were answered.
+type keepAlive struct {
+	c     *conn
+	asked []ping
 	ago   time.Duration // time since the last frame when the keep-alive starts
 	ttl   time.Duration // session timeout for the pongs
 
@@ -293,10 +293,10 @@ type wsKeepAlive struct {
 	onConfirm func(time.Duration, error)
 }
 
-var keepAlives = sync.Pool{New: func() any { return new(wsKeepAlive) }}
+var keepAlives = sync.Pool{New: func() any { return new(keepAlive) }}
 
-func newKeepAlive(c *wsConn) *wsKeepAlive {
-	b := keepAlives.Get().(*wsKeepAlive)
+func newKeepAlive(c *conn) *keepAlive {
+	b := keepAlives.Get().(*keepAlive)
 	if b.c = c; b.onDone == nil {
 		b.onDone, b.onConfirm = b.done, b.confirm
 	}
@@ -304,19 +304,19 @@ func newKeepAlive(c *wsConn) *wsKeepAlive {
 }
 
 // free returns b to the pool.
-func (b *wsKeepAlive) free() {
-	if cap(b.asked) > wsKeptPings {
+func (b *keepAlive) free() {
+	if cap(b.asked) > keptPings {
 		b.asked = nil
 	}
 	b.c, b.asked = nil, b.asked[:0]
 	keepAlives.Put(b)
 }
 
-// wsKeptPings is the capacity for pings that a wsKeepAlive in the pool may keep.
-const wsKeptPings = 8
+// keptPings is the capacity for pings that a keepAlive in the pool may keep.
+const keptPings = 8
 
 // keepAlive sends a keep-alive if one is due.
-func (c *wsConn) keepAlive() {
+func (c *conn) keepAlive() {
 	c.mu.Lock()
 	b := c.keepAliveLocked(c.s.uptime())
 	c.mu.Unlock()
@@ -324,13 +324,13 @@ func (c *wsConn) keepAlive() {
 }
 
 // keepAliveLocked returns the keep-alive that is due, or nil. The caller sends it with give, after it has unlocked mu.
-func (c *wsConn) keepAliveLocked(now time.Duration) *wsKeepAlive {
+func (c *conn) keepAliveLocked(now time.Duration) *keepAlive {
 	b := c.takeKeepAliveLocked(now)
 	c.sweep.next.Store(int64(c.nextLocked()))
 	return b
 }
 
-func (c *wsConn) takeKeepAliveLocked(now time.Duration) *wsKeepAlive {
+func (c *conn) takeKeepAliveLocked(now time.Duration) *keepAlive {
 	s := &c.session
 	if s.id == 0 || s.confirming || c.ending != nil || s.next == nil && now-s.began < s.ttl/3 {
 		return nil
@@ -348,7 +348,7 @@ func (c *wsConn) takeKeepAliveLocked(now time.Duration) *wsKeepAlive {
 }
 
 // give passes the keep-alive to the member. b may be nil.
-func (b *wsKeepAlive) give() {
+func (b *keepAlive) give() {
 	switch {
 	case b == nil:
 	case len(b.asked) == 0:
@@ -359,7 +359,7 @@ func (b *wsKeepAlive) give() {
 }
 
 // done is called by the goroutine that drives the member when the keep-alive was confirmed or has failed.
-func (b *wsKeepAlive) done(err error) {
+func (b *keepAlive) done(err error) {
 	c := b.c
 	c.mu.Lock()
 	s := &c.session
@@ -387,7 +387,7 @@ func (b *wsKeepAlive) done(err error) {
 }
 
 // confirm answers the pings. If the session has ended, the client is informed by another message.
-func (b *wsKeepAlive) confirm(ttl time.Duration, err error) {
+func (b *keepAlive) confirm(ttl time.Duration, err error) {
 	if b.ttl = ttl; err == nil || !errors.Is(err, &op.Error{Code: op.SessionExpired}) {
 		b.c.mu.Lock()
 		b.answerLocked(err)
@@ -397,27 +397,27 @@ func (b *wsKeepAlive) confirm(ttl time.Duration, err error) {
 }
 
 // answerLocked passes the pongs to the writer.
-func (b *wsKeepAlive) answerLocked(err error) {
+func (b *keepAlive) answerLocked(err error) {
 	for _, p := range b.asked {
 		b.c.answerLocked(pongRequest(p, b.ttl, err))
 	}
 }
 
 // pongs are reused, because they would otherwise be half of the garbage of idle sessions.
-var pongs = sync.Pool{New: func() any { return &wsRequest{frame: new(frame.Pong)} }}
+var pongs = sync.Pool{New: func() any { return &request{frame: new(frame.Pong)} }}
 
-func pongRequest(p wsPing, ttl time.Duration, err error) *wsRequest {
-	r := pongs.Get().(*wsRequest)
+func pongRequest(p ping, ttl time.Duration, err error) *request {
+	r := pongs.Get().(*request)
 	*r.frame.(*frame.Pong), r.start, r.err = frame.Pong{ID: p.id, TTL: ttl}, p.start, nil
 	if err != nil {
-		r.err = &wsRefused{p.id, "ping", handler.ReadError(err)}
+		r.err = &refusal{p.id, "ping", handler.ReadError(err)}
 	}
 	return r
 }
 
 // checkSession is called by the sweep. It sends a keep-alive if one is due. If no keep-alive was confirmed for half of
 // the session timeout, it ends the connection, so that the client has time to try another member.
-func (c *wsConn) checkSession(now time.Duration) {
+func (c *conn) checkSession(now time.Duration) {
 	c.mu.Lock()
 	s := &c.session
 	lost := s.waiting != 0 && now >= s.lostAt()
@@ -426,7 +426,7 @@ func (c *wsConn) checkSession(now time.Duration) {
 	switch {
 	case lost:
 		err := op.Errorf(op.NoLeader, "no leader has confirmed the session for half of its timeout; reconnect to another member")
-		c.end(wsEnd{
+		c.end(ending{
 			code: websocket.CloseServiceRestart, text: "unconfirmed", err: err,
 			frame: &frame.Goaway{Reason: "unconfirmed", Endpoints: c.s.endpoints},
 		})

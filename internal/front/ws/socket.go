@@ -12,12 +12,12 @@ import (
 	"github.com/coord-kv/coord/internal/base/socket"
 )
 
-// wsSocket is the network connection of a wsConn. It tells the reader when it is going to wait for input. It uses a
+// netConn is the network connection of a conn. It tells the reader when it is going to wait for input. It uses a
 // shared buffer only while there is unread input, so an idle connection has no buffer, and a busy one reads many
 // requests at once.
-type wsSocket struct {
+type netConn struct {
 	net.Conn
-	reader *wsConn         // set before the first read
+	reader *conn           // set before the first read
 	raw    syscall.RawConn // nil if the data must be decoded first, as with TLS
 	out    *socket.Writer
 	poller *poller       // nil if the reader must stay while the connection is idle
@@ -37,54 +37,54 @@ type wsSocket struct {
 }
 
 const (
-	wsReadBytes = 4 << 10 // size of a shared buffer
-	wsOwnBytes  = 512     // size of the connection's own buffer
+	sharedBufferBytes = 4 << 10 // size of a shared buffer
+	ownBufferBytes    = 512     // size of the connection's own buffer
 
-	wsLibraryBytes = 257 // the smallest buffer that the WebSocket library uses instead of making its own
+	libraryBufferBytes = 257 // the smallest buffer that the WebSocket library uses instead of making its own
 )
 
-// readBuffers has the shared buffers, with wsReadBytes each.
-var readBuffers = sync.Pool{New: func() any { return new(make([]byte, wsReadBytes)) }}
+// readBuffers has the shared buffers, with sharedBufferBytes each.
+var readBuffers = sync.Pool{New: func() any { return new(make([]byte, sharedBufferBytes)) }}
 
-// socketTaker is a ResponseWriter whose Hijack returns a wsSocket.
+// socketTaker is a ResponseWriter whose Hijack returns a netConn.
 type socketTaker struct{ http.ResponseWriter }
 
 // Hijack implements http.Hijacker.
 func (t socketTaker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	conn, rw, err := http.NewResponseController(t.ResponseWriter).Hijack()
+	nc, rw, err := http.NewResponseController(t.ResponseWriter).Hijack()
 	if err != nil {
 		return nil, nil, err
 	}
-	s := newWSSocket(conn)
+	s := newNetConn(nc)
 	if rw.Reader.Buffered() > 0 {
 		return s, rw, nil // the library refuses a client that has sent data before the handshake's answer
 	}
-	s.in = bufio.NewReaderSize(s, wsLibraryBytes)
+	s.in = bufio.NewReaderSize(s, libraryBufferBytes)
 	return s, bufio.NewReadWriter(s.in, rw.Writer), nil
 }
 
-func newWSSocket(conn net.Conn) *wsSocket {
-	s := &wsSocket{Conn: conn, raw: socket.Of(conn)}
+func newNetConn(nc net.Conn) *netConn {
+	s := &netConn{Conn: nc, raw: socket.Of(nc)}
 	s.out = socket.NewWriter(s.raw)
 	if s.onReady = s.receive; s.raw == nil {
-		s.buf = new(make([]byte, wsOwnBytes))
+		s.buf = new(make([]byte, ownBufferBytes))
 	}
 	return s
 }
 
-// wsSlack is how much later than its deadline a write may fail.
-const wsSlack = 100 * time.Millisecond
+// deadlineSlack is how much later than its deadline a write may fail.
+const deadlineSlack = 100 * time.Millisecond
 
 // SetWriteDeadline takes effect when a write may have to wait. Each message sets a new deadline, and changing that of the
 // connection takes as long as a read of a node.
-func (s *wsSocket) SetWriteDeadline(t time.Time) error {
+func (s *netConn) SetWriteDeadline(t time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if late := s.writeBy.Sub(t); late >= 0 && late <= wsSlack {
+	if late := s.writeBy.Sub(t); late >= 0 && late <= deadlineSlack {
 		return nil
 	}
 	if s.writeBy = t; !t.IsZero() {
-		s.writeBy = t.Add(wsSlack)
+		s.writeBy = t.Add(deadlineSlack)
 	}
 	if s.out != nil && !s.blocked {
 		return nil
@@ -92,7 +92,7 @@ func (s *wsSocket) SetWriteDeadline(t time.Time) error {
 	return s.Conn.SetWriteDeadline(s.writeBy)
 }
 
-func (s *wsSocket) setBlocked(blocked bool) {
+func (s *netConn) setBlocked(blocked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.blocked = blocked; blocked {
@@ -101,7 +101,7 @@ func (s *wsSocket) setBlocked(blocked bool) {
 }
 
 // Write implements net.Conn.
-func (s *wsSocket) Write(p []byte) (int, error) {
+func (s *netConn) Write(p []byte) (int, error) {
 	rest := s.out.Try(p)
 	if len(rest) == 0 {
 		return len(p), nil
@@ -119,13 +119,13 @@ func (s *wsSocket) Write(p []byte) (int, error) {
 // A connection with TLS waits here while it is idle. Requests can make the goroutine's stack grow to 8 KiB, and it shrinks again only if less
 // than 1,248 bytes are in use here. Almost that much already is. If you add local variables to this function or its
 // callers, measure the memory of idle connections.
-func (s *wsSocket) Read(p []byte) (n int, err error) {
+func (s *netConn) Read(p []byte) (n int, err error) {
 	if len(s.left) > 0 {
 		return s.take(p), nil
 	}
 	s.reader.pause()
 	switch {
-	case len(p) >= wsReadBytes:
+	case len(p) >= sharedBufferBytes:
 		n, err = s.Conn.Read(p)
 	case s.raw == nil:
 		err = s.fill()
@@ -140,14 +140,14 @@ func (s *wsSocket) Read(p []byte) (n int, err error) {
 }
 
 // take copies unread input to p.
-func (s *wsSocket) take(p []byte) int {
+func (s *netConn) take(p []byte) int {
 	n := copy(p, s.left)
 	s.skip(n)
 	return n
 }
 
 // skip marks n bytes as read, and returns the shared buffer when it is empty.
-func (s *wsSocket) skip(n int) {
+func (s *netConn) skip(n int) {
 	if s.left = s.left[n:]; len(s.left) == 0 && s.raw != nil && s.buf != nil {
 		readBuffers.Put(s.buf)
 		s.buf, s.left = nil, nil
@@ -155,7 +155,7 @@ func (s *wsSocket) skip(n int) {
 }
 
 // fill waits for input if raw is nil.
-func (s *wsSocket) fill() error {
+func (s *netConn) fill() error {
 	n, err := s.Conn.Read(*s.buf)
 	if s.left = (*s.buf)[:n]; n > 0 {
 		return nil // the next read returns the error again
@@ -165,7 +165,7 @@ func (s *wsSocket) fill() error {
 
 // receive reads available input, and reports whether there was any, or the end or an error. The runtime calls it again
 // when the socket is ready, so no buffer is used while the reader waits.
-func (s *wsSocket) receive(fd uintptr) bool {
+func (s *netConn) receive(fd uintptr) bool {
 	buf := readBuffers.Get().(*[]byte)
 	n, err := socket.Read(fd, *buf)
 	if n > 0 {

@@ -18,8 +18,8 @@ func TestSocket(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, server := pair(t)
-			s := newWSSocket(server)
-			s.reader = new(wsConn)
+			s := newNetConn(server)
+			s.reader = new(conn)
 			defer s.Close()
 			sent := make([]byte, 100_000)
 			for i := range sent {
@@ -63,8 +63,8 @@ func TestSocket(t *testing.T) {
 // TestSocketWaits: a read ends at its deadline, and when the connection is closed.
 func TestSocketWaits(t *testing.T) {
 	_, server := tcpPair(t)
-	s := newWSSocket(server)
-	s.reader = new(wsConn)
+	s := newNetConn(server)
+	s.reader = new(conn)
 	s.SetReadDeadline(time.Now().Add(time.Millisecond))
 	if n, err := s.Read(make([]byte, 10)); n != 0 || !isTimeout(err) {
 		t.Errorf("read %d bytes, %v; want a timeout", n, err)

@@ -15,7 +15,7 @@ import (
 // sockets are the open WebSocket connections, which net/http no longer knows.
 type sockets struct {
 	mu     sync.Mutex
-	open   wsSlots
+	open   slots
 	poller *poller       // ends with the last connection; may be nil
 	none   chan struct{} // closed when the last open connection has ended
 	closed bool          // new connections are refused
@@ -29,7 +29,7 @@ func newSockets() *sockets {
 
 // enterSocket adds a connection, or returns false if new ones are refused. The first connection starts the sweep, which
 // ends with the last one.
-func (s *Server) enterSocket(c *wsConn) bool {
+func (s *Server) enterSocket(c *conn) bool {
 	x := s.sockets
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -40,17 +40,17 @@ func (s *Server) enterSocket(c *wsConn) bool {
 		x.none = make(chan struct{})
 		go s.sweep(x.none)
 	}
-	if socket, ok := c.ws.NetConn().(*wsSocket); ok && socket.raw != nil {
+	if nc, ok := c.ws.NetConn().(*netConn); ok && nc.raw != nil {
 		if x.poller == nil {
 			x.poller = newPoller()
 		}
-		socket.poller = x.poller
+		nc.poller = x.poller
 	}
 	x.open.add(c)
 	return true
 }
 
-func (s *sockets) leave(c *wsConn) {
+func (s *sockets) leave(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open.remove(c)
@@ -68,7 +68,7 @@ func (s *sockets) leave(c *wsConn) {
 }
 
 // due appends the open connections that must be checked before the time by.
-func (s *sockets) due(by time.Duration, list []*wsConn) []*wsConn {
+func (s *sockets) due(by time.Duration, list []*conn) []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.open.due(by, list)
@@ -107,16 +107,16 @@ func (s *sockets) wait(ctx context.Context) {
 // forever is later than any time.
 const forever = math.MaxInt64
 
-// wsTick is the interval of the sweep.
-func (s *Server) wsTick() time.Duration {
+// sweepInterval is the interval of the sweep.
+func (s *Server) sweepInterval() time.Duration {
 	return max(min(s.limits.Bookmark, s.limits.RequestTimeout/4, s.limits.DrainTimeout/4, time.Second), 20*time.Millisecond)
 }
 
 func (s *Server) sweep(stop <-chan struct{}) {
-	tick := time.NewTicker(s.wsTick())
+	tick := time.NewTicker(s.sweepInterval())
 	defer tick.Stop()
 	draining, ending := s.frontend.Draining(), s.sockets.ending
-	var list []*wsConn
+	var list []*conn
 	for {
 		select {
 		case <-tick.C:
@@ -140,9 +140,9 @@ func (s *Server) sweep(stop <-chan struct{}) {
 	}
 }
 
-// wsSweep is the part of a connection that the sweep uses.
-type wsSweep struct {
-	// next is the server's uptime at which the connection must be checked. It is changed only with wsConn.mu held. When
+// schedule is the part of a connection that the sweep uses.
+type schedule struct {
+	// next is the server's uptime at which the connection must be checked. It is changed only with conn.mu held. When
 	// something begins that may need an earlier check, it sets next to 0, which is the next tick: a request, a ping, a
 	// keep-alive, or a new session timeout.
 	next       *atomic.Int64
@@ -154,7 +154,7 @@ type wsSweep struct {
 }
 
 // check does all due work. It must not block, because all other connections wait for it.
-func (c *wsConn) check(now time.Duration, draining, ending bool) {
+func (c *conn) check(now time.Duration, draining, stopping bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.panicked(p)
@@ -162,11 +162,11 @@ func (c *wsConn) check(now time.Duration, draining, ending bool) {
 	}()
 	c.giveUp(now)
 	c.checkSession(now)
-	c.sendDue(now, draining, ending)
+	c.sendDue(now, draining, stopping)
 }
 
 // sendDue lets the writer send what is due without a request: Goaway, pings and bookmarks.
-func (c *wsConn) sendDue(now time.Duration, draining, ending bool) {
+func (c *conn) sendDue(now time.Duration, draining, stopping bool) {
 	x := &c.sweep
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,14 +175,14 @@ func (c *wsConn) sendDue(now time.Duration, draining, ending bool) {
 		c.direct = append(c.direct, &frame.Goaway{Reason: "draining", Endpoints: c.s.endpoints})
 		c.signal()
 	}
-	if ending && x.endBy == 0 {
+	if stopping && x.endBy == 0 {
 		x.endBy = now + c.s.limits.DrainTimeout/2
 	}
-	if ending && (c.count == 0 || now > x.endBy) {
-		c.endLocked(wsEnd{code: websocket.CloseGoingAway, text: "draining"})
+	if stopping && (c.count == 0 || now > x.endBy) {
+		c.endLocked(ending{code: websocket.CloseGoingAway, text: "draining"})
 	}
 	if silence := c.session.silence(); now-c.receivedAt >= silence {
-		c.limitLocked((wsMaxSilences - 1) * silence)
+		c.limitLocked((maxSilences - 1) * silence)
 		if now-x.pinged >= silence {
 			x.pinged, c.pingDue = now, true
 			c.signal()
@@ -196,7 +196,7 @@ func (c *wsConn) sendDue(now time.Duration, draining, ending bool) {
 }
 
 // nextLocked returns when the connection must be checked again if nothing else happens; 0 is the next tick.
-func (c *wsConn) nextLocked() time.Duration {
+func (c *conn) nextLocked() time.Duration {
 	s := &c.session
 	if len(c.pending) > 0 || s.next != nil && !s.confirming {
 		return 0
@@ -214,32 +214,32 @@ func (c *wsConn) nextLocked() time.Duration {
 	return next
 }
 
-// wsSlots has all connections, and their next times in separate arrays. The sweep can therefore find the due ones
+// slots has all connections, and their next times in separate arrays. The sweep can therefore find the due ones
 // without reading each connection, most of which aren't in the CPU's cache.
-type wsSlots struct {
-	blocks []*wsBlock // blocks are never moved, because connections point into them
+type slots struct {
+	blocks []*block // blocks are never moved, because connections point into them
 	free   []int
 	len    int
 }
 
-type wsBlock struct {
-	next  [wsBlockLen]atomic.Int64 // forever if the slot is free
-	conns [wsBlockLen]*wsConn
+type block struct {
+	next  [blockLen]atomic.Int64 // forever if the slot is free
+	conns [blockLen]*conn
 }
 
-const wsBlockLen = 256
+const blockLen = 256
 
 // nextOfNone is the next time of all connections without a slot. Nothing reads it.
 var nextOfNone atomic.Int64
 
-func (x *wsSlots) add(c *wsConn) {
+func (x *slots) add(c *conn) {
 	if len(x.free) == 0 {
 		x.grow()
 	}
 	slot := x.free[len(x.free)-1]
 	x.free = x.free[:len(x.free)-1]
 	x.len++
-	b, i := x.blocks[slot/wsBlockLen], slot%wsBlockLen
+	b, i := x.blocks[slot/blockLen], slot%blockLen
 	b.conns[i] = c
 	b.next[i].Store(0)
 	c.mu.Lock()
@@ -247,21 +247,21 @@ func (x *wsSlots) add(c *wsConn) {
 	c.sweep.slot, c.sweep.next = slot, &b.next[i]
 }
 
-func (x *wsSlots) grow() {
-	first, b := len(x.blocks)*wsBlockLen, new(wsBlock)
+func (x *slots) grow() {
+	first, b := len(x.blocks)*blockLen, new(block)
 	x.blocks = append(x.blocks, b)
 	for i := range b.next {
 		b.next[i].Store(forever)
-		x.free = append(x.free, first+wsBlockLen-1-i)
+		x.free = append(x.free, first+blockLen-1-i)
 	}
 }
 
-func (x *wsSlots) remove(c *wsConn) {
+func (x *slots) remove(c *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	slot := c.sweep.slot
 	c.sweep.next = &nextOfNone
-	b, i := x.blocks[slot/wsBlockLen], slot%wsBlockLen
+	b, i := x.blocks[slot/blockLen], slot%blockLen
 	b.conns[i] = nil
 	b.next[i].Store(forever)
 	x.free = append(x.free, slot)
@@ -269,7 +269,7 @@ func (x *wsSlots) remove(c *wsConn) {
 }
 
 // due appends the connections that must be checked before the time by.
-func (x *wsSlots) due(by time.Duration, list []*wsConn) []*wsConn {
+func (x *slots) due(by time.Duration, list []*conn) []*conn {
 	for _, b := range x.blocks {
 		for i := range b.next {
 			if time.Duration(b.next[i].Load()) <= by && b.conns[i] != nil {

@@ -9,10 +9,10 @@ import (
 // TestSlots: the due connections are found while others are added and removed. A removed connection can't change the
 // time of the one that uses its slot now.
 func TestSlots(t *testing.T) {
-	var x wsSlots
-	var all []*wsConn
-	come := func(next time.Duration) *wsConn {
-		c := new(wsConn)
+	var x slots
+	var all []*conn
+	come := func(next time.Duration) *conn {
+		c := new(conn)
 		x.add(c)
 		c.sweep.next.Store(int64(next))
 		all = append(all, c)
@@ -30,7 +30,7 @@ func TestSlots(t *testing.T) {
 			t.Errorf("%d due and %d open, of %d", len(due), x.len, len(all))
 		}
 	}
-	for i := range 2*wsBlockLen + 1 {
+	for i := range 2*blockLen + 1 {
 		come(time.Duration(i % 7))
 	}
 	check(3)
@@ -44,7 +44,7 @@ func TestSlots(t *testing.T) {
 	check(3)
 	check(forever)
 	blocks := len(x.blocks)
-	for range wsBlockLen / 2 {
+	for range blockLen / 2 {
 		come(5)
 	}
 	check(3)

@@ -11,14 +11,14 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// wsWatch is a watch of a connection: a cursor in the history, which the writer reads when it has sent everything
+// subscription is a watch of a connection: a cursor in the history, which the writer reads when it has sent everything
 // older.
-type wsWatch struct {
+type subscription struct {
 	filter watch.Filter
 	data   bool
-	gauge  func()     // removes the watch from the metrics
-	queued bool       // in wsConn.ready; guarded by wsConn.mu
-	await  *wsRequest // the await that ends with the first event; nil for a normal watch
+	gauge  func()   // removes the watch from the metrics
+	queued bool     // in conn.ready; guarded by conn.mu
+	await  *request // the await that ends with the first event; nil for a normal watch
 
 	// Used only by the writer.
 	begun  bool // beginAwait was called
@@ -32,8 +32,8 @@ type wsWatch struct {
 }
 
 // startWatch adds the watch, and waits for the state at which it starts.
-func (c *wsConn) startWatch(r *wsRequest, f *frame.Watch) {
-	w := &wsWatch{id: f.ID, data: f.Data}
+func (c *conn) startWatch(r *request, f *frame.Watch) {
+	w := &subscription{id: f.ID, data: f.Data}
 	w.filter = watch.Filter{Path: f.Path, Scope: f.Scope, Types: f.Types, Auth: c.who().Auth}
 	if err := c.reserve(w); err != nil {
 		c.finishWith(r, err)
@@ -47,7 +47,7 @@ func (c *wsConn) startWatch(r *wsRequest, f *frame.Watch) {
 	c.viewLater(r, o)
 }
 
-func (c *wsConn) reserve(w *wsWatch) error {
+func (c *conn) reserve(w *subscription) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n := len(c.watches); n >= c.s.limits.ConnWatches {
@@ -61,14 +61,14 @@ func (c *wsConn) reserve(w *wsWatch) error {
 		return err
 	}
 	if c.watches == nil {
-		c.watches = make(map[uint64]*wsWatch)
+		c.watches = make(map[uint64]*subscription)
 	}
 	c.watches[w.id] = w
 	return nil
 }
 
 // remove removes the watch and closes it, unless that was already done.
-func (c *wsConn) remove(w *wsWatch) {
+func (c *conn) remove(w *subscription) {
 	c.mu.Lock()
 	mine := c.takeOutLocked(w)
 	c.mu.Unlock()
@@ -79,7 +79,7 @@ func (c *wsConn) remove(w *wsWatch) {
 
 // takeOutLocked removes the watch, so that its id can be used again. If it returns true, the caller must close the
 // watch.
-func (c *wsConn) takeOutLocked(w *wsWatch) bool {
+func (c *conn) takeOutLocked(w *subscription) bool {
 	if c.watches[w.id] != w {
 		return false
 	}
@@ -89,7 +89,7 @@ func (c *wsConn) takeOutLocked(w *wsWatch) bool {
 }
 
 // close closes the stream.
-func (w *wsWatch) close() {
+func (w *subscription) close() {
 	if w.stream != nil {
 		w.stream.Close()
 		w.stream, w.state = nil, nil
@@ -100,7 +100,7 @@ func (w *wsWatch) close() {
 // unwatch ends a watch for the client. Its id is free at once, for the next requests in the pipeline. The writer closes
 // the stream. If the watch hasn't been answered yet, it is answered first. unwatch can also end a write without a
 // sequence number, whose client has stopped waiting.
-func (c *wsConn) unwatch(r *wsRequest, id uint64) {
+func (c *conn) unwatch(r *request, id uint64) {
 	c.mu.Lock()
 	w, begun := c.watches[id], c.pending[id]
 	abandon := func() bool { return false }
@@ -133,16 +133,16 @@ func (c *wsConn) unwatch(r *wsRequest, id uint64) {
 }
 
 // isOpen reports whether the watch is still on the connection.
-func (c *wsConn) isOpen(w *wsWatch) bool {
+func (c *conn) isOpen(w *subscription) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return w != nil && c.watches[w.id] == w
 }
 
 // dropWatches removes all watches. The reader may still add another one afterwards, which is never started.
-func (c *wsConn) dropWatches() {
+func (c *conn) dropWatches() {
 	c.mu.Lock()
-	all := make([]*wsWatch, 0, len(c.watches))
+	all := make([]*subscription, 0, len(c.watches))
 	for _, w := range c.watches {
 		all = append(all, w)
 	}
@@ -153,7 +153,7 @@ func (c *wsConn) dropWatches() {
 }
 
 // appendWatching starts the watch and appends the answer.
-func (c *wsConn) appendWatching(r *wsRequest, f *frame.Watch) error {
+func (c *conn) appendWatching(r *request, f *frame.Watch) error {
 	w, err := r.watch, r.err
 	switch {
 	case err != nil:
@@ -180,7 +180,7 @@ func (c *wsConn) appendWatching(r *wsRequest, f *frame.Watch) error {
 	return nil
 }
 
-func (c *wsConn) open(w *wsWatch, v *fsm.View, f *frame.Watch) (err error) {
+func (c *conn) open(w *subscription, v *fsm.View, f *frame.Watch) (err error) {
 	w.pos = v.Zxid()
 	w.live = w.pos
 	if f.Start == frame.FromSince {
@@ -204,7 +204,7 @@ func (c *wsConn) open(w *wsWatch, v *fsm.View, f *frame.Watch) (err error) {
 }
 
 // again queues the watch, because it may have something to send. It is called with the history locked.
-func (c *wsConn) again(w *wsWatch) {
+func (c *conn) again(w *subscription) {
 	c.mu.Lock()
 	if !w.queued {
 		w.queued = true
@@ -215,12 +215,12 @@ func (c *wsConn) again(w *wsWatch) {
 }
 
 // page reads the next part of the initial state.
-func (w *wsWatch) page(v *fsm.View) (*op.Result, error) {
+func (w *subscription) page(v *fsm.View) (*op.Result, error) {
 	return handler.ReadInitial(v, &w.filter, w.after)
 }
 
 // deliverAll sends the next events of the queued watches. With bookmark, it also sends bookmarks to the quiet ones.
-func (c *wsConn) deliverAll(ready []*wsWatch, bookmark bool) error {
+func (c *conn) deliverAll(ready []*subscription, bookmark bool) error {
 	for _, w := range ready {
 		if err := c.deliver(w); err != nil {
 			return err
@@ -233,7 +233,7 @@ func (c *wsConn) deliverAll(ready []*wsWatch, bookmark bool) error {
 }
 
 // deliver sends the next events of a watch, at most one message.
-func (c *wsConn) deliver(w *wsWatch) error {
+func (c *conn) deliver(w *subscription) error {
 	switch {
 	case w.await != nil:
 		return c.deliverAwait(w)
@@ -259,7 +259,7 @@ func (c *wsConn) deliver(w *wsWatch) error {
 	return c.appended()
 }
 
-func (c *wsConn) deliverInitial(w *wsWatch) error {
+func (c *conn) deliverInitial(w *subscription) error {
 	page, err := w.page(w.state)
 	if err != nil {
 		return c.endWatch(w, err)
@@ -281,7 +281,7 @@ func (c *wsConn) deliverInitial(w *wsWatch) error {
 // endWatch ends a watch that can't continue, but not the connection. If the reason is that there wasn't enough memory
 // for the next events, the client can start the watch again at the same position. Events for slow clients thus stay in
 // the history, and not in a buffer.
-func (c *wsConn) endWatch(w *wsWatch, err error) error {
+func (c *conn) endWatch(w *subscription, err error) error {
 	e := problem.Of(err).What
 	switch {
 	case handler.PositionLost(err):
@@ -296,7 +296,7 @@ func (c *wsConn) endWatch(w *wsWatch, err error) error {
 
 // appendEvents appends whole transactions up to pos. An event includes the node's data unless the node has changed
 // again.
-func (c *wsConn) appendEvents(w *wsWatch, events []op.Event, pos op.Zxid) error {
+func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) error {
 	f := &frame.Events{Watch: w.id, Pos: pos, Events: make([]frame.Event, len(events))}
 	show := handler.EventData{Room: handler.AnswerData, Auth: w.filter.Auth}
 	if w.data {
@@ -327,7 +327,7 @@ func (c *wsConn) appendEvents(w *wsWatch, events []op.Event, pos op.Zxid) error 
 
 // viewAt returns a state that has reached z, or nil after a timeout. It may have to wait for a moment, because events
 // are published before the state that contains them.
-func (c *wsConn) viewAt(z op.Zxid) *fsm.View {
+func (c *conn) viewAt(z op.Zxid) *fsm.View {
 	o := op.ReadOptions{Level: op.Eventual, MinZxid: z}
 	if v, _, _, ok := c.s.backend.ViewNow(o); ok {
 		return v
@@ -342,7 +342,7 @@ func (c *wsConn) viewAt(z op.Zxid) *fsm.View {
 }
 
 // appendUnwatched appends the answer of unwatch.
-func (c *wsConn) appendUnwatched(r *wsRequest) error {
+func (c *conn) appendUnwatched(r *request) error {
 	res := &op.Result{}
 	if r.err != nil {
 		res.Err = problem.Of(r.err).What
@@ -353,9 +353,9 @@ func (c *wsConn) appendUnwatched(r *wsRequest) error {
 
 // sendBookmarks sends the current position of quiet watches, so that they can resume there. Otherwise the history might
 // no longer have their last position.
-func (c *wsConn) sendBookmarks() error {
+func (c *conn) sendBookmarks() error {
 	c.mu.Lock()
-	var quiet []*wsWatch
+	var quiet []*subscription
 	for _, w := range c.watches {
 		if !w.queued {
 			quiet = append(quiet, w)

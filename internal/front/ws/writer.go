@@ -15,7 +15,7 @@ import (
 )
 
 // runWriter sends output until there is none left.
-func (c *wsConn) runWriter() {
+func (c *conn) runWriter() {
 	for {
 		if w, more := c.takeWork(); !more || !c.send(w) {
 			return
@@ -24,7 +24,7 @@ func (c *wsConn) runWriter() {
 }
 
 // send sends w. It reports whether the caller is still the sender and must check for more output.
-func (c *wsConn) send(w wsWork) (more bool) {
+func (c *conn) send(w queue) (more bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.panicked(p)
@@ -41,7 +41,7 @@ func (c *wsConn) send(w wsWork) (more bool) {
 }
 
 // writeFailed records why nothing can be written any more. err is nil if the connection has ended normally.
-func (c *wsConn) writeFailed(err error) {
+func (c *conn) writeFailed(err error) {
 	switch {
 	case isTimeout(err):
 		c.s.metrics.SlowConsumer()
@@ -54,10 +54,10 @@ func (c *wsConn) writeFailed(err error) {
 }
 
 // lastWritten is called when nothing can be written any more.
-func (c *wsConn) lastWritten() {
+func (c *conn) lastWritten() {
 	c.freeRoom()
 	c.dropWatches()
-	c.end(wsEnd{code: websocket.CloseAbnormalClosure}) // wakes goroutines in awaitRoom
+	c.end(ending{code: websocket.CloseAbnormalClosure}) // wakes goroutines in awaitRoom
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.written = true
@@ -67,63 +67,63 @@ func (c *wsConn) lastWritten() {
 }
 
 // restLocked is called when the sender has nothing left to send.
-func (c *wsConn) restLocked() {
+func (c *conn) restLocked() {
 	c.writing = false
 	c.room.Broadcast()
 	if w := c.write; w != nil {
 		w.answers = nil
 		c.write = nil
-		writers.Put(w)
+		batches.Put(w)
 	}
 }
 
-// writers are used by connections only while they send.
-var writers = sync.Pool{New: func() any { return new(wsWriter) }}
+// batches are used by connections only while they send.
+var batches = sync.Pool{New: func() any { return new(batch) }}
 
-func (c *wsConn) panicked(p any) {
+func (c *conn) panicked(p any) {
 	c.s.log.Error("panic in a connection", "connection", c.who().Request.String(), "panic", p, "stack", string(debug.Stack()))
-	c.end(wsEnd{code: websocket.CloseInternalServerErr, text: "internal"})
+	c.end(ending{code: websocket.CloseInternalServerErr, text: "internal"})
 }
 
-// wsWork is the output that is ready to be sent.
-type wsWork struct {
+// queue is the output that is ready to be sent.
+type queue struct {
 	direct   []frame.Frame
-	done     []*wsRequest
-	ready    []*wsWatch
-	news     []*lockRequest
+	done     []*request
+	ready    []*subscription
+	news     []*recipeRequest
 	notes    [][]byte
 	pong     *string
 	ping     bool
 	bookmark bool
-	ending   *wsEnd
+	ending   *ending
 }
 
 // takeWork takes the output that is ready. It returns false if there is none, and then the writer must end. The next
 // call of signal starts another one.
-func (c *wsConn) takeWork() (work wsWork, more bool) {
+func (c *conn) takeWork() (work queue, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.woken {
 		c.restLocked()
-		return wsWork{}, false
+		return queue{}, false
 	}
 	return c.takeWorkLocked(), true
 }
 
-// lendLocked makes sure that the sender has a wsWriter.
-func (c *wsConn) lendLocked() {
+// lendLocked makes sure that the sender has a batch.
+func (c *conn) lendLocked() {
 	if c.write == nil {
-		c.write = writers.Get().(*wsWriter)
+		c.write = batches.Get().(*batch)
 	}
 }
 
 // takeWorkLocked is like takeWork, but is called with mu held, if there is output.
-func (c *wsConn) takeWorkLocked() wsWork {
+func (c *conn) takeWorkLocked() queue {
 	c.woken = false
 	c.lendLocked()
 	c.write.at = 0
-	w := wsWork{c.direct, c.done, c.ready, c.locks.news, c.locks.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending}
-	c.locks.news, c.locks.notes = nil, nil
+	w := queue{c.direct, c.done, c.ready, c.recipes.news, c.recipes.notes, c.pong, c.pingDue, c.bookmarksDue, c.ending}
+	c.recipes.news, c.recipes.notes = nil, nil
 	c.direct, c.done, c.ready, c.pong, c.pingDue, c.bookmarksDue = nil, nil, nil, nil, false, false
 	for _, watch := range w.ready {
 		watch.queued = false
@@ -132,7 +132,7 @@ func (c *wsConn) takeWorkLocked() wsWork {
 }
 
 // writeRound sends w. It reports whether the connection has ended.
-func (c *wsConn) writeRound(w wsWork) (last bool, err error) {
+func (c *conn) writeRound(w queue) (last bool, err error) {
 	for _, f := range w.direct {
 		c.append(f)
 	}
@@ -143,7 +143,7 @@ func (c *wsConn) writeRound(w wsWork) (last bool, err error) {
 			return false, err
 		}
 	}
-	if err := c.appendLockNews(w.news, w.notes); err != nil {
+	if err := c.appendRecipeNews(w.news, w.notes); err != nil {
 		return false, err
 	}
 	if w.ending == nil {
@@ -168,7 +168,7 @@ func (c *wsConn) writeRound(w wsWork) (last bool, err error) {
 
 // sendEnd sends the last frames and the close frame. It then gives the client some time to answer. If it closed the
 // connection while there is unread input, the client would get a reset and might lose the last frames.
-func (c *wsConn) sendEnd(e *wsEnd) error {
+func (c *conn) sendEnd(e *ending) error {
 	if e.frame != nil {
 		c.append(e.frame)
 	}
@@ -179,29 +179,29 @@ func (c *wsConn) sendEnd(e *wsEnd) error {
 	if err := c.flush(); err != nil {
 		return err
 	}
-	c.ws.SetReadDeadline(time.Now().Add(wsCloseTimeout))
+	c.ws.SetReadDeadline(time.Now().Add(closeTimeout))
 	c.ws.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(e.code, e.text), c.writeDeadline())
 	return nil
 }
 
-func (c *wsConn) writeDeadline() time.Time { return time.Now().Add(c.s.limits.WriteTimeout) }
+func (c *conn) writeDeadline() time.Time { return time.Now().Add(c.s.limits.WriteTimeout) }
 
 // append appends a frame to the buffer.
-func (c *wsConn) append(f frame.Frame) {
+func (c *conn) append(f frame.Frame) {
 	c.write.buf = c.codec.append(c.write.buf, f)
 	c.write.frames++
 }
 
 // appended is called after each appended answer or event. It sends the buffer if it is large.
-func (c *wsConn) appended() error {
+func (c *conn) appended() error {
 	c.write.frames++
-	if len(c.write.buf) >= wsFlush {
+	if len(c.write.buf) >= flushBytes {
 		return c.flush()
 	}
 	return nil
 }
 
-func (c *wsConn) flush() error {
+func (c *conn) flush() error {
 	p := c.write.buf
 	if c.write.frames == 0 {
 		return nil
@@ -209,7 +209,7 @@ func (c *wsConn) flush() error {
 	defer c.freeRoom()
 	c.write.frames, c.write.at, c.write.knowsLeader = 0, 0, false
 	c.write.buf = p[:0]
-	if cap(p) > 2*wsFlush {
+	if cap(p) > 2*flushBytes {
 		c.write.buf = nil
 	}
 	for len(p) > 0 {
@@ -228,13 +228,13 @@ func (c *wsConn) flush() error {
 }
 
 // freeRoom returns the memory budget of answers that were sent or dropped.
-func (c *wsConn) freeRoom() {
+func (c *conn) freeRoom() {
 	c.s.frontend.Answers.Give(c.who().Client, c.write.taken)
 	c.write.taken = 0
 }
 
 // show records the latest state that the client has seen.
-func (c *wsConn) show(z op.Zxid) {
+func (c *conn) show(z op.Zxid) {
 	for {
 		old := c.seen.Load()
 		if uint64(z) <= old || z > math.MaxInt64 || c.seen.CompareAndSwap(old, uint64(z)) {
