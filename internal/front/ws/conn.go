@@ -60,9 +60,8 @@ type conn struct {
 	recipes      recipes
 	pong         *string // payload of the last WebSocket ping that isn't answered yet
 	pingDue      bool
-	bookmarksDue bool          // for quiet watches
-	receivedAt   time.Duration // when the last frame arrived; all times here are the server's uptime
-	limited      bool          // there is a deadline for reading
+	bookmarksDue bool // for quiet watches
+	limited      bool // there is a deadline for reading
 	session      session
 	ending       *ending // set only once
 }
@@ -72,14 +71,11 @@ type input struct {
 	greeted   bool
 	inMessage bool          // the rest of a message is expected
 	busy      bool          // the last message came soon after the one before
-	resumed   bool          // the client has resumed its session
 	handed    bool          // the member may have requests that need to be driven
 	sending   bool          // the reader is the sender, and will flush its output before it waits
 	ending    bool          // the connection is ending; updated after each message
 	now       time.Duration // arrival time of the current input; 0 if the clock wasn't read yet
 	messageAt time.Duration // arrival time of the previous message
-	seq       uint64        // the highest sequence number that was sent to a leader
-	stop      func()        // stops following the session
 }
 
 // batch has the fields that only the sender uses. It is returned to a pool when nothing is left to send.
@@ -149,10 +145,8 @@ func (m *message) release() {
 func (c *conn) who() *access.Caller { return c.caller.Load() }
 
 func newConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes int64) *conn {
-	c := &conn{
-		s: s, ws: ws, receivedAt: s.uptime(), read: input{stop: func() {}},
-		sweep: schedule{next: &nextOfNone},
-	}
+	c := &conn{s: s, ws: ws, sweep: schedule{next: &nextOfNone}}
+	c.session.Heard(s.uptime())
 	c.room.L = &c.mu
 	c.caller.Store(&who)
 	if s, ok := ws.NetConn().(*netConn); ok {
@@ -186,7 +180,9 @@ func (c *conn) serve() {
 	c.stopWaiting()
 	c.endWriting()
 	c.ws.Close()
-	c.read.stop()
+	if c.session.unfollow != nil {
+		c.session.unfollow()
+	}
 	c.hangUp()
 	c.s.guard.Unfollow(c.who())
 	for _, r := range c.abandonAll() {
@@ -233,7 +229,7 @@ func (c *conn) pause() {
 func (c *conn) startSending(id uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ending != nil || c.session.ended != nil || !c.isFreeLocked(id) {
+	if c.ending != nil || c.session.Ended() != nil || !c.isFreeLocked(id) {
 		return false
 	}
 	if !c.read.sending && (c.writing || c.written) {
@@ -506,15 +502,15 @@ func (c *conn) arrived() time.Duration {
 func (c *conn) received() {
 	now := c.arrived()
 	c.mu.Lock()
-	c.receivedAt = now
+	c.session.Heard(now)
 	c.read.ending = c.ending != nil
 	if c.limited && c.ending == nil && c.read.greeted {
 		c.limited = false
 		c.ws.SetReadDeadline(time.Time{})
 	}
-	b := c.keepAliveLocked(now)
+	k := c.keepAliveLocked(now)
 	c.mu.Unlock()
-	b.give()
+	k.send()
 }
 
 // limitLocked sets a deadline for reading, which the next frame ends. A client that sends frames regularly never gets a

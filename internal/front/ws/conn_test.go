@@ -167,20 +167,6 @@ func (c *client) next() frame.Frame {
 	}
 }
 
-// TestKeepAliveAge: a keep-alive that is sent later contains the time since the client's last frame.
-func TestKeepAliveAge(t *testing.T) {
-	c := &conn{s: newServer(), sweep: schedule{next: &nextOfNone}, receivedAt: 2 * time.Second}
-	c.session = session{id: 1, ttl: 12 * time.Second, began: time.Second}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if b := c.keepAliveLocked(4 * time.Second); b != nil {
-		t.Error("a keep-alive is sent before a third of the timeout is over")
-	}
-	if b := c.keepAliveLocked(5 * time.Second); b == nil || b.ago != 3*time.Second {
-		t.Errorf("keep-alive %+v", b)
-	}
-}
-
 // TestBlockedWriters: clients that don't read delay no other connection.
 func TestBlockedWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

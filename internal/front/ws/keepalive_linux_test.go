@@ -11,6 +11,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/internal/front/liveness"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 )
 
@@ -42,7 +43,7 @@ func TestKeepAlivesStartNoReader(t *testing.T) {
 	received := func() time.Duration {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.receivedAt
+		return c.session.LastHeard()
 	}
 	for _, kind := range []byte{websocket.BinaryMessage, websocket.PongMessage, websocket.PingMessage} {
 		before := received()
@@ -160,8 +161,8 @@ func TestKeepAliveAsJSON(t *testing.T) {
 
 func TestReusedPongHasNoError(t *testing.T) {
 	for range 100 { // the pool may drop one
-		pongRequest(ping{id: 1}, 0, io.EOF).drop()
-		if r := pongRequest(ping{id: 2}, ttl, nil); r.err != nil || *r.frame.(*frame.Pong) != (frame.Pong{ID: 2, TTL: ttl}) {
+		pongRequest(liveness.Ping{ID: 1}, 0, io.EOF).drop()
+		if r := pongRequest(liveness.Ping{ID: 2}, ttl, nil); r.err != nil || *r.frame.(*frame.Pong) != (frame.Pong{ID: 2, TTL: ttl}) {
 			t.Fatalf("got %+v, %v", r.frame, r.err)
 		}
 	}

@@ -77,7 +77,7 @@ func (c *conn) recipeConn() *recipeConn {
 	defer c.mu.Unlock()
 	x := c.recipes.conn
 	if x == nil {
-		x = &recipeConn{c: c, resumed: c.read.resumed}
+		x = &recipeConn{c: c, resumed: c.session.resumed}
 		x.ctx, x.end = context.WithCancelCause(context.Background())
 		x.wait, x.hangUp = context.WithCancel(x.ctx)
 		c.recipes.conn, c.recipes.open = x, make(map[*recipeRequest]bool)
@@ -89,7 +89,7 @@ func (c *conn) recipeConn() *recipeConn {
 }
 
 // Session returns the session of the connection.
-func (x *recipeConn) Session() op.SessionID { return x.c.session.id }
+func (x *recipeConn) Session() op.SessionID { return x.c.session.ID() }
 
 // Context returns a context that ends with the session.
 func (x *recipeConn) Context() context.Context { return x.ctx }
@@ -164,7 +164,7 @@ func (e *recipeEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 // startRecipe starts a goroutine for the request. It releases the memory of the message first, because the request
 // may wait for a long time.
 func (c *conn) startRecipe(r *request, k *recipeRequest) {
-	if c.session.id == 0 {
+	if c.session.ID() == 0 {
 		c.finishWith(r, op.Errorf(op.NoSession, "%s needs a session, and this connection has none; open one with hello", k.verb))
 		return
 	}

@@ -316,20 +316,20 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		return
 	}
 	r.op = w.Op
-	req := &op.Request{Session: c.session.id, Op: w.Op}
+	req := &op.Request{Session: c.session.ID(), Op: w.Op}
 	switch {
 	case w.Seq != 0:
-		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.epoch
-		r.repeat = w.Seq <= c.read.seq
+		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.Epoch()
+		r.repeat = w.Seq <= c.session.seq
 	case w.Key != "":
-		req.Key = idempotencyKey(frontend.Principal(c.session.id, c.who().Auth), w)
+		req.Key = idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
 	}
 	if err := c.s.guard.Throttle(c.who()); err != nil {
 		c.finishWith(r, err)
 		return
 	}
-	c.read.seq = max(c.read.seq, w.Seq)
+	c.session.seq = max(c.session.seq, w.Seq)
 	c.doLater(r, req)
 }
 
@@ -353,16 +353,16 @@ func idempotencyKey(principal string, w *frame.Write) *op.Key {
 func (c *conn) checkWrite(w *frame.Write) error {
 	verb := w.Op.Verb()
 	if x, ok := w.Op.(*op.SetTimeout); ok && x.Session == 0 {
-		x.Session = c.session.id
+		x.Session = c.session.ID()
 	}
 	switch {
 	case verb.Internal() || verb == op.VerbAttach || isRead(verb):
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
 	case verb.Administrative():
 		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
-	case w.Seq != 0 && c.session.id == 0:
+	case w.Seq != 0 && c.session.ID() == 0:
 		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
-	case verb == op.VerbSetTimeout && c.session.id == 0:
+	case verb == op.VerbSetTimeout && c.session.ID() == 0:
 		return op.Errorf(op.NoSession, "this connection has no session whose timeout it could change")
 	case w.Seq != 0 && w.Key != "":
 		return op.Errorf(op.BadRequest, "a request has a sequence number or an idempotency key, not both")
@@ -471,17 +471,4 @@ func (c *conn) appendReply(r *request, info op.ReadInfo, res *op.Result) {
 	*reply = frame.Reply{ID: requestID(r.frame), Info: info, Result: res}
 	c.write.buf = c.codec.appendReply(c.write.buf, r.op, reply)
 	*reply = frame.Reply{}
-}
-
-// bye ends the session and the connection.
-func (c *conn) bye(r *request) {
-	if c.session.id == 0 {
-		r.res = &op.Result{}
-		c.finish(r)
-		return
-	}
-	c.mu.Lock()
-	c.session.leaving = true
-	c.mu.Unlock()
-	c.doLater(r, &op.Request{Session: c.session.id, Op: &op.CloseSession{Session: c.session.id}})
 }

@@ -161,7 +161,7 @@ func (c *conn) check(now time.Duration, draining, stopping bool) {
 		}
 	}()
 	c.giveUp(now)
-	c.checkSession(now)
+	c.checkSession()
 	c.sendDue(now, draining, stopping)
 }
 
@@ -181,7 +181,7 @@ func (c *conn) sendDue(now time.Duration, draining, stopping bool) {
 	if stopping && (c.count == 0 || now > x.endBy) {
 		c.endLocked(ending{code: websocket.CloseGoingAway, text: "draining"})
 	}
-	if silence := c.session.silence(); now-c.receivedAt >= silence {
+	if silence := c.session.silence(); now-c.session.LastHeard() >= silence {
 		c.limitLocked((maxSilences - 1) * silence)
 		if now-x.pinged >= silence {
 			x.pinged, c.pingDue = now, true
@@ -197,17 +197,10 @@ func (c *conn) sendDue(now time.Duration, draining, stopping bool) {
 
 // nextLocked returns when the connection must be checked again if nothing else happens; 0 is the next tick.
 func (c *conn) nextLocked() time.Duration {
-	s := &c.session
-	if len(c.pending) > 0 || s.next != nil && !s.confirming {
+	if len(c.pending) > 0 {
 		return 0
 	}
-	next := max(c.receivedAt, c.sweep.pinged) + s.silence()
-	if s.waiting != 0 {
-		next = min(next, s.lostAt())
-	}
-	if s.id != 0 && c.receivedAt > s.began && !s.confirming {
-		next = min(next, s.began+s.ttl/3)
-	}
+	next := min(c.session.Next(), max(c.session.LastHeard(), c.sweep.pinged)+c.session.silence())
 	if len(c.watches) > 0 {
 		next = min(next, c.sweep.bookmarked+c.s.limits.Bookmark)
 	}
