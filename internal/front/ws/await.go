@@ -83,26 +83,12 @@ func (c *conn) beginAwait(w *subscription) {
 	}
 }
 
-// park releases what the request holds, except its place as a watch, and removes its timeout. It returns false if the
-// request was given up.
-func (c *conn) park(r *request) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.pending[requestID(r.frame)] != r {
-		return false
-	}
-	r.abandon, r.parked = nil, true
-	c.count--
-	c.releaseMessageLocked(r)
-	return true
-}
-
 // awaited reads from a state that has reached z, and answers the await. Until then it keeps its place as a watch, so
 // that a client that doesn't read its answers can't cause any number of them.
 func (c *conn) awaited(w *subscription, z op.Zxid) {
 	w.close()
 	c.mu.Lock()
-	wanted := c.pending[w.id] == w.await
+	wanted := c.requests.isPending(w.await)
 	if wanted {
 		w.await.start = c.s.uptime() // the metrics don't include the wait
 	}

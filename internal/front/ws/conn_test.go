@@ -178,7 +178,7 @@ func TestBlockedWriters(t *testing.T) {
 			c, client := connectTo(t, ln, ln.dial)
 			synctest.Wait()
 			c.mu.Lock()
-			c.direct, c.woken, c.writing = []frame.Frame{&frame.Pong{ID: 7}}, true, true
+			c.out.queue.frames, c.out.turn = []frame.Frame{&frame.Pong{ID: 7}}, turnSenders
 			c.mu.Unlock()
 			all.add(c)
 			clients[i] = client

@@ -35,11 +35,10 @@ func (c *conn) hello(f *frame.Hello) bool {
 		c.failHello(f.ID, err)
 		return false
 	}
-	c.read.greeted = true
+	c.in.greeted = true
 	c.show(w.Zxid)
 	c.mu.Lock()
-	c.direct = append(c.direct, w)
-	c.signal()
+	c.queueFrameLocked(w)
 	c.mu.Unlock()
 	if c.session.ID() != 0 {
 		c.session.unfollow = c.s.backend.FollowSession(c.session.ID(), c.sessionChanged)

@@ -13,16 +13,16 @@ const idleAfter = time.Second
 
 // sleepAfterMessage ends the reader's goroutine if the connection is idle.
 func (c *conn) sleepAfterMessage() {
-	previous := c.read.messageAt
-	c.read.messageAt = c.arrived()
-	c.read.busy = previous != 0 && c.read.messageAt-previous < idleAfter
+	previous := c.in.messageAt
+	c.in.messageAt = c.arrived()
+	c.in.busy = previous != 0 && c.in.messageAt-previous < idleAfter
 	c.sleep()
 }
 
 // sleep is sleepAfterMessage for a ping or a pong. The WebSocket library doesn't return after those, so only Goexit can end
 // the goroutine. The library has consumed the frame by then, and holds no lock.
 func (c *conn) sleep() {
-	if c.read.inMessage || c.read.busy && c.arrived()-c.read.messageAt < idleAfter {
+	if c.in.inMessage || c.in.busy && c.arrived()-c.in.messageAt < idleAfter {
 		return
 	}
 	s, ok := c.ws.NetConn().(*netConn)

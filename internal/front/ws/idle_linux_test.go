@@ -18,7 +18,7 @@ func awaitSleep(c *conn) (read bool) {
 	for asleep := false; !asleep; runtime.Gosched() {
 		s.mu.Lock()
 		if asleep = s.asleep; asleep {
-			read, c.read.messageAt = c.read.messageAt != 0, 0
+			read, c.in.messageAt = c.in.messageAt != 0, 0
 		}
 		s.mu.Unlock()
 	}

@@ -17,7 +17,7 @@ func (c *conn) takeKeepAlive(input []byte) (taken bool) {
 	defer c.recoverReader()
 	kind, payload, ok := shortFrame(input)
 	switch {
-	case !ok || !c.read.greeted:
+	case !ok || !c.in.greeted:
 		return false
 	case kind == websocket.PingMessage:
 		c.controlPing(string(payload))
@@ -26,7 +26,7 @@ func (c *conn) takeKeepAlive(input []byte) (taken bool) {
 	default:
 		return false
 	}
-	c.read.now = 0
+	c.in.now = 0
 	return true
 }
 
@@ -41,7 +41,7 @@ func (c *conn) takePing(message []byte) bool {
 	}
 	_, err = c.codec.next(in)
 	c.mu.Lock()
-	wouldWait := c.count >= c.s.limits.ConnRequests // only the reader raises count, so ping can't block later
+	wouldWait := c.isFullLocked() // only the reader raises count, so ping can't block later
 	c.mu.Unlock()
 	return err == io.EOF && !wouldWait && c.ping(ping.ID)
 }

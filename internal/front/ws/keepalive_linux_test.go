@@ -122,7 +122,7 @@ func TestKeepAliveOfFullConnection(t *testing.T) {
 	full := func(by int) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.count += by
+		c.requests.count += by
 		c.room.Broadcast()
 	}
 	full(c.s.limits.ConnRequests)
@@ -152,9 +152,9 @@ func TestEndAfterKeepAlive(t *testing.T) {
 
 func TestKeepAliveAsJSON(t *testing.T) {
 	for message, want := range map[string]bool{`{"id":2,"op":"ping"}`: true, `{"id":2,"op":"get","path":"/"}`: false, `{"id":2,"op":"ping"`: false} {
-		c := &conn{s: newServer(), codec: new(jsonCodec), sweep: schedule{next: &nextOfNone}, read: input{greeted: true}, atWork: true}
-		if got := c.takeKeepAlive(clientFrame(final|websocket.TextMessage, []byte(message))); got != want || (len(c.done) == 1) != want {
-			t.Errorf("%s: taken: %t, with %d answers", message, got, len(c.done))
+		c := &conn{s: newServer(), codec: new(jsonCodec), sweep: schedule{next: &nextOfNone}, in: input{greeted: true}, out: output{turn: turnReader}}
+		if got := c.takeKeepAlive(clientFrame(final|websocket.TextMessage, []byte(message))); got != want || (len(c.out.queue.answers) == 1) != want {
+			t.Errorf("%s: taken: %t, with %d answers", message, got, len(c.out.queue.answers))
 		}
 	}
 }

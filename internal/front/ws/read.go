@@ -1,7 +1,6 @@
 package ws
 
 import (
-	"bytes"
 	"sync"
 
 	"github.com/coord-kv/coord/fsm"
@@ -33,14 +32,26 @@ func (c *conn) readNow(f *frame.Read) bool {
 	if !ok || err != nil || !c.startSending(f.ID) {
 		return false
 	}
-	r := &c.write.now
+	r := &c.out.now
 	*r = request{frame: f, op: f.Op, start: start, view: v, info: info}
 	c.appendDone(r)
 	*r = request{}
-	if c.write.frames++; len(c.write.buf) >= flushBytes {
+	if c.out.frames++; len(c.out.buf) >= flushBytes {
 		c.pause()
 		c.resume()
 	}
+	return true
+}
+
+// startSending makes the reader the sender until it pauses, so that it can answer the request itself. It returns false if there is
+// another sender, or if the request can't be answered because of its id, its session or the end of the connection.
+func (c *conn) startSending(id uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ending != nil || c.session.Ended() != nil || !c.isFreeLocked(id) || !c.out.requestTurn() {
+		return false
+	}
+	c.out.borrowBatch()
 	return true
 }
 
@@ -64,7 +75,7 @@ func (c *conn) atLeastSeen(o op.ReadOptions) op.ReadOptions {
 // viewLater waits for a state that is fresh enough, and then finishes the request.
 func (c *conn) viewLater(r *request, o op.ReadOptions) {
 	o = c.atLeastSeen(o)
-	c.read.handed = c.read.handed || o.Level != op.Eventual
+	c.in.handed = c.in.handed || o.Level != op.Eventual
 	c.view(r, o)
 }
 
@@ -90,10 +101,10 @@ func (c *conn) appendRead(r *request, o op.Op) error {
 		c.appendReply(r, op.ReadInfo{}, &op.Result{Err: err})
 		return err
 	}
-	if !c.write.knowsLeader {
-		c.write.knowsLeader, c.write.leads = true, c.s.leader() == c.s.name
+	if !c.out.knowsLeader {
+		c.out.knowsLeader, c.out.leads = true, c.s.leader() == c.s.name
 	}
-	c.s.metrics.ReadDone(r.info, c.write.leads)
+	c.s.metrics.ReadDone(r.info, c.out.leads)
 	c.show(r.info.Zxid)
 	if err := c.appendFound(r, o); err != nil {
 		return err
@@ -121,18 +132,4 @@ func (c *conn) appendFound(r *request, o op.Op) *op.Error {
 	*res = op.Result{}
 	found.Put(res)
 	return err
-}
-
-// appendLarge calls f, which appends about size nodes or events. If the result exceeds the memory budget, it removes it
-// again and returns the error.
-func (c *conn) appendLarge(size int, f func()) *op.Error {
-	from := len(c.write.buf)
-	c.s.frontend.CatchUp(size, f)
-	taken, err := c.s.frontend.TakeAnswer(c.who().Client, len(c.write.buf)-from)
-	if err != nil {
-		c.write.buf = bytes.Clone(c.write.buf[:from]) // frees the large buffer
-		return problem.Of(err).What
-	}
-	c.write.taken += taken
-	return nil
 }

@@ -42,16 +42,14 @@ type recipeRequest struct {
 	answered chan struct{} // closed when the wait has ended
 	ahead    int           // last known number of participants ahead
 	waited   bool
-	queued   bool // in recipes.news
+	queued   bool // in queue.moved
 	token    op.Zxid
 	held     *handler.Held // nil while the request waits
 }
 
-// recipes has the recipe requests of a connection. All fields except going are guarded by conn.mu.
+// recipes is the part of a connection that has these requests. All fields except going are guarded by conn.mu.
 type recipes struct {
 	open  map[*recipeRequest]bool
-	news  []*recipeRequest // requests whose position in the wait queue has changed
-	notes [][]byte         // encoded messages about losses
 	going sync.WaitGroup
 	conn  *recipeConn // created for the first request
 }
@@ -194,24 +192,6 @@ func (c *conn) startRecipe(r *request, k *recipeRequest) {
 	})
 }
 
-// releaseMessage releases what the request's message uses.
-func (c *conn) releaseMessage(r *request) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.releaseMessageLocked(r)
-}
-
-// releaseMessageLocked is like releaseMessage, but is called with mu held.
-func (c *conn) releaseMessageLocked(r *request) {
-	c.held -= r.bytes
-	r.bytes = 0
-	c.leaveActiveLocked(r)
-	c.room.Signal()
-	r.msg.release()
-	r.msg = &message{c: c}
-	r.msg.refs.Store(1)
-}
-
 // admit adds a request unless the connection has too many. Requests that release something have a higher limit, so that
 // they are possible when no more can be acquired.
 func (c *conn) admit(k *recipeRequest) error {
@@ -308,8 +288,8 @@ func (c *conn) moved(k *recipeRequest, ahead int) {
 	k.ahead, k.waited = ahead, true
 	if !k.queued && c.recipes.open[k] {
 		k.queued = true
-		c.recipes.news = append(c.recipes.news, k)
-		c.signal()
+		q := c.queueLocked()
+		q.moved = append(q.moved, k)
 	}
 	c.mu.Unlock()
 }
@@ -324,8 +304,8 @@ func (c *conn) lose(k *recipeRequest, why, detail string) {
 func (c *conn) loseLocked(k *recipeRequest, why, detail string) {
 	if c.recipes.open[k] {
 		delete(c.recipes.open, k)
-		c.recipes.notes = append(c.recipes.notes, appendLost(nil, k, why, detail))
-		c.signal()
+		q := c.queueLocked()
+		q.losses = append(q.losses, appendLost(nil, k, why, detail))
 	}
 }
 
@@ -391,8 +371,8 @@ func (c *conn) recipeRequestOf(kind, dir string, token op.Zxid) (*recipeRequest,
 }
 
 // appendRecipeNews appends changed positions in wait queues, and losses.
-func (c *conn) appendRecipeNews(news []*recipeRequest, notes [][]byte) error {
-	for _, k := range news {
+func (c *conn) appendRecipeNews(moved []*recipeRequest, losses [][]byte) error {
+	for _, k := range moved {
 		c.mu.Lock()
 		waits, ahead := c.recipes.open[k] && k.held == nil, k.ahead
 		k.queued = false
@@ -400,13 +380,13 @@ func (c *conn) appendRecipeNews(news []*recipeRequest, notes [][]byte) error {
 		if !waits {
 			continue
 		}
-		c.write.buf = appendProgress(c.write.buf, k.id, ahead)
+		c.out.buf = appendProgress(c.out.buf, k.id, ahead)
 		if err := c.appended(); err != nil {
 			return err
 		}
 	}
-	for _, note := range notes {
-		c.write.buf = append(c.write.buf, note...)
+	for _, loss := range losses {
+		c.out.buf = append(c.out.buf, loss...)
 		if err := c.appended(); err != nil {
 			return err
 		}

@@ -2,67 +2,87 @@ package ws
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/metrics"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 
-// The reader starts requests, and the writer answers them.
+// requests is the part of a connection that has the requests in progress. The reader starts them, and the sender answers them. It is
+// guarded by conn.mu.
+type requests struct {
+	pending map[uint64]*request // those without a result, by id; nil before the first one
+	count   int                 // number of requests that aren't answered yet
+	active  int                 // number of those that don't wait for a lock or a change, without pings
+	held    int64               // total size of their messages
+}
 
-// handle processes one frame. It returns false if the connection is ending.
-func (c *conn) handle(m *message, f any) bool {
-	hello, isHello := f.(*frame.Hello)
-	switch {
-	case isHello == c.read.greeted:
-		why := "the first message must be hello"
-		if isHello {
-			why = "hello was already sent"
-		}
-		c.fail(frame.CloseProtocol, op.Errorf(op.BadRequest, "%s", why))
-		return false
-	case isHello:
-		return c.hello(hello)
+// isPending reports whether r has neither got its result nor been given up.
+func (q *requests) isPending(r *request) bool { return q.pending[requestID(r.frame)] == r }
+
+// settle ends the wait for the result of r, and reports whether r was still pending. The caller must then answer r.
+func (q *requests) settle(r *request) bool {
+	pending := q.isPending(r)
+	if pending {
+		delete(q.pending, requestID(r.frame))
 	}
-	if ping, ok := f.(*frame.Ping); ok {
-		return c.ping(ping.ID)
+	return pending
+}
+
+// request is a request in progress.
+type request struct {
+	frame   any   // frame.Frame or *recipeRequest
+	op      op.Op // of a read or write
+	start   time.Duration
+	msg     *message
+	bytes   int64         // counted in requests.held
+	repeat  bool          // the request may be a retry, so an earlier copy may have taken effect
+	abandon func() bool   // gives the request up; guarded by conn.mu; nil if it can't be given up
+	watch   *subscription // the watch to start
+	parked  bool          // an await that has waited; it no longer counts in requests.count
+	active  bool          // counts in requests.active
+	shared  bool          // counts as one of the client's pipelined requests
+	audit   *access.Write // nil if the audit log needs no record
+	ended   *subscription // the watch that this request ends
+
+	res  *op.Result
+	view *fsm.View
+	info op.ReadInfo
+	form any // answer to a recipeRequest
+	err  error
+}
+
+// isFullLocked reports whether the connection has as many requests as it may.
+func (c *conn) isFullLocked() bool { return c.requests.count >= c.s.limits.ConnRequests }
+
+// awaitRoom waits while full returns true and the connection isn't ending. Only the reader calls it, with mu held.
+func (c *conn) awaitRoom(full func() bool) {
+	if c.ending != nil || !full() {
+		return
 	}
-	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
-		return true
+	c.mu.Unlock()
+	c.pause()
+	c.mu.Lock()
+	for c.ending == nil && full() {
+		c.room.Wait()
 	}
-	r := c.begin(m, f)
-	if r == nil {
-		return false
-	}
-	switch f := f.(type) {
-	case *frame.Write:
-		c.startWrite(r, f)
-	case *frame.Read:
-		c.startRead(r, f)
-	case *frame.Watch:
-		c.startWatch(r, f)
-	case *frame.Await:
-		c.startAwait(r, f)
-	case *frame.Unwatch:
-		c.unwatch(r, f.Watch)
-	case *frame.Bye:
-		c.bye(r)
-	case *recipeRequest:
-		c.startRecipe(r, f)
-	}
-	return true
+}
+
+// awaitIdle waits until no request is in progress. A short message is read even if its client has used up its share of the
+// memory, but only one at a time on each connection.
+func (c *conn) awaitIdle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.awaitRoom(func() bool { return c.requests.active > 0 })
 }
 
 func requestID(f any) uint64 {
@@ -93,7 +113,7 @@ func (c *conn) begin(m *message, f any) *request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awaitRoom(func() bool {
-		return c.count >= c.s.limits.ConnRequests || c.held >= maxHeldBytes || !c.enterActiveLocked(r)
+		return c.isFullLocked() || c.requests.held >= maxHeldBytes || !c.enterActiveLocked(r)
 	})
 	switch {
 	case c.ending != nil:
@@ -105,13 +125,13 @@ func (c *conn) begin(m *message, f any) *request {
 		c.endLocked(failure(frame.CloseProtocol, err))
 		return nil
 	}
-	if c.pending == nil {
-		c.pending = make(map[uint64]*request)
+	if c.requests.pending == nil {
+		c.requests.pending = make(map[uint64]*request)
 	}
-	c.pending[id] = r
-	c.sweep.next.Store(0)
-	c.count++
-	c.held += r.bytes
+	c.requests.pending[id] = r
+	c.sweep.soon()
+	c.requests.count++
+	c.requests.held += r.bytes
 	m.refs.Add(1)
 	c.s.metrics.RequestBegan(metrics.WebSocket)
 	return r
@@ -121,14 +141,14 @@ func (c *conn) begin(m *message, f any) *request {
 // another one. Each connection may always have one, so it continues to work, slowly, after the client has used up its
 // share.
 func (c *conn) enterActiveLocked(r *request) bool {
-	if c.active > 0 {
+	if c.requests.active > 0 {
 		if !c.s.frontend.Pipelined.TryTake(c.who().Client, 1) {
 			return false
 		}
 		r.shared = true
 	}
 	r.active = true
-	c.active++
+	c.requests.active++
 	return true
 }
 
@@ -136,7 +156,7 @@ func (c *conn) enterActiveLocked(r *request) bool {
 func (c *conn) leaveActiveLocked(r *request) {
 	if r.active {
 		r.active = false
-		c.active--
+		c.requests.active--
 	}
 	if r.shared {
 		r.shared = false
@@ -146,12 +166,11 @@ func (c *conn) leaveActiveLocked(r *request) {
 
 // isFreeLocked reports whether a new request may use the id.
 func (c *conn) isFreeLocked(id uint64) bool {
-	_, used := c.pending[id]
-	_, watched := c.watches[id]
-	return id != 0 && !used && !watched
+	_, used := c.requests.pending[id]
+	return id != 0 && !used && c.watches.byID[id] == nil
 }
 
-// weight returns how much a request counts in conn.held: the size of its message, or of the expected answer if that
+// weight returns how much a request counts in requests.held: the size of its message, or of the expected answer if that
 // is much larger.
 func weight(f any, bytes int64) int64 {
 	w, ok := f.(*frame.Write)
@@ -169,13 +188,13 @@ func weight(f any, bytes int64) int64 {
 func (c *conn) refuse(id uint64, name string, err error) {
 	r := &request{frame: &frame.Unwatch{ID: id}, start: c.s.uptime(), err: &refusal{id, name, err}}
 	c.mu.Lock()
-	c.awaitRoom(func() bool { return c.count >= c.s.limits.ConnRequests })
-	c.count++
-	c.answerLocked(r)
+	c.awaitRoom(c.isFullLocked)
+	c.requests.count++
+	c.queueAnswerLocked(r)
 	c.mu.Unlock()
 }
 
-// finish passes a request to the writer. It must not block, because the goroutine that drives the member calls it.
+// finish passes a request to the sender. It must not block, because the goroutine that drives the member calls it.
 func (c *conn) finish(r *request) {
 	c.mu.Lock()
 	c.finishLocked(r)
@@ -184,18 +203,41 @@ func (c *conn) finish(r *request) {
 
 // finishLocked is like finish, but is called with mu held.
 func (c *conn) finishLocked(r *request) {
-	id := requestID(r.frame)
-	if c.pending[id] != r { // it was given up
-		return
+	if c.requests.settle(r) {
+		c.queueAnswerLocked(r)
 	}
-	delete(c.pending, id)
-	c.answerLocked(r)
 }
 
-// answerLocked passes a request that is no longer pending to the writer.
-func (c *conn) answerLocked(r *request) {
-	c.done = append(c.done, r)
-	c.signal()
+// releaseMessage releases what the request's message uses.
+func (c *conn) releaseMessage(r *request) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.releaseMessageLocked(r)
+}
+
+// releaseMessageLocked is like releaseMessage, but is called with mu held.
+func (c *conn) releaseMessageLocked(r *request) {
+	c.requests.held -= r.bytes
+	r.bytes = 0
+	c.leaveActiveLocked(r)
+	c.room.Signal()
+	r.msg.release()
+	r.msg = &message{c: c}
+	r.msg.refs.Store(1)
+}
+
+// park releases what the request holds, except its place as a watch, and removes its timeout. It returns false if the
+// request was given up.
+func (c *conn) park(r *request) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.requests.isPending(r) {
+		return false
+	}
+	r.abandon, r.parked = nil, true
+	c.requests.count--
+	c.releaseMessageLocked(r)
+	return true
 }
 
 func (c *conn) finishWith(r *request, err error) {
@@ -215,10 +257,10 @@ func (c *conn) abandonable(r *request, abandon func() bool) {
 func (c *conn) giveUp(now time.Duration) {
 	c.mu.Lock()
 	var late []*request
-	for id, r := range c.pending {
+	for id, r := range c.requests.pending {
 		if now-r.start > c.s.limits.RequestTimeout && r.abandon != nil {
 			late = append(late, r)
-			delete(c.pending, id)
+			delete(c.requests.pending, id)
 		}
 	}
 	c.mu.Unlock()
@@ -233,7 +275,7 @@ func (c *conn) answerGivenUp(r *request) {
 	g := r.withoutAnswer()
 	g.err = c.tooLate(g, r.abandon())
 	c.mu.Lock()
-	c.answerLocked(g)
+	c.queueAnswerLocked(g)
 	c.mu.Unlock()
 }
 
@@ -269,12 +311,12 @@ func (c *conn) tooLate(r *request, surely bool) *op.Error {
 	return op.Errorf(op.NoQuorum, "the leader couldn't reach a majority of the members before the timeout")
 }
 
-// abandonAll gives up all requests after the connection and its writer have ended. It returns those that the audit log
+// abandonAll gives up all requests after the connection and its sender have ended. It returns those that the audit log
 // still needs.
 func (c *conn) abandonAll() (audited []*request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, r := range c.pending {
+	for _, r := range c.requests.pending {
 		if r.abandon != nil {
 			r.abandon()
 		}
@@ -284,14 +326,14 @@ func (c *conn) abandonAll() (audited []*request) {
 		c.leaveActiveLocked(r)
 		r.drop()
 	}
-	for _, r := range c.done {
+	for _, r := range c.out.discard() {
 		if r.audit != nil {
 			audited = append(audited, r)
 		}
 		c.leaveActiveLocked(r)
 		r.drop()
 	}
-	c.pending, c.done, c.direct = nil, nil, nil
+	c.requests.pending = nil
 	return audited
 }
 
@@ -310,72 +352,6 @@ func (r *request) drop() {
 	}
 }
 
-func (c *conn) startWrite(r *request, w *frame.Write) {
-	if err := c.checkWrite(w); err != nil {
-		c.finishWith(r, err)
-		return
-	}
-	r.op = w.Op
-	req := &op.Request{Session: c.session.ID(), Op: w.Op}
-	switch {
-	case w.Seq != 0:
-		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.Epoch()
-		r.repeat = w.Seq <= c.session.seq
-	case w.Key != "":
-		req.Key = idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
-		r.repeat = true // this member can't know whether the key was used before
-	}
-	if err := c.s.guard.Throttle(c.who()); err != nil {
-		c.finishWith(r, err)
-		return
-	}
-	c.session.seq = max(c.session.seq, w.Seq)
-	c.doLater(r, req)
-}
-
-// doLater submits a write, which is answered when it was decided.
-func (c *conn) doLater(r *request, req *op.Request) {
-	c.read.handed, r.audit = true, c.s.guard.Begin(c.who(), req)
-	c.abandonable(r, c.s.backend.DoLater(req, func(res *op.Result) {
-		r.res = res
-		c.finish(r)
-	}))
-}
-
-func idempotencyKey(principal string, w *frame.Write) *op.Key {
-	k := &op.Key{Principal: principal, Key: w.Key}
-	sum := sha256.Sum256(op.AppendOp([]byte("ws"), w.Op)) // the prefix separates these hashes from those of the HTTP API
-	copy(k.Hash[:], sum[:])
-	return k
-}
-
-// checkWrite refuses invalid writes. A client can't send Attach, because hello does that.
-func (c *conn) checkWrite(w *frame.Write) error {
-	verb := w.Op.Verb()
-	if x, ok := w.Op.(*op.SetTimeout); ok && x.Session == 0 {
-		x.Session = c.session.ID()
-	}
-	switch {
-	case verb.Internal() || verb == op.VerbAttach || isRead(verb):
-		return op.Errorf(op.BadRequest, "%s is not a write", verb)
-	case verb.Administrative():
-		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
-	case w.Seq != 0 && c.session.ID() == 0:
-		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
-	case verb == op.VerbSetTimeout && c.session.ID() == 0:
-		return op.Errorf(op.NoSession, "this connection has no session whose timeout it could change")
-	case w.Seq != 0 && w.Key != "":
-		return op.Errorf(op.BadRequest, "a request has a sequence number or an idempotency key, not both")
-	case !validKey(w.Key):
-		return op.Errorf(op.BadRequest, "an idempotency key has at most %d visible ASCII characters", bind.MaxKeyBytes)
-	}
-	return nil
-}
-
-func validKey(key string) bool {
-	return len(key) <= bind.MaxKeyBytes && !strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r >= 0x7f })
-}
-
 // answer sends the answer of a request.
 func (c *conn) answer(r *request) error {
 	defer r.drop()
@@ -383,8 +359,8 @@ func (c *conn) answer(r *request) error {
 	c.mu.Lock()
 	c.leaveActiveLocked(r)
 	if !r.parked {
-		c.count--
-		c.held -= r.bytes
+		c.requests.count--
+		c.requests.held -= r.bytes
 	}
 	c.room.Signal()
 	c.mu.Unlock()
@@ -393,7 +369,7 @@ func (c *conn) answer(r *request) error {
 
 // appendDone appends the answer, and records the request in the metrics.
 func (c *conn) appendDone(r *request) {
-	from := len(c.write.buf)
+	from := len(c.out.buf)
 	verb, err := c.appendAnswer(r)
 	code := op.OK
 	if c.s.guard.Count(c.who()); err != nil {
@@ -402,16 +378,16 @@ func (c *conn) appendDone(r *request) {
 		c.s.guard.Failed(c.who(), audit.Action{Op: verb}, e)
 	}
 	// Several short answers that are sent together share one reading of the clock.
-	if c.write.at == 0 || len(c.write.buf)-from > shortAnswer {
-		c.write.at = c.s.uptime()
+	if c.out.at == 0 || len(c.out.buf)-from > shortAnswer {
+		c.out.at = c.s.uptime()
 	}
-	c.s.metrics.RequestDone(metrics.WebSocket, verb, code, max(0, c.write.at-r.start))
+	c.s.metrics.RequestDone(metrics.WebSocket, verb, code, max(0, c.out.at-r.start))
 }
 
 // appendAnswer appends the answer, and returns the operation and the error for the metrics.
 func (c *conn) appendAnswer(r *request) (verb string, err error) {
 	if refused, ok := errors.AsType[*refusal](r.err); ok {
-		c.write.buf = c.codec.appendFailed(c.write.buf, refused.id, refused.err)
+		c.out.buf = c.codec.appendFailed(c.out.buf, refused.id, refused.err)
 		return cmp.Or(refused.op, "none"), refused.err
 	}
 	switch f := r.frame.(type) {
@@ -430,45 +406,21 @@ func (c *conn) appendAnswer(r *request) (verb string, err error) {
 		return "bye", c.appendWritten(r)
 	case *recipeRequest:
 		if r.err != nil {
-			c.write.buf = c.codec.appendFailed(c.write.buf, f.id, r.err)
+			c.out.buf = c.codec.appendFailed(c.out.buf, f.id, r.err)
 		} else {
-			c.write.buf = appendForm(c.write.buf, f.id, r.form)
+			c.out.buf = appendForm(c.out.buf, f.id, r.form)
 		}
 		return f.verb, r.err
 	case *frame.Pong:
-		c.write.buf = c.codec.append(c.write.buf, f)
+		c.out.buf = c.codec.append(c.out.buf, f)
 		return "ping", nil
 	}
-	panic("api: unknown type of request")
-}
-
-// result returns the result of a write that is finished.
-func (r *request) result() *op.Result {
-	if r.err != nil {
-		return &op.Result{Err: problem.Of(handler.ReadError(r.err)).What}
-	}
-	return r.res
-}
-
-func (c *conn) appendWritten(r *request) error {
-	res := r.result()
-	r.audit.End(res)
-	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
-		e := *res.Err // an earlier copy may have taken effect
-		e.Outcome = op.Unknown
-		res = &op.Result{Zxid: res.Zxid, Err: &e}
-	}
-	c.show(res.Zxid)
-	c.appendReply(r, op.ReadInfo{Zxid: res.Zxid}, res)
-	if res.Err != nil {
-		return res.Err
-	}
-	return nil
+	panic("ws: unknown type of request")
 }
 
 func (c *conn) appendReply(r *request, info op.ReadInfo, res *op.Result) {
-	reply := &c.write.reply
+	reply := &c.out.reply
 	*reply = frame.Reply{ID: requestID(r.frame), Info: info, Result: res}
-	c.write.buf = c.codec.appendReply(c.write.buf, r.op, reply)
+	c.out.buf = c.codec.appendReply(c.out.buf, r.op, reply)
 	*reply = frame.Reply{}
 }

@@ -2,10 +2,10 @@ package ws
 
 import "sync"
 
-// senders run the writers of connections. A batch of answers or an event wakes many connections at once, and a new goroutine
+// senders send for connections whose reader is waiting. A batch of answers or an event wakes many connections at once, and a new goroutine
 // for each would cost more than its write, because its stack has to grow. One goroutine therefore serves many in turn.
 //
-// A writer can block, for example on a client that doesn't read. So whenever connections are in the queue, there is a
+// A write can block, for example on a client that doesn't read. So whenever connections are in the queue, there is a
 // goroutine that has been started but hasn't taken one yet. It continues with the queue as soon as a processor is free.
 type senders struct {
 	mu       sync.Mutex
@@ -13,7 +13,7 @@ type senders struct {
 	starting bool
 }
 
-// add makes a goroutine call c.runWriter. It doesn't block.
+// add makes a goroutine call c.sendAll. It doesn't block.
 func (s *senders) add(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,20 +34,20 @@ func (s *senders) run() {
 	for c := s.woken.pop(); c != nil; c = s.woken.pop() {
 		s.startLocked()
 		s.mu.Unlock()
-		c.runWriter()
+		c.sendAll()
 		s.mu.Lock()
 	}
 	s.mu.Unlock()
 }
 
-// connQueue is linked by nextToSend.
+// connQueue is linked by output.next.
 type connQueue struct{ first, last *conn }
 
 func (q *connQueue) push(c *conn) {
 	if q.first == nil {
 		q.first = c
 	} else {
-		q.last.nextToSend = c
+		q.last.out.next = c
 	}
 	q.last = c
 }
@@ -57,7 +57,7 @@ func (q *connQueue) pop() *conn {
 	if c == q.last {
 		*q = connQueue{}
 	} else {
-		q.first, c.nextToSend = c.nextToSend, nil
+		q.first, c.out.next = c.out.next, nil
 	}
 	return c
 }

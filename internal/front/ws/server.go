@@ -1,6 +1,3 @@
-// Package ws serves WebSocket connections: sessions, reads, writes, watches and recipes, in the binary format of package frame or
-// as JSON. docs/websocket.md describes both. Package api does what comes before the upgrade: it finds the route, and checks the
-// host, the origin and the client's credentials.
 package ws
 
 import (

@@ -49,7 +49,7 @@ func (c *conn) sessionChanged(s fsm.SessionChange) {
 	}
 	switch err := c.session.Apply(s); {
 	case err == nil:
-		c.sweep.next.Store(0) // the timeout may be shorter
+		c.sweep.soon() // the timeout may be shorter
 	case err.Code == op.SessionExpired:
 		c.endLocked(sessionEnd(frame.CloseExpired, s.ID, err))
 	default:
@@ -81,19 +81,19 @@ func (c *conn) ping(id uint64) bool {
 	now := c.arrived()
 	c.mu.Lock()
 	c.session.Heard(now) // the sweep may send the keep-alive before the message was processed
-	c.awaitRoom(func() bool { return c.count >= c.s.limits.ConnRequests })
+	c.awaitRoom(c.isFullLocked)
 	ended := c.ending != nil
 	switch {
 	case ended:
 	case id == 0:
 		c.endLocked(failure(frame.CloseProtocol, op.Errorf(op.BadRequest, "a ping must have an id above 0")))
 	case c.session.ID() == 0:
-		c.count++
-		c.answerLocked(pongRequest(p, 0, nil))
+		c.requests.count++
+		c.queueAnswerLocked(pongRequest(p, 0, nil))
 	default:
-		c.count++
+		c.requests.count++
 		c.session.Ping(p)
-		c.sweep.next.Store(0)
+		c.sweep.soon()
 	}
 	c.mu.Unlock()
 	return !ended
@@ -135,7 +135,7 @@ func (c *conn) keepAliveLocked(now time.Duration) (k *keepAlive) {
 		k = newKeepAlive(c)
 		c.session.Start(&k.KeepAlive, now)
 	}
-	c.sweep.next.Store(int64(c.nextLocked()))
+	c.scheduleLocked()
 	return k
 }
 
@@ -159,7 +159,7 @@ func (k *keepAlive) done(err error) {
 	if err == nil && c.session.Pinged() { // in the meantime; after a failure, only the sweep tries again
 		next = c.keepAliveLocked(c.s.uptime())
 	}
-	c.sweep.next.Store(int64(c.nextLocked()))
+	c.scheduleLocked()
 	c.mu.Unlock()
 	if len(k.Pings) == 0 { // otherwise confirm is called as well
 		k.free()
@@ -172,7 +172,7 @@ func (k *keepAlive) confirm(ttl time.Duration, err error) {
 	if err == nil || !errors.Is(err, &op.Error{Code: op.SessionExpired}) {
 		k.c.mu.Lock()
 		for _, p := range k.Pings {
-			k.c.answerLocked(pongRequest(p, ttl, err))
+			k.c.queueAnswerLocked(pongRequest(p, ttl, err))
 		}
 		k.c.mu.Unlock()
 	}

@@ -2,6 +2,9 @@ package ws
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -11,16 +14,33 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// subscription is a watch of a connection: a cursor in the history, which the writer reads when it has sent everything
+// watches is the part of a connection that has its watches and awaits. It is guarded by conn.mu.
+type watches struct {
+	byID       map[uint64]*subscription // nil before the first one
+	bookmarked time.Duration            // when bookmarks were last queued
+}
+
+// has reports whether w is still on the connection. w may be nil.
+func (x *watches) has(w *subscription) bool { return w != nil && x.byID[w.id] == w }
+
+// bookmarksAt returns when the next bookmarks are due.
+func (x *watches) bookmarksAt(interval time.Duration) time.Duration {
+	if len(x.byID) == 0 {
+		return forever
+	}
+	return x.bookmarked + interval
+}
+
+// subscription is a watch of a connection: a cursor in the history, which the sender reads when it has sent everything
 // older.
 type subscription struct {
 	filter watch.Filter
 	data   bool
 	gauge  func()   // removes the watch from the metrics
-	queued bool     // in conn.ready; guarded by conn.mu
+	queued bool     // in queue.ready; guarded by conn.mu
 	await  *request // the await that ends with the first event; nil for a normal watch
 
-	// Used only by the writer.
+	// Used only by the sender.
 	begun  bool // beginAwait was called
 	id     uint64
 	stream *watch.Stream // nil before the watch has started
@@ -50,7 +70,7 @@ func (c *conn) startWatch(r *request, f *frame.Watch) {
 func (c *conn) reserve(w *subscription) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.watches); n >= c.s.limits.ConnWatches {
+	if n := len(c.watches.byID); n >= c.s.limits.ConnWatches {
 		c.s.metrics.Rejected("overload")
 		return &op.Error{
 			Code: op.Overloaded, Limit: int64(c.s.limits.ConnWatches), Have: int64(n) + 1,
@@ -60,10 +80,10 @@ func (c *conn) reserve(w *subscription) error {
 	if err := c.s.frontend.Watches.Take(c.who().Client, 1); err != nil {
 		return err
 	}
-	if c.watches == nil {
-		c.watches = make(map[uint64]*subscription)
+	if c.watches.byID == nil {
+		c.watches.byID = make(map[uint64]*subscription)
 	}
-	c.watches[w.id] = w
+	c.watches.byID[w.id] = w
 	return nil
 }
 
@@ -80,10 +100,10 @@ func (c *conn) remove(w *subscription) {
 // takeOutLocked removes the watch, so that its id can be used again. If it returns true, the caller must close the
 // watch.
 func (c *conn) takeOutLocked(w *subscription) bool {
-	if c.watches[w.id] != w {
+	if !c.watches.has(w) {
 		return false
 	}
-	delete(c.watches, w.id)
+	delete(c.watches.byID, w.id)
 	c.s.frontend.Watches.Give(c.who().Client, 1)
 	return true
 }
@@ -97,16 +117,16 @@ func (w *subscription) close() {
 	}
 }
 
-// unwatch ends a watch for the client. Its id is free at once, for the next requests in the pipeline. The writer closes
+// unwatch ends a watch for the client. Its id is free at once, for the next requests in the pipeline. The sender closes
 // the stream. If the watch hasn't been answered yet, it is answered first. unwatch can also end a write without a
 // sequence number, whose client has stopped waiting.
 func (c *conn) unwatch(r *request, id uint64) {
 	c.mu.Lock()
-	w, begun := c.watches[id], c.pending[id]
+	w, begun := c.watches.byID[id], c.requests.pending[id]
 	abandon := func() bool { return false }
 	switch {
 	case w == nil && begun.endable():
-		delete(c.pending, id)
+		c.requests.settle(begun)
 		c.mu.Unlock()
 		c.answerGivenUp(begun)
 		c.finish(r)
@@ -114,11 +134,11 @@ func (c *conn) unwatch(r *request, id uint64) {
 	case w == nil:
 		r.err = op.Errorf(op.BadRequest, "there is no watch %d on this connection", id)
 	case begun != nil:
-		delete(c.pending, id)
+		c.requests.settle(begun)
 		if begun.parked {
 			begun.start = c.s.uptime()
 		}
-		c.answerLocked(begun.withoutAnswer())
+		c.queueAnswerLocked(begun.withoutAnswer())
 		if begun.abandon != nil {
 			abandon = begun.abandon
 		}
@@ -136,16 +156,13 @@ func (c *conn) unwatch(r *request, id uint64) {
 func (c *conn) isOpen(w *subscription) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return w != nil && c.watches[w.id] == w
+	return c.watches.has(w)
 }
 
 // dropWatches removes all watches. The reader may still add another one afterwards, which is never started.
 func (c *conn) dropWatches() {
 	c.mu.Lock()
-	all := make([]*subscription, 0, len(c.watches))
-	for _, w := range c.watches {
-		all = append(all, w)
-	}
+	all := slices.Collect(maps.Values(c.watches.byID))
 	c.mu.Unlock()
 	for _, w := range all {
 		c.remove(w)
@@ -167,11 +184,11 @@ func (c *conn) appendWatching(r *request, f *frame.Watch) error {
 		if w != nil {
 			c.remove(w)
 		}
-		c.write.buf = c.codec.appendFailed(c.write.buf, f.ID, err)
+		c.out.buf = c.codec.appendFailed(c.out.buf, f.ID, err)
 		return err
 	}
 	c.show(w.pos)
-	c.write.buf = c.codec.append(c.write.buf, &frame.Watching{Watch: f.ID, Pos: w.pos})
+	c.out.buf = c.codec.append(c.out.buf, &frame.Watching{Watch: f.ID, Pos: w.pos})
 	if w.state != nil {
 		c.again(w)
 	} else {
@@ -208,8 +225,8 @@ func (c *conn) again(w *subscription) {
 	c.mu.Lock()
 	if !w.queued {
 		w.queued = true
-		c.ready = append(c.ready, w)
-		c.signal()
+		q := c.queueLocked()
+		q.ready = append(q.ready, w)
 	}
 	c.mu.Unlock()
 }
@@ -265,7 +282,7 @@ func (c *conn) deliverInitial(w *subscription) error {
 		return c.endWatch(w, err)
 	}
 	part := &frame.Initial{Watch: w.id, Pos: w.pos, Nodes: page.Nodes, More: page.More}
-	if err := c.appendLarge(len(page.Nodes), func() { c.write.buf = c.codec.append(c.write.buf, part) }); err != nil {
+	if err := c.appendLarge(len(page.Nodes), func() { c.out.buf = c.codec.append(c.out.buf, part) }); err != nil {
 		return c.endWatch(w, err)
 	}
 	if page.More {
@@ -290,7 +307,7 @@ func (c *conn) endWatch(w *subscription, err error) error {
 		c.s.log.Warn("watch ended with an error", "connection", c.who().Request.String(), "error", err)
 	}
 	c.remove(w)
-	c.write.buf = c.codec.append(c.write.buf, &frame.Ended{Watch: w.id, Pos: w.pos, Err: e})
+	c.out.buf = c.codec.append(c.out.buf, &frame.Ended{Watch: w.id, Pos: w.pos, Err: e})
 	return c.appended()
 }
 
@@ -309,7 +326,7 @@ func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) err
 			e.ACL = nil
 			e.Data, e.HasData = show.Of(&events[i])
 		}
-		c.write.buf = c.codec.append(c.write.buf, f)
+		c.out.buf = c.codec.append(c.out.buf, f)
 	})
 	if err != nil {
 		return err
@@ -320,7 +337,7 @@ func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) err
 	w.pos, w.told = pos, pos
 	c.show(pos)
 	if first := events[0].Zxid; first > w.live {
-		c.write.events = append(c.write.events, first)
+		c.out.events = append(c.out.events, first)
 	}
 	return nil
 }
@@ -347,7 +364,7 @@ func (c *conn) appendUnwatched(r *request) error {
 	if r.err != nil {
 		res.Err = problem.Of(r.err).What
 	}
-	c.write.buf = c.codec.appendReply(c.write.buf, nil, &frame.Reply{ID: requestID(r.frame), Result: res})
+	c.out.buf = c.codec.appendReply(c.out.buf, nil, &frame.Reply{ID: requestID(r.frame), Result: res})
 	return r.err
 }
 
@@ -356,7 +373,7 @@ func (c *conn) appendUnwatched(r *request) error {
 func (c *conn) sendBookmarks() error {
 	c.mu.Lock()
 	var quiet []*subscription
-	for _, w := range c.watches {
+	for _, w := range c.watches.byID {
 		if !w.queued {
 			quiet = append(quiet, w)
 		}
@@ -374,7 +391,7 @@ func (c *conn) sendBookmarks() error {
 		}
 		w.told = w.pos
 		c.show(w.pos)
-		c.write.buf = c.codec.append(c.write.buf, &frame.Bookmark{Watch: w.id, Pos: w.pos})
+		c.out.buf = c.codec.append(c.out.buf, &frame.Bookmark{Watch: w.id, Pos: w.pos})
 		if err := c.appended(); err != nil {
 			return err
 		}

@@ -1,0 +1,173 @@
+package ws
+
+import (
+	"bytes"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+// batch is output that is being encoded. Only the sender uses it.
+type batch struct {
+	buf     []byte
+	frames  int        // number of frames in buf
+	answers []*request // requests whose answers aren't encoded yet
+	events  []op.Zxid  // the events in buf whose delivery time is measured
+	taken   int64      // memory budget that large answers in buf use
+
+	at time.Duration // when the latest answers were appended; 0 if the clock wasn't read yet
+
+	knowsLeader, leads bool // whether this member leads; asked once for each message
+
+	// Reused for each answer.
+	reply frame.Reply
+	now   request // a read that is answered at once
+}
+
+// send sends q, and then end unless that is nil. It reports whether more can be sent.
+func (c *conn) send(q *queue, end *ending) (more bool) {
+	defer func() {
+		if p := recover(); p != nil {
+			c.panicked(p)
+			c.ws.Close()
+		}
+	}()
+	err := c.sendQueue(q, end != nil)
+	if err == nil && end != nil {
+		err = c.sendEnd(end)
+	}
+	if err != nil {
+		c.writeFailed(err)
+	}
+	return err == nil && end == nil
+}
+
+// writeFailed records why nothing can be written any more, and closes the connection, so that the reader gets an error.
+func (c *conn) writeFailed(err error) {
+	switch {
+	case isTimeout(err):
+		c.s.metrics.SlowConsumer()
+	case !errors.Is(err, net.ErrClosed):
+		c.s.log.Debug("WebSocket connection lost", "connection", c.who().Request.String(), "error", err)
+	}
+	c.ws.Close()
+}
+
+// sendQueue sends q. If it is the last one, watches get no more events.
+func (c *conn) sendQueue(q *queue, last bool) error {
+	for _, f := range q.frames {
+		c.append(f)
+	}
+	for c.out.answers = q.answers; len(c.out.answers) > 0; {
+		r := c.out.answers[0]
+		c.out.answers = c.out.answers[1:]
+		if err := c.answer(r); err != nil {
+			return err
+		}
+	}
+	if err := c.appendRecipeNews(q.moved, q.losses); err != nil {
+		return err
+	}
+	if !last {
+		if err := c.deliverAll(q.ready, q.bookmarks); err != nil {
+			return err
+		}
+	}
+	if err := c.flush(); err != nil {
+		return err
+	}
+	if q.pong != nil {
+		c.ws.WriteControl(websocket.PongMessage, []byte(*q.pong), c.writeDeadline())
+	}
+	if q.ping {
+		c.ws.WriteControl(websocket.PingMessage, nil, c.writeDeadline())
+	}
+	return nil
+}
+
+// sendEnd sends the last frames and the close frame. It then gives the client some time to answer. If it closed the
+// connection while there is unread input, the client would get a reset and might lose the last frames.
+func (c *conn) sendEnd(e *ending) error {
+	if e.frame != nil {
+		c.append(e.frame)
+	}
+	if e.err != nil {
+		c.out.buf = c.codec.appendFailed(c.out.buf, e.id, e.err)
+		c.out.frames++
+	}
+	if err := c.flush(); err != nil {
+		return err
+	}
+	c.ws.SetReadDeadline(time.Now().Add(closeTimeout))
+	c.ws.WriteControl(websocket.CloseMessage, websocket.FormatCloseMessage(e.code, e.text), c.writeDeadline())
+	return nil
+}
+
+func (c *conn) writeDeadline() time.Time { return time.Now().Add(c.s.limits.WriteTimeout) }
+
+// append appends a frame to the buffer.
+func (c *conn) append(f frame.Frame) {
+	c.out.buf = c.codec.append(c.out.buf, f)
+	c.out.frames++
+}
+
+// appended is called after each appended answer or event. It sends the buffer if it is large.
+func (c *conn) appended() error {
+	c.out.frames++
+	if len(c.out.buf) >= flushBytes {
+		return c.flush()
+	}
+	return nil
+}
+
+func (c *conn) flush() error {
+	p := c.out.buf
+	if c.out.frames == 0 {
+		return nil
+	}
+	defer c.freeRoom()
+	c.out.frames, c.out.at, c.out.knowsLeader = 0, 0, false
+	c.out.buf = p[:0]
+	if cap(p) > 2*flushBytes {
+		c.out.buf = nil
+	}
+	for len(p) > 0 {
+		var message []byte
+		message, p = c.codec.message(p)
+		c.ws.SetWriteDeadline(c.writeDeadline())
+		if err := c.ws.WriteMessage(c.codec.messageType(), message); err != nil {
+			return err
+		}
+	}
+	for _, z := range c.out.events {
+		c.s.metrics.Delivered(z, 0)
+	}
+	c.out.events = c.out.events[:0]
+	return nil
+}
+
+// freeRoom returns the memory budget of answers that were sent or dropped.
+func (c *conn) freeRoom() {
+	c.s.frontend.Answers.Give(c.who().Client, c.out.taken)
+	c.out.taken = 0
+}
+
+// appendLarge calls f, which appends about size nodes or events. If the result exceeds the memory budget, it removes it
+// again and returns the error.
+func (c *conn) appendLarge(size int, f func()) *op.Error {
+	from := len(c.out.buf)
+	c.s.frontend.CatchUp(size, f)
+	taken, err := c.s.frontend.TakeAnswer(c.who().Client, len(c.out.buf)-from)
+	if err != nil {
+		c.out.buf = bytes.Clone(c.out.buf[:from]) // frees the large buffer
+		return problem.Of(err).What
+	}
+	c.out.taken += taken
+	return nil
+}

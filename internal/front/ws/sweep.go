@@ -1,0 +1,182 @@
+package ws
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/protocol/frame"
+)
+
+// The sweep is one goroutine that checks all connections once per tick for timeouts and due work. An idle connection
+// therefore needs no timer, and a message needn't move a deadline. Each connection says when it must be checked next.
+
+// forever is later than any time.
+const forever = math.MaxInt64
+
+// sweepInterval is the interval of the sweep.
+func (s *Server) sweepInterval() time.Duration {
+	return max(min(s.limits.Bookmark, s.limits.RequestTimeout/4, s.limits.DrainTimeout/4, time.Second), 20*time.Millisecond)
+}
+
+func (s *Server) sweep(stop <-chan struct{}) {
+	tick := time.NewTicker(s.sweepInterval())
+	defer tick.Stop()
+	draining, ending := s.frontend.Draining(), s.sockets.ending
+	var list []*conn
+	for {
+		select {
+		case <-tick.C:
+		case <-draining:
+			draining = nil
+		case <-ending:
+			ending = nil
+		case <-stop:
+			return
+		}
+		now := s.uptime()
+		by := now
+		if draining == nil || ending == nil {
+			by = forever
+		}
+		list = s.sockets.due(by, list[:0])
+		for _, c := range list {
+			c.check(now, draining == nil, ending == nil)
+		}
+		clear(list)
+	}
+}
+
+// schedule is the part of a connection that the sweep uses.
+type schedule struct {
+	// next is the server's uptime at which the connection must be checked. It is changed only with conn.mu held. When
+	// something begins that may need an earlier check, it calls soon: a request, a ping, a
+	// keep-alive, or a new session timeout.
+	next       *atomic.Int64
+	slot       int
+	sentGoaway bool
+	endBy      time.Duration // when requests in progress no longer delay the end; 0 while the server isn't ending
+	pinged     time.Duration
+}
+
+// soon makes the sweep check the connection at its next tick.
+func (x *schedule) soon() { x.next.Store(0) }
+
+// scheduleLocked sets the time of the next check.
+func (c *conn) scheduleLocked() { c.sweep.next.Store(int64(c.nextLocked())) }
+
+// check does all due work. It must not block, because all other connections wait for it.
+func (c *conn) check(now time.Duration, draining, stopping bool) {
+	defer func() {
+		if p := recover(); p != nil {
+			c.panicked(p)
+		}
+	}()
+	c.giveUp(now)
+	c.checkSession()
+	c.sendDue(now, draining, stopping)
+}
+
+// sendDue queues what is due without a request: Goaway, pings and bookmarks.
+func (c *conn) sendDue(now time.Duration, draining, stopping bool) {
+	x := &c.sweep
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if draining && !x.sentGoaway {
+		x.sentGoaway = true
+		c.queueFrameLocked(&frame.Goaway{Reason: "draining", Endpoints: c.s.endpoints})
+	}
+	if stopping && x.endBy == 0 {
+		x.endBy = now + c.s.limits.DrainTimeout/2
+	}
+	if stopping && (c.requests.count == 0 || now > x.endBy) {
+		c.endLocked(ending{code: websocket.CloseGoingAway, text: "draining"})
+	}
+	if silence := c.session.silence(); now-c.session.LastHeard() >= silence {
+		c.limitLocked((maxSilences - 1) * silence)
+		if now-x.pinged >= silence {
+			x.pinged, c.queueLocked().ping = now, true
+		}
+	}
+	if now >= c.watches.bookmarksAt(c.s.limits.Bookmark) {
+		c.watches.bookmarked, c.queueLocked().bookmarks = now, true
+	}
+	c.scheduleLocked()
+}
+
+// nextLocked returns when the connection must be checked again if nothing else happens; 0 is the next tick.
+func (c *conn) nextLocked() time.Duration {
+	if len(c.requests.pending) > 0 {
+		return 0
+	}
+	ping := max(c.session.LastHeard(), c.sweep.pinged) + c.session.silence()
+	return min(ping, c.session.Next(), c.watches.bookmarksAt(c.s.limits.Bookmark))
+}
+
+// slots has all connections, and their next times in separate arrays. The sweep can therefore find the due ones
+// without reading each connection, most of which aren't in the CPU's cache.
+type slots struct {
+	blocks []*block // blocks are never moved, because connections point into them
+	free   []int
+	len    int
+}
+
+type block struct {
+	next  [blockLen]atomic.Int64 // forever if the slot is free
+	conns [blockLen]*conn
+}
+
+const blockLen = 256
+
+// nextOfNone is the next time of all connections without a slot. Nothing reads it.
+var nextOfNone atomic.Int64
+
+func (x *slots) add(c *conn) {
+	if len(x.free) == 0 {
+		x.grow()
+	}
+	slot := x.free[len(x.free)-1]
+	x.free = x.free[:len(x.free)-1]
+	x.len++
+	b, i := x.blocks[slot/blockLen], slot%blockLen
+	b.conns[i] = c
+	b.next[i].Store(0)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sweep.slot, c.sweep.next = slot, &b.next[i]
+}
+
+func (x *slots) grow() {
+	first, b := len(x.blocks)*blockLen, new(block)
+	x.blocks = append(x.blocks, b)
+	for i := range b.next {
+		b.next[i].Store(forever)
+		x.free = append(x.free, first+blockLen-1-i)
+	}
+}
+
+func (x *slots) remove(c *conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	slot := c.sweep.slot
+	c.sweep.next = &nextOfNone
+	b, i := x.blocks[slot/blockLen], slot%blockLen
+	b.conns[i] = nil
+	b.next[i].Store(forever)
+	x.free = append(x.free, slot)
+	x.len--
+}
+
+// due appends the connections that must be checked before the time by.
+func (x *slots) due(by time.Duration, list []*conn) []*conn {
+	for _, b := range x.blocks {
+		for i := range b.next {
+			if time.Duration(b.next[i].Load()) <= by && b.conns[i] != nil {
+				list = append(list, b.conns[i])
+			}
+		}
+	}
+	return list
+}

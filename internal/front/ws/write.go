@@ -1,0 +1,103 @@
+package ws
+
+import (
+	"crypto/sha256"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+func (c *conn) startWrite(r *request, w *frame.Write) {
+	if err := c.checkWrite(w); err != nil {
+		c.finishWith(r, err)
+		return
+	}
+	r.op = w.Op
+	req := &op.Request{Session: c.session.ID(), Op: w.Op}
+	switch {
+	case w.Seq != 0:
+		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.Epoch()
+		r.repeat = w.Seq <= c.session.seq
+	case w.Key != "":
+		req.Key = idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
+		r.repeat = true // this member can't know whether the key was used before
+	}
+	if err := c.s.guard.Throttle(c.who()); err != nil {
+		c.finishWith(r, err)
+		return
+	}
+	c.session.seq = max(c.session.seq, w.Seq)
+	c.doLater(r, req)
+}
+
+// doLater submits a write, which is answered when it was decided.
+func (c *conn) doLater(r *request, req *op.Request) {
+	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), req)
+	c.abandonable(r, c.s.backend.DoLater(req, func(res *op.Result) {
+		r.res = res
+		c.finish(r)
+	}))
+}
+
+func idempotencyKey(principal string, w *frame.Write) *op.Key {
+	k := &op.Key{Principal: principal, Key: w.Key}
+	sum := sha256.Sum256(op.AppendOp([]byte("ws"), w.Op)) // the prefix separates these hashes from those of the HTTP API
+	copy(k.Hash[:], sum[:])
+	return k
+}
+
+// checkWrite refuses invalid writes. A client can't send Attach, because hello does that.
+func (c *conn) checkWrite(w *frame.Write) error {
+	verb := w.Op.Verb()
+	if x, ok := w.Op.(*op.SetTimeout); ok && x.Session == 0 {
+		x.Session = c.session.ID()
+	}
+	switch {
+	case verb.Internal() || verb == op.VerbAttach || isRead(verb):
+		return op.Errorf(op.BadRequest, "%s is not a write", verb)
+	case verb.Administrative():
+		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
+	case w.Seq != 0 && c.session.ID() == 0:
+		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
+	case verb == op.VerbSetTimeout && c.session.ID() == 0:
+		return op.Errorf(op.NoSession, "this connection has no session whose timeout it could change")
+	case w.Seq != 0 && w.Key != "":
+		return op.Errorf(op.BadRequest, "a request has a sequence number or an idempotency key, not both")
+	case !validKey(w.Key):
+		return op.Errorf(op.BadRequest, "an idempotency key has at most %d visible ASCII characters", bind.MaxKeyBytes)
+	}
+	return nil
+}
+
+func validKey(key string) bool {
+	return len(key) <= bind.MaxKeyBytes && !strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r >= 0x7f })
+}
+
+// result returns the result of a write that is finished.
+func (r *request) result() *op.Result {
+	if r.err != nil {
+		return &op.Result{Err: problem.Of(handler.ReadError(r.err)).What}
+	}
+	return r.res
+}
+
+func (c *conn) appendWritten(r *request) error {
+	res := r.result()
+	r.audit.End(res)
+	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
+		e := *res.Err // an earlier copy may have taken effect
+		e.Outcome = op.Unknown
+		res = &op.Result{Zxid: res.Zxid, Err: &e}
+	}
+	c.show(res.Zxid)
+	c.appendReply(r, op.ReadInfo{Zxid: res.Zxid}, res)
+	if res.Err != nil {
+		return res.Err
+	}
+	return nil
+}
