@@ -59,16 +59,18 @@ func newConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes int6
 	if ws.Subprotocol() == frame.Subprotocol {
 		c.codec, c.limit = binCodec{}, requestBytes+64<<10
 	}
-	ws.SetPingHandler(func(data string) error { c.controlPing(data); c.sleep(); return nil })
-	ws.SetPongHandler(func(string) error { c.received(); c.sleep(); return nil })
+	ws.SetPingHandler(func(data string) error { c.control(websocket.PingMessage, data); return nil })
+	ws.SetPongHandler(func(string) error { c.control(websocket.PongMessage, ""); return nil })
 	ws.SetCloseHandler(func(int, string) error { return nil }) // readFailed sends the answer
 	return c
 }
 
-// serve reads until the connection ends, and waits for all of its goroutines. If the connection is idle, the goroutine exits
-// within runReader, and another one calls serve later.
+// serve reads until the connection ends, and waits for all of its goroutines. If the connection is idle, serve returns
+// early, and another goroutine calls it later.
 func (c *conn) serve() {
-	c.runReader()
+	if asleep := c.runReader(); asleep {
+		return
+	}
 	defer c.s.sockets.leave(c)
 	defer c.ended()
 	c.pause()

@@ -1,9 +1,6 @@
 package ws
 
-import (
-	"runtime"
-	"time"
-)
+import "time"
 
 // The reader of an idle connection ends between two messages. A new one starts on anything that a waiting reader would have to
 // handle: input, a deadline, or Close. The poller handles pings and pongs without a reader (see keepalive.go).
@@ -11,30 +8,33 @@ import (
 // idleAfter is the time between two messages from which a connection counts as idle.
 const idleAfter = time.Second
 
-// sleepAfterMessage ends the reader's goroutine if the connection is idle.
-func (c *conn) sleepAfterMessage() {
+// messageDone records whether the connection is busy.
+func (c *conn) messageDone() {
 	previous := c.in.messageAt
 	c.in.messageAt = c.arrived()
 	c.in.busy = previous != 0 && c.in.messageAt-previous < idleAfter
-	c.sleep()
 }
 
-// sleep is sleepAfterMessage for a ping or a pong. The WebSocket library doesn't return after those, so only Goexit can end
-// the goroutine. The library has consumed the frame by then, and holds no lock.
-func (c *conn) sleep() {
-	if c.in.inMessage || c.in.busy && c.arrived()-c.in.messageAt < idleAfter {
-		return
-	}
-	s, ok := c.ws.NetConn().(*netConn)
-	if !ok || s.poller == nil || len(s.left)+s.in.Buffered() > 0 {
-		return
+// sleep leaves the connection to the poller if it is idle. If sleep returns true, the reader must end without using the connection
+// again, because the next reader may have started already.
+func (c *conn) sleep() bool {
+	s := c.pollable()
+	if s == nil || c.in.busy && c.arrived()-c.in.messageAt < idleAfter || len(s.left)+s.in.Buffered() > 0 {
+		return false
 	}
 	c.pause()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.asleep = s.maySleepLocked() && s.poller.watch(s); s.asleep {
-		runtime.Goexit()
+	s.asleep = s.maySleepLocked() && s.poller.watch(s)
+	return s.asleep
+}
+
+// pollable returns the network connection if the poller could take it over here, between two messages. Otherwise it returns nil.
+func (c *conn) pollable() *netConn {
+	if s, ok := c.ws.NetConn().(*netConn); ok && s.poller != nil && !c.in.inMessage {
+		return s
 	}
+	return nil
 }
 
 func (s *netConn) maySleepLocked() bool { return !s.closed && s.deadline == nil }

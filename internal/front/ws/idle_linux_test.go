@@ -11,18 +11,16 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/frame"
 )
 
-// awaitSleep waits until c has no reader, and makes its next message count as one of an idle connection. It reports whether a
-// reader has got a message since the last call.
-func awaitSleep(c *conn) (read bool) {
+// awaitSleep waits until c has no reader, and makes its next message count as one of an idle connection.
+func awaitSleep(c *conn) {
 	s := c.ws.NetConn().(*netConn)
 	for asleep := false; !asleep; runtime.Gosched() {
 		s.mu.Lock()
 		if asleep = s.asleep; asleep {
-			read, c.in.messageAt = c.in.messageAt != 0, 0
+			c.in.messageAt = 0
 		}
 		s.mu.Unlock()
 	}
-	return read
 }
 
 func TestIdleConnectionAnswers(t *testing.T) {
@@ -45,31 +43,15 @@ func TestIdleConnectionAnswers(t *testing.T) {
 	}
 }
 
-// A pong between two messages ends the reader again. One between the fragments of a message doesn't.
+// The reader ends again after a pong between two messages. A pong between the fragments of a message doesn't disturb the message.
 func TestIdleConnectionWithPongs(t *testing.T) {
 	c, client := connect(t)
 	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
-	ping, pongs := pingMessage(1), make(chan bool, 2)
+	ping, pong := pingMessage(1), clientFrame(final|websocket.PongMessage, nil)
 	awaitSleep(c)
-	s := c.ws.NetConn().(*netConn)
-	s.mu.Lock()
-	handle := c.ws.PongHandler()
-	c.ws.SetPongHandler(func(data string) error {
-		returned := false
-		defer func() { pongs <- returned }()
-		handle(data)
-		returned = true
-		return nil
-	})
-	s.mu.Unlock()
-	for _, before := range [][]byte{nil, clientFrame(websocket.BinaryMessage, ping[:1])} {
-		pong := clientFrame(final|websocket.PongMessage, nil)
-		client.ws.NetConn().Write(slices.Concat(before, pong, pong)) // the poller would take a single one
-		<-pongs
-		if stays := <-pongs; stays != (before != nil) {
-			t.Fatalf("after %v and a pong, the reader stays: %t", before, stays)
-		}
-	}
+	deliver(c, client, pong, pong) // the poller would take a single one
+	awaitSleep(c)
+	deliver(c, client, clientFrame(websocket.BinaryMessage, ping[:1]), pong)
 	client.ws.NetConn().Write(clientFrame(final, ping[1:]))
 	if p, ok := client.next().(*frame.Pong); !ok {
 		t.Errorf("got %+v", p)

@@ -21,7 +21,7 @@ type input struct {
 	now       time.Duration // arrival time of the current input; 0 if the clock wasn't read yet
 	messageAt time.Duration // arrival time of the previous message
 	greeted   bool
-	inMessage bool // the rest of a message is expected
+	inMessage bool // the library hasn't read all of the current message
 	busy      bool // the last message came soon after the one before
 	handed    bool // the member may have requests that need to be driven
 	ending    bool // the connection is ending; updated after each message
@@ -63,11 +63,13 @@ func (m *message) release() {
 	}
 }
 
-func (c *conn) controlPing(data string) {
-	c.received()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.queueLocked().pong = &data // RFC 6455 requires only an answer to the latest ping
+// control handles a WebSocket ping or pong.
+func (c *conn) control(kind int, payload string) {
+	if c.received(); kind == websocket.PingMessage {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.queueLocked().pong = new(payload) // RFC 6455 requires only an answer to the latest ping
+	}
 }
 
 func (c *conn) recoverReader() {
@@ -76,22 +78,32 @@ func (c *conn) recoverReader() {
 	}
 }
 
-func (c *conn) runReader() {
+// runReader reads until the connection ends or is idle, and reports whether it is idle.
+func (c *conn) runReader() (asleep bool) {
 	defer c.recoverReader()
 	c.resume() // the poller may have read input already
 	for {
-		msg, p, err := c.readMessage()
-		if err != nil {
-			c.readFailed(err)
-			return
+		control, err := c.readControl()
+		var msg *message
+		var p []byte
+		if !control && err == nil {
+			msg, p, err = c.readMessage()
 		}
-		if msg == nil { // the connection is ending, so the message is ignored
+		switch {
+		case err != nil:
+			c.readFailed(err)
+			return false
+		case msg != nil:
+			c.take(msg, p)
+			msg.release()
+			c.received()
+			c.messageDone()
+		case !control: // the connection is ending, so the message is ignored
 			continue
 		}
-		c.take(msg, p)
-		msg.release()
-		c.received()
-		c.sleepAfterMessage()
+		if c.sleep() {
+			return true
+		}
 	}
 }
 
@@ -127,9 +139,9 @@ func (c *conn) readMessage() (*message, []byte, error) {
 		return nil, nil, err
 	}
 	c.in.inMessage = true
-	defer func() { c.in.inMessage = false }()
 	if c.in.ending {
 		_, err := io.Copy(io.Discard, r)
+		c.in.inMessage = false
 		return nil, nil, err
 	}
 	if kind != c.codec.messageType() {
@@ -147,6 +159,7 @@ func (c *conn) readMessage() (*message, []byte, error) {
 		m.release()
 		return nil, nil, err
 	}
+	c.in.inMessage = false
 	return m, p, nil
 }
 

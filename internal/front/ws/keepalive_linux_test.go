@@ -6,6 +6,7 @@ import (
 	"net"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,8 +15,6 @@ import (
 	"github.com/coord-kv/coord/internal/front/liveness"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 )
-
-const final = 0x80
 
 // clientFrame returns a WebSocket frame with a short payload.
 func clientFrame(first byte, payload []byte) []byte {
@@ -29,6 +28,30 @@ func clientFrame(first byte, payload []byte) []byte {
 
 func pingMessage(id uint64) []byte { return frame.Append(nil, &frame.Ping{ID: id}) }
 
+// deliver sends frames, and waits until c has handled the first one.
+func deliver(c *conn, from *client, frames ...[]byte) {
+	heard := func() time.Duration {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.session.LastHeard()
+	}
+	before := heard()
+	from.ws.NetConn().Write(slices.Concat(frames...))
+	for heard() == before {
+		runtime.Gosched()
+	}
+}
+
+type spyReader struct {
+	io.Reader
+	used atomic.Bool
+}
+
+func (r *spyReader) Read(p []byte) (int, error) {
+	r.used.Store(true)
+	return r.Reader.Read(p)
+}
+
 func TestKeepAlivesStartNoReader(t *testing.T) {
 	c, client := connect(t)
 	client.ws.SetReadDeadline(time.Now().Add(30 * time.Second))
@@ -36,22 +59,12 @@ func TestKeepAlivesStartNoReader(t *testing.T) {
 	awaitSleep(c)
 	s := c.ws.NetConn().(*netConn)
 	s.mu.Lock()
-	byReader := func(string) error { t.Error("a reader has got a control frame"); return nil }
-	c.ws.SetPingHandler(byReader)
-	c.ws.SetPongHandler(byReader)
+	spy := &spyReader{Reader: s}
+	s.in.Reset(spy)
 	s.mu.Unlock()
-	received := func() time.Duration {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.session.LastHeard()
-	}
 	for _, kind := range []byte{websocket.BinaryMessage, websocket.PongMessage, websocket.PingMessage} {
-		before := received()
-		client.ws.NetConn().Write(clientFrame(final|kind, pingMessage(7)))
-		for received() == before && !t.Failed() {
-			runtime.Gosched()
-		}
-		if t.Failed() || awaitSleep(c) {
+		deliver(c, client, clientFrame(final|kind, pingMessage(7)))
+		if awaitSleep(c); spy.used.Load() {
 			t.Fatal("a reader has got the frame")
 		}
 	}
@@ -63,22 +76,26 @@ func TestKeepAlivesStartNoReader(t *testing.T) {
 // The poller leaves all input to a reader that isn't exactly one keep-alive.
 func TestKeepAlivesOfIdleConnection(t *testing.T) {
 	const binary = final | websocket.BinaryMessage
-	ping := clientFrame(binary, pingMessage(1))
+	ping, control := clientFrame(binary, pingMessage(1)), clientFrame(final|websocket.PingMessage, []byte("hello"))
 	for name, tt := range map[string]struct {
 		writes [][]byte
 		want   []string
 	}{
-		"a ping":                 {[][]byte{ping}, []string{"pong 1"}},
-		"two frames":             {[][]byte{slices.Concat(ping, clientFrame(binary, pingMessage(2)))}, []string{"pong 1", "pong 2"}},
-		"two pings in a message": {[][]byte{clientFrame(binary, slices.Concat(pingMessage(1), pingMessage(2)))}, []string{"pong 1", "pong 2"}},
-		"a ping in two packets":  {[][]byte{ping[:7], ping[7:]}, []string{"pong 1"}},
-		"two fragments":          {[][]byte{clientFrame(websocket.BinaryMessage, pingMessage(1)), clientFrame(final, pingMessage(2))}, []string{"pong 1", "pong 2"}},
-		"a control ping":         {[][]byte{clientFrame(final|websocket.PingMessage, []byte("hello"))}, []string{"control hello"}},
-		"the id 0":               {[][]byte{clientFrame(binary, pingMessage(0))}, []string{"failed", fmt.Sprint("close ", frame.CloseProtocol)}},
-		"an invalid end":         {[][]byte{clientFrame(binary, append(pingMessage(1), 0xff))}, []string{"failed"}},
-		"a text message":         {[][]byte{clientFrame(final|websocket.TextMessage, pingMessage(1))}, []string{"failed"}},
-		"a reserved bit":         {[][]byte{clientFrame(binary|0x40, pingMessage(1))}, []string{"close 1002"}},
-		"no mask":                {[][]byte{append([]byte{binary, ping[1] &^ 0x80}, ping[2:]...)}, []string{"close 1002"}},
+		"a ping":                    {[][]byte{ping}, []string{"pong 1"}},
+		"two frames":                {[][]byte{slices.Concat(ping, clientFrame(binary, pingMessage(2)))}, []string{"pong 1", "pong 2"}},
+		"two pings in a message":    {[][]byte{clientFrame(binary, slices.Concat(pingMessage(1), pingMessage(2)))}, []string{"pong 1", "pong 2"}},
+		"a ping in two packets":     {[][]byte{ping[:7], ping[7:]}, []string{"pong 1"}},
+		"two fragments":             {[][]byte{clientFrame(websocket.BinaryMessage, pingMessage(1)), clientFrame(final, pingMessage(2))}, []string{"pong 1", "pong 2"}},
+		"a control ping":            {[][]byte{control}, []string{"control hello"}},
+		"two control frames":        {[][]byte{slices.Concat(clientFrame(final|websocket.PongMessage, nil), control)}, []string{"control hello"}},
+		"a control ping in parts":   {[][]byte{control[:1], control[1:7], control[7:]}, []string{"control hello"}},
+		"a control ping, not final": {[][]byte{clientFrame(websocket.PingMessage, nil)}, []string{"close 1002"}},
+		"a control ping, no mask":   {[][]byte{{final | websocket.PingMessage, 0}}, []string{"close 1002"}},
+		"the id 0":                  {[][]byte{clientFrame(binary, pingMessage(0))}, []string{"failed", fmt.Sprint("close ", frame.CloseProtocol)}},
+		"an invalid end":            {[][]byte{clientFrame(binary, append(pingMessage(1), 0xff))}, []string{"failed"}},
+		"a text message":            {[][]byte{clientFrame(final|websocket.TextMessage, pingMessage(1))}, []string{"failed"}},
+		"a reserved bit":            {[][]byte{clientFrame(binary|0x40, pingMessage(1))}, []string{"close 1002"}},
+		"no mask":                   {[][]byte{append([]byte{binary, ping[1] &^ 0x80}, ping[2:]...)}, []string{"close 1002"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, client := connect(t)
