@@ -21,6 +21,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
 )
 
 // The tests of package api cover what clients see. Those here look at single connections.
@@ -216,4 +217,23 @@ func TestIdle(t *testing.T) {
 		}
 		due(0)
 	})
+}
+
+// TestEndClosesWatchesUnlocked: the history calls into a connection while it is locked. A connection that closed a stream with
+// its own lock held could therefore block the member for good.
+func TestEndClosesWatchesUnlocked(t *testing.T) {
+	stream, err := watch.New(watch.Limits{}, nil, 0, 0).Subscribe(watch.Filter{Path: "/a"}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, unlocked := new(conn), false
+	w := &subscription{stream: stream, gauge: func() { // called right after the stream was closed
+		if unlocked = c.mu.TryLock(); unlocked {
+			c.mu.Unlock()
+		}
+	}}
+	c.out.queue.answers = []*request{{frame: &frame.Unwatch{ID: 2}, ended: w}}
+	if c.abandonAll(); !unlocked {
+		t.Error("the watch of an unanswered unwatch wasn't closed, or was closed with the connection locked")
+	}
 }

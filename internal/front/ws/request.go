@@ -311,29 +311,29 @@ func (c *conn) tooLate(r *request, surely bool) *op.Error {
 	return op.Errorf(op.NoQuorum, "the leader couldn't reach a majority of the members before the timeout")
 }
 
-// abandonAll gives up all requests after the connection and its sender have ended. It returns those that the audit log
-// still needs.
+// abandonAll gives up all requests after the output was closed. It returns those that the audit log still needs.
 func (c *conn) abandonAll() (audited []*request) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
+	var all []*request
 	for _, r := range c.requests.pending {
 		if r.abandon != nil {
 			r.abandon()
 		}
-		if r.audit != nil {
-			audited = append(audited, &request{audit: r.audit, err: &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}})
-		}
-		c.leaveActiveLocked(r)
-		r.drop()
+		g := r.withoutAnswer()
+		g.err = &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}
+		all = append(all, g)
 	}
-	for _, r := range c.out.discard() {
+	all, c.requests.pending = append(all, c.out.discard()...), nil
+	for _, r := range all {
+		c.leaveActiveLocked(r)
+	}
+	c.mu.Unlock()
+	for _, r := range all {
 		if r.audit != nil {
 			audited = append(audited, r)
 		}
-		c.leaveActiveLocked(r)
-		r.drop()
+		r.drop() // may lock the history
 	}
-	c.requests.pending = nil
 	return audited
 }
 
