@@ -21,45 +21,24 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/watch"
 )
 
 // Backend is the member. Its methods may be called concurrently.
 type Backend interface {
+	// The methods that all front ends need: View, ViewNow, ViewLater, Watch, DoLater, Drive, KeepAliveLater and FollowSession.
+	frontend.Backend
+
 	// Do returns once the request is decided and this member has applied it, so that the client can read its own write here.
 	// If ctx ends first, the request may still take effect, and Result.Err has the outcome unknown. The Backend sets the Tag.
 	Do(ctx context.Context, r *op.Request) *op.Result
-	// View returns a state that is as fresh as o says. It waits for that until ctx ends. It must be cheap for Eventual.
-	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
-	// Watch returns a stream of the changes after from that match f. It never blocks. The stream must obey the rules of the
-	// state: see watch.History.SetRules.
-	Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error)
 	// KeepAlive keeps a session alive and returns once the leader has confirmed that. The session then lives at least for the
 	// returned timeout from the time of the call.
 	KeepAlive(ctx context.Context, id op.SessionID) (timeout time.Duration, err error)
 	// TimeLeft returns the time until the leader expires the session if no keep-alive arrives.
 	TimeLeft(ctx context.Context, id op.SessionID) (time.Duration, error)
-	// DoLater is Do without waiting. It calls done once, perhaps before it returns; done must not block. abandon stops waiting:
-	// if it returns true, the request will never take effect and done won't be called. Requests of one caller enter the log in
-	// the order of the calls.
-	DoLater(r *op.Request, done func(*op.Result)) (abandon func() bool)
-	// ViewLater is View without waiting. For Eventual it must call done before it returns. abandon is nil if done was already
-	// called, and otherwise works as for DoLater.
-	ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, error)) (abandon func() bool)
-	// ViewNow is View if no wait is necessary; otherwise ok is false. For Eventual this only happens while the member starts.
-	ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool)
-	// Drive processes what DoLater and ViewLater have queued, on this goroutine if no other does. Without it, that happens with
-	// the next request of another caller, or a moment later. The caller must not hold a lock that done takes.
-	Drive()
-	// KeepAliveLater is KeepAlive without waiting, and without a limit of time. If done is called without an error, timeout is
-	// called as soon as the timeout is known. timeout may be nil.
-	KeepAliveLater(id op.SessionID, done func(error), timeout func(time.Duration, error))
-	// FollowSession calls told with the state of the session, and again whenever this member applies that it was attached, got
-	// another timeout, or ended, until stop is called. told must not block.
-	FollowSession(id op.SessionID, told func(fsm.SessionChange)) (stop func())
 	// Status returns what the member knows about itself. It is called a few times a second, and by probes.
 	Status() op.Status
 }
@@ -118,34 +97,9 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Limits limit what clients can use of a member. A zero field stands for the default in DefaultLimits.
-//
-// A shared limit says how much one client alone may have. All clients together may have twice as much, and no client more than
-// what is still free. A client is an account, otherwise an IP address, or a /64 network with IPv6. Connections count by address.
-type Limits struct {
-	// Shared by all clients.
-	Conns             int   // connections
-	Requests          int   // requests in progress without those that wait, and as many whose body hasn't arrived
-	Watches           int   // long polls, event streams, and requests that wait for a lock
-	BodyBytes         int64 // bodies of requests, and messages, in memory; at most a sixteenth of the memory for all clients
-	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
-	Subscriptions     int   // watches on WebSocket connections
-	PipelinedRequests int   // requests in progress on WebSocket connections; beyond that, a connection has one at a time. As many leases may wait for renewal
-
-	ConnsPerIP   int // connections of one client even if more are free; 0: no such limit
-	ConnRequests int // requests in progress on one WebSocket connection
-	ConnWatches  int // watches of one WebSocket connection
-
-	HeaderBytes    int           // of one request
-	HeaderTimeout  time.Duration // to read the header, and the TLS handshake
-	BodyTimeout    time.Duration // to read the body
-	IdleTimeout    time.Duration // of a kept-alive connection
-	RequestTimeout time.Duration // to decide a write or reach a consistency level
-	WriteTimeout   time.Duration // to write an answer, or one message of a stream
-	PollMax        time.Duration // maximum wait of a long poll
-	Bookmark       time.Duration // without events, after which an event stream sends its position
-	DrainTimeout   time.Duration // for requests in progress when the server stops
-}
+// Limits limit what clients can use of a member; [frontend.Limits] describes the fields. A zero field stands for the default in
+// DefaultLimits.
+type Limits frontend.Limits
 
 // DefaultLimits returns the defaults.
 func DefaultLimits() Limits {

@@ -89,11 +89,7 @@ func New(c Config) (*Server, error) {
 	s.ws = ws.New(ws.Config{
 		Backend: s.backend, Name: s.name, Status: s.lastStatus, Leader: s.leaderName, Frontend: s.frontend, Metrics: s.metrics,
 		Guard: s.guard, Log: s.log, Now: s.now, Endpoints: c.Endpoints, Messages: newMessages(routes),
-		Limits: ws.Limits{
-			ConnRequests: s.limits.ConnRequests, ConnWatches: s.limits.ConnWatches, HeaderTimeout: s.limits.HeaderTimeout,
-			BodyTimeout: s.limits.BodyTimeout, RequestTimeout: s.limits.RequestTimeout, WriteTimeout: s.limits.WriteTimeout,
-			Bookmark: s.limits.Bookmark, DrainTimeout: s.limits.DrainTimeout,
-		},
+		Limits: frontend.Limits(s.limits),
 	})
 	return s, nil
 }

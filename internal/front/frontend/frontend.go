@@ -1,5 +1,6 @@
 // Package frontend has what every front end of a member needs, whatever protocol it speaks: who its clients are, how much
-// each of them may use, and whether the member takes requests. It knows no protocol, route or recipe.
+// each of them may use, and whether the member takes requests. It knows no protocol, route or recipe. The
+// member itself is a [Backend].
 //
 // A front end takes these steps:
 //

@@ -29,7 +29,7 @@ import (
 const ttl = 2 * time.Minute // longer than any pause of the machine
 
 // emptyMember is a member whose state is empty. It keeps sessions alive, but never answers writes.
-type emptyMember struct{ Backend }
+type emptyMember struct{ frontend.Backend }
 
 func (emptyMember) Do(context.Context, *op.Request) *op.Result {
 	return &op.Result{Session: &op.SessionInfo{ID: 1, Epoch: 1, NextSeq: 1, Timeout: ttl.Milliseconds()}}
@@ -69,7 +69,7 @@ func newServer() *Server {
 			Member: emptyMember{}, Frontend: frontend.New(frontend.Config{}), Audit: audit.New(io.Discard, "n1"), Now: time.Now, Anonymous: func() {},
 		}),
 		Metrics: metrics.New(), Log: slog.New(slog.DiscardHandler), Now: time.Now,
-		Limits: Limits{
+		Limits: frontend.Limits{
 			ConnRequests: 10, ConnWatches: 10, HeaderTimeout: time.Minute, BodyTimeout: time.Minute, RequestTimeout: time.Minute,
 			WriteTimeout: time.Minute, Bookmark: time.Minute, DrainTimeout: time.Minute,
 		},

@@ -9,30 +9,16 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/watch"
 )
 
 // JSON is the subprotocol for browsers and people. It is also used if the client asks for none.
 const JSON = "coord.v1.json"
-
-// Backend is the member. api.Backend describes the methods.
-type Backend interface {
-	DoLater(r *op.Request, done func(*op.Result)) (abandon func() bool)
-	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
-	ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool)
-	ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, error)) (abandon func() bool)
-	Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error)
-	KeepAliveLater(id op.SessionID, done func(error), timeout func(time.Duration, error))
-	FollowSession(id op.SessionID, told func(fsm.SessionChange)) (stop func())
-	Drive()
-}
 
 // keepAliveHearer is optional for a Backend, because programs outside of coord implement api.Backend too. KeepAliveHeard is
 // KeepAliveLater for a keep-alive that arrived some time ago. The session's timeout counts from then.
@@ -42,7 +28,7 @@ type keepAliveHearer interface {
 
 // Config configures a Server. All fields except Endpoints and Messages are required.
 type Config struct {
-	Backend   Backend
+	Backend   frontend.Backend
 	Name      string            // of the member
 	Status    func() *op.Status // may be a little old
 	Leader    func() string     // name of the leader, "" if none is known
@@ -51,20 +37,14 @@ type Config struct {
 	Metrics   *metrics.Metrics
 	Log       *slog.Logger
 	Now       func() time.Time
-	Limits    Limits
+	Limits    frontend.Limits
 	Endpoints []string           // URLs of the members, for clients that must reconnect
 	Messages  map[string]Message // requests of recipes, by name
 }
 
-// Limits has those of api.Limits that connections need.
-type Limits struct {
-	ConnRequests, ConnWatches                                                        int
-	HeaderTimeout, BodyTimeout, RequestTimeout, WriteTimeout, Bookmark, DrainTimeout time.Duration
-}
-
 // Server serves connections after the HTTP upgrade.
 type Server struct {
-	backend   Backend
+	backend   frontend.Backend
 	name      string
 	status    func() *op.Status
 	leader    func() string
@@ -73,7 +53,7 @@ type Server struct {
 	metrics   *metrics.Metrics
 	log       *slog.Logger
 	now       func() time.Time
-	limits    Limits
+	limits    frontend.Limits
 	endpoints []string
 	messages  map[string]Message
 
