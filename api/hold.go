@@ -83,14 +83,14 @@ func (w *heldStream) giveUp() error {
 // leave ends the session of a client that has disconnected, so that the lock delay begins.
 func (w *heldStream) leave() {
 	if err := w.endSession(true); err != nil && !errors.Is(err, &op.Error{Code: op.SessionExpired}) {
-		w.c.s.log.Warn("couldn't end a session, which will expire", "session", w.id.String(), "error", err)
+		w.c.s.log.Warn("couldn't end a session, which will expire", "session", w.ID.String(), "error", err)
 	}
 }
 
 // failed handles a request that was granted nothing. If events have been sent, it sends the error as an event too.
 func (w *heldStream) failed(err error) error {
 	if left := w.giveUp(); left != nil {
-		w.c.s.log.Warn("couldn't end a session, which will expire", "session", w.id.String(), "error", left)
+		w.c.s.log.Warn("couldn't end a session, which will expire", "session", w.ID.String(), "error", left)
 	}
 	if !w.c.replied {
 		return err
@@ -119,7 +119,7 @@ func (w *heldStream) got(name string, form any, h *handler.Held) error {
 		return nil
 	}
 	if err := h.Release(context.Background()); err != nil && !errors.Is(err, &op.Error{Code: op.NotHolder}) {
-		w.c.s.log.Debug("couldn't release a lock, which will end with its session", "session", w.id.String(), "error", err)
+		w.c.s.log.Debug("couldn't release a lock, which will end with its session", "session", w.ID.String(), "error", err)
 	}
 	w.giveUp()
 	return nil
@@ -135,7 +135,7 @@ func (w *heldStream) lossReason(err error) (reason, detail string) {
 	case e.Code != op.NotHolder:
 		return e.Code.String(), ""
 	}
-	if _, err := w.c.findSession(w.id, op.Eventual); errors.Is(err, &op.Error{Code: op.SessionExpired}) {
+	if _, err := w.c.findSession(w.ID, op.Eventual); errors.Is(err, &op.Error{Code: op.SessionExpired}) {
 		return op.SessionExpired.String(), ""
 	}
 	return "broken", e.Detail

@@ -77,7 +77,7 @@ func (c *call) holdInstance(ttl time.Duration, i discovery.Instance, replace boo
 		}
 		out := handler.NewInstance(i)
 		if x.secret != "" {
-			out.Lease = &spec.InstanceLease{ID: x.id, Secret: x.secret, TTL: spec.Duration(x.ttl)}
+			out.Lease = &spec.InstanceLease{ID: x.ID, Secret: x.secret, TTL: spec.Duration(x.ttl)}
 		}
 		return w.got(spec.RegisterInstance.Event, out, &handler.Held{
 			Lost:    func(ctx context.Context) error { return r.Lost(ctx, i) },

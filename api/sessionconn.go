@@ -8,23 +8,20 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/watch"
 )
 
 // sessionConn is the connection of a recipe that waits in a session while a request is served. Waiting keeps the session alive: a
 // keep-alive is sent after each third of its timeout.
 type sessionConn struct {
+	handler.Conn
 	c           *call
-	id          op.SessionID // 0 for none
 	ttl         time.Duration
 	secret      string // if the session was opened for this request
-	ctx         context.Context
 	end         context.CancelCauseFunc
 	stop        func()
 	due         time.Time // time of the next keep-alive
@@ -34,7 +31,7 @@ type sessionConn struct {
 
 var (
 	_ handler.Session = (*sessionConn)(nil)
-	_ lock.Owner      = (*sessionConn)(nil)
+	_ handler.Renewer = (*sessionConn)(nil)
 )
 
 // connect returns a connection for a session whose secret the caller has sent. The caller of connect must call close.
@@ -42,8 +39,9 @@ var (
 // The context of the connection doesn't end with the request, because a recipe must also clean up after a client that has
 // disconnected.
 func (c *call) connect(id op.SessionID, ttl time.Duration) *sessionConn {
-	x := &sessionConn{c: c, id: id, ttl: ttl, due: time.Now().Add(ttl / 3), stop: func() {}}
-	x.ctx, x.end = context.WithCancelCause(context.WithoutCancel(c.r.Context()))
+	x := &sessionConn{c: c, ttl: ttl, due: time.Now().Add(ttl / 3), stop: func() {}}
+	x.Conn = handler.Conn{Backend: c.s.backend, Guard: c.s.guard, Timeout: c.s.limits.RequestTimeout, Client: x, ID: id}
+	x.Ctx, x.end = context.WithCancelCause(context.WithoutCancel(c.r.Context()))
 	if id != 0 {
 		x.stop = c.s.backend.FollowSession(id, func(s fsm.SessionChange) {
 			if s.Ended {
@@ -59,23 +57,11 @@ func (x *sessionConn) close() {
 	x.end(nil)
 }
 
-// Session returns the session, or 0.
-func (x *sessionConn) Session() op.SessionID { return x.id }
+// Caller implements handler.Client.
+func (x *sessionConn) Caller() *access.Caller { return &x.c.who }
 
-// Context ends with the session.
-func (x *sessionConn) Context() context.Context { return x.ctx }
-
-// Do performs a request, within the time limit of requests.
-func (x *sessionConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
-	defer cancel()
-	res := x.c.submit(ctx, &op.Request{Session: x.id, Op: o})
-	if res.Err != nil {
-		return nil, res.Err
-	}
-	x.saw(res.Zxid)
-	return res, nil
-}
+// Wrote implements handler.Client.
+func (x *sessionConn) Wrote(z op.Zxid) { x.saw(z) }
 
 // saw records the position of a state that the answer shows.
 func (x *sessionConn) saw(z op.Zxid) {
@@ -84,14 +70,8 @@ func (x *sessionConn) saw(z op.Zxid) {
 	}
 }
 
-// Read reads from a state with the consistency of ro.
-func (x *sessionConn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
-	defer cancel()
-	v, _, err := x.c.s.backend.View(ctx, ro)
-	if err != nil {
-		return nil, handler.ReadError(err)
-	}
+// ReadFrom implements handler.Client.
+func (x *sessionConn) ReadFrom(v *fsm.View, o op.Op) (*op.Result, error) {
 	x.saw(v.Zxid())
 	return x.c.readFrom(v, o)
 }
@@ -106,63 +86,19 @@ func (x *sessionConn) Names(dir, after string) (iter.Seq2[string, bool], error) 
 	return v.Names(dir, after, x.c.who.Auth)
 }
 
-// Ephemerals returns the session's ephemeral nodes in a directory.
-func (x *sessionConn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
-	defer cancel()
-	return handler.Ephemerals(ctx, x.c.s.backend, x.id, dir)
-}
+// RenewAt implements handler.Renewer.
+func (x *sessionConn) RenewAt() time.Time { return x.due }
 
-// Watch returns the events after from, as this member applies them.
-func (x *sessionConn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
-	f.Auth = x.c.who.Auth
-	s, err := x.c.s.backend.Watch(f, from)
-	if err != nil {
-		return nil, err
-	}
-	return &waiting{s, x}, nil
-}
-
-// waiting is a stream that keeps the session alive while Next waits.
-type waiting struct {
-	*watch.Stream
-	conn *sessionConn
-}
-
-// Next waits for events, or until the server drains.
-func (w *waiting) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
-	due := time.NewTimer(time.Until(w.conn.due))
-	defer due.Stop()
-	for {
-		events, pos, err := w.Take(handler.TakeEvents)
-		if len(events) > 0 || err != nil {
-			return events, pos, err
-		}
-		select {
-		case <-w.Ready():
-		case <-due.C:
-			if err := w.conn.keepAlive(ctx); err != nil {
-				return nil, pos, err
-			}
-			due.Reset(time.Until(w.conn.due))
-		case <-w.conn.c.s.frontend.Draining():
-			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
-		case <-ctx.Done():
-			return nil, pos, ctx.Err()
-		}
-	}
-}
-
-// keepAlive sends a keep-alive. It ignores errors other than the end of the session, because the next keep-alive may succeed.
-func (x *sessionConn) keepAlive(ctx context.Context) error {
+// Renew sends a keep-alive. It ignores errors other than the end of the session, because the next keep-alive may succeed.
+func (x *sessionConn) Renew(ctx context.Context) error {
 	x.due = time.Now().Add(x.ttl / 3)
-	if x.id == 0 {
+	if x.ID == 0 {
 		x.due = time.Now().Add(time.Hour)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, x.ttl/3)
 	defer cancel()
-	_, err := x.c.s.backend.KeepAlive(ctx, x.id)
+	_, err := x.c.s.backend.KeepAlive(ctx, x.ID)
 	if errors.Is(err, &op.Error{Code: op.SessionExpired}) {
 		x.end(handler.ErrSessionEnded)
 		return err
@@ -235,9 +171,9 @@ func (x *sessionConn) Waiting(int) {}
 
 func (x *sessionConn) Lease(renew string) spec.Lease {
 	if renew == "" && x.secret != "" {
-		renew = "/v1/leases/" + x.id.String() + "/keepalive"
+		renew = "/v1/leases/" + x.ID.String() + "/keepalive"
 	}
-	return spec.Lease{Session: x.id, Secret: x.secret, ExpiresIn: spec.Duration(x.ttl), Renew: renew}
+	return spec.Lease{Session: x.ID, Secret: x.secret, ExpiresIn: spec.Duration(x.ttl), Renew: renew}
 }
 
 // Resume returns false, because a request can't continue an earlier one.
@@ -250,7 +186,7 @@ func (x *sessionConn) Withdraw(_ string, token op.Zxid) (op.Zxid, bool, error) {
 
 func (x *sessionConn) Drop(dir string) {
 	if err := x.abandon(dir); err != nil {
-		x.c.s.log.Debug("couldn't end a session, which will expire", "session", x.id.String(), "error", err)
+		x.c.s.log.Debug("couldn't end a session, which will expire", "session", x.ID.String(), "error", err)
 	}
 }
 
@@ -263,7 +199,7 @@ func (c *call) dropSession(id op.SessionID, dir string) {
 
 // Confirm sends a keep-alive, and returns the session's timeout after the leader has confirmed it.
 func (x *sessionConn) Confirm(ctx context.Context) (time.Duration, error) {
-	_, err := x.c.s.backend.KeepAlive(ctx, x.id)
+	_, err := x.c.s.backend.KeepAlive(ctx, x.ID)
 	return x.ttl, handler.ReadError(err)
 }
 
@@ -277,10 +213,10 @@ func (x *sessionConn) Now() time.Time { return x.c.s.now() }
 
 // abandon ends the session if it was opened for dir. This releases what it holds.
 func (x *sessionConn) abandon(dir string) error {
-	if x.id == 0 {
+	if x.ID == 0 {
 		return nil
 	}
-	s, err := x.c.findSession(x.id, op.Eventual)
+	s, err := x.c.findSession(x.ID, op.Eventual)
 	if err != nil || string(s.Metadata) != string(ownSession(dir)) {
 		return err
 	}
@@ -291,8 +227,8 @@ func (x *sessionConn) abandon(dir string) error {
 func (x *sessionConn) endSession(killed bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.c.r.Context()), x.c.s.limits.RequestTimeout)
 	defer cancel()
-	o := &op.CloseSession{Session: x.id, Killed: killed}
-	if res := x.c.submit(ctx, &op.Request{Session: x.id, Op: o}); res.Err != nil {
+	o := &op.CloseSession{Session: x.ID, Killed: killed}
+	if res := x.c.submit(ctx, &op.Request{Session: x.ID, Op: o}); res.Err != nil {
 		return res.Err
 	}
 	return nil

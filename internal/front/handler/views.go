@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/op"
@@ -24,16 +23,6 @@ func StateLimits(ctx context.Context, m Viewer) op.Limits {
 		return op.DefaultLimits()
 	}
 	return v.Limits()
-}
-
-// Ephemerals returns the ephemeral nodes that a session has in a directory.
-func Ephemerals(ctx context.Context, m Viewer, id op.SessionID, dir string) ([]string, error) {
-	v, _, err := m.View(ctx, op.ReadOptions{Level: op.Linearizable})
-	if err != nil {
-		return nil, ReadError(err)
-	}
-	session, _ := v.Session(id)
-	return slices.Collect(session.EphemeralsIn(dir)), nil
 }
 
 // ReadError returns the error that clients get for a failed read: a timeout if the context has ended.

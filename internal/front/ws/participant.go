@@ -81,7 +81,7 @@ func (x *participant) Resume(hold func(op.Zxid) error) (bool, error) {
 	if !x.resumed {
 		return false, nil
 	}
-	holders, waiters, err := lock.Own(x.ctx, x, x.k.dir)
+	holders, waiters, err := lock.Own(x.Ctx, x, x.k.dir)
 	if err != nil {
 		return false, err
 	}

@@ -8,11 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/watch"
 )
 
 // Requests in JSON that the server carries out as recipes: locks, candidacies and service instances. The binary format
@@ -56,18 +55,13 @@ type recipes struct {
 
 // recipeConn gives recipes access to the session of the connection.
 type recipeConn struct {
+	handler.Conn
 	c       *conn
 	resumed bool
-	ctx     context.Context // ends with the session; recipes can still clean up after the connection has ended
 	end     context.CancelCauseFunc
 	wait    context.Context // ends with the connection
 	hangUp  context.CancelFunc
 }
-
-var (
-	_ recipe.Conn = (*recipeConn)(nil)
-	_ lock.Owner  = (*recipeConn)(nil)
-)
 
 // recipeConn returns the recipeConn of this connection. Only the reader calls it.
 func (c *conn) recipeConn() *recipeConn {
@@ -76,8 +70,9 @@ func (c *conn) recipeConn() *recipeConn {
 	x := c.recipes.conn
 	if x == nil {
 		x = &recipeConn{c: c, resumed: c.session.resumed}
-		x.ctx, x.end = context.WithCancelCause(context.Background())
-		x.wait, x.hangUp = context.WithCancel(x.ctx)
+		x.Conn = handler.Conn{Backend: c.s.backend, Guard: c.s.guard, Timeout: c.s.limits.RequestTimeout, Client: x, ID: c.session.ID()}
+		x.Ctx, x.end = context.WithCancelCause(context.Background())
+		x.wait, x.hangUp = context.WithCancel(x.Ctx)
 		c.recipes.conn, c.recipes.open = x, make(map[*recipeRequest]bool)
 	}
 	if c.ending != nil { // sessionChanged may have been called before x existed
@@ -86,77 +81,19 @@ func (c *conn) recipeConn() *recipeConn {
 	return x
 }
 
-// Session returns the session of the connection.
-func (x *recipeConn) Session() op.SessionID { return x.c.session.ID() }
+// Caller implements handler.Client.
+func (x *recipeConn) Caller() *access.Caller { return x.c.who() }
 
-// Context returns a context that ends with the session.
-func (x *recipeConn) Context() context.Context { return x.ctx }
+// Wrote implements handler.Client.
+func (x *recipeConn) Wrote(z op.Zxid) { x.c.show(z) }
 
-// Do executes o, and waits at most for the request timeout.
-func (x *recipeConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
-	defer cancel()
-	res := x.c.s.guard.Do(ctx, x.c.who(), &op.Request{Session: x.Session(), Op: o})
-	if res.Err != nil {
-		return nil, res.Err
-	}
-	x.c.show(res.Zxid)
-	return res, nil
-}
-
-// Read reads from a state that is as fresh as ro requires.
-func (x *recipeConn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
-	defer cancel()
-	v, _, err := x.c.s.backend.View(ctx, ro)
-	if err != nil {
-		return nil, handler.ReadError(err)
-	}
+// ReadFrom implements handler.Client.
+func (x *recipeConn) ReadFrom(v *fsm.View, o op.Op) (*op.Result, error) {
 	res := v.Read(o, x.c.who().Auth)
 	if res.Err != nil {
 		return nil, res.Err
 	}
 	return &res, nil
-}
-
-// Ephemerals returns the session's ephemeral nodes in a directory.
-func (x *recipeConn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, x.c.s.limits.RequestTimeout)
-	defer cancel()
-	return handler.Ephemerals(ctx, x.c.s.backend, x.Session(), dir)
-}
-
-// Watch follows the changes on this member.
-func (x *recipeConn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
-	f.Auth = x.c.who().Auth
-	s, err := x.c.s.backend.Watch(f, from)
-	if err != nil {
-		return nil, err
-	}
-	return &recipeEvents{s, x.c.s.frontend.Draining()}, nil
-}
-
-// recipeEvents is a stream whose Next also ends when the server stops.
-type recipeEvents struct {
-	*watch.Stream
-	draining <-chan struct{}
-}
-
-// Next waits for events.
-func (e *recipeEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
-	for {
-		events, pos, err := e.Take(handler.TakeEvents)
-		if len(events) > 0 || err != nil {
-			return events, pos, err
-		}
-		select {
-		case <-e.Ready():
-		case <-e.draining:
-			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
-		case <-ctx.Done():
-			return nil, pos, ctx.Err()
-		}
-	}
 }
 
 // startRecipe starts a goroutine for the request. It releases the memory of the message first, because the request

@@ -1,0 +1,130 @@
+package handler
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Conn is the [recipe.Conn] of a recipe that this member runs in the session of a client. All fields are required, except ID.
+type Conn struct {
+	Backend frontend.Backend
+	Guard   *access.Guard
+	Timeout time.Duration // of one read or write
+	Client  Client
+	ID      op.SessionID    // 0 for none
+	Ctx     context.Context // ends with the session, not with the client's connection, so that a recipe can still clean up
+}
+
+// Client is what differs between the front ends that use a Conn.
+type Client interface {
+	Caller() *access.Caller
+	// Wrote reports the position of a successful write.
+	Wrote(z op.Zxid)
+	// ReadFrom executes the read o on v, with the identities of the caller.
+	ReadFrom(v *fsm.View, o op.Op) (*op.Result, error)
+}
+
+// Renewer is a Client whose session is kept alive only while the recipe waits for events.
+type Renewer interface {
+	// RenewAt returns when Renew must be called next.
+	RenewAt() time.Time
+	// Renew sends a keep-alive. An error ends the wait.
+	Renew(ctx context.Context) error
+}
+
+var _ lock.Owner = (*Conn)(nil)
+
+// Session returns the session, or 0.
+func (c *Conn) Session() op.SessionID { return c.ID }
+
+// Context ends with the session.
+func (c *Conn) Context() context.Context { return c.Ctx }
+
+// Do executes o in the name of the session.
+func (c *Conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	res := c.Guard.Do(ctx, c.Client.Caller(), &op.Request{Session: c.ID, Op: o})
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	c.Client.Wrote(res.Zxid)
+	return res, nil
+}
+
+// Read reads from a state that is as fresh as ro requires.
+func (c *Conn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
+	v, err := c.view(ctx, ro)
+	if err != nil {
+		return nil, err
+	}
+	return c.Client.ReadFrom(v, o)
+}
+
+// Ephemerals returns the session's ephemeral nodes in a directory.
+func (c *Conn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
+	v, err := c.view(ctx, op.ReadOptions{Level: op.Linearizable})
+	if err != nil {
+		return nil, err
+	}
+	session, _ := v.Session(c.ID)
+	return slices.Collect(session.EphemeralsIn(dir)), nil
+}
+
+func (c *Conn) view(ctx context.Context, ro op.ReadOptions) (*fsm.View, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	v, _, err := c.Backend.View(ctx, ro)
+	return v, ReadError(err)
+}
+
+// Watch returns the events after from, as this member applies them.
+func (c *Conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
+	f.Auth = c.Client.Caller().Auth
+	s, err := c.Backend.Watch(f, from)
+	if err != nil {
+		return nil, err
+	}
+	return &connEvents{s, c}, nil
+}
+
+type connEvents struct {
+	*watch.Stream
+	conn *Conn
+}
+
+// Next waits for events, or until the member drains.
+func (e *connEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
+	renewer, _ := e.conn.Client.(Renewer)
+	var due <-chan time.Time
+	for {
+		events, pos, err := e.Take(TakeEvents)
+		if len(events) > 0 || err != nil {
+			return events, pos, err
+		}
+		if renewer != nil && due == nil {
+			due = time.After(time.Until(renewer.RenewAt()))
+		}
+		select {
+		case <-e.Ready():
+		case <-due:
+			due = nil
+			if err := renewer.Renew(ctx); err != nil {
+				return nil, pos, err
+			}
+		case <-e.conn.Guard.Frontend().Draining():
+			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
+		case <-ctx.Done():
+			return nil, pos, ctx.Err()
+		}
+	}
+}
