@@ -1,7 +1,9 @@
 package api
 
 import (
+	"context"
 	"net/http"
+	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -19,18 +21,7 @@ func (c *call) leaveBarrier(in *spec.AwaitNamed) error {
 	if err != nil {
 		return err
 	}
-	defer x.close()
-	ctx, cancel := c.within(wait)
-	defer cancel()
-	return c.long(func() error {
-		out, err := handler.LeaveBarrier(ctx, x, in)
-		if err != nil {
-			return err
-		}
-		c.allowWrite()
-		c.respondJSON(spec.LeaveBarrier.Status, out)
-		return nil
-	})
+	return awaitAnswer(x, wait, spec.LeaveBarrier.Status, handler.LeaveBarrier, in)
 }
 
 // receiveItem answers without a body if there is no item.
@@ -44,11 +35,19 @@ func (c *call) receiveItem(in *spec.Receive) error {
 	if err != nil {
 		return err
 	}
+	return awaitAnswer(x, wait, spec.ReceiveItem.Status, handler.ReceiveItem, in)
+}
+
+// awaitAnswer responds with the result of f, which may take as long as wait, and closes x. A result of nil has no body.
+func awaitAnswer[In, Out any](
+	x *sessionConn, wait time.Duration, status int, f func(context.Context, handler.Claimant, *In) (*Out, error), in *In,
+) error {
 	defer x.close()
+	c := x.c
 	ctx, cancel := c.within(wait)
 	defer cancel()
 	return c.long(func() error {
-		out, err := handler.ReceiveItem(ctx, x, in)
+		out, err := f(ctx, x, in)
 		if err != nil {
 			return err
 		}
@@ -58,7 +57,7 @@ func (c *call) receiveItem(in *spec.Receive) error {
 			c.w.WriteHeader(http.StatusNoContent)
 			return nil
 		}
-		c.respondJSON(spec.ReceiveItem.Status, out)
+		c.respondJSON(status, out)
 		return nil
 	})
 }
