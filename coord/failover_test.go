@@ -280,6 +280,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 		}
 		return least
 	}
+	cluster.Client(t).Close() // once the member has answered, all of its own goroutines exist
 	before := settled()
 	for range 20 {
 		c, err := coord.Dial(t.Context(), coord.WithEndpoints(cluster.Endpoints()...))
