@@ -44,13 +44,3 @@ func (e *etcd) leads() bool {
 	s, err := c.Status(ctx, e.addr)
 	return err == nil && s.Leader == s.Header.MemberId
 }
-
-func (s *consul) leads() bool {
-	resp, err := http.Get("http://" + s.addr + "/v1/agent/self")
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
-	text, _ := io.ReadAll(resp.Body)
-	return strings.Contains(string(text), `"state":"Leader"`)
-}

@@ -39,11 +39,6 @@ func (b *bench) install() error {
 			err = b.provide(name, filepath.Join(cache, "etcd-"+etcdVersion), b.dir,
 				"go mod init build", "go get "+etcdServer+"@"+etcdVersion, "go build -o FILE "+etcdServer)
 			b.noteVersion("etcd", b.binaries[name], "--version")
-		case "consul":
-			if err = os.MkdirAll(cache, 0o755); err == nil {
-				err = b.provide(name, filepath.Join(cache, "consul/bin/consul"), cache, "micromamba create -y -q -p ./consul -c conda-forge consul")
-			}
-			b.noteVersion("Consul", b.binaries[name], "version")
 		}
 		if err != nil {
 			return fmt.Errorf("%w; install it yourself (see -help), or leave it out of -systems", err)

@@ -1,4 +1,4 @@
-// Command bench compares coord with ZooKeeper, etcd and Consul. It runs one member of each on this machine, or three, and the
+// Command bench compares coord with ZooKeeper and etcd. It runs one member of each on this machine, or three, and the
 // same workloads on each in turn, with everything synced to disk. Compare only results of the same run.
 //
 //	go run -C bench . -write
@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	peers      = "zookeeper,etcd,consul"
+	peers      = "zookeeper,etcd"
 	allSystems = "coord," + peers + ",echo,net/http"
 )
 
@@ -53,7 +53,7 @@ var experiments = []struct {
 
 func main() {
 	b := &bench{binaries: map[string]string{}}
-	for name, system := range map[string]string{"coord": "coord", "old": "coord-old", "etcd": "etcd", "consul": "consul"} {
+	for name, system := range map[string]string{"coord": "coord", "old": "coord-old", "etcd": "etcd"} {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
 	flag.StringVar(&b.systems, "systems", allSystems, "which systems, also coord-old, coord-tmpfs, coord-tls and coord-rules; the first is compared with the others")

@@ -139,8 +139,6 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		url, peer := "http://"+addr, "http://"+peer
 		return &etcd{addr}, exec.Command(binary, "--name", memberName(i), "--data-dir", data, "--listen-client-urls", url, "--advertise-client-urls", url,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", memberList(all, "http://"), "--log-level", "error"), nil
-	case "consul":
-		return &consul{addr}, consulCommand(binary, data, all, i), nil
 	case "echo", "net/http":
 		self, _ := os.Executable()
 		cmd := exec.Command(self, "-child", name, "-listen", addr)
@@ -152,7 +150,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		}
 		return &null{addr}, cmd, nil
 	}
-	return nil, nil, fmt.Errorf("unknown system %q; use coord, coord-old, coord-tls, coord-rules, zookeeper, etcd or consul", name)
+	return nil, nil, fmt.Errorf("unknown system %q; use coord, coord-old, coord-tls, coord-rules, zookeeper or etcd", name)
 }
 
 func memberName(i int) string { return fmt.Sprintf("n%d", i+1) }

@@ -96,10 +96,7 @@ func dialWeb(w web) (conn, error) {
 }
 
 func (c *webConn) send(o operation, i int) error {
-	return c.request(c.w.webRequest(o, i))
-}
-
-func (c *webConn) request(method, target, body string) error {
+	method, target, body := c.w.webRequest(o, i)
 	_, err := fmt.Fprintf(c.out, "%s %s HTTP/1.1\r\n%s\r\nContent-Length: %d\r\n\r\n%s", method, target, c.headers, len(body), body)
 	return err
 }
@@ -109,36 +106,24 @@ func (c *webConn) waiting() bool { return c.in.Buffered() > 0 }
 func (c *webConn) lock() error   { return fmt.Errorf("this program doesn't measure locks over HTTP") }
 func (c *webConn) close()        { c.nc.Close() }
 
+// receive parses only the status and the length. http.ReadResponse would take about as much CPU time as the server.
 func (c *webConn) receive() error {
-	_, err := c.answer()
-	return err
-}
-
-func (c *webConn) call(method, target, body string) ([]byte, error) {
-	if err := errors.Join(c.request(method, target, body), c.flush()); err != nil {
-		return nil, err
-	}
-	return c.answer()
-}
-
-// answer returns the body of the next answer. http.ReadResponse would take about as much CPU time as the server.
-func (c *webConn) answer() ([]byte, error) {
 	line, err := c.in.ReadSlice('\n')
 	ok, size := bytes.HasPrefix(line, []byte("HTTP/1.1 2")), 0
 	for err == nil && len(line) > len("\r\n") {
 		if n, found := bytes.CutPrefix(line, []byte("Content-Length:")); found {
 			size, _ = strconv.Atoi(string(bytes.TrimSpace(n)))
 		} else if bytes.HasPrefix(line, []byte("Transfer-Encoding:")) {
-			return nil, errors.New("this client can't read a chunked answer")
+			return errors.New("this client can't read a chunked answer")
 		}
 		line, err = c.in.ReadSlice('\n')
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	body := make([]byte, size)
 	if _, err = io.ReadFull(c.in, body); err == nil && !ok {
 		err = fmt.Errorf("the request failed: %s", body)
 	}
-	return body, err
+	return err
 }

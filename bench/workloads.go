@@ -18,13 +18,13 @@ var workloads = []workload{
 	{"P7", "one lock, 32 contenders", opHandover, 32, 1, "zookeeper,etcd", 1, goal{3, bestPeer}, keys},
 	{"P8", "event to 1000 connections", opFan, 1000, 1, "zookeeper,etcd,echo", 1, goal{0.3, bestPeer}, keys},
 	{"P8", "event to 20x500 watches", opFan, 20, 500, "etcd", 1, goal{0.2, bestPeer}, keys},
-	{"P14", "HTTP get 64x1", opWebGet, 64, 1, "etcd,consul,net/http", 1, goal{2.5, "consul"}, keys},
-	{"P14", "HTTP put 64x1", opWebPut, 64, 1, "etcd,consul,net/http", 1, goal{3, "consul"}, keys},
+	{"P14", "HTTP get 64x1", opWebGet, 64, 1, "etcd,net/http", 1, goal{2.5, "etcd"}, keys},
+	{"P14", "HTTP put 64x1", opWebPut, 64, 1, "etcd,net/http", 1, goal{3, "etcd"}, keys},
 	{"P1", "create 1x1", opCreate, 1, 1, peers + ",echo", 1, goal{1.67, "zookeeper"}, keys},
 	{"P2", "create 64x1", opCreate, 64, 1, peers + ",echo", 1, goal{2, bestPeer}, keys},
 	{"P3", "create 64x16", opCreate, 64, 16, peers + ",echo", 1, goal{5, bestPeer}, keys},
-	{"P5", "3 members: linearizable 64x1", opGetFresh, 64, 1, "etcd,consul,echo", 3, goal{4, bestPeer}, keys},
-	{"P5", "3 members: linearizable 64x16", opGetFresh, 64, 16, "etcd,consul,echo", 3, goal{5, "etcd"}, keys},
+	{"P5", "3 members: linearizable 64x1", opGetFresh, 64, 1, "etcd,echo", 3, goal{4, bestPeer}, keys},
+	{"P5", "3 members: linearizable 64x16", opGetFresh, 64, 16, "etcd,echo", 3, goal{5, "etcd"}, keys},
 	{"P6", "3 members: lock+unlock", opLock, 1, 1, peers + ",echo", 3, goal{2.5, bestPeer}, keys},
 }
 
