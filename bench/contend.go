@@ -149,7 +149,7 @@ func (z *zookeeper) handover(n int, d time.Duration) result {
 	return handover(func(i int) (lockClient, error) {
 		c, err := z.connect(i, 10*time.Second)
 		if err == nil && i == 0 {
-			c.create(dir, 0)
+			c.create(dir, nil, 0)
 			_, err = c.call()
 		}
 		return &zkLockClient{zkConn: c, dir: dir}, err
@@ -157,7 +157,7 @@ func (z *zookeeper) handover(n int, d time.Duration) result {
 }
 
 func (c *zkLockClient) acquire() (uint64, error) {
-	c.create(c.dir+"/x-lock-", 3)
+	c.create(c.dir+"/x-lock-", nil, 3)
 	b, err := c.call()
 	if err != nil {
 		return 0, err

@@ -34,7 +34,6 @@ type coordConn struct {
 	id, seq uint64
 	// The number of answered writes, which are answered in order. In a workload that only reads, it counts the reads.
 	answered uint64
-	value    []byte
 	self     int
 	reply    *frame.Reply
 }
@@ -56,7 +55,7 @@ func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
 	}
 	secret := make([]byte, 16)
 	rand.Read(secret)
-	c := &coordConn{ws: socket{Conn: ws.NetConn(), in: bufio.NewReader(ws.NetConn())}, value: make([]byte, 100), self: i}
+	c := &coordConn{ws: socket{Conn: ws.NetConn(), in: bufio.NewReader(ws.NetConn())}, self: i}
 	c.id++
 	c.put(&frame.Hello{ID: c.id, Client: "bench", Credentials: s.token, Open: &frame.Open{Secret: secret, TTL: ttl}})
 	if err := c.flush(); err != nil {
@@ -129,9 +128,9 @@ func (c *coordConn) read(o op.Op, level op.Level) {
 func (c *coordConn) send(o operation, i int) error {
 	switch o {
 	case opCreate, opFill:
-		c.write(&op.Create{Path: newKey(o, i), Data: c.value})
+		c.write(&op.Create{Path: newKey(o, i), Data: newValue()})
 	case opSet:
-		c.write(&op.Set{Path: key(i), Data: c.value, If: op.Always})
+		c.write(&op.Set{Path: key(i), Data: newValue(), If: op.Always})
 	case opGet:
 		c.read(&op.Get{Path: key(i)}, op.Eventual)
 	case opGetFresh:
@@ -195,7 +194,7 @@ func (c *coordConn) call() (*op.Result, error) {
 func (c *coordConn) lock() error {
 	dir := fmt.Sprintf("/bench/lock%d", c.self)
 	c.write(&op.Txn{Then: []op.Op{
-		&op.Create{Path: dir + "/x-lock-", Data: c.value, Kind: op.Ephemeral, Sequence: true, Parents: true},
+		&op.Create{Path: dir + "/x-lock-", Kind: op.Ephemeral, Sequence: true, Parents: true},
 		&op.Rank{Of: 1},
 	}})
 	res, err := c.call()
@@ -221,7 +220,7 @@ func (s *service) prepare(n int) error {
 	}
 	defer c.close()
 	for i := range n {
-		c.write(&op.Create{Path: key(i), Parents: true, Replace: true})
+		c.write(&op.Create{Path: key(i), Data: newValue(), Parents: true, Replace: true})
 		if _, err := c.call(); err != nil {
 			return err
 		}

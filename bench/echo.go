@@ -80,7 +80,9 @@ type echoConn struct {
 }
 
 func (c *echoConn) put(kind byte) error {
-	c.request[0] = kind
+	if c.request[0] = kind; kind == echoDurable {
+		copy(c.request[1:], newValue())
+	}
 	_, err := c.out.Write(c.request[:])
 	return err
 }

@@ -27,7 +27,7 @@ func (e *etcd) prepare(n int) error {
 	}
 	defer c.Close()
 	for i := range n {
-		if _, err := c.Put(context.Background(), key(i), string(make([]byte, 100))); err != nil {
+		if _, err := c.Put(context.Background(), key(i), string(newValue())); err != nil {
 			return err
 		}
 	}
@@ -86,16 +86,16 @@ func (e *etcd) loop(c *clientv3.Client, w workload, self int, until time.Time) (
 }
 
 func (e *etcd) operation(c *clientv3.Client, w workload, self int) (do func(i int) error, stop func(), err error) {
-	ctx, value := context.Background(), string(make([]byte, 100))
+	ctx := context.Background()
 	stop = func() {}
 	switch w.op {
 	case opCreate, opFill:
 		do = func(i int) error {
-			_, err := c.Put(ctx, newKey(w.op, i), value)
+			_, err := c.Put(ctx, newKey(w.op, i), string(newValue()))
 			return err
 		}
 	case opSet:
-		do = func(i int) error { _, err := c.Put(ctx, key(i), value); return err }
+		do = func(i int) error { _, err := c.Put(ctx, key(i), string(newValue())); return err }
 	case opGet:
 		do = func(i int) error { _, err := c.Get(ctx, key(i), clientv3.WithSerializable()); return err }
 	case opGetFresh:

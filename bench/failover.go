@@ -79,7 +79,7 @@ func (s *server) writerAtLeader(leader int) (write func() error, stop func(), er
 	return func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		_, err := c.Set(ctx, key(0), []byte(hundred))
+		_, err := c.Set(ctx, key(0), newValue())
 		return err
 	}, func() { c.Close() }, nil
 }

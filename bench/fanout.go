@@ -104,7 +104,7 @@ func (s *service) fan(conns, watches int, d time.Duration) result {
 	}
 	defer writer.close()
 	return a.play(conns*watches, d, func() error {
-		writer.write(&op.Set{Path: fanNode, Data: writer.value, If: op.Always})
+		writer.write(&op.Set{Path: fanNode, Data: newValue(), If: op.Always})
 		_, err := writer.call()
 		return err
 	}, nothing)
@@ -175,7 +175,7 @@ func (z *zookeeper) fan(conns, watches int, d time.Duration) result {
 	}
 	return a.play(conns, d, func() error {
 		writer.request(zkSetData, func(b []byte) []byte {
-			return binary.BigEndian.AppendUint32(zkBytes(zkBytes(b, []byte(fanNode)), writer.value), 0xffffffff)
+			return binary.BigEndian.AppendUint32(zkBytes(zkBytes(b, []byte(fanNode)), newValue()), 0xffffffff)
 		})
 		_, err := writer.call()
 		return err
@@ -212,7 +212,7 @@ func (e *etcd) fan(conns, watches int, d time.Duration) result {
 	}
 	defer writer.Close()
 	return a.play(conns*watches, d, func() error {
-		_, err := writer.Put(ctx, fanNode, hundred)
+		_, err := writer.Put(ctx, fanNode, string(newValue()))
 		return err
 	}, nothing)
 }

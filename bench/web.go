@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"strings"
 )
 
 // web is a system with an HTTP/1.1 API.
@@ -20,13 +19,11 @@ type web interface {
 	webRequest(o operation, i int) (method, target, body string)
 }
 
-var hundred = strings.Repeat("x", 100)
-
 func (s *service) webAddr() string { return s.addr }
 
 func (s *service) webRequest(o operation, i int) (method, target, body string) {
 	if o == opWebPut {
-		return "PUT", "/v1/nodes" + key(i), hundred
+		return "PUT", "/v1/nodes" + key(i), string(newValue())
 	}
 	return "GET", "/v1/nodes" + key(i) + "?raw&consistency=eventual", ""
 }
@@ -37,7 +34,7 @@ func (e *etcd) webAddr() string { return e.addr }
 func (e *etcd) webRequest(o operation, i int) (method, target, body string) {
 	k := base64.StdEncoding.EncodeToString([]byte(key(i)))
 	if o == opWebPut || o == opSet {
-		return "POST", "/v3/kv/put", fmt.Sprintf(`{"key":%q,"value":%q}`, k, base64.StdEncoding.EncodeToString([]byte(hundred)))
+		return "POST", "/v3/kv/put", fmt.Sprintf(`{"key":%q,"value":%q}`, k, base64.StdEncoding.EncodeToString(newValue()))
 	}
 	return "POST", "/v3/kv/range", fmt.Sprintf(`{"key":%q,"serializable":true}`, k)
 }
@@ -51,7 +48,7 @@ func (n *null) webAddr() string        { return n.addr }
 
 func (n *null) webRequest(o operation, _ int) (method, target, body string) {
 	if o == opWebPut {
-		return "PUT", "/", hundred
+		return "PUT", "/", string(newValue())
 	}
 	return "GET", "/", ""
 }
@@ -65,7 +62,7 @@ func (n *null) prepare(int) error {
 }
 
 func serveNull(ln net.Listener) error {
-	answer := []byte(hundred)
+	answer := newValue()
 	return http.Serve(ln, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		w.Write(answer)

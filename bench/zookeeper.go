@@ -17,13 +17,12 @@ type zookeeper struct{ addr string }
 func (z *zookeeper) name() string { return "zookeeper" }
 
 type zkConn struct {
-	nc    net.Conn
-	in    *bufio.Reader
-	out   *bufio.Writer
-	xid   int32
-	buf   []byte
-	value []byte
-	self  int
+	nc   net.Conn
+	in   *bufio.Reader
+	out  *bufio.Writer
+	xid  int32
+	buf  []byte
+	self int
 
 	events int // events that have arrived and weren't waited for yet
 }
@@ -41,7 +40,7 @@ func (z *zookeeper) connect(i int, timeout time.Duration) (*zkConn, error) {
 		return nil, err
 	}
 	nc.SetDeadline(time.Now().Add(2 * time.Second)) // a server that is starting may never answer an early request
-	c := &zkConn{nc: nc, in: bufio.NewReaderSize(nc, 4096), out: bufio.NewWriterSize(nc, 4096), value: make([]byte, 100), self: i}
+	c := &zkConn{nc: nc, in: bufio.NewReaderSize(nc, 4096), out: bufio.NewWriterSize(nc, 4096), self: i}
 	var b []byte
 	b = binary.BigEndian.AppendUint32(b, 0) // protocol version
 	b = binary.BigEndian.AppendUint64(b, 0) // last seen zxid
@@ -89,9 +88,9 @@ func (c *zkConn) request(kind uint32, body func([]byte) []byte) {
 	c.write(body(binary.BigEndian.AppendUint32(b, kind)))
 }
 
-func (c *zkConn) create(path string, flags uint32) {
+func (c *zkConn) create(path string, data []byte, flags uint32) {
 	c.request(zkCreate, func(b []byte) []byte {
-		b = zkBytes(zkBytes(b, []byte(path)), c.value)
+		b = zkBytes(zkBytes(b, []byte(path)), data)
 		b = binary.BigEndian.AppendUint32(b, 1) // one ACL, which allows everything to everyone
 		b = binary.BigEndian.AppendUint32(b, 31)
 		b = zkBytes(zkBytes(b, []byte("world")), []byte("anyone"))
@@ -102,10 +101,10 @@ func (c *zkConn) create(path string, flags uint32) {
 func (c *zkConn) send(o operation, i int) error {
 	switch o {
 	case opCreate, opFill:
-		c.create(newKey(o, i), 0)
+		c.create(newKey(o, i), newValue(), 0)
 	case opSet:
 		c.request(zkSetData, func(b []byte) []byte {
-			b = zkBytes(zkBytes(b, []byte(key(i))), c.value)
+			b = zkBytes(zkBytes(b, []byte(key(i))), newValue())
 			return binary.BigEndian.AppendUint32(b, 0xffffffff)
 		})
 	case opGet:
@@ -167,13 +166,13 @@ func (c *zkConn) call() ([]byte, error) {
 // node.
 func (c *zkConn) lock() error {
 	dir := fmt.Sprintf("/bench/lock%d", c.self)
-	c.create(dir+"/x-lock-", 3)
+	c.create(dir+"/x-lock-", nil, 3)
 	b, err := c.call()
 	if err != nil {
 		if !strings.Contains(err.Error(), "-101") {
 			return err
 		}
-		c.create(dir, 0)
+		c.create(dir, nil, 0)
 		_, err = c.call()
 		return err
 	}
@@ -203,7 +202,7 @@ func (z *zookeeper) prepare(n int) error {
 		paths = append(paths, key(i))
 	}
 	for _, p := range paths {
-		c.create(p, 0)
+		c.create(p, newValue(), 0)
 		if _, err := c.call(); err != nil && !strings.Contains(err.Error(), "-110") {
 			return err
 		}
