@@ -12,7 +12,7 @@ import (
 )
 
 // etcd is used through its own client, which takes a large part of the time. A simpler client would be faster.
-type etcd struct{ addr string }
+type etcd struct{ addr, gateway string }
 
 func (e *etcd) name() string { return "etcd" }
 

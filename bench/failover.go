@@ -89,7 +89,7 @@ func (b *bench) endLeaders(name string, by syscall.Signal, connect writerFor) (l
 	if err != nil {
 		return l, err
 	}
-	defer s.stop()
+	defer b.stop(s)
 	for range b.failures {
 		if err := s.endLeader(by, connect, &l); err != nil {
 			return l, fmt.Errorf("%s, after its leader was %s: %w", name, by, err)

@@ -25,7 +25,7 @@ func (b *bench) greedy() error {
 	if err != nil {
 		return err
 	}
-	defer s.stop()
+	defer b.stop(s)
 	measure := func(when string, g goal) float64 {
 		r, _ := drive(s.system, workload{op: opSet, conns: 1, window: 1, nodes: keys}, b.took)
 		b.report.add("p99 of set 1x1, "+when, "ms", g, "coord", millis(r.quantile(.99)))

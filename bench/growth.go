@@ -28,7 +28,7 @@ func (b *bench) holding(name, what string, n int, open func(*coordConn) error) e
 	if err != nil {
 		return err
 	}
-	defer s.stop()
+	defer b.stop(s)
 	before := s.resident()
 	broken := make(chan error, n/perConn)
 	for i := range n / perConn {

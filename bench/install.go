@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	etcdServer   = "go.etcd.io/etcd/server/v3"
-	etcdVersion  = "v3.7.3"
-	zookeeperJar = "/usr/share/java/zookeeper.jar"
+	etcdServer  = "go.etcd.io/etcd/server/v3"
+	etcdVersion = "v3.7.3"
 )
 
 // install builds coord, installs the other systems unless a flag names their binary, and records their versions.

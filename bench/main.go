@@ -144,16 +144,22 @@ func (b *bench) run() error {
 	if err := b.install(); err != nil {
 		return err
 	}
+	if err := b.checkPeers(); err != nil {
+		return err
+	}
 	if b.report.syncs, err = syncRate(dir, b.took/2); err != nil {
 		return err
 	}
 	for _, step := range steps {
-		err = errors.Join(err, step(b))
+		b.report.fail(step(b))
 	}
 	b.report.print(os.Stdout, b.markdown)
 	b.report.printCosts(os.Stdout, b.markdown)
-	if err != nil || !b.write {
-		return err
+	if len(b.report.failures) > 0 {
+		return errors.New("the run has failures; see above")
+	}
+	if !b.write {
+		return nil
 	}
 	return b.report.publish("../docs")
 }

@@ -33,7 +33,7 @@ func (b *bench) largeTree(name string, common *float64) error {
 	if err != nil {
 		return err
 	}
-	defer s.stop()
+	defer b.stop(s)
 	add := func(what, unit string, g goal, value float64) {
 		b.report.add(number(float64(b.nodes))+" nodes: "+what, unit, g, name, value)
 	}
@@ -99,7 +99,7 @@ func (b *bench) besideSmall(s *server, w workload) (large, small float64, err er
 	if err != nil {
 		return 0, 0, err
 	}
-	defer other.stop()
+	defer b.stop(other)
 	few := w
 	few.nodes = keys
 	for n := range b.repeats + 1 {

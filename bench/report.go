@@ -47,6 +47,14 @@ func (r *report) add(what, unit string, g goal, system string, value float64) {
 	r.rows[i].values[system] = value
 }
 
+// fail records an error, unless it is nil.
+func (r *report) fail(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		r.failures = append(r.failures, err.Error())
+	}
+}
+
 // ratio returns coord's figure as a multiple of a peer's, or 0 if one of them is missing.
 func (x *row) ratio(peer string) float64 {
 	best := 0.0
@@ -103,7 +111,7 @@ func (r *report) print(out io.Writer, markdown bool) {
 	}
 	t.flush()
 	for _, f := range r.failures {
-		fmt.Fprintf(out, "\nFailed in %s\n", f)
+		fmt.Fprintf(out, "\nFailed: %s\n", f)
 	}
 }
 

@@ -21,13 +21,13 @@ type server struct {
 	tmpfs   string // directory of the data if it is in memory
 }
 
-// ports are the ports of one member.
-type ports struct{ client, peer, election int }
+// ports are the ports of one member. The second port is for elections in ZooKeeper, and for HTTP in etcd.
+type ports struct{ client, peer, second int }
 
 func freePorts(members int) ([]ports, error) {
 	all := make([]ports, members)
 	for i := range all {
-		for _, port := range []*int{&all[i].client, &all[i].peer, &all[i].election} {
+		for _, port := range []*int{&all[i].client, &all[i].peer, &all[i].second} {
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				return nil, err
@@ -136,9 +136,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		cmd, err := zookeeperCommand(dir, all, i)
 		return &zookeeper{addr}, cmd, err
 	case "etcd":
-		url, peer := "http://"+addr, "http://"+peer
-		return &etcd{addr}, exec.Command(binary, "--name", memberName(i), "--data-dir", data, "--listen-client-urls", url, "--advertise-client-urls", url,
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", memberList(all, "http://"), "--log-level", "error"), nil
+		return &etcd{addr, loopback(all[i].second)}, etcdCommand(binary, data, all, i), nil
 	case "echo", "net/http":
 		self, _ := os.Executable()
 		cmd := exec.Command(self, "-child", name, "-listen", addr)
@@ -164,45 +162,10 @@ func memberList(all []ports, scheme string) string {
 	return strings.Join(list, ",")
 }
 
-// zookeeperCommand runs ZooKeeper as Debian installs it, with all defaults except the number of connections.
-func zookeeperCommand(dir string, all []ports, i int) (*exec.Cmd, error) {
-	data := filepath.Join(dir, "data")
-	config := fmt.Sprintf("tickTime=2000\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nadmin.enableServer=false\n", data, all[i].client)
-	if len(all) > 1 {
-		config += "initLimit=10\nsyncLimit=5\n"
-		for n, p := range all {
-			config += fmt.Sprintf("server.%d=127.0.0.1:%d:%d\n", n+1, p.peer, p.election)
-		}
-	}
-	file := filepath.Join(dir, "zoo.cfg")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		return nil, err
-	}
-	if err := os.Mkdir(data, 0o700); err != nil {
-		return nil, err
-	}
-	if err := os.WriteFile(filepath.Join(data, "myid"), fmt.Append(nil, i+1), 0o600); err != nil {
-		return nil, err
-	}
-	jars, err := filepath.Glob("/usr/share/java/*.jar")
-	if err != nil || len(jars) == 0 {
-		return nil, fmt.Errorf("can't find ZooKeeper's jars in /usr/share/java; install Debian's package zookeeper")
-	}
-	classes := "/etc/zookeeper/conf"
-	for _, jar := range jars {
-		base := filepath.Base(jar)
-		for _, want := range []string{"zookeeper", "slf4j-api", "slf4j-simple", "netty", "jline", "commons-", "metrics-core", "snappy", "audience", "log4j-1.2", "reload4j", "slf4j-log4j"} {
-			if strings.HasPrefix(base, want) {
-				classes += ":" + jar
-				break
-			}
-		}
-	}
-	program := "org.apache.zookeeper.server.ZooKeeperServerMain"
-	if len(all) > 1 {
-		program = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-	}
-	return exec.Command("java", "-Xmx1g", "-cp", classes, program, file), nil
+// stop ends a system that start has returned. The run fails if the system has complained about its setup.
+func (b *bench) stop(s *server) {
+	b.report.fail(s.checkLogs(false))
+	s.stop()
 }
 
 func (s *server) stop() {

@@ -53,7 +53,7 @@ func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(
 	if err != nil {
 		return err
 	}
-	defer s.stop()
+	defer b.stop(s)
 	before := s.resident()
 	keep, stop, err := open(s.system)
 	if err != nil {

@@ -28,7 +28,7 @@ func (s *service) webRequest(o operation, i int) (method, target, body string) {
 	return "GET", "/v1/nodes" + key(i) + "?raw&consistency=eventual", ""
 }
 
-func (e *etcd) webAddr() string { return e.addr }
+func (e *etcd) webAddr() string { return e.gateway }
 
 // webRequest uses the gateway, which needs keys and values as base64 in JSON.
 func (e *etcd) webRequest(o operation, i int) (method, target, body string) {

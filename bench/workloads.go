@@ -40,7 +40,7 @@ func (b *bench) compareAll(wanted []workload) error {
 				if err != nil {
 					return err
 				}
-				defer s.stop()
+				defer b.stop(s)
 				running[name] = s
 				if name == "zookeeper" { // until Java has compiled it
 					for _, o := range []operation{opGet, opSet, opLock} {
