@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +29,7 @@ type lockClient interface {
 
 // handover lets n clients acquire and release the lock repeatedly. It is an error if two hold the lock at the same time,
 // or if they don't get it in the order of arrival.
-func handover(dial func(i int) (lockClient, error), n int, d time.Duration) (total result) {
+func handover(dial func(i int) (lockClient, error), n int, in window) result {
 	all := make([]lockClient, n)
 	for i := range all {
 		var err error
@@ -39,7 +38,7 @@ func handover(dial func(i int) (lockClient, error), n int, d time.Duration) (tot
 		}
 		defer all[i].close()
 	}
-	late := time.AfterFunc(d+30*time.Second, func() {
+	late := time.AfterFunc(in.length+30*time.Second, func() {
 		for _, c := range all {
 			c.close()
 		}
@@ -47,9 +46,6 @@ func handover(dial func(i int) (lockClient, error), n int, d time.Duration) (tot
 	defer late.Stop()
 	var holder atomic.Bool
 	var last atomic.Uint64
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	start := time.Now()
 	turn := func(c lockClient) error {
 		position, err := c.acquire()
 		switch {
@@ -63,26 +59,18 @@ func handover(dial func(i int) (lockClient, error), n int, d time.Duration) (tot
 		holder.Store(false)
 		return c.release()
 	}
-	for _, c := range all {
-		wg.Go(func() {
-			var r result
-			for asked := time.Now(); asked.Sub(start) < d; asked = time.Now() {
-				if err := turn(c); err != nil {
-					r.errors, r.example = 1, err
-					break
-				}
-				r.ops++
-				r.waits = append(r.waits, time.Since(asked))
+	return in.measure(n, func(i int, until time.Time) (r result) {
+		defer all[i].release() // otherwise the others would wait for it
+		for asked := time.Now(); asked.Before(until); asked = time.Now() {
+			if err := turn(all[i]); err != nil {
+				r.errors, r.example = 1, err
+				break
 			}
-			c.release() // otherwise the others would wait for it
-			mu.Lock()
-			defer mu.Unlock()
-			total.add(r)
-		})
-	}
-	wg.Wait()
-	total.took = time.Since(start)
-	return total
+			r.ops++
+			r.waits = append(r.waits, time.Since(asked))
+		}
+		return r
+	})
 }
 
 // lockDir returns a new directory for each run.
@@ -95,12 +83,12 @@ type coordLockClient struct {
 	mine *op.Result // the node
 }
 
-func (s *service) handover(n int, d time.Duration) result {
+func (s *service) handover(n int, in window) result {
 	dir := lockDir()
 	return handover(func(i int) (lockClient, error) {
 		c, err := s.connect(i, 10*time.Second)
 		return &coordLockClient{coordConn: c, dir: dir}, err
-	}, n, d)
+	}, n, in)
 }
 
 func (c *coordLockClient) acquire() (uint64, error) {
@@ -144,7 +132,7 @@ type zkLockClient struct {
 	dir, mine string
 }
 
-func (z *zookeeper) handover(n int, d time.Duration) result {
+func (z *zookeeper) handover(n int, in window) result {
 	dir := lockDir()
 	return handover(func(i int) (lockClient, error) {
 		c, err := z.connect(i, 10*time.Second)
@@ -153,7 +141,7 @@ func (z *zookeeper) handover(n int, d time.Duration) result {
 			_, err = c.call()
 		}
 		return &zkLockClient{zkConn: c, dir: dir}, err
-	}, n, d)
+	}, n, in)
 }
 
 func (c *zkLockClient) acquire() (uint64, error) {
@@ -227,7 +215,7 @@ type etcdLockClient struct {
 	mutex   *concurrency.Mutex
 }
 
-func (e *etcd) handover(n int, d time.Duration) result {
+func (e *etcd) handover(n int, in window) result {
 	dir := lockDir()
 	return handover(func(int) (lockClient, error) {
 		c, err := e.client()
@@ -240,7 +228,7 @@ func (e *etcd) handover(n int, d time.Duration) result {
 			return nil, err
 		}
 		return &etcdLockClient{c, s, concurrency.NewMutex(s, dir)}, nil
-	}, n, d)
+	}, n, in)
 }
 
 // acquire returns no position, because etcd's client doesn't provide it.

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -43,8 +44,14 @@ func (s *service) dial(i int) (conn, error) { return s.connect(i, 10*time.Second
 // A member limits what one address may have, so the connections come from several.
 const connsPerAddress = 1000
 
+// choosePortLate lets connect choose the port. bind would skip those of recently closed connections, and run out of ports.
+func choosePortLate(_, _ string, c syscall.RawConn) error {
+	const bindAddressNoPort = 24 // IP_BIND_ADDRESS_NO_PORT
+	return c.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IP, bindAddressNoPort, 1) })
+}
+
 func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
-	net := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/connsPerAddress))}}
+	net := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/connsPerAddress))}, Control: choosePortLate}
 	d := websocket.Dialer{
 		Subprotocols: []string{"coord.v1.bin"}, NetDialContext: net.DialContext,
 		TLSClientConfig: s.tls,

@@ -50,7 +50,7 @@ func (e *echo) connect() (*echoConn, error) {
 	return &echoConn{nc: nc, in: bufio.NewReader(nc), out: bufio.NewWriter(nc)}, err
 }
 
-func (e *echo) fan(conns, _ int, d time.Duration) result {
+func (e *echo) fan(conns, _ int, in window) result {
 	a := newAudience(conns)
 	for i := 0; ; i++ {
 		c, err := e.connect()
@@ -59,7 +59,7 @@ func (e *echo) fan(conns, _ int, d time.Duration) result {
 		}
 		defer c.close()
 		if i == conns {
-			return a.play(conns, d, func() error { return c.call(echoNotify) }, nothing)
+			return a.play(conns, in, func() error { return c.call(echoNotify) }, nothing)
 		}
 		if err := c.call(echoWatch); err != nil {
 			return result{errors: 1, example: err}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,8 +25,10 @@ func (e *etcd) prepare(n int) error {
 		return err
 	}
 	defer c.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), startTime) // the client would wait forever for a dead server
+	defer cancel()
 	for i := range n {
-		if _, err := c.Put(context.Background(), key(i), string(newValue())); err != nil {
+		if _, err := c.Put(ctx, key(i), string(newValue())); err != nil {
 			return err
 		}
 	}
@@ -35,9 +36,7 @@ func (e *etcd) prepare(n int) error {
 }
 
 // run uses one client for each connection, and one goroutine for each request in progress.
-func (e *etcd) run(w workload, d time.Duration) (total result) {
-	var mu sync.Mutex
-	var wg sync.WaitGroup
+func (e *etcd) run(w workload, in window) result {
 	clients := make([]*clientv3.Client, w.conns)
 	for i := range clients {
 		c, err := e.client()
@@ -48,20 +47,7 @@ func (e *etcd) run(w workload, d time.Duration) (total result) {
 		c.Get(context.Background(), key(0)) // connects
 		clients[i] = c
 	}
-	start := time.Now()
-	for i, c := range clients {
-		for k := range w.window {
-			wg.Go(func() {
-				r := e.loop(c, w, i*w.window+k, start.Add(d))
-				mu.Lock()
-				defer mu.Unlock()
-				total.add(r)
-			})
-		}
-	}
-	wg.Wait()
-	total.took = time.Since(start)
-	return total
+	return in.measure(w.conns*w.window, func(i int, until time.Time) result { return e.loop(clients[i/w.window], w, i, until) })
 }
 
 func (e *etcd) loop(c *clientv3.Client, w workload, self int, until time.Time) (r result) {

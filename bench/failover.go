@@ -90,6 +90,9 @@ func (b *bench) endLeaders(name string, by syscall.Signal, connect writerFor) (l
 		return l, err
 	}
 	defer b.stop(s)
+	if err := b.warm(s, oneWriter); err != nil { // more writers would leave a long log for each restart
+		return l, fmt.Errorf("%s: %w", name, err)
+	}
 	for range b.failures {
 		if err := s.endLeader(by, connect, &l); err != nil {
 			return l, fmt.Errorf("%s, after its leader was %s: %w", name, by, err)

@@ -44,32 +44,33 @@ func (a *audience) wait() error {
 
 // play changes the node repeatedly, and measures the time from each request until the last watcher has the change. It
 // calls between before each change.
-func (a *audience) play(n int, d time.Duration, change, between func() error) (r result) {
-	begin := time.Now()
-	for ; r.took < d; r.took = time.Since(begin) {
-		if err := between(); err != nil {
-			return result{errors: 1, example: err}
+func (a *audience) play(n int, in window, change, between func() error) result {
+	return in.measure(1, func(_ int, until time.Time) (r result) {
+		for r.ops == 0 || time.Now().Before(until) {
+			if err := between(); err != nil {
+				return result{errors: 1, example: err}
+			}
+			a.missing.Store(int64(n))
+			start := time.Now()
+			if err := change(); err != nil {
+				return result{errors: 1, example: err}
+			}
+			if err := a.wait(); err != nil {
+				return result{errors: 1, example: err}
+			}
+			r.ops++
+			r.waits = append(r.waits, time.Since(start))
+			r.measured += time.Since(start)
 		}
-		a.missing.Store(int64(n))
-		start := time.Now()
-		if err := change(); err != nil {
-			return result{errors: 1, example: err}
-		}
-		if err := a.wait(); err != nil {
-			return result{errors: 1, example: err}
-		}
-		r.ops++
-		r.waits = append(r.waits, time.Since(start))
-		r.measured += time.Since(start)
-	}
-	return r
+		return r
+	})
 }
 
 func nothing() error { return nil }
 
 const fanNode = "/bench/k0"
 
-func (s *service) fan(conns, watches int, d time.Duration) result {
+func (s *service) fan(conns, watches int, in window) result {
 	a := newAudience(conns)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -103,7 +104,7 @@ func (s *service) fan(conns, watches int, d time.Duration) result {
 		return result{errors: 1, example: err}
 	}
 	defer writer.close()
-	return a.play(conns*watches, d, func() error {
+	return a.play(conns*watches, in, func() error {
 		writer.write(&op.Set{Path: fanNode, Data: newValue(), If: op.Always})
 		_, err := writer.call()
 		return err
@@ -136,10 +137,7 @@ func (c *coordConn) watchAll(n int, path func(i int) string) error {
 
 // fan uses one watch for each connection, because ZooKeeper has only one for each session and node. A watch ends with
 // its event. The time to start it again isn't measured.
-func (z *zookeeper) fan(conns, watches int, d time.Duration) result {
-	if watches > 1 {
-		return result{}
-	}
+func (z *zookeeper) fan(conns, _ int, in window) result {
 	a := newAudience(conns)
 	all := make([]*zkConn, conns)
 	for i := range all {
@@ -173,7 +171,7 @@ func (z *zookeeper) fan(conns, watches int, d time.Duration) result {
 		}
 		return nil
 	}
-	return a.play(conns, d, func() error {
+	return a.play(conns, in, func() error {
 		writer.request(zkSetData, func(b []byte) []byte {
 			return binary.BigEndian.AppendUint32(zkBytes(zkBytes(b, []byte(fanNode)), newValue()), 0xffffffff)
 		})
@@ -182,7 +180,7 @@ func (z *zookeeper) fan(conns, watches int, d time.Duration) result {
 	}, arm)
 }
 
-func (e *etcd) fan(conns, watches int, d time.Duration) result {
+func (e *etcd) fan(conns, watches int, in window) result {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -211,7 +209,7 @@ func (e *etcd) fan(conns, watches int, d time.Duration) result {
 		return result{errors: 1, example: err}
 	}
 	defer writer.Close()
-	return a.play(conns*watches, d, func() error {
+	return a.play(conns*watches, in, func() error {
 		_, err := writer.Put(ctx, fanNode, string(newValue()))
 		return err
 	}, nothing)

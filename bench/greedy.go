@@ -26,8 +26,11 @@ func (b *bench) greedy() error {
 		return err
 	}
 	defer b.stop(s)
+	if err := b.warm(s, oneWriter); err != nil {
+		return err
+	}
 	measure := func(when string, g goal) float64 {
-		r, _ := drive(s.system, workload{op: opSet, conns: 1, window: 1, nodes: keys}, b.took)
+		r := s.drive(oneWriter, b.took)
 		b.report.add("p99 of set 1x1, "+when, "ms", g, "coord", millis(r.quantile(.99)))
 		err = errors.Join(err, r.err())
 		return millis(r.quantile(.99))

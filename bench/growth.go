@@ -53,7 +53,7 @@ func (b *bench) holding(name, what string, n int, open func(*coordConn) error) e
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	b.report.add(what+": loss of the rate of set 64x16", "%", goal{30, ""}, name, 100-100*large/small)
-	b.profile(s, what+": sets", func(d time.Duration) { drive(s.system, w, d) })
+	b.profile(s, what+": sets", func(d time.Duration) { s.drive(w, d) })
 	return nil
 }
 

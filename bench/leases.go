@@ -52,7 +52,7 @@ func (l *httpLease) ask(request string, in, out any) error {
 // The number of connections that the leases share: if keep-alives can overlap on one, and if each waits for its answer.
 const leaseConns, singleLeaseConns = 20, 200
 
-func (s *service) lease(n int) (keep keeper, stop func(), err error) {
+func (s *service) lease(n int) (held, error) {
 	return s.leases(n, leaseConns, keepTogether)
 }
 
@@ -81,12 +81,12 @@ func keepTogether(all []*httpLease, until time.Time) error {
 	return nil
 }
 
-func (s *service) leases(n, connections int, keep func([]*httpLease, time.Time) error) (_ keeper, stop func(), err error) {
+func (s *service) leases(n, connections int, keep func([]*httpLease, time.Time) error) (held, error) {
 	conns := make([]*webConn, connections)
 	for i := range conns {
 		c, err := dialWeb(s)
 		if err != nil {
-			return nil, nil, err
+			return held{}, err
 		}
 		conns[i] = c.(*webConn)
 	}
@@ -94,24 +94,24 @@ func (s *service) leases(n, connections int, keep func([]*httpLease, time.Time) 
 	for i := range all {
 		l := &httpLease{webConn: conns[i%len(conns)]}
 		if err := l.ask("POST /v1/leases", map[string]string{"ttl": sessionTimeout.String()}, l); err != nil {
-			return nil, nil, fmt.Errorf("lease %d: %w", i, err)
+			return held{}, fmt.Errorf("lease %d: %w", i, err)
 		}
 		all[i] = l
 	}
-	stop = func() {
+	stop := func() {
 		for _, c := range conns {
 			c.close()
 		}
 	}
-	return func(until time.Time) error { return keep(all, until) }, stop, nil
+	return held{keep: func(until time.Time) error { return keep(all, until) }, stop: stop}, nil
 }
 
 // lease uses the keep-alives of etcd's client, which it sends after a third of the timeout.
-func (e *etcd) lease(n int) (keep keeper, stop func(), err error) {
+func (e *etcd) lease(n int) (held, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	errs := make(chan error, leaseConns)
 	var all []*clientv3.Client
-	stop = func() {
+	stop := func() {
 		cancel()
 		for _, c := range all {
 			c.Close()
@@ -120,17 +120,19 @@ func (e *etcd) lease(n int) (keep keeper, stop func(), err error) {
 	for range leaseConns {
 		c, err := e.client()
 		if err != nil {
-			return nil, stop, err
+			stop()
+			return held{}, err
 		}
 		all = append(all, c)
 		go func() { errs <- grant(ctx, c, n/leaseConns) }()
 	}
 	for range leaseConns {
 		if err := <-errs; err != nil {
-			return nil, stop, err
+			stop()
+			return held{}, err
 		}
 	}
-	return func(until time.Time) error { time.Sleep(time.Until(until)); return nil }, stop, nil
+	return held{keep: func(until time.Time) error { time.Sleep(time.Until(until)); return nil }, stop: stop}, nil
 }
 
 // grant opens leases, which the client keeps alive.

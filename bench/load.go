@@ -45,23 +45,23 @@ type system interface {
 	prepare(nodes int) error
 }
 
-// Systems can implement these interfaces. A system without the interface that a workload needs is left out of it.
+// Systems can implement these interfaces.
 type (
 	dialer interface {
 		dial(i int) (conn, error)
 	}
 	// runner has its own client instead of the closed loop below.
 	runner interface {
-		run(w workload, d time.Duration) result
+		run(w workload, in window) result
 	}
 	contestant interface {
-		handover(contenders int, d time.Duration) result
+		handover(contenders int, in window) result
 	}
 	// clustered is a member of a cluster.
 	clustered interface{ leads() bool }
 
 	broadcaster interface {
-		fan(conns, watches int, d time.Duration) result
+		fan(conns, watches int, in window) result
 	}
 )
 
@@ -105,6 +105,7 @@ func (w *workload) byTime() bool { return w.op == opFan }
 type result struct {
 	ops     int
 	took    time.Duration
+	cpu     time.Duration   // of the server
 	waits   []time.Duration // a sample of the latencies
 	errors  int
 	example error
@@ -140,6 +141,8 @@ func (r *result) err() error {
 
 func (r *result) add(other result) {
 	r.ops += other.ops
+	r.cpu += other.cpu
+	r.measured += other.measured
 	r.errors += other.errors
 	r.waits = append(r.waits, other.waits...)
 	if r.example == nil {
@@ -149,36 +152,46 @@ func (r *result) add(other result) {
 
 const keys = 1000
 
-// drive connects and runs the workload for d. ok is false if the system doesn't take part.
-func drive(s system, w workload, d time.Duration) (r result, ok bool) {
-	switch w.op {
-	case opHandover:
-		if s, ok := s.(contestant); ok {
-			return s.handover(w.conns, d), true
-		}
-		return result{}, false
-	case opFan:
-		if s, ok := s.(broadcaster); ok {
-			r := s.fan(w.conns, w.window, d)
-			return r, r.ops+r.errors > 0
-		}
-		return result{}, false
-	case opWebGet, opWebPut:
-		if s, ok := s.(web); ok {
-			return closedLoop(func(int) (conn, error) { return dialWeb(s) }, w, d), true
-		}
-		return result{}, false
-	}
-	if s, ok := s.(runner); ok {
-		return s.run(w, d), true
-	}
-	if s, ok := s.(dialer); ok {
-		return closedLoop(s.dial, w, d), true
-	}
-	return result{}, false
+// window is the part of a measurement that counts: after the clients have connected, and before they leave.
+type window struct {
+	length time.Duration
+	cpu    func() time.Duration // of the server
 }
 
-func closedLoop(dial func(i int) (conn, error), w workload, d time.Duration) result {
+// measure runs n clients at the same time, and adds up their results.
+func (in window) measure(n int, client func(i int, until time.Time) result) (total result) {
+	results := make([]result, n)
+	var wg sync.WaitGroup
+	cpu, start := in.cpu(), time.Now()
+	for i := range results {
+		wg.Go(func() { results[i] = client(i, start.Add(in.length)) })
+	}
+	wg.Wait()
+	total.took, total.cpu = time.Since(start), in.cpu()-cpu
+	for _, r := range results {
+		total.add(r)
+	}
+	return total
+}
+
+// drive connects and runs the workload for d. The system must have the interface that the workload needs.
+func (s *server) drive(w workload, d time.Duration) result {
+	in := window{d, s.cpu}
+	switch w.op {
+	case opHandover:
+		return s.system.(contestant).handover(w.conns, in)
+	case opFan:
+		return s.system.(broadcaster).fan(w.conns, w.window, in)
+	case opWebGet, opWebPut:
+		return closedLoop(func(int) (conn, error) { return dialWeb(s.system.(web)) }, w, in)
+	}
+	if r, ok := s.system.(runner); ok {
+		return r.run(w, in)
+	}
+	return closedLoop(s.system.(dialer).dial, w, in)
+}
+
+func closedLoop(dial func(i int) (conn, error), w workload, in window) result {
 	conns := make([]conn, w.conns)
 	for i := range conns {
 		c, err := dial(i)
@@ -188,22 +201,11 @@ func closedLoop(dial func(i int) (conn, error), w workload, d time.Duration) res
 		defer c.close()
 		conns[i] = c
 	}
-	results := make([]result, w.conns)
-	var wg sync.WaitGroup
-	start := time.Now()
-	for i, c := range conns {
-		wg.Go(func() { results[i] = loop(c, w, i, start.Add(d)) })
-	}
-	wg.Wait()
-	total := result{took: time.Since(start)}
-	for _, r := range results {
-		total.add(r)
-	}
-	return total
+	return in.measure(w.conns, func(i int, until time.Time) result { return loop(conns[i], w, i, until) })
 }
 
 // loop keeps the number of requests in progress constant: it reads all answers that have arrived, and sends as many new
-// requests in one write.
+// requests in one write. It waits for the last answers, because leaving them out would cost a slow system more than a fast one.
 func loop(c conn, w workload, self int, until time.Time) (r result) {
 	if w.op == opLock {
 		return lockLoop(c, until)
@@ -211,7 +213,7 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 	var sent []time.Time // times of the requests in progress, oldest first
 	next := 0
 	fill := func() error {
-		for now := time.Now(); len(sent) < w.window; {
+		for now := time.Now(); len(sent) < w.window && now.Before(until); {
 			i, ok := w.node(self + next*w.conns)
 			if !ok {
 				break
@@ -244,9 +246,6 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 				r.waits = append(r.waits, now.Sub(sent[0]))
 			}
 			sent = slices.Delete(sent, 0, 1)
-			if now.After(until) {
-				return r
-			}
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (b *bench) largeTree(name string, common *float64) error {
 		b.report.add(number(float64(b.nodes))+" nodes: "+what, unit, g, name, value)
 	}
 	w := workload{op: opFill, conns: 64, window: 16, nodes: b.nodes}
-	if r, _ := drive(s.system, w, time.Hour); r.errors > 0 {
+	if r := s.drive(w, time.Hour); r.errors > 0 {
 		return r.err()
 	}
 	add("memory, just written", "MiB", goal{}, float64(s.resident()>>20))
@@ -60,13 +60,20 @@ func (b *bench) largeTree(name string, common *float64) error {
 		return err
 	}
 	w.op = opSet
-	peak, small, err := b.besideSmall(s, w)
+	x, isCoord := s.system.(*service)
+	var peak, small float64
+	if isCoord {
+		peak, small, err = b.besideSmall(s, w)
+	} else {
+		m := b.inTurn([]*server{s}, []workload{w})[0]
+		peak, err = m.meanRate(), m.err
+	}
 	if err != nil {
 		return err
 	}
 	add("sets", perSecond, goal{}, peak)
-	b.profile(s, "large tree: sets", func(d time.Duration) { drive(s.system, w, d) })
-	if x, ok := s.system.(*service); ok {
+	b.profile(s, "large tree: sets", func(d time.Duration) { s.drive(w, d) })
+	if isCoord {
 		add("loss of that rate against 1,000 nodes", "%", goal{15, ""}, 100-100*peak/small)
 		var quiet, during result
 		for tries := 0; tries < 12 && float64(min(quiet.ops, during.ops)) < 10*peak; tries++ { // until each has 20 seconds, and so several collections
@@ -102,14 +109,8 @@ func (b *bench) besideSmall(s *server, w workload) (large, small float64, err er
 	defer b.stop(other)
 	few := w
 	few.nodes = keys
-	for n := range b.repeats + 1 {
-		x, _ := drive(s.system, w, b.took)
-		y, _ := drive(other.system, few, b.took)
-		if err = errors.Join(err, x.err(), y.err()); n > 0 {
-			large, small = large+x.rate(), small+y.rate()
-		}
-	}
-	return large / float64(b.repeats), small / float64(b.repeats), err
+	m := b.inTurn([]*server{s, other}, []workload{w, few})
+	return m[0].meanRate(), m[1].meanRate(), errors.Join(m[0].err, m[1].err)
 }
 
 // writesCheckpoint reports whether a new checkpoint is being written, or hasn't replaced the old one yet.

@@ -41,6 +41,8 @@ func freePorts(members int) ([]ports, error) {
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
+const startTime = time.Minute
+
 // start starts the members of a system, and waits until they answer.
 func (b *bench) start(name string, members int) (*server, error) {
 	s := &server{}
@@ -77,7 +79,7 @@ func (s *server) start(name, binary, dir string, members int) error {
 			return err
 		}
 	}
-	for range 600 {
+	for start := time.Now(); time.Since(start) < startTime; time.Sleep(50 * time.Millisecond) {
 		if s.system, err = leading(systems); err == nil {
 			err = s.prepare(keys)
 		}
@@ -85,7 +87,6 @@ func (s *server) start(name, binary, dir string, members int) error {
 			s.shareToken()
 			return nil
 		}
-		time.Sleep(50 * time.Millisecond)
 	}
 	text, _ := os.ReadFile(s.logs[0])
 	return fmt.Errorf("no answer: %w\n%s", err, text)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -21,80 +22,115 @@ type idleSession interface {
 	close()
 }
 
-// leaser is a system with sessions that need no connection. lease opens n of them, and returns a function that keeps
-// them alive.
+// leaser is a system with sessions that need no connection.
 type leaser interface {
-	lease(n int) (keep func(until time.Time) error, stop func(), err error)
+	lease(n int) (held, error)
+}
+
+// held are open sessions or leases.
+type held struct {
+	keep func(until time.Time) error // sends their keep-alives
+	rush func(time.Duration) result  // sends keep-alives as fast as possible; nil for leases, where no Java takes part
+	stop func()
 }
 
 // idleSessions measures the cost of an idle session, with and without its own connection. Each gets a new server.
 func (b *bench) idleSessions() (err error) {
 	for _, name := range b.among("zookeeper") {
-		err = errors.Join(err, b.idle(name, "idle session", 5, "zookeeper", func(s system) (keeper, func(), error) {
-			return connections(s.(idler), b.sessions)
-		}))
+		err = errors.Join(err, b.idle(name, "idle session", 5, "zookeeper", func(s system) (held, error) { return connections(s.(idler), b.sessions) }))
 	}
 	for _, name := range b.among("etcd") {
-		err = errors.Join(err, b.idle(name, "lease", 1, "etcd", func(s system) (keeper, func(), error) { return s.(leaser).lease(b.sessions) }))
+		err = errors.Join(err, b.idle(name, "lease", 1, "etcd", func(s system) (held, error) { return s.(leaser).lease(b.sessions) }))
 	}
 	for _, name := range b.among("") {
-		err = errors.Join(err, b.idle(name, "lease with its own requests", 1, "etcd", func(s system) (keeper, func(), error) {
+		err = errors.Join(err, b.idle(name, "lease with its own requests", 1, "etcd", func(s system) (held, error) {
 			return s.(*service).leases(b.sessions, singleLeaseConns, keepEach)
 		}))
 	}
 	return err
 }
 
-// keeper keeps sessions alive.
-type keeper = func(until time.Time) error
-
-func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(system) (keeper, func(), error)) error {
+func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(system) (held, error)) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s, %s: %w", kind, name, err)
+		}
+	}()
 	s, err := b.start(name, 1)
 	if err != nil {
 		return err
 	}
 	defer b.stop(s)
-	before := s.resident()
-	keep, stop, err := open(s.system)
+	before, n := s.resident(), float64(b.sessions)
+	h, err := open(s.system)
 	if err != nil {
 		return err
 	}
-	defer stop()
-	if err := keep(time.Now().Add(sessionTimeout / 3)); err != nil { // until the effects of opening them are over
+	defer h.stop()
+	if err := h.keep(time.Now().Add(sessionTimeout / 3)); err != nil { // until the effects of opening them are over
 		return err
+	}
+	b.report.add(kind+": memory", "KiB", goal{goalKiB, ""}, name, float64(s.resident()-before)/1024/n) // without the garbage of the warm-up
+	if h.rush != nil {
+		if err := b.warmUp(name, h.rush); err != nil {
+			return err
+		}
 	}
 	cpu, begin := s.cpu(), time.Now()
-	if err := keep(begin.Add(sessionTimeout / 3)); err != nil {
+	if err := h.keep(begin.Add(sessionTimeout / 3)); err != nil {
 		return err
 	}
-	n := float64(b.sessions)
-	b.report.add(kind+": memory", "KiB", goal{goalKiB, ""}, name, float64(s.resident()-before)/1024/n)
 	b.report.add(kind+": CPU each second", "µs", goal{0.5, peer}, name, (s.cpu()-cpu).Seconds()/time.Since(begin).Seconds()*1e6/n)
-	b.profile(s, kind, func(d time.Duration) { keep(time.Now().Add(d)) })
+	b.profile(s, kind, func(d time.Duration) { h.keep(time.Now().Add(d)) })
 	return nil
 }
 
-func connections(x idler, n int) (keep keeper, stop func(), err error) {
+func connections(x idler, n int) (held, error) {
 	sessions := make([]idleSession, n)
 	var wg sync.WaitGroup
 	errs := make([]error, 8) // one at a time, the first sessions could expire before the last one is open
 	for k := range errs {
 		wg.Go(func() {
 			for i := k; i < n && errs[k] == nil; i += len(errs) {
-				sessions[i], errs[k] = x.idle(i, sessionTimeout)
+				var s idleSession
+				if s, errs[k] = x.idle(i, sessionTimeout); errs[k] == nil {
+					sessions[i] = s
+				}
 			}
 		})
 	}
 	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return nil, nil, err
-	}
-	stop = func() {
+	stop := func() {
 		for _, s := range sessions {
-			s.close()
+			if s != nil {
+				s.close()
+			}
 		}
 	}
-	return func(until time.Time) error { return keepAlive(sessions, sessionTimeout/3, until) }, stop, nil
+	if err := errors.Join(errs...); err != nil {
+		stop()
+		return held{}, err
+	}
+	return held{
+		keep: func(until time.Time) error { return keepAlive(sessions, sessionTimeout/3, until) },
+		rush: func(d time.Duration) result { return rush(sessions, d) },
+		stop: stop,
+	}, nil
+}
+
+// rush sends a keep-alive for all sessions at once, again and again.
+func rush(sessions []idleSession, d time.Duration) (r result) {
+	for start := time.Now(); r.took < d; r.took = time.Since(start) {
+		for _, step := range []func(idleSession) error{idleSession.ping, idleSession.receive} {
+			for _, s := range sessions {
+				if err := step(s); err != nil {
+					return result{errors: 1, example: err}
+				}
+			}
+		}
+		r.ops += len(sessions)
+	}
+	return r
 }
 
 // keepAlive sends one keep-alive for each session in every period. They are spread evenly, like those of independent clients.

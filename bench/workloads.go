@@ -28,10 +28,12 @@ var workloads = []workload{
 	{"P6", "3 members: lock+unlock", opLock, 1, 1, peers + ",echo", 3, goal{2.5, bestPeer}, keys},
 }
 
+var oneWriter = workload{op: opSet, conns: 1, window: 1, nodes: keys}
+
 // compareAll starts the systems that the workloads need, and measures them. All workloads have the same number of members.
 func (b *bench) compareAll(wanted []workload) error {
 	running := map[string]*server{}
-	t := newTable(b.markdown, "goal", "workload", "system", "per second", "between", "p50", "p99", "server µs each", "coord is", "CPU of coord's")
+	t := newTable(b.markdown, "workload", "system", "warm-up", "per second", "between", "p50", "p99", "server µs each")
 	for _, w := range wanted {
 		var servers []*server
 		for _, name := range b.among(w.systems) {
@@ -42,87 +44,78 @@ func (b *bench) compareAll(wanted []workload) error {
 				}
 				defer b.stop(s)
 				running[name] = s
-				if name == "zookeeper" { // until Java has compiled it
-					for _, o := range []operation{opGet, opSet, opLock} {
-						drive(s.system, workload{op: o, conns: 64, window: 4, nodes: keys}, 8*time.Second)
-					}
-				}
 			}
 			servers = append(servers, running[name])
 		}
-		b.compare(t, servers, w)
+		for i, m := range b.inTurn(servers, slices.Repeat([]workload{w}, len(servers))) {
+			s := servers[i]
+			if m.err != nil {
+				b.report.fail(fmt.Errorf("%s, %s: %w", w.id, s.name(), m.err))
+				continue
+			}
+			b.show(t, w, s.name(), m)
+			b.profile(s, w.id, func(d time.Duration) { s.drive(w, d) })
+		}
 		t.flush()
 	}
 	return nil
 }
 
-// sample is one measurement of one server.
-type sample struct {
-	result
-	cpu time.Duration
+// measurement has the windows of one server.
+type measurement struct {
+	warmUp  time.Duration
+	windows []result
+	err     error
 }
 
-func (s *sample) perOp() float64 {
-	if s.ops == 0 {
-		return 0
-	}
-	return float64(s.cpu.Microseconds()) / float64(s.ops)
-}
-
-// compare runs the workload several times on each server, in turn, and prints the medians.
-func (b *bench) compare(t *table, servers []*server, w workload) {
-	samples := make([][]sample, len(servers))
-	for n := range b.repeats + 1 {
-		for i, s := range servers {
-			before := s.cpu()
-			r, ok := drive(s.system, w, b.took)
-			if !ok || n == 0 && r.errors == 0 { // the first round warms up compilers and caches
-				continue
-			}
-			samples[i] = append(samples[i], sample{r, s.cpu() - before})
-		}
-	}
-	var first *sample
+// inTurn warms each server up with its workload, and then measures them in turn, so that a change in the machine's speed affects
+// all alike.
+func (b *bench) inTurn(servers []*server, loads []workload) []measurement {
+	all := make([]measurement, len(servers))
 	for i, s := range servers {
-		if len(samples[i]) == 0 {
-			continue
-		}
-		first = b.show(t, w, s.name(), samples[i], first)
-		b.profile(s, w.id, func(d time.Duration) { drive(s.system, w, d) })
+		start := time.Now()
+		all[i].err = b.warm(s, loads[i])
+		all[i].warmUp = time.Since(start)
 	}
+	for range b.repeats {
+		for i, s := range servers {
+			if m := &all[i]; m.err == nil {
+				r := s.drive(loads[i], b.took)
+				m.windows, m.err = append(m.windows, r), r.err()
+			}
+		}
+	}
+	return all
 }
 
-// show adds a row for one server. It is compared with the first one, which show returns.
-func (b *bench) show(t *table, w workload, name string, all []sample, first *sample) *sample {
-	slices.SortFunc(all, func(a, b sample) int { return cmp.Compare(a.rate(), b.rate()) })
-	m := &all[len(all)/2]
+// meanRate includes the windows with a garbage collection or a checkpoint, which a median would hide.
+func (m measurement) meanRate() (mean float64) {
+	for _, r := range m.windows {
+		mean += r.rate() / float64(len(m.windows))
+	}
+	return mean
+}
+
+// microsEach returns the server's CPU time for each operation.
+func (m measurement) microsEach() float64 {
+	var total result
+	for _, r := range m.windows {
+		total.add(r)
+	}
+	return float64(total.cpu.Microseconds()) / float64(max(total.ops, 1))
+}
+
+// show adds the median window of one server to the table and to the report.
+func (b *bench) show(t *table, w workload, name string, m measurement) {
+	all := slices.SortedFunc(slices.Values(m.windows), func(a, b result) int { return cmp.Compare(a.rate(), b.rate()) })
+	median := &all[len(all)/2]
 	if w.byTime() {
-		b.report.add(w.id, "ms", w.target, name, millis(m.quantile(.5)))
+		b.report.add(w.id, "ms", w.target, name, millis(median.quantile(.5)))
 	} else {
-		b.report.add(w.id, perSecond, w.target, name, m.rate())
+		b.report.add(w.id, perSecond, w.target, name, median.rate())
 	}
-	ratio, cpu := "", ""
-	switch {
-	case first == nil:
-		first = m
-	case m.ops == 0 || first.ops == 0:
-	default:
-		ratio = fmt.Sprintf("%.2f x as many", first.rate()/m.rate())
-		if w.byTime() {
-			ratio = fmt.Sprintf("%.2f x the time", float64(first.quantile(.5))/float64(m.quantile(.5)))
-		}
-		if m.perOp() > 0 {
-			cpu = fmt.Sprintf("%.2f x", first.perOp()/m.perOp())
-		}
-	}
-	t.row(w.goal, w.id, name, fmt.Sprintf("%.0f", m.rate()), fmt.Sprintf("%.0f to %.0f", all[0].rate(), all[len(all)-1].rate()),
-		short(m.quantile(.5)), short(m.quantile(.99)), fmt.Sprintf("%.1f", m.perOp()), ratio, cpu)
-	for _, s := range all {
-		if s.errors > 0 {
-			b.report.failures = append(b.report.failures, fmt.Sprintf("%s, %s: %v", w.id, name, s.err()))
-		}
-	}
-	return first
+	t.row(w.id, name, fmt.Sprintf("%.1f s", m.warmUp.Seconds()), number(median.rate()), number(all[0].rate())+" to "+number(all[len(all)-1].rate()),
+		short(median.quantile(.5)), short(median.quantile(.99)), number(m.microsEach()))
 }
 
 func short(d time.Duration) string { return fmt.Sprintf("%.2f ms", millis(d)) }

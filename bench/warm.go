@@ -1,0 +1,47 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"time"
+)
+
+const (
+	rise       = 1.05 // a smaller gain is noise
+	minSteady  = 6    // windows without a rise
+	maxWindows = 80
+)
+
+// warmUp calls load with short windows until its rate has stopped rising.
+func (b *bench) warmUp(name string, load func(time.Duration) result) error {
+	var rates []float64
+	for !steady(rates) {
+		if len(rates) == maxWindows {
+			fmt.Fprintf(os.Stderr, "bench: the warm-up of %s ends at its limit, with the rates %.0f\n", name, rates)
+			break
+		}
+		r := load(b.took / 2)
+		if err := r.err(); err != nil {
+			return fmt.Errorf("warm-up: %w", err)
+		}
+		rates = append(rates, r.rate())
+	}
+	return nil
+}
+
+// steady reports whether the rates have gone without a rise for as long as they took to reach their level. A fixed wait would
+// be too long for most systems, or too short for Java, which pauses between the stages of its compiler.
+func steady(rates []float64) bool {
+	level, rising := 0.0, 0
+	for i, rate := range rates {
+		if rate > rise*level { // not the previous rate, so that small gains add up
+			level, rising = rate, i+1
+		}
+	}
+	return len(rates)-rising >= max(minSteady, rising)
+}
+
+// warm warms a server up with a workload.
+func (b *bench) warm(s *server, w workload) error {
+	return b.warmUp(s.name(), func(d time.Duration) result { return s.drive(w, d) })
+}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"math"
+	"testing"
+	"time"
+)
+
+func TestWarmUp(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		rate    func(window float64) float64 // the first window is 1
+		windows int
+	}{
+		{"flat", func(float64) float64 { return 1000 }, 1 + minSteady},
+		{"noise", func(n float64) float64 { return 1000 + 40*math.Mod(n+1, 2) }, 1 + minSteady},
+		{"falling", func(n float64) float64 { return 1000 - 50*n }, 1 + minSteady},
+		{"short rise", func(n float64) float64 { return 1000 * min(n, 3) }, 3 + minSteady},
+		{"long rise", func(n float64) float64 { return 1000 * min(n, 15) }, 30},
+		{"pause between two rises", func(n float64) float64 { return 1000 * (min(n, 10) + 10*min(math.Floor(n/19), 1)) }, 38},
+		{"small gains without end", func(n float64) float64 { return 1000 * math.Pow(1.02, n) }, maxWindows},
+	} {
+		windows := 0
+		err := new(bench).warmUp(c.name, func(time.Duration) result {
+			windows++
+			return result{ops: int(c.rate(float64(windows))), took: time.Second}
+		})
+		if err != nil || windows != c.windows {
+			t.Errorf("%s: %d windows, want %d: %v", c.name, windows, c.windows, err)
+		}
+	}
+}
+
+func TestWarmUpReportsErrors(t *testing.T) {
+	err := new(bench).warmUp("broken", func(time.Duration) result { return result{errors: 1, example: io.EOF} })
+	if !errors.Is(err, io.EOF) {
+		t.Errorf("got %v, want the error of the load", err)
+	}
+}
