@@ -22,10 +22,10 @@ func (b *bench) failover() error {
 		if err != nil {
 			return err
 		}
-		b.report.add("leader killed: median gap", "ms", goal{20, ""}, name, millis(l.gaps.quantile(.5)))
-		b.report.add("leader killed: worst gap", "ms", goal{50, ""}, name, millis(l.gaps.quantile(1)))
+		b.report.add("leader killed: median gap", "ms", name, millis(l.gaps.quantile(.5)))
+		b.report.add("leader killed: worst gap", "ms", name, millis(l.gaps.quantile(1)))
 		if strings.HasPrefix(name, "coord") {
-			b.report.add("leader killed: median time for its process to end", "ms", goal{}, name, millis(l.exits.quantile(.5)))
+			b.report.add("leader killed: median time for its process to end", "ms", name, millis(l.exits.quantile(.5)))
 		}
 	}
 	return nil
@@ -38,8 +38,8 @@ func (b *bench) handover() error {
 		if err != nil {
 			return err
 		}
-		b.report.add("leader stopped: median gap", "ms", goal{}, name, millis(l.gaps.quantile(.5)))
-		b.report.add("leader stopped: worst gap", "ms", goal{50, ""}, name, millis(l.gaps.quantile(1)))
+		b.report.add("leader stopped: median gap", "ms", name, millis(l.gaps.quantile(.5)))
+		b.report.add("leader stopped: worst gap", "ms", name, millis(l.gaps.quantile(1)))
 	}
 	return nil
 }

@@ -29,13 +29,12 @@ func (b *bench) greedy() error {
 	if err := b.warm(s, oneWriter); err != nil {
 		return err
 	}
-	measure := func(when string, g goal) float64 {
+	measure := func(when string) {
 		r := s.drive(oneWriter, b.took)
-		b.report.add("p99 of set 1x1, "+when, "ms", g, "coord", millis(r.quantile(.99)))
+		b.report.add("p99 of set 1x1, "+when, "ms", "coord", millis(r.quantile(.99)))
 		err = errors.Join(err, r.err())
-		return millis(r.quantile(.99))
 	}
-	twice := goal{2 * measure("alone", goal{}), ""}
+	measure("alone")
 	self, _ := os.Executable()
 	other := exec.Command("nice", "-n19", self, "-child", "greedy", "-listen", s.system.(*service).addr) // in place of another machine
 	opened, _ := other.StdoutPipe()
@@ -44,9 +43,9 @@ func (b *bench) greedy() error {
 	}
 	defer other.Wait()
 	defer other.Process.Kill()
-	measure("while a greedy client connects", twice)
+	measure("while a greedy client connects")
 	opened.Read(make([]byte, 1))
-	measure("while it holds all it got", twice)
+	measure("while it holds all it got")
 	return err
 }
 

@@ -43,7 +43,7 @@ func (b *bench) holding(name, what string, n int, open func(*coordConn) error) e
 		go func() { broken <- c.drain() }()
 	}
 	time.Sleep(restTime)
-	b.report.add(what+": memory of each", "KiB", goal{}, name, float64(s.resident()-before)/1024/float64(n))
+	b.report.add(what+": memory of each", "KiB", name, float64(s.resident()-before)/1024/float64(n))
 	w := workload{op: opSet, conns: 64, window: 16, nodes: keys}
 	large, small, err := b.besideSmall(s, w)
 	if len(broken) > 0 {
@@ -52,7 +52,7 @@ func (b *bench) holding(name, what string, n int, open func(*coordConn) error) e
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	b.report.add(what+": loss of the rate of set 64x16", "%", goal{30, ""}, name, 100-100*large/small)
+	b.report.add(what+": loss of the rate of set 64x16", "%", name, 100-100*large/small)
 	b.profile(s, what+": sets", func(d time.Duration) { s.drive(w, d) })
 	return nil
 }

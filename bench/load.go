@@ -68,12 +68,11 @@ type (
 // workload is measured for each system. Most are closed loops: each connection always has the same number of requests
 // in progress.
 type workload struct {
-	goal, id      string
+	id            string
 	op            operation
 	conns, window int
 	systems       string // systems that take part, in addition to coord
 	members       int    // number of members of each system
-	target        goal
 	nodes         int
 }
 

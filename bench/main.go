@@ -40,15 +40,15 @@ type bench struct {
 
 // experiments are the measurements that start their own servers. The others are in workloads.
 var experiments = []struct {
-	goal, id string
-	run      func(*bench) error
+	id  string
+	run func(*bench) error
 }{
-	{"P9", "idle sessions and leases", (*bench).idleSessions},
-	{"P10", "a million nodes", (*bench).manyNodes},
-	{"P11", "leader killed", (*bench).failover},
-	{"P12", "leader stopped", (*bench).handover},
-	{"P15", "many leases and watches", (*bench).growth},
-	{"", greedyID, (*bench).greedy},
+	{"idle sessions and leases", (*bench).idleSessions},
+	{"a million nodes", (*bench).manyNodes},
+	{"leader killed", (*bench).failover},
+	{"leader stopped", (*bench).handover},
+	{"many leases and watches", (*bench).growth},
+	{greedyID, (*bench).greedy},
 }
 
 func main() {
@@ -57,7 +57,7 @@ func main() {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
 	flag.StringVar(&b.systems, "systems", allSystems, "which systems, also coord-old, coord-tmpfs, coord-tls and coord-rules; the first is compared with the others")
-	flag.StringVar(&b.only, "only", "", "what to measure: goals (P3) or parts of names (read; $ is the end), with commas between them (default: all)")
+	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all)")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 2*time.Second, "duration of each measurement")
 	flag.IntVar(&b.repeats, "repeats", 5, "number of measurements, of which the median counts")
@@ -78,10 +78,10 @@ func main() {
 		err = child(*childOf, *listen)
 	case *list:
 		for _, w := range workloads {
-			fmt.Printf("%s\t%s\n", w.goal, w.id)
+			fmt.Println(w.id)
 		}
 		for _, e := range experiments {
-			fmt.Printf("%s\t%s\n", e.goal, e.id)
+			fmt.Println(e.id)
 		}
 	default:
 		err = b.run()
@@ -92,9 +92,9 @@ func main() {
 	}
 }
 
-func (b *bench) wants(goal, id string) bool {
+func (b *bench) wants(id string) bool {
 	return b.only == "" || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
-		return part != "" && (part == goal || strings.Contains(id+"$", part))
+		return part != "" && strings.Contains(id+"$", part)
 	})
 }
 
@@ -108,13 +108,13 @@ func (b *bench) among(list string) []string {
 // steps returns the chosen measurements.
 func (b *bench) steps() (all []func(*bench) error) {
 	for _, members := range []int{1, 3} {
-		some := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return w.members != members || !b.wants(w.goal, w.id) })
+		some := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return w.members != members || !b.wants(w.id) })
 		if len(some) > 0 {
 			all = append(all, func(b *bench) error { return b.compareAll(some) })
 		}
 	}
 	for _, e := range experiments {
-		if b.wants(e.goal, e.id) {
+		if b.wants(e.id) {
 			all = append(all, e.run)
 		}
 	}

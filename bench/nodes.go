@@ -34,16 +34,16 @@ func (b *bench) largeTree(name string, common *float64) error {
 		return err
 	}
 	defer b.stop(s)
-	add := func(what, unit string, g goal, value float64) {
-		b.report.add(number(float64(b.nodes))+" nodes: "+what, unit, g, name, value)
+	add := func(what, unit string, value float64) {
+		b.report.add(number(float64(b.nodes))+" nodes: "+what, unit, name, value)
 	}
 	w := workload{op: opFill, conns: 64, window: 16, nodes: b.nodes}
 	if r := s.drive(w, time.Hour); r.errors > 0 {
 		return r.err()
 	}
-	add("memory, just written", "MiB", goal{}, float64(s.resident()>>20))
+	add("memory, just written", "MiB", float64(s.resident()>>20))
 	time.Sleep(restTime)
-	add("memory at rest", "MiB", goal{350, ""}, float64(s.resident()>>20))
+	add("memory at rest", "MiB", float64(s.resident()>>20))
 
 	s.kill(0)
 	start, reader := time.Now(), retrying{to: s.system}
@@ -51,7 +51,7 @@ func (b *bench) largeTree(name string, common *float64) error {
 	if err := errors.Join(s.restart(0), reader.do(opGet, b.nodes-1)); err != nil {
 		return err
 	}
-	add("restart after kill -9", "s", goal{2, ""}, time.Since(start).Seconds())
+	add("restart after kill -9", "s", time.Since(start).Seconds())
 	if name == "etcd" {
 		return nil
 	}
@@ -71,10 +71,10 @@ func (b *bench) largeTree(name string, common *float64) error {
 	if err != nil {
 		return err
 	}
-	add("sets", perSecond, goal{}, peak)
+	add("sets", perSecond, peak)
 	b.profile(s, "large tree: sets", func(d time.Duration) { s.drive(w, d) })
 	if isCoord {
-		add("loss of that rate against 1,000 nodes", "%", goal{15, ""}, 100-100*peak/small)
+		add("loss of that rate against 1,000 nodes", "%", 100-100*peak/small)
 		var quiet, during result
 		for tries := 0; tries < 12 && float64(min(quiet.ops, during.ops)) < 10*peak; tries++ { // until each has 20 seconds, and so several collections
 			q, d := openLoop(x, w, peak/2, 10*time.Second, x.writesCheckpoint)
@@ -85,9 +85,8 @@ func (b *bench) largeTree(name string, common *float64) error {
 			return quiet.err()
 		}
 		if quiet.ops > 0 && during.ops > 0 {
-			p99 := millis(quiet.quantile(.99))
-			add("p99 at half that rate, no checkpoint", "ms", goal{}, p99)
-			add("p99 at half that rate, during a checkpoint", "ms", goal{p99, ""}, millis(during.quantile(.99)))
+			add("p99 at half that rate, no checkpoint", "ms", millis(quiet.quantile(.99)))
+			add("p99 at half that rate, during a checkpoint", "ms", millis(during.quantile(.99)))
 		}
 	} else {
 		*common = peak / 2
@@ -96,7 +95,7 @@ func (b *bench) largeTree(name string, common *float64) error {
 		return nil
 	}
 	r, _ := openLoop(s.system.(dialer), w, *common, 10*b.took, func() bool { return false })
-	add("p99 at half of ZooKeeper's rate", "ms", goal{0.5, "zookeeper"}, millis(r.quantile(.99)))
+	add("p99 at half of ZooKeeper's rate", "ms", millis(r.quantile(.99)))
 	return r.err()
 }
 

@@ -16,13 +16,11 @@ func (r *report) plot() []byte {
 	var bars, grid []byte
 	y := top
 	for _, x := range r.rows {
-		factor, colour := x.ratio(bestPeer), "#2563eb"
-		if factor <= 0 {
+		peer, factor := x.lead()
+		if peer == "" {
 			continue
 		}
-		if x.unit != perSecond {
-			factor = 1 / factor
-		}
+		colour := "#2563eb"
 		if factor < 1 {
 			colour = "#c2410c"
 		}

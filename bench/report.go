@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,7 @@ import (
 	"strings"
 )
 
-// report has one figure for each measurement and system, and compares coord's with its goal.
+// report has one figure for each measurement and system.
 type report struct {
 	syncs    float64
 	versions []string
@@ -24,25 +23,16 @@ type report struct {
 
 type row struct {
 	what, unit string
-	goal       goal
 	values     map[string]float64 // by system
 }
 
 // perSecond is the only unit of which more is better.
 const perSecond = "1/s"
 
-// goal is a multiple of a peer's figure or, without a peer, a figure. The zero value is no goal.
-type goal struct {
-	value float64
-	peer  string
-}
-
-const bestPeer = "best"
-
-func (r *report) add(what, unit string, g goal, system string, value float64) {
+func (r *report) add(what, unit string, system string, value float64) {
 	i := slices.IndexFunc(r.rows, func(x *row) bool { return x.what == what })
 	if i < 0 {
-		i, r.rows = len(r.rows), append(r.rows, &row{what, unit, g, map[string]float64{}})
+		i, r.rows = len(r.rows), append(r.rows, &row{what, unit, map[string]float64{}})
 	}
 	r.rows[i].values[system] = value
 }
@@ -55,49 +45,32 @@ func (r *report) fail(err error) {
 	}
 }
 
-// ratio returns coord's figure as a multiple of a peer's, or 0 if one of them is missing.
-func (x *row) ratio(peer string) float64 {
-	best := 0.0
+// lead returns the best peer, and how many times better coord is. The peer is empty if there is nothing to compare.
+func (x *row) lead() (peer string, factor float64) {
 	for name := range strings.SplitSeq(peers, ",") {
-		if v := x.values[name]; v > 0 && (peer == bestPeer || peer == name) && (best == 0 || x.reaches(v, best)) {
-			best = v
+		own, other := x.values["coord"], x.values[name]
+		if own <= 0 || other <= 0 {
+			continue
+		}
+		if x.unit != perSecond {
+			own, other = other, own
+		}
+		if peer == "" || own/other < factor {
+			peer, factor = name, own/other
 		}
 	}
-	if best == 0 {
-		return 0
-	}
-	return x.values["coord"] / best
+	return peer, factor
 }
 
-// reaches reports whether a is at least as good as b.
-func (x *row) reaches(a, b float64) bool { return a == b || (a > b) == (x.unit == perSecond) }
-
-// verdict returns the last three cells of the row.
-func (x *row) verdict() (ratio, target, met string) {
-	peer := cmp.Or(x.goal.peer, bestPeer)
-	got, known := x.values["coord"]
-	if x.ratio(peer) > 0 {
-		ratio = fmt.Sprintf("%.2f × %s", x.ratio(peer), peer)
-	}
-	target = number(x.goal.value) + " " + x.unit
-	if x.goal.peer != "" {
-		got, known, target = x.ratio(peer), ratio != "", number(x.goal.value)+" ×"
-	}
-	switch {
-	case x.goal.value == 0 || !known:
-		return ratio, "", ""
-	case x.reaches(got, x.goal.value):
-		return ratio, target, "yes"
-	}
-	return ratio, target, "**no**"
-}
+// title returns the name of a system as its makers write it.
+func title(system string) string { return strings.Replace(system, "zookeeper", "ZooKeeper", 1) }
 
 func (r *report) print(out io.Writer, markdown bool) {
 	fmt.Fprintf(out, "\n%s\n\n", r.setting())
 	systems := slices.DeleteFunc(strings.Split(allSystems+",coord-old,coord-tmpfs,coord-tls,coord-rules", ","), func(name string) bool {
 		return !slices.ContainsFunc(r.rows, func(x *row) bool { return x.values[name] != 0 })
 	})
-	t := newTable(markdown, slices.Concat([]string{"measurement", "unit"}, systems, []string{"ratio", "goal", "met"})...)
+	t := newTable(markdown, slices.Concat([]string{"measurement", "unit"}, systems, []string{"best peer", "coord's lead"})...)
 	t.out = out
 	for _, x := range r.rows {
 		cells := make([]string, len(systems))
@@ -106,8 +79,12 @@ func (r *report) print(out io.Writer, markdown bool) {
 				cells[i] = number(v)
 			}
 		}
-		ratio, target, met := x.verdict()
-		t.row(slices.Concat([]string{x.what, x.unit}, cells, []string{ratio, target, met})...)
+		peer, factor := x.lead()
+		lead := ""
+		if peer != "" {
+			lead = fmt.Sprintf("%.2f ×", factor)
+		}
+		t.row(slices.Concat([]string{x.what, x.unit}, cells, []string{title(peer), lead})...)
 	}
 	t.flush()
 	for _, f := range r.failures {

@@ -14,10 +14,8 @@ import (
 func TestPublish(t *testing.T) {
 	var r report
 	for system, v := range map[string]float64{"coord": 30_049, "etcd": 10_000, "zookeeper": 20_000, "echo": 90_000} {
-		r.add("rate", perSecond, goal{2, bestPeer}, system, v)
-		r.add("rate & etcd", perSecond, goal{2, "etcd"}, system, v)
-		r.add("time", "ms", goal{40, ""}, system, v/1000)
-		r.add("no peer", "ms", goal{0.5, "other"}, system, v/1000)
+		r.add("rate & more", perSecond, system, v)
+		r.add("time", "ms", system, v/1000)
 	}
 	r.costs = append(r.costs, costOf("sets", &profile.Profile{DurationNanos: 8, Sample: []*profile.Sample{
 		stack(1, "runtime.mallocgc", "coord/fsm.set"), stack(3, "coord/fsm.set", "coord/internal/cluster/replica.apply"),
@@ -29,10 +27,8 @@ func TestPublish(t *testing.T) {
 		t.Fatal(err)
 	}
 	page, _ := os.ReadFile(filepath.Join(docs, "performance.md"))
-	want := `| rate | 1/s | 30,000 | 20,000 | 10,000 | 90,000 | 1.50 × best | 2 × | **no** |
-| rate & etcd | 1/s | 30,000 | 20,000 | 10,000 | 90,000 | 3.00 × etcd | 2 × | yes |
-| time | ms | 30 | 20 | 10 | 90 | 3.00 × best | 40 ms | yes |
-| no peer | ms | 30 | 20 | 10 | 90 |  |  |  |
+	want := `| rate & more | 1/s | 30,000 | 20,000 | 10,000 | 90,000 | ZooKeeper | 1.50 × |
+| time | ms | 30 | 20 | 10 | 90 | etcd | 0.33 × |
 ` + endMark + " kept"
 	if !strings.Contains(string(page), want) || strings.Contains(string(page), "outdated") {
 		t.Errorf("got\n%s\nwant\n%s", page, want)
@@ -44,7 +40,7 @@ func TestPublish(t *testing.T) {
 		Texts []string `xml:"text"`
 	}
 	svg, _ := os.ReadFile(filepath.Join(docs, "images", "performance.svg"))
-	if err := xml.Unmarshal(svg, &plot); err != nil || !strings.Contains(strings.Join(plot.Texts, "|"), "rate & etcd|1.5 ×|time|0.3 ×") {
+	if err := xml.Unmarshal(svg, &plot); err != nil || !strings.Contains(strings.Join(plot.Texts, "|"), "rate & more|1.5 ×|time|0.3 ×") {
 		t.Errorf("%v in\n%s", err, svg)
 	}
 }

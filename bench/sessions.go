@@ -37,20 +37,20 @@ type held struct {
 // idleSessions measures the cost of an idle session, with and without its own connection. Each gets a new server.
 func (b *bench) idleSessions() (err error) {
 	for _, name := range b.among("zookeeper") {
-		err = errors.Join(err, b.idle(name, "idle session", 5, "zookeeper", func(s system) (held, error) { return connections(s.(idler), b.sessions) }))
+		err = errors.Join(err, b.idle(name, "idle session", func(s system) (held, error) { return connections(s.(idler), b.sessions) }))
 	}
 	for _, name := range b.among("etcd") {
-		err = errors.Join(err, b.idle(name, "lease", 1, "etcd", func(s system) (held, error) { return s.(leaser).lease(b.sessions) }))
+		err = errors.Join(err, b.idle(name, "lease", func(s system) (held, error) { return s.(leaser).lease(b.sessions) }))
 	}
 	for _, name := range b.among("") {
-		err = errors.Join(err, b.idle(name, "lease with its own requests", 1, "etcd", func(s system) (held, error) {
+		err = errors.Join(err, b.idle(name, "lease with its own requests", func(s system) (held, error) {
 			return s.(*service).leases(b.sessions, singleLeaseConns, keepEach)
 		}))
 	}
 	return err
 }
 
-func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(system) (held, error)) (err error) {
+func (b *bench) idle(name, kind string, open func(system) (held, error)) (err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%s, %s: %w", kind, name, err)
@@ -70,7 +70,7 @@ func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(
 	if err := h.keep(time.Now().Add(sessionTimeout / 3)); err != nil { // until the effects of opening them are over
 		return err
 	}
-	b.report.add(kind+": memory", "KiB", goal{goalKiB, ""}, name, float64(s.resident()-before)/1024/n) // without the garbage of the warm-up
+	b.report.add(kind+": memory", "KiB", name, float64(s.resident()-before)/1024/n) // without the garbage of the warm-up
 	if h.rush != nil {
 		if err := b.warmUp(name, h.rush); err != nil {
 			return err
@@ -80,7 +80,7 @@ func (b *bench) idle(name, kind string, goalKiB float64, peer string, open func(
 	if err := h.keep(begin.Add(sessionTimeout / 3)); err != nil {
 		return err
 	}
-	b.report.add(kind+": CPU each second", "µs", goal{0.5, peer}, name, (s.cpu()-cpu).Seconds()/time.Since(begin).Seconds()*1e6/n)
+	b.report.add(kind+": CPU each second", "µs", name, (s.cpu()-cpu).Seconds()/time.Since(begin).Seconds()*1e6/n)
 	b.profile(s, kind, func(d time.Duration) { h.keep(time.Now().Add(d)) })
 	return nil
 }
