@@ -15,14 +15,17 @@ import (
 	"github.com/coord-kv/coord/coord"
 )
 
+const medianGap = "leader killed: median gap"
+
 // failover kills the leader again and again, while a client writes at another member.
 func (b *bench) failover() error {
 	for _, name := range b.among(peers) {
 		l, err := b.endLeaders(name, syscall.SIGKILL, (*server).writerAtFollower)
 		if err != nil {
-			return err
+			b.report.fail(err)
+			continue
 		}
-		b.report.add("leader killed: median gap", "ms", name, millis(l.gaps.quantile(.5)))
+		b.report.add(medianGap, "ms", name, millis(l.gaps.quantile(.5)))
 		b.report.add("leader killed: worst gap", "ms", name, millis(l.gaps.quantile(1)))
 		if strings.HasPrefix(name, "coord") {
 			b.report.add("leader killed: median time for its process to end", "ms", name, millis(l.exits.quantile(.5)))

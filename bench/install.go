@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 )
 
@@ -22,10 +21,11 @@ func (b *bench) install() error {
 		return err
 	}
 	cache = filepath.Join(cache, "coord-bench")
-	if err := b.provide("coord", filepath.Join(b.dir, "coord"), "..", "env CGO_ENABLED=0 go build -o FILE ./cmd/coord"); err != nil { // as in a release
+	if err := b.provide("coord", filepath.Join(b.dir, "coord"), b.root, "env CGO_ENABLED=0 go build -o FILE ./cmd/coord"); err != nil { // as in a release
 		return err
 	}
-	for name := range strings.SplitSeq(b.systems, ",") {
+	b.noteVersion("Go", "go", "version")
+	for _, name := range b.among(peers) {
 		switch name {
 		case "coord-old":
 			if b.binaries[name] == "" {
@@ -34,6 +34,7 @@ func (b *bench) install() error {
 		case "zookeeper":
 			err = b.provide(name, zookeeperJar, ".", "apt-get update -qq", "apt-get install -y -qq --no-install-recommends zookeeper")
 			b.noteVersion("ZooKeeper", "dpkg-query", "--show", "libzookeeper-java")
+			b.noteVersion("Java", "java", "--version")
 		case "etcd": // "go install" refuses the module because of its replace directives
 			err = b.provide(name, filepath.Join(cache, "etcd-"+etcdVersion), b.dir,
 				"go mod init build", "go get "+etcdServer+"@"+etcdVersion, "go build -o FILE "+etcdServer)
@@ -75,5 +76,5 @@ func (b *bench) provide(system, file, dir string, commands ...string) error {
 
 func (b *bench) noteVersion(name, program string, args ...string) {
 	out, _ := exec.Command(program, args...).Output()
-	b.report.versions = append(b.report.versions, name+" "+regexp.MustCompile(`\d+\.\d+\.\d+`).FindString(string(out)))
+	b.report.versions = append(b.report.versions, name+" "+find(out, `(\d+(\.\d+)+)`))
 }

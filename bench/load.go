@@ -97,9 +97,6 @@ func newKey(o operation, i int) string {
 	return "/bench/" + strconv.FormatInt(time.Now().UnixNano(), 10) + "-" + strconv.Itoa(i)
 }
 
-// byTime reports whether the result of a workload is a duration, not a rate.
-func (w *workload) byTime() bool { return w.op == opFan }
-
 // result is the result of a workload.
 type result struct {
 	ops     int

@@ -9,6 +9,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 
 const (
 	peers      = "zookeeper,etcd"
+	secured    = "coord-tls,coord-rules"
 	allSystems = "coord," + peers + ",echo,net/http"
 )
 
@@ -34,6 +36,7 @@ type bench struct {
 	sessions, nodes, failures int
 	markdown, write           bool
 
+	root   string // of the repository
 	dir    string // for the data of all servers
 	report report
 }
@@ -52,20 +55,20 @@ var experiments = []struct {
 }
 
 func main() {
-	b := &bench{binaries: map[string]string{}}
+	b := &bench{root: "..", binaries: map[string]string{}}
 	for name, system := range map[string]string{"coord": "coord", "old": "coord-old", "etcd": "etcd"} {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
-	flag.StringVar(&b.systems, "systems", allSystems, "which systems, also coord-old, coord-tmpfs, coord-tls and coord-rules; the first is compared with the others")
+	flag.StringVar(&b.systems, "systems", "", "which systems, of "+allSystems+","+secured+",coord-old,coord-tmpfs (default: all but the last two)")
 	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all)")
 	list := flag.Bool("list", false, "list the measurements")
-	flag.DurationVar(&b.took, "time", 2*time.Second, "duration of each measurement")
-	flag.IntVar(&b.repeats, "repeats", 5, "number of measurements, of which the median counts")
+	flag.DurationVar(&b.took, "time", 600*time.Millisecond, "duration of each window")
+	flag.IntVar(&b.repeats, "repeats", 5, "number of windows, of which the median counts")
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
-	flag.IntVar(&b.failures, "failures", 12, "how often the leader is killed, and stopped")
+	flag.IntVar(&b.failures, "failures", 7, "how often the leader is killed, and stopped")
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
-	flag.BoolVar(&b.write, "write", false, "write the tables of docs/performance.md, and docs/images/performance.svg")
+	flag.BoolVar(&b.write, "write", false, "write the figures into docs/performance.md, its plot and README.md")
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
 	childOf := flag.String("child", "", "run as echo, net/http or greedy; used by this program itself")
 	listen := flag.String("listen", "", "address of the server, for -child")
@@ -98,10 +101,14 @@ func (b *bench) wants(id string) bool {
 	})
 }
 
-// among returns the chosen systems that are variants of coord or in the list.
+// among returns the systems of a measurement: coord and those in the list. -systems narrows them, and can add variants of coord.
 func (b *bench) among(list string) []string {
+	listed := strings.FieldsFunc("coord,"+list, func(c rune) bool { return c == ',' })
+	if b.systems == "" {
+		return listed
+	}
 	return slices.DeleteFunc(strings.Split(b.systems, ","), func(name string) bool {
-		return !strings.HasPrefix(name, "coord") && !slices.Contains(strings.Split(list, ","), name)
+		return !strings.HasPrefix(name, "coord") && !slices.Contains(listed, name)
 	})
 }
 
@@ -127,10 +134,15 @@ func (b *bench) run() error {
 	switch {
 	case len(steps) == 0:
 		return fmt.Errorf("there is no measurement %q; see -list", b.only)
-	case b.write && b.only != "":
-		return errors.New("-write needs all measurements; leave out -only")
+	case b.write && b.only+b.systems != "":
+		return errors.New("-write needs all measurements; leave out -only and -systems")
 	case min(b.repeats, b.sessions, b.failures) < 1 || b.nodes <= keys || b.took <= 0:
 		return fmt.Errorf("-time, -repeats, -sessions and -failures must be above 0, and -nodes above %d", keys)
+	}
+	if b.write {
+		if _, err := b.report.files(b.root); err != nil { // finds missing marks before the measurements
+			return err
+		}
 	}
 	if err := os.MkdirAll(filepath.Clean(b.profiles), 0o755); err != nil {
 		return err
@@ -147,19 +159,28 @@ func (b *bench) run() error {
 	if err := b.checkPeers(); err != nil {
 		return err
 	}
-	if b.report.syncs, err = syncRate(dir, b.took/2); err != nil {
+	syncs, err := syncRate(dir, b.took)
+	if err != nil {
 		return err
 	}
-	for _, step := range steps {
+	b.report.machine = describeMachine(dir, syncs)
+	return b.measure(steps)
+}
+
+// measure runs all steps, even if one fails. It publishes after each, so that a crash or an interrupt keeps the earlier results.
+func (b *bench) measure(steps []func(*bench) error) error {
+	start := time.Now()
+	for i, step := range steps {
 		b.report.fail(step(b))
+		if b.write {
+			b.report.fail(b.report.publish(b.root))
+		}
+		fmt.Fprintf(os.Stderr, "part %d of %d done after %s\n", i+1, len(steps), time.Since(start).Round(time.Second))
 	}
-	b.report.print(os.Stdout, b.markdown)
+	b.report.print(os.Stdout, b.markdown, cmp.Or(b.systems, allSystems+","+secured))
 	b.report.printCosts(os.Stdout, b.markdown)
 	if len(b.report.failures) > 0 {
-		return errors.New("the run has failures; see above")
+		return errors.New("parts of the run failed; see above")
 	}
-	if !b.write {
-		return nil
-	}
-	return b.report.publish("../docs")
+	return nil
 }

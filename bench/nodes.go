@@ -22,7 +22,7 @@ func (b *bench) manyNodes() error {
 	common := 0.0 // half of ZooKeeper's peak load
 	for _, name := range names {
 		if err := b.largeTree(name, &common); err != nil {
-			return fmt.Errorf("large tree of %s: %w", name, err)
+			b.report.fail(fmt.Errorf("large tree of %s: %w", name, err))
 		}
 	}
 	return nil
@@ -60,6 +60,7 @@ func (b *bench) largeTree(name string, common *float64) error {
 		return err
 	}
 	w.op = opSet
+	long := 15 * b.took // for a p99, which needs several garbage collections
 	x, isCoord := s.system.(*service)
 	var peak, small float64
 	if isCoord {
@@ -76,8 +77,8 @@ func (b *bench) largeTree(name string, common *float64) error {
 	if isCoord {
 		add("loss of that rate against 1,000 nodes", "%", 100-100*peak/small)
 		var quiet, during result
-		for tries := 0; tries < 12 && float64(min(quiet.ops, during.ops)) < 10*peak; tries++ { // until each has 20 seconds, and so several collections
-			q, d := openLoop(x, w, peak/2, 10*time.Second, x.writesCheckpoint)
+		for tries := 0; tries < 3 && min(quiet.ops, during.ops) < int(peak/2*long.Seconds()); tries++ {
+			q, d := openLoop(x, w, peak/2, long, x.writesCheckpoint)
 			quiet.add(q)
 			during.add(d)
 		}
@@ -94,7 +95,7 @@ func (b *bench) largeTree(name string, common *float64) error {
 	if *common == 0 {
 		return nil
 	}
-	r, _ := openLoop(s.system.(dialer), w, *common, 10*b.took, func() bool { return false })
+	r, _ := openLoop(s.system.(dialer), w, *common, long, func() bool { return false })
 	add("p99 at half of ZooKeeper's rate", "ms", millis(r.quantile(.99)))
 	return r.err()
 }

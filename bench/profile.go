@@ -20,7 +20,7 @@ import (
 const profileTime = 6 * time.Second
 
 func (b *bench) wantsProfile(s *server) bool {
-	return s.name() == "coord" && (b.write || b.profiles != "")
+	return s.name() == "coord" && b.profiles != ""
 }
 
 // profile adds a profile of coord's leader under load to the report.
@@ -34,7 +34,7 @@ func (b *bench) profile(s *server, name string, load func(time.Duration)) {
 	loading.Go(func() { load(connecting + profileTime) })
 	time.Sleep(connecting)
 	if err := b.takeProfile(s, name, profileTime); err != nil {
-		b.report.failures = append(b.report.failures, fmt.Sprintf("the profile of %s: %v", name, err))
+		b.report.fail(fmt.Errorf("the profile of %s: %w", name, err))
 	}
 }
 
@@ -67,9 +67,7 @@ func (b *bench) takeProfile(s *server, name string, d time.Duration) error {
 	}
 	c := costOf(name, p)
 	c.load, c.idle = own.Seconds()/d.Seconds(), idle.Seconds()/d.Seconds()
-	if b.report.costs = append(b.report.costs, c); b.profiles == "" {
-		return nil
-	}
+	b.report.costs = append(b.report.costs, c)
 	file := filepath.Join(b.profiles, regexp.MustCompile(`\W+`).ReplaceAllString(name, "-"))
 	heap, err := x.download("heap?gc=1")
 	return errors.Join(err, os.WriteFile(file+".cpu", cpu, 0o644), os.WriteFile(file+".heap", heap, 0o644))

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +11,7 @@ import (
 
 // report has one figure for each measurement and system.
 type report struct {
-	syncs    float64
+	machine  string
 	versions []string
 	rows     []*row
 	costs    []cost
@@ -24,17 +21,28 @@ type report struct {
 type row struct {
 	what, unit string
 	values     map[string]float64 // by system
+	micros     map[string]float64 // the server's CPU time for an operation, or for the event of one watch
 }
 
 // perSecond is the only unit of which more is better.
 const perSecond = "1/s"
 
-func (r *report) add(what, unit string, system string, value float64) {
-	i := slices.IndexFunc(r.rows, func(x *row) bool { return x.what == what })
-	if i < 0 {
-		i, r.rows = len(r.rows), append(r.rows, &row{what, unit, map[string]float64{}})
+func (r *report) add(what, unit, system string, value float64) *row {
+	x := r.row(what)
+	if x.what == "" {
+		x = &row{what, unit, map[string]float64{}, map[string]float64{}}
+		r.rows = append(r.rows, x)
 	}
-	r.rows[i].values[system] = value
+	x.values[system] = value
+	return x
+}
+
+// row returns an empty row if the measurement is missing.
+func (r *report) row(what string) *row {
+	if i := slices.IndexFunc(r.rows, func(x *row) bool { return x.what == what }); i >= 0 {
+		return r.rows[i]
+	}
+	return &row{}
 }
 
 // fail records an error, unless it is nil.
@@ -65,26 +73,28 @@ func (x *row) lead() (peer string, factor float64) {
 // title returns the name of a system as its makers write it.
 func title(system string) string { return strings.Replace(system, "zookeeper", "ZooKeeper", 1) }
 
-func (r *report) print(out io.Writer, markdown bool) {
-	fmt.Fprintf(out, "\n%s\n\n", r.setting())
-	systems := slices.DeleteFunc(strings.Split(allSystems+",coord-old,coord-tmpfs,coord-tls,coord-rules", ","), func(name string) bool {
-		return !slices.ContainsFunc(r.rows, func(x *row) bool { return x.values[name] != 0 })
+// print writes the figures of the listed systems, and the failures.
+func (r *report) print(out io.Writer, markdown bool, systems string) {
+	fmt.Fprintf(out, "\n%s %s\n\n", r.software(), r.machine)
+	measured := slices.DeleteFunc(strings.Split(systems, ","), func(name string) bool {
+		return !slices.ContainsFunc(r.rows, func(x *row) bool { return cell(x.values, name) != "" })
 	})
-	t := newTable(markdown, slices.Concat([]string{"measurement", "unit"}, systems, []string{"best peer", "coord's lead"})...)
-	t.out = out
+	t := newTable(markdown, "measurement", "unit")
+	for _, name := range measured {
+		t.columns = append(t.columns, title(name))
+	}
+	t.columns, t.out = append(t.columns, "best peer", "coord's lead"), out
 	for _, x := range r.rows {
-		cells := make([]string, len(systems))
-		for i, name := range systems {
-			if v, ok := x.values[name]; ok {
-				cells[i] = number(v)
-			}
+		cells := []string{x.what, x.unit}
+		for _, name := range measured {
+			cells = append(cells, cell(x.values, name))
 		}
 		peer, factor := x.lead()
 		lead := ""
 		if peer != "" {
 			lead = fmt.Sprintf("%.2f ×", factor)
 		}
-		t.row(slices.Concat([]string{x.what, x.unit}, cells, []string{title(peer), lead})...)
+		t.row(append(cells, title(peer), lead)...)
 	}
 	t.flush()
 	for _, f := range r.failures {
@@ -92,9 +102,14 @@ func (r *report) print(out io.Writer, markdown bool) {
 	}
 }
 
-func (r *report) setting() string {
-	machine := fmt.Sprintf("%d cores for servers and load, a disk with %s syncs a second.", runtime.NumCPU(), number(r.syncs))
-	return strings.Join(append(slices.Clone(r.versions), machine), ", ")
+func (r *report) software() string { return strings.Join(r.versions, ", ") + "." }
+
+// cell returns the figure of a system, or "" if it has none.
+func cell(values map[string]float64, system string) string {
+	if v, ok := values[system]; ok {
+		return number(v)
+	}
+	return ""
 }
 
 // number formats v with three significant digits.
@@ -105,29 +120,4 @@ func number(v float64) string {
 		s = s[:i] + "," + s[i:]
 	}
 	return s
-}
-
-const beginMark, endMark = "<!-- written by: go run -C bench . -write -->\n", "\n<!-- end -->"
-
-// publish writes the tables and the plot into the documentation.
-func (r *report) publish(docs string) error {
-	file := filepath.Join(docs, "performance.md")
-	page, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	var out strings.Builder
-	rest := string(page)
-	for _, table := range []func(io.Writer, bool){r.print, r.printCosts} {
-		before, old, _ := strings.Cut(rest, beginMark)
-		_, after, ok := strings.Cut(old, endMark)
-		if !ok {
-			return fmt.Errorf("%s lacks the marks around a table", file)
-		}
-		out.WriteString(before + beginMark)
-		table(&out, true)
-		rest = endMark + after
-	}
-	return errors.Join(os.WriteFile(file, []byte(out.String()+rest), 0o644),
-		os.WriteFile(filepath.Join(docs, "images", "performance.svg"), r.plot(), 0o644))
 }

@@ -9,20 +9,20 @@ import (
 
 // The creates come last, because they leave many nodes behind.
 var workloads = []workload{
-	{"read 64x1", opGet, 64, 1, peers + ",echo", 1, keys},
-	{"read 64x16", opGet, 64, 16, peers + ",echo", 1, keys},
-	{"set 64x16", opSet, 64, 16, peers + ",echo", 1, keys},
-	{"set 64x1", opSet, 64, 1, peers + ",echo", 1, keys},
-	{"lock+unlock, 16 clients", opLock, 16, 1, peers + ",echo", 1, keys},
+	{"read 64x1", opGet, 64, 1, peers + ",echo," + secured, 1, keys},
+	{"read 64x16", opGet, 64, 16, peers + ",echo," + secured, 1, keys},
+	{"set 64x16", opSet, 64, 16, peers + ",echo," + secured, 1, keys},
+	{"set 64x1", opSet, 64, 1, peers + ",echo," + secured, 1, keys},
+	{"lock+unlock, 16 clients", opLock, 16, 1, peers, 1, keys},
 	{"lock+unlock, 1 client", opLock, 1, 1, peers + ",echo", 1, keys},
 	{"one lock, 32 contenders", opHandover, 32, 1, "zookeeper,etcd", 1, keys},
 	{"event to 1000 connections", opFan, 1000, 1, "zookeeper,etcd,echo", 1, keys},
 	{"event to 20x500 watches", opFan, 20, 500, "etcd", 1, keys},
-	{"HTTP get 64x1", opWebGet, 64, 1, "etcd,net/http", 1, keys},
-	{"HTTP put 64x1", opWebPut, 64, 1, "etcd,net/http", 1, keys},
+	{"HTTP get 64x1", opWebGet, 64, 1, "etcd,net/http," + secured, 1, keys},
+	{"HTTP put 64x1", opWebPut, 64, 1, "etcd,net/http," + secured, 1, keys},
 	{"create 1x1", opCreate, 1, 1, peers + ",echo", 1, keys},
-	{"create 64x1", opCreate, 64, 1, peers + ",echo", 1, keys},
-	{"create 64x16", opCreate, 64, 16, peers + ",echo", 1, keys},
+	{"create 64x1", opCreate, 64, 1, peers, 1, keys},
+	{"create 64x16", opCreate, 64, 16, peers, 1, keys},
 	{"3 members: linearizable 64x1", opGetFresh, 64, 1, "etcd,echo", 3, keys},
 	{"3 members: linearizable 64x16", opGetFresh, 64, 16, "etcd,echo", 3, keys},
 	{"3 members: lock+unlock", opLock, 1, 1, peers + ",echo", 3, keys},
@@ -109,13 +109,13 @@ func (m measurement) microsEach() float64 {
 func (b *bench) show(t *table, w workload, name string, m measurement) {
 	all := slices.SortedFunc(slices.Values(m.windows), func(a, b result) int { return cmp.Compare(a.rate(), b.rate()) })
 	median := &all[len(all)/2]
-	if w.byTime() {
-		b.report.add(w.id, "ms", name, millis(median.quantile(.5)))
-	} else {
-		b.report.add(w.id, perSecond, name, median.rate())
+	unit, value, micros := perSecond, median.rate(), m.microsEach()
+	if w.op == opFan {
+		unit, value, micros = "ms", millis(median.quantile(.5)), micros/float64(w.conns*w.window)
 	}
+	b.report.add(w.id, unit, name, value).micros[name] = micros
 	t.row(w.id, name, fmt.Sprintf("%.1f s", m.warmUp.Seconds()), number(median.rate()), number(all[0].rate())+" to "+number(all[len(all)-1].rate()),
-		short(median.quantile(.5)), short(median.quantile(.99)), number(m.microsEach()))
+		short(median.quantile(.5)), short(median.quantile(.99)), number(micros))
 }
 
 func short(d time.Duration) string { return fmt.Sprintf("%.2f ms", millis(d)) }

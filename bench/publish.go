@@ -1,0 +1,153 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+)
+
+const beginMark, endMark = "<!-- written by: go run -C bench . -write -->", "<!-- end -->"
+
+// files returns the new content of the documents under root, by path.
+func (r *report) files(root string) (map[string][]byte, error) {
+	results := func(out io.Writer) { r.print(out, true, allSystems) }
+	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
+	for name, blocks := range map[string][]func(io.Writer){
+		"README.md":           {r.writeHeadline},
+		"docs/performance.md": {results, r.writeCPU, r.writeSecurity},
+	} {
+		file := filepath.Join(root, name)
+		page, err := os.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		rest := string(page)
+		for _, write := range blocks {
+			before, old, _ := strings.Cut(rest, beginMark)
+			_, after, ok := strings.Cut(old, endMark)
+			if !ok {
+				return nil, fmt.Errorf("%s needs %d blocks from %s to %s", file, len(blocks), beginMark, endMark)
+			}
+			var block strings.Builder
+			write(&block)
+			all[file] = fmt.Appendf(all[file], "%s%s\n\n%s\n\n%s", before, beginMark, strings.TrimSpace(block.String()), endMark)
+			rest = after
+		}
+		all[file] = append(all[file], rest...)
+	}
+	return all, nil
+}
+
+// publish writes the figures into the documents under root.
+func (r *report) publish(root string) error {
+	files, err := r.files(root)
+	if err != nil {
+		return err
+	}
+	for file, content := range files {
+		if err := os.WriteFile(file, content, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const (
+	clearLead = 1.25  // the smallest lead that the noise of a shared machine doesn't explain
+	noLead    = 0.995 // the smallest that is shown as 1.00
+)
+
+// writeHeadline names the main figures, and every row in which coord has no clear lead.
+func (r *report) writeHeadline(out io.Writer) {
+	var rates, level, behind []string
+	for _, h := range []struct{ what, words string }{
+		{"read 64x1", "single reads"}, {"read 64x16", "pipelined reads"}, {"set 64x1", "single writes"}, {"set 64x16", "pipelined writes"},
+	} {
+		if peer, factor := r.row(h.what).lead(); peer != "" {
+			rates = append(rates, fmt.Sprintf("%.1f times as many %s as %s", factor, h.words, title(peer)))
+		}
+	}
+	if len(rates) > 0 {
+		fmt.Fprintf(out, "With 64 clients on %d shared cores, one member serves %s.\n", runtime.NumCPU(), list(rates))
+	}
+	gap := r.row(medianGap)
+	if peer, _ := gap.lead(); peer != "" {
+		fmt.Fprintf(out, "When the leader's process is killed, writes pause for %s ms, against %s ms with %s.\n",
+			number(gap.values["coord"]), number(gap.values[peer]), title(peer))
+	}
+	for _, x := range r.rows {
+		peer, factor := x.lead()
+		switch text := fmt.Sprintf("%q (%.2f × %s)", x.what, factor, title(peer)); {
+		case peer == "" || factor >= clearLead:
+		case factor < noLead:
+			behind = append(behind, text)
+		default:
+			level = append(level, text)
+		}
+	}
+	switch {
+	case len(level) > 0 && len(behind) > 0:
+		fmt.Fprintf(out, "coord is about level with the best peer in %s, and behind it in %s.\n", list(level), list(behind))
+	case len(level) > 0:
+		fmt.Fprintf(out, "coord is about level with the best peer in %s.\n", list(level))
+	case len(behind) > 0:
+		fmt.Fprintf(out, "coord is behind the best peer in %s.\n", list(behind))
+	}
+	if len(r.failures) > 0 {
+		fmt.Fprintln(out, "Parts of this run failed, so these figures are incomplete.")
+	}
+}
+
+func list(items []string) string {
+	last := len(items) - 1
+	if last == 0 {
+		return items[0]
+	}
+	return strings.Join(items[:last], ", ") + " and " + items[last]
+}
+
+// writeCPU writes the CPU time that a server takes for an operation.
+func (r *report) writeCPU(out io.Writer) {
+	t := newTable(true, "µs of CPU for", "coord", "ZooKeeper", "etcd", "to measure yours")
+	t.out = out
+	for _, c := range []struct {
+		name    string
+		micros  map[string]float64
+		command string
+	}{
+		{"a write", r.row("set 64x1").micros, "`coord bench write --connections 64 --in-flight 1`"},
+		{"a pipelined write", r.row("set 64x16").micros, "`coord bench write --connections 64 --in-flight 16`"},
+		{"a write over HTTP", r.row("HTTP put 64x1").micros, ""},
+		{"an eventual read", r.row("read 64x1").micros, "`coord bench read --consistency eventual --connections 64 --in-flight 1`"},
+		{"a read over HTTP", r.row("HTTP get 64x1").micros, ""},
+		{"an event, for each connection", r.row("event to 1000 connections").micros, "`coord bench watch --connections 1000 --in-flight 1`"},
+		{"an event, for each of 500 watches on a connection", r.row("event to 20x500 watches").micros, "`coord bench watch --connections 20 --in-flight 500`"},
+		{"an idle session, each second", r.row("idle session: CPU each second").values, "`go run -C bench . -only idle`"},
+	} {
+		t.row(c.name, cell(c.micros, "coord"), cell(c.micros, "zookeeper"), cell(c.micros, "etcd"), c.command)
+	}
+	t.flush()
+}
+
+// writeSecurity writes the rows in which coord also ran with TLS or rules.
+func (r *report) writeSecurity(out io.Writer) {
+	t := newTable(true, "measurement", "unit", "with neither", "with TLS", "with "+number(benchRules)+" rules")
+	t.out = out
+	for _, x := range r.rows {
+		cells := []string{x.what, x.unit, cell(x.values, "coord")}
+		for name := range strings.SplitSeq(secured, ",") {
+			text := cell(x.values, name)
+			if plain := x.values["coord"]; text != "" && plain > 0 {
+				text += fmt.Sprintf(" (%.2f ×)", x.values[name]/plain)
+			}
+			cells = append(cells, text)
+		}
+		if cells[3]+cells[4] != "" {
+			t.row(cells...)
+		}
+	}
+	t.flush()
+}

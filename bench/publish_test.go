@@ -1,0 +1,84 @@
+package main
+
+import (
+	"encoding/xml"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// newRoot returns a directory with documents whose blocks are outdated or empty.
+func newRoot(t *testing.T) string {
+	root := t.TempDir()
+	if err := errors.Join(os.MkdirAll(filepath.Join(root, "docs/images"), 0o700),
+		os.WriteFile(filepath.Join(root, "README.md"), []byte("before\n"+beginMark+"\n"+endMark+"\nafter\n"), 0o600),
+		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 3)), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	return root
+}
+
+func contains(t *testing.T, root, name string, wanted ...string) []byte {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join(root, name))
+	for _, want := range wanted {
+		if err != nil || !strings.Contains(string(page), want) || strings.Contains(string(page), "outdated") {
+			t.Errorf("%s: %v\n%s\nwant\n%s", name, err, page, want)
+		}
+	}
+	return page
+}
+
+// The best peer has the highest rate, or the lowest cost. Limits such as the echo server aren't peers.
+func TestPublish(t *testing.T) {
+	r := report{machine: "A machine.", versions: []string{"etcd 3"}}
+	for system, v := range map[string]float64{"coord": 30_049, "coord-tls": 15_000, "etcd": 10_000, "zookeeper": 20_000, "echo": 90_000} {
+		r.add("set 64x1", perSecond, system, v).micros[system] = 300_000 / v
+	}
+	for system, v := range map[string]float64{"coord": 30, "etcd": 10, "zookeeper": 20} {
+		r.add(medianGap, "ms", system, v)
+	}
+	r.add("this & that", "ms", "coord", 10)
+	r.add("this & that", "ms", "etcd", 11)
+	r.add("no peer", "ms", "coord", 1)
+	root := newRoot(t)
+	if err := r.publish(root); err != nil {
+		t.Fatal(err)
+	}
+	contains(t, root, "docs/performance.md", "etcd 3. A machine.",
+		`| set 64x1 | 1/s | 30,000 | 20,000 | 10,000 | 90,000 | ZooKeeper | 1.50 × |
+| leader killed: median gap | ms | 30 | 20 | 10 |  | etcd | 0.33 × |
+| this & that | ms | 10 |  | 11 |  | etcd | 1.10 × |
+| no peer | ms | 1 |  |  |  |  |  |
+
+`+endMark+" kept",
+		"| a write | 9.98 | 15 | 30 |",
+		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |\n\n"+endMark+" kept")
+	contains(t, root, "README.md", "before\n"+beginMark, "serves 1.5 times as many single writes as ZooKeeper.", "30 ms, against 10 ms with etcd.",
+		`coord is about level with the best peer in "this & that" (1.10 × etcd), and behind it in "leader killed: median gap" (0.33 × etcd).`+
+			"\n\n"+endMark+"\nafter\n")
+	var plot struct {
+		Texts []string `xml:"text"`
+	}
+	svg := contains(t, root, "docs/images/performance.svg")
+	const want = "set 64x1|1.5 × ZooKeeper|leader killed: median gap|0.33 × etcd|this & that|1.10 × etcd"
+	if err := xml.Unmarshal(svg, &plot); err != nil || !strings.HasSuffix(strings.Join(plot.Texts, "|"), want) {
+		t.Errorf("%v in\n%s", err, svg)
+	}
+}
+
+func TestFailureKeepsOtherResults(t *testing.T) {
+	measure := func(what string) func(*bench) error {
+		return func(b *bench) error { b.report.add(what, "ms", "coord", 1); return nil }
+	}
+	broken := func(*bench) error { return errors.New("broken") }
+	b := bench{write: true, root: newRoot(t)}
+	if err := b.measure([]func(*bench) error{measure("first"), broken, measure("second"), broken}); err == nil {
+		t.Error("the run didn't fail")
+	}
+	contains(t, b.root, "docs/performance.md", "| first |", "| second |", "Failed: broken")
+	contains(t, b.root, "README.md", "Parts of this run failed")
+}
