@@ -17,11 +17,11 @@ var parts = []struct {
 	{"GC", regexp.MustCompile(`^runtime\.(gcBgMark|gcAssist|bgsweep|bgscav|wbBuf)`)},
 	{"allocation", regexp.MustCompile(`^runtime\.mallocgc`)},
 	{"checkpoint", regexp.MustCompile(`\.(writeCheckpoint|loadState|hashNodes)`)},
-	{"log", regexp.MustCompile(`internal/(storage|vfs)\.`)},
-	{"sockets", regexp.MustCompile(`internal/base/socket\.(read|write)$|^syscall\.(Read|Write|Epoll\w+)$|^runtime\.netpoll$`)},
+	{"log", regexp.MustCompile(`internal/cluster/(storage|vfs)\.`)},
+	{"sockets", regexp.MustCompile(`^syscall\.(Read|Write|Epoll\w+)$|^runtime\.netpoll$`)},
 	{"scheduler", regexp.MustCompile(`^runtime\.(mcall|schedule|newstack|wakep|newproc|sysmon|futex|morestack)`)},
 	{"state machine", regexp.MustCompile(`coord/fsm`)},
-	{"replica, Raft", regexp.MustCompile(`internal/(replica|peer)|/raft/`)},
+	{"replica, Raft", regexp.MustCompile(`internal/cluster/(replica|peer)|/raft/`)},
 	{"front end, other", regexp.MustCompile(``)},
 }
 
