@@ -38,12 +38,6 @@ func handover(dial func(i int) (lockClient, error), n int, in window) result {
 		}
 		defer all[i].close()
 	}
-	late := time.AfterFunc(in.length+30*time.Second, func() {
-		for _, c := range all {
-			c.close()
-		}
-	})
-	defer late.Stop()
 	var holder atomic.Bool
 	var last atomic.Uint64
 	turn := func(c lockClient) error {
@@ -60,6 +54,7 @@ func handover(dial func(i int) (lockClient, error), n int, in window) result {
 		return c.release()
 	}
 	return in.measure(n, func(i int, until time.Time) (r result) {
+		defer time.AfterFunc(time.Until(until)+30*time.Second, all[i].close).Stop()
 		defer all[i].release() // otherwise the others would wait for it
 		for asked := time.Now(); asked.Before(until); asked = time.Now() {
 			if err := turn(all[i]); err != nil {

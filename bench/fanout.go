@@ -75,7 +75,7 @@ func (s *service) fan(conns, watches int, in window) result {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for i := range conns {
-		c, err := s.connect(i, 30*time.Second)
+		c, err := s.connect(i, time.Minute) // longer than a warm-up, because watchers send nothing
 		if err == nil {
 			err = c.watchAll(watches, func(int) string { return fanNode })
 		}

@@ -148,31 +148,38 @@ func (r *result) add(other result) {
 
 const keys = 1000
 
-// window is the part of a measurement that counts: after the clients have connected, and before they leave.
+// window runs the part of a measurement that counts: after the clients have connected, and before they leave.
 type window struct {
-	length time.Duration
-	cpu    func() time.Duration // of the server
+	run func(load func(time.Duration) result) result // may call load repeatedly, on the same connections
+	cpu func() time.Duration                         // of the server
 }
 
 // measure runs n clients at the same time, and adds up their results.
-func (in window) measure(n int, client func(i int, until time.Time) result) (total result) {
-	results := make([]result, n)
-	var wg sync.WaitGroup
-	cpu, start := in.cpu(), time.Now()
-	for i := range results {
-		wg.Go(func() { results[i] = client(i, start.Add(in.length)) })
-	}
-	wg.Wait()
-	total.took, total.cpu = time.Since(start), in.cpu()-cpu
-	for _, r := range results {
-		total.add(r)
-	}
-	return total
+func (in window) measure(n int, client func(i int, until time.Time) result) result {
+	return in.run(func(d time.Duration) (total result) {
+		results := make([]result, n)
+		var wg sync.WaitGroup
+		cpu, start := in.cpu(), time.Now()
+		for i := range results {
+			wg.Go(func() { results[i] = client(i, start.Add(d)) })
+		}
+		wg.Wait()
+		total.took, total.cpu = time.Since(start), in.cpu()-cpu
+		for _, r := range results {
+			total.add(r)
+		}
+		return total
+	})
 }
 
-// drive connects and runs the workload for d. The system must have the interface that the workload needs.
+// drive connects and runs the workload for d.
 func (s *server) drive(w workload, d time.Duration) result {
-	in := window{d, s.cpu}
+	return s.connect(w, func(load func(time.Duration) result) result { return load(d) })
+}
+
+// connect connects the clients of a workload, and passes their load to run. The system must have the interface that it needs.
+func (s *server) connect(w workload, run func(load func(time.Duration) result) result) result {
+	in := window{run, s.cpu}
 	switch w.op {
 	case opHandover:
 		return s.system.(contestant).handover(w.conns, in)

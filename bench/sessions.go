@@ -72,8 +72,8 @@ func (b *bench) idle(name, kind string, open func(system) (held, error)) (err er
 	}
 	b.report.add(kind+": memory", "KiB", name, float64(s.resident()-before)/1024/n) // without the garbage of the warm-up
 	if h.rush != nil {
-		if err := b.warmUp(name, h.rush); err != nil {
-			return err
+		if last := b.warmUp(name, h.rush); last.errors > 0 {
+			return last.err()
 		}
 	}
 	cpu, begin := s.cpu(), time.Now()

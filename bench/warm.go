@@ -12,21 +12,18 @@ const (
 	maxWindows = 80
 )
 
-// warmUp calls load with short windows until its rate has stopped rising.
-func (b *bench) warmUp(name string, load func(time.Duration) result) error {
+// warmUp calls load with short windows until its rate has stopped rising, or it fails. It returns the last window.
+func (b *bench) warmUp(name string, load func(time.Duration) result) (last result) {
 	var rates []float64
-	for !steady(rates) {
+	for last.errors == 0 && !steady(rates) {
 		if len(rates) == maxWindows {
 			fmt.Fprintf(os.Stderr, "bench: the warm-up of %s ends at its limit, with the rates %.0f\n", name, rates)
 			break
 		}
-		r := load(b.took / 2)
-		if err := r.err(); err != nil {
-			return fmt.Errorf("warm-up: %w", err)
-		}
-		rates = append(rates, r.rate())
+		last = load(b.took / 2)
+		rates = append(rates, last.rate())
 	}
-	return nil
+	return last
 }
 
 // steady reports whether the rates have gone without a rise for as long as they took to reach their level. A fixed wait would
@@ -43,5 +40,6 @@ func steady(rates []float64) bool {
 
 // warm warms a server up with a workload.
 func (b *bench) warm(s *server, w workload) error {
-	return b.warmUp(s.name(), func(d time.Duration) result { return s.drive(w, d) })
+	last := s.connect(w, func(load func(time.Duration) result) result { return b.warmUp(s.name(), load) })
+	return last.err()
 }

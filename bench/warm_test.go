@@ -23,19 +23,19 @@ func TestWarmUp(t *testing.T) {
 		{"small gains without end", func(n float64) float64 { return 1000 * math.Pow(1.02, n) }, maxWindows},
 	} {
 		windows := 0
-		err := new(bench).warmUp(c.name, func(time.Duration) result {
+		last := new(bench).warmUp(c.name, func(time.Duration) result {
 			windows++
 			return result{ops: int(c.rate(float64(windows))), took: time.Second}
 		})
-		if err != nil || windows != c.windows {
+		if err := last.err(); err != nil || windows != c.windows {
 			t.Errorf("%s: %d windows, want %d: %v", c.name, windows, c.windows, err)
 		}
 	}
 }
 
 func TestWarmUpReportsErrors(t *testing.T) {
-	err := new(bench).warmUp("broken", func(time.Duration) result { return result{errors: 1, example: io.EOF} })
-	if !errors.Is(err, io.EOF) {
+	last := new(bench).warmUp("broken", func(time.Duration) result { return result{errors: 1, example: io.EOF} })
+	if err := last.err(); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want the error of the load", err)
 	}
 }
