@@ -37,12 +37,13 @@ func (s *service) scheme(plain string) string {
 	return plain + "://"
 }
 
-// secure adds TLS to a connection if the system has it.
-func (s *service) secure(c net.Conn) net.Conn {
+// secure adds TLS to a connection if the system has it. The handshake happens here, so that it isn't measured.
+func (s *service) secure(c net.Conn) (net.Conn, error) {
 	if s.tls == nil {
-		return c
+		return c, nil
 	}
-	return tls.Client(c, s.tls)
+	secured := tls.Client(c, s.tls)
+	return secured, secured.Handshake()
 }
 
 // shareToken gives the clients of all members the token that setRules has created at the leader.

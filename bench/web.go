@@ -85,7 +85,10 @@ func dialWeb(w web) (conn, error) {
 	}
 	headers := "Host: localhost"
 	if s, ok := w.(*service); ok {
-		if nc = s.secure(nc); s.token != "" {
+		if nc, err = s.secure(nc); err != nil {
+			return nil, err
+		}
+		if s.token != "" {
 			headers += "\r\nAuthorization: Bearer " + s.token
 		}
 	}
