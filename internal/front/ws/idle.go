@@ -30,8 +30,9 @@ func (c *conn) sleep() bool {
 }
 
 // pollable returns the network connection if the poller could take it over here, between two messages. Otherwise it returns nil.
+// Before hello, the reader stays, because the deadline for hello has no timer that could wake it.
 func (c *conn) pollable() *netConn {
-	if s, ok := c.ws.NetConn().(*netConn); ok && s.poller != nil && !c.in.inMessage {
+	if s, ok := c.ws.NetConn().(*netConn); ok && s.poller != nil && c.in.greeted && !c.in.inMessage {
 		return s
 	}
 	return nil

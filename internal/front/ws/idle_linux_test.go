@@ -80,3 +80,18 @@ func TestIdleConnectionEnds(t *testing.T) {
 		})
 	}
 }
+
+// Nothing would wake a reader at the deadline for hello.
+func TestReaderStaysBeforeHello(t *testing.T) {
+	c, _ := connect(t)
+	awaitSleep(c)
+	s := c.ws.NetConn().(*netConn)
+	s.mu.Lock()
+	s.asleep, c.in.greeted = false, false // the test is now the reader
+	s.poller.forget(s)
+	s.mu.Unlock()
+	if c.sleep() {
+		t.Fatal("the reader ends before hello")
+	}
+	go c.serve()
+}
