@@ -65,8 +65,8 @@ func newConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes int6
 	return c
 }
 
-// serve reads until the connection ends, and waits for all of its goroutines. If the connection is idle, serve returns
-// early, and another goroutine calls it later.
+// serve reads until the connection ends, and waits for all of its goroutines. If the connection is idle, serve returns early, and
+// another goroutine calls it later.
 func (c *conn) serve() {
 	if asleep := c.runReader(); asleep {
 		return

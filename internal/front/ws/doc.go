@@ -24,7 +24,7 @@
 //   - The senders (senders.go) send the output that becomes ready while the reader waits. "The sender" of a connection is whoever
 //     has its turn: the reader or one of the senders. It encodes an answer, or takes the next events of a watch, only after it has
 //     sent the previous ones, so a client that doesn't read causes no memory use.
-//   - The poller (idle.go) stands in for the readers of idle connections. An idle connection has no goroutine.
+//   - The poller (idle.go) stands in for the readers of idle connections, on Linux and without TLS. These have no goroutine.
 //   - The sweep checks all connections, and never blocks.
 //   - Each request of a recipe has a goroutine while it waits or holds something.
 //
@@ -35,5 +35,5 @@
 // the batch and the streams of watches; neither needs a lock for that.
 //
 // The locks of the member, of the history and of sockets are taken before conn.mu. senders.mu, netConn.mu and poller.mu are taken
-// after it, in this order. So nothing that may call back is called with conn.mu held.
+// after it. So nothing that may call back, and no method of a stream, is called with conn.mu held.
 package ws

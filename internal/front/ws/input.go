@@ -48,7 +48,7 @@ func (c *conn) resume() {
 	c.mu.Unlock()
 }
 
-// message is a message. Its memory is used until all of its requests are answered.
+// message counts the memory of a WebSocket message, which is used until all of its requests are answered.
 type message struct {
 	c       *conn
 	who     *access.Caller // when the message arrived

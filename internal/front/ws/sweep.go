@@ -51,9 +51,8 @@ func (s *Server) sweep(stop <-chan struct{}) {
 
 // schedule is the part of a connection that the sweep uses.
 type schedule struct {
-	// next is the server's uptime at which the connection must be checked. It is changed only with conn.mu held. When
-	// something begins that may need an earlier check, it calls soon: a request, a ping, a
-	// keep-alive, or a new session timeout.
+	// next is the server's uptime at which the connection must be checked. It is changed only with conn.mu held. Whatever may
+	// need an earlier check calls soon: a request, a ping, or a new session timeout.
 	next       *atomic.Int64
 	slot       int
 	sentGoaway bool
