@@ -14,6 +14,7 @@
 //	           front end
 //	access     checks tokens, refuses unknown callers, and limits rates
 //	handler    answers the requests that api/spec describes
+//	liveness   the rules for a session that lives on a connection: keep-alives, pings, and its end
 //	audit      the audit log
 //	metrics    the Prometheus metrics
 //	vitals     the last hour of a member's measurements, and the end of its log
