@@ -12,8 +12,8 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
+	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -90,9 +90,9 @@ type Value[T any] struct {
 	ctx       context.Context
 	end       context.CancelCauseFunc
 	ended     chan struct{}
-	confirmed time.Time       // start of the last successful linearizable read
+	confirmed time.Time        // start of the last successful linearizable read
 	latest    appconfig.Latest // the newest version that was read, valid or not
-	invalid   error           // why latest is invalid; nil if it is valid
+	invalid   error            // why latest is invalid; nil if it is valid
 
 	now atomic.Pointer[state[T]] // replaced by one goroutine at a time
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

@@ -17,8 +17,8 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
 )
 
