@@ -43,3 +43,15 @@ func (b *bench) warm(s *server, w workload) error {
 	last := s.connect(w, func(load func(time.Duration) result) result { return b.warmUp(s.name(), load) })
 	return last.err()
 }
+
+// heavy returns a workload with many clients, for a new server. Java compiles a method after a number of calls, and a few clients
+// would take so long to get there that the rate looks steady.
+func (w workload) heavy() workload {
+	if w.op != opFan {
+		w.conns, w.window = 64, 16
+	}
+	if w.op == opLock {
+		w.window = 1 // a client has one lock
+	}
+	return w
+}

@@ -44,6 +44,9 @@ func (b *bench) compareAll(wanted []workload) error {
 				}
 				defer b.stop(s)
 				running[name] = s
+				if err := b.warm(s, w.heavy()); err != nil {
+					b.report.fail(fmt.Errorf("first warm-up of %s: %w", name, err))
+				}
 			}
 			servers = append(servers, running[name])
 		}
