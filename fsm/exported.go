@@ -9,7 +9,7 @@ import (
 
 // The exported types hold the state through interfaces. With the containers of package tree in a field, even a private
 // one, Go would compile all their generic methods again in each package that can reach the type, for seconds each.
-// TestNoGenericFields keeps it so.
+// TestNoGenericFields keeps it so. Inlining New would have the same effect.
 
 // Machine is the replicated state machine: the state and its only writer. It isn't safe for concurrent use, but its
 // Views are.
@@ -26,6 +26,8 @@ type Machine struct {
 func (m *machine) exported() *Machine { return &Machine{&m.state, m} }
 
 // New returns the initial state of a cluster: ZooKeeper's initial nodes, the default limits and state version 1.
+//
+//go:noinline
 func New() *Machine { return initial().exported() }
 
 // Restore reads a state that WriteTo has written, up to the end of r. It returns an error if the state is damaged,

@@ -120,6 +120,8 @@ type Response struct {
 }
 
 // URL returns the path with these values for its variables.
+//
+//go:noinline
 func (i *Info) URL(values ...string) string {
 	if resource, ok := strings.CutSuffix(i.Path, "/{path}"); ok && len(values) == 1 {
 		return resource + "/" + (&url.URL{Path: strings.TrimPrefix(values[0], "/")}).EscapedPath()
@@ -142,8 +144,8 @@ func newRoute[In, Out any](i Info) Route[In, Out] {
 	return Route[In, Out]{register(i, reflect.TypeFor[In](), reflect.TypeFor[Out]())}
 }
 
-// register isn't generic, so that Go compiles it once. For the same reason, Info has no private methods: Go writes a
-// wrapper of each method for each Route.
+// register isn't generic, so that Go compiles it once. For the same reason, Info has no private methods, and its
+// methods aren't inlined: Go compiles a wrapper of each method for each Route.
 func register(i Info, in, out reflect.Type) *Info {
 	i.In, i.Out = Fields(in), out
 	variables := regexp.MustCompile(`{(\w+)}`).FindAllString(i.Path, -1)
@@ -162,6 +164,8 @@ func register(i Info, in, out reflect.Type) *Info {
 }
 
 // Tag returns what the route is about, such as "locks".
+//
+//go:noinline
 func (i *Info) Tag() string {
 	if i.Group != "" {
 		return i.Group
@@ -170,11 +174,15 @@ func (i *Info) Tag() string {
 }
 
 // Has reports whether the route has this parameter in its query.
+//
+//go:noinline
 func (i *Info) Has(name string) bool {
 	return slices.ContainsFunc(i.In, func(f Field) bool { return f.Name == name && f.InQuery() })
 }
 
 // QueryNames returns the names of all parameters in the query, including those of Headers and Switch.
+//
+//go:noinline
 func (i *Info) QueryNames() (names []string) {
 	for _, key := range i.Headers.Request {
 		if p := sharedParameters[key].(object); p["in"] == "query" {
@@ -193,9 +201,13 @@ func (i *Info) QueryNames() (names []string) {
 }
 
 // Kind returns the singular of Tag.
+//
+//go:noinline
 func (i *Info) Kind() string { return strings.TrimSuffix(i.Tag(), "s") }
 
 // Waits reports whether requests may wait for as long as their client wants.
+//
+//go:noinline
 func (i *Info) Waits() bool {
 	return slices.ContainsFunc(i.In, func(f Field) bool { return f.Type == waitType })
 }
