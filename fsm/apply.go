@@ -3,7 +3,6 @@ package fsm
 import (
 	"slices"
 
-	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -16,9 +15,6 @@ func (m *machine) Apply(b *op.Batch) Applied {
 	m.age = min(m.age+min(b.Age, maxAge), maxAge)
 	m.done = Applied{Results: make([]op.Result, len(b.Requests)), Events: make([]op.Event, 0, len(b.Requests))}
 	for i, r := range b.Requests {
-		if i%tree.PrefetchKeys == 0 && m.nodes.Large() {
-			m.prefetch(b.Requests[i:min(i+tree.PrefetchKeys, len(b.Requests))])
-		}
 		m.deleteOldKeys()
 		sessions := len(m.done.Sessions)
 		m.earlierEvents = len(m.done.Turns)
@@ -28,22 +24,6 @@ func (m *machine) Apply(b *op.Batch) Applied {
 	done := m.done
 	m.done = Applied{}
 	return done
-}
-
-// prefetch makes the lookups of the next requests faster.
-func (m *machine) prefetch(next []*op.Request) {
-	paths := make([]string, 0, tree.PrefetchKeys)
-	for _, r := range next {
-		switch x := r.Op.(type) {
-		case *op.Create:
-			paths = append(paths, x.Path)
-		case *op.Set:
-			paths = append(paths, x.Path)
-		case *op.Delete:
-			paths = append(paths, x.Path)
-		}
-	}
-	m.nodes.Prefetch(paths)
 }
 
 // stamp sets the index of the request in the session changes and lock events that it has caused.

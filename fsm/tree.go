@@ -201,19 +201,11 @@ func (s *state) walk(path string, n *node, before, after func(treeNode) bool) bo
 }
 
 func (s *state) walkChildren(dir string, names tree.Names, before, after func(treeNode) bool) bool {
-	left := names.Len()
-	next := make([]string, 0, min(left, tree.PrefetchKeys))
 	for name := range names.After("") {
-		if next, left = append(next, op.Join(dir, name)), left-1; left > 0 && len(next) < tree.PrefetchKeys {
-			continue
+		path := op.Join(dir, name)
+		if n, _ := s.nodes.Get(path); !s.walk(path, n, before, after) {
+			return false
 		}
-		s.nodes.Prefetch(next)
-		for _, path := range next {
-			if n, _ := s.nodes.Get(path); !s.walk(path, n, before, after) {
-				return false
-			}
-		}
-		next = next[:0]
 	}
 	return true
 }
