@@ -49,6 +49,8 @@ func zookeeperCommand(dir string, all []ports, i int) (*exec.Cmd, error) {
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		// The load leaves without closing its sessions, which would cost ZooKeeper a stack trace for each.
 		"-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.NIOServerCnxn=error",
+		// The first connection of this program may arrive while ZooKeeper starts, which then logs an exception.
+		"-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.WorkerService=error",
 		program, file), err
 }
 
