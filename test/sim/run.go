@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
@@ -79,7 +80,7 @@ func (w *world) populate() {
 	for range w.profile.Members {
 		m := w.newMember(r)
 		if w.profile.Upgrade {
-			m.level = 1
+			m.level = 1 + uint32(w.profile.Seed)%(fsm.MaxLevel-1) // that of any earlier release
 		}
 		w.members = append(w.members, m)
 	}
