@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/op"
@@ -30,7 +31,7 @@ func (m *machine) create(c *caller, x *op.Create) op.Result {
 	case !m.permits(parent.path, parent.node, c.auth, op.Make):
 		return fail(op.Denied, parent.path)
 	}
-	path, err := finalPath(x, parent.node, len(missing) > 0)
+	path, skipped, err := m.finalPath(x, parent.node, len(missing) > 0)
 	if x.Sequence && !m.access.Allows(path, c.auth, op.Make) || !m.recipePermits(parent.path, path, c.auth, op.Make) {
 		return fail(op.Denied, x.Path)
 	}
@@ -41,10 +42,10 @@ func (m *machine) create(c *caller, x *op.Create) op.Result {
 		return failed(err, path)
 	}
 	for _, dir := range missing {
-		m.add(dir, m.newNode(op.Persistent).with(dir, nil))
+		m.add(dir, m.newNode(op.Persistent).with(dir, nil), 0)
 	}
 	n := m.newChild(c, x).with(path, x.Data)
-	m.add(path, n)
+	m.add(path, n, skipped)
 	if x.Sequence && path[len(path)-digits:] >= highSequence {
 		m.done.High = append(m.done.High, path)
 	}
@@ -109,19 +110,46 @@ func (m *machine) findParent(x *op.Create) (p treeNode, missing []string, err *o
 }
 
 // finalPath returns the path of the new node. With Sequence, this includes the number of children that were ever
-// created in the parent, of whatever kind. newParent says that the parent doesn't exist yet.
-func finalPath(x *op.Create, parent *node, newParent bool) (string, *op.Error) {
-	if !x.Sequence {
-		return x.Path, nil
+// created in the parent, of whatever kind, plus the skipped numbers. newParent says that the parent doesn't exist yet.
+func (m *machine) finalPath(x *op.Create, parent *node, newParent bool) (path string, skipped uint64, err *op.Error) {
+	if !x.Sequence || newParent {
+		return firstPath(x), 0, nil
 	}
 	number := parent.creates()
-	if newParent {
-		number = 0
+	if m.level >= skipLevel && parent.children() > 0 {
+		number = parent.dir().freeNumber(x.Path[strings.LastIndexByte(x.Path, '/')+1:])
 	}
 	if number > op.MaxSequence {
-		return x.Path, &op.Error{Code: op.SequenceExhausted}
+		return x.Path, 0, &op.Error{Code: op.SequenceExhausted}
 	}
-	return x.Path + sequenceText(number), nil
+	return x.Path + sequenceText(number), number - parent.creates(), nil
+}
+
+const (
+	skipLevel = 3             // the state version from which on a sequence node skips the numbers that clients have used
+	maxSkip   = 9_000_000_000 // a name with this number or a higher one causes no jump: it could use up the directory
+)
+
+// freeNumber returns the number of the next sequence node with this prefix, in a directory with children. It is above
+// the numbers of children that a client has named like such nodes, as a recovery from a backup does. The search ends at
+// the first other name, so that its cost doesn't depend on the size of the directory.
+//
+// Raising the counter whenever such a child is created would change the cversion of directories without sequence nodes.
+func (d *dir) freeNumber(prefix string) uint64 {
+	next := d.creates
+	if next > op.MaxSequence || d.sequence != nil && d.sequence.all.Len() == d.names.Len() {
+		return next
+	}
+	for name := range d.names.After(prefix + sequenceText(max(next, 1)-1)) {
+		text, ok := strings.CutPrefix(name, prefix)
+		number, err := strconv.ParseUint(text, 10, 64)
+		if ok && err == nil && len(text) == digits && (number < maxSkip || number == next) {
+			next = number + 1
+		} else if next > op.MaxSequence || name > prefix+sequenceText(next) {
+			break
+		}
+	}
+	return next
 }
 
 // firstPath returns the path that the new node would have in a new parent. The rule of /app doesn't cover /app0000000000.

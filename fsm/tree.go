@@ -16,10 +16,10 @@ type treeNode struct {
 	node *node
 }
 
-// add creates a node whose parent exists.
-func (m *machine) add(path string, n *node) {
+// add creates a node whose parent exists. The parent's counter skips the given number of sequence numbers.
+func (m *machine) add(path string, n *node, skipped uint64) {
 	m.insert(path, n)
-	m.linkChild(path, n, 1)
+	m.linkChild(path, n, 1+skipped)
 	if n.kind == op.Ephemeral {
 		m.addEphemeral(n.rare.owner, path)
 	}
