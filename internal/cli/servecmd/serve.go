@@ -79,6 +79,10 @@ func explain(err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, storage.ErrDisk): // first, because it wraps an error of the system, such as EROFS
+		return &command.Error{
+			Code: command.ExitDisk, Err: err, Why: "the member has stopped because the result of the write is unknown: check the disk, then start the member again",
+		}
 	case errors.As(err, &file) && file.Option == "tls-dir":
 		return command.TLSFilesError(command.ExitOther, err) // not ExitUsage: a restart may succeed, after a renewal or once the clock is set
 	case file != nil:
@@ -99,10 +103,6 @@ func explain(err error) error {
 		return &command.Error{Code: command.ExitOther, Err: err, Why: "the directory can't be created: check its path"}
 	case errors.Is(err, syscall.EROFS):
 		return &command.Error{Code: command.ExitOther, Err: err, Why: "that file system is read-only: choose a directory on another one"}
-	case errors.Is(err, storage.ErrDisk):
-		return &command.Error{
-			Code: command.ExitDisk, Err: err, Why: "the member has stopped because the result of the write is unknown: check the disk, then start the member again",
-		}
 	case errors.As(err, &corrupt), errors.As(err, &refused):
 		return &command.Error{Code: command.ExitDamaged, Err: err}
 	}

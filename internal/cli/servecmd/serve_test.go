@@ -25,6 +25,7 @@ func TestExplain(t *testing.T) {
 	for err, code := range map[error]int{
 		syscall.EADDRINUSE: command.ExitOther, syscall.EADDRNOTAVAIL: command.ExitOther, syscall.EACCES: command.ExitOther, syscall.ENOENT: command.ExitOther,
 		syscall.ENOTDIR: command.ExitOther, syscall.EROFS: command.ExitOther, storage.ErrDisk: command.ExitDisk,
+		errors.Join(storage.ErrDisk, syscall.EROFS): command.ExitDisk, errors.Join(storage.ErrDisk, syscall.EACCES): command.ExitDisk,
 	} {
 		got, ok := errors.AsType[*command.Error](explain(fmt.Errorf("couldn't do it: %w", err)))
 		if !ok || got.Code != code || got.Why == "" || !errors.Is(got, err) {
