@@ -34,7 +34,8 @@ type Schedule struct {
 	Dir     string
 	Every   time.Duration
 	Keep    int
-	MinFree int64 // bytes that must stay free, in case the data directory is on the same file system
+	DataDir string
+	MinFree int64 // bytes that must stay free for DataDir
 	Log     *slog.Logger
 
 	newest atomic.Int64
@@ -107,11 +108,24 @@ func (s *Schedule) write(ctx context.Context, name string, status op.Status, now
 	if err != nil {
 		return Info{}, err
 	}
-	need := v.Size() + s.MinFree + status.CheckpointBytes*5/4 // the member counts its next checkpoint as used
-	if free, _, err := vfs.OS().Free(s.Dir); err == nil && free < need {
-		return Info{}, fmt.Errorf("%d MiB are free, but a backup, a checkpoint and space-mark need %d MiB", free>>20, need>>20)
+	if err := s.checkSpace(vfs.OS(), v.Size()+status.CheckpointBytes*5/4); err != nil { // the member counts its next checkpoint as used
+		return Info{}, err
 	}
 	return Save(name, func(w io.Writer) (Info, error) { return Write(interruptible{ctx, w}, v, status.Cluster, now) })
+}
+
+// checkSpace returns an error if these bytes would take space that the data directory needs. Two directories share their
+// space if about the same amount is free in both. Device numbers wouldn't tell: they differ within a pool of ZFS or btrfs.
+func (s *Schedule) checkSpace(fsys vfs.FS, bytes int64) error {
+	const meanwhile = 16 << 20 // written between the two measurements
+	free, _, err := fsys.Free(s.Dir)
+	if err != nil || free-bytes >= s.MinFree {
+		return nil
+	}
+	if forData, _, err := fsys.Free(s.DataDir); err == nil && max(free-forData, forData-free) > meanwhile {
+		return nil
+	}
+	return fmt.Errorf("%d MiB are free on the volume of the data, but a backup, a checkpoint and space-mark need %d MiB", free>>20, (bytes+s.MinFree)>>20)
 }
 
 type interruptible struct {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -73,5 +74,27 @@ func TestSchedule(t *testing.T) {
 	expect("all are gone", 184, true, 0)
 	if s.periodStart("n1", noon).Equal(s.periodStart("n2", noon)) {
 		t.Error("two members have the same schedule")
+	}
+}
+
+// volumes has the free space of directories.
+type volumes struct {
+	vfs.FS
+	free map[string]int64
+}
+
+func (v volumes) Free(dir string) (free, total int64, err error) {
+	return v.free[dir], v.free[dir], nil
+}
+
+func TestSpaceMarkIsForTheVolumeOfTheData(t *testing.T) {
+	s := &Schedule{Dir: "backups", DataDir: "data", MinFree: 256 << 20}
+	for _, c := range []struct {
+		backups, data int64 // free MiB
+		refused       bool
+	}{{200, 9000, false}, {200, 50, false}, {200, 199, true}, {260, 260, true}, {300, 300, false}} {
+		if err := s.checkSpace(volumes{free: map[string]int64{"backups": c.backups << 20, "data": c.data << 20}}, 10<<20); (err != nil) != c.refused {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
