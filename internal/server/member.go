@@ -148,6 +148,7 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 	c := member.Config{
 		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
 		Logger: log, Observe: metrics.Metrics, History: s.Options.History, AcceptCutTail: s.Options.AcceptCutTail,
+		JoinOnly: !s.Options.CreateCluster,
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
 			RaiseAfter: s.Options.RaiseLevelAfter, MaxData: s.maxData(),
@@ -187,7 +188,8 @@ func (s *server) backupSchedule(member backup.Source, metrics *api.Metrics) *bac
 		return nil
 	}
 	schedule := &backup.Schedule{
-		Source: member, Dir: s.Options.BackupDir, Every: s.Options.BackupEvery, Keep: s.Options.BackupKeep, MinFree: s.Options.SpaceMark, Log: s.Log,
+		Source: member, Dir: s.Options.BackupDir, Every: s.Options.BackupEvery, Keep: s.Options.BackupKeep,
+		DataDir: s.Options.DataDir, MinFree: s.Options.SpaceMark, Log: s.Log,
 	}
 	metrics.ObserveBackups(schedule.Newest)
 	return schedule

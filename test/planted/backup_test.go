@@ -8,8 +8,11 @@ var backupBugs = []bug{
 		{"internal/cluster/backup/file.go", `if err == nil {`, `if true {`},
 	}, "internal/cluster/backup"},
 	{"backup-floor", "a restored cluster reuses the zxids of an earlier restore", []edit{
-		{"internal/cluster/backup/restore.go", `max(seconds, `, `max(0*seconds, `},
+		{"internal/cluster/backup/restore.go", `epoch := seconds + 1`, `epoch := 0*seconds + 1`},
 	}, "internal/cluster/backup"},
+	{"restore-few-voters", "a restored cluster counts only the members that ran at its first start", []edit{
+		{"internal/cluster/member/restored.go", `p.ID = placeholder(i)`, `_ = i; continue`},
+	}, "internal/cluster/member"},
 	{"backup-committed-only", "the backup of a survivor lacks the entries above its commit index", []edit{
 		{"internal/cluster/backup/survivor.go", `<= s.Last.Index {`, `<= s.Last.Index || e.GetIndex() > found.HardState.GetCommit() {`},
 	}, "internal/cluster/backup"},

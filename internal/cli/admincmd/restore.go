@@ -29,7 +29,7 @@ func newRestore(io command.Stdio) *cobra.Command {
 		Short: "Create a new cluster from a backup",
 		Long: `Create the data directory of a new cluster's first member from a backup; "-" is standard input. Run it for one
 member only, as the user and with the options of its "coord serve". The other members start on empty directories, and
-copy the data from the first.
+copy the data from the first. The cluster serves once a majority of the list runs.
 
 Stop all members of the old cluster before, and never start them on their old directories again. All sessions end.
 Zxids and fencing tokens continue above those of the old cluster, if this machine's clock is right. See docs/backup.md.`,
@@ -73,7 +73,8 @@ func afterRestore(cfg *config.Config) string {
 	if len(others) == 0 {
 		return "start " + cfg.Name + " on this directory"
 	}
-	return fmt.Sprintf("start %s, then the others (%s) on empty directories, all with this list of members", cfg.Name, strings.Join(others, ", "))
+	return fmt.Sprintf("start %s, then the others (%s) on empty directories, all with this list of members. "+
+		"Don't restore on the others; %[1]s serves once a majority runs", cfg.Name, strings.Join(others, ", "))
 }
 
 func loadBackup(c *cobra.Command, file string) (*fsm.Machine, backup.Info, error) {

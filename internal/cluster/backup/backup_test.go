@@ -107,6 +107,8 @@ func TestFloor(t *testing.T) {
 	}{
 		"by the clock":         {0, 5, 0, byClock},
 		"a second restore":     {time.Second, 5, 0, byClock + 1<<32},
+		"in the same second":   {time.Second / 4, 5, 0, byClock + 1<<30},
+		"of a restored backup": {time.Second / 4, byClock + 7, 0, byClock + 1<<30},
 		"by the backup":        {0, byClock, 0, byClock + 1<<32},
 		"by --above":           {-time.Hour, 5, byClock + 7, byClock + 1<<32},
 		"a low --above":        {0, 5, 1, byClock},
@@ -122,7 +124,7 @@ func TestFloor(t *testing.T) {
 }
 
 func TestRestoreAndReadDir(t *testing.T) {
-	to := target(storage.Options{Dir: filepath.Join(t.TempDir(), "n2")})
+	to := target(storage.Options{Dir: filepath.Join(t.TempDir(), "coord[prod]", "n2")})
 	must(0, Restore(sample(), Info{}, to))
 	if err := Restore(fsm.New(), Info{}, to); err == nil {
 		t.Error("a restore has overwritten a data directory")

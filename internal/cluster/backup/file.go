@@ -21,7 +21,7 @@ func Save(name string, write func(io.Writer) (Info, error)) (Info, error) {
 		return Info{}, fmt.Errorf("%s exists and is not a regular file", name)
 	}
 	dir := filepath.Dir(name)
-	f, err := os.CreateTemp(dir, filepath.Base(name)+partial)
+	f, err := os.CreateTemp(dir, filepath.Base(name)+partial+"*") // the last * is replaced, and the name may have one
 	if err != nil {
 		return Info{}, fmt.Errorf("couldn't create a file in %s: %w", dir, errors.Unwrap(err))
 	}

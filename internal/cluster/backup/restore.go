@@ -23,8 +23,8 @@ type Target struct {
 	Above   op.Zxid // all new zxids are higher; if it is set, a clock that is behind the backup's time is accepted
 }
 
-// Restore creates the data directory of a new cluster's only voter from what Load has returned. It changes m into the
-// first state of that cluster.
+// Restore creates the data directory of a new cluster's first member from what Load has returned. It changes m into the
+// first state of that cluster. The member is its only voter, unless its first start has a list with other members.
 func Restore(m *fsm.Machine, info Info, to Target) error {
 	floor, err := to.floor(info)
 	if err != nil {
@@ -64,8 +64,9 @@ func (t Target) seats(self uint64) (all []op.Member) {
 
 var epochZero = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// floor returns the first zxid of the new cluster. Its high 32 bits count seconds. No cluster uses 2^32 zxids a second,
-// so the floor is also above the zxids that were used after the backup, or after an earlier restore of it.
+// floor returns the first zxid of the new cluster. Its high 32 bits count seconds, and the low ones are the fraction of
+// the second. No cluster uses 2^32 zxids a second, so the floor is also above the zxids that were used after the backup,
+// or after an earlier restore of it.
 func (t Target) floor(info Info) (op.Zxid, error) {
 	if t.Above == 0 && t.Now.Before(info.Time) {
 		return 0, fmt.Errorf("this machine's clock (%s) is behind the time of the backup (%s), so zxids could repeat; "+
@@ -77,9 +78,13 @@ func (t Target) floor(info Info) (op.Zxid, error) {
 		return 0, fmt.Errorf("the backup's zxid %d is ahead of the clock, so two restores would use the same zxids; "+
 			"give --above a zxid that no cluster with this data has reached", info.Zxid)
 	}
-	epoch := max(seconds, info.Zxid>>32, t.Above>>32) + 1
+	fraction := op.Zxid(t.Now.Nanosecond()) << 32 / op.Zxid(time.Second)
+	epoch := seconds + 1
+	if used := max(info.Zxid, t.Above); used >= epoch<<32|fraction {
+		epoch = used>>32 + 1
+	}
 	if epoch >= math.MaxInt32 {
 		return 0, fmt.Errorf("too few zxids would be left (limit %d); check the clock and --above", int64(math.MaxInt64))
 	}
-	return epoch << 32, nil
+	return epoch<<32 | fraction, nil
 }

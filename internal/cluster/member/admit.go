@@ -29,7 +29,11 @@ func (m *Member) introduction() peer.PeerInfo {
 // PeerInfo answers a member that starts for the first time, or that introduces itself.
 func (h handler) PeerInfo(ctx context.Context, theirs peer.PeerInfo) (mine peer.PeerInfo, err error) {
 	m := h.m
-	if mine = *m.intro.Load(); mine.Fresh || !theirs.Fresh && theirs.Cluster != mine.Cluster {
+	mine = *m.intro.Load()
+	if mine.Fresh && theirs.Fresh && m.cfg.JoinOnly { // an answer would let the others create a cluster with this member
+		return mine, peer.JoinOnlyError(m.cfg.Name)
+	}
+	if mine.Fresh || !theirs.Fresh && theirs.Cluster != mine.Cluster {
 		return mine, nil
 	}
 	other := peer.Member{Name: theirs.Name, ID: theirs.Member}
@@ -42,6 +46,8 @@ func (h handler) PeerInfo(ctx context.Context, theirs peer.PeerInfo) (mine peer.
 	case name != "" && name != other.Name:
 		err = fmt.Errorf("the id %x belongs to %s", other.ID, name)
 	case name != "" && theirs.Fresh: // it has a seat already, and the first election may need its vote
+	case m.restoreWaits.Load() != nil:
+		err = fmt.Errorf("%s was restored from a backup, and waits for a majority; its log and status say more", m.cfg.Name)
 	case r == nil:
 		err = fmt.Errorf("%s is still starting", m.cfg.Name)
 	case theirs.Fresh:
@@ -90,7 +96,9 @@ func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member
 		if err := change(ctx, r, &op.SetMember{Name: fresh.Name, Action: op.ReplaceMember, IfID: old}); err != nil {
 			return err
 		}
-		m.log.Warn("replacing a member that came back with an empty directory", "peer", fresh.Name)
+		if !isPlaceholder(old) {
+			m.log.Warn("replacing a member that came back with an empty directory", "peer", fresh.Name)
+		}
 	}
 	if err := change(ctx, r, &op.TakeSeat{Name: fresh.Name, Addr: fresh.Addr, ID: fresh.ID}); err != nil {
 		return err
@@ -103,6 +111,9 @@ func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member
 
 // lostMember returns the id of the member that fresh replaces automatically, or 0.
 func (m *Member) lostMember(ctx context.Context, r *replica.Replica, fresh peer.Member) uint64 {
+	if seat := m.membership().Seat(fresh.Name); seat != nil && isPlaceholder(seat.ID) {
+		return seat.ID
+	}
 	if m.cfg.ReplaceAfter == 0 {
 		return 0
 	}

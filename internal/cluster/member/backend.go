@@ -103,13 +103,13 @@ func (m *Member) Status() op.Status {
 // whyNot returns the reason why the member doesn't serve before its replica runs.
 func (m *Member) whyNot() string {
 	if w := m.waiting.Load(); w != nil && m.intro.Load().Fresh {
-		if w.Refused {
+		if w.Refused || m.cfg.JoinOnly {
 			return "waiting to join: " + strings.Join(w.Why, "; ")
 		}
 		return "waiting for the other members of the new cluster: " + strings.Join(w.Why, "; ")
 	}
-	if names := m.oldCluster.Load(); names != nil {
-		return "restored from a backup, and waiting until these members of another cluster stop: " + *names
+	if waiting := m.restoreWaits.Load(); waiting != nil {
+		return "restored from a backup, and waiting for a majority: " + *waiting
 	}
 	return "loading data"
 }

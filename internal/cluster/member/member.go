@@ -43,6 +43,9 @@ type Config struct {
 	Logger   *slog.Logger
 	Observe  Observer // may be nil
 
+	// JoinOnly forbids this member to create a cluster with empty directories.
+	JoinOnly bool
+
 	// ReplaceAfter is how long a member must have been silent until one with its name and an empty directory replaces
 	// it automatically; 0 for never.
 	ReplaceAfter time.Duration
@@ -96,7 +99,7 @@ type Member struct {
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
 
-	oldCluster atomic.Pointer[string] // names of the members that delay the first start after a restore
+	restoreWaits atomic.Pointer[string] // what the first start after a restore waits for
 }
 
 // Observer gets measured durations, for metrics. Its methods must not block.
@@ -239,6 +242,7 @@ func (m *Member) refuse(problem, remedy string) error {
 	return fmt.Errorf("couldn't use the data directory: %w", &storage.RefusedError{Path: m.cfg.Dir, Problem: problem, Remedy: remedy})
 }
 
+// randomID returns an odd id; the even ones are for placeholders.
 func randomID() uint64 {
 	var b [8]byte
 	rand.Read(b[:])
@@ -272,7 +276,7 @@ func (m *Member) Run(ctx context.Context) (err error) {
 
 // start joins or creates the cluster, and starts everything that needs one.
 func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
-	if err := m.awaitOldCluster(ctx); err != nil {
+	if err := m.foundRestored(ctx); err != nil {
 		return err
 	}
 	first, err := m.join(ctx)
@@ -341,7 +345,7 @@ func (m *Member) join(ctx context.Context) (first bool, err error) {
 	id := m.recovered.Identity
 	if first = id.ClusterID == 0; first {
 		roster, err := peer.Bootstrap(ctx, peer.BootstrapConfig{
-			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, Logger: m.log, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
+			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, JoinOnly: m.cfg.JoinOnly, Logger: m.log, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
 			Announce: func(in peer.PeerInfo) { m.intro.Store(&in) },
 			Waiting:  func(w peer.Wait) { m.waiting.Store(&w) },
 		})

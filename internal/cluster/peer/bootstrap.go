@@ -18,6 +18,9 @@ type BootstrapConfig struct {
 	ID      uint64   // random, and durable before Bootstrap is called
 	Members []Member // the configured list, including this member; IDs are ignored
 
+	// JoinOnly makes Bootstrap wait for an existing cluster, even if all members are fresh.
+	JoinOnly bool
+
 	// Announce is called with the answer that Handler.PeerInfo has to return from now on: once before the first member
 	// is contacted, and whenever the id of another one becomes known. The other members wait for these ids. Only one
 	// goroutine calls it.
@@ -138,6 +141,9 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 	defer report.Stop()
 	for {
 		v := decide(b.mine, b.answers)
+		if b.cfg.JoinOnly && !b.metCluster() && v.failure == nil {
+			v = verdict{waiting: []string{JoinOnlyError(b.cfg.Name).Error()}}
+		}
 		switch {
 		case v.failure != nil:
 			return Membership{}, fmt.Errorf("couldn't start for the first time: %w", v.failure)
@@ -161,6 +167,17 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 			return Membership{}, fmt.Errorf("couldn't start for the first time: %s: %w", strings.Join(v.waiting, "; "), ctx.Err())
 		}
 	}
+}
+
+// JoinOnlyError says why a member with an empty directory doesn't take part in creating a cluster.
+func JoinOnlyError(name string) error {
+	return fmt.Errorf("%s has an empty data directory and may not create a cluster (create-cluster is false): "+
+		"mount its volume, start the members that have data, or restore a backup", name)
+}
+
+// metCluster reports whether a member of an existing cluster has answered.
+func (b *bootstrap) metCluster() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(b.answers)), func(in PeerInfo) bool { return !in.Fresh })
 }
 
 // learn processes an answer. If a member doesn't answer any more, its last answer counts. It may have decided since

@@ -26,7 +26,8 @@
 // [Meet], and creates the cluster only if all are fresh and know each other by the same ids. A Network answers these
 // requests at any time, also before it knows its cluster.
 //
-// If the cluster exists, its members refuse the request until they have given the new member a seat.
+// If the cluster exists, its members refuse the request until they have given the new member a seat. A restored member
+// looks for fresh members with [Network.Founders].
 //
 // # Changing members
 //

@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -40,8 +40,8 @@ func checkpointFile(index uint64, sum [32]byte) string {
 // HasLog reports whether dir is the data directory of a member that has joined a cluster. A member that failed before
 // that has no log.
 func HasLog(dir string) bool {
-	logs, err := filepath.Glob(filepath.Join(dir, "wal-*.log"))
-	return err == nil && len(logs) > 0
+	entries, _ := os.ReadDir(dir)
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return segmentName.MatchString(e.Name()) })
 }
 
 // isOwnFile reports whether a store creates files with this name.
@@ -54,10 +54,16 @@ func isOwnFile(name string) bool {
 	return segmentName.MatchString(name) || checkpointName.MatchString(name)
 }
 
-// isSystemFile reports whether file systems create entries with this name: ext4, NFS servers with snapshots, and NFS
-// clients, which rename a file that is deleted while it is open.
-func isSystemFile(name string) bool {
-	return name == "lost+found" || name == ".snapshot" || strings.HasPrefix(name, ".nfs")
+// systemName matches the entries that file systems and file servers create, besides hidden directories: for recovery,
+// snapshots, quotas and journals, and for files that were deleted while they were open.
+var systemName = regexp.MustCompile(`^(lost\+found|[.~#]snapshot|#recycle|@eaDir|System Volume Information|\$RECYCLE\.BIN|` +
+	`a?quota\.(user|group|project)|\.(sujournal|journal|DS_Store|VolumeIcon\.icns)|\.(nfs|fuse_hidden|_).*)$`)
+
+// isSystemFile reports whether a store ignores an entry of its directory. That holds for all hidden directories, such as
+// .zfs and .snap, because each file system has its own, and some can't be removed. Other hidden files, such as .profile,
+// show that the directory has another purpose.
+func isSystemFile(i vfs.Info) bool {
+	return i.Mode.IsDir() && strings.HasPrefix(i.Name, ".") || systemName.MatchString(i.Name)
 }
 
 // Permissions of other users. Those of the group only cause a warning, because Kubernetes (fsGroup) grants them for all
@@ -89,7 +95,7 @@ func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
 		return refuseAccess(dir, err)
 	}
 	for _, i := range infos {
-		if isSystemFile(i.Name) || i.Name == AdminSocket {
+		if isSystemFile(i) || i.Name == AdminSocket {
 			continue
 		}
 		if err := checkFile(dir, i); err != nil {

@@ -126,9 +126,12 @@ func TestDirectoriesThatAreAccepted(t *testing.T) {
 	if info, err := os.Stat(deep); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("made with mode %v, %v", info.Mode(), err)
 	}
-	must(t, os.Mkdir(filepath.Join(deep, "lost+found"), 0o755))
-	must(t, os.Mkdir(filepath.Join(deep, ".snapshot"), 0o755))
-	must(t, os.WriteFile(filepath.Join(deep, ".nfs000000000000002a00000001"), nil, 0o644))
+	for _, name := range []string{"lost+found", ".snapshot", ".zfs", ".snapshots", ".snap", ".other.tmp", "#recycle"} {
+		must(t, os.MkdirAll(filepath.Join(deep, name, "content"), 0o755))
+	}
+	for _, name := range []string{".nfs000000000000002a00000001", "aquota.user", ".sujournal"} {
+		must(t, os.WriteFile(filepath.Join(deep, name), nil, 0o644))
+	}
 	must(t, openReal(deep))
 	link := filepath.Join(root, "link")
 	must(t, os.Symlink(deep, link))

@@ -93,7 +93,7 @@ func (s *Store) list() (listing, error) {
 	}
 	for _, i := range infos {
 		switch {
-		case strings.HasSuffix(i.Name, tempSuffix):
+		case strings.HasSuffix(i.Name, tempSuffix) && !isSystemFile(i):
 			if err := s.fs.Remove(s.path(i.Name)); err != nil {
 				return l, fmt.Errorf("couldn't delete an incomplete file: %w", err)
 			}

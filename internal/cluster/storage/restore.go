@@ -21,7 +21,7 @@ const RestoredIndex = 1
 func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.WriterTo) error {
 	o = o.withDefaults()
 	files, _ := o.FS.List(o.Dir) // prepareDir reports errors, with advice
-	if slices.ContainsFunc(files, func(i vfs.Info) bool { return !isSystemFile(i.Name) }) {
+	if slices.ContainsFunc(files, func(i vfs.Info) bool { return !isSystemFile(i) }) {
 		return &RefusedError{o.Dir, "the directory isn't empty", "move its content away, or restore into another directory"}
 	}
 	if err := prepareDir(o.FS, o.Dir, o.Logger); err != nil {
@@ -62,14 +62,33 @@ func (s *Store) restore(id Identity, h Header, state io.WriterTo) error {
 	if err := s.Append(hardState(h.Term, 0, 0), nil, true); err != nil {
 		return err
 	}
+	_, err := s.startFrom(h, state)
+	return err
+}
+
+// ReplaceRestored atomically replaces the state and the configuration of a restored directory that has no log entries
+// yet, and updates r. The position in h is ignored. Afterwards, the last index is above RestoredIndex.
+func (s *Store) ReplaceRestored(r *Recovered, h Header, state io.WriterTo) error {
+	h.Position = Position{Index: RestoredIndex + 1, Term: r.Checkpoint.Term}
+	info, err := s.startFrom(h, state)
+	if err != nil {
+		return err
+	}
+	r.Checkpoint, r.ConfState, r.Base = info, h.ConfState, h.Position
+	r.HardState = hardState(r.HardState.GetTerm(), r.HardState.GetVote(), h.Index)
+	return nil
+}
+
+// startFrom writes a checkpoint, and replaces the log by it.
+func (s *Store) startFrom(h Header, state io.WriterTo) (*Info, error) {
 	info, err := s.WriteCheckpoint(h, nil, func(w io.Writer) error {
 		_, err := state.WriteTo(w)
 		return err
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.InstallSnapshot(info, nil)
+	return info, s.InstallSnapshot(info, nil)
 }
 
 // Inside reports whether a path is the data directory or below it. A backup must not be stored there, because Open

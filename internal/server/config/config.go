@@ -37,6 +37,7 @@ type Config struct {
 	DNSListen  string        // empty if DNS is off
 	Cluster    []peer.Member // empty for a single member; the ids aren't set
 
+	CreateCluster    bool
 	AutoReplace      bool
 	AutoReplaceAfter time.Duration
 
@@ -78,7 +79,7 @@ type Config struct {
 func New() *Config {
 	return &Config{
 		Listen: endpoint.Default.Authority(), PeerListen: "127.0.0.1:7071",
-		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security", FastHTTP: true,
+		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security", FastHTTP: true, CreateCluster: true,
 		BackupEvery: 24 * hour, BackupKeep: 7,
 		Tick: replica.DefaultTick, ElectionTimeout: replica.DefaultElectionTicks * replica.DefaultTick,
 		HandOverTimeout:  5 * time.Second,
@@ -133,6 +134,8 @@ func (c *Config) memberOptions() []Option {
 		option("dns-listen", "address for DNS over UDP and TCP (default: no DNS)", address{&c.DNSListen}),
 		option("cluster", "all members as name=host:port, with their peer addresses, separated by commas; optional for a "+
 			"single member", members{&c.Cluster}),
+		option("create-cluster", "let members with empty directories create a cluster; turn it off after the first start, so that "+
+			"missing volumes can't lead to an empty cluster without rules", boolean{&c.CreateCluster}),
 		option("auto-replace", "let a member that comes back with an empty directory replace its old self, without coord members replace; "+
 			"set it on all members", boolean{&c.AutoReplace}),
 		option("auto-replace-after", "how long the old member must have been silent for auto-replace", duration{&c.AutoReplaceAfter, second, 24 * hour}),

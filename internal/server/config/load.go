@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/op"
 )
 
 // EnvName returns the environment variable of a flag: COORD_ and its name in upper case.
@@ -163,6 +165,10 @@ func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	c.warnOfBackups(warn)
 	if least := 8 * c.ElectionTimeout; least > minSession {
 		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", showDuration(least))
+	}
+	if n := len(c.Cluster); n > op.MaxVoters && c.CreateCluster && !storage.HasLog(c.DataDir) {
+		warn("if these %d members create a cluster, all become voters, but %d is the limit: list only the voters at first, "+
+			"and add learners later", n, op.MaxVoters)
 	}
 	if n := len(c.Cluster); n > 0 && n%2 == 0 {
 		warn("%d members tolerate no more failures than %d: use an odd number of members", n, n-1)

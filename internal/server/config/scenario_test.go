@@ -168,11 +168,11 @@ func TestWarnings(t *testing.T) {
 		t.Errorf("the defaults: %q", w)
 	}
 	c.Listen, c.PeerListen, c.ElectionTimeout = ":7070", "10.0.0.1:7071", 2*second
-	if err := (members{&c.Cluster}).Set("a=h:1,b=h:2"); err != nil {
+	if err := (members{&c.Cluster}).Set("a=h:1,b=h:2,c=h:3,d=h:4,e=h:5,f=h:6,g=h:7,h=h:8"); err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(c.Warnings(4*second), "\n")
-	for _, want := range []string{"clients connect to :7070", "members connect to 10.0.0.1:7071", "below 16s", "2 members tolerate no more failures than 1"} {
+	for _, want := range []string{"clients connect to :7070", "members connect to 10.0.0.1:7071", "below 16s", "8 members tolerate no more failures than 7", "7 is the limit"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("there is no %q in\n%s", want, got)
 		}

@@ -1,0 +1,56 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// Founders asks the listed members once, at the first start of a restored member. If a majority of the list can create
+// the cluster, it returns the list with the ids of these members, and id 0 for the others. Otherwise it returns what to
+// wait for. failures has the errors of the requests, for the log.
+//
+// A member with other data delays the start even beside a majority: it may have newer data, or a shorter list.
+func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member) (founders []Member, waiting string, failures error) {
+	answers, errs := make([]PeerInfo, len(list)), make([]error, len(list))
+	var asking sync.WaitGroup
+	for i, m := range list {
+		if m.Name != mine.Name {
+			asking.Go(func() { answers[i], errs[i] = Meet(ctx, n.cfg.TLS.dialer(n.cfg.Dial, m.Name), m.Addr, mine) })
+		}
+	}
+	asking.Wait()
+	founders = slices.Clone(list)
+	var missing, taken []string
+	for i, m := range list {
+		founders[i].ID = 0
+		switch answer := answers[i]; {
+		case m.Name == mine.Name:
+			founders[i].ID = mine.Member
+		case errs[i] != nil:
+			missing = append(missing, fmt.Sprintf("%s (%s) hasn't answered", m.Name, m.Addr))
+		case !answer.Fresh:
+			taken = append(taken, m.Name)
+		case answer.Name != m.Name:
+			missing = append(missing, fmt.Sprintf("the member at the address of %s is named %q", m.Name, answer.Name))
+		case indexOf(answer.Members, mine.Name) < 0:
+			missing = append(missing, fmt.Sprintf("the list of %s lacks %s", m.Name, mine.Name))
+		default:
+			founders[i].ID = answer.Member
+		}
+	}
+	switch majority := len(list)/2 + 1; {
+	case len(taken) > 0:
+		waiting = fmt.Sprintf("these members belong to another cluster, or were restored too: %s. "+
+			"To use the backup on %s, stop them, and start them on empty directories: only one member may be restored. "+
+			"To keep their data instead, empty the directory of %[2]s, and replace that member", strings.Join(taken, ", "), mine.Name)
+	case len(list)-len(missing) < majority:
+		waiting = fmt.Sprintf("%s. %d of %d members must run: start the others on empty directories", strings.Join(missing, "; "), majority, len(list))
+	default:
+		return founders, "", nil
+	}
+	return nil, waiting, errors.Join(errs...)
+}
