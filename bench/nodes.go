@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -115,7 +117,7 @@ func (b *bench) besideSmall(s *server, w workload) (large, small float64, err er
 
 // writesCheckpoint reports whether a new checkpoint is being written, or hasn't replaced the old one yet.
 func (s *service) writesCheckpoint() bool {
-	files, _ := filepath.Glob(filepath.Join(s.dir, "checkpoint-*"))
+	files, _ := fs.Glob(os.DirFS(s.dir), "checkpoint-*")
 	return len(files) > 1 || len(files) == 1 && filepath.Ext(files[0]) == ".tmp"
 }
 
