@@ -106,6 +106,9 @@ func (c *call) serveWhileAdmitted() error {
 	if c.replied {
 		return err
 	}
+	if errors.Is(err, &op.Error{Code: op.Denied}) { // a watch notices new rules before the guard does
+		err = cmp.Or(c.s.guard.Admit(ctx, &c.who, spec.ByRules), err)
+	}
 	return cmp.Or(c.revoked(), err)
 }
 

@@ -104,6 +104,7 @@ func (w *watching) stopped(err error) error {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		w.c.s.metrics.SlowConsumer()
 	case errors.Is(err, &op.Error{Code: op.Overloaded}): // the memory budget has counted it
+	case errors.Is(err, &op.Error{Code: op.Denied}):
 	case err != nil && w.c.r.Context().Err() == nil:
 		w.c.s.log.Warn("an event stream failed", "request", w.c.id(), "error", err)
 	}
@@ -132,7 +133,7 @@ func (w *watching) sendInitial() error {
 	return nil
 }
 
-// sendEvents sends the available events, and reports whether it has sent anything. If the history no longer has the position, it
+// sendEvents sends the available events, and reports whether it has sent anything. If the watch can't continue from its position, it
 // sends a reset and returns the error.
 func (w *watching) sendEvents() (bool, error) {
 	var events []op.Event
@@ -144,8 +145,10 @@ func (w *watching) sendEvents() (bool, error) {
 		}
 	})
 	w.behind = len(events)
-	if handler.PositionLost(err) {
-		w.c.s.metrics.SlowConsumer()
+	if lost := handler.PositionLost(err); lost || errors.Is(err, &op.Error{Code: op.Denied}) {
+		if lost {
+			w.c.s.metrics.SlowConsumer()
+		}
 		return true, errors.Join(err, w.send(w.appendReset(nil, err)))
 	}
 	if err != nil || len(events) == 0 {

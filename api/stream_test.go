@@ -224,6 +224,18 @@ func TestResume(t *testing.T) {
 	})
 }
 
+// TestResumeInAnotherCluster: an EventSource whose position is from a replaced cluster gets a reset, and so begins again.
+func TestResumeInAnotherCluster(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		c := b.events("/v1/watch/n?initial", "Last-Event-ID: 50")
+		if got := c.message(); !strings.HasPrefix(got, `event: reset | id | data: {"type":"urn:coord:error:future_zxid"`) {
+			t.Error(got)
+		}
+		c.expect("end")
+		c.conn.Close()
+	})
+}
+
 // TestBookmarks: a stream without events sends its position every five seconds, so that the position stays within the history.
 func TestBookmarks(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {

@@ -99,6 +99,7 @@ func (m *machine) setACL(c *caller, x *op.SetACL) op.Result {
 
 func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	list, _ := op.ResolveACL(x.ACL, c.auth)
+	before := m.aclOf(x.Path, old)
 	n := old.clone()
 	r := n.mutableExtra()
 	r.acl, r.aversion = m.intern(list), nextVersion(r.aversion)
@@ -111,6 +112,7 @@ func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	m.swap(x.Path, old, n)
 	m.release(old.acl())
 	m.emit(op.ACLChanged, x.Path, n)
+	m.done.Events[len(m.done.Events)-1].OldACL = before
 	return n
 }
 

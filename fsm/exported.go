@@ -126,6 +126,7 @@ type Policy interface {
 	HasRules() bool           // whether callers may only do what a rule grants
 	Rules() iter.Seq[Rule]    // by path
 	RuleFor(path string) Rule // the nearest one at or above path
+	Boundaries() []string     // the paths that may have another rule than their parent, in any order
 
 	// Admits reports whether the cluster serves the caller at all.
 	Admits(auth []op.Identity) bool

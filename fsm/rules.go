@@ -49,6 +49,16 @@ func (a *policy) RuleFor(path string) Rule {
 	return Rule{}
 }
 
+// Boundaries returns the paths that may have another rule than their parent, in any order.
+func (a *policy) Boundaries() (paths []string) {
+	for path := range a.rules.Snapshot().All() {
+		if path != op.Root {
+			paths = append(paths, path, "/history"+path, "/waiting"+path)
+		}
+	}
+	return paths
+}
+
 func validRulePath(path string) bool {
 	return len(path) <= op.MaxRulePathBytes && op.CheckPath(path) == nil
 }

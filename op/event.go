@@ -25,6 +25,7 @@ type Event struct {
 	Path    string
 	Version int32 // data version after the change; of a deleted node, its last one
 	ACL     *ACLRef
+	OldACL  *ACLRef // with ACLChanged, the one before; never stored or sent, so it is nil in an event that was read back
 }
 
 // ACLRef is an ACL with the number that identifies it in the state. Numbers are never reused. An ACLRef is immutable

@@ -6,14 +6,15 @@ import "github.com/coord-kv/coord/op"
 // close, the caller must hold h.mu.
 
 // Subscribe opens a stream of the events after the position from that match the filter. The error is an *op.Error:
-// bad_path; denied for a single node that the rules hide;
+// bad_path; denied if the rules hide everything that the filter covers;
 // cluster_changed for a position below the floor; future_zxid for a position above the current one;
 // history_gone, with Oldest, if some events after from are no longer stored; overloaded if too many streams are open.
 func (h *History) Subscribe(f Filter, from op.Zxid) (*Stream, error) {
 	if err := f.check(); err != nil {
 		return nil, err
 	}
-	if rules, ok := h.rules.Load().(Rules); ok && f.Scope == Exact && !rules.Allows(f.Path, f.Auth, op.Read) {
+	rules := h.rules.Load()
+	if rules.hides(&f) {
 		return nil, &op.Error{Code: op.Denied, Path: f.Path}
 	}
 	h.mu.Lock()
@@ -21,11 +22,12 @@ func (h *History) Subscribe(f Filter, from op.Zxid) (*Stream, error) {
 	if err := h.admit(from); err != nil {
 		return nil, err
 	}
-	s := &Stream{h: h, filter: f, ready: make(chan struct{}, 1)}
+	s := &Stream{h: h, filter: f, rules: rules, ready: make(chan struct{}, 1)}
 	h.index.add(s)
 	h.streams[f.Scope]++
 	h.behind++
 	h.moveTo(s, from+1)
+	s.signalNewRules()
 	return s, nil
 }
 
@@ -84,6 +86,7 @@ func (h *History) advance(s *Stream, next op.Zxid) op.Zxid {
 		h.markGone(s)
 	default:
 		h.moveTo(s, next)
+		s.signalNewRules()
 	}
 	return next - 1
 }

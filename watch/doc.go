@@ -10,8 +10,10 @@
 //
 // For a Stream that began after zxid z:
 //
-//   - Filtered: it gets an event if and only if the filter matches, and the ACL that the node had at the change lets
-//     the caller read it.
+//   - Filtered: it gets an event if and only if the filter matches, and the newest rules and the ACL that the node had
+//     at the change let the caller read it. For acl_changed, the ACL before the change will do.
+//   - Complete for its caller: it ends with denied if the rules take the filter's path from the caller, and with
+//     history_gone if they reveal nodes that were hidden. See rights.go.
 //   - Ordered: events arrive in the order of the changes.
 //   - Unique: no event arrives twice.
 //   - Reliable: no event is missing between two others. If the stream is too slow and the events that it needs are
@@ -21,7 +23,7 @@
 //   - Bookmarkable: if a call returns position p, the stream has returned all matching events up to p. The position
 //     also advances while no event matches.
 //
-// A stream without matching events never gets history_gone, however long it isn't read.
+// A stream without matching events never falls behind the history, however long it isn't read.
 //
 // # How it works
 //
@@ -42,6 +44,7 @@
 //
 //   - An event says that a node has changed, but doesn't include its data.
 //   - Only one reader at a time may use a stream.
+//   - Chunks don't have the ACL before a change. A stream that unpacks such an event judges it by the new ACL alone.
 //   - Callers without permission to read a node still see the position advance.
 //   - Events that aren't in memory are read from disk by the goroutine of the reader.
 package watch

@@ -55,16 +55,19 @@ func (f *Filter) check() error {
 	return op.CheckPath(f.Path)
 }
 
-// matches reports whether the stream gets the event. It includes the check of ACL and rules, and no other place checks
-// them. rules may be nil.
+// matches reports whether the stream gets the event. It includes the check of ACL and rules. rules may be nil.
 func (f *Filter) matches(ev *op.Event, rules Rules) bool {
 	switch {
 	case !f.Types.has(ev.Type) || !f.covers(ev.Path):
 		return false
-	case op.Permits(ev.ACL.List, f.Auth, op.Read):
+	case f.permits(ev.ACL), f.permits(ev.OldACL): // a caller that loses the right gets this last event
 		return rules == nil || rules.Allows(ev.Path, f.Auth, op.Read)
 	}
 	return rules != nil && rules.Administers(f.Auth)
+}
+
+func (f *Filter) permits(acl *op.ACLRef) bool {
+	return acl != nil && op.Permits(acl.List, f.Auth, op.Read)
 }
 
 func (f *Filter) covers(path string) bool {

@@ -35,7 +35,7 @@ func TestFiltered(t *testing.T) {
 		{"children, two types", Filter{Path: "/a", Scope: Children, Types: TypesOf(op.Created, op.Deleted)}, "2 /a, 4 /a/b"},
 		{"subtree", Filter{Path: "/a", Scope: Subtree}, "2 /a, 3 /a, 4 /a/b, 6 /a/b/c"},
 		{"subtree, allowed more", Filter{Path: "/a", Scope: Subtree, Auth: ann}, "2 /a, 3 /a, 4 /a/b, 5 /a/b, 6 /a/b/c, 7 /a/b/c"},
-		{"denied", Filter{Path: "/a/b/c", Types: TypesOf(op.Deleted)}, ""},
+		{"denied", Filter{Path: "/a/b", Types: TypesOf(op.Changed)}, ""},
 		{"nothing there", Filter{Path: "/x", Scope: Subtree}, ""},
 	} {
 		s := subscribe(t, h, c.filter, 0)

@@ -31,12 +31,12 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// History stores the most recent events of a member. Publish, Cut and Replace may be called by one goroutine only, the
+// History stores the most recent events of a member. SetRules, Publish, Cut and Replace may be called by one goroutine only, the
 // publisher. All other methods are safe for concurrent use.
 type History struct {
 	limits  Limits
 	archive Archive
-	rules   atomic.Value // of Rules; empty if all events may be delivered
+	rules   atomic.Pointer[ruleSet] // never nil
 
 	mu      sync.Mutex // guards the following fields and some of each Stream; never held during I/O or decoding
 	floor   op.Zxid    // lower positions belong to another history of the cluster
@@ -55,20 +55,11 @@ type History struct {
 // archive may be nil.
 func New(limits Limits, archive Archive, floor, start op.Zxid) *History {
 	h := &History{limits: limits.withDefaults(), archive: archive, floor: floor}
+	h.rules.Store(&ruleSet{})
 	h.index.paths = make(map[string]*watchedPath)
 	h.start(chunks{oldest: start}, start)
 	return h
 }
-
-// Rules decide by its path who may get an event, in addition to the event's ACL. *fsm.Access implements them.
-type Rules interface {
-	Allows(path string, auth []op.Identity, perm op.Perm) bool
-	Administers(auth []op.Identity) bool
-}
-
-// SetRules sets the rules for all events that streams take from now on, old ones included. Call it with the rules after a
-// batch before publishing its events: then no event that follows a revocation is delivered.
-func (h *History) SetRules(r Rules) { h.rules.Store(r) }
 
 // start sets the closed chunks, with upTo as the current position.
 func (h *History) start(c chunks, upTo op.Zxid) {

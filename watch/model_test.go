@@ -116,7 +116,7 @@ func (m *model) take(t *rapid.T) {
 	maxEvents := rapid.IntRange(1, 10).Draw(t, "max")
 	events, pos, err := s.Take(maxEvents)
 	if err != nil {
-		if err.(*op.Error).Code != op.HistoryGone || s.pos >= m.history.Oldest() && !s.dead {
+		if err.(*op.Error).Code != op.HistoryGone || s.pos >= m.history.Oldest() && !s.dead && !m.unseen(s, err.(*op.Error).Oldest) {
 			t.Fatalf("at %d, with history from %d: %v", s.pos, m.history.Oldest(), err)
 		}
 		s.dead = true
@@ -135,6 +135,15 @@ func (m *model) take(t *rapid.T) {
 	if pos < m.current && !signalled(s.Stream) {
 		t.Fatalf("at %d of %d, and not signalled", pos, m.current)
 	}
+}
+
+// unseen reports whether the stream's only node came or went at this zxid, hidden by its ACL, after the last event.
+func (m *model) unseen(s *modelStream, at op.Zxid) bool {
+	f := &s.filter
+	return f.Scope == Exact && !f.Types.has(op.ACLChanged) && len(m.between(f, s.pos, at-1)) == 0 &&
+		slices.ContainsFunc(m.events, func(ev op.Event) bool {
+			return ev.Zxid == at && ev.Path == f.Path && f.Types.has(ev.Type) && !op.Permits(ev.ACL.List, f.Auth, op.Read)
+		})
 }
 
 // between returns the matching events after one position, up to another.

@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"errors"
+	"slices"
 	"sort"
 
 	"github.com/coord-kv/coord/op"
@@ -24,6 +25,7 @@ type Stream struct {
 	h      *History
 	filter Filter
 	ready  chan struct{}
+	rules  *ruleSet // those of the last events; used only by the reader
 
 	// The following fields are guarded by h.mu.
 
@@ -57,13 +59,15 @@ func (s *Stream) OnReady(f func()) {
 // of a transaction, so it can return more. It also stops after reading a lot of history without a match. In both cases,
 // Ready gets a signal again. The caller owns the events.
 //
-// The error is an *op.Error with history_gone and Oldest, which all later calls return too; ErrClosed; or the error of
+// The error is an *op.Error with history_gone and Oldest, or denied, which end the stream; ErrClosed; or the error of
 // the Archive if events couldn't be read. In the last case Take can be called again.
 func (s *Stream) Take(maxEvents int) (events []op.Event, pos op.Zxid, err error) {
 	maxEvents = max(maxEvents, 1)
 	for range takeChunks {
 		seg, at, err := s.h.seek(s)
-		pos = at
+		if pos = at; err == nil {
+			err = s.review(pos)
+		}
 		if err != nil || seg == nil {
 			return s.taken(events, pos, err)
 		}
@@ -72,10 +76,10 @@ func (s *Stream) Take(maxEvents int) (events []op.Event, pos op.Zxid, err error)
 			return s.taken(events, pos, s.h.unreadable(s, seg, err))
 		}
 		var next op.Zxid
-		events, next = s.pick(events, all, pos+1, seg.last+1, maxEvents)
+		events, next, err = s.pick(events, all, pos+1, seg.last+1, maxEvents)
 		pos = s.h.advance(s, next)
-		if len(events) >= maxEvents {
-			break
+		if err != nil || len(events) >= maxEvents {
+			return s.taken(events, pos, err)
 		}
 	}
 	return events, pos, nil
@@ -90,19 +94,22 @@ func (s *Stream) taken(events []op.Event, pos op.Zxid, err error) ([]op.Event, o
 }
 
 // pick appends the matching events of all, from the zxid from on, until there are maxEvents and a transaction ends. It
-// returns the zxid at which to continue: that of the next event, or end.
-func (s *Stream) pick(got, all []op.Event, from, end op.Zxid, maxEvents int) ([]op.Event, op.Zxid) {
-	rules, _ := s.h.rules.Load().(Rules)
+// returns the zxid at which to continue: that of the next event, or end. With an error, that is the transaction at
+// which the stream ends.
+func (s *Stream) pick(got, all []op.Event, from, end op.Zxid, maxEvents int) ([]op.Event, op.Zxid, error) {
 	first := sort.Search(len(all), func(i int) bool { return all[i].Zxid >= from })
 	for i := first; i < len(all); i++ {
 		if len(got) >= maxEvents && all[i].Zxid != all[i-1].Zxid {
-			return got, all[i].Zxid
+			return got, all[i].Zxid, nil
 		}
-		if s.filter.matches(&all[i], rules) {
+		if s.filter.matches(&all[i], s.rules.Rules) {
 			got = append(got, all[i])
+		} else if s.filter.misses(&all[i], s.rules) {
+			at := all[i].Zxid
+			return slices.DeleteFunc(got, func(ev op.Event) bool { return ev.Zxid == at }), at, rightsChanged(at)
 		}
 	}
-	return got, end
+	return got, end, nil
 }
 
 // Next waits until Take returns events or an error, or ctx is done.
@@ -131,6 +138,14 @@ func (s *Stream) signal() {
 	}
 	if s.onReady != nil {
 		s.onReady()
+	}
+}
+
+// signalNewRules repeats the signal of SetRules, which a stream that begins to wait may have missed or cleared. The
+// caller must be the reader, and hold h.mu.
+func (s *Stream) signalNewRules() {
+	if s.rules != s.h.rules.Load() {
+		s.signal()
 	}
 }
 

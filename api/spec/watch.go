@@ -21,7 +21,7 @@ var (
 			"changed again.\n\n" +
 			"A long poll answers with the next changes, or after `wait` with none.\n\n" +
 			"With `Accept: text/event-stream`, the answer is a stream of messages whose ids are zxids: `change` (one transaction), " +
-			"`bookmark` (the position, after 5 s without events), `initial` (the state) and `reset` (the history is gone, and the " +
+			"`bookmark` (the position, after 5 s without events), `initial` (the state) and `reset` (the watch can't continue, and the " +
 			"stream ends). `Last-Event-ID` overrides `since`.",
 		Answer: "The events; none if the wait is over.", Formats: []string{"text/event-stream"},
 	})

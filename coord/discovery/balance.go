@@ -20,7 +20,7 @@ const failurePause = 5 * time.Second
 
 // Balancer picks the usable instances of a service in turn; see InUse. With its first use, it starts to follow the
 // service, with one goroutine and one watch. While no member of the cluster can be reached, it uses the last known
-// instances. It is safe for concurrent use.
+// instances, and the State of its Client or Session is Suspended. It is safe for concurrent use.
 type Balancer struct {
 	c       Source
 	service string
@@ -36,7 +36,7 @@ type Balancer struct {
 	list   []Instance           // usable instances
 	turn   int                  // number of picks
 	failed map[string]time.Time // by HostPort: until when a failed instance isn't picked
-	err    error                // why the service can't be followed any more; nil if it can
+	err    error                // why the service can't be followed; nil if it can
 }
 
 // NewBalancer returns a Balancer for a service. The options select instances.
@@ -60,17 +60,25 @@ func (b *Balancer) follow() {
 	defer close(b.done)
 	knows := sync.OnceFunc(func() { close(b.known) })
 	defer knows()
-	for list, err := range Watch(b.ctx, b.c, b.service, b.opts...) {
-		b.take(list, err)
-		knows()
+	for {
+		for list, err := range Watch(b.ctx, b.c, b.service, b.opts...) {
+			b.take(list, err)
+			knows()
+		}
+		if b.ctx.Err() != nil || b.c.Conn().Context().Err() != nil {
+			return
+		}
+		select {
+		case <-time.After(time.Second): // a cause such as a missing right may go away
+		case <-b.ctx.Done():
+		}
 	}
 }
 
 func (b *Balancer) take(list []Instance, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err != nil {
-		b.err = err
+	if b.err = err; err != nil {
 		return
 	}
 	b.list = InUse(list)
@@ -89,7 +97,7 @@ func InUse(list []Instance) []Instance {
 }
 
 // Pick returns the next instance. The first call waits until the instances are known. The error is ErrNoInstance if
-// there is no usable instance.
+// there is no usable instance. While the service can't be read, for example without the right, the error says why.
 func (b *Balancer) Pick(ctx context.Context) (Instance, error) {
 	b.begin.Do(func() { go b.follow() })
 	select {

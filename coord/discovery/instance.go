@@ -168,8 +168,8 @@ func Resolve(ctx context.Context, c Source, service string, opts ...Option) ([]I
 }
 
 // Watch yields the current instances of a service, and then the new ones after each change. While no member can be
-// reached, it waits. If it yields an error, that is the last element: ctx's error, or the reason why the Client or
-// Session has ended.
+// reached, it waits. If it yields an error, that is the last element: ctx's error, the reason why the Client or
+// Session has ended, or coord.ErrDenied.
 func Watch(ctx context.Context, c Source, service string, opts ...Option) iter.Seq2[[]Instance, error] {
 	return func(yield func([]Instance, error) bool) {
 		q, conn := queryOf(opts), c.Conn()

@@ -250,8 +250,8 @@ func (r *Registration) write(ctx context.Context) error {
 	return err
 }
 
-// oversee ends the registration when the instance is deleted or replaced. Without permission to read the instance, the
-// next write detects that instead.
+// oversee ends the registration when the instance is deleted or replaced. Without permission to read the instance, it
+// tries again from time to time; a write detects the loss too.
 func (r *Registration) oversee(s *coord.Session) {
 	path := op.Join(op.Join(discovery.Dir, r.at.Service), r.at.ID)
 	conn := s.Conn()
@@ -265,8 +265,14 @@ func (r *Registration) oversee(s *coord.Session) {
 		}
 		return res.Stat.EphemeralOwner == conn.Session(), res.Zxid, nil
 	}
-	_, err := follow.Until(r.ctx, conn, watch.Filter{Path: path}, read, func(mine bool) bool { return !mine })
-	if err == nil {
-		r.end(ErrGone)
+	deleted := watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}
+	for r.ctx.Err() == nil {
+		if _, err := follow.Until(r.ctx, conn, deleted, read, func(mine bool) bool { return !mine }); err == nil {
+			r.end(ErrGone)
+		}
+		select {
+		case <-r.ctx.Done():
+		case <-time.After(10 * time.Second):
+		}
 	}
 }

@@ -28,6 +28,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/resolver"
 
@@ -59,7 +60,16 @@ func (b *builder) Build(target resolver.Target, cc resolver.ClientConn, _ resolv
 	f := &following{end: end, done: make(chan struct{})}
 	go func() {
 		defer close(f.done)
-		follow(ctx, b.source, service, append(slices.Clone(b.opts), opts...), cc)
+		for {
+			follow(ctx, b.source, service, append(slices.Clone(b.opts), opts...), cc)
+			select {
+			case <-time.After(time.Second): // a cause such as a missing right may go away
+			case <-ctx.Done():
+				return
+			case <-b.source.Conn().Context().Done():
+				return
+			}
+		}
 	}()
 	return f, nil
 }
@@ -82,7 +92,7 @@ func parse(target resolver.Target) (service string, opts []discovery.Option, err
 	return service, opts, nil
 }
 
-// follow sends the instances to gRPC until ctx or the source ends. It ignores errors of UpdateState: they mean that
+// follow sends the instances to gRPC until the watch ends. It ignores errors of UpdateState: they mean that
 // gRPC can't use the instances, for example because there are none.
 func follow(ctx context.Context, c discovery.Source, service string, opts []discovery.Option, cc resolver.ClientConn) {
 	for list, err := range discovery.Watch(ctx, c, service, opts...) {

@@ -38,9 +38,11 @@ func ReadInitial(v *fsm.View, f *watch.Filter, after string) (*op.Result, error)
 	return &res, nil
 }
 
-// PositionLost reports whether err means that a watch can't continue from its position.
+// PositionLost reports whether err means that a watch can't continue from its position. A position in the future is
+// one of a cluster that was replaced.
 func PositionLost(err error) bool {
-	return errors.Is(err, &op.Error{Code: op.HistoryGone}) || errors.Is(err, &op.Error{Code: op.ClusterChanged})
+	return errors.Is(err, &op.Error{Code: op.HistoryGone}) || errors.Is(err, &op.Error{Code: op.ClusterChanged}) ||
+		errors.Is(err, &op.Error{Code: op.FutureZxid})
 }
 
 // EventData finds the data of nodes that one answer sends with their events, up to a limit. If a node has changed again, its

@@ -303,7 +303,7 @@ func (c *conn) endWatch(w *subscription, err error) error {
 	switch {
 	case handler.PositionLost(err):
 		c.s.metrics.SlowConsumer()
-	case e.Code != op.Overloaded:
+	case e.Code != op.Overloaded && e.Code != op.Denied:
 		c.s.log.Warn("watch ended with an error", "connection", c.who().Request.String(), "error", err)
 	}
 	c.remove(w)

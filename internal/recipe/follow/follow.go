@@ -43,9 +43,9 @@ func (f *Follower[T]) Since(at op.Zxid) *Follower[T] {
 }
 
 // Next returns the current value, and each later call waits for a change and returns the new one. The position can be
-// passed to Since. If changes may have been missed, because the history is gone or the endpoint belongs to another
-// cluster now, the current value is returned at once. The error is that of ctx or of the reader, or session_expired if
-// the connection's session has ended.
+// passed to Since. If changes may have been missed, because the history is gone, the caller's rights have changed or
+// the endpoint belongs to another cluster now, the current value is returned at once. The error is that of ctx or of the
+// reader, denied if the caller may no longer read the value, or session_expired if the connection's session has ended.
 func (f *Follower[T]) Next(ctx context.Context) (value T, at op.Zxid, err error) {
 	ctx, cancel := During(ctx, f.conn)
 	defer cancel()

@@ -237,7 +237,7 @@ func (g *Group) Lost(ctx context.Context, m Member) error {
 		}
 		return res.Stat == nil || res.Stat.Czxid != m.Stat.Czxid, res.Zxid, nil
 	}
-	_, err := follow.Until(ctx, g.conn, watch.Filter{Path: path}, read, func(gone bool) bool { return gone })
+	_, err := follow.Until(ctx, g.conn, watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}, read, func(gone bool) bool { return gone })
 	if err == nil {
 		return g.gone(m)
 	}
