@@ -22,7 +22,7 @@
 // Limitations: clients can change the nodes without a commit. Readers and watches see such a change at once, and the
 // next version includes it, but it has no version and no author of its own, and doesn't make a commit fail. New keys
 // and versions get the ACL of the application's node. To read its digest entries, a client that commits needs the
-// permission to administer the node.
+// permission to administer the node. It must also be able to read all values.
 package appconfig
 
 import (
@@ -157,6 +157,7 @@ type current struct {
 	Config
 	keys   map[string]op.Cond // conditions that the values haven't changed
 	others map[string]bool    // children that aren't values
+	hidden string             // name of a child that the caller may not read; empty if there is none
 	has    bool               // the history exists
 }
 
@@ -191,7 +192,9 @@ func (c *current) add(n *op.Node) {
 	case name == historyName:
 		c.has = true
 	case name[0] == '.':
-	case n.Stat.NumChildren == 0 && n.Stat.Czxid != 0 && utf8.Valid(n.Data):
+	case n.Stat.Czxid == 0:
+		c.hidden = name
+	case n.Stat.NumChildren == 0 && utf8.Valid(n.Data):
 		c.Values[name] = string(n.Data)
 		c.keys[name] = op.Cond{Version: n.Stat.Version, Mzxid: n.Stat.Mzxid}
 	default:

@@ -99,6 +99,12 @@ func (s *Settings) plan(ctx context.Context, dir string, x Change) ([]op.Op, err
 	if err != nil {
 		return nil, err
 	}
+	if c.hidden != "" { // a rollback to a version without that value would delete it
+		return nil, attempt.Refuse(&op.Error{
+			Code: op.Denied, Outcome: op.Refused, Path: op.Join(dir, c.hidden),
+			Detail: "a version stores all values, and the caller may not read " + c.hidden,
+		})
+	}
 	p := &plan{dir: dir, now: c, values: maps.Clone(c.Values)}
 	if err := c.meets(dir, x.If); err != nil {
 		return nil, attempt.Refuse(err)
@@ -209,7 +215,7 @@ func (p *plan) change(x Change) *op.Error {
 		if p.now.others[key] && want[key] != nil {
 			return &op.Error{
 				Code: op.NodeExists, Outcome: op.Refused, Path: op.Join(p.dir, key),
-				Detail: "a node with this name exists but isn't a value: it isn't text, has children or can't be read",
+				Detail: "a node with this name exists but isn't a value: it isn't text, or has children",
 			}
 		}
 		p.put(key, want[key])
