@@ -15,7 +15,8 @@
 //     [ErrOutcomeUnknown].
 //   - Writes of a Session without an IdempotencyKey take effect in the order of the calls, if each call began after the
 //     one before it. The client sends them without waiting for earlier answers.
-//   - A watch yields every change after its position, exactly once and in order, or ends with [ErrHistoryGone].
+//   - A watch yields every change after its position, exactly once and in order, or ends with an error, such as
+//     [ErrHistoryGone]. While no member serves it, [Client.State] or [Session.State] is Suspended.
 //   - A Session's Context ends before the cluster can end the session because of its timeout, by the local monotonic
 //     clock. [Session.Context] describes two exceptions, and [Fenced] protects against them.
 //   - After Close, no goroutine of the Client or Session is left.

@@ -30,7 +30,7 @@ type engine struct {
 	born  time.Time
 
 	open   *frame.Open // request that opens the session; nil for a Client
-	states chan State  // of a session: has the latest change until it is received; closed with the engine
+	states chan State  // has the latest change until it is received; closed with the engine
 
 	mu       sync.Mutex
 	p        *pipeline
@@ -48,6 +48,10 @@ type engine struct {
 	cluster  uint64        // ID of the cluster at the last connection; 0 before the first one
 	seen     op.Zxid       // the newest position in an answer or event of this cluster
 
+	phase     Phase     // last one sent to states
+	behind    error     // why no member serves the calls and watches; nil if one does
+	refusedAt time.Time // when members began to refuse the token; zero while they accept it
+
 	// Only for a session.
 	session op.SessionID
 	nonce   uint64    // of the current attachment; kept until the answer arrives, so that all attempts mean the same attachment
@@ -55,7 +59,6 @@ type engine struct {
 	lease   sessionDeadline
 	slept   time.Duration // value of cfg.asleep that the times here already include
 	expiry  *time.Timer
-	phase   Phase // last one sent to states
 }
 
 const (
@@ -76,6 +79,7 @@ func newEngine(values context.Context, cfg *config, open *frame.Open) *engine {
 	e := &engine{
 		cfg: cfg, life: life, end: end, open: open, born: time.Now(), done: make(chan struct{}), joined: make(chan struct{}),
 		wake: make(chan struct{}, 1), states: make(chan State, 1), p: newPipeline(open != nil), phase: Suspended,
+		behind: errNotConnected,
 	}
 	if cfg.asleep != nil {
 		e.slept = cfg.asleep()
@@ -148,8 +152,12 @@ func (e *engine) connect() transport {
 		if e.life.Err() != nil {
 			return nil
 		}
-		if ends(err) || e.cfg.account && errors.Is(err, ErrUnauthenticated) { // a member refuses a token only after asking the leader
+		if ends(err) {
 			e.fail(err)
+			return nil
+		}
+		if e.cfg.account && errors.Is(err, ErrUnauthenticated) {
+			e.tokenRefused(err)
 			return nil
 		}
 		errs = append(errs, err)
@@ -174,6 +182,7 @@ func (e *engine) outOfReach(errs []error) {
 	e.mu.Lock()
 	e.failures++
 	e.lastErr = why
+	e.fallBehind(why)
 	fresh := isOpen(e.joined)
 	e.mu.Unlock()
 	e.cfg.log.Warn("no member can be reached", "error", why)
@@ -336,6 +345,9 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 		e.watchExpiry()
 		e.tellPhase()
 	}
+	if e.refusedAt = (time.Time{}); !e.p.busy() {
+		e.served()
+	}
 	if isOpen(e.joined) {
 		close(e.joined)
 	}
@@ -378,8 +390,8 @@ func (e *engine) detach(err error) {
 	e.failures++
 	e.lastErr = fmt.Errorf("the connection broke: %w", err)
 	e.p.detached(e.lastErr)
-	if e.open != nil {
-		e.tellPhase()
+	if e.open != nil || e.p.busy() {
+		e.fallBehind(e.lastErr)
 	}
 	e.cfg.log.Info("connection lost", "error", err, "session", e.session)
 }
@@ -387,7 +399,7 @@ func (e *engine) detach(err error) {
 // errLeft is the reason if the engine closes a connection to try another member.
 var errLeft = errors.New("the member can't serve now")
 
-// tellPhase sends the state to e.states if the session's phase has changed. The caller holds e.mu.
+// tellPhase sends the state to e.states if the phase has changed. The caller holds e.mu.
 func (e *engine) tellPhase() {
 	state := e.stateLocked()
 	if state.Phase == e.phase {
@@ -406,6 +418,9 @@ func (e *engine) stateLocked() State {
 	switch {
 	case e.ended != nil:
 		s.Phase, s.Err = Lost, e.ended
+	case e.open == nil && e.behind != nil:
+		s.Phase, s.Err = Suspended, e.behind
+	case e.open == nil:
 	case e.link == nil:
 		s.Phase, s.Err = Suspended, e.lastErr
 	case e.lease.doubtful(time.Now()):

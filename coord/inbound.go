@@ -96,6 +96,7 @@ func (e *engine) follow(v verdict, r *op.Result) error {
 		return nil
 	}
 	e.failures = 0
+	e.served()
 	if e.open != nil && r != nil && r.Err != nil && r.Err.Code == op.SessionExpired {
 		e.failLocked(sessionOver())
 	}
@@ -135,6 +136,7 @@ func (e *engine) watchFrame(f frame.Frame) error {
 	case *frame.Watching:
 		if s := e.p.subs[f.Watch]; s != nil {
 			s.watching(f)
+			e.served()
 		}
 	case *frame.Initial:
 		if s := e.p.subs[f.Watch]; s != nil {
@@ -188,8 +190,10 @@ func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
 	s.id = 0
 	if !transient(err.Code) {
 		s.fail(err)
+		e.served()
 		return
 	}
+	e.fallBehind(err)
 	if s.placed {
 		s.pos = max(s.pos, pos)
 	}

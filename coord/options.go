@@ -27,9 +27,10 @@ const EnvEndpoints = "COORD_ENDPOINTS"
 type config struct {
 	endpoints   []string
 	tls         *tls.Config
-	credentials string // "user:password"
-	header      string // value of the Authorization header; may be empty
-	account     bool   // the credentials have the token of an account
+	credentials string       // "user:password"
+	header      string       // value of the Authorization header; may be empty
+	token       *tokenSource // replaces header; may be nil
+	account     bool         // the credentials have the token of an account
 	log         *slog.Logger
 	dialer      func(ctx context.Context, network, addr string) (net.Conn, error)
 	proxyFor    func(*http.Request) (*url.URL, error) // returns the proxy for a connection; may be nil
@@ -70,17 +71,18 @@ func WithTLS(t *tls.Config) Option { return func(c *config) { c.tls = t } }
 // and the password has this identity. Use TLS for connections beyond loopback.
 func WithBasicAuth(user, password string) Option {
 	return func(c *config) {
-		c.credentials, c.account = user+":"+password, spec.IsToken(password)
+		c.credentials, c.account, c.token = user+":"+password, spec.IsToken(password), nil
 		c.header = "Basic " + base64.StdEncoding.EncodeToString([]byte(c.credentials))
 	}
 }
 
 // WithToken sends the token of an account, or a bearer token for a proxy. An empty token has no effect. Use TLS for
 // connections beyond loopback. Once an account's token is removed or has expired, calls fail with ErrUnauthenticated.
+// For a token that is replaced while the program runs, use WithTokenFile.
 func WithToken(token string) Option {
 	return func(c *config) {
 		if token := strings.TrimSpace(token); token != "" {
-			c.header, c.account = "Bearer "+token, spec.IsToken(token)
+			c.header, c.account, c.token = "Bearer "+token, spec.IsToken(token), nil
 		}
 	}
 }
@@ -106,6 +108,11 @@ func newConfig(opts []Option) (*config, error) {
 	}
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
+	}
+	if c.token != nil {
+		if _, err := c.token.get(); err != nil {
+			return nil, err
+		}
 	}
 	if len(c.endpoints) == 0 {
 		c.endpoints = strings.FieldsFunc(os.Getenv(EnvEndpoints), func(r rune) bool { return r == ',' || r == ' ' })
@@ -133,7 +140,7 @@ func newConfig(opts []Option) (*config, error) {
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("couldn't read the endpoints: %w", err)
+		return nil, fmt.Errorf("couldn't read the endpoints: %s", spec.HideTokens(err.Error()))
 	}
 	c.dial = c.dialWebSocket
 	return c, nil

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"mime"
@@ -81,7 +82,11 @@ func (c *config) httpClient(own func(ctx context.Context, network, addr string) 
 // send sends a request to one endpoint. If the endpoint answers with an error, it is an *Error.
 func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*Answer, error) {
 	start := time.Now()
+	before := c.authorization()
 	a, err := c.exchange(ctx, e, r)
+	if errors.Is(err, ErrUnauthenticated) && r.repeatable() && c.authorization() != before { // replaced during a long poll
+		a, err = c.exchange(ctx, e, r)
+	}
 	member := ""
 	if a != nil {
 		member = a.Header.Get("Coord-Served-By")
@@ -99,8 +104,8 @@ func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*h
 	for name, v := range r.Header {
 		req.Header[name] = v
 	}
-	if c.header != "" {
-		req.Header.Set("Authorization", c.header)
+	if a := c.authorization(); a != "" {
+		req.Header.Set("Authorization", a)
 	}
 	req.Header.Set("User-Agent", clientName)
 	return roundTrip(cmp.Or(c.sockets[e.Socket], c.http), req)

@@ -23,6 +23,7 @@ type subscription struct {
 	awaits  op.Op   // read to execute at the first event, whose answer ends the subscription; nil for a watch
 	pos     op.Zxid // all events up to here have arrived; valid if placed
 	placed  bool
+	running bool      // a member has confirmed the watch on this connection
 	initial []op.Node // nodes of an initial state that is still arriving
 	items   []item    // not yet read
 	bytes   int       // approximate size of items
@@ -73,9 +74,10 @@ func (s *subscription) request() frame.Frame {
 }
 
 // detached drops an initial state that hasn't arrived completely: the member sends all of it again.
-func (s *subscription) detached() { s.initial = nil }
+func (s *subscription) detached() { s.initial, s.running = nil, false }
 
 func (s *subscription) watching(f *frame.Watching) {
+	s.running = true
 	if !s.placed && s.want.Start == frame.FromNow {
 		s.pos, s.placed = f.Pos, true
 	}

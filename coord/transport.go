@@ -66,8 +66,8 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (tra
 		scheme = "wss"
 	}
 	header := http.Header{}
-	if c.header != "" {
-		header.Set("Authorization", c.header)
+	if a := c.authorization(); a != "" {
+		header.Set("Authorization", a)
 	}
 	ws, resp, err := d.DialContext(ctx, scheme+"://"+t.Authority()+wsPath, header)
 	if !dialed() && err == nil {

@@ -156,7 +156,7 @@ func (t Token) check() op.Op {
 	return &op.Holder{Dir: t.Dir, Token: t.Zxid, Rule: op.Rule{Shared: t.Shared, Slots: int32(t.Slots)}}
 }
 
-// State is the state of a session as far as its client can tell.
+// State is the state of a session as far as its client can tell. For that of a Client, see [Client.State].
 type State struct {
 	Phase Phase
 	// Until is a time, by the local monotonic clock. The session is alive at least until then.

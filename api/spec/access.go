@@ -3,6 +3,7 @@ package spec
 import (
 	"crypto/rand"
 	"encoding/base64"
+	"regexp"
 	"strings"
 	"time"
 
@@ -104,6 +105,18 @@ func IsToken(s string) bool {
 	secret, ok := strings.CutPrefix(s, tokenPrefix)
 	return ok && len(secret) == 43 && strings.Trim(secret, base64url) == ""
 }
+
+// HideTokens returns a text without the tokens in it, for messages that repeat what a user has written.
+func HideTokens(text string) string {
+	return tokenPattern.ReplaceAllStringFunc(text, func(word string) string {
+		if IsToken(word) {
+			return tokenPrefix + "xxx"
+		}
+		return word
+	})
+}
+
+var tokenPattern = regexp.MustCompile(tokenPrefix + `[\w-]+`)
 
 // AccountName names an account.
 type AccountName struct {

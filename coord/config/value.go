@@ -25,6 +25,10 @@ type Validator interface{ Validate() error }
 // ErrDeleted means that the whole configuration was deleted. The last valid version stays in use.
 var ErrDeleted = errors.New("the configuration was deleted")
 
+// ErrUnconfirmed is passed to the function of OnError if no member has answered a check of CheckEvery. The Value may be out
+// of date until AsOf advances again.
+var ErrUnconfirmed = errors.New("no member has confirmed that it is the newest version")
+
 // InvalidError means that a version can't be used. The last valid version stays in use.
 type InvalidError struct {
 	Name    string  // the application or path
@@ -66,8 +70,8 @@ func Validate[T any](f func(T) error) Option { return func(b *binding) { b.valid
 // errors, so that typos are found. With it, you can add a key before you update the programs that use it.
 func IgnoreUnknown() Option { return func(b *binding) { b.lenient = true } }
 
-// OnError sets a function to call with each new error of Err. It is never called at the same time as a function of
-// OnChange, and must not call Close.
+// OnError sets a function to call with each new error of Err, except coord.ErrClosed, and once in each outage with
+// ErrUnconfirmed. It is never called at the same time as a function of OnChange, and must not call Close.
 func OnError(f func(error)) Option { return func(b *binding) { b.failed = f } }
 
 // CheckEvery sets the interval in which the Value checks that it is up to date, in addition to the watch. Each check
@@ -92,6 +96,7 @@ type Value[T any] struct {
 	ended     chan struct{}
 	confirmed time.Time        // start of the last successful linearizable read
 	latest    appconfig.Latest // the newest version that was read, valid or not
+	doubted   bool             // ErrUnconfirmed was reported since confirmed
 	invalid   error            // why latest is invalid; nil if it is valid
 
 	now atomic.Pointer[state[T]] // replaced by one goroutine at a time
@@ -110,8 +115,8 @@ type state[T any] struct {
 
 // Bind reads the configuration of an application, decodes it into a T, and then follows its changes. If the name begins
 // with a slash, it is the path of a node, whose data is decoded instead. The error is an *InvalidError if the current
-// version is invalid, the error of the cluster, or that of a timeout. When ctx ends, the Value stops following changes.
-// So it does when c ends.
+// version is invalid, the error of the cluster, or that of a timeout. When ctx or c ends, the Value stops following
+// changes, and Err says so. To limit only the first read, use Timeout.
 //
 // For an application, T is a struct whose fields have the tag config:"key", config:"key,required", or config:"-" to
 // ignore the field. If a field is a struct, the keys of its fields begin with its own key and a dot. The fields of an
@@ -243,7 +248,7 @@ func (v *Value[T]) readTimed(ctx context.Context, o op.ReadOptions) (appconfig.C
 	began := time.Now()
 	c, err := v.read(ctx, o)
 	if err == nil && o.Level == op.Linearizable {
-		v.confirmed = began
+		v.confirmed, v.doubted = began, false
 		if c.Zxid < v.latest.Zxid {
 			v.latest.Forget()
 		}
@@ -283,6 +288,9 @@ func (v *Value[T]) run() {
 		}
 	}
 	v.end(context.Cause(v.conn.Context()))
+	if err := v.Err(); !errors.Is(err, coord.ErrClosed) {
+		v.fail(err)
+	}
 }
 
 // recheck reads the configuration if there was no change for a while, or after the watch has failed. After a failure,
@@ -300,7 +308,9 @@ func (v *Value[T]) recheck(missed error) {
 		}
 	case v.ctx.Err() != nil || v.conn.Context().Err() != nil:
 		return
-	case !late(err) && !errors.Is(err, coord.ErrClusterChanged):
+	case late(err):
+		v.doubt()
+	case !errors.Is(err, coord.ErrClusterChanged):
 		v.fail(fmt.Errorf("config: couldn't read %s: %w", v.name, err))
 	}
 	v.follow.Close()
@@ -351,6 +361,14 @@ func (v *Value[T]) fail(err error) {
 	}
 }
 
+// doubt reports an outage. Err stays nil, so that programs that check it remain ready while the cluster is down.
+func (v *Value[T]) doubt() {
+	if v.failed != nil && !v.doubted {
+		v.doubted = true
+		v.failed(fmt.Errorf("config: %s: %w", v.name, ErrUnconfirmed))
+	}
+}
+
 func (v *Value[T]) notify(old, value T) {
 	v.mu.Lock()
 	all := append([]*func(old, now T){}, v.changed...)
@@ -367,9 +385,14 @@ func (v *Value[T]) Get() T { return v.now.Load().value }
 func (v *Value[T]) Version() Version { return v.now.Load().version }
 
 // Err returns nil if Get returns the newest known version. Otherwise it returns an *InvalidError that describes the
-// newest version, or the reason why the configuration can't be read. If no member can be reached, that isn't an error:
-// see AsOf.
-func (v *Value[T]) Err() error { return v.now.Load().err }
+// newest version, the reason why the configuration can't be read, or the cause of Context once the Value has stopped
+// following changes. If no member can be reached, that isn't an error: see AsOf and ErrUnconfirmed.
+func (v *Value[T]) Err() error {
+	if v.ctx.Err() != nil {
+		return fmt.Errorf("config: %s is no longer followed: %w", v.name, context.Cause(v.ctx))
+	}
+	return v.now.Load().err
+}
 
 // AsOf returns a time, by the local clock, at which the Value was up to date: the version of Get, or the invalid one of
 // Err, was the newest one. While a majority of the members can be reached, this is at most the time of CheckEvery and

@@ -210,7 +210,8 @@ func TestOutlives(t *testing.T) {
 	inBubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) {
 		c, other := cluster.Client(t), cluster.Client(t)
 		set(t, c, "limit=20")
-		v := bind[shop](t, c, "shop")
+		told := make(chan error, 100)
+		v := bind[shop](t, c, "shop", config.OnError(func(err error) { told <- err }))
 		start := time.Now()
 		await(t, v, func() bool { return v.AsOf().After(start.Add(time.Minute)) })
 		if now := time.Now(); now.Sub(start) > 72*time.Second {
@@ -224,6 +225,9 @@ func TestOutlives(t *testing.T) {
 		if v.Get().Limit != 20 || v.Err() != nil || v.AsOf().After(lost) {
 			t.Errorf("%+v %v, as of %s after the loss", v.Get(), v.Err(), v.AsOf().Sub(lost))
 		}
+		if len(told) != 1 || !errors.Is(<-told, config.ErrUnconfirmed) {
+			t.Error("OnError didn't get ErrUnconfirmed once")
+		}
 		for i := range 3 {
 			cluster.Restart(i)
 		}
@@ -233,36 +237,38 @@ func TestOutlives(t *testing.T) {
 	})
 }
 
-// TestEnds: a Value stops following changes when its context, client or session ends, and keeps its last version.
+// TestEnds: a Value stops following changes when its context, client or session ends, says so, and keeps its last version.
 func TestEnds(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
 		set(t, cluster.Client(t), "limit=20")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		done := errors.New("done")
-		a, err := config.Bind[shop](ctx, cluster.Client(t), "shop")
+		told := make(chan error, 1)
+		tell := config.OnError(func(err error) { told <- err })
+		a, err := config.Bind[shop](ctx, cluster.Client(t), "shop", tell)
 		if err != nil {
 			t.Fatal(err)
 		}
 		cancel(done)
 		<-a.Context().Done()
-		if context.Cause(a.Context()) != done || a.Get().Limit != 20 {
+		if context.Cause(a.Context()) != done || a.Get().Limit != 20 || !errors.Is(a.Err(), done) || !errors.Is(<-told, done) {
 			t.Error(context.Cause(a.Context()), a.Get())
 		}
 		c := cluster.Client(t)
 		b := bind[shop](t, c, "shop")
 		c.Close()
 		<-b.Context().Done()
-		if context.Cause(b.Context()) != coord.ErrClosed || b.Get().Limit != 20 || b.Err() != nil {
+		if context.Cause(b.Context()) != coord.ErrClosed || b.Get().Limit != 20 || !errors.Is(b.Err(), coord.ErrClosed) {
 			t.Error(context.Cause(b.Context()), b.Get(), b.Err())
 		}
 		s, err := cluster.Client(t).Session(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := bind[shop](t, s, "shop")
+		d := bind[shop](t, s, "shop", tell)
 		cluster.ExpireSession(s.ID())
 		<-d.Context().Done()
-		if !errors.Is(context.Cause(d.Context()), coord.ErrSessionExpired) || d.Get().Limit != 20 {
+		if !errors.Is(context.Cause(d.Context()), coord.ErrSessionExpired) || !errors.Is(<-told, coord.ErrSessionExpired) || d.Get().Limit != 20 {
 			t.Error(context.Cause(d.Context()), d.Get())
 		}
 	})
@@ -291,6 +297,22 @@ func TestDenied(t *testing.T) {
 		allow(op.OpenACL)
 		set(t, c, "limit=30")
 		await(t, v, func() bool { return v.Get().Limit == 30 && v.Err() == nil })
+	})
+}
+
+// TestHiddenValue: a client that can't read all values makes no version, because a rollback to it would delete the others.
+func TestHiddenValue(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ann := cluster.Client(t, coord.WithBasicAuth("ann", "pw"))
+		set(t, ann, "limit=20", "key=secret")
+		hide := &op.SetACL{Path: "/config/shop/key", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "auth"}}, Version: op.AnyVersion}
+		clustertest.Must(ann.Conn().Do(t.Context(), hide))
+		if _, err := config.Set(t.Context(), cluster.Client(t), "shop", map[string]string{"limit": "50"}); !errors.Is(err, coord.ErrDenied) {
+			t.Error(err)
+		}
+		if v := set(t, ann, "limit=30"); v.Number != 2 {
+			t.Error(v)
+		}
 	})
 }
 

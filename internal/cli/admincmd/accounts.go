@@ -86,9 +86,6 @@ func (t *tokenFlags) register(c *cobra.Command) {
 	command.FileVar(c.Flags(), &t.file, "token-file", "", "", "store the token in this file instead of a new one; - for standard input")
 }
 
-// maxTokenFile is far more than a token takes in any encoding.
-const maxTokenFile = 4096
-
 // prepare reads or generates the secret. The command generates it, so that a retry stores the same one.
 func (t *tokenFlags) prepare(a *command.Invocation) (err error) {
 	var raw []byte
@@ -99,15 +96,12 @@ func (t *tokenFlags) prepare(a *command.Invocation) (err error) {
 		t.Token = spec.NewToken()
 		return nil
 	case t.file == "-":
-		raw, err = a.Stdin(maxTokenFile)
+		raw, err = a.Stdin(command.MaxTokenFile)
 	default:
-		raw, err = userfile.Read(t.file, maxTokenFile)
+		raw, err = userfile.Read(t.file, command.MaxTokenFile)
 	}
 	if err == nil {
-		t.Token, err = userfile.Text(raw)
-	}
-	if t.Token = strings.TrimSpace(t.Token); err == nil && !spec.IsToken(t.Token) {
-		err = fmt.Errorf("it must contain only a token: %s", spec.TokenForm)
+		t.Token, err = command.TokenIn(raw)
 	}
 	if err != nil {
 		return command.UsageError(a.Cmd, fmt.Errorf("--token-file %s: %w", t.file, err))

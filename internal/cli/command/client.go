@@ -40,7 +40,9 @@ type Globals struct {
 	Color       string
 	tls         clientTLS
 	password    string // from the environment or the context, because other users of the machine can see flags
-	token       string // from the same places
+	token       string // from the same places, or from tokenFile
+	tokenFile   string
+	newToken    func() (string, error) // reads the token again; nil if it can't change
 
 	extra []coord.Option // see WithClientOptions
 }
@@ -60,6 +62,7 @@ func NewGlobals(io Stdio) *Globals {
 	f.StringSliceVarP(&g.Endpoints, "endpoints", "e", []string{endpoint.Default.String()}, "members of the cluster; the next one is used if one fails")
 	f.StringVarP(&g.context, "context", "c", "", "context to use instead of the current one; see coord contexts")
 	f.StringVar(&g.User, "user", "", "user name for the password in COORD_PASSWORD; accounts use COORD_TOKEN instead")
+	PathVar(f, &g.tokenFile, "token-file", "", "", "file with the token of an account; it is read again when the token is replaced")
 	f.DurationVar(&g.Timeout, "timeout", 10*time.Second, "maximum time to wait for an answer")
 	f.StringVarP(&g.Output, "output", "o", "table", "output format: table, json or raw")
 	f.StringVar(&g.Consistency, "consistency", "", "consistency of reads: "+models+" (default: linearizable)")
@@ -81,9 +84,12 @@ func IsGlobal(f *pflag.Flag) bool {
 }
 
 // WithFlags adds the global flags to c, and returns c. If c has its own flag with the same letter, the global one has no
-// letter there.
+// letter there. If c has its own flag with the same name, only the environment sets the global one.
 func (g *Globals) WithFlags(c *cobra.Command) *cobra.Command {
 	g.flags.VisitAll(func(f *pflag.Flag) {
+		if c.Flags().Lookup(f.Name) != nil {
+			return
+		}
 		if f.Shorthand != "" && c.Flags().ShorthandLookup(f.Shorthand) != nil {
 			f = withoutShorthand(f)
 		}
@@ -102,20 +108,26 @@ func withoutShorthand(f *pflag.Flag) *pflag.Flag {
 func (g *Globals) Prepare(c *cobra.Command) error {
 	g.extra, _ = c.Context().Value(clientOptionsKey{}).([]coord.Option)
 	given := map[string]bool{}
-	c.Flags().VisitAll(func(f *pflag.Flag) { given[f.Name] = f.Changed }) // a copy without a letter isn't in g.flags
+	c.Flags().VisitAll(func(f *pflag.Flag) { given[f.Name] = f.Changed && IsGlobal(f) }) // a copy without a letter isn't in g.flags
 	g.flags.VisitAll(func(f *pflag.Flag) { f.Changed = f.Changed || given[f.Name] })
 	if err := FromEnvironment(g.flags); err != nil {
 		return UsageError(c, err)
 	}
 	g.password, g.token = os.Getenv("COORD_PASSWORD"), envToken()
+	if g.token != "" && !given["token-file"] {
+		g.tokenFile = ""
+	}
 	if err := g.applyContext(); err != nil {
 		return err
 	}
-	if g.hasDefaultEndpoint() && g.token == "" && g.User == "" { // with credentials, the caller wants their rights and no more
+	if g.hasDefaultEndpoint() && g.token == "" && g.tokenFile == "" && g.User == "" { // with credentials, the caller wants their rights and no more
 		g.Endpoints = []string{cmp.Or(localEndpoint(), g.Endpoints[0])}
 	}
 	if len(g.Endpoints) == 1 && strings.HasPrefix(g.Endpoints[0], "unix:") {
-		g.token = "" // the socket needs none, and must work for an operator whose token is no longer valid
+		g.token, g.tokenFile, g.newToken = "", "", nil // the socket must work for an operator whose token is no longer valid
+	}
+	if err := g.prepareToken(); err != nil {
+		return err
 	}
 	if err := g.tls.prepare(g); err != nil {
 		return err
@@ -128,9 +140,6 @@ func (g *Globals) Prepare(c *cobra.Command) error {
 	}
 	return nil
 }
-
-// envToken returns COORD_TOKEN without the line end or byte order mark of a file that it was read from.
-func envToken() string { return strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\ufeff") }
 
 func (g *Globals) hasDefaultEndpoint() bool {
 	return !g.flags.Changed("endpoints") && slices.Equal(g.Endpoints, []string{endpoint.Default.String()})
@@ -189,19 +198,26 @@ func (g *Globals) client(c *cobra.Command) (*coord.Client, error) {
 	return coord.New(append(g.ClientOptions(), coord.WithEndpoints(endpoints...))...)
 }
 
-// Dial returns a client that is connected to a member.
+// Dial returns a client that is connected to a member. While no member serves its watches, a note says so.
 func (g *Globals) Dial(ctx context.Context, opts ...coord.Option) (*coord.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 	defer cancel()
-	return coord.Dial(ctx, append(append(g.ClientOptions(), coord.WithEndpoints(g.Endpoints...)), opts...)...)
+	client, err := coord.Dial(ctx, append(append(g.ClientOptions(), coord.WithEndpoints(g.Endpoints...)), opts...)...)
+	if err == nil {
+		go g.Staleness().follow(client.States())
+	}
+	return client, err
 }
 
 // ClientOptions returns the options of a client, except for the endpoints.
 func (g *Globals) ClientOptions() (opts []coord.Option) {
 	opts = append(opts, coord.WithTLS(g.tls.config))
-	if g.User != "" {
+	switch {
+	case g.newToken != nil && (g.User == "" || g.password == ""):
+		opts = append(opts, coord.WithTokenSource(g.newToken))
+	case g.User != "":
 		opts = append(opts, coord.WithBasicAuth(g.User, cmp.Or(g.password, g.token)))
-	} else {
+	default:
 		opts = append(opts, coord.WithToken(g.token))
 	}
 	if g.Verbose {

@@ -32,6 +32,7 @@ type aContext struct {
 	User      string   `yaml:"user,omitempty"`
 	Password  string   `yaml:"password,omitempty"`
 	Token     string   `yaml:"token,omitempty"`
+	TokenFile string   `yaml:"token-file,omitempty"`
 	TLSDir    string   `yaml:"tls-dir,omitempty"`
 }
 
@@ -177,10 +178,13 @@ func (g *Globals) applyContext() error {
 	if g.flags.Changed("endpoints") {
 		return nil
 	}
-	g.Endpoints = cx.Endpoints
+	g.Endpoints = slices.Clone(cx.Endpoints)
 	g.tls.files.Dir = cmp.Or(g.tls.files.Dir, cx.TLSDir)
-	if !g.flags.Changed("user") && g.token == "" {
-		g.User, g.token = cx.User, cx.Token
+	if !g.flags.Changed("user") && g.token == "" && g.tokenFile == "" {
+		g.User, g.token, g.tokenFile = cx.User, cx.Token, cx.TokenFile
+		if cx.Token != "" || cx.TokenFile != "" {
+			g.newToken = func() (string, error) { return contextToken(name, cx.Endpoints) }
+		}
 		if g.password == "" {
 			g.password = cx.Password
 		}
@@ -262,7 +266,7 @@ func contextLs(io Stdio) *cobra.Command {
 				if name == all.Current {
 					star = "*"
 				}
-				rows = append(rows, []string{star, name, strings.Join(cx.Endpoints, ","), Dash(cx.User)})
+				rows = append(rows, []string{star, name, shownEndpoints(cx.Endpoints), Dash(cx.User)})
 			}
 			p.Table(rows)
 			return p.Flush()
@@ -275,7 +279,8 @@ func contextAdd(io Stdio) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME --endpoints URL,...",
 		Short: "Add a context, or replace it",
-		Long:  "Add a context, or replace it. The first one becomes the current one. It stores the token in COORD_TOKEN, or with\n--user the password in COORD_PASSWORD.",
+		Long: "Add a context, or replace it. The first one becomes the current one. It stores the name of a token file, else the\n" +
+			"token in COORD_TOKEN, or with --user the password in COORD_PASSWORD. Commands that are running get the new token.",
 		Example: `  coord contexts add prod --endpoints http://n1:7070,http://n2:7070,http://n3:7070 --use
   COORD_PASSWORD=secret coord contexts add staging -e http://s1:7070 --user ann`,
 		Args: oneName,
@@ -286,8 +291,19 @@ func contextAdd(io Stdio) *cobra.Command {
 		}
 		if cx.User != "" {
 			cx.Password = os.Getenv("COORD_PASSWORD")
-		} else {
-			cx.Token = envToken()
+		} else if cx.TokenFile == "" {
+			if cx.Token = envToken(); cx.Token == "" {
+				cx.TokenFile = os.Getenv("COORD_TOKEN_FILE")
+			}
+		}
+		if cx.TokenFile != "" {
+			_, err := readToken(cx.TokenFile)
+			if err == nil {
+				cx.TokenFile, err = filepath.Abs(cx.TokenFile)
+			}
+			if err != nil {
+				return UsageError(c, fmt.Errorf("--token-file: %w", err))
+			}
 		}
 		if dir, err := filepath.Abs(cx.TLSDir); err == nil && cx.TLSDir != "" {
 			cx.TLSDir = dir
@@ -301,6 +317,7 @@ func contextAdd(io Stdio) *cobra.Command {
 	f := c.Flags()
 	f.StringSliceVarP(&cx.Endpoints, "endpoints", "e", nil, "members of the cluster")
 	f.StringVar(&cx.User, "user", "", "user name for this cluster")
+	PathVar(f, &cx.TokenFile, "token-file", "", "", "file with the token of an account")
 	PathVar(f, &cx.TLSDir, "tls-dir", "", "", "directory with ca.crt, and optionally the client's tls.crt and tls.key")
 	f.BoolVar(&use, "use", false, "make this the current context")
 	return c

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -60,7 +62,7 @@ func (g *Globals) explain(said map[string]string) error {
 		value, from := f.Value.String(), said[f.Name]
 		switch {
 		case from != "":
-		case used && f.Name == "endpoints", used && (f.Name == "user" || f.Name == "tls-dir") && value != "":
+		case used && f.Name == "endpoints", used && (f.Name == "user" || f.Name == "tls-dir" || f.Name == "token-file") && value != "":
 			from = "context " + name
 		case f.Name == "endpoints" && strings.HasPrefix(g.Endpoints[0], "unix:"):
 			from = "COORD_DATA_DIR"
@@ -71,7 +73,7 @@ func (g *Globals) explain(said map[string]string) error {
 		}
 		switch f.Name {
 		case "endpoints":
-			value = strings.Join(g.Endpoints, ",")
+			value = shownEndpoints(g.Endpoints)
 		case "context":
 			value = name
 		}
@@ -81,6 +83,8 @@ func (g *Globals) explain(said map[string]string) error {
 		switch env := config.EnvName(what); {
 		case value == "":
 			add(what, "", "default")
+		case what == "token" && g.tokenFile != "":
+			add(what, "(set)", "token-file")
 		case os.Getenv(env) != "":
 			add(what, "(set)", env)
 		default:
@@ -98,4 +102,13 @@ func (g *Globals) explain(said map[string]string) error {
 		return err
 	}
 	return p.Flush()
+}
+
+// shownEndpoints returns endpoints that weren't checked, without the secrets that a user may have written into them.
+func shownEndpoints(list []string) string {
+	shown := make([]string, len(list))
+	for i, text := range list {
+		shown[i] = endpoint.Redacted(text)
+	}
+	return spec.HideTokens(strings.Join(shown, ","))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"log/slog"
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -23,7 +22,7 @@ func (a *Invocation) Follow(ctx context.Context, path string, since *op.Zxid, op
 			yield(coord.Event{}, err)
 			return
 		}
-		client, err := a.Dial(ctx, coord.WithLogger(slog.New(&connectionNotes{a: a})), coord.WithProxy(http.ProxyFromEnvironment))
+		client, err := a.Dial(ctx, coord.WithProxy(http.ProxyFromEnvironment))
 		if err != nil {
 			yield(coord.Event{}, err)
 			return
@@ -51,22 +50,3 @@ func (a *Invocation) Follow(ctx context.Context, path string, since *op.Zxid, op
 		}
 	}
 }
-
-// connectionNotes prints notes about lost connections, which the Go client logs and replaces.
-type connectionNotes struct{ a *Invocation }
-
-func (n *connectionNotes) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelInfo }
-
-func (n *connectionNotes) Handle(_ context.Context, r slog.Record) error {
-	r.Attrs(func(attr slog.Attr) bool {
-		if attr.Key == "error" {
-			n.a.Note("%s: %v; continuing with any member that answers", r.Message, attr.Value)
-		}
-		return true
-	})
-	return nil
-}
-
-func (n *connectionNotes) WithAttrs([]slog.Attr) slog.Handler { return n }
-
-func (n *connectionNotes) WithGroup(string) slog.Handler { return n }

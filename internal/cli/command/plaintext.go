@@ -7,6 +7,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/coord-kv/coord/api/spec"
 )
 
 // plainText escapes everything that could control a terminal: control characters, and characters that change the
@@ -54,7 +56,17 @@ func (t *plainText) Write(b []byte) (int, error) {
 }
 
 // Messages returns the writer for everything that isn't data.
-func (s Stdio) Messages() io.Writer { return &plainText{w: s.Err} }
+func (s Stdio) Messages() io.Writer { return withoutTokens{&plainText{w: s.Err}} }
+
+// withoutTokens hides tokens. Messages repeat flags and variables, and end up in logs.
+type withoutTokens struct{ w io.Writer }
+
+func (t withoutTokens) Write(b []byte) (int, error) {
+	if _, err := io.WriteString(t.w, spec.HideTokens(string(b))); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
 
 // OneLine removes line breaks, so that a user's text can't look like another message, and several errors are on one
 // line.

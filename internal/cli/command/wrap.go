@@ -317,6 +317,9 @@ func (w *WrapFlags) Obtain(
 			if s, closeAll, err = w.OpenSession(waiting, a); err == nil {
 				break
 			}
+			if e, ok := errors.AsType[*Error](err); ok && e.Code == ExitDenied { // waiting doesn't make a token valid
+				return nil, nil, err
+			}
 			select {
 			case <-waiting.Done():
 				return nil, nil, err

@@ -443,16 +443,19 @@ func (b *burst) changed(now time.Time, settle, spread time.Duration) time.Durati
 // maxSettles limits the wait for the end of a burst, as a multiple of settle.
 const maxSettles = 10
 
-const (
-	followWait  = 10 * time.Second
-	followPause = time.Second // after a failure
-)
+// followPause is the pause after a long poll has failed.
+const followPause = time.Second
 
 // follow sends each configuration after x, until ctx ends.
 func (s *configRunner) follow(ctx context.Context, x *appConfig, changes chan<- *appConfig) {
+	stale := s.a.Staleness()
 	for reached := true; ctx.Err() == nil; {
+		if reached {
+			stale.Polling(nil)
+		}
 		next, err := s.next(ctx, x, reached)
 		if err != nil {
+			stale.Stop()
 			if reached && ctx.Err() == nil {
 				s.a.Note("can't read the configuration of %s: %s; the last version stays in use", s.app, command.Reason(err))
 			}
@@ -463,6 +466,7 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, changes chan<- 
 			}
 			continue
 		}
+		stale.Current()
 		if !reached {
 			s.a.Note("the configuration of %s can be read again", s.app)
 		}
@@ -487,11 +491,11 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, changes chan<- 
 // instead, because a different cluster may answer now, whose zxids can't be compared with that of x.
 func (s *configRunner) next(ctx context.Context, x *appConfig, reached bool) (*appConfig, error) {
 	// The time is for all endpoints together.
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(s.a.Endpoints))*(followWait+s.a.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(s.a.Endpoints))*(command.PollWait+s.a.Timeout))
 	defer cancel()
 	if !reached {
 		return readConfig(ctx, s.a, s.app, spec.AppVersion{})
 	}
-	poll := spec.Poll{Since: &x.Next, Patience: spec.Patience{Wait: new(followWait)}}
+	poll := spec.Poll{Since: &x.Next, Patience: spec.Patience{Wait: new(command.PollWait)}}
 	return readConfig(ctx, s.a, s.app, spec.AppVersion{Poll: poll})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -117,9 +118,6 @@ func printElection(a *command.Invocation, e *spec.Election) {
 	printHistory(a, e.History)
 }
 
-// observing is the maximum time for one request that waits for another leader.
-const observing = 30 * time.Second
-
 func watchElection(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "watch NAME",
@@ -131,23 +129,40 @@ line each time, and -o raw the leader's value.`,
 		Args:    recipeName("an election"),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			term, first := op.Zxid(0), true
+			stale := a.Staleness()
+			defer stale.Stop()
 			for {
 				e, body, err := nextLeader(ctx, a, args[0], term, first)
 				switch {
 				case ctx.Err() != nil && !first:
 					return nil // interrupted
+				case !first && unavailable(err):
+					stale.Polling(err)
+					select {
+					case <-time.After(followPause):
+					case <-ctx.Done():
+					}
+					continue
 				case err != nil:
 					return withNextStep(command.Failed(err, "watch election %q", args[0]), "coord elections ls", op.NoLock, op.NotHolder)
 				case first || termOf(e) != term:
 					printLeader(a, e, body)
 				}
 				term, first = termOf(e), false
+				stale.Current()
 				if err := a.Out.Flush(); err != nil {
 					return err
 				}
+				stale.Polling(nil)
 			}
 		}),
 	})
+}
+
+// unavailable reports whether a request has failed because no member could serve it.
+func unavailable(err error) bool {
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && errcode.Of(e.Code).Exit == command.ExitUnavailable
 }
 
 // nextLeader returns the current election the first time. Later it waits until there is another leader or some time has
@@ -155,9 +170,8 @@ line each time, and -o raw the leader's value.`,
 func nextLeader(ctx context.Context, a *command.Invocation, name string, term op.Zxid, first bool) (e *spec.Election, body []byte, err error) {
 	in, timeout := spec.ObserveElection{ElectionName: spec.ElectionName{Name: name}}, a.Timeout
 	if !first {
-		wait := observing
-		in.Since, in.Wait = &term, &wait
-		timeout += observing * time.Duration(len(a.Endpoints))
+		in.Since, in.Wait = &term, new(command.PollWait)
+		timeout += command.PollWait * time.Duration(len(a.Endpoints))
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -65,7 +65,8 @@ A program that hangs becomes critical, but continues to run. Restarting it is th
 run time, use timeout(1): -- timeout 1h CMD.
 
 If the session is lost, for example because no member could be reached for longer than --ttl, the program continues,
-and is registered again as soon as possible. If this command is killed, the instance is removed after --ttl.
+and is registered again as soon as possible. If the token is no longer valid by then, the command stops the program and
+fails. If this command is killed, the instance is removed after --ttl.
 
 The program runs without a shell, in its own process group, and signals are forwarded to it. Its environment has
 COORD_SERVICE, COORD_INSTANCE and COORD_ENDPOINTS.
@@ -336,7 +337,7 @@ func (r *registering) ended(result child.Result) error {
 
 // keep keeps the instance registered, at first in session s, until ctx ends. Then it deregisters the instance, if that
 // is possible in time. The error is discovery.ErrGone if another client has deregistered or replaced the instance,
-// otherwise the reason why the first registration failed.
+// otherwise the reason why the first registration failed, or why the token is refused.
 func (r *registering) keep(ctx context.Context, s *coord.Session) error {
 	for first := true; ; first = false {
 		reg, err := r.register(ctx, s)
@@ -374,8 +375,10 @@ func (r *registering) keep(ctx context.Context, s *coord.Session) error {
 			return r.refused(err)
 		}
 		r.a.Note("%s is to be registered again: %s", r.name(), command.Reason(err))
-		if s, err = r.again(ctx); err != nil {
+		if s, err = r.again(ctx); ctx.Err() != nil && err != nil {
 			return nil // interrupted before the instance was registered
+		} else if err != nil {
+			return r.refused(err)
 		}
 	}
 }
@@ -396,7 +399,7 @@ func (r *registering) register(ctx context.Context, s *coord.Session) (*discover
 	return discovery.Register(ctx, s, r.x, r.opts...)
 }
 
-// again opens a new session, and retries until that succeeds.
+// again opens a new session, and retries until that succeeds or the token is refused.
 func (r *registering) again(ctx context.Context) (*coord.Session, error) {
 	for {
 		pause := time.NewTimer(time.Second)
@@ -406,8 +409,8 @@ func (r *registering) again(ctx context.Context) (*coord.Session, error) {
 			pause.Stop()
 			return nil, ctx.Err()
 		}
-		if s, err := r.session(ctx); err == nil {
-			return s, nil
+		if s, err := r.session(ctx); err == nil || errors.Is(err, coord.ErrUnauthenticated) {
+			return s, err
 		}
 	}
 }

@@ -181,7 +181,7 @@ type following struct {
 func (f *following) follow(ctx context.Context) error {
 	for {
 		err := f.until(ctx)
-		if !errors.Is(err, coord.ErrHistoryGone) { // if the history is gone, the current state includes all changes
+		if !errors.Is(err, coord.ErrHistoryGone) && !errors.Is(err, coord.ErrClusterChanged) { // otherwise the current state will do
 			return command.Failed(err, "watch the service %s", f.name)
 		}
 	}

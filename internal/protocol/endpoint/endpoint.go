@@ -45,6 +45,24 @@ func scheme(secure bool) string {
 // Authority returns host:port, which requests name as their host.
 func (e Endpoint) Authority() string { return net.JoinHostPort(e.Host, e.Port) }
 
+// Redacted returns the text of an endpoint for messages: without credentials or a query, which may be secret.
+func Redacted(s string) string {
+	if strings.HasPrefix(s, "unix:/") {
+		return s
+	}
+	if at := strings.LastIndexByte(s, '@'); at >= 0 {
+		start := 0
+		if i := strings.Index(s[:at], "://"); i >= 0 {
+			start = i + len("://")
+		}
+		s = s[:start] + "xxx" + s[at:]
+	}
+	if i := strings.IndexAny(s, "?#"); i >= 0 {
+		s = s[:i+1] + "xxx"
+	}
+	return s
+}
+
 // Parse reads "host", "host:port", "http[s]://host[:port]" or "unix:PATH". Without a scheme, secure says whether it is HTTPS.
 func Parse(s string, secure bool) (Endpoint, error) {
 	s = strings.TrimSpace(s)
@@ -56,14 +74,18 @@ func Parse(s string, secure bool) (Endpoint, error) {
 		text = scheme(secure) + s
 	}
 	u, err := url.Parse(text)
+	credentials := strings.Contains(s, "@")
+	s = Redacted(s)
 	switch {
 	case s == "":
 		return Endpoint{}, errors.New("an endpoint is empty")
+	case credentials:
+		return Endpoint{}, fmt.Errorf("endpoint %q contains credentials; give them apart from it", s)
 	case err != nil, u.Hostname() == "":
 		return Endpoint{}, fmt.Errorf("endpoint %q is not a URL such as %s", s, Default)
 	case u.Scheme != "http" && u.Scheme != "https":
 		return Endpoint{}, fmt.Errorf("endpoint %q has the scheme %s; it is http or https", s, u.Scheme)
-	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
+	case u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
 		return Endpoint{}, fmt.Errorf("endpoint %q has more than a scheme, a host and a port", s)
 	}
 	e := Endpoint{Secure: u.Scheme == "https", Host: u.Hostname(), Port: cmp.Or(u.Port(), Default.Port)}

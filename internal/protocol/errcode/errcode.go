@@ -84,7 +84,7 @@ var table = map[op.Code]Info{
 		Title: "The credentials are missing or wrong", Status: 401, Exit: 6, ZooKeeper: -115,
 		HTTP:    "Send Authorization: Bearer with a valid token, and for a session the Coord-Session-Secret that its creation answered.",
 		Command: "set COORD_TOKEN to a valid token, and for a session also COORD_SESSION_SECRET",
-		Go:      "Check the credentials that WithBasicAuth or WithToken gives.",
+		Go:      "Check the credentials that WithBasicAuth, WithToken or WithTokenFile gives.",
 	},
 	op.Denied: {
 		Title: "Not permitted", Status: 403, Exit: 6, ZooKeeper: -102,

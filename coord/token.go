@@ -1,0 +1,90 @@
+package coord
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+)
+
+// WithTokenFile is like WithTokenSource, with a file that contains only the token, in UTF-8.
+func WithTokenFile(name string) Option {
+	return WithTokenSource(func() (string, error) {
+		raw, err := os.ReadFile(name)
+		if e, ok := errors.AsType[*fs.PathError](err); ok {
+			e.Path = spec.HideTokens(e.Path)
+		}
+		return strings.TrimPrefix(string(raw), "\ufeff"), err
+	})
+}
+
+// WithTokenSource is like WithToken, for a token that is replaced while the program runs. The Client calls source for
+// each connection and each request of Ask, one call at a time. If source fails or returns no token, the last one stays
+// in use; if that happens at the first call, New and Dial fail.
+//
+// If members refuse the token of a Client that has been connected, it tries again with the newest one. A Session does so
+// until it expires. Calls and watches of the Client fail with ErrUnauthenticated after 10 s, and later ones try again.
+func WithTokenSource(source func() (string, error)) Option {
+	return func(c *config) { c.token, c.account = &tokenSource{read: source}, true }
+}
+
+// tokenGrace is how long calls wait for a refused token to be replaced.
+const tokenGrace = 10 * time.Second
+
+// tokenSource has a token that can change. It is safe for concurrent use.
+type tokenSource struct {
+	read func() (string, error)
+
+	mu   sync.Mutex
+	last string
+}
+
+// get returns the newest token. With an error, that is the previous one: a file is empty while it is being written.
+func (t *tokenSource) get() (string, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	token, err := t.read()
+	if token = strings.TrimSpace(token); err != nil || token == "" {
+		return t.last, fmt.Errorf("couldn't read the token: %w", cmp.Or(err, errors.New("it is empty")))
+	}
+	t.last = token
+	return token, nil
+}
+
+// authorization returns the value of the header Authorization. It may be empty.
+func (c *config) authorization() string {
+	if c.token == nil {
+		return c.header
+	}
+	token, err := c.token.get()
+	if err != nil {
+		c.log.Warn("the last token stays in use", "error", err)
+	}
+	return "Bearer " + token
+}
+
+// tokenRefused handles a member's refusal of the token. Members refuse a token only after asking the leader, so only
+// another token can help.
+func (e *engine) tokenRefused(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.cfg.token == nil || isOpen(e.joined) {
+		e.failLocked(err)
+		return
+	}
+	e.failures++
+	e.lastErr = err
+	e.fallBehind(err)
+	switch {
+	case e.refusedAt.IsZero():
+		e.refusedAt = time.Now()
+	case e.open == nil && time.Since(e.refusedAt) >= tokenGrace:
+		e.p.end(err)
+	}
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/cli/command"
+)
+
+// closedMember starts a member on which shop may write everything. admin runs a command as an administrator. issue adds a
+// token of shop, and writes it to file.
+func closedMember(t *testing.T) (url, file string, admin func(args ...string) string, issue func(name string)) {
+	url, dir := startMember(t), t.TempDir()
+	t.Setenv("XDG_CONFIG_HOME", dir)
+	t.Setenv("COORD_ENDPOINTS", url)
+	admin = func(args ...string) string {
+		t.Helper()
+		r := execute(t.Context(), "", append(args, "-e", url)...)
+		if r.code != 0 {
+			t.Fatal(args, r.err)
+		}
+		return r.out
+	}
+	write := func(name, token string) string {
+		name = filepath.Join(dir, name)
+		if err := os.WriteFile(name, []byte(token), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return name
+	}
+	ops, file := write("ops", admin("accounts", "add", "ops")), write("shop", admin("accounts", "add", "shop"))
+	t.Setenv("COORD_TOKEN_FILE", ops)
+	admin("rules", "set", "/", "ops=admin", "shop=write")
+	return url, file, admin, func(name string) { write("shop", admin("accounts", "token", "add", "shop", name)) }
+}
+
+// TestRightLost: each command that follows something ends with an error when its right is taken away.
+func TestRightLost(t *testing.T) {
+	_, file, admin, _ := closedMember(t)
+	admin("config", "set", "a", "limit=1")
+	var all []*process
+	for _, line := range []string{"watch /a -R", "services watch a", "groups watch a -o json", "config watch a", "elections watch a"} {
+		p := start(t, append(strings.Fields(line), "--token-file", file)...)
+		until(t, line+" has begun", func() bool { return p.out.String()+p.err.String() != "" })
+		all = append(all, p)
+	}
+	admin("rules", "set", "/", "ops=admin")
+	for _, p := range all {
+		if code := <-p.code; code != command.ExitDenied {
+			t.Errorf("exit %d:\n%s", code, p.err.String())
+		}
+	}
+}
+
+// TestTokenReplaced: commands go on with the new token of a file or a context. With a fixed token, they fail.
+func TestTokenReplaced(t *testing.T) {
+	url, file, admin, issue := closedMember(t)
+	withToken := func(f func()) {
+		token, _ := os.ReadFile(file)
+		t.Setenv("COORD_TOKEN", string(token))
+		f()
+		t.Setenv("COORD_TOKEN", "")
+	}
+	store := func() { withToken(func() { admin("contexts", "add", "shop") }) }
+	begin := func(args ...string) *process {
+		p := start(t, args...)
+		until(t, "it has begun", func() bool { return p.out.String()+p.err.String() != "" })
+		return p
+	}
+	var fixed *process
+	withToken(func() { fixed = begin("services", "register", "web", "--port", "80") })
+	store()
+	ops := os.Getenv("COORD_TOKEN_FILE")
+	t.Setenv("COORD_TOKEN_FILE", "")
+	t.Setenv("COORD_ENDPOINTS", "")
+	followers := []*process{begin("watch", "/elections/a"), begin("watch", "/elections/a", "-e", url, "--token-file", file)}
+	leaders := begin("elections", "watch", "a")
+	t.Setenv("COORD_TOKEN_FILE", ops)
+
+	issue("second")
+	store()
+	admin("accounts", "token", "rm", "shop", "first")
+	if code := <-fixed.code; code != command.ExitDenied {
+		t.Errorf("with a fixed token: exit %d:\n%s", code, fixed.err.String())
+	}
+	elected := start(t, "elect", "a", "--candidate", "ann", "-e", url, "--", "sleep", "600")
+	for _, p := range followers {
+		until(t, "the watch goes on", func() bool { return strings.Contains(p.out.String(), "created") })
+	}
+	until(t, "the long poll goes on", func() bool { return strings.Contains(leaders.out.String(), "ann") })
+	for _, p := range append(followers, leaders, elected) {
+		p.interrupt()
+		<-p.code
+	}
+}
+
+// TestMessagesHideSecrets: a token or password in the wrong place isn't printed.
+func TestMessagesHideSecrets(t *testing.T) {
+	token := spec.NewToken()
+	for _, line := range []string{
+		"get /a -e https://shop:TOKEN@localhost", "get /a -e https://ann:hunter2@localhost", "get /a -e localhost?key=hunter2",
+		"get /a -e shop:TOKEN", "get /a --token-file TOKEN", "get TOKEN", "contexts explain -e ann:hunter2@localhost,localhost/TOKEN",
+		"contexts add a -e https://ann:hunter2@localhost",
+	} {
+		r := execute(t.Context(), "", strings.Fields(strings.ReplaceAll(line, "TOKEN", token))...)
+		if all := r.out + r.err; strings.Contains(all, token) || strings.Contains(all, "hunter2") || !strings.Contains(all, "xxx") {
+			t.Errorf("%s:\n%s", line, all)
+		}
+	}
+}
