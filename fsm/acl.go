@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/coord-kv/coord/op"
@@ -28,6 +29,22 @@ func (m *machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 		return &op.Error{Code: op.TooLarge, Limit: m.limits.ACLEntries, Have: have}
 	}
 	return nil
+}
+
+// WithACL yields the path and the ACL of each node whose own ACL isn't the open one, and satisfies match. It walks the
+// tree only if there is such a node. The ACLs must not be changed.
+func (s *state) WithACL(match func([]op.ACL) bool) iter.Seq2[string, []op.ACL] {
+	return func(yield func(string, []op.ACL) bool) {
+		matching := map[uint64]bool{}
+		for id, a := range s.acls.Snapshot().All() {
+			if match(a.ref.List) {
+				matching[id] = true
+			}
+		}
+		if root, _ := s.nodes.Get(op.Root); len(matching) > 0 {
+			s.preorder(op.Root, root, func(p treeNode) bool { return !matching[p.node.acl().ID] || yield(p.path, p.node.acl().List) })
+		}
+	}
 }
 
 // intern returns the shared copy of an ACL, and counts one more node that has it.

@@ -158,6 +158,9 @@ func (m *machine) internal(o op.Op) op.Result {
 // version, and the zxids of its clients should start at 1.
 func (m *machine) setLevel(x *op.SetLevel) op.Result {
 	m.level = max(m.level, x.Level)
+	for u := range m.Quotas() {
+		m.reschedule(u.Path)
+	}
 	return op.Result{}
 }
 

@@ -339,6 +339,7 @@ func (l *loader) quota(r *wire.Reader) {
 		return
 	}
 	l.m.putQuota(path, q)
+	l.m.reschedule(path)
 }
 
 func (l *loader) term(r *wire.Reader) {

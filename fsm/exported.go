@@ -102,6 +102,8 @@ type State interface {
 	Access() *Access
 	// May reports whether the caller may do perm to the node at path, which must exist.
 	May(path string, auth []op.Identity, perm op.Perm) bool
+	// WithACL yields the path and the ACL of each node whose own ACL isn't the open one, and satisfies match.
+	WithACL(match func([]op.ACL) bool) iter.Seq2[string, []op.ACL]
 
 	// Membership returns the members of the cluster. The pointer stays the same until they change.
 	Membership() *Membership

@@ -447,7 +447,7 @@ func (m *model) remove(path string) {
 func (m *model) isDue(path string) bool {
 	n, ok := m.nodes[path]
 	switch {
-	case !ok || len(m.names(path)) > 0:
+	case !ok || len(m.names(path)) > 0, m.level >= 3 && m.quotas[path] != op.Quota{}:
 		return false
 	case n.kind == op.TTL:
 		return m.age-n.touched > uint64(n.ttl/time.Millisecond)

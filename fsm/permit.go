@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/op"
@@ -19,7 +20,20 @@ func (s *state) May(path string, auth []op.Identity, perm op.Perm) bool {
 
 // permits reports whether the ACL that applies to n, which is at path, grants perm to the caller.
 func (s *state) permits(path string, n *node, auth []op.Identity, perm op.Perm) bool {
-	return s.aclPermits(s.aclOf(path, n), auth, perm)
+	return s.aclPermits(s.aclOf(path, n), auth, perm) || perm&op.Admin != 0 && s.mayRepair(path, auth)
+}
+
+// repairLevel is the first state version in which an ACL can't shut out those who administer its node by a rule.
+const repairLevel = 3
+
+// mayRepair reports whether the caller may read and replace the ACL at path, whatever it says: whoever may create a node
+// can give it any ACL. The rule must name the caller's account or certificate. A rule that grants Admin to anyone, or to a
+// network, only lets its callers use ACLs, and these must still keep them apart.
+func (s *state) mayRepair(path string, auth []op.Identity) bool {
+	return s.level >= repairLevel && slices.ContainsFunc(s.access.RuleFor(path).ACL, func(e op.ACL) bool {
+		id := op.Identity{Scheme: e.Scheme, ID: e.ID}
+		return e.Perms&op.Admin != 0 && id.Issued() && slices.Contains(auth, id)
+	})
 }
 
 func (s *state) aclPermits(acl *op.ACLRef, auth []op.Identity, perm op.Perm) bool {
@@ -89,7 +103,7 @@ func (s *state) quotaNode(path string, auth []op.Identity) (*node, *op.Error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.fixesQuota(path, auth) || !s.aclPermits(n.acl(), auth, op.Admin) {
+	if s.fixesQuota(path, auth) || !s.aclPermits(n.acl(), auth, op.Admin) && !s.mayRepair(path, auth) {
 		return nil, &op.Error{Code: op.Denied}
 	}
 	return n, nil

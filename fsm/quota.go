@@ -37,7 +37,25 @@ func (m *machine) setQuota(c *caller, x *op.SetQuota) op.Result {
 	if q != (op.Quota{}) {
 		m.putQuota(x.Path, q)
 	}
+	m.reschedule(x.Path)
 	return op.Result{Stat: n.stat()}
+}
+
+// keptQuotaLevel is the first state version in which a node with a quota isn't reaped. Otherwise a client could get rid of
+// its quota by emptying the directory.
+const keptQuotaLevel = 3
+
+// keptForQuota reports whether a quota keeps the node at path from being reaped.
+func (s *state) keptForQuota(path string) bool {
+	_, ok := s.quotas.Get(path)
+	return ok && s.level >= keptQuotaLevel
+}
+
+// reschedule updates the index of nodes to reap after keptForQuota may have changed for an existing node.
+func (m *machine) reschedule(path string) {
+	n, _ := m.nodes.Get(path)
+	m.unschedule(path, n)
+	m.schedule(path, n)
 }
 
 func (m *machine) putQuota(path string, q op.Quota) {

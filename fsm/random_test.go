@@ -313,7 +313,7 @@ func (g *generator) op(r *op.Request) op.Op {
 		return g.txn()
 	case 15:
 		if g.one(10) {
-			return &op.SetLevel{Level: uint32(g.IntN(3))}
+			return &op.SetLevel{Level: uint32(g.IntN(int(MaxLevel) + 1))}
 		}
 		return g.deadlines()
 	case 16:

@@ -40,7 +40,7 @@ func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 // removes it.
 func (m *machine) schedule(path string, n *node) {
 	switch age, neverUsed, ok := n.dueAge(); {
-	case !ok:
+	case !ok || m.keptForQuota(path):
 	case neverUsed:
 		m.neverUsed, _ = m.neverUsed.Insert(&m.epoch, due{age, path})
 	default:
@@ -94,7 +94,7 @@ func (m *machine) reap(x *op.Reap) op.Result {
 	var res op.Result
 	for _, path := range x.Paths {
 		n, ok := m.nodes.Get(path)
-		if !ok || !m.canReap(n) {
+		if !ok || !m.canReap(n) || m.keptForQuota(path) {
 			continue
 		}
 		if m.checkBudget(1, eventBytes(path)) != nil {

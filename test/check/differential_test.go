@@ -273,7 +273,7 @@ func (g *requests) sessionOp(ns *Namespace) op.Op {
 		return x
 	case 6:
 		if g.chance(50) {
-			return &op.SetLevel{Level: uint32(g.IntN(3))}
+			return &op.SetLevel{Level: uint32(g.IntN(4))}
 		}
 		limits := op.DefaultLimits()
 		limits.SessionMax = time.Duration(10+g.IntN(3)) * time.Second

@@ -39,7 +39,7 @@ type node struct {
 	touched             uint64   // age of the state when the node was created or, with a time to live, last written
 	creates             uint64   // number of children ever created
 	children            []string // sorted names; never changed in place
-	numbered            bool
+	numbered, hasQuota  bool
 	number              uint64
 }
 
@@ -317,7 +317,7 @@ func (n *Namespace) changed(path string, at node) {
 	n.event(op.Changed, path, at)
 }
 
-// setQuota only checks whether a quota is allowed. Quotas are never reached.
+// setQuota only notes that there is a quota. Quotas are never reached.
 func (n *Namespace) setQuota(x *op.SetQuota) op.Result {
 	switch q := x.Quota; {
 	case op.CheckPath(x.Path) != nil:
@@ -327,6 +327,9 @@ func (n *Namespace) setQuota(x *op.SetQuota) op.Result {
 	case min(q.SoftCount, q.HardCount, q.SoftBytes, q.HardBytes) < 0:
 		return no(op.BadRequest)
 	}
+	at := n.nodes[x.Path]
+	at.hasQuota = x.Quota != op.Quota{}
+	n.nodes[x.Path] = at
 	return op.Result{Stat: n.stat(x.Path)}
 }
 

@@ -235,7 +235,7 @@ func (n *Namespace) due(path string) bool {
 	at, ok := n.nodes[path]
 	idle := n.age - at.touched
 	switch {
-	case !ok || len(at.children) > 0:
+	case !ok || len(at.children) > 0 || at.hasQuota && n.level >= 3:
 		return false
 	case at.kind == op.TTL:
 		return idle > uint64(at.ttl.Milliseconds())
