@@ -117,11 +117,11 @@ func (d *digests) yieldSpace() {
 	}
 }
 
-// frees reports whether a request frees space, ends something, or changes the limits. Such requests are always
-// accepted, so that users can empty a full cluster and release their locks.
+// frees reports whether a request frees space, ends something, or changes limits or a quota. Such requests are
+// always accepted, so that users can empty a full cluster, keep it from filling up again, and release their locks.
 func frees(o op.Op) bool {
 	switch o := o.(type) {
-	case *op.Delete, *op.CloseSession, *op.Attach, *op.SetTimeout, *op.SetLimits:
+	case *op.Delete, *op.CloseSession, *op.Attach, *op.SetTimeout, *op.SetLimits, *op.SetQuota:
 		return true
 	case *op.Txn:
 		return concludes(o.Then) && concludes(o.Else)
@@ -150,7 +150,7 @@ func concludes(ops []op.Op) bool {
 			if len(o.Data)+len(o.Path) > maxNote || o.ACL != nil {
 				return false
 			}
-		case *op.SetACL, *op.SetQuota, *op.Lead:
+		case *op.SetACL, *op.Lead:
 			return false
 		}
 	}
