@@ -2,8 +2,10 @@ package certs
 
 import (
 	"bytes"
+	"crypto/tls"
 	"crypto/x509"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -183,6 +185,22 @@ func TestReloadEveryMinute(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestCipherSuites(t *testing.T) {
+	dir := t.TempDir()
+	apply(dir, time.Now(), n1)
+	server := must(Open(dir+"/n1", "n1", quiet)).HTTPS()
+	for suite, want := range map[uint16]bool{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: true, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA: false} {
+		client := must(ClientFiles{CA: filepath.Join(dir, CAFile)}.Config())
+		client.ServerName, client.MaxVersion, client.CipherSuites = "localhost", tls.VersionTLS12, []uint16{suite}
+		here, there := net.Pipe()
+		go tls.Server(there, server).Handshake()
+		if err := tls.Client(here, client).Handshake(); (err == nil) != want {
+			t.Errorf("%s: %v", tls.CipherSuiteName(suite), err)
+		}
+		here.Close()
+	}
 }
 
 func TestClientFiles(t *testing.T) {

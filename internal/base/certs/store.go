@@ -84,11 +84,19 @@ func (s *Store) Covers(host string) bool {
 	return s.current.Load().chain[0].VerifyHostname(host) == nil
 }
 
+// cipherSuites are those of TLS 1.2 with forward secrecy and authenticated encryption. Go's default also has CBC with SHA-1.
+var cipherSuites = []uint16{
+	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+}
+
 // HTTPS returns the configuration of the client port. Each connection gets the latest files.
 func (s *Store) HTTPS() *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c := s.Peer()
 		c.MinVersion, c.ClientAuth = tls.VersionTLS12, tls.VerifyClientCertIfGiven
+		c.CipherSuites = cipherSuites
 		c.NextProtos = []string{"h2", "http/1.1"} // net/http sets them only in the outer configuration
 		return c, nil
 	}}
