@@ -14,7 +14,14 @@ const permissions = Object.entries({ r: 'Read', w: 'Write', c: 'Create', d: 'Del
 const nameOf = (/** @type {Identity} */ i) => (i.scheme === 'digest' ? i.id.split(':')[0] : i.id)
 const label = (/** @type {Identity} */ i) => `${i.scheme}:${nameOf(i)}`
 
-export const userName = (/** @type {Identity[]} */ all) => all.filter(i => ['user', 'x509', 'digest'].includes(i.scheme)).map(nameOf).at(0)
+/** Any name and password make a digest identity. A member checks only those of the option super. */
+const isVerified = (/** @type {Identity[]} */ all) => all.some(i => ['user', 'x509', 'super'].includes(i.scheme))
+
+/** @param {Identity[]} all */
+export function userName(all) {
+  const name = all.filter(i => ['user', 'x509', 'digest'].includes(i.scheme)).map(nameOf).at(0)
+  return name === undefined || isVerified(all) ? name : `${name} (not verified)`
+}
 
 /** @param {{acl: Grant[]}} props */
 export function Grants({ acl }) {
@@ -79,6 +86,7 @@ export function Access({ name, identities }) {
   const [checks, setChecks] = useState(0)
   useCommands({ title: 'Show who you are', url: '/v1/whoami', coord: ['whoami'], go: 'caller, _, err := coord.Ask(ctx, client, spec.WhoAmI, &spec.None{})' })
   if (!identities) return html`<div class="pane"><${Head}>Access<//><${Missing} /></div>`
+  const unverified = !isVerified(identities) && identities.some(i => i.scheme === 'digest')
   function check(to = '') {
     setChecks(checks + 1)
     go('access', to)
@@ -88,7 +96,8 @@ export function Access({ name, identities }) {
     <div class="access">
       <section>
         <${Section} title="Who am I?" />
-        <${Facts} of=${{ 'Signed in as': html`<b>${userName(identities) ?? 'Nobody'}</b>`, Identities: identities.map(i => html`<p class="m">${label(i)}</p>`) }} />
+        <${Facts} of=${{ [unverified ? 'Name' : 'Signed in as']: html`<b>${userName(identities) ?? 'Nobody'}</b>`, Identities: identities.map(i => html`<p class="m">${label(i)}</p>`) }} />
+        ${unverified && html`<p class="note">Nothing was verified: every name and password is accepted. With a wrong password, the rules and ACLs for this name don’t apply to you.</p>`}
         ${authorization.value ? html`<button class="btn pager" onClick=${() => authorization.set('')}>Sign out</button>` : html`<${SignIn} />`}
       </section>
       <section>
