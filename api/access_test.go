@@ -217,6 +217,36 @@ func TestRate(t *testing.T) {
 	}
 }
 
+// TestRateCountsEachWrite: a request with five writes uses up five seconds of a rate of one. A new session is one write.
+func TestRateCountsEachWrite(t *testing.T) {
+	var seconds atomic.Int64
+	f := newClosed(t, func(c *Config) { c.Now = func() time.Time { return time.Unix(1e9+seconds.Load(), 0) } })
+	f.administer(&op.Create{Path: "/a"}, &op.SetAccount{Name: "ops", Rate: 1})
+	ops := `"ops":[` + strings.Repeat(`{"op":"set","path":"/a","data":""},`, 5) + `{"op":"get","path":"/a"}]}`
+	open := func() string {
+		return f.converse(f.dial(wsJSON), `{"id":1,"op":"hello","session":{},"credentials":"`+tokenOf("ops")+`"}`)
+	}
+	for name, write := range map[string]func(){
+		"HTTP":      func() { f.must("POST", "/v1/txn", "{"+ops, as("ops")) },
+		"WebSocket": func() { f.converse(f.dialAs("ops"), `{"id":2,"op":"txn",`+ops) },
+		"config": func() {
+			f.must("PUT", "/v1/config/app", `{"values":{"a":"1","b":"1","c":"1","d":"1","e":"1"}}`, as("ops"))
+		},
+	} {
+		write()
+		for _, step := range []struct {
+			after int64
+			want  string
+		}{{4, `"rate_limited"`}, {1, `"secret"`}, {0, `"rate_limited"`}} {
+			seconds.Add(step.after)
+			if got := open(); !strings.Contains(got, step.want) {
+				t.Errorf("%s: %+v: %s", name, step, got)
+			}
+		}
+		seconds.Add(1)
+	}
+}
+
 // TestSharesByAccount: two accounts at one address have a share each.
 func TestSharesByAccount(t *testing.T) {
 	f := newClosed(t, func(c *Config) { c.Limits.Subscriptions = 1 })
@@ -245,6 +275,8 @@ func TestAudit(t *testing.T) {
 		t.Error(got)
 	}
 	f.must("POST", "/v1/txn", `{"ops":[{"op":"create","path":"/a"},{"op":"delete","path":"/a","recursive":true}]}`, as("ops")) // one node
+	f.must("PUT", "/v1/nodes/locks/open?parents&acl=world:anyone:cdrwa", "", as("shop"))
+	f.must("PUT", "/v1/nodes/locks/mine?acl=user:shop:cdrwa", "", as("shop"))
 	datadriven.RunTest(t, "testdata/audit.txt", func(*testing.T, *datadriven.TestData) string {
 		return regexp.MustCompile(`"(time|request)":"[^"]+"`).ReplaceAllString(log.String(), `"$1":"…"`)
 	})

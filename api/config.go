@@ -119,6 +119,9 @@ func (c *call) commit(app string, f func(context.Context, *appconfig.Settings) (
 	if err != nil {
 		return err
 	}
+	if x.wrote == done.Written { // otherwise nothing has changed
+		c.s.guard.Charge(&c.who, done.Set+done.Deleted)
+	}
 	c.setZxid(done.Zxid)
 	c.setETag(&done.Node, spec.JSON)
 	c.respondJSON(http.StatusOK, handler.NewConfigVersion(app, done.Version))

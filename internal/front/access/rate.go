@@ -17,14 +17,54 @@ type rates struct {
 // Throttle counts one write of the caller, or returns rate_limited. A request of a recipe counts once, before it begins:
 // refusing one of its later writes could leave a node in a wait queue.
 func (g *Guard) Throttle(c *Caller) error {
+	b := g.bucket(c)
+	if b == nil || b.AllowN(g.cfg.Now(), 1) {
+		return nil
+	}
+	return op.Errorf(op.RateLimited, "the account %s is limited to %d writes a second", c.account(), b.Burst())
+}
+
+// Charge counts the rest of a request with this many writes, after Throttle has counted the first. The caller's next writes are
+// refused until the rate has made up for them. If the request itself were refused, one with more writes than the rate could never
+// succeed.
+func (g *Guard) Charge(c *Caller, writes int) {
+	if writes <= 1 {
+		return
+	}
+	b, now := g.bucket(c), g.cfg.Now()
+	for left := writes - 1; b != nil && left > 0; left -= b.Burst() {
+		b.ReserveN(now, min(left, b.Burst()))
+	}
+}
+
+// Writes returns the number of writes in an operation. Of a transaction, the branch with more writes counts.
+func Writes(o op.Op) int {
+	switch x := o.(type) {
+	case *op.Txn:
+		return max(allWrites(x.Then), allWrites(x.Else))
+	case *op.Create, *op.Set, *op.Delete, *op.SetACL, *op.SetQuota, *op.Lead:
+		return 1
+	}
+	return 0
+}
+
+func allWrites(ops []op.Op) (n int) {
+	for _, o := range ops {
+		n += Writes(o)
+	}
+	return n
+}
+
+// bucket returns the bucket of the caller's account, or nil if it has no rate.
+func (g *Guard) bucket(c *Caller) *rate.Limiter {
 	if c.token == nil {
 		return nil
 	}
 	account, _ := g.Current().Account(c.account())
-	if account.Rate == 0 || g.rates.bucket(account.Name, int(account.Rate)).AllowN(g.cfg.Now(), 1) {
+	if account.Rate == 0 {
 		return nil
 	}
-	return op.Errorf(op.RateLimited, "the account %s is limited to %d writes a second", account.Name, account.Rate)
+	return g.rates.bucket(account.Name, int(account.Rate))
 }
 
 func (r *rates) bucket(account string, limit int) *rate.Limiter {

@@ -102,6 +102,11 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 		w.Zxid = v.Zxid()
 		return w, nil
 	}
+	if f.Open != nil { // resuming keeps a session alive, and so it doesn't count
+		if err := c.s.guard.Throttle(c.who()); err != nil {
+			return nil, err
+		}
+	}
 	res := c.s.guard.Do(ctx, c.who(), &op.Request{Op: o})
 	if res.Err != nil {
 		return nil, explainHello(res.Err, f)

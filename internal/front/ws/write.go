@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
@@ -31,6 +32,7 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		c.finishWith(r, err)
 		return
 	}
+	c.s.guard.Charge(c.who(), access.Writes(w.Op))
 	c.session.seq = max(c.session.seq, w.Seq)
 	c.doLater(r, req)
 }
