@@ -27,13 +27,13 @@ func withCaller(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, callerKey{}, frontend.CallerAt(frontend.AddrOf(conn.RemoteAddr())))
 }
 
-// callerOf returns what the connection proves about the sender of a request: its address and its client certificate.
+// callerOf returns the sender of a request, before its credentials and its certificate are checked.
 func callerOf(r *http.Request) frontend.Caller {
 	who, ok := r.Context().Value(callerKey{}).(*frontend.Caller)
 	if !ok { // another http.Server accepted the connection
 		who = frontend.CallerAt(remoteIP(r))
 	}
-	return frontend.Caller{Client: who.Client, Auth: append(slices.Clip(who.Auth), frontend.Certificate(r.TLS)...)}
+	return frontend.Caller{Client: who.Client, Auth: slices.Clip(who.Auth)}
 }
 
 // remoteIP returns the address of the other end of the connection. X-Forwarded-For doesn't count: anybody can send it.

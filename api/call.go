@@ -58,6 +58,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	start := s.now()
 	c := &call{s: s, w: w, r: r, leader: s.status.at(s, start)}
 	c.who = access.Caller{Caller: callerOf(r), Request: access.RequestID{Server: s.ids, Number: s.lastID.Add(1)}}
+	s.guard.Certify(&c.who, r.TLS)
 	s.metrics.RequestBegan(metrics.HTTP)
 	defer s.metrics.RequestEnded(metrics.HTTP)
 	c.setCommonHeaders()

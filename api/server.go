@@ -72,7 +72,7 @@ func New(c Config) (*Server, error) {
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
 		development: c.Development, noFastPath: c.NoFastPath,
 	}
-	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now}
+	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Renamed: s.guard.Renamed}
 	for _, origin := range c.AllowedOrigins {
 		origin = canonicalOrigin(origin)
 		s.pages[origin] = true

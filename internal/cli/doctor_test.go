@@ -1,6 +1,10 @@
 package cli
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -36,6 +40,15 @@ func (d *drill) poll(path string) {
 	for range 12_000 {
 		d.nodes[0].request("GET", "/v1/nodes"+path+"?children", "")
 	}
+}
+
+var commonName, organization = []int{2, 5, 4, 3}, []int{2, 5, 4, 10}
+
+// connectAs sends a request with a verified certificate that has this subject.
+func (d *drill) connectAs(subject ...pkix.AttributeTypeAndValue) {
+	r, chain := httptest.NewRequest("GET", "https://localhost/v1/whoami", nil), []*x509.Certificate{{Subject: pkix.Name{Names: subject}}}
+	r.TLS = &tls.ConnectionState{PeerCertificates: chain, VerifiedChains: [][]*x509.Certificate{chain}}
+	d.nodes[0].server.Handler().ServeHTTP(httptest.NewRecorder(), r)
 }
 
 // doctorDrills cause the fault of each check, and then repair it.
@@ -156,6 +169,17 @@ var doctorDrills = map[string]struct {
 		d.must("coord accounts token add shop --ttl 2160h")
 		d.must("coord accounts token remove batch first")
 		d.finds(0, "note [token] …shop")
+	}},
+	"subject": {1, nil, func(d *drill) {
+		d.must("coord rules set / x509:CN=ops=admin")
+		d.must("coord rules set /pay x509:CN=ann=write")
+		d.do(&op.Create{Path: "/team", ACL: []op.ACL{{Perms: op.Read, Scheme: "x509", ID: "CN=bob,O=x"}}})
+		d.findsNothing()
+		d.connectAs(pkix.AttributeTypeAndValue{Type: commonName, Value: "1"}, pkix.AttributeTypeAndValue{Type: commonName, Value: "ann"})
+		d.connectAs(pkix.AttributeTypeAndValue{Type: commonName, Value: "bob"}, pkix.AttributeTypeAndValue{Type: organization, Value: "x"})
+		d.finds(2, "warning [subject] x509:CN=ann,CN=1 is named x509:CN=ann, …drops a part…: the rule of /pay\n"+
+			"note [subject] x509:O=x,CN=bob is named x509:CN=bob,O=x, …still matches: the ACL of /team")
+		d.must("coord rules set /pay x509:CN=ann=write x509:CN=ann,CN=1=write")
 	}},
 	"quota": {1, nil, func(d *drill) {
 		d.fill(100)

@@ -23,6 +23,15 @@ func init() {
 		{"session-without-account", "the secret alone keeps the session of an account alive", []edit{
 			{"api/auth.go", `!s.UsableBy(c.who.Auth)`, `false`},
 		}, "api"},
+		{"subject-partial", "a text that drops a part of a subject matches in state version 3", []edit{
+			{"internal/front/certid/certid.go", `} else if !n.Partial {`, `} else {`},
+		}, "internal/front/certid"},
+		{"auth-aliases", "the ACL entry auth grants its rights to every certificate with the caller's DNS name", []edit{
+			{"internal/front/access/certificate.go", ` || slices.Contains(c.aliases, id)`, ``},
+		}, "api"},
+		{"quota-kept-old-version", "a quota keeps an empty directory in state version 2 too", []edit{
+			{"fsm/quota.go", ` && s.level >= keptQuotaLevel`, ``},
+		}, "fsm"},
 		{"audit-unlimited", "every refused request gets a line in the audit log", []edit{
 			{"internal/front/audit/audit.go", `return l.failures[address] <= maxFailures`, `return true`},
 		}, "internal/front/audit"},

@@ -66,7 +66,7 @@ var checks = []struct {
 	run  func(*Cluster) []Finding
 }{
 	{"quorum", quorum}, {"unreachable", unreachable}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
-	{"serving", serving}, {"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"clock", clocks},
+	{"serving", serving}, {"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"quota", quotas}, {"versions", versions}, {"backup", backups},
 	{"incomplete", incomplete},
 }

@@ -4,9 +4,10 @@
 //
 // A front end takes these steps:
 //
-//  1. Make a [Caller], and pass its credentials to [Guard.Login].
+//  1. Make a [Caller], and pass its certificate to [Guard.Certify] and its credentials to [Guard.Login].
 //  2. [Guard.Admit] the caller. If the connection or request may last, [Guard.Follow] it.
-//  3. [Guard.Throttle] each write, and send it with [Guard.Do], or between [Guard.Begin] and [Write.End].
+//  3. [Guard.Throttle] each write and each new session, and [Guard.Charge] a transaction. Send the request with [Guard.Do], or
+//     between [Guard.Begin] and [Write.End].
 //  4. [Guard.Count] each request, and report errors to [Guard.Failed].
 package access
 
@@ -55,6 +56,7 @@ type Guard struct {
 	rates     rates
 	followers followers
 	strangers strangers
+	renamed   renamed
 }
 
 // New returns a guard.
@@ -74,7 +76,8 @@ func (g *Guard) Audit() *audit.Log { return g.cfg.Audit }
 type Caller struct {
 	frontend.Caller
 	Request RequestID
-	token   *op.Token // nil without an account; otherwise the account is the first identity
+	token   *op.Token     // nil without an account; otherwise the account is the first identity
+	aliases []op.Identity // those of Auth that other certificates may have too
 }
 
 // RequestID identifies a request or a connection in logs and error answers.

@@ -27,9 +27,10 @@ type Write struct {
 	then, otherwise []audit.Step
 }
 
-// Begin gives a request the caller's identities. It returns nil if the request needs no record.
+// Begin gives a request the caller's identities, and translates the certificates in its ACLs. It returns nil if the request needs no record.
 func (g *Guard) Begin(c *Caller, r *op.Request) *Write {
 	r.Auth = c.Auth
+	c.translateACLs(r.Op)
 	var then, otherwise []audit.Step
 	if txn, ok := r.Op.(*op.Txn); ok {
 		then, otherwise = g.selector.Actions(r.Session, txn.Then...), g.selector.Actions(r.Session, txn.Else...)

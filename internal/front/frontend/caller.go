@@ -3,7 +3,6 @@ package frontend
 import (
 	"crypto/sha1"
 	"crypto/subtle"
-	"crypto/tls"
 	"encoding/base64"
 	"net"
 	"net/netip"
@@ -55,14 +54,6 @@ func AddrOf(addr net.Addr) netip.Addr {
 		return tcp.AddrPort().Addr().Unmap().WithZone("")
 	}
 	return netip.Addr{}
-}
-
-// Certificate returns the identity that a verified client certificate proves. Without one, there is none.
-func Certificate(state *tls.ConnectionState) []op.Identity {
-	if state == nil || len(state.VerifiedChains) == 0 {
-		return nil
-	}
-	return []op.Identity{{Scheme: "x509", ID: state.PeerCertificates[0].Subject.String()}}
 }
 
 // Login returns the identities that a user name and password prove.

@@ -5,7 +5,7 @@
 // A front end takes these steps:
 //
 //  1. Accept connections from a [Listener]. It refuses clients that have too many. Closing a connection frees its place.
-//  2. Find out who the client is: [CallerAt] its address, and whatever it proves with a certificate ([Certificate]) or a
+//  2. Find out who the client is: [CallerAt] its address, and whatever it proves with a certificate or a
 //     password ([Frontend.Login]).
 //  3. For each request, take what it needs from the pools of the [Frontend], and give it back when the request ends.
 //     Prepare large amounts of events with [Frontend.CatchUp].

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/certid"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
@@ -32,6 +33,11 @@ func ReadRule(_ context.Context, x Request, in *spec.RuleQuery) (*spec.Rights, e
 	v, a, who := x.State(), x.State().Access(), []op.Identity{spec.ParseIdentity(cmp.Or(in.For, "anyone"))}
 	if err := checkIdentity(a, who[0].Scheme, who[0].ID); err != nil {
 		return nil, err
+	}
+	if who[0].Scheme == certid.Scheme {
+		names, _ := certid.Parse(who[0].ID)
+		own, aliases := names.Identities(v.Level())
+		who = append(own, aliases...)
 	}
 	allowed, denied := RightsAt(v, in.Path, who)
 	out := &spec.Rights{Path: in.Path, Administrator: a.Administers(who), Perms: allowed.String(), DeniedByACL: denied.String()}
@@ -60,6 +66,10 @@ func checkIdentity(a *fsm.Access, scheme, id string) error {
 	if _, ok := a.Account(id); scheme == "user" && !ok {
 		return op.Errorf(op.InvalidACL, noAccount, id)
 	}
+	if _, ok := certid.Parse(id); scheme == certid.Scheme && !ok {
+		return op.Errorf(op.InvalidACL, "%.100q can't match a certificate: write its subject, such as x509:CN=shop,O=Example, or "+
+			"x509:URI:NAME or x509:DNS:NAME; coord whoami shows them to its holder", scheme+":"+id)
+	}
 	if _, ok := op.ResolveACL([]op.ACL{{Perms: op.Read, Scheme: scheme, ID: id}}, nil); !ok {
 		return op.Errorf(op.InvalidACL, "%.100q is not an identity such as user:shop, world:anyone, x509:CN=shop, ip:10.0.0.0/8 or "+
 			"digest:NAME:HASH", scheme+":"+id)
@@ -74,7 +84,7 @@ func PutRule(ctx context.Context, x Request, in *spec.RuleSettings) (*spec.Rule,
 			return nil, err
 		}
 	}
-	r := fsm.Rule{Path: in.Path, ACL: in.ACL.Entries()}
+	r := fsm.Rule{Path: in.Path, ACL: certid.Translate(in.ACL.Entries())}
 	_, err := x.Do(ctx, (*op.SetRule)(&r))
 	if in.Path == op.Root {
 		err = errcode.Explain(err, op.PreconditionFailed, "the rule of / must name an administrator: an account with a valid token, or a certificate")

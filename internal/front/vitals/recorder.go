@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/certid"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
@@ -31,7 +32,8 @@ type Member interface {
 type Recorder struct {
 	Member  Member
 	Metrics *metrics.Metrics
-	Now     func() time.Time // the wall clock
+	Now     func() time.Time      // the wall clock
+	Renamed func() []certid.Names // see access.Guard.Renamed
 
 	mu      sync.Mutex
 	samples []sample // the oldest first
@@ -97,6 +99,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		v.HotPaths, v.BusyLocks = c.hotPaths(r.Metrics.HotPaths()), c.busyLocks()
 		v.Largest = c.largest()
 		v.Tokens, v.TokensHidden = c.tokens()
+		v.OldSubjects = c.oldSubjects(r.Renamed())
 	}
 	return v
 }

@@ -23,6 +23,16 @@ type Vitals struct {
 	BusyLocks    []BusyLock    `json:"busy_locks,omitempty" doc:"the locks with the most waiters"`
 	Tokens       []TokenExpiry `json:"tokens,omitempty" doc:"the tokens that have an expiry time"`
 	TokensHidden bool          `json:"tokens_hidden,omitempty" doc:"there are accounts, but only administrators see their tokens"`
+	OldSubjects  []OldSubject  `json:"old_subjects,omitempty" doc:"up to 200 entries of rules and ACLs that name a client's certificate only as release 0.2 did"`
+}
+
+// OldSubject is an entry of a rule or an ACL that names a certificate by an old text of its subject.
+type OldSubject struct {
+	Path     string `json:"path,omitempty" doc:"absent, like the texts, if the caller may not read the node"`
+	Rule     bool   `json:"rule" doc:"the entry is in the rule of the path; otherwise in the node's ACL"`
+	Text     string `json:"text,omitempty" doc:"the id of the entry"`
+	Identity string `json:"identity,omitempty" doc:"the id of the certificate"`
+	Partial  bool   `json:"partial" doc:"the text drops a part of the subject, and doesn't match from state version 3 on"`
 }
 
 // HotPath is a node that clients read often.

@@ -1,0 +1,95 @@
+package access
+
+import (
+	"crypto/tls"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/certid"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/op"
+)
+
+// Certify adds the identities that a verified client certificate proves. state may be nil.
+func (g *Guard) Certify(c *Caller, state *tls.ConnectionState) {
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return
+	}
+	names, level := certid.Of(state.PeerCertificates[0]), fsm.MaxLevel
+	if names.Old != names.ID || names.Partial {
+		g.renamed.add(names)
+		if v, _, err, ok := g.cfg.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
+			level = v.Level()
+		}
+	}
+	own, aliases := names.Identities(level)
+	if len(aliases) > 0 {
+		// A session belongs to the first identity that is short enough to be stored. That must not be a shared name.
+		if id := certid.Scheme + ":" + own[0].ID; len(id) > op.MaxLabel {
+			aliases = slices.Insert(aliases, 0, op.Identity{Scheme: certid.Scheme, ID: frontend.Label(id)})
+		}
+	}
+	c.Auth, c.aliases = slices.Concat(c.Auth, own, aliases), aliases
+}
+
+// translateACLs prepares the ACLs of an operation for the state machine, which compares texts, and has no concept of aliases.
+func (c *Caller) translateACLs(o op.Op) {
+	switch x := o.(type) {
+	case *op.Create:
+		if x.ACL != nil {
+			x.ACL = c.translate(x.ACL)
+		}
+	case *op.SetACL:
+		x.ACL = c.translate(x.ACL)
+	case *op.Txn:
+		for _, branch := range [...][]op.Op{x.Then, x.Else} {
+			for _, o := range branch {
+				c.translateACLs(o)
+			}
+		}
+	}
+}
+
+func (c *Caller) translate(list []op.ACL) []op.ACL {
+	if list = certid.Translate(list); len(c.aliases) == 0 || len(list) > maxACLEntries {
+		return list
+	}
+	own := slices.DeleteFunc(slices.Clone(c.Auth), func(id op.Identity) bool { return id.ID == "" || slices.Contains(c.aliases, id) })
+	if resolved, ok := op.ResolveACL(list, own); ok {
+		return resolved
+	}
+	return list // the state machine refuses it
+}
+
+// maxACLEntries is the highest value of the limit on ACLs. Resolving a longer list would take quadratic time.
+const maxACLEntries = 1024
+
+// maxRenamed is the number of certificates that a member remembers for coord doctor.
+const maxRenamed = 1000
+
+// renamed has the certificates of callers whose old text isn't their identity. A stored text doesn't show whether it drops a part
+// of a subject: only the certificate does.
+type renamed struct {
+	mu   sync.Mutex
+	byID map[string]certid.Names
+}
+
+func (r *renamed) add(n certid.Names) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byID == nil {
+		r.byID = map[string]certid.Names{}
+	}
+	if len(r.byID) < maxRenamed {
+		r.byID[n.ID] = n
+	}
+}
+
+// Renamed returns the certificates that callers have used since the member started, and whose old text isn't their identity.
+func (g *Guard) Renamed() []certid.Names {
+	g.renamed.mu.Lock()
+	defer g.renamed.mu.Unlock()
+	return slices.Collect(maps.Values(g.renamed.byID))
+}
