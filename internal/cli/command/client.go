@@ -204,7 +204,7 @@ func (g *Globals) Dial(ctx context.Context, opts ...coord.Option) (*coord.Client
 	defer cancel()
 	client, err := coord.Dial(ctx, append(append(g.ClientOptions(), coord.WithEndpoints(g.Endpoints...)), opts...)...)
 	if err == nil {
-		go g.Staleness().follow(client.States())
+		go g.Staleness().Follow(client.States())
 	}
 	return client, err
 }

@@ -74,8 +74,8 @@ func (s *Staleness) Stop() (told bool) {
 	return told
 }
 
-// follow prints the notes for the states of a client, until that ends.
-func (s *Staleness) follow(states <-chan coord.State) {
+// Follow prints the notes for the states of a client or session, until that ends.
+func (s *Staleness) Follow(states <-chan coord.State) {
 	defer s.Stop()
 	for state := range states {
 		switch state.Phase {

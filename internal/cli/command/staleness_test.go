@@ -15,7 +15,7 @@ func TestStaleness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		states := make(chan coord.State)
-		go (&Globals{IO: Stdio{Err: &out}}).Staleness().follow(states)
+		go (&Globals{IO: Stdio{Err: &out}}).Staleness().Follow(states)
 		for _, outage := range []time.Duration{time.Second, time.Hour} {
 			states <- coord.State{Phase: coord.Suspended, Err: errors.New(outage.String())}
 			time.Sleep(outage) // virtual time

@@ -284,6 +284,7 @@ func (w *WrapFlags) OpenSession(ctx context.Context, a *Invocation) (s *coord.Se
 		a.NoteTTL(w.ttl, s.TTL())
 	}
 	w.secret = s.Secret()
+	go a.Staleness().Follow(s.States())
 	return s, func() {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 		defer cancel()

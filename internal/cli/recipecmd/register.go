@@ -285,6 +285,7 @@ func (r *registering) session(ctx context.Context) (*coord.Session, error) {
 		r.a.NoteTTL(r.ttl, s.TTL())
 	}
 	r.secret = s.Secret()
+	go r.a.Staleness().Follow(s.States())
 	return s, nil
 }
 
