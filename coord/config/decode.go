@@ -1,13 +1,11 @@
 package config
 
 import (
-	"bytes"
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -18,29 +16,30 @@ import (
 // decoder decodes the values of an application into one type. Its errors contain keys but never values, because values
 // may be secrets and errors are often logged.
 type decoder struct {
-	fields []field // of a struct; nil for a map[string]string, which gets all keys
+	fields []field // of a struct; nil for a map, which gets all keys
 	strict bool    // a key without a field is an error
 }
 
 // field is a field of the struct, or of a struct inside it.
 type field struct {
 	key      string
+	alias    string // another name in any case; may be empty
 	index    []int
 	required bool
-	parse    parser
+	typ      reflect.Type
 }
 
-// parser decodes a text into a value.
+// parser decodes a text into a value. It replaces the value, and never writes to memory that the old one refers to.
 type parser func(to reflect.Value, text string) error
 
 // newDecoder returns a decoder for the type.
 func newDecoder(t reflect.Type, strict bool) (*decoder, error) {
 	d := &decoder{strict: strict}
 	switch {
-	case t == reflect.TypeFor[map[string]string]():
+	case t.Kind() == reflect.Map:
 		return d, nil
 	case t.Kind() != reflect.Struct:
-		return nil, fmt.Errorf("can't bind an application to the type %s; use a struct or a map[string]string", t)
+		return nil, fmt.Errorf("can't bind an application to the type %s; use a struct or a map", t)
 	}
 	if err := d.add(t, "", nil); err != nil {
 		return nil, err
@@ -91,11 +90,10 @@ func (d *decoder) field(t reflect.Type, f reflect.StructField, prefix, tag strin
 	if i := slices.IndexFunc(d.fields, func(o field) bool { return o.key == key }); i >= 0 {
 		return fmt.Errorf("the field %s.%s has the same key as another field: %q", t, f.Name, key)
 	}
-	parse, err := parserOf(f.Type, d.strict)
-	if err != nil {
+	if _, err := parserOf(f.Type, d.strict); err != nil {
 		return fmt.Errorf("the field %s.%s: %w", t, f.Name, err)
 	}
-	d.fields = append(d.fields, field{key, at, option == "required", parse})
+	d.fields = append(d.fields, field{key, "", at, option == "required", f.Type})
 	return nil
 }
 
@@ -107,30 +105,15 @@ func nests(t reflect.Type) bool {
 
 // decode decodes the values into a value that already has the defaults. A field without a key keeps its default.
 func (d *decoder) decode(to reflect.Value, values map[string]string) error {
+	ps := make(parts, len(values))
+	for key, text := range values {
+		ps["."+key] = text
+	}
+	f := filler{strict: d.strict}
 	if d.fields == nil {
-		to.Set(reflect.ValueOf(maps.Clone(values)))
-		return nil
+		return f.mapping(to, "", ps)
 	}
-	var errs []error
-	known := make(map[string]bool, len(d.fields))
-	for _, f := range d.fields {
-		known[f.key] = true
-		text, ok := values[f.key]
-		switch {
-		case !ok && f.required:
-			errs = append(errs, fmt.Errorf("the key %q is missing", f.key))
-		case ok:
-			if err := f.parse(to.FieldByIndex(f.index), text); err != nil {
-				errs = append(errs, fmt.Errorf("the value of %q %w", f.key, err))
-			}
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if d.strict && !known[key] {
-			errs = append(errs, fmt.Errorf("there is no field for the key %q", key))
-		}
-	}
-	return together(errs)
+	return f.structure(to, "", d.fields, ps)
 }
 
 // together joins errors in one line.
@@ -159,14 +142,25 @@ var (
 func parserOf(t reflect.Type, strict bool) (parser, error) {
 	if reflect.PointerTo(t).Implements(textual) {
 		return func(to reflect.Value, text string) error {
+			to.SetZero() // UnmarshalText may add to a map
+			if t == reflect.TypeFor[time.Time]() {
+				text = timestamp(text)
+			}
 			if err := to.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(text)); err != nil {
 				return fmt.Errorf("isn't a valid %s", t)
 			}
 			return nil
 		}, nil
 	}
-	if reflect.PointerTo(t).Implements(jsonable) {
-		return document(t, strict), nil
+	document := filler{strict: strict}.document
+	if reflect.PointerTo(t).Implements(jsonable) || t.Kind() == reflect.Interface && t.NumMethod() == 0 {
+		return func(to reflect.Value, text string) error {
+			if t.Kind() == reflect.Interface || !json.Valid([]byte(text)) && !strings.ContainsAny(text, `{["`) {
+				value, _ := json.Marshal(parts{"": text}.tree()) // a string of YAML is stored without quotes
+				text = string(value)
+			}
+			return document(to, text)
+		}, nil
 	}
 	switch k := t.Kind(); {
 	case t == reflect.TypeFor[time.Duration]():
@@ -177,12 +171,41 @@ func parserOf(t reflect.Type, strict bool) (parser, error) {
 		}, nil
 	case k == reflect.Pointer:
 		return pointer(t, strict)
-	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+	case isBytes(t):
 		return func(to reflect.Value, text string) error { to.SetBytes([]byte(text)); return nil }, nil
 	case k == reflect.Slice, k == reflect.Array, k == reflect.Map, k == reflect.Struct:
-		return document(t, strict), nil
+		return document, nil
 	}
 	return plain(t)
+}
+
+func isBytes(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+}
+
+// spellings has words of YAML, in lower case, and the words that package strconv reads instead.
+var spellings = map[string]string{
+	"yes": "true", "on": "true", "no": "false", "off": "false", ".inf": "inf", "+.inf": "inf", "-.inf": "-inf", ".nan": "nan",
+}
+
+func respelled(text string) string { return cmp.Or(spellings[strings.ToLower(text)], text) }
+
+// integer returns the arguments of strconv.ParseInt for an integer of YAML, such as 1_000 or 0x1f. 010 is decimal.
+func integer(text string, t reflect.Type) (digits string, base, bits int) {
+	if strings.ContainsAny(text, "xXoObB") {
+		return text, 0, t.Bits()
+	}
+	return strings.ReplaceAll(text, "_", ""), 10, t.Bits()
+}
+
+// timestamp converts the other timestamps of YAML, which are in UTC, to RFC 3339.
+func timestamp(text string) string {
+	for _, layout := range []string{time.DateOnly, time.DateTime} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t.Format(time.RFC3339Nano)
+		}
+	}
+	return text
 }
 
 func says(err error, what string) error {
@@ -199,25 +222,25 @@ func plain(t reflect.Type) (parser, error) {
 		return func(to reflect.Value, text string) error { to.SetString(text); return nil }, nil
 	case reflect.Bool:
 		return func(to reflect.Value, text string) error {
-			b, err := strconv.ParseBool(text)
+			b, err := strconv.ParseBool(respelled(text))
 			to.SetBool(b)
 			return says(err, "is neither true nor false")
 		}, nil
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		return func(to reflect.Value, text string) error {
-			n, err := strconv.ParseInt(text, 10, t.Bits())
+			n, err := strconv.ParseInt(integer(text, t))
 			to.SetInt(n)
 			return says(err, fmt.Sprintf("isn't an integer of %d bits", t.Bits()))
 		}, nil
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		return func(to reflect.Value, text string) error {
-			n, err := strconv.ParseUint(text, 10, t.Bits())
+			n, err := strconv.ParseUint(integer(text, t))
 			to.SetUint(n)
 			return says(err, fmt.Sprintf("isn't a non-negative integer of %d bits", t.Bits()))
 		}, nil
 	case reflect.Float32, reflect.Float64:
 		return func(to reflect.Value, text string) error {
-			x, err := strconv.ParseFloat(text, t.Bits())
+			x, err := strconv.ParseFloat(respelled(text), t.Bits())
 			to.SetFloat(x)
 			return says(err, "isn't a number")
 		}, nil
@@ -236,35 +259,4 @@ func pointer(t reflect.Type, strict bool) (parser, error) {
 		to.Set(fresh)
 		return parse(fresh.Elem(), text)
 	}, nil
-}
-
-// document returns a parser for a JSON value. It decodes into a new value, so that it doesn't change maps and slices of
-// the defaults.
-func document(t reflect.Type, strict bool) parser {
-	return func(to reflect.Value, text string) error {
-		fresh := reflect.New(t)
-		d := json.NewDecoder(bytes.NewReader([]byte(text)))
-		if strict {
-			d.DisallowUnknownFields()
-		}
-		err := d.Decode(fresh.Interface())
-		if _, more := d.Token(); err == nil && more != io.EOF {
-			err = errors.New("unexpected data after the value")
-		}
-		to.Set(fresh.Elem())
-		return notJSON(t, err)
-	}
-}
-
-// notJSON describes an error of the JSON decoder without quoting the document.
-func notJSON(t reflect.Type, err error) error {
-	what := fmt.Sprintf("isn't valid JSON for %s", t)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		what += fmt.Sprintf(": %s must be of type %s", wrong.Field, wrong.Type)
-	} else if at, ok := errors.AsType[*json.SyntaxError](err); ok {
-		what += fmt.Sprintf(", at byte %d", at.Offset)
-	} else if err != nil && strings.HasPrefix(err.Error(), "json: unknown field ") {
-		what += ": " + strings.TrimPrefix(err.Error(), "json: ")
-	}
-	return says(err, what)
 }

@@ -103,7 +103,7 @@ func TestWrongValues(t *testing.T) {
 		t.Errorf("the error contains a value: %v", err)
 	}
 	for text, what := range map[string]string{
-		`{"X":1,"Z":2}`: `unknown field "Z"`, `{"X":"a"}`: "X must be of type int", `{"X":1}{}`: "isn't valid JSON",
+		`{"X":1,"Z":2}`: `no field for the key "Z"`, `{"X":"a"}`: `"X" isn't an integer`, `{"X":1}{}`: "isn't valid JSON",
 		`{"X":1`: "isn't valid JSON", "": "isn't valid JSON",
 	} {
 		err := decodeInto(&x, true, map[string]string{"in.x": "1", "doc": text})
@@ -111,7 +111,7 @@ func TestWrongValues(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	for n, text := range []string{"128", "-129", "1.0", " 1", "0x1", ""} {
+	for n, text := range []string{"128", "-129", "1.0", " 1", "0x80", ""} {
 		if err := decodeInto(&x, true, map[string]string{"in.x": "1", "i": text}); err == nil {
 			t.Errorf("%d: %q is accepted as an int8", n, text)
 		}
@@ -150,9 +150,9 @@ func TestWrongTypes(t *testing.T) {
 				A chan int `config:"a"`
 			}{}, true, nil)
 		},
-		"the type interface {} isn't supported": func() error {
+		"the type error isn't supported": func() error {
 			return decodeInto(&struct {
-				A any `config:"a"`
+				A error `config:"a"`
 			}{}, true, nil)
 		},
 		"the same key as another field": func() error {

@@ -61,6 +61,9 @@ type binding struct {
 
 // Default sets the values of fields whose keys don't exist. For a path, it is the value while the node doesn't exist.
 // Without this option, fields have their zero value, and a path must exist.
+//
+// Bind copies v with its maps, slices and pointers, except unexported fields and those with the tag config:"-". A field
+// whose key exists is decoded from its zero value.
 func Default[T any](v T) Option { return func(b *binding) { b.initial = v } }
 
 // Validate adds a function that refuses invalid values. If the type has a method Validate, that is called first.
@@ -120,12 +123,13 @@ type state[T any] struct {
 //
 // For an application, T is a struct whose fields have the tag config:"key", config:"key,required", or config:"-" to
 // ignore the field. If a field is a struct, the keys of its fields begin with its own key and a dot. The fields of an
-// embedded struct are treated like those of T. T can also be a map[string]string, which gets all keys. For a path, T is
+// embedded struct are treated like those of T. T can also be a map, which gets all keys. For a path, T is
 // any type that a field can have.
 //
 // Strings, integers, floating-point numbers, booleans, durations (1m30s) and []byte are written as plain text. Types
 // that implement encoding.TextUnmarshaler decode themselves. A pointer is nil if its key doesn't exist. All other types
-// are decoded from JSON.
+// are decoded from JSON. A map, a pointer to a struct and the type any can also be decoded from the keys that begin with
+// their own key and a dot, as coord config set -f stores a mapping.
 func Bind[T any](ctx context.Context, c Source, name string, opts ...Option) (*Value[T], error) {
 	b := binding{every: 10 * time.Second, first: 10 * time.Second}
 	for _, o := range opts {
@@ -156,6 +160,7 @@ func (v *Value[T]) prepare(b *binding) error {
 	}
 	if ok {
 		initial = given
+		unshare(reflect.ValueOf(&initial).Elem(), map[any]reflect.Value{})
 	}
 	validate, ok := b.validate.(func(T) error)
 	if b.validate != nil && !ok {

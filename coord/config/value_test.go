@@ -144,7 +144,7 @@ func TestBindPath(t *testing.T) {
 		await(t, limit, func() bool { return limit.Get() == 30 })
 		await(t, loose, func() bool { return loose.Get() == point{2, 0} })
 		await(t, p, func() bool { return p.Err() != nil })
-		if p.Get() != (point{1, 0}) || !strings.Contains(p.Err().Error(), `the data isn't valid JSON for config_test.point: unknown field "Z"`) {
+		if p.Get() != (point{1, 0}) || !strings.Contains(p.Err().Error(), `the data isn't a valid config_test.point: there is no field for the key "Z"`) {
 			t.Error(p.Get(), p.Err())
 		}
 		if _, err := c.Create(t.Context(), "/none", []byte("8")); err != nil {
