@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -42,7 +41,7 @@ type Balancer struct {
 // NewBalancer returns a Balancer for a service. The options select instances.
 func NewBalancer(c Source, service string, opts ...Option) *Balancer {
 	b := &Balancer{
-		c: c, service: service, opts: opts, done: make(chan struct{}), known: make(chan struct{}),
+		c: c, service: service, opts: slices.Clone(opts), done: make(chan struct{}), known: make(chan struct{}),
 		failed: make(map[string]time.Time),
 	}
 	b.ctx, b.end = context.WithCancel(context.Background())
@@ -117,11 +116,11 @@ func (b *Balancer) Pick(ctx context.Context) (Instance, error) {
 	for range b.list {
 		b.turn++
 		if x := b.list[b.turn%len(b.list)]; !now.Before(b.failed[x.HostPort()]) {
-			return x, nil
+			return x.clone(), nil
 		}
 	}
 	b.turn++ // all have failed, so try the next one anyway
-	return b.list[b.turn%len(b.list)], nil
+	return b.list[b.turn%len(b.list)].clone(), nil
 }
 
 // Failed reports that an instance couldn't be reached. If there are others, the instance isn't picked for 5 s, or until
@@ -143,6 +142,8 @@ func (b *Balancer) size() int {
 // unchanged, for example after a redirect. If base is nil, it is http.DefaultTransport.
 //
 // If no connection can be made, the instance can't have received the request, so Transport tries the other instances.
+// It waits for a connection for 2 s, or half of the request's remaining time, except at the last instance. An instance
+// that fails or doesn't answer a request in time is reported to Failed.
 //
 // The Host header is the name of the service. With https, the certificates must contain the addresses of the instances.
 func (b *Balancer) Transport(base http.RoundTripper) http.RoundTripper {
@@ -169,13 +170,17 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			}
 			return nil, err
 		}
-		res, err := t.base.RoundTrip(directed(req, x))
-		if !notConnected(err) || req.Context().Err() != nil {
+		more := tried < t.b.size() && (!hasBody(req) || req.GetBody != nil)
+		res, unsent, err := attempt(t.base, directed(req, x), more)
+		if err == nil || req.Context().Err() == context.Canceled {
 			return res, err
 		}
 		t.b.Failed(x)
+		if !unsent || !more || req.Context().Err() != nil {
+			return nil, err
+		}
 		again, ok := rewound(req)
-		if !ok || tried >= t.b.size() {
+		if !ok {
 			return nil, err
 		}
 		req = again
@@ -195,19 +200,12 @@ func directed(req *http.Request, x Instance) *http.Request {
 	return to
 }
 
-// notConnected reports whether a request failed because no connection could be made.
-func notConnected(err error) bool {
-	e, ok := errors.AsType[*net.OpError](err)
-	return ok && e.Op == "dial"
-}
+func hasBody(req *http.Request) bool { return req.Body != nil && req.Body != http.NoBody }
 
 // rewound returns the request with its original body, or false if the body can't be read again.
 func rewound(req *http.Request) (*http.Request, bool) {
-	if req.Body == nil || req.Body == http.NoBody {
+	if !hasBody(req) {
 		return req, true
-	}
-	if req.GetBody == nil {
-		return nil, false
 	}
 	body, err := req.GetBody()
 	if err != nil {

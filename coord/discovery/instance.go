@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -100,6 +102,11 @@ func (x Instance) HostPort() string { return net.JoinHostPort(x.Address, strconv
 // String describes the instance, for logs.
 func (x Instance) String() string {
 	return fmt.Sprintf("%s/%s at %s, %s", x.Service, x.ID, x.HostPort(), cmp.Or(x.Status, Passing))
+}
+
+func (x Instance) clone() Instance {
+	x.Tags, x.Meta = slices.Clone(x.Tags), maps.Clone(x.Meta)
+	return x
 }
 
 func (x Instance) record() (discovery.Instance, error) {

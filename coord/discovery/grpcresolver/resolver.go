@@ -40,7 +40,9 @@ const Scheme = "coord"
 
 // New returns a resolver for grpc.WithResolvers. The options select instances, in addition to the tags of a target. The
 // resolver is safe for concurrent use, and works as long as c.
-func New(c discovery.Source, opts ...discovery.Option) resolver.Builder { return &builder{c, opts} }
+func New(c discovery.Source, opts ...discovery.Option) resolver.Builder {
+	return &builder{c, slices.Clone(opts)}
+}
 
 type builder struct {
 	source discovery.Source
@@ -109,7 +111,9 @@ func follow(ctx context.Context, c discovery.Source, service string, opts []disc
 func stateOf(list []discovery.Instance) resolver.State {
 	var s resolver.State
 	for _, x := range discovery.InUse(list) {
-		s.Endpoints = append(s.Endpoints, resolver.Endpoint{Addresses: []resolver.Address{{Addr: x.HostPort()}}})
+		a := resolver.Address{Addr: x.HostPort()}
+		s.Endpoints = append(s.Endpoints, resolver.Endpoint{Addresses: []resolver.Address{a}})
+		s.Addresses = append(s.Addresses, a) // for balancers that are built on the package balancer/base
 	}
 	return s
 }
