@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -14,8 +15,9 @@ import (
 // target is one address to try.
 type target struct {
 	endpoint.Endpoint
-	addr string // host:port to dial
-	err  error  // set if there is no addr, because the name can't be resolved
+	addr  string   // host:port to dial
+	err   error    // set if there is no addr, because the name can't be resolved
+	proxy *url.URL // nil for a direct connection
 }
 
 // maxLearned is the maximum number of endpoints that are learned from members.
@@ -24,8 +26,10 @@ const maxLearned = 16
 // endpointSet has the endpoints of members. The connections of a Client share it.
 type endpointSet struct {
 	configured []endpoint.Endpoint
-	lookup     func(ctx context.Context, host string) ([]string, error) // nil if the dialer or a proxy resolves names
+	lookup     func(ctx context.Context, host string) ([]string, error) // nil if the dialer resolves names
 	float      func() float64                                           // random, in [0, 1)
+	proxy      func(endpoint.Endpoint) (*url.URL, error)                // may be nil
+	orDirect   bool                                                     // after all proxies, try their endpoints directly
 
 	mu      sync.Mutex
 	learned []endpoint.Endpoint
@@ -78,6 +82,11 @@ func (f *endpointSet) round(ctx context.Context, failed string) []target {
 	f.mu.Unlock()
 	all := append(f.shuffled(f.resolve(ctx, f.configured)), f.shuffled(f.resolve(ctx, learned))...)
 	slices.SortStableFunc(all, func(a, b target) int { return last(a, failed) - last(b, failed) })
+	for _, t := range all {
+		if t.proxy != nil && f.orDirect {
+			all = append(all, target{Endpoint: t.Endpoint, addr: t.addr})
+		}
+	}
 	return all
 }
 
@@ -91,8 +100,15 @@ func last(t target, failed string) int {
 func (f *endpointSet) resolve(ctx context.Context, list []endpoint.Endpoint) []target {
 	var all []target
 	for _, e := range list {
-		if f.lookup == nil || net.ParseIP(e.Host) != nil {
-			all = append(all, target{Endpoint: e, addr: e.Authority()})
+		t := target{Endpoint: e, addr: e.Authority()}
+		if f.proxy != nil {
+			t.proxy, t.err = f.proxy(e)
+		}
+		if t.err != nil && f.orDirect {
+			t.proxy, t.err = nil, nil
+		}
+		if t.proxy != nil || t.err != nil || f.lookup == nil || net.ParseIP(e.Host) != nil {
+			all = append(all, t)
 			continue
 		}
 		addrs, err := f.lookup(ctx, e.Host)

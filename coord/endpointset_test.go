@@ -3,6 +3,8 @@ package coord
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/url"
 	"slices"
 	"testing"
 	"time"
@@ -44,6 +46,19 @@ func TestRoundsResolve(t *testing.T) {
 	list, _ := tried("")
 	if slices.Sort(list[:2]); !slices.Equal(list, []string{"10.0.0.3:7070", "192.0.2.9:7070", "10.0.0.4:7070"}) {
 		t.Errorf("it tries %q", list)
+	}
+}
+
+// The proxy of the environment is tried first, and then a direct connection. A program's own proxy is never bypassed.
+func TestRoundsWithProxy(t *testing.T) {
+	proxy := &url.URL{Scheme: "http", Host: "proxy"}
+	for want, opts := range map[int][]Option{2: nil, 1: {WithProxy(http.ProxyURL(proxy))}} {
+		c := must(newConfig(append(opts, WithEndpoints("member"))))(t)
+		c.proxyFor = http.ProxyURL(proxy) // net/http reads the environment once in a process
+		all := c.finder.round(t.Context(), "")
+		if len(all) != want || all[0].proxy != proxy || want == 2 && all[1].proxy != nil {
+			t.Errorf("it tries %+v", all)
+		}
 	}
 }
 

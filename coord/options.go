@@ -34,6 +34,7 @@ type config struct {
 	log         *slog.Logger
 	dialer      func(ctx context.Context, network, addr string) (net.Conn, error)
 	proxyFor    func(*http.Request) (*url.URL, error) // returns the proxy for a connection; may be nil
+	ownProxy    bool                                  // WithProxy has set proxyFor
 
 	finder  *endpointSet
 	dial    func(ctx context.Context, t target, alive func()) (transport, error)
@@ -64,8 +65,8 @@ func WithLogger(l *slog.Logger) Option { return func(c *config) { c.log = l } }
 func WithSingleAttempt() Option { return func(c *config) { c.once = true } }
 
 // WithTLS sets how the Client verifies members and which certificate it presents. Endpoints without a scheme then use
-// https.
-func WithTLS(t *tls.Config) Option { return func(c *config) { c.tls = t } }
+// https. The Client uses a copy of t.
+func WithTLS(t *tls.Config) Option { return func(c *config) { c.tls = ownTLS(t) } }
 
 // WithBasicAuth gives the Client the identity digest:user:hash, as in ZooKeeper's digest scheme. Anyone with the name
 // and the password has this identity. Use TLS for connections beyond loopback.
@@ -93,11 +94,13 @@ func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, 
 	return func(c *config) { c.dialer = dial }
 }
 
-// WithProxy sets the function that returns the proxy for a connection to members, such as http.ProxyFromEnvironment. By
-// default, connections are direct. The proxy must allow the method CONNECT to the port of the members. [Ask] ignores
-// this option and uses the proxy of the environment.
+// WithProxy sets the function that returns the proxy for a connection to members. With nil, connections are direct. An
+// HTTP proxy must allow the method CONNECT to the port of the members.
+//
+// The default is http.ProxyFromEnvironment, except with WithDialer. If a proxy of the environment doesn't connect the
+// WebSocket, the Client also tries a direct connection.
 func WithProxy(proxy func(*http.Request) (*url.URL, error)) Option {
-	return func(c *config) { c.proxyFor = proxy }
+	return func(c *config) { c.proxyFor, c.ownProxy = proxy, true }
 }
 
 // newConfig applies the options, then the defaults.
@@ -120,20 +123,21 @@ func newConfig(opts []Option) (*config, error) {
 	if len(c.endpoints) == 0 {
 		c.endpoints = []string{"localhost"} // where `coord dev` listens
 	}
-	c.finder = &endpointSet{float: c.float, lookup: net.DefaultResolver.LookupHost}
-	c.http = c.httpClient(c.dialer)
-	if c.dialer != nil || c.proxyFor != nil {
-		c.finder.lookup = nil
-	}
+	c.finder = &endpointSet{float: c.float, proxy: c.proxyOf}
 	if c.dialer == nil {
-		c.dialer = (&net.Dialer{KeepAlive: 15 * time.Second}).DialContext
+		c.dialer = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 15 * time.Second}).DialContext
+		c.finder.lookup = net.DefaultResolver.LookupHost
+		if !c.ownProxy {
+			c.proxyFor, c.finder.orDirect = http.ProxyFromEnvironment, true
+		}
 	}
+	c.http = c.httpClient(c.dialer, c.proxyFor)
 	var errs []error
 	for _, s := range c.endpoints {
 		e, err := endpoint.Parse(s, c.tls != nil)
 		errs = append(errs, err)
 		if e.Socket != "" {
-			c.sockets[e.Socket] = c.httpClient(func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dialer(ctx, "unix", e.Socket) })
+			c.sockets[e.Socket] = c.httpClient(func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dialer(ctx, "unix", e.Socket) }, nil)
 		}
 		if !slices.Contains(c.finder.configured, e) {
 			c.finder.configured = append(c.finder.configured, e)

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -66,14 +67,15 @@ func (a *Answer) Zxid() (z Zxid) {
 	return z
 }
 
-// httpClient returns the HTTP client for Ask. It uses the proxies of the environment, unless the program has set own as
-// its dialer.
-func (c *config) httpClient(own func(ctx context.Context, network, addr string) (net.Conn, error)) *http.Client {
-	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.DisableCompression = true
-	t.TLSClientConfig = c.tls.Clone() // the transport adds HTTP/2 to it, which a WebSocket can't use
-	if own != nil {
-		t.DialContext, t.Proxy = own, nil
+// httpClient returns an HTTP client for Ask. It doesn't copy http.DefaultTransport, which a program may have replaced, and
+// whose settings the WebSocket wouldn't have.
+func (c *config) httpClient(
+	dial func(ctx context.Context, network, addr string) (net.Conn, error), proxy func(*http.Request) (*url.URL, error),
+) *http.Client {
+	t := &http.Transport{
+		DialContext: dial, Proxy: proxy, DisableCompression: true, ForceAttemptHTTP2: true,
+		TLSHandshakeTimeout: 10 * time.Second, IdleConnTimeout: 90 * time.Second,
+		TLSClientConfig: c.tls.Clone(), // the transport adds HTTP/2 to it, which a WebSocket can't use
 	}
 	// A member never redirects. If a redirect were followed, a write could change another node.
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -97,12 +99,13 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 
 // begin sends a request, and waits for the header of the answer.
 func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, r.Method, r.url(e), bytes.NewReader(r.Body))
+	body := bytes.Clone(r.Body) // net/http may still read it after the call has returned
+	req, err := http.NewRequestWithContext(ctx, r.Method, r.url(e), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	for name, v := range r.Header {
-		req.Header[name] = v
+		req.Header[name] = slices.Clone(v)
 	}
 	if a := c.authorization(); a != "" {
 		req.Header.Set("Authorization", a)
@@ -212,12 +215,15 @@ func (c *config) proxy(at endpoint.Endpoint) string {
 	if at.Secure {
 		u.Scheme = "https"
 	}
-	if !ok || t.Proxy == nil {
+	if !ok || t.Proxy == nil || at.Socket != "" {
 		return ""
 	}
-	proxy, err := t.Proxy(&http.Request{URL: u})
+	proxy, err := t.Proxy(&http.Request{URL: u, Header: http.Header{}})
 	if err != nil || proxy == nil {
 		return ""
+	}
+	if c.ownProxy {
+		return fmt.Sprintf(" (through the proxy %s)", proxy.Redacted())
 	}
 	return fmt.Sprintf(" (through the proxy %s; NO_PROXY=%s goes around it)", proxy.Redacted(), at.Host)
 }

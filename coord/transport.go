@@ -39,15 +39,9 @@ type socket struct {
 func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (transport, error) {
 	dialed := func() bool { return true }
 	d := websocket.Dialer{
-		Proxy: c.proxyFor,
+		Proxy: t.tunnel,
 		NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr == t.Authority() { // not the address of a proxy
-				addr = t.addr
-			}
-			if t.Socket != "" {
-				network, addr = "unix", t.Socket
-			}
-			conn, err := c.dialer(ctx, network, addr)
+			conn, err := c.connect(ctx, t, network, addr)
 			if err == nil {
 				dialed = context.AfterFunc(ctx, func() { conn.Close() }) // the handshake ignores the end of ctx
 			}
@@ -57,9 +51,6 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (tra
 		Subprotocols:    []string{frame.Subprotocol},
 		ReadBufferSize:  32 << 10,
 		WriteBufferSize: 32 << 10,
-	}
-	if t.Socket != "" {
-		d.Proxy = nil
 	}
 	scheme := "ws"
 	if t.Secure {
@@ -77,6 +68,9 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (tra
 	if err != nil && resp != nil && resp.StatusCode != http.StatusSwitchingProtocols {
 		body, _ := io.ReadAll(resp.Body) // the WebSocket library keeps at most 1 KiB
 		err = c.answerError(t.Endpoint, resp, body)
+	}
+	if err != nil && t.proxy != nil {
+		err = fmt.Errorf("%w (through the proxy %s)", err, t.proxy.Redacted())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Endpoint, err)

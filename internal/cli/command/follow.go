@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
@@ -22,7 +21,7 @@ func (a *Invocation) Follow(ctx context.Context, path string, since *op.Zxid, op
 			yield(coord.Event{}, err)
 			return
 		}
-		client, err := a.Dial(ctx, coord.WithProxy(http.ProxyFromEnvironment))
+		client, err := a.Dial(ctx)
 		if err != nil {
 			yield(coord.Event{}, err)
 			return
