@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -180,7 +181,9 @@ func Parents() CreateOption { return createOption(func(w *writing) { w.create.Pa
 func OrSet() CreateOption { return createOption(func(w *writing) { w.create.Replace = true }) }
 
 // WithACL sets the access control list of the node. By default, every client has all permissions.
-func WithACL(acl ...ACL) CreateOption { return createOption(func(w *writing) { w.create.ACL = acl }) }
+func WithACL(acl ...ACL) CreateOption {
+	return createOption(func(w *writing) { w.create.ACL = slices.Clone(acl) })
+}
 
 type ttlOption time.Duration
 

@@ -17,6 +17,8 @@ type Client struct {
 	mu       sync.Mutex
 	sessions []*Session // open ones; own removes those that have ended
 	closed   bool
+
+	farewells sync.WaitGroup // of closed sessions that the cluster may still have
 }
 
 // dialLimit limits Dial if its context has no deadline.
@@ -63,6 +65,7 @@ func (c *Client) Close() error {
 		s.e.close()
 	}
 	c.e.close()
+	c.farewells.Wait()
 	c.cfg.http.CloseIdleConnections()
 	for _, client := range c.cfg.sockets {
 		client.CloseIdleConnections()
@@ -84,7 +87,7 @@ func (c *Client) own(s *Session) bool {
 // Session opens a session. The end of ctx only stops the opening, not an open session. The session's Context has the
 // values of ctx.
 func (c *Client) Session(ctx context.Context, opts ...SessionOption) (*Session, error) {
-	s := newSession(ctx, c.cfg, opts)
+	s := newSession(ctx, c, opts)
 	if !c.own(s) {
 		s.e.close()
 		return nil, interrupt("", false, ErrClosed, nil)

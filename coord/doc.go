@@ -9,7 +9,8 @@
 //
 //   - A call returns when its answer is known, when its context ends, or when the Client or Session is closed or lost. If a
 //     member is down, an election is in progress or the connection is lost, the call waits and retries. The only exception
-//     is a write that can't be retried safely (see the next point).
+//     is a write that can't be retried safely (see the next point). Calls that have to clean up, such as those of recipes,
+//     return up to half a second after their context has ended, and do the rest in the background.
 //   - No write takes effect twice. The client retries reads, writes of a Session and writes with an [IdempotencyKey]
 //     until it gets an answer. It doesn't retry other writes that it has already sent: if the answer is lost, the error is
 //     [ErrOutcomeUnknown].
@@ -19,7 +20,7 @@
 //     [ErrHistoryGone]. While no member serves it, [Client.State] or [Session.State] is Suspended.
 //   - A Session's Context ends before the cluster can end the session because of its timeout, by the local monotonic
 //     clock. [Session.Context] describes two exceptions, and [Fenced] protects against them.
-//   - After Close, no goroutine of the Client or Session is left.
+//   - After Close of the Client, no goroutine of the Client or its sessions is left.
 //
 // # Errors
 //

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/dialing"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
@@ -75,7 +76,7 @@ const (
 
 // newEngine starts an engine. The session's context has the values of the context values, but not its deadline.
 func newEngine(values context.Context, cfg *config, open *frame.Open) *engine {
-	life, end := context.WithCancelCause(context.WithoutCancel(values))
+	life, end := context.WithCancelCause(background.Track(context.WithoutCancel(values)))
 	e := &engine{
 		cfg: cfg, life: life, end: end, open: open, born: time.Now(), done: make(chan struct{}), joined: make(chan struct{}),
 		wake: make(chan struct{}, 1), states: make(chan State, 1), p: newPipeline(open != nil), phase: Suspended,

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -14,15 +16,19 @@ import (
 // order of the calls, each at most once, even if connections or members fail. Writes with an IdempotencyKey are not ordered.
 //
 // A Session has its own connection, which keeps it alive. It is safe for concurrent use.
-type Session struct{ tree }
+type Session struct {
+	tree
+	sendOff func() <-chan struct{} // starts the farewell, once
+}
 
-func newSession(ctx context.Context, cfg *config, opts []SessionOption) *Session {
+func newSession(ctx context.Context, c *Client, opts []SessionOption) *Session {
 	open := &frame.Open{Secret: make([]byte, 16)}
 	rand.Read(open.Secret)
 	for _, o := range opts {
 		o.applySession(open)
 	}
-	return &Session{tree{newEngine(ctx, cfg, open)}}
+	e := newEngine(ctx, c.cfg, open)
+	return &Session{tree{e}, sync.OnceValue(func() <-chan struct{} { return c.sendOff(e) })}
 }
 
 // ID returns the session's ID, such as "s-1c".
@@ -75,11 +81,27 @@ func (s *Session) State() State {
 // keeps only the latest state, so a slow receiver can miss changes but blocks nothing. The channel is closed after Lost.
 func (s *Session) States() <-chan State { return s.e.states }
 
-// Close waits until earlier requests have been answered, and then ends the session, which deletes its ephemeral nodes. If ctx
-// ends first, Close returns an error, and the session may remain until it expires. In both cases the connection is closed and
-// all goroutines of the Session have ended when Close returns.
+// Close waits until earlier requests have been answered, and then ends the session, which deletes its ephemeral nodes. If
+// there is no answer half a second after ctx has ended, Close returns an error.
+//
+// Close a Lost session too: the cluster may still have it. Close waits up to 2 s for its end, and returns nil.
+//
+// In all cases the connection is closed when Close returns. If the session may still exist, the Client goes on trying to end
+// it until the Client is closed.
 func (s *Session) Close(ctx context.Context) error {
+	ctx, cancel := background.Graced(ctx)
+	defer cancel()
+	_ = background.Wait(ctx, s.Conn()) // if ctx has ended, closeSession reports it
 	err := s.e.closeSession(ctx)
 	s.e.close()
+	if err != nil {
+		s.sendOff()
+	} else if s.e.gaveUp() {
+		select {
+		case <-s.sendOff():
+		case <-time.After(farewellTime):
+		case <-ctx.Done():
+		}
+	}
 	return err
 }

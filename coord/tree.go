@@ -1,9 +1,11 @@
 package coord
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -143,7 +145,7 @@ func (t tree) written(ctx context.Context, o op.Op, w *writing, data []byte) (*N
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{Path: res.Path, Data: data, Stat: *res.Stat}
+	n := &Node{Path: res.Path, Data: slices.Clone(data), Stat: *res.Stat}
 	if n.Path == "" {
 		n.Path = pathOf(o)
 	}
@@ -255,7 +257,7 @@ func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.
 		defer t.e.unsubscribe(s)
 		for {
 			it, err := s.next(ctx)
-			if err != nil {
+			if err = cmp.Or(ctx.Err(), err); err != nil { // the buffer of a slow loop may never be empty
 				yield(Event{}, err)
 				return
 			}

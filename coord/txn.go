@@ -2,6 +2,7 @@ package coord
 
 import (
 	"context"
+	"slices"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -71,13 +72,13 @@ func (x *Txn) Create(path string, data []byte, opts ...CreateOption) *Txn {
 	}
 	x.guard(&w)
 	create := w.create
-	create.Path, create.Data = path, data
+	create.Path, create.Data = path, slices.Clone(data)
 	return x.add(&create)
 }
 
 // Set adds an operation that replaces the data of a node.
 func (x *Txn) Set(path string, data []byte, opts ...WriteOption) *Txn {
-	return x.add(&op.Set{Path: path, Data: data, If: x.apply(opts).cond})
+	return x.add(&op.Set{Path: path, Data: slices.Clone(data), If: x.apply(opts).cond})
 }
 
 // Delete adds the deletion of a node.

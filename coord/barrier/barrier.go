@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
@@ -144,13 +145,16 @@ func NewDouble(s *coord.Session, name string, n int) *Double {
 }
 
 // Enter waits until n participants have entered. More than n can enter before the round begins. A participant that
-// arrives during a round waits for the next one. If ctx ends first, this one leaves again, at the latest when its
-// session ends. The error is coord.ErrNodeExists if the session has already entered.
+// arrives during a round waits for the next one. If ctx ends first, this one leaves again, in the background if
+// need be. The error is coord.ErrNodeExists if the session has already entered.
 func (d *Double) Enter(ctx context.Context) error {
 	if d.err != nil {
 		return d.err
 	}
-	return following.Why(d.s.Conn(), d.d.Enter(ctx))
+	_, err := background.Obtain(ctx, d.s.Conn(), func(ctx context.Context) (*barrier.Double, error) {
+		return d.d, d.d.Enter(ctx)
+	}, func(ctx context.Context, d *barrier.Double) error { return d.Quit(ctx) })
+	return following.Why(d.s.Conn(), err)
 }
 
 // Leave waits until all participants have left or their sessions have ended. Call it after Enter has returned nil;
@@ -160,7 +164,13 @@ func (d *Double) Leave(ctx context.Context) error {
 	if d.err != nil {
 		return d.err
 	}
-	return following.Why(d.s.Conn(), d.d.Leave(ctx))
+	return following.Why(d.s.Conn(), background.Finish(ctx, d.s.Conn(), func(endless context.Context) error {
+		err := d.d.Leave(ctx)
+		if err != nil && ctx.Err() != nil {
+			err = errors.Join(err, d.d.Quit(endless))
+		}
+		return err
+	}))
 }
 
 // Do enters the barrier, calls f, and leaves. f's context ends with ctx, and when the session is lost, because the

@@ -25,6 +25,7 @@ import (
 	"iter"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/internal/recipe/counter"
 	"github.com/coord-kv/coord/op"
@@ -56,7 +57,11 @@ func New(via Via, name string) *Counter {
 
 // Get returns the value.
 func (c *Counter) Get(ctx context.Context) (int64, error) {
-	return c.do(func() (counter.Value, error) { return c.c.Get(ctx, op.ReadOptions{Level: op.Linearizable}) })
+	if c.err != nil {
+		return 0, c.err
+	}
+	v, err := c.c.Get(ctx, op.ReadOptions{Level: op.Linearizable})
+	return v.N, err
 }
 
 // Add adds delta, which may be negative, and returns the new value.
@@ -67,20 +72,23 @@ func (c *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 // AddWithin adds delta and returns the new value. If that would be lower than low or higher than high, nothing changes
 // and the error is ErrOutOfBounds.
 func (c *Counter) AddWithin(ctx context.Context, delta, low, high int64) (int64, error) {
-	return c.do(func() (counter.Value, error) { return c.c.Add(ctx, delta, counter.Bounds{Min: low, Max: high}) })
+	return c.change(ctx, func(ctx context.Context) (counter.Value, error) {
+		return c.c.Add(ctx, delta, counter.Bounds{Min: low, Max: high})
+	})
 }
 
 // Set sets the value to n.
 func (c *Counter) Set(ctx context.Context, n int64) error {
-	_, err := c.do(func() (counter.Value, error) { return c.c.Set(ctx, n) })
+	_, err := c.change(ctx, func(ctx context.Context) (counter.Value, error) { return c.c.Set(ctx, n) })
 	return err
 }
 
-func (c *Counter) do(f func() (counter.Value, error)) (int64, error) {
+// change makes a change. Under contention, f enters and leaves a wait queue, which ctx can't interrupt.
+func (c *Counter) change(ctx context.Context, f func(context.Context) (counter.Value, error)) (int64, error) {
 	if c.err != nil {
 		return 0, c.err
 	}
-	v, err := f()
+	v, err := background.Obtain(ctx, c.via.Conn(), f, nil)
 	return v.N, err
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
@@ -46,6 +48,7 @@ func OnStatus(f func(Status, error)) RegisterOption { return func(r *registering
 // Registration is a registered instance. It is safe for concurrent use.
 type Registration struct {
 	at      Instance
+	conn    recipe.Conn
 	r       *discovery.Registry
 	checks  []Check
 	changed func(Status, error)
@@ -64,7 +67,7 @@ type Registration struct {
 
 // Register registers an instance, and runs its checks until the Registration is closed or the session ends. It returns
 // after the instance was registered. With checks, the instance is Critical until they have passed; they start at once.
-// ctx applies only to the call.
+// ctx applies only to the call. If the call fails because ctx has ended, it leaves no new instance behind.
 //
 // The error is coord.ErrNodeExists if another session has an instance with this id, and a *coord.Error that describes
 // the problem if the instance is invalid.
@@ -80,12 +83,12 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 		}
 	}
 	x.Status = cmp.Or(x.Status, Passing)
-	rec, err := x.record()
+	rec, err := x.clone().record()
 	if err = cmp.Or(err, x.Status.check()); err != nil {
 		return nil, err
 	}
 	r := &Registration{
-		r: discovery.New(s.Conn()), checks: o.checks, changed: o.changed, own: health{x.Status, x.Reason},
+		conn: s.Conn(), r: discovery.New(s.Conn()), checks: o.checks, changed: o.changed, own: health{x.Status, x.Reason},
 		dirty: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 	}
 	for range r.checks {
@@ -94,10 +97,18 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 	now := r.healthLocked()
 	r.shown = now.status
 	rec.Status, rec.Reason = discovery.Status(now.status), now.reason
-	if rec, err = r.r.Register(ctx, rec, o.replace); err != nil {
+	made, err := background.Obtain(ctx, r.conn, func(ctx context.Context) (discovery.Instance, error) {
+		return discovery.New(background.Steady(r.conn)).Register(ctx, rec, o.replace)
+	}, func(ctx context.Context, x discovery.Instance) error {
+		if !x.Created() { // it belongs to an earlier Register
+			return nil
+		}
+		return r.r.Quit(ctx, x)
+	})
+	if err != nil {
 		return nil, err
 	}
-	r.at, r.written = instance(rec), health{Status(rec.Status), rec.Reason}
+	r.at, r.written = instance(made), health{Status(made.Status), made.Reason}
 	r.ctx, r.end = context.WithCancelCause(s.Context())
 	r.tasks.Go(func() { r.oversee(s) })
 	r.tasks.Go(r.writeAll)
@@ -108,7 +119,7 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 }
 
 // Instance returns the instance as it was registered. It doesn't include later changes of the status.
-func (r *Registration) Instance() Instance { return r.at }
+func (r *Registration) Instance() Instance { return r.at.clone() }
 
 // Context returns a context that ends when the registration ends. Its cause is coord.ErrClosed, ErrGone, or the reason
 // why the session has ended.
@@ -133,7 +144,7 @@ func (r *Registration) healthLocked() health {
 
 // SetStatus sets the status that the program itself reports, in addition to its checks, and returns after it was
 // written. Set Critical before a shutdown, so that clients stop using the instance. SetStatus gives no reason; if a
-// check has the same status, its reason is shown.
+// check has the same status, its reason is shown. If ctx ends first, the status is written in the background.
 func (r *Registration) SetStatus(ctx context.Context, s Status) error {
 	if err := s.check(); err != nil {
 		return err
@@ -145,11 +156,15 @@ func (r *Registration) SetStatus(ctx context.Context, s Status) error {
 	if r.ctx.Err() != nil {
 		return context.Cause(r.ctx)
 	}
-	return r.write(ctx)
+	err := r.write(ctx)
+	if err != nil {
+		r.wakeWriter()
+	}
+	return err
 }
 
-// Close stops the checks and deregisters the instance. If ctx ends before the answer arrives, the instance is removed
-// with its session at the latest. Later calls do nothing.
+// Close stops the checks and deregisters the instance. If ctx ends before the answer arrives, the client goes on
+// trying. Later calls do nothing.
 func (r *Registration) Close(ctx context.Context) error {
 	first := r.ctx.Err() == nil
 	r.end(coord.ErrClosed)
@@ -157,7 +172,7 @@ func (r *Registration) Close(ctx context.Context) error {
 	if !first {
 		return nil
 	}
-	err := r.r.Deregister(ctx, r.at.Service, r.at.ID, true)
+	err := background.Finish(ctx, r.conn, func(ctx context.Context) error { return r.r.Deregister(ctx, r.at.Service, r.at.ID, true) })
 	if gone(err) {
 		return nil
 	}
@@ -206,11 +221,15 @@ func (r *Registration) note(i int, err error) Status {
 	}
 	r.shown = status
 	r.mu.Unlock()
+	r.wakeWriter()
+	return found
+}
+
+func (r *Registration) wakeWriter() {
 	select {
 	case r.dirty <- struct{}{}:
 	default:
 	}
-	return found
 }
 
 // writeAll writes the status whenever it has changed. If a write fails, for example because of a quota or a full disk,

@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
@@ -88,14 +89,18 @@ func New(s *coord.Session, name string, opts ...Option) *Election {
 }
 
 // Campaign makes the session a candidate, and returns when it is the leader. When ctx ends, Campaign withdraws the
-// candidate, and the error matches ctx's error. If Transfer to another candidate removes this one, it enters the
-// wait queue again at the end.
+// candidate, in the background if need be, and the error matches ctx's error. If Transfer to another candidate removes
+// this one, it enters the wait queue again at the end.
 func (e *Election) Campaign(ctx context.Context) (*Term, error) {
-	r, err := lock.NewElection(e.s.Conn(), e.c)
-	if err != nil {
-		return nil, err
-	}
-	won, err := r.Campaign(ctx)
+	won, err := background.Obtain(ctx, e.s.Conn(), func(ctx context.Context) (*lock.Term, error) {
+		c := e.c
+		c.Waiting = background.InCaller(ctx, c.Waiting)
+		r, err := lock.NewElection(e.s.Conn(), c)
+		if err != nil {
+			return nil, err
+		}
+		return r.Campaign(ctx)
+	}, func(ctx context.Context, t *lock.Term) error { return t.Resign(ctx) })
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +141,7 @@ func (t *Term) lead(ctx context.Context, f func(context.Context, *Term) error) (
 	within, cancel := t.hold.Within(ctx)
 	defer cancel()
 	defer func() {
-		resigned := t.Resign(context.WithoutCancel(ctx))
+		resigned := t.Resign(ctx)
 		lost = errors.Is(resigned, ErrNotLeader)
 		if !lost && resigned != nil {
 			err = errors.Join(err, fmt.Errorf("couldn't resign: %w", resigned))
@@ -167,12 +172,7 @@ func (t *Term) Context() context.Context { return t.hold.Context() }
 // ErrNotLeader or coord.ErrSessionExpired. If ctx ends before the answer arrives, the error is ctx's. The client then
 // goes on trying to resign, and the term ends with the session at the latest.
 func (t *Term) Resign(ctx context.Context) error {
-	lost := t.hold.Lost()
-	t.hold.End()
-	if lost != nil {
-		return lost
-	}
-	return hold.Await(ctx, func() error { return t.won.Resign(ctx) })
+	return t.hold.Release(ctx, t.won.Resign)
 }
 
 // Via is a *coord.Client or a *coord.Session.

@@ -27,9 +27,11 @@ package group
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe/group"
@@ -71,7 +73,7 @@ type joining struct {
 }
 
 // Data sets the data of the member, which others can read.
-func Data(data []byte) JoinOption { return func(j *joining) { j.data = data } }
+func Data(data []byte) JoinOption { return func(j *joining) { j.data = slices.Clone(data) } }
 
 // Replace lets Join replace a member with the same id that belongs to another session, in one transaction. Use it for a
 // program that may find its own old membership after a restart. Two running programs with the same id would replace
@@ -87,7 +89,8 @@ type Membership struct {
 
 // Join adds a member with this id, which is one path segment, to a group. The member stays until it leaves or the
 // session ends; the end of ctx doesn't remove it. The error is coord.ErrNodeExists if another session has a member with
-// this id. If this session has it, Join changes the member's data.
+// this id. If this session has it, Join changes the member's data. If Join fails because ctx has ended, it leaves no
+// new member behind.
 func Join(ctx context.Context, s *coord.Session, name, id string, opts ...JoinOption) (*Membership, error) {
 	var j joining
 	for _, o := range opts {
@@ -97,7 +100,15 @@ func Join(ctx context.Context, s *coord.Session, name, id string, opts ...JoinOp
 	if err != nil {
 		return nil, err
 	}
-	at, err := g.Join(ctx, id, j.data, j.replace)
+	at, err := background.Obtain(ctx, s.Conn(), func(ctx context.Context) (group.Member, error) {
+		steady, _ := group.New(background.Steady(s.Conn()), name)
+		return steady.Join(ctx, id, j.data, j.replace)
+	}, func(ctx context.Context, m group.Member) error {
+		if m.Stat.Czxid != m.Stat.Mzxid { // it belongs to an earlier Join
+			return nil
+		}
+		return g.Quit(ctx, m)
+	})
 	if err != nil {
 		return nil, following.Why(s.Conn(), err)
 	}
@@ -124,12 +135,7 @@ func (m *Membership) SetData(ctx context.Context, data []byte) error {
 // ErrNotMember or coord.ErrSessionExpired; a newer member with the same id stays. If ctx ends before the answer
 // arrives, the client goes on trying to remove the member, which leaves with the session at the latest.
 func (m *Membership) Leave(ctx context.Context) error {
-	lost := m.hold.Lost()
-	m.hold.End()
-	if lost != nil {
-		return lost
-	}
-	return hold.Await(ctx, func() error { return m.g.Quit(ctx, m.at) })
+	return m.hold.Release(ctx, func(ctx context.Context) error { return m.g.Quit(ctx, m.at) })
 }
 
 // Members returns the members, sorted by id. A group without members isn't an error.

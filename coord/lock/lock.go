@@ -1,12 +1,16 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
@@ -30,7 +34,7 @@ var (
 type Option func(*lock.Spec)
 
 // Owner names the holder, for people who look at the lock. Within a session, two goroutines that may wait for each
-// other's lock need different owners. The default is the session's ID. The maximum is 512 bytes.
+// other's lock need different owners, unless both use Do. The default is the session's ID. The maximum is 512 bytes.
 func Owner(name string) Option { return func(s *lock.Spec) { s.Owner = name } }
 
 // Metadata adds a text for people who look at the lock, of up to 4 KiB.
@@ -61,7 +65,8 @@ func MaxAhead(n int) Option { return func(s *lock.Spec) { s.MaxAhead = n } }
 func OnWait(f func(ahead int)) Option { return func(s *lock.Spec) { s.Waiting = f } }
 
 // Mutex is a lock that a session can acquire. It has no resources and needs no closing. It is safe for concurrent use,
-// but not reentrant: if the session already holds the lock with the same owner, the error is ErrHeld.
+// but not reentrant: if the session already holds the lock with the same owner, the error is ErrHeld. Only calls of Do
+// wait for each other.
 type Mutex struct {
 	s    *coord.Session
 	spec lock.Spec
@@ -110,25 +115,41 @@ func NewSemaphore(s *coord.Session, name string, n int, opts ...Option) *Mutex {
 }
 
 // Lock acquires the lock. If it is free, this takes one round trip. Otherwise the client waits in the order of arrival.
-// When ctx ends, Lock leaves the wait queue, and the error is a *HeldError that also matches ctx's error. Lock still
-// waits for the answer to a request in progress, at most until the session ends.
-func (m *Mutex) Lock(ctx context.Context) (*Held, error) { return m.take(ctx, (*lock.Lock).Acquire) }
+// When ctx ends, Lock leaves the wait queue, and the error is a *HeldError that also matches ctx's error. If no
+// member answers within another half second, the error is coord.ErrOutcomeUnknown and ctx's. The client then leaves the
+// wait queue or releases the lock in the background.
+func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
+	return m.take(ctx, (*lock.Lock).Acquire, false)
+}
 
-// TryLock acquires the lock if it is free. Otherwise the error is a *HeldError.
-func (m *Mutex) TryLock(ctx context.Context) (*Held, error) { return m.take(ctx, (*lock.Lock).Try) }
+// TryLock acquires the lock if it is free. Otherwise the error is a *HeldError. When ctx ends, it returns like Lock.
+func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
+	return m.take(ctx, (*lock.Lock).Try, false)
+}
 
 type taking = func(*lock.Lock, context.Context) (*lock.Grant, error)
 
-func (m *Mutex) take(ctx context.Context, how taking) (*Held, error) {
-	l, err := lock.NewLock(m.s.Conn(), m.spec)
-	if err != nil {
-		return nil, err
-	}
-	g, err := how(l, ctx)
+func (m *Mutex) take(ctx context.Context, how taking, scoped bool) (*Held, error) {
+	g, err := background.Obtain(ctx, m.s.Conn(), func(ctx context.Context) (*lock.Grant, error) {
+		spec := m.specFor(ctx)
+		spec.Scoped = scoped
+		l, err := lock.NewLock(m.s.Conn(), spec)
+		if err != nil {
+			return nil, err
+		}
+		return how(l, ctx)
+	}, func(ctx context.Context, g *lock.Grant) error { return g.Undo(ctx) })
 	if err != nil {
 		return nil, explain(err)
 	}
 	return m.held(g)
+}
+
+// specFor returns the spec for one call of background.Obtain.
+func (m *Mutex) specFor(ctx context.Context) lock.Spec {
+	spec := m.spec
+	spec.Waiting = background.InCaller(ctx, spec.Waiting)
+	return spec
 }
 
 func (m *Mutex) held(g *lock.Grant) (*Held, error) {
@@ -143,19 +164,35 @@ func (m *Mutex) held(g *lock.Grant) (*Held, error) {
 //
 // Do returns f's error. If the lock was lost before f returned, the error also matches ErrNotHeld or
 // coord.ErrSessionExpired, even if f returned nil, because f may have worked without the lock.
+//
+// Do waits for the Do of another goroutine, also with the same session and owner. A Do with f's context, or one derived
+// from it, would wait for itself, and returns ErrHeld instead. So does a Do while the same session and owner hold the
+// lock by Lock.
 func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token coord.Token) error) (err error) {
-	h, err := m.Lock(ctx)
+	dir, _ := recipe.Dir(recipe.LocksDir, m.spec.Name) // take reports an invalid name
+	me := holder{m.s, dir, cmp.Or(m.spec.Owner, m.s.ID())}
+	outer, _ := ctx.Value(me).(*Held)
+	h, err := m.take(ctx, (*lock.Lock).Acquire, outer == nil || outer.Context().Err() != nil)
 	if err != nil {
 		return err
 	}
-	within, cancel := h.hold.Within(ctx)
+	within, cancel := h.hold.Within(context.WithValue(ctx, me, h))
 	defer cancel()
 	defer func() {
-		if lost := h.Unlock(context.WithoutCancel(ctx)); lost != nil {
+		switch lost := h.Unlock(ctx); {
+		case errors.Is(lost, coord.ErrOutcomeUnknown):
+			err = errors.Join(err, fmt.Errorf("the lock isn't released yet: %w", lost))
+		case lost != nil:
 			err = errors.Join(err, fmt.Errorf("the lock was lost: %w", lost))
 		}
 	}()
 	return f(within, h.Token())
+}
+
+// holder is the key under which the context of Do has its *Held.
+type holder struct {
+	s          *coord.Session
+	dir, owner string
 }
 
 // Inspect returns the holders, the waiters and the history of the lock. The error is ErrNoLock if there are none.
@@ -184,12 +221,7 @@ func (h *Held) Context() context.Context { return h.hold.Context() }
 // coord.ErrSessionExpired; a later holder isn't affected. If ctx ends before the answer arrives, the error is ctx's.
 // The client then goes on trying to release the lock, which expires with the session at the latest.
 func (h *Held) Unlock(ctx context.Context) error {
-	lost := h.hold.Lost()
-	h.hold.End()
-	if lost != nil {
-		return lost
-	}
-	return hold.Await(ctx, func() error { return h.grant.Release(ctx) })
+	return h.hold.Release(ctx, h.grant.Release)
 }
 
 // LockAll acquires several locks of one session, or none. It acquires them in the order of their directories, so that
@@ -208,17 +240,27 @@ func TryLockAll(ctx context.Context, locks ...*Mutex) ([]*Held, error) {
 type takingAll = func(context.Context, recipe.Conn, ...lock.Spec) ([]*lock.Grant, error)
 
 func takeAll(ctx context.Context, locks []*Mutex, how takingAll) ([]*Held, error) {
-	var specs []lock.Spec
 	for _, m := range locks {
 		if m.s != locks[0].s {
 			return nil, &coord.Error{Code: op.BadRequest, Detail: "the locks belong to different sessions"}
 		}
-		specs = append(specs, m.spec)
 	}
-	if len(specs) == 0 {
+	if len(locks) == 0 {
 		return nil, nil
 	}
-	grants, err := how(ctx, locks[0].s.Conn(), specs...)
+	c, mutexes := locks[0].s.Conn(), slices.Clone(locks)
+	grants, err := background.Obtain(ctx, c, func(ctx context.Context) ([]*lock.Grant, error) {
+		var specs []lock.Spec
+		for _, m := range mutexes {
+			specs = append(specs, m.specFor(ctx))
+		}
+		return how(ctx, c, specs...)
+	}, func(ctx context.Context, grants []*lock.Grant) (err error) {
+		for _, g := range grants {
+			err = errors.Join(err, g.Undo(ctx))
+		}
+		return err
+	})
 	if err != nil {
 		return nil, explain(err)
 	}
@@ -229,11 +271,21 @@ func takeAll(ctx context.Context, locks []*Mutex, how takingAll) ([]*Held, error
 	return held, nil
 }
 
-// UnlockAll unlocks the locks in reverse order. It returns all errors, joined.
+// UnlockAll unlocks the locks in reverse order, and after the end of ctx all at once. It returns all errors, joined.
 func UnlockAll(ctx context.Context, held ...*Held) error {
-	var errs []error
-	for i := len(held) - 1; i >= 0; i-- {
-		errs = append(errs, held[i].Unlock(ctx))
+	errs := make([]error, len(held))
+	var all sync.WaitGroup
+	for i, h := range slices.Backward(held) {
+		done := make(chan struct{})
+		all.Go(func() {
+			defer close(done)
+			errs[len(held)-1-i] = h.Unlock(ctx)
+		})
+		select {
+		case <-done:
+		case <-ctx.Done(): // the others share the time that Unlock still waits
+		}
 	}
+	all.Wait()
 	return errors.Join(errs...)
 }

@@ -30,6 +30,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe/once"
@@ -81,7 +82,7 @@ func New(s *coord.Session, name string, every time.Duration, opts ...Option) *On
 	for _, opt := range opts {
 		opt(&o.conf)
 	}
-	o.o, o.err = once.New(s.Conn(), name)
+	o.o, o.err = once.New(background.Steady(s.Conn()), name)
 	return o
 }
 
@@ -92,16 +93,14 @@ type Run struct {
 }
 
 // Begin starts a run. Call End or Fail to finish it. The error is ErrDone or ErrRunning if the job must not be started
-// now.
+// now. If ctx ends first, a run that begins nevertheless is undone, and doesn't count.
 func (o *Once) Begin(ctx context.Context) (*Run, error) {
 	if o.err != nil {
 		return nil, o.err
 	}
-	var run *once.Run
-	err := hold.Await(ctx, func() (err error) {
-		run, err = o.o.Begin(context.WithoutCancel(ctx), o.conf.owner, o.every, o.conf.atMostOnce)
-		return err
-	})
+	run, err := background.Obtain(ctx, o.s.Conn(), func(ctx context.Context) (*once.Run, error) {
+		return o.o.Begin(ctx, o.conf.owner, o.every, o.conf.atMostOnce)
+	}, func(ctx context.Context, r *once.Run) error { return r.Undo(ctx) })
 	if t, ok := errors.AsType[*once.Taken](err); ok {
 		is := ErrDone
 		if t.Running {
@@ -118,33 +117,41 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 // Context returns the session's context. When the session is lost, so is the run.
 func (r *Run) Context() context.Context { return r.s.Context() }
 
-// End finishes the run and stores the status, of up to 512 bytes. The job isn't started again in this period.
-func (r *Run) End(ctx context.Context, status string) error { return r.r.End(ctx, status, false) }
+// End finishes the run and stores the status, of up to 512 bytes. The job isn't started again in this period. If ctx
+// ends before the answer arrives, the client goes on trying.
+func (r *Run) End(ctx context.Context, status string) error { return r.end(ctx, status, false) }
 
-// Fail finishes the run and stores the status. The next client starts the job again, also in this period.
-func (r *Run) Fail(ctx context.Context, status string) error { return r.r.End(ctx, status, true) }
+// Fail is like End, but the next client starts the job again, also in this period.
+func (r *Run) Fail(ctx context.Context, status string) error { return r.end(ctx, status, true) }
+
+func (r *Run) end(ctx context.Context, status string, failed bool) error {
+	return background.Finish(ctx, r.s.Conn(), func(ctx context.Context) error { return r.r.End(ctx, status, failed) })
+}
 
 // Do starts a run and calls f. f's context ends with ctx, and when the session is lost. If f returns an error, so does
-// Do, and the next client starts the job again, also in this period. The error is ErrDone or ErrRunning if the job must
-// not be started now.
-func (o *Once) Do(ctx context.Context, f func(context.Context) error) error {
+// Do, and the next client starts the job again, also in this period. The same holds if f panics, except with AtMostOnce.
+// The error is ErrDone or ErrRunning if the job must not be started now.
+func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error) {
 	run, err := o.Begin(ctx)
 	if err != nil {
 		return err
 	}
-	within, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(run.Context(), func() { cancel(context.Cause(run.Context())) })
-	defer func() { stop(); cancel(nil) }()
+	within, cancel := hold.Within(ctx, run.Context())
+	defer cancel()
+	status, failed := "panic", !o.conf.atMostOnce
+	defer func() { err = errors.Join(err, run.end(ctx, status, failed)) }()
 	if err := f(within); err != nil {
-		return errors.Join(err, run.Fail(context.WithoutCancel(ctx), err.Error()))
+		status, failed = err.Error(), true
+		return err
 	}
-	return run.End(context.WithoutCancel(ctx), "ok")
+	status, failed = "ok", false
+	return nil
 }
 
 // Record is the record of a finished run.
 type Record struct {
 	Owner        string
-	Status       string // after Do: "ok", or the error
+	Status       string // after Do: "ok", "panic", or the error
 	Failed       bool   // the job could be started again in the same period
 	Began, Ended time.Time
 	Token        coord.Zxid // zxid of the start

@@ -38,6 +38,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -106,13 +107,13 @@ type Item struct {
 	Token    coord.Zxid // identifies this receipt; higher than those of earlier receipts of the item
 	Attempts int        // number of receipts, including this one
 
-	q   *queue.Queue
+	q   *Queue
 	ctx context.Context
 	end context.CancelCauseFunc
 }
 
 // Receive receives the first available item, and waits if there is none. The error is ctx's, or the reason why the
-// session has ended. When ctx ends during a request, Receive waits for the answer and returns the item to the queue.
+// session has ended. An item that arrives after Receive has returned goes back to the queue, and doesn't count as an attempt.
 func (q *Queue) Receive(ctx context.Context) (*Item, error) {
 	return q.receive(ctx, (*queue.Queue).Receive)
 }
@@ -132,11 +133,12 @@ func (q *Queue) receive(ctx context.Context, how receiving) (*Item, error) {
 	case c.Session() == 0:
 		return nil, op.Errorf(op.BadRequest, "receiving needs a session, because an item is returned to the queue when the session of its consumer ends")
 	}
-	d, err := how(q.q, ctx)
+	get := func(ctx context.Context) (*queue.Delivery, error) { return how(q.q, ctx) }
+	d, err := background.Obtain(ctx, c, get, q.q.Undo)
 	if err != nil {
 		return nil, following.Why(c, err)
 	}
-	x := &Item{ID: d.ID, Data: d.Data, Priority: d.Priority, Pushed: d.Pushed.Std(), Token: d.Claim, Attempts: int(d.Attempts), q: q.q}
+	x := &Item{ID: d.ID, Data: d.Data, Priority: d.Priority, Pushed: d.Pushed.Std(), Token: d.Claim, Attempts: int(d.Attempts), q: q}
 	x.ctx, x.end = context.WithCancelCause(c.Context())
 	return x, nil
 }
@@ -157,7 +159,7 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 	settle := x.Return
 	defer func() {
 		if context.Cause(x.ctx) != context.Canceled { // f has neither acknowledged nor returned the item
-			err = errors.Join(err, settle(context.WithoutCancel(ctx)))
+			err = errors.Join(err, settle(ctx))
 		}
 	}()
 	if err = f(within, x); err == nil {
@@ -171,7 +173,8 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 func (x *Item) Context() context.Context { return x.ctx }
 
 // Ack acknowledges the item, which deletes it. If this consumer no longer has the item, the error is ErrNotHeld or
-// coord.ErrSessionExpired. Another consumer then receives the item.
+// coord.ErrSessionExpired. Another consumer then receives the item. If ctx ends before the answer arrives, the client
+// goes on trying, as it does for Return.
 func (x *Item) Ack(ctx context.Context) error { return x.settle(ctx, (*queue.Queue).Ack) }
 
 // Return returns the item to its old position in the queue. If the item has reached Limits.Attempts, it becomes a
@@ -184,11 +187,14 @@ func (x *Item) settle(ctx context.Context, how settling) error {
 	if err := context.Cause(x.ctx); err != nil && err != context.Canceled {
 		return err
 	}
-	err := how(x.q, ctx, x.ID, x.Token)
-	if err == nil {
-		x.end(context.Canceled)
-	}
-	return err
+	id, token := x.ID, x.Token
+	return background.Finish(ctx, x.q.via.Conn(), func(ctx context.Context) error {
+		err := how(x.q.q, ctx, id, token)
+		if err == nil {
+			x.end(context.Canceled)
+		}
+		return err
+	})
 }
 
 // Waiting is an item in the queue, which a consumer may have received.

@@ -141,8 +141,9 @@ func (d *Double) come(ctx context.Context) error {
 			continue
 		case int(res.Results[3].Stat.NumChildren) >= d.n:
 			var n int
+			ctx := context.WithoutCancel(ctx) // the member has entered, and the others rely on it to begin the round
 			if n, err = d.count(ctx); err == nil && n >= d.n {
-				_, err = d.conn.Do(context.WithoutCancel(ctx), &op.Create{Path: d.ready()})
+				_, err = d.conn.Do(ctx, &op.Create{Path: d.ready()})
 			}
 		}
 		return unless(op.NodeExists, err)

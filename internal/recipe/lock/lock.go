@@ -34,6 +34,10 @@ type Spec struct {
 	Options
 	Waiting func(ahead int) // called with the number of participants ahead, whenever it changes; 0: only a minimum hold is left; may be nil
 	Rand    io.Reader       // default: crypto/rand.Reader
+
+	// Scoped means that the lock is held only while a function runs, and that the caller isn't inside such a function. Scoped
+	// participants wait for each other even if they have the same session and owner.
+	Scoped bool
 }
 
 // Options are what clients can choose for a lock. The HTTP API and the command line take their parameters from the tags,
@@ -75,7 +79,7 @@ func NewLock(c recipe.Conn, s Spec) (*Lock, error) {
 	if l.rand == nil {
 		l.rand = crand.Reader
 	}
-	l.waitQueue = waitQueue{conn: c, dir: dir, data: encode(participantData{Owner: s.Owner, Label: s.Label}), delay: s.Delay}
+	l.waitQueue = waitQueue{conn: c, dir: dir, data: encode(participantData{Owner: s.Owner, Label: s.Label, Scoped: s.Scoped}), delay: s.Delay}
 	return l, nil
 }
 
@@ -316,7 +320,7 @@ func (l *Lock) refuseReentrance(ctx context.Context, p *queuePosition) error {
 		case err != nil:
 			return err
 		case name != p.rank.First || n == nil:
-		case !l.owns(n):
+		case !l.owns(n), l.spec.Scoped && isScoped(n.Data):
 			p.orphan = orphanOf(name, n)
 		default:
 			return &op.Error{
@@ -326,6 +330,11 @@ func (l *Lock) refuseReentrance(ctx context.Context, p *queuePosition) error {
 		}
 	}
 	return nil
+}
+
+func isScoped(data []byte) bool {
+	c, _ := participantOf(data)
+	return c.Scoped
 }
 
 // confirm checks that p holds the lock and records the grant, in one transaction of p's session. If it returns false, p
@@ -437,6 +446,18 @@ func (g *Grant) Release(context.Context) error {
 		err = g.queue.notHeld(g.queue.conn.Context(), g.Token, g.record)
 	}
 	return g.queue.lost(err)
+}
+
+// Undo releases a lock that was never used, and ends its minimum hold.
+func (g *Grant) Undo(context.Context) error {
+	t := historyRecord{Owner: g.Owner, Session: g.queue.conn.Session(), Ended: Released}
+	end, minHold := ending(g.queue.dir, g.Path, g.Token, g.record, t), g.queue.minHoldPath()
+	_, err := g.queue.do(&op.Txn{
+		If:   []op.Op{&op.Check{Path: minHold, If: op.Always}}, // while g holds the lock, it can't belong to another grant
+		Then: append(slices.Clone(end), &op.Delete{Path: minHold, If: op.Always}),
+		Else: end,
+	})
+	return err
 }
 
 // notHeld returns the error for a client that no longer holds the lock. It includes the reason if that was recorded.

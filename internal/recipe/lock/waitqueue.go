@@ -43,7 +43,8 @@ func (p *queuePosition) name() string { return op.Base(p.path) }
 type participantData struct {
 	Owner string `json:"owner"`
 	Label
-	Priority int `json:"priority,omitempty"`
+	Priority int  `json:"priority,omitempty"`
+	Scoped   bool `json:"scoped,omitempty"` // see Spec
 }
 
 // recreateFrom is the sequence number from which an empty wait queue is deleted and created again, so that numbers

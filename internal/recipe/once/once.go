@@ -154,6 +154,18 @@ func (r *Run) End(ctx context.Context, status string, failed bool) error {
 	return err
 }
 
+// Undo deletes a run whose job was never started, and its period. The record of the last run stays.
+func (r *Run) Undo(ctx context.Context) error {
+	mine := op.Cond{Version: op.AnyVersion, Mzxid: r.Token}
+	run := &op.Delete{Path: r.o.at("run"), If: mine}
+	_, err := r.o.conn.Do(ctx, &op.Txn{
+		If:   []op.Op{&op.Check{Path: r.o.at("period"), If: mine}},
+		Then: []op.Op{run, &op.Delete{Path: r.o.at("period"), If: mine}},
+		Else: []op.Op{run},
+	})
+	return err
+}
+
 func (o *Once) notMine(at op.Zxid, why string) error {
 	return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: o.dir, Zxid: at, Detail: why}
 }

@@ -185,8 +185,32 @@ const attemptsKept = 30 * 24 * time.Hour
 func (q *Queue) claiming(id string) []op.Op {
 	return []op.Op{
 		&op.Get{Path: q.item(id)}, &op.Create{Path: q.claim(id), Kind: op.Ephemeral, Parents: true},
-		&op.Create{Path: q.count(id), Kind: op.TTL, TTL: attemptsKept, Parents: true, Replace: true}, &op.Get{Path: q.dir},
+		q.counting(id), &op.Get{Path: q.dir},
 	}
+}
+
+// counting returns the operation that counts a receipt of an item.
+func (q *Queue) counting(id string) op.Op {
+	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: attemptsKept, Parents: true, Replace: true}
+}
+
+// maxRecount is the highest number of receipts that Undo corrects. The number is the version of a node, which can only
+// be counted up again from the start.
+const maxRecount = 100
+
+// Undo returns an item that no consumer has seen, so that its receipt doesn't count as an attempt.
+func (q *Queue) Undo(ctx context.Context, d *Delivery) error {
+	ops := []op.Op{exactly(q.claim(d.ID), d.Claim)}
+	if d.Attempts <= maxRecount {
+		ops = append(ops, &op.Delete{Path: q.count(d.ID), If: op.Always})
+		for range d.Attempts - 1 {
+			ops = append(ops, q.counting(d.ID))
+		}
+	}
+	if err := q.end(ctx, d.ID, &op.Txn{Then: ops}); err == nil {
+		return nil
+	}
+	return q.Return(ctx, d.ID, d.Claim) // for example, a user has deleted the node of the number
 }
 
 // claimWith calls commit with the operations that claim an item. A transaction may read only Limits.ReadBytes, so a larger

@@ -1,0 +1,88 @@
+package coord
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/frame"
+)
+
+// farewellTime is how long Close waits for the end of a session that the client had given up. Such a session has often
+// expired already, so a program shouldn't wait for the end of an outage.
+const farewellTime = 2 * time.Second
+
+// gaveUp reports whether the engine has ended only because it couldn't prove that the session is alive. The cluster may
+// still have the session, for example because a new leader has restarted its timeout.
+func (e *engine) gaveUp() bool {
+	why, ok := errors.AsType[*Error](context.Cause(e.life))
+	return ok && ends(why) && why.Outcome == Unknown
+}
+
+// farewell ends the session of an engine that has ended. It tries until a member has answered, or ctx ends.
+func (e *engine) farewell(ctx context.Context) {
+	for failures := 1; ; failures++ {
+		all := e.cfg.finder.round(ctx, "")
+		try := func(ctx context.Context, i int) (struct{}, error) { return struct{}{}, e.sayBye(ctx, all[i]) }
+		for a := range race(ctx, len(all), hedgeDelay, try, func(struct{}) {}) {
+			if a.err == nil || ends(a.err) || errors.Is(a.err, ErrDenied) || errors.Is(a.err, ErrUnauthenticated) {
+				return
+			}
+		}
+		if pauseFor(ctx, backoff(failures, backoffCap, e.cfg.float)) != nil {
+			return
+		}
+	}
+}
+
+// sayBye resumes the session at one address and closes it. All attempts have the same nonce, so they prolong the session
+// only once.
+func (e *engine) sayBye(ctx context.Context, t target) error {
+	ctx, cancel := context.WithTimeout(ctx, helloTime)
+	defer cancel()
+	l, err := e.dial(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	defer context.AfterFunc(ctx, l.close)()
+	hello := e.greeting()
+	if err := l.write(frame.Append(nil, hello), helloTime); err != nil {
+		return err
+	}
+	if _, err := e.welcome(l); err != nil {
+		return err
+	}
+	if err := l.write(frame.Append(nil, &frame.Bye{ID: hello.ID + 1}), helloTime); err != nil {
+		return err
+	}
+	message, err := l.read()
+	if err != nil {
+		return err
+	}
+	f, err := frame.FromServer(message).Next()
+	if err != nil {
+		return err
+	}
+	if r, ok := f.(*frame.Reply); !ok || r.Result == nil || r.Result.Err != nil {
+		return fmt.Errorf("it answered bye by %s", f.Kind()) // the next hello shows whether the session has ended
+	}
+	return nil
+}
+
+// sendOff runs the farewell of an engine until it has finished or the Client is closed. Then the channel is closed.
+func (c *Client) sendOff(e *engine) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	done := make(chan struct{})
+	if c.closed {
+		close(done)
+		return done
+	}
+	c.farewells.Go(func() {
+		defer close(done)
+		e.farewell(c.e.life)
+	})
+	return done
+}
