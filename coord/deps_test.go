@@ -14,7 +14,7 @@ func TestLinksNoServer(t *testing.T) {
 	}
 	const module = "github.com/coord-kv/coord/"
 	allowed := map[string]bool{
-		"api/spec": true, "coord": true, "coord/internal/background": true, "coord/internal/dialing": true, "internal/protocol/endpoint": true, "internal/protocol/errcode": true, "internal/protocol/frame": true, "internal/protocol/health": true,
+		"api/spec": true, "coord": true, "coord/internal/background": true, "internal/base/phrase": true, "coord/internal/dialing": true, "internal/protocol/endpoint": true, "internal/protocol/errcode": true, "internal/protocol/frame": true, "internal/protocol/health": true,
 		"internal/protocol/locknode": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
 	}
 	for _, pkg := range strings.Fields(string(out)) {
