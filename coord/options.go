@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/suspend"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
@@ -105,7 +106,7 @@ func WithProxy(proxy func(*http.Request) (*url.URL, error)) Option {
 
 // newConfig applies the options, then the defaults.
 func newConfig(opts []Option) (*config, error) {
-	c := &config{float: randomFloat, asleep: asleep, counters: newCounters(), sockets: map[string]*http.Client{}}
+	c := &config{float: randomFloat, asleep: suspend.Total, counters: newCounters(), sockets: map[string]*http.Client{}}
 	for _, o := range opts {
 		o(c)
 	}

@@ -56,8 +56,8 @@ func (s *Session) TTL() time.Duration {
 // session, such as work under a lock.
 //
 // The context can end too late. If a process is suspended and continues after the session has expired, it can run for a moment
-// before the context ends. After the machine has slept, this can take up to a fifth of the timeout on Linux, and up to the
-// whole timeout on other systems. The context alone therefore can't protect a resource from two lock holders. Use Fenced
+// before the context ends. After the machine has slept, this can take up to a fifth of the timeout on Linux and macOS, and up
+// to the whole timeout on other systems. The context alone therefore can't protect a resource from two lock holders. Use Fenced
 // writes for that.
 func (s *Session) Context() context.Context { return s.e.life }
 

@@ -6,6 +6,7 @@
 //	phrase     words quantities for messages
 //	socket     reads and writes sockets without waiting
 //	suggest    finds the name that a misspelt one may mean
+//	suspend    measures the time in which the machine sleeps
 //	userfile   reads files that users write, in the encodings that editors and other programs use
 //
 // This group may import no other package of coord.

@@ -90,7 +90,7 @@ func (m *Member) Status() op.Status {
 		s = op.Status{Member: m.id, Staleness: -1, Reason: m.whyNot(), Members: m.listed()}
 	}
 	s.Cluster, s.Boot = m.intro.Load().Cluster, m.starts
-	s.Name, s.Uptime, s.OverQuota = m.cfg.Name, time.Since(m.began), int(m.overQuota.Load())
+	s.Name, s.Uptime, s.OverQuota = m.cfg.Name, m.uptime.At(time.Now()), int(m.overQuota.Load())
 	if c := m.cfg.TLS.Certs; c != nil {
 		s.CertificateExpires = op.Time(c.Expires().UnixMilli())
 	}

@@ -23,6 +23,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coord-kv/coord/internal/base/suspend"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -80,7 +81,7 @@ type Member struct {
 	starts    uint64
 	network   *peer.Network
 	disk      *Disk
-	began     time.Time
+	uptime    *suspend.Clock
 
 	replica atomic.Pointer[replica.Replica] // nil until the member has a cluster
 	intro   atomic.Pointer[peer.PeerInfo]
@@ -112,7 +113,7 @@ type Observer interface {
 // Open opens the data directory, or creates it. Call Run or Close afterwards.
 func Open(cfg Config) (*Member, error) {
 	m := &Member{
-		cfg: cfg, log: cfg.Logger, began: time.Now(),
+		cfg: cfg, log: cfg.Logger, uptime: suspend.NewClock(),
 		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1),
 	}
 	opt := cfg.Disk
@@ -124,7 +125,7 @@ func Open(cfg Config) (*Member, error) {
 		opt.Dir = "/" + cfg.Name
 	}
 	if cfg.Observe != nil {
-		opt.Now, opt.ObserveCommit = func() time.Duration { return time.Since(m.began) }, cfg.Observe.CommitDone
+		opt.Now, opt.ObserveCommit = func() time.Duration { return m.uptime.At(time.Now()) }, cfg.Observe.CommitDone
 	}
 	store, found, err := storage.Open(opt)
 	if err != nil {
@@ -436,7 +437,7 @@ func (m *Member) boots() map[uint64]uint64 {
 
 func (m *Member) clock() replica.Clock {
 	now := time.Now()
-	return replica.Clock{Wall: op.Time(now.UnixMilli()), Mono: uint64(now.Sub(m.began)/time.Millisecond) + 1}
+	return replica.Clock{Wall: op.Time(now.UnixMilli()), Mono: uint64(m.uptime.At(now)/time.Millisecond) + 1}
 }
 
 // HandOver transfers leadership to another member, if this one is the leader and there is another, and waits until that
