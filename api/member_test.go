@@ -80,7 +80,7 @@ func (m *member) apply(rs ...*op.Request) []op.Result {
 		if s.Ended {
 			m.tracker.Ended(s.ID)
 		} else {
-			m.tracker.Changed(s.ID, s.Epoch, s.Timeout)
+			m.tracker.Changed(s.ID, s.Revision, s.Timeout)
 		}
 		for f := range m.follows {
 			if f.id == s.ID {

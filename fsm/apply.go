@@ -12,7 +12,7 @@ const maxAge = 1 << 61
 func (m *machine) Apply(b *op.Batch) Applied {
 	m.view = nil
 	m.wall = b.Wall
-	m.age = min(m.age+min(b.Age, maxAge), maxAge)
+	m.age, m.calendar = m.clocksAt(b)
 	m.done = Applied{Results: make([]op.Result, len(b.Requests)), Events: make([]op.Event, 0, len(b.Requests))}
 	for i, r := range b.Requests {
 		m.deleteOldKeys()

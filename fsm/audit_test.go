@@ -70,6 +70,7 @@ func dump(s *state) string {
 	fmt.Fprintf(&b, "ids %v\n", slices.Collect(s.byID.Ascend(0)))
 	fmt.Fprintf(&b, "births %v\n", slices.Collect(s.keysByAge.Ascend(keyAge{})))
 	fmt.Fprintf(&b, "due %v\n", slices.Collect(s.due.Ascend(due{})))
+	fmt.Fprintf(&b, "calendar %v\n", slices.Collect(s.calendarDue.Ascend(due{})))
 	fmt.Fprintf(&b, "unused %v\n", slices.Collect(s.neverUsed.Ascend(due{})))
 	return b.String()
 }
@@ -118,9 +119,7 @@ func audit(t *testing.T, m *machine) {
 	for id, x := range s.sessions.All() {
 		all.Add(x.profileHash())
 		all.Add(x.attachmentHash())
-		if x.deadline != 0 {
-			all.Add(hash(tagDeadline, appendNumber(nil, id, x.deadline)))
-		}
+		all.Add(x.timingHash())
 		if x.next-x.low != uint64(len(x.results)) {
 			t.Errorf("%s has %d results from %d to %d", id, len(x.results), x.low, x.next)
 		}
@@ -212,7 +211,7 @@ func auditDue(t *testing.T, s *state, p treeNode) {
 	n := p.node
 	reapable := (n.kind == op.Container || n.kind == op.TTL) && n.children() == 0 && !s.keptForQuota(p.path)
 	listed := 0
-	for _, set := range [...]bool{s.due.Has(dueFor(p)), s.neverUsed.Has(dueFor(p))} {
+	for _, set := range [...]bool{s.due.Has(dueFor(p)), s.calendarDue.Has(dueFor(p)), s.neverUsed.Has(dueFor(p))} {
 		if set {
 			listed++
 		}

@@ -59,7 +59,7 @@ func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error
 	n := old.clone().with(path, data)
 	n.mzxid, n.mtime, n.version = m.zxid, m.wall, nextVersion(n.version)
 	if n.kind == op.TTL {
-		n.rare.touched = m.age
+		n.rare.touched = m.clockOf(n.kind, path)
 	}
 	m.swap(path, old, n)
 	m.sum.Sub(old.dataHash(path))

@@ -160,11 +160,13 @@ func (l *loader) values(r *wire.Reader) {
 	m.zxid, m.floor, m.age = op.Zxid(r.Uint()), op.Zxid(r.Uint()), r.Uint()
 	level := r.Uint()
 	m.lastACL, m.limits = r.Uint(), op.DecodeLimits(r)
-	m.level = uint32(level)
+	if m.level = uint32(level); m.level >= CalendarLevel && m.level <= MaxLevel {
+		m.calendar = calendar{r.Uint(), op.Time(r.Int())}
+	}
 	switch {
 	case level > uint64(MaxLevel):
 		r.Fail("state version %d is newer than this release supports", level)
-	case m.age > maxAge || m.zxid < m.floor || m.limits.Check() != nil:
+	case max(m.age, m.calendar.missed) > maxAge || m.zxid < m.floor || m.limits.Check() != nil:
 		r.Fail("impossible values")
 	}
 }
@@ -353,16 +355,4 @@ func (l *loader) term(r *wire.Reader) {
 		return
 	}
 	l.m.putTerm(dir, t)
-}
-
-func (l *loader) deadline(r *wire.Reader) {
-	id, deadline := op.SessionID(r.Uint()), r.Uint()
-	if !l.ascendsID(r, uint64(id)) {
-		return
-	}
-	if !l.m.Alive(id) || deadline == 0 {
-		r.Fail("impossible deadline %d of %s", deadline, id)
-		return
-	}
-	l.m.setDeadline(l.m.mutableSession(id), deadline)
 }

@@ -44,7 +44,7 @@ func (m *machine) create(c *caller, x *op.Create) op.Result {
 	for _, dir := range missing {
 		m.add(dir, m.newNode(op.Persistent).with(dir, nil), 0)
 	}
-	n := m.newChild(c, x).with(path, x.Data)
+	n := m.newChild(c, x, path).with(path, x.Data)
 	m.add(path, n, skipped)
 	if x.Sequence && path[len(path)-digits:] >= highSequence {
 		m.done.High = append(m.done.High, path)
@@ -200,8 +200,8 @@ func (m *machine) newNode(kind op.NodeKind) node {
 	return node{czxid: m.zxid, mzxid: m.zxid, ctime: m.wall, mtime: m.wall, kind: kind}
 }
 
-// newChild returns the fields of the node that x describes.
-func (m *machine) newChild(c *caller, x *op.Create) node {
+// newChild returns the fields of the node that x describes. path has its sequence number.
+func (m *machine) newChild(c *caller, x *op.Create, path string) node {
 	n := m.newNode(x.Kind)
 	n.numbered = x.Sequence
 	switch x.Kind {
@@ -210,7 +210,7 @@ func (m *machine) newChild(c *caller, x *op.Create) node {
 	case op.Container:
 		n.mutableExtra().touched = m.age
 	case op.TTL:
-		n.mutableExtra().touched, n.mutableExtra().ttl = m.age, uint64(x.TTL/time.Millisecond)
+		n.mutableExtra().touched, n.mutableExtra().ttl = m.clockOf(x.Kind, path), uint64(x.TTL/time.Millisecond)
 	}
 	list, _ := op.ResolveACL(x.ACL, c.auth)
 	if acl := m.intern(list); acl != openACL {

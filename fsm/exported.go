@@ -54,8 +54,8 @@ func (m *Machine) View() *View { return m.writer.View() }
 func (m *Machine) SetRole(id uint64, role op.MemberRole) { m.writer.SetRole(id, role) }
 
 // Rebase starts a new history from this state, as restoring a backup does: it ends all sessions, deletes all
-// idempotency keys, and continues the zxids from floor. Positions below floor belong to the old history. It panics if
-// floor isn't above the current zxid, because zxids would be used twice.
+// idempotency keys, gives TTL nodes their full time, and continues the zxids from floor. Positions below floor belong to the
+// old history. It panics if floor isn't above the current zxid, because zxids would be used twice.
 func (m *Machine) Rebase(floor op.Zxid) { m.writer.Rebase(floor) }
 
 // View is an immutable version of the state. Any number of goroutines can read it.
@@ -92,6 +92,10 @@ type State interface {
 	Quotas() iter.Seq[Usage]
 	// Due returns container and TTL nodes that can be deleted extra milliseconds after the last batch.
 	Due(extra uint64, max int) []string
+	// DueAt returns container and TTL nodes that can be deleted in a batch with the times of next.
+	DueAt(next *op.Batch, max int) []string
+	// Latest returns Latest of the last batch, or 0 if the time since can't be proved.
+	Latest() op.Time
 
 	Session(id op.SessionID) (Session, bool)
 	Sessions(after op.SessionID) iter.Seq[Session] // sessions and leases, by id

@@ -39,6 +39,8 @@ type state struct {
 	limits  op.Limits
 	lastACL uint64 // the highest number of an ACL
 
+	calendar calendar
+
 	members  *Membership // nil until the initial members are recorded
 	nodes    tree.Table[string, *node]
 	acls     tree.Map[uint64, acl]
@@ -66,6 +68,7 @@ type derived struct {
 	byID        tree.Set[op.SessionID]
 	keysByAge   tree.Set[keyAge]
 	due         tree.Set[due] // empty nodes, by the time from which they can be reaped
+	calendarDue tree.Set[due] // the same for nodes that run by the calendar clock
 	neverUsed   tree.Set[due] // containers that never had a child, by the time of their creation
 }
 
@@ -88,6 +91,8 @@ type SessionChange struct {
 	Opened  bool
 	Ended   bool
 	Why     EndReason // if it has ended
+
+	Revision uint64 // see Session
 }
 
 // EndReason says why a session has ended.
@@ -137,7 +142,7 @@ func empty() *machine {
 	m.access = newPolicy(&m.epoch)
 	m.byID = tree.NewSet(compareIDs)
 	m.keysByAge = tree.NewSet(compareKeyAges)
-	m.due, m.neverUsed = tree.NewSet(compareDues), tree.NewSet(compareDues)
+	m.due, m.calendarDue, m.neverUsed = tree.NewSet(compareDues), tree.NewSet(compareDues), tree.NewSet(compareDues)
 	return m
 }
 
@@ -178,6 +183,7 @@ func (m *machine) Rebase(floor op.Zxid) {
 	for b, ok := m.keysByAge.Min(); ok; b, ok = m.keysByAge.Min() {
 		m.deleteKey(b)
 	}
+	m.restartTTLs()
 	m.putMembers(nil) // the new history belongs to a new cluster
 	m.zxid, m.floor = floor, floor
 	m.done = Applied{}

@@ -255,9 +255,10 @@ func (m *machine) initMembers(x *op.InitMembers) op.Result {
 }
 
 func (m *machine) SetRole(id uint64, role op.MemberRole) {
+	m.calendar.latest, m.view = 0, nil // it may come from the clock of a member that was alone
 	next := m.Membership().clone()
 	if member := next.ByID(id); member != nil {
-		member.Role, m.view = role, nil
+		member.Role = role
 		m.putMembers(next.tidy())
 	}
 }

@@ -250,6 +250,9 @@ func (m *model) setTimeout(r *op.Request, x *op.SetTimeout) op.Result {
 	}
 	s := m.sessions[x.Session]
 	s.timeout, s.deadline = m.clamp(x.Timeout), 0
+	if m.level >= 3 {
+		s.renewals++
+	}
 	m.sessions[x.Session] = s
 	return op.Result{Session: m.info(x.Session)}
 }
@@ -266,7 +269,7 @@ func (m *model) expire(x *op.Expire) op.Result {
 	var res op.Result
 	for _, e := range x.Sessions {
 		s, ok := m.sessions[e.Session]
-		if !ok || s.epoch != e.Epoch || s.timeout != e.Timeout {
+		if !ok || s.epoch+s.renewals != e.Epoch || s.timeout != e.Timeout {
 			continue
 		}
 		if res.Count > 0 && m.affordable(m.ephemerals(e.Session)...) != nil {

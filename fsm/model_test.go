@@ -55,7 +55,7 @@ type modelSession struct {
 	name, identity, principal string
 	client                    string
 	results                   map[uint64]op.Result
-	deadline                  uint64
+	deadline, renewals        uint64
 }
 
 type modelKey struct {
@@ -348,7 +348,7 @@ func (m *model) decide(r *op.Request, free, reads int64) op.Result {
 			}
 			if d.Left == 0 {
 				s.deadline = 0
-			} else if s.epoch == d.Epoch && s.timeout == d.Timeout {
+			} else if s.epoch+s.renewals == d.Epoch && s.timeout == d.Timeout {
 				s.deadline = m.age + uint64(d.Left/time.Millisecond)
 			}
 			m.sessions[d.Session] = s

@@ -30,7 +30,7 @@ type nodeExtra struct {
 	dir      *dir       // nil if the node never had a child
 	owner    op.SessionID
 	ttl      uint64 // milliseconds; also of an ephemeral node that can outlive its session
-	touched  uint64 // cluster clock when a container was created, or when the data of a TTL node was last changed
+	touched  uint64 // when a container was created, or the data of a TTL node was last changed; see clockOf
 	aversion int32
 	dataHash sum // of data above inlineHash
 }

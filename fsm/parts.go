@@ -45,7 +45,7 @@ var parts = [...]part{
 	{tagNode, "nodes", (*state).nodeRecords, (*loader).node},
 	{tagQuota, "quotas", (*state).quotaRecords, (*loader).quota},
 	{tagTerm, "terms", (*state).termRecords, (*loader).term},
-	{tagDeadline, "deadlines", (*state).deadlineRecords, (*loader).deadline},
+	{tagDeadline, "deadlines", (*state).deadlineRecords, (*loader).timing},
 	{tagAccount, "accounts", (*state).accountRecords, (*loader).account},
 	{tagRule, "rules", (*state).ruleRecords, (*loader).rule},
 	{tagMembers, "members", (*state).memberRecords, (*loader).members},
@@ -61,7 +61,7 @@ func recordsOf[T interface{ record() []byte }](all iter.Seq[T]) iter.Seq[[]byte]
 func (s *state) deadlineRecords() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for id := range s.byID.Ascend(0) {
-			if x, _ := s.sessions.Get(id); x.deadline != 0 && !yield(appendNumber(nil, id, x.deadline)) {
+			if x, _ := s.sessions.Get(id); x.timing != (timing{}) && !yield(x.timing.append(nil, id)) {
 				return
 			}
 		}
@@ -72,7 +72,11 @@ func (s *state) appendValues(b []byte) []byte {
 	for _, v := range [...]uint64{uint64(s.zxid), uint64(s.floor), s.age, uint64(s.level), s.lastACL} {
 		b = wire.Uint(b, v)
 	}
-	return s.limits.Append(b)
+	b = s.limits.Append(b)
+	if s.level >= CalendarLevel {
+		b = wire.Int(wire.Uint(b, s.calendar.missed), int64(s.calendar.latest))
+	}
+	return b
 }
 
 func (s *state) valueRecords() iter.Seq[[]byte] {

@@ -16,6 +16,7 @@ var changes = map[string][]*op.Request{
 	"zxid":     {{Op: &op.Delete{Path: "/nope"}}},
 	"floor":    nil, // Rebase
 	"age":      nil, // changed by a batch with an Age
+	"calendar": nil, // changed by batches with bounds of their time
 	"level":    {{Op: &op.SetLevel{Level: 1}}},
 	"limits":   {{Op: &op.SetLimits{Limits: func() op.Limits { l := op.DefaultLimits(); l.TxnOps++; return l }()}}},
 	"lastACL":  {{Op: &op.Create{Path: "/x", ACL: readWrite}}, {Op: &op.Delete{Path: "/x", If: op.Always}}},
@@ -75,6 +76,11 @@ func testPart(t *testing.T, name string, requests []*op.Request) {
 		m.view = nil
 	case "age":
 		m.Apply(&op.Batch{Age: 5})
+	case "calendar":
+		m.level = CalendarLevel
+		m.Apply(&op.Batch{Latest: 10})
+		before, file = m.Digest(), checkpoint(t, m)
+		m.Apply(&op.Batch{Earliest: 20, Latest: 30})
 	default:
 		for _, res := range m.Apply(&op.Batch{Requests: requests}).Results {
 			if res.Err != nil && name != "zxid" {
@@ -105,6 +111,8 @@ func fieldText(m *machine, name string) string {
 	switch name {
 	case "zxid", "floor", "age", "level", "lastACL":
 		return fmt.Sprint(reflect.ValueOf(m.state).FieldByName(name).Uint())
+	case "calendar":
+		return fmt.Sprint(m.calendar)
 	case "limits":
 		return fmt.Sprint(m.limits)
 	}

@@ -326,7 +326,7 @@ func (g *generator) expire() *op.Expire {
 	x := &op.Expire{}
 	for _, s := range g.sessions {
 		if g.one(3) {
-			x.Sessions = append(x.Sessions, op.Expiry{Session: s.ID, Epoch: s.Epoch + uint64(g.IntN(3)/2), Timeout: s.Timeout})
+			x.Sessions = append(x.Sessions, op.Expiry{Session: s.ID, Epoch: s.Revision + uint64(g.IntN(3)/2), Timeout: s.Timeout})
 		}
 	}
 	return x

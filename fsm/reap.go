@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -43,6 +44,8 @@ func (m *machine) schedule(path string, n *node) {
 	case !ok || m.keptForQuota(path):
 	case neverUsed:
 		m.neverUsed, _ = m.neverUsed.Insert(&m.epoch, due{age, path})
+	case onCalendar(n.kind, path):
+		m.calendarDue, _ = m.calendarDue.Insert(&m.epoch, due{age, path})
 	default:
 		m.due, _ = m.due.Insert(&m.epoch, due{age, path})
 	}
@@ -53,6 +56,8 @@ func (m *machine) unschedule(path string, n *node) {
 	case !ok:
 	case neverUsed:
 		m.neverUsed, _ = m.neverUsed.Delete(&m.epoch, due{age, path})
+	case onCalendar(n.kind, path):
+		m.calendarDue, _ = m.calendarDue.Delete(&m.epoch, due{age, path})
 	default:
 		m.due, _ = m.due.Delete(&m.epoch, due{age, path})
 	}
@@ -64,28 +69,29 @@ func (s *state) canReap(n *node) bool {
 	if neverUsed {
 		age += s.neverUsedTTL()
 	}
-	return ok && age <= s.age
+	return ok && age <= s.clockOf(n.kind, n.Key())
 }
 
 func (s *state) neverUsedTTL() uint64 { return uint64(s.limits.ContainerUnused.Milliseconds()) }
 
-// Due returns up to max paths of container and TTL nodes that can be reaped. extra is the time in milliseconds since
-// the last batch, which the leader adds to the cluster clock. The cost is proportional to the number of results.
-func (s *state) Due(extra uint64, max int) []string {
-	now := s.age + min(extra, maxAge)
-	var paths []string
-	for d := range s.due.Ascend(due{}) {
-		if d.age > now || len(paths) >= max {
-			break
+// Due is DueAt for a batch that comes extra milliseconds after the last one.
+func (s *state) Due(extra uint64, max int) []string { return s.DueAt(&op.Batch{Age: extra}, max) }
+
+// DueAt returns up to max paths of container and TTL nodes that can be reaped in the batch next. The cost is proportional to the
+// number of results.
+func (s *state) DueAt(next *op.Batch, max int) (paths []string) {
+	collect := func(set *tree.Set[due], delay, now uint64) {
+		for d := range set.Ascend(due{}) {
+			if d.age+delay > now || len(paths) >= max {
+				break
+			}
+			paths = append(paths, d.path)
 		}
-		paths = append(paths, d.path)
 	}
-	for d := range s.neverUsed.Ascend(due{}) {
-		if d.age+s.neverUsedTTL() > now || len(paths) >= max {
-			break
-		}
-		paths = append(paths, d.path)
-	}
+	age, calendar := s.clocksAt(next)
+	collect(&s.due, 0, age)
+	collect(&s.calendarDue, 0, calendar.at(age))
+	collect(&s.neverUsed, s.neverUsedTTL(), age)
 	return paths
 }
 

@@ -30,6 +30,12 @@ type Session struct {
 	Results   int    // number of answers that are stored until the client acknowledges them
 	Deadline  uint64 // cluster clock at which the session expires unless it is kept alive; 0 if not recorded
 
+	// Revision is what an op.Expiry must have as its Epoch. It grows with every attachment, and from state version 3 on whenever
+	// the timeout is set.
+	Revision uint64
+	// Former is a longer timeout that was replaced since the last keep-alive, or 0. The client may still rely on it.
+	Former time.Duration
+
 	ephemerals pathSet
 }
 
@@ -62,8 +68,8 @@ type session struct {
 	results     []string // encoded answers to the sequence numbers from low to next-1
 	answerBytes int64    // memory used by results
 	ephemerals  tree.Names
-	endBytes    int64  // size of the events that ending the session will cause
-	deadline    uint64 // see Session
+	endBytes    int64 // size of the events that ending the session will cause
+	timing
 }
 
 // profile has the fields of a session that never change.
@@ -124,7 +130,8 @@ func (s *session) public() Session {
 	return Session{
 		ID: s.id, Secret: s.secret, Epoch: s.epoch, NextSeq: s.next, Timeout: time.Duration(s.timeout) * time.Millisecond,
 		Name: s.name, Identity: s.identity, Principal: s.principal, Lease: s.lease, Metadata: s.metadata, Opened: s.opened,
-		Results: len(s.results), Deadline: s.deadline, ephemerals: s.ephemerals,
+		Results: len(s.results), Deadline: s.deadline, Revision: s.revision(), Former: time.Duration(s.former) * time.Millisecond,
+		ephemerals: s.ephemerals,
 	}
 }
 
@@ -192,20 +199,6 @@ func (m *machine) recount(s *session) {
 	m.sum.Sub(s.counted)
 	s.counted = s.attachmentHash()
 	m.sum.Add(s.counted)
-}
-
-// setDeadline changes the deadline of a session, which must be mutable.
-func (m *machine) setDeadline(s *session, deadline uint64) {
-	m.sum.Sub(s.deadlineHash())
-	s.deadline = deadline
-	m.sum.Add(s.deadlineHash())
-}
-
-func (s *session) deadlineHash() sum {
-	if s.deadline == 0 {
-		return sum{}
-	}
-	return hash(tagDeadline, appendNumber(nil, s.id, s.deadline))
 }
 
 // open opens a session. Its id is the zxid of the request.
@@ -310,6 +303,7 @@ func (m *machine) putSession(s *session) {
 // reportSession adds c to the session changes, with the values of s.
 func (m *machine) reportSession(s *session, c SessionChange) {
 	c.ID, c.Epoch, c.Timeout, c.Lease = s.id, s.epoch, time.Duration(s.timeout)*time.Millisecond, s.lease
+	c.Revision = s.revision()
 	m.done.Sessions = append(m.done.Sessions, c)
 }
 
@@ -333,8 +327,9 @@ func (m *machine) setTimeout(c *caller, x *op.SetTimeout) op.Result {
 	if err := m.mayManage(c, x.Session, false); err != nil {
 		return op.Result{Err: err}
 	}
-	s := m.changeAttachment(x.Session, func(a *attachment) { a.timeout = m.clampTimeout(x.Timeout) })
-	m.setDeadline(s, 0)
+	var old int64
+	s := m.changeAttachment(x.Session, func(a *attachment) { old, a.timeout = a.timeout, m.clampTimeout(x.Timeout) })
+	m.renew(s, old)
 	m.reportSession(s, SessionChange{})
 	return op.Result{Session: s.info()}
 }
@@ -384,23 +379,9 @@ func (m *machine) expire(x *op.Expire) op.Result {
 	return res
 }
 
-// is reports whether the session has the epoch and the timeout of e. Otherwise it has changed in the meantime.
+// is reports whether the session has the revision and the timeout of e. Otherwise it has changed in the meantime.
 func (s *session) is(e op.Expiry) bool {
-	return s.epoch == e.Epoch && s.timeout == e.Timeout.Milliseconds()
-}
-
-func (m *machine) setDeadlines(x *op.SetDeadlines) op.Result {
-	for _, d := range x.Sessions {
-		s, ok := m.sessions.Get(d.Session)
-		switch {
-		case !ok:
-		case d.Left <= 0:
-			m.setDeadline(m.mutableSession(d.Session), 0)
-		case s.is(d.Expiry):
-			m.setDeadline(m.mutableSession(d.Session), m.age+uint64(d.Left.Milliseconds()))
-		}
-	}
-	return op.Result{}
+	return s.revision() == e.Epoch && s.timeout == e.Timeout.Milliseconds()
 }
 
 // end ends a session and deletes its ephemeral nodes in the order of their paths, except those that outlive it.
@@ -415,7 +396,7 @@ func (m *machine) end(id op.SessionID, why EndReason) {
 	}
 	m.sum.Sub(s.profileHash())
 	m.sum.Sub(s.counted)
-	m.sum.Sub(s.deadlineHash())
+	m.sum.Sub(s.timingHash())
 	m.dropResults(s)
 	m.addUsage(s.client, -1, 0)
 	m.textBytes -= s.profile.texts()
@@ -457,7 +438,7 @@ func (m *machine) nodesToKeep(s *session) (keep []string) {
 func (m *machine) convertToTTL(path string, old *node) {
 	m.lockNodeDeleted(path, old)
 	n := old.clone()
-	n.kind, n.rare.owner, n.rare.touched = op.TTL, 0, m.age
+	n.kind, n.rare.owner, n.rare.touched = op.TTL, 0, m.clockOf(op.TTL, path)
 	n.mzxid, n.mtime, n.version = m.zxid, m.wall, nextVersion(n.version)
 	m.swap(path, old, n)
 	m.kinds[old.kind]--

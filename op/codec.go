@@ -8,9 +8,12 @@ import (
 	"github.com/coord-kv/coord/op/wire"
 )
 
-// FormatVersion is the version of the encoding of log entries. A member stops at an entry with a higher one, instead of
+// FormatVersion is the newest version of the encoding of log entries. A member stops at an entry with a higher one, instead of
 // skipping it.
-const FormatVersion = 1
+const FormatVersion = 2
+
+// plainFormat is the version of a batch without Earliest and Latest, which every release can decode.
+const plainFormat = 1
 
 // decoder also remembers whether it is inside a transaction. Transactions can't nest, so hostile input can't cause deep
 // recursion.
@@ -24,29 +27,49 @@ func newDecoder(b []byte) *decoder { return &decoder{Reader: *wire.NewReader(b)}
 
 // Append appends the batch's encoding.
 func (x *Batch) Append(b []byte) []byte {
-	b = AppendBatchHeader(b, x.Wall, x.Age, len(x.Requests))
+	b = x.AppendHeader(b, len(x.Requests))
 	for _, r := range x.Requests {
 		b = r.Append(b)
 	}
 	return b
 }
 
-// AppendBatchHeader appends the part of a batch that precedes its n requests, so that the caller can append requests
-// that are already encoded.
-func AppendBatchHeader(b []byte, wall Time, age uint64, n int) []byte {
-	b = append(b, FormatVersion)
-	b = wire.Int(b, int64(wall))
-	b = wire.Uint(b, age)
+// AppendHeader appends the part of the batch that precedes n requests, so that the caller can append requests that are
+// already encoded.
+func (x *Batch) AppendHeader(b []byte, n int) []byte {
+	format := x.format()
+	b = wire.Uint(wire.Int(append(b, format), int64(x.Wall)), x.Age)
+	if format != plainFormat {
+		b = wire.Int(wire.Int(b, int64(x.Earliest)), int64(x.Latest-x.Wall)) // usually a byte each
+	}
 	return wire.Uint(b, uint64(n))
+}
+
+func (x *Batch) format() uint8 {
+	if x.Earliest == 0 && x.Latest == 0 {
+		return plainFormat
+	}
+	return FormatVersion
+}
+
+// AppendBatchHeader is [Batch.AppendHeader] for a batch without Earliest and Latest.
+func AppendBatchHeader(b []byte, wall Time, age uint64, n int) []byte {
+	return (&Batch{Wall: wall, Age: age}).AppendHeader(b, n)
 }
 
 // DecodeBatch decodes a log entry. The batch aliases p. An error other than ErrFormat means that p is damaged.
 func DecodeBatch(p []byte) (*Batch, error) {
 	d := newDecoder(p)
-	if v := d.Byte(); d.Err() == nil && v != FormatVersion {
-		return nil, &FormatError{Version: v}
+	format := d.Byte()
+	if d.Err() == nil && format != plainFormat && format != FormatVersion {
+		return nil, &FormatError{Version: format}
 	}
 	x := &Batch{Wall: Time(d.Int()), Age: d.Uint()}
+	if format == FormatVersion {
+		if x.Earliest, x.Latest = Time(d.Int()), x.Wall+Time(d.Int()); x.format() != format {
+			d.Fail("format %d without bounds of the time", format)
+		}
+	}
 	requests := make([]Request, d.Count(minRequestBytes))
 	x.Requests = make([]*Request, len(requests))
 	for i := range requests {

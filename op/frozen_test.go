@@ -120,6 +120,7 @@ func TestFrozenOps(t *testing.T) {
 func TestFrozenRequestBatchResult(t *testing.T) {
 	compare(t, "request", frozenRequest.Append(nil), frozenRequestHex)
 	compare(t, "batch", (&Batch{Wall: 1_700_000_000_000, Age: 300, Requests: []*Request{frozenRequest}}).Append(nil), frozenBatchHex)
+	compare(t, "batch with bounds", (&Batch{Wall: 10, Age: 3, Earliest: 8, Latest: 13}).Append(nil), "021403100600")
 	compare(t, "result", frozenResult.Append(nil), frozenResultHex)
 }
 

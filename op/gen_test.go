@@ -35,7 +35,10 @@ var (
 	anyOp      = rapid.Custom(func(t *rapid.T) Op { return drawOp(t, Verbs()) })
 	anyRequest = rapid.Custom(drawRequest)
 	anyBatch   = rapid.Custom(func(t *rapid.T) *Batch {
-		return &Batch{Time(rapid.Int64().Draw(t, "wall")), rapid.Uint64().Draw(t, "age"), rapid.SliceOfN(anyRequest, 0, 3).Draw(t, "requests")}
+		return &Batch{
+			Time(rapid.Int64().Draw(t, "wall")), rapid.Uint64().Draw(t, "age"), rapid.SliceOfN(anyRequest, 0, 3).Draw(t, "requests"),
+			Time(rapid.Int64().Draw(t, "earliest")), Time(rapid.Int64().Draw(t, "latest")),
+		}
 	})
 	anyResult = rapid.Custom(func(t *rapid.T) *Result {
 		x := drawResult(t)

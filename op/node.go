@@ -14,7 +14,7 @@ type Zxid uint64
 // is "s-" and lower-case hexadecimal.
 type SessionID uint64
 
-// Time is the leader's wall clock in milliseconds since 1970 UTC. It is for display and for the expiry of tokens.
+// Time is a reading of a wall clock, usually the leader's, in milliseconds since 1970 UTC.
 type Time int64
 
 // NodeKind says when coord deletes a node by itself.

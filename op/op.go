@@ -260,11 +260,11 @@ type CloseSession struct {
 	Killed  bool // by another client, or by a server whose client has disconnected
 }
 
-// Expiry identifies a session to expire. It has no effect if the session was attached or its timeout changed in the
+// Expiry identifies a session to expire. It has no effect if the session was attached or its timeout was set in the
 // meantime.
 type Expiry struct {
 	Session SessionID
-	Epoch   uint64
+	Epoch   uint64 // the session's revision: its epoch plus, from state version 3 on, the number of SetTimeouts
 	Timeout time.Duration
 }
 
@@ -285,7 +285,7 @@ type SetLimits struct{ Limits Limits }
 // their full timeout again. Only a leader proposes it, from state version 2 on.
 type SetDeadlines struct{ Sessions []Deadline }
 
-// Deadline is the time that a session has left. 0 removes the record, whatever Epoch and Timeout are.
+// Deadline is the time that a session has left. 0 removes the record and that of a former timeout, whatever Epoch and Timeout are.
 type Deadline struct {
 	Expiry
 	Left time.Duration

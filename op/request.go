@@ -27,8 +27,12 @@ type Request struct {
 // Batch is the content of one log entry.
 type Batch struct {
 	Wall     Time   // the leader's wall clock, for ctime and mtime
-	Age      uint64 // milliseconds since the leader's previous batch, by its monotonic clock; 0 in its first
+	Age      uint64 // milliseconds since the leader proposed or received the previous batch, by its monotonic clock
 	Requests []*Request
+
+	// Earliest and Latest are bounds of the time of this batch by the wall clocks of a majority, or 0 if there is none. They
+	// need state version 3. TTL nodes count the time from Latest of one batch to Earliest of the next if that is longer than Age.
+	Earliest, Latest Time
 }
 
 // SessionInfo is the result of opening or attaching a session.

@@ -91,7 +91,7 @@ func (t *Tracker) Reset(sessions iter.Seq[op.Expiry]) {
 // deadline, until a later keep-alive shows that it has received the shorter timeout.
 //
 // A new epoch makes a proposed expiry ineffective. A new timeout does so too, but the Tracker waits for Unproposed: the
-// old timeout may be restored before the expiry is applied.
+// old timeout may be restored before the expiry is applied. epoch is what an op.Expiry needs: the session's revision.
 func (t *Tracker) Changed(id op.SessionID, epoch uint64, timeout time.Duration) {
 	e := t.sessions[id]
 	if e == nil {
@@ -165,6 +165,14 @@ func (t *Tracker) Resume(id op.SessionID, left time.Duration) {
 		e.heard -= e.deadline - deadline
 		e.silent = true
 		t.setDeadline(e, deadline)
+	}
+}
+
+// Extend gives a session at least that much time, until its next keep-alive. A new leader calls it after Reset if the client may
+// still rely on a longer timeout.
+func (t *Tracker) Extend(id op.SessionID, left time.Duration) {
+	if e := t.sessions[id]; e != nil {
+		t.setDeadline(e, max(e.deadline, t.deadlineAfter(t.now, left)))
 	}
 }
 

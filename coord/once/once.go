@@ -8,7 +8,7 @@
 //
 //   - At most one client at a time runs the job, and its session was alive at the start.
 //   - A job that has finished isn't started again in the same period. The period begins at the start of the run, and is
-//     measured by the cluster clock.
+//     measured by the cluster. It includes the time in which the cluster is off.
 //   - If the session of a running client ends, the next client starts the job again, so it is done at least once. With
 //     AtMostOnce, nobody starts it again before the end of the period.
 //   - The record of the last finished run is stored: who ran it, when, and with which result.

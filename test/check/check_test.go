@@ -151,8 +151,11 @@ func TestClock(t *testing.T) {
 	for why, doctor := range map[string]func(*Entry){
 		"but only 1s have passed":        func(e *Entry) { e.Proposed.At = time.Second },
 		"but its leader had that for 3s": func(e *Entry) { e.Since, e.Proposed.At = 0, 3*time.Second },
+		"between 9000 and 9001":          func(e *Entry) { e.Data = (&op.Batch{Age: 1000, Earliest: 9000, Latest: 9001}).Append(nil) },
+		"between 0 and 5":                func(e *Entry) { e.Data = (&op.Batch{Age: 1000, Latest: 5}).Append(nil) },
 	} {
 		s := newStory(t)
+		s.h.Start = 1
 		s.create("/a", "")
 		s.create("/b", "")
 		s.accepts()

@@ -8,7 +8,8 @@ import (
 )
 
 // Clock checks the cluster clock, which is the sum of the times in the batches since the previous batch. It must never
-// be ahead of real time, and each leader must continue from the time when it received the previous batch.
+// be ahead of real time, and each leader must continue from the time when it received the previous batch. The bounds of a
+// batch's time must contain the true time, so that TTL nodes never end early.
 func Clock(h *History) error {
 	var clock, rounding time.Duration
 	term := uint64(0)
@@ -30,6 +31,9 @@ func Clock(h *History) error {
 		}
 		if passed := e.Proposed.At - e.Since; age < passed-drift(passed) {
 			return fmt.Errorf("entry %d says that %v have passed since the batch before, but its leader had that for %v", e.Index, age, passed)
+		}
+		if now := h.Start + op.Time(e.Proposed.At.Milliseconds()); h.Start != 0 && (b.Earliest > now || b.Latest != 0 && b.Latest < now) {
+			return fmt.Errorf("entry %d says that the time is between %d and %d, but it is %d", e.Index, b.Earliest, b.Latest, now)
 		}
 	}
 	return nil

@@ -47,7 +47,7 @@ func compareMachines(t *testing.T, g *requests, seen map[string]int) {
 			b.Requests = append(b.Requests, g.request(ns))
 		}
 		done := m.Apply(b)
-		ns.Begin(b.Wall, b.Age)
+		ns.Begin(b)
 		var events []op.Event
 		for i, r := range b.Requests {
 			want, happened := ns.Do(r)

@@ -29,6 +29,7 @@ type History struct {
 	Finals   []Final
 	Recovery Recovery
 	Roles    []RoleChange // in the order of the log; empty if the membership is fixed
+	Start    op.Time      // the true time at the start; 0 if a majority may have had wrong wall clocks
 
 	Turns     []*Turn    // for locks and elections
 	Sightings []Sighting // the ones of an observer are in order
@@ -40,6 +41,7 @@ type History struct {
 type Entry struct {
 	Index, Term uint64
 	Data        []byte        // an encoded op.Batch, or empty
+	Change      bool          // it changes the members
 	Proposed    Moment        // by its leader
 	Since       time.Duration // time since that leader received the previous batch, or since it started if that was later
 	Applied     Moment        // by the first member to do so
@@ -126,6 +128,9 @@ func (h *History) Replay(ns *Namespace) iter.Seq[*Decision] {
 	return func(yield func(*Decision) bool) {
 		for i := range h.Log {
 			e := &h.Log[i]
+			if e.Change {
+				ns.latest = 0
+			}
 			if len(e.Data) == 0 {
 				continue
 			}
@@ -133,7 +138,7 @@ func (h *History) Replay(ns *Namespace) iter.Seq[*Decision] {
 			if err != nil {
 				panic(fmt.Sprintf("check: entry %d can't be decoded: %v", e.Index, err))
 			}
-			ns.Begin(batch.Wall, batch.Age)
+			ns.Begin(batch)
 			for _, r := range batch.Requests {
 				before := ns.zxid
 				res, events := ns.Do(r)

@@ -16,6 +16,8 @@ import (
 type Namespace struct {
 	zxid     op.Zxid
 	age      uint64
+	missed   uint64  // time that the wall clocks have proved beyond age
+	latest   op.Time // of the last batch
 	level    uint32
 	limits   op.Limits
 	nodes    map[string]node
@@ -36,7 +38,7 @@ type node struct {
 	kind                op.NodeKind
 	ttl                 time.Duration
 	owner               op.SessionID
-	touched             uint64   // age of the state when the node was created or, with a time to live, last written
+	touched             uint64   // value of clock when the node was created or, with a time to live, last written
 	creates             uint64   // number of children ever created
 	children            []string // sorted names; never changed in place
 	numbered, hasQuota  bool
@@ -67,9 +69,21 @@ func NewNamespace() *Namespace {
 func (n *Namespace) Zxid() op.Zxid { return n.zxid }
 
 // Begin starts a batch.
-func (n *Namespace) Begin(wall op.Time, age uint64) {
-	n.wall = wall
-	n.age += age
+func (n *Namespace) Begin(b *op.Batch) {
+	n.wall = b.Wall
+	n.age += b.Age
+	if n.latest > 0 {
+		n.missed += uint64(max(0, b.Earliest-n.latest-op.Time(b.Age)))
+	}
+	n.latest = b.Latest
+}
+
+// clock returns the time by which a node ages. The nodes of locks don't count what only wall clocks have proved.
+func (n *Namespace) clock(path string, kind op.NodeKind) uint64 {
+	if kind != op.TTL || strings.HasPrefix(path, "/locks/") {
+		return n.age
+	}
+	return n.age + n.missed
 }
 
 // Do executes a request of the batch.
@@ -269,11 +283,12 @@ func (n *Namespace) createWithParents(session op.SessionID, x *op.Create, dir st
 func (n *Namespace) born(data []byte, kind op.NodeKind) node {
 	return node{
 		data: slices.Clone(data), czxid: n.zxid, mzxid: n.zxid, pzxid: n.zxid, ctime: n.wall, mtime: n.wall,
-		kind: kind, touched: n.age,
+		kind: kind,
 	}
 }
 
 func (n *Namespace) add(path string, added node) {
+	added.touched = n.clock(path, added.kind)
 	n.nodes[path] = added
 	parent := n.nodes[op.Parent(path)]
 	at, _ := slices.BinarySearch(parent.children, op.Base(path))
@@ -301,7 +316,7 @@ func (n *Namespace) set(x *op.Set) op.Result {
 	}
 	at.data = slices.Clone(x.Data)
 	if at.kind == op.TTL {
-		at.touched = n.age
+		at.touched = n.clock(x.Path, at.kind)
 	}
 	n.changed(x.Path, at)
 	return op.Result{Stat: n.stat(x.Path)}

@@ -14,6 +14,7 @@ type session struct {
 	principal string
 	timeout   int64 // in milliseconds
 	epoch     uint64
+	renewals  uint64 // how often the timeout was set, from state version 3 on
 	nonce     uint64
 	next, low uint64 // sequence numbers: the next one, and the lowest one whose answer is kept
 	answers   map[uint64]op.Result
@@ -149,6 +150,9 @@ func (n *Namespace) setTimeout(r *op.Request, x *op.SetTimeout) op.Result {
 		return no(op.Denied)
 	}
 	s.timeout = min(max(x.Timeout, n.limits.SessionMin), n.limits.SessionMax).Milliseconds()
+	if n.level >= 3 {
+		s.renewals++
+	}
 	return op.Result{Session: n.info(x.Session)}
 }
 
@@ -181,7 +185,7 @@ func (n *Namespace) end(id op.SessionID, own bool) {
 			continue
 		}
 		at := n.nodes[path]
-		at.kind, at.owner, at.touched = op.TTL, 0, n.age
+		at.kind, at.owner, at.touched = op.TTL, 0, n.clock(path, op.TTL)
 		n.changed(path, at)
 	}
 }
@@ -201,7 +205,7 @@ func (n *Namespace) lead(o op.Op) op.Result {
 	switch x := o.(type) {
 	case *op.Expire:
 		for _, e := range x.Sessions {
-			if s := n.sessions[e.Session]; s != nil && s.epoch == e.Epoch && s.timeout == e.Timeout.Milliseconds() {
+			if s := n.sessions[e.Session]; s != nil && s.epoch+s.renewals == e.Epoch && s.timeout == e.Timeout.Milliseconds() {
 				first()
 				n.end(e.Session, false)
 			}
@@ -233,7 +237,7 @@ func (n *Namespace) setLimits(x *op.SetLimits) op.Result {
 // long, or an empty node whose time to live has passed since the last write.
 func (n *Namespace) due(path string) bool {
 	at, ok := n.nodes[path]
-	idle := n.age - at.touched
+	idle := n.clock(path, at.kind) - at.touched
 	switch {
 	case !ok || len(at.children) > 0 || at.hasQuota && n.level >= 3:
 		return false

@@ -45,7 +45,7 @@ type Skip struct {
 type ran struct {
 	token   op.Zxid
 	session op.SessionID
-	age     uint64 // age of the state at its start
+	age     uint64 // clock of its period at its start
 	ended   bool   // its result was recorded
 	failed  bool
 }
@@ -77,7 +77,7 @@ func Periods(h *History) error {
 				continue
 			}
 			if e.Type == op.Created {
-				r := &ran{token: e.Zxid, session: ns.nodes[e.Path].owner, age: ns.age}
+				r := &ran{token: e.Zxid, session: ns.nodes[e.Path].owner, age: ns.clock(e.Path, op.TTL)}
 				if err := r.mayBegin(s, runs[s.Dir]); err != nil {
 					return err
 				}

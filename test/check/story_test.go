@@ -41,7 +41,7 @@ func (s *story) decide(r *op.Request) *op.Result {
 	now := s.now()
 	before := max(0, now.At-time.Second)
 	s.h.Log = append(s.h.Log, Entry{Since: before, Index: uint64(len(s.h.Log) + 1), Term: 1, Data: b.Append(nil), Proposed: now, Applied: now})
-	s.ns.Begin(b.Wall, b.Age)
+	s.ns.Begin(b)
 	res, _ := s.ns.Do(r)
 	return &res
 }

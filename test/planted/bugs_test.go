@@ -128,7 +128,7 @@ var bugs = []bug{
 		{"internal/cluster/replica/core/reads.go", `q.next++`, ``},
 	}, "internal/cluster/replica/core"},
 	{"read-new-leader", "a new leader serves linearizable reads before it has applied an entry of its term", []edit{
-		{"internal/cluster/replica/core/reads.go", `q.c.isLeader() && !q.c.leading || `, ``},
+		{"internal/cluster/replica/core/reads.go", `q.c.reaper.holdsReads() || `, ``},
 	}, ""},
 	{"min-zxid-early", "a read with a minimum zxid is answered one zxid too early", []edit{
 		{"internal/cluster/replica/core/reads.go", `o.MinZxid <= info.Zxid`, `o.MinZxid <= info.Zxid+1`},
@@ -140,7 +140,7 @@ var bugs = []bug{
 		{"fsm/once.go", `case r.Epoch != s.epoch:`, `case false:`},
 	}, "fsm"},
 	{"expiry-epoch", "an expiry is applied although a client has attached to the session again since", []edit{
-		{"fsm/session.go", `s.epoch == e.Epoch && `, ``},
+		{"fsm/session.go", `s.revision() == e.Epoch && `, ``},
 	}, "fsm"},
 	{"expiry-early-1", "after a change of leader, sessions expire one tick early", []edit{
 		{"session/tracker.go", `t.Changed(s.Session, s.Epoch, s.Timeout)`, `t.Changed(s.Session, s.Epoch, s.Timeout)
@@ -254,6 +254,13 @@ var bugs = []bug{
 				return uint64(max(0, since))
 			}`},
 	}, ""},
+
+	{"wall-of-leader", "TTL nodes count the time for which the cluster was off by the fastest wall clock", []edit{
+		{"internal/cluster/replica/core/wallclocks.go", `low[len(low)-majority]`, `low[len(low)-1]`},
+	}, "internal/cluster/replica/core"},
+	{"downtime-twice", "the time for which the cluster was off also counts for TTL nodes that are created later", []edit{
+		{"fsm/create.go", `m.clockOf(x.Kind, path)`, `m.age`},
+	}, "internal/cluster/replica/core"},
 
 	// Recipes.
 	{"lock-second", "the second in a lock's wait queue is granted the lock together with the first", []edit{

@@ -65,7 +65,7 @@ func (w *world) injectFaults(t *task) {
 				l.input(l.corrupt)
 			}
 		case 11:
-			m.wall = w.between(0, 2*time.Hour) - time.Hour
+			w.setClock(m)
 			if l := m.process; l != nil && w.chance(30) {
 				l.access.failAfter(1+w.rng.IntN(30), errDisk)
 				w.after(w.between(time.Second, 2*time.Second), m.start)
@@ -74,6 +74,15 @@ func (w *world) injectFaults(t *task) {
 			w.fill(m)
 		}
 	}
+}
+
+// setClock sets a wall clock to a wrong time: that of m, or that of the first member if only one may be wrong.
+func (w *world) setClock(m *member) {
+	if w.profile.OneWrongClock {
+		m = w.all[0]
+	}
+	m.wall = time.Hour - time.Duration(w.rng.Int64N(int64(2*time.Hour)))
+	w.note("%v has a wall clock that is %v ahead", m, m.wall)
 }
 
 // fill leaves little free space on a member's disk for some seconds.

@@ -333,7 +333,8 @@ func (w *world) decided(m *member, e *raftpb.Entry) {
 		w.note("%v decides entry %d of term %d, %d bytes", m, index, e.GetTerm(), len(e.GetData()))
 		p := w.proposed[proposal{e.GetTerm(), index}]
 		w.history.Log = append(log, check.Entry{
-			Index: index, Term: e.GetTerm(), Data: batchOf(e), Proposed: p.at, Since: p.since, Applied: w.moment(),
+			Index: index, Term: e.GetTerm(), Data: batchOf(e), Change: e.GetType() != raftpb.EntryNormal,
+			Proposed: p.at, Since: p.since, Applied: w.moment(),
 		})
 		w.noteChange(e)
 	case index > uint64(len(log)):

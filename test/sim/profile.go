@@ -36,6 +36,7 @@ type Profile struct {
 	Configurers         int           // clients that change a configuration
 	Flood               bool          // a client sends many writes without waiting
 	Upgrade             bool          // the members start with state version 1, and are upgraded one by one
+	OneWrongClock       bool          // only the first member's wall clock goes wrong; otherwise that of any member
 
 	MinVoters int           // if not 0, an operator changes the members, and keeps at least so many voters
 	Observers int           // learners that join before the clients start
@@ -73,6 +74,7 @@ func NewProfile(seed uint64) Profile {
 	p.Providers = []int{0, 0, 2, 4}[r.IntN(4)]
 	p.Configurers = []int{0, 0, 2, 4}[r.IntN(4)]
 	p.Flood, p.Upgrade = r.IntN(3) == 0, r.IntN(3) == 0
+	p.OneWrongClock = r.IntN(3) > 0
 	return p
 }
 

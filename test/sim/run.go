@@ -84,6 +84,10 @@ func (w *world) populate() {
 		}
 		w.members = append(w.members, m)
 	}
+	if p := w.profile; p.OneWrongClock && p.Members > 1 && p.MinVoters != 1 {
+		w.history.Start = wallBeginsAt
+		w.setClock(w.all[0])
+	}
 	for _, m := range w.members {
 		w.after(w.between(0, 100*time.Millisecond), m.start)
 	}

@@ -83,7 +83,7 @@ func lag(c *Cluster) (all []Finding) {
 }
 
 func clocks(c *Cluster) (all []Finding) {
-	const effect = "; this affects the expiry of tokens and certificates, but not sessions or locks"
+	const effect = "; this affects the expiry of tokens, certificates and TTL nodes, but not sessions or locks"
 	repair := func(where string) Step {
 		return step("synchronize the clock on "+where, "timedatectl", "set-ntp", "true")
 	}

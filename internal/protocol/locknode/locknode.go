@@ -83,3 +83,13 @@ func Slots(name string) int {
 	}
 	return n
 }
+
+// MinHold is the name of the node that keeps a lock closed during its minimum hold.
+const MinHold = "at-least"
+
+// Blocks reports whether a TTL node of that name keeps a lock closed: it is a minimum hold, or a holder's node during a lock delay.
+func Blocks(name string) bool {
+	scheme, _ := SchemeOf(name)
+	_, numbered := Number(name)
+	return name == MinHold || numbered && scheme != ""
+}

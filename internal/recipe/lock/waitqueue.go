@@ -54,7 +54,7 @@ var recreateFrom uint64 = op.HighSequence
 // minHoldPath returns the path of the node that keeps a lock closed after its holder has left. It isn't a sequence
 // node, so it affects only clients that know it. Its name sorts after all numbers, so clients that sort the names see
 // it as the last one.
-func (l *waitQueue) minHoldPath() string { return l.dir + "/at-least" }
+func (l *waitQueue) minHoldPath() string { return l.dir + "/" + locknode.MinHold }
 
 // do executes o. It ignores the caller's context, because the outcome must be known. It ends with the session, which
 // also deletes all nodes that o may have created.

@@ -2,7 +2,7 @@
 //
 // Guarantees: in the order of all writes, at most one client runs the job, and its session was alive at the start. A
 // job that has finished in a period isn't started again in it. The client that starts the job sets the length of the
-// period, which is counted from the start by the cluster clock. The record of the last finished run is stored.
+// period, which is a TTL node and counts from the start. The record of the last finished run is stored.
 //
 // Limitations: if the session of a running client ends, nobody knows how far the job got. By default, the next client
 // starts it again, so that it is done at least once. With atMostOnce, nobody starts it before the end of the period.

@@ -102,7 +102,7 @@ func (w *World) Expire(c *Conn) {
 		return
 	}
 	s, _ := w.View().Session(c.id)
-	w.apply(&op.Request{Op: &op.Expire{Sessions: []op.Expiry{{Session: c.id, Epoch: s.Epoch, Timeout: s.Timeout}}}})
+	w.apply(&op.Request{Op: &op.Expire{Sessions: []op.Expiry{{Session: c.id, Epoch: s.Revision, Timeout: s.Timeout}}}})
 	w.reap()
 	c.ended = true
 	c.end(errors.New("the session expired"))

@@ -127,6 +127,8 @@ func (c *Core) announce(batch *op.Batch, done *fsm.Applied, zxid op.Zxid) {
 		switch x := r.Op.(type) {
 		case *op.Expire:
 			c.keepalives.expired(x)
+		case *op.Reap:
+			c.reaper.applied(x)
 		case *op.SetDeadlines:
 			c.keepalives.deadlines.applied(x)
 		}

@@ -18,8 +18,8 @@ import (
 
 // Clock is the time of one iteration. The driver of the core sets it.
 type Clock struct {
-	Wall op.Time // only for ctime and mtime
-	Mono uint64  // milliseconds of a monotonic clock with an arbitrary start
+	Wall op.Time // for ctime and mtime, and for the time in which the cluster was off
+	Mono uint64  // milliseconds of a monotonic clock with an arbitrary start; it continues while the machine sleeps
 }
 
 // Config has the settings of a core. 0 stands for the default.
@@ -122,6 +122,8 @@ type Core struct {
 	requests         requests
 	reads            reads
 	keepalives       keepalives
+	reaper           reaper
+	wallClocks       wallClocks
 	sessionCounts    sessionCounts
 	sequenceWarnings sequenceWarnings
 	digests          digests
@@ -199,7 +201,7 @@ func New(cfg Config, start Start) (*Core, error) {
 	if cfg.CheckpointBytes > 0 {
 		c.SetCheckpointBytes(cfg.CheckpointBytes)
 	}
-	c.fastElection.c = c
+	c.fastElection.c, c.reaper.c, c.wallClocks.c = c, c, c
 	c.history.SetRules(c.machine.Access())
 	c.pub.View = c.machine.View()
 	c.cfg.Publish(c.pub)
@@ -303,6 +305,7 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 	c.fastElection.iterate()
 	c.truncatedLog.iterate()
 	c.keepalives.iterate()
+	c.reaper.iterate()
 	c.levels.setInitial()
 	c.membership.iterate()
 	c.requests.iterate()
@@ -400,6 +403,7 @@ func (c *Core) Tick() {
 	c.ticked, c.lastAck = true, ack{}
 	c.raft.Tick()
 	c.keepalives.tick()
+	c.wallClocks.ask()
 	c.requests.tick()
 	c.reads.tick()
 	c.digests.tick()
@@ -438,6 +442,8 @@ func (c *Core) noticeLeader() {
 	c.requests.leaderChanged()
 	c.reads.leaderChanged()
 	c.keepalives.leaderChanged()
+	c.reaper.leaderChanged()
+	c.wallClocks.leaderChanged()
 	c.truncatedLog.leaderChanged()
 }
 

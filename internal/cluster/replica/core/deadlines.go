@@ -37,11 +37,23 @@ func (d *deadlines) lead() {
 	now := d.l.c.machine.Age() + d.l.c.requests.sinceBatch()
 	reconnect := time.Duration(4*d.l.c.cfg.ElectionTicks) * d.l.c.cfg.Tick
 	for s := range d.l.c.machine.Sessions(0) {
-		if s.Deadline != 0 {
+		switch {
+		case s.Deadline != 0:
 			d.recorded[s.ID] = false
 			left := time.Duration(s.Deadline-min(now, s.Deadline)) * time.Millisecond
 			d.l.tracker.Resume(s.ID, max(left, reconnect))
+			d.l.tracker.Extend(s.ID, left)
+		case s.Former != 0:
+			d.recorded[s.ID] = false
+			d.l.tracker.Extend(s.ID, d.l.padded(s.Former))
 		}
+	}
+}
+
+// changed takes a change of a session. A former timeout is a record too, which the next keep-alive removes.
+func (d *deadlines) changed(id op.SessionID) {
+	if s, _ := d.l.c.machine.Session(id); s.Former != 0 && !d.recorded[id] {
+		d.recorded[id] = false
 	}
 }
 

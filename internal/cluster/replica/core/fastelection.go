@@ -17,7 +17,8 @@ const (
 // fastElection starts an election when the connection to the leader breaks. The operating system closes the connections
 // of a dead process at once, so there is no need to wait for the election timeout. If the leader is still alive,
 // nothing changes: because of pre-vote, members with a connection to the leader refuse. The members start one after the
-// other, in the order of their ids and one in each tick, so that they don't split the vote.
+// other, in the order of their ids and one in each tick, so that they don't split the vote. They stop when a candidate has
+// raised the term: another attempt would discard the votes that are on their way.
 type fastElection struct {
 	c     *Core
 	armed bool
@@ -48,14 +49,20 @@ func (c *Core) PeerDown(id uint64) {
 	}
 }
 
-// preVote takes note of another member's request for a pre-vote, so that the election needn't wait for the next tick.
-func (t *fastElection) preVote(m *raftpb.Message) {
+// preVote takes note of another member's request for a pre-vote, so that the election needn't wait for the next tick. It
+// reports whether Raft should answer the request.
+func (t *fastElection) preVote(m *raftpb.Message) bool {
+	st := t.c.raft.BasicStatus()
 	switch {
-	case t.c.raft.BasicStatus().Lead != 0:
+	case st.Lead != 0:
 		t.ignored, t.old = m, false
 	case t.armed && t.ticks == 0 && t.place == 1 && t.c.isAheadOf(m):
 		t.now = true // this member refuses the first candidate, and would be the next
+	case t.armed && st.RaftState == raft.StatePreCandidate && m.GetFrom() > t.c.cfg.Self && m.GetTerm() == t.term+1 && t.c.mayLead():
+		// On a slow network the requests cross. If both members agreed, they would split the vote.
+		return t.c.lastEntry() != logEnd{m.GetLogTerm(), m.GetIndex()}
 	}
+	return true
 }
 
 // isAheadOf reports whether this member's log is more complete than that of a candidate.
@@ -72,7 +79,7 @@ func (c *Core) Campaign() { c.fastElection.arm(0) }
 func (t *fastElection) arm(dead uint64) {
 	others := slices.DeleteFunc(slices.Clone(t.c.conf.GetVoters()), func(id uint64) bool { return id == dead })
 	slices.Sort(others)
-	t.armed, t.ticks, t.term = true, 0, t.c.term
+	t.armed, t.ticks, t.term = true, 0, t.c.raft.BasicStatus().GetTerm()
 	t.place, t.of = slices.Index(others, t.c.cfg.Self), max(1, len(others))
 	t.now = t.place == 0
 }
@@ -86,14 +93,12 @@ func (t *fastElection) tick() {
 		return
 	}
 	t.ticks++
-	// The first tick may follow at once. If this member has voted by then, it would only disturb the election.
-	voted := t.ticks == 1 && t.c.term != t.term
-	t.now = t.now || t.ticks%t.of == t.place && !voted
+	t.now = t.now || t.ticks%t.of == t.place
 	t.armed = t.ticks <= t.c.cfg.ElectionTicks
 }
 
 func (t *fastElection) iterate() {
-	if t.armed && t.c.lead != 0 {
+	if t.c.lead != 0 || t.c.term != t.term {
 		t.armed = false
 	}
 	if t.armed && t.now && t.c.mayLead() {
@@ -120,11 +125,11 @@ func (c *Core) transfer() {
 }
 
 // successor returns the voter with the most complete log among those that are connected and may lead, 0 if there is
-// none.
+// none. Raft's RecentActive doesn't tell who is connected: it is cleared at each quorum check, and stays set for a stopped member.
 func (c *Core) successor() uint64 {
 	var best, match uint64
 	c.raft.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
-		fits := id != c.cfg.Self && typ == raft.ProgressTypePeer && pr.RecentActive && c.couldLead(id)
+		fits := id != c.cfg.Self && typ == raft.ProgressTypePeer && c.contacts.up(id) && c.couldLead(id)
 		if fits && (best == 0 || pr.Match > match) {
 			best, match = id, pr.Match
 		}

@@ -28,6 +28,8 @@ const (
 	FrameUpgrade                              // asks the leader to raise the state version; needs state version 2
 	FrameMemory                               // bytes of state that the sender has memory for; needs state version 2
 	FrameTransfer                             // asks the leader to transfer leadership: term, member; needs state version 2
+	FrameWallRequest                          // a leader asks for the wall clock: term, its monotonic clock; needs state version 3
+	FrameWall                                 // the two values of the question, wall clock
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.
@@ -126,6 +128,10 @@ func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
 		return c.levels.upgradeRequest(payload)
 	case FrameTransfer:
 		return c.transferFrame(payload)
+	case FrameWallRequest:
+		return c.wallClocks.request(from, payload)
+	case FrameWall:
+		return c.wallClocks.reply(from, payload)
 	case FrameMemory:
 		return c.memory.receive(from, payload)
 	}
@@ -153,8 +159,8 @@ func (c *Core) stepChecked(from uint64, m *raftpb.Message) error {
 	if !c.fitsLog(m) {
 		return nil // the leader will send them again
 	}
-	if m.GetType() == raftpb.MsgPreVote {
-		c.fastElection.preVote(m)
+	if m.GetType() == raftpb.MsgPreVote && !c.fastElection.preVote(m) || c.reaper.holds(m) {
+		return nil
 	}
 	if c.fatal == nil {
 		c.raft.Step(m) // the errors of Step concern only local messages and proposals

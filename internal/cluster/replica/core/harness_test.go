@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -28,8 +29,10 @@ type cluster struct {
 	queue []envelope
 	drop  func(envelope) bool // reports whether a message is lost; may be nil
 	now   Clock
+	wrong map[uint64]op.Time                       // error of each member's wall clock
 	fact  func(id uint64, l LogLevel, what string) // receives the log; may be nil
 
+	slow    bool              // run delivers nothing
 	slowCut func(*Checkpoint) // receives checkpoints instead of the disk; may be nil
 }
 
@@ -64,7 +67,7 @@ func newCluster(t *testing.T, n int) *cluster {
 // found starts a cluster with n members. The first one leads.
 func (c *cluster) found(n int, cfg Config) {
 	c.cores, c.disks, c.dead = map[uint64]*Core{}, map[uint64]*memDisk{}, map[uint64]bool{}
-	c.now = Clock{Wall: 1_000_000, Mono: 1}
+	c.now, c.wrong = Clock{Wall: 1_000_000_000, Mono: 1}, map[uint64]op.Time{}
 	conf := &raftpb.ConfState{}
 	for id := range n {
 		conf.Voters = append(conf.Voters, uint64(id+1))
@@ -158,7 +161,7 @@ func (c *cluster) run() {
 		for _, id := range c.ids() {
 			c.iterate(id)
 		}
-		if len(c.queue) == 0 {
+		if len(c.queue) == 0 || c.slow {
 			return
 		}
 		queue := c.queue
@@ -169,11 +172,22 @@ func (c *cluster) run() {
 	}
 }
 
+// clock returns the time as a member sees it.
+func (c *cluster) clock(id uint64) Clock {
+	return Clock{Wall: c.now.Wall + c.wrong[id], Mono: c.now.Mono}
+}
+
+// pass advances the time without a tick.
+func (c *cluster) pass(d time.Duration) {
+	c.now.Mono += uint64(d.Milliseconds())
+	c.now.Wall += op.Time(d.Milliseconds())
+}
+
 func (c *cluster) iterate(id uint64) {
 	core := c.cores[id]
-	core.SetClock(c.now)
+	core.SetClock(c.clock(id))
 	for {
-		w, ok := core.Ready(c.now)
+		w, ok := core.Ready(c.clock(id))
 		if !ok {
 			return
 		}
@@ -236,8 +250,8 @@ func (c *cluster) arrive(e envelope) {
 		c.transfer(e)
 		return
 	}
-	if level := c.disks[e.m.To].cfg.MaxLevel; level == 1 && e.m.Kind > FrameSnapshotRequest {
-		c.t.Errorf("%d, which speaks state version 1, was sent a frame of kind %d", e.m.To, e.m.Kind)
+	if level := c.disks[e.m.To].cfg.MaxLevel; level == 1 && e.m.Kind > FrameSnapshotRequest || level == 2 && e.m.Kind > FrameTransfer {
+		c.t.Errorf("%d, which speaks state version %d, was sent a frame of kind %d", e.m.To, level, e.m.Kind)
 	}
 	if err := c.cores[e.m.To].Step(e.from, e.m.Kind, e.m.Payload); err != nil {
 		c.t.Errorf("%d refused a frame of %d: %v", e.m.To, e.from, err)
@@ -267,13 +281,16 @@ func (c *cluster) transfer(e envelope) {
 // ticks advances the time by n ticks on all members.
 func (c *cluster) ticks(n int) {
 	for range n {
-		c.now.Mono += 50
-		c.now.Wall += 50
-		for _, id := range c.ids() {
-			c.cores[id].SetClock(c.now)
-			c.cores[id].Tick()
-		}
+		c.pass(DefaultTick)
+		c.tick()
 		c.run()
+	}
+}
+
+func (c *cluster) tick() {
+	for _, id := range c.ids() {
+		c.cores[id].SetClock(c.clock(id))
+		c.cores[id].Tick()
 	}
 }
 

@@ -102,7 +102,7 @@ func TestForwardedInternalRequestIsRefused(t *testing.T) {
 // FuzzStep sends arbitrary frames to a leader and a follower. They may refuse a frame, but must not fail in any other
 // way.
 func FuzzStep(f *testing.F) {
-	for kind := range FrameTransfer + 1 {
+	for kind := range FrameWall + 1 {
 		f.Add(kind, []byte{1, 1, 0})
 	}
 	heartbeat, _ := proto.Marshal(message(raftpb.MsgHeartbeat, 2, 1, 1, nil))

@@ -30,8 +30,6 @@ const (
 	maxReports           = 256     // unconfirmed reports to the leader
 	maxWaitingKeepAlives = 1 << 18 // waiting keep-alives, and also questions
 	expiryBatch          = 256     // sessions that expire after one ReadIndex round
-	reapBatch            = 1000    // container and TTL nodes that one request deletes
-	reapEvery            = 20      // ticks between two such requests
 	askTicks             = 40      // ticks until a question to the leader fails
 )
 
@@ -39,7 +37,7 @@ const (
 var errEnded = &op.Error{Code: op.SessionExpired, Outcome: op.Decided, Detail: "the session has ended"}
 
 // keepalives reports keep-alives to the leader's tracker and returns their confirmations. On a leader, it also proposes
-// the expiry of sessions, and the deletion of container and TTL nodes.
+// the expiry of sessions.
 //
 // A keep-alive is confirmed only after a ReadIndex round that began after the leader received it. Otherwise a deposed
 // leader could confirm an expired session: it may consider itself the leader for an election timeout after its
@@ -58,7 +56,7 @@ type keepalives struct {
 
 	deadlines    deadlines
 	pendingRound keepaliveRound // on a leader: for the next ReadIndex round
-	sinceReap    int
+	nextTick     time.Duration  // when the next tick of the tracker is due, by Clock.Mono
 }
 
 // pendingKeepAlives has the unconfirmed keep-alives of a session. Those with a callback are a linked list, the latest
@@ -133,13 +131,24 @@ func (l *keepalives) iterate() {
 	if len(l.pending) > 0 && l.c.lead != 0 && (!l.c.isLeader() || l.c.leading) {
 		l.report()
 	}
-	if l.c.leading {
-		l.tracker.Tick()
+	if !l.c.leading || !l.countTick() {
+		return
 	}
-	if l.c.leading && !l.c.quarantine.halted() {
+	l.tracker.Tick()
+	if !l.c.quarantine.halted() {
 		l.deadlines.tick()
-		l.reap()
 	}
+}
+
+// countTick reports whether the tracker may count this tick. Ticks that were held up by a stall follow each other too quickly. The
+// counted ones are never more than one tick ahead of the clock, from any moment on.
+func (l *keepalives) countTick() bool {
+	now := time.Duration(l.c.now.Mono) * time.Millisecond
+	if now+l.c.cfg.Tick < l.nextTick {
+		return false
+	}
+	l.nextTick = max(l.nextTick, now) + l.c.cfg.Tick
+	return true
 }
 
 func (l *keepalives) report() {
@@ -285,8 +294,8 @@ func (l *keepalives) expired(x *op.Expire) {
 	}
 }
 
-// padded returns the timeout for the tracker: a tick more than the client was promised. The ticker may hold a tick
-// while the loop is busy, so that two ticks follow each other too quickly.
+// padded returns the timeout for the tracker: a tick more than the client was promised, because the tracker may be a tick
+// ahead of the clock; see countTick.
 func (l *keepalives) padded(timeout time.Duration) time.Duration { return timeout + l.c.cfg.Tick }
 
 func appendConfirm(b []byte, c confirm) []byte {
@@ -387,7 +396,7 @@ func (k *KeepAlive) answerTimeout(v *fsm.View, err error) {
 func (l *keepalives) lead() {
 	l.tracker.Reset(func(yield func(op.Expiry) bool) {
 		for s := range l.c.machine.Sessions(0) {
-			if !yield(op.Expiry{Session: s.ID, Epoch: s.Epoch, Timeout: l.padded(s.Timeout)}) {
+			if !yield(op.Expiry{Session: s.ID, Epoch: s.Revision, Timeout: l.padded(s.Timeout)}) {
 				return
 			}
 		}
@@ -417,7 +426,8 @@ func (l *keepalives) changed(s fsm.SessionChange) {
 		l.tracker.Ended(s.ID)
 		delete(l.deadlines.recorded, s.ID)
 	default:
-		l.tracker.Changed(s.ID, s.Epoch, l.padded(s.Timeout))
+		l.tracker.Changed(s.ID, s.Revision, l.padded(s.Timeout))
+		l.deadlines.changed(s.ID)
 	}
 }
 
@@ -438,16 +448,5 @@ func (l *keepalives) ended(id op.SessionID) {
 	for k := p.waits; k != nil; k = k.next {
 		l.waiting--
 		l.finish(k, errEnded)
-	}
-}
-
-// reap proposes the deletion of container and TTL nodes that are due.
-func (l *keepalives) reap() {
-	if l.sinceReap++; l.sinceReap < reapEvery {
-		return
-	}
-	l.sinceReap = 0
-	if paths := l.c.machine.Due(l.c.requests.sinceBatch(), reapBatch); len(paths) > 0 {
-		l.c.requests.enqueueInternal(&op.Reap{Paths: paths})
 	}
 }

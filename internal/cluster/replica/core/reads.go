@@ -76,7 +76,7 @@ func (c *Core) InRound() bool { return c.reads.round != nil }
 // member: there, the commit index after a restart may be lower than that of acknowledged entries.
 func (q *reads) iterate() {
 	lives := q.c.leading && q.c.ticked && q.c.keepalives.wantRound()
-	if q.round != nil || q.c.lead == 0 || q.c.isLeader() && !q.c.leading || len(q.waiting) == 0 && !lives && (q.serving || q.fresh[0].start != 0) {
+	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || len(q.waiting) == 0 && !lives && (q.serving || q.fresh[0].start != 0) {
 		return
 	}
 	q.round = &round{start: q.c.now.Mono, reads: q.waiting}

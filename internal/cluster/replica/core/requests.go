@@ -138,6 +138,7 @@ type requests struct {
 	uncommitted   int    // bytes that this leader has proposed and that aren't committed yet
 	inFlight      []int  // the size of each of these entries
 	lastBatch     uint64 // Clock.Mono when the last batch in the log was proposed or, if another leader did that, stored
+	proposed      bool   // this leader has proposed a batch in its term
 	transferTicks int    // ticks for which nothing is proposed, because leadership is being transferred
 	transferTo    uint64 // the chosen successor; 0 for the best one
 	nextTransfer  uint64 // Clock.Mono from which on a successor may be chosen again
@@ -189,7 +190,7 @@ func (q *requests) admit(o op.Op, size int) *op.Error {
 
 func (q *requests) iterate() {
 	switch {
-	case q.c.lead == 0 || q.transferTicks > 0 || q.c.levels.holdsRequests():
+	case q.c.lead == 0 || q.transferTicks > 0 || q.c.levels.holdsRequests() || q.c.reaper.holdsWrites():
 	case q.c.isLeader():
 		q.enqueueCalls()
 		q.propose()
@@ -313,6 +314,7 @@ func (q *requests) leaderChanged() {
 	q.queue, q.queueBytes = nil, 0
 	q.sortUnsent()
 	q.uncommitted, q.inFlight, q.transferTicks, q.nextTransfer = 0, nil, 0, 0
+	q.proposed = false
 	q.forward.leaderChanged()
 	q.forward.clock.send()
 }
@@ -414,7 +416,7 @@ func (q *requests) propose() {
 			q.putBack(batch)
 			return // not the leader any more; the next iteration notices that
 		}
-		q.lastBatch = q.c.now.Mono
+		q.lastBatch, q.proposed = q.c.now.Mono, true
 		q.uncommitted += size
 		q.c.logRoom -= int64(size) + entryOverhead
 		q.inFlight = append(q.inFlight, size)
@@ -463,11 +465,22 @@ func (q *requests) putBack(batch []item) {
 }
 
 func (q *requests) encode(batch []item, size int) []byte {
-	entry := op.AppendBatchHeader(make([]byte, 0, size+32), q.c.now.Wall, q.sinceBatch(), len(batch))
+	next := q.nextBatch()
+	entry := next.AppendHeader(make([]byte, 0, size+32), len(batch))
 	for _, it := range batch {
 		entry = it.append(entry)
 	}
 	return entry
+}
+
+// nextBatch returns the times of a batch that is proposed now. Only a leader's first batch has Earliest: between the later ones its
+// monotonic clock misses nothing, and setting the wall clocks must have no effect.
+func (q *requests) nextBatch() op.Batch {
+	b := op.Batch{Wall: q.c.now.Wall, Age: q.sinceBatch()}
+	if b.Earliest, b.Latest = q.c.wallClocks.bounds(); q.proposed {
+		b.Earliest = 0
+	}
+	return b
 }
 
 // sinceBatch returns how many milliseconds have passed since the last batch in the log. The cluster clock is the sum of

@@ -29,6 +29,9 @@ import (
 //	ticks N                           advances the time by N ticks on all members
 //	run                               delivers all frames, without a tick
 //	stall DURATION                    time without ticks, as if all loops were blocked
+//	hurry N                           N ticks without any time between them, as after a stall
+//	slow N each=T                     N ticks in which every frame takes T ticks
+//	clock nX DURATION                 sets how far the wall clock of nX is ahead
 //	elect nX                          waits until nX leads
 //	leaves nX                         waits until another member than nX leads
 //	handover nX
@@ -119,7 +122,10 @@ func (s *scenario) run(cmd string, args []datadriven.CmdArg) {
 	}
 	f := map[string]func(*words){
 		"ticks":   func(w *words) { s.c.ticks(w.number(0)) },
-		"stall":   func(w *words) { s.c.now.Mono += uint64(w.duration(w.word(0)).Milliseconds()) },
+		"stall":   func(w *words) { s.c.pass(w.duration(w.word(0))) },
+		"hurry":   s.hurry,
+		"slow":    s.slow,
+		"clock":   func(w *words) { s.c.wrong[w.member(0)] = op.Time(w.duration(w.word(1)).Milliseconds()) },
 		"run":     func(*words) { s.c.run() },
 		"elect":   s.elect,
 		"leaves":  func(w *words) { s.c.another(w.member(0)) },
@@ -205,6 +211,28 @@ func (s *scenario) warn(id uint64, l LogLevel, what string) {
 	if l >= Warn && !strings.HasPrefix(what, "raft: ") {
 		s.say("n%d warns: %s", id, what)
 	}
+}
+
+func (s *scenario) hurry(w *words) {
+	for range w.number(0) {
+		s.c.tick()
+		s.c.run()
+	}
+}
+
+func (s *scenario) slow(w *words) {
+	s.c.slow = true
+	s.c.run()
+	travelling := make([][]envelope, w.uint("each")-1)
+	for range w.number(0) {
+		travelling, s.c.queue = append(travelling, s.c.queue), nil
+		for _, e := range travelling[0] {
+			s.c.deliver(e)
+		}
+		travelling = travelling[1:]
+		s.c.ticks(1)
+	}
+	s.c.slow, s.c.queue = false, append(slices.Concat(travelling...), s.c.queue...)
 }
 
 // elect waits until a member leads.
@@ -309,6 +337,7 @@ var frameNames = map[uint8]string{
 	FrameForward: "forward", FrameForwardProbe: "probe", FrameForwardAck: "taken", FrameKeepAlives: "report", FrameKeepAlivesConfirmed: "confirm",
 	FrameTimeLeft: "ask", FrameTimeLeftReply: "told", FrameMemberState: "state", FrameSnapshot: "snapshot",
 	FrameDigestRequest: "recall", FrameDigest: "digest", FrameSnapshotRequest: "fetch", FrameClock: "clock", FrameTimed: "forward",
+	FrameWall: "wall",
 }
 
 // kindOf returns the name of a frame, or the type of a Raft message, such as "App" or "Heartbeat".
@@ -340,7 +369,7 @@ func (s *scenario) submit(id uint64, what string, r *op.Request, then func(*op.R
 		k.Until = s.c.now.Mono + uint64(s.within.Milliseconds())
 	}
 	s.calls = append(s.calls, k)
-	s.c.cores[id].SetClock(s.c.now)
+	s.c.cores[id].SetClock(s.c.clock(id))
 	s.c.cores[id].Submit(k)
 	s.c.run()
 	if !done {
@@ -429,7 +458,7 @@ func (s *scenario) close(w *words) {
 
 func (s *scenario) keepAlive(w *words) {
 	id, name := w.member(0), w.word(1)
-	s.c.cores[id].SetClock(s.c.now)
+	s.c.cores[id].SetClock(s.c.clock(id))
 	k := &KeepAlive{Session: s.session(name).ID, Done: func(err error) {
 		if err != nil {
 			s.say("n%d keepalive %s: %s", id, name, code(err))
@@ -522,7 +551,7 @@ func (s *scenario) read(w *words) {
 		}
 	}
 	core := s.c.cores[id]
-	core.SetClock(s.c.now)
+	core.SetClock(s.c.clock(id))
 	show := func(v *fsm.View, info op.ReadInfo, err error) {
 		if err != nil {
 			s.say("n%d read %s: %s", id, path, code(err))

@@ -1,0 +1,66 @@
+package fsm
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
+
+const hour = 3_600_000
+
+// withTTLs returns a state with three TTL nodes of an hour. Its last batch was at the time 1000.
+func withTTLs(level uint32) *machine {
+	m := initial()
+	m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: level}}}})
+	b := &op.Batch{Latest: 1000}
+	for _, path := range []string{"/a", "/at-least", "/lock-0000000001"} {
+		b.Requests = append(b.Requests, &op.Request{Op: &op.Create{Path: path, Kind: op.TTL, TTL: time.Hour}})
+	}
+	m.Apply(b)
+	return m
+}
+
+func TestCalendar(t *testing.T) {
+	later := op.Batch{Earliest: 1001 + hour, Latest: 1002 + hour}
+	for name, test := range map[string]struct {
+		level  uint32
+		before func(*machine)
+		next   op.Batch
+		want   []string
+	}{
+		"proved time counts, but not for locks": {level: 3, next: later, want: []string{"/a"}},
+		"not in state version 2":                {level: 2, next: later},
+		"not beyond Earliest":                   {level: 3, next: op.Batch{Earliest: 1000 + hour, Latest: 2 * hour}},
+		"not in addition to Age":                {level: 3, next: op.Batch{Age: hour, Earliest: 1000 + hour}},
+		"a clock that goes back delays nothing": {level: 3, next: op.Batch{Age: hour + 1, Earliest: 5}, want: []string{"/a", "/at-least", "/lock-0000000001"}},
+		"not after a batch without bounds":      {level: 3, next: later, before: func(m *machine) { m.Apply(&op.Batch{}) }},
+		"not after a change of members":         {level: 3, next: later, before: func(m *machine) { m.SetRole(2, op.Voter) }},
+		"not after a restore":                   {level: 3, next: later, before: func(m *machine) { m.Rebase(100) }},
+		"a restore gives the full time": {level: 3, next: op.Batch{Age: hour}, before: func(m *machine) {
+			m.Apply(&op.Batch{Age: hour / 4, Earliest: hour / 2})
+			m.Rebase(100)
+		}},
+		"a change starts the time again": {level: 3, next: op.Batch{Age: 5}, before: func(m *machine) {
+			m.Apply(&op.Batch{Earliest: 2 * hour, Requests: []*op.Request{{Op: &op.Set{Path: "/a", If: op.Always}}}})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := withTTLs(test.level)
+			if test.before != nil {
+				test.before(m)
+			}
+			audit(t, m)
+			m = revive(t, m)
+			if due := slices.Sorted(slices.Values(m.DueAt(&test.next, 10))); !slices.Equal(due, test.want) {
+				t.Errorf("due: %q, want %q", due, test.want)
+			}
+			test.next.Requests = []*op.Request{{Op: &op.Reap{Paths: []string{"/a", "/at-least", "/lock-0000000001"}}}}
+			if n := m.Apply(&test.next).Results[0].Count; n != int64(len(test.want)) {
+				t.Errorf("%d nodes were deleted, want %q", n, test.want)
+			}
+			audit(t, m)
+		})
+	}
+}

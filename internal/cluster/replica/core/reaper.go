@@ -1,0 +1,114 @@
+package core
+
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+)
+
+// reaper makes a leader propose the deletion of container and TTL nodes that are due.
+//
+// A new leader does so before it serves anybody. Writes wait until it has read the members' wall clocks, because only its first
+// batch can count the time in which the cluster was off. Reads also wait for the deletions: otherwise a job that starts with the
+// cluster would find yesterday's period. Each of the two steps gets about an election timeout.
+type reaper struct {
+	c     *Core
+	stage reaperStage
+	age   int                        // ticks for which this leader could have served
+	pause int                        // ticks until it looks for nodes again
+	reads map[uint64]*raftpb.Message // the last ReadIndex request of each other member, while reads wait
+}
+
+type reaperStage int
+
+const (
+	readingClocks reaperStage = iota
+	deletingOverdue
+	upToDate
+)
+
+const (
+	reapBatch = 1000 // nodes that one request deletes
+	reapEvery = 20   // ticks between two such requests, unless the first one was full
+)
+
+func (r *reaper) leaderChanged() { *r = reaper{c: r.c, reads: map[uint64]*raftpb.Message{}} }
+
+func (r *reaper) holdsWrites() bool { return r.c.isLeader() && r.stage == readingClocks }
+
+func (r *reaper) holdsReads() bool { return r.c.isLeader() && (r.stage != upToDate || !r.c.leading) }
+
+// holds reports whether m is a ReadIndex request that has to wait, and keeps it in that case.
+func (r *reaper) holds(m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgReadIndex || !r.c.isLeader() || r.stage == upToDate {
+		return false
+	}
+	r.reads[m.GetFrom()] = m
+	return true
+}
+
+func (r *reaper) iterate() {
+	c := r.c
+	if !c.leading && !(c.isLeader() && c.quarantine.halted()) {
+		return
+	}
+	if c.ticked {
+		r.age++
+		r.pause--
+	}
+	if r.stage == readingClocks {
+		if c.machine.Level() >= fsm.CalendarLevel && !c.wallClocks.precise() && r.age < c.cfg.ElectionTicks {
+			return
+		}
+		r.stage = deletingOverdue
+	}
+	if r.pause <= 0 && !r.propose() || r.age >= 2*c.cfg.ElectionTicks {
+		r.finish()
+	}
+}
+
+// finish lets the reads continue.
+func (r *reaper) finish() {
+	if r.stage != deletingOverdue {
+		return
+	}
+	r.stage = upToDate
+	for _, id := range sortedKeys(r.reads) {
+		r.c.raft.Step(r.reads[id])
+	}
+	r.reads = nil
+}
+
+// propose proposes what is due, and reports whether that includes any node.
+func (r *reaper) propose() bool {
+	r.pause = reapEvery
+	if r.c.quarantine.halted() {
+		return false
+	}
+	next := r.c.requests.nextBatch()
+	paths := r.c.machine.DueAt(&next, reapBatch)
+	if len(paths) > 0 || r.outdated(&next) {
+		r.c.requests.enqueueInternalFirst(&op.Reap{Paths: paths})
+	}
+	return len(paths) > 0
+}
+
+// outdated reports whether an idle cluster needs a batch, because the next leader would count from a wrong time or from none. That
+// happens after clocks were set, and after a restore, an upgrade or a change of members.
+func (r *reaper) outdated(next *op.Batch) bool {
+	c := r.c
+	off := next.Latest - c.machine.Latest() - op.Time(next.Age)
+	return max(off, -off) > wallTolerance && c.requests.uncommitted == 0 && len(c.requests.queue) == 0 && c.wallClocks.precise() &&
+		c.machine.Counts().Nodes[op.TTL] > 0
+}
+
+func (r *reaper) applied(x *op.Reap) {
+	switch {
+	case !r.c.leading:
+	case len(x.Paths) == reapBatch:
+		r.pause = 1
+	default:
+		r.finish()
+	}
+}
