@@ -55,6 +55,7 @@ func (r *run) finish(o *check.Operation, member string, k *call) {
 	defer r.mu.Unlock()
 	c := r.clients[o.Client]
 	c.busy, o.Value, o.Zxid = "", cmp.Or(o.Value, k.Data), k.modified
+	o.Refused = k.Outcome == op.Refused.String() || k.Outcome == op.Decided.String()
 	position := &c.wrote
 	switch o.Kind {
 	case check.Read:
@@ -66,8 +67,8 @@ func (r *run) finish(o *check.Operation, member string, k *call) {
 	end := r.append(Event{Type: "answer", ID: o.ID, Value: o.Value, Zxid: k.modified, Error: k.Code, Took: millis(k.took)})
 	if k.Code == "" {
 		o.End, *position = end, max(*position, k.zxid)
-		r.judge()
 	}
+	r.judge() // also after a refused write, which no longer explains a read
 }
 
 // do begins an operation other than a read.

@@ -33,23 +33,25 @@ var models = []guarantee{{
 	Cost:    "This is the default. It costs a round trip to a majority. Without a majority there is no answer.",
 }, {
 	ID: "sequential", Name: "Sequential", check: check.SequentialConsistency, Breach: "went back in the order",
-	Promise: "All clients see one order of writes, and no client goes back in it. In coord, sequential and session always agree.",
-	Cost:    positionCost, position: (*client).seen,
+	Promise: "One order of all operations explains every answer, and keeps each client's own order. It needn't be the order in time. " +
+		"Messages between clients don't count.",
+	Cost: positionCost, position: (*client).seen,
 }, {
 	ID: "causal", Name: "Causal", check: check.CausalConsistency, Breach: "missed its cause",
-	Promise: "A read sees what its client has seen, and what other clients had seen when they sent it a message.",
-	Cost:    positionCost, position: (*client).causes,
+	Promise: "A read sees what its client has seen, and what other clients had seen when they sent it a message. " +
+		"Sequential implies causal only if clients send no such messages.",
+	Cost: positionCost, position: (*client).causes,
 }, {
-	ID: "session", Name: "Session", check: check.SequentialConsistency, Breach: "contradicts its session",
-	Promise: "The reads and writes of one client agree. All members apply writes in one order, so this equals sequential.",
+	ID: "session", Name: "Session", check: check.SessionConsistency, Breach: "contradicts its session",
+	Promise: "A read sees what its client has seen, and a write follows what its client has seen. Clients may disagree on the order of other writes.",
 	Cost:    positionCost, position: (*client).seen,
 }, {
 	ID: "read-your-writes", Name: "Read your writes", check: check.ReadYourWrites, Breach: "missed its own write",
-	Promise: "A client sees its own writes.",
+	Promise: "A read returns its client's last write, or another client's write that can be ordered after it.",
 	Cost:    positionCost, position: func(c *client) op.Zxid { return c.wrote },
 }, {
 	ID: "monotonic-reads", Name: "Monotonic reads", check: check.MonotonicReads, Breach: "older than the last read",
-	Promise: "A client never reads an older value after a newer value.",
+	Promise: "A client never reads an older value after a newer value. Writes of different clients count in any order.",
 	Cost:    positionCost, position: func(c *client) op.Zxid { return c.read },
 }, {
 	ID: "bounded", Name: "Bounded, 2 s", check: check.BoundedStaleness(bound), Breach: "stale for more than 2 s",

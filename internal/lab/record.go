@@ -70,11 +70,11 @@ func newRecord(guarantees []guarantee) *record {
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// begin starts the recording with the current states of the members.
-func (r *record) begin() {
+// begin starts the recording with the initial value and the current states of the members.
+func (r *record) begin(initial *check.Operation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.began = time.Now()
+	r.began, r.ops = time.Now(), []*check.Operation{initial}
 	for _, name := range cluster.Names {
 		r.compare(name, cluster.State{}, r.members[name])
 	}

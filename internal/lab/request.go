@@ -3,6 +3,7 @@ package lab
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -21,16 +22,18 @@ type request struct {
 
 // answer has the parts of all answers that the lab uses.
 type answer struct {
-	Code  string // of an error
-	Data  string
-	Token op.Zxid
-	Ack   string
+	Code, Outcome string // of an error
+	Data          string
+	Token         op.Zxid
+	Ack           string
 
 	etag           string
 	zxid, modified op.Zxid // of the state, and of the node
 	age            *float64
 	took           time.Duration
 }
+
+var errNotSent = errors.New("the member accepts no connection")
 
 func (r *run) send(q request) (a answer) {
 	defer func(start time.Time) { a.took = time.Since(start) }(time.Now())
@@ -44,7 +47,9 @@ func (r *run) send(q request) (a answer) {
 		req.Header.Set(name, value)
 	}
 	resp, err := r.transport.RoundTrip(req)
-	if err != nil {
+	if errors.Is(err, errNotSent) {
+		return answer{Code: "unreachable", Outcome: op.Refused.String()}
+	} else if err != nil {
 		return answer{Code: "unreachable"}
 	}
 	defer resp.Body.Close()

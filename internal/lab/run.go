@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 )
 
@@ -51,7 +52,11 @@ func newRun(s *scenario, v variant, seed uint64) (_ *run, err error) {
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.transport = &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
-		return r.cluster.Dial(strings.TrimSuffix(addr, ":80"))
+		conn, err := r.cluster.Dial(strings.TrimSuffix(addr, ":80"))
+		if err != nil {
+			return nil, errNotSent
+		}
+		return conn, nil
 	}}
 	a := r.send(r.onNode("n1", "PUT", s.initial))
 	if a.Code != "" || r.cluster.Reach(ctx, "n1", a.zxid) != nil || r.cluster.Settle(ctx) != nil {
@@ -61,7 +66,7 @@ func newRun(s *scenario, v variant, seed uint64) (_ *run, err error) {
 	for _, name := range clientNames {
 		r.clients[name] = &client{wrote: a.zxid, read: a.zxid}
 	}
-	r.begin()
+	r.begin(&check.Operation{Kind: check.Initial, Value: s.initial, Zxid: a.modified})
 	return r, nil
 }
 

@@ -90,7 +90,8 @@ var scenarios = []*scenario{{
 	Choice:   readsAre, Variants: levels("causal"), steps: causalChain,
 	Look: "The message from A to B overtakes the write on its way to n3. Compare the answers at the causal level and the session level.",
 	Why: "The message travels outside of coord. B has read and written nothing, so its own position is old. " +
-		"The stale answer therefore agrees with the session of B.",
+		"Sequential and session consistency are kept, because they know no messages: for them, B may have read before A wrote. " +
+		"Sequential implies causal only if clients communicate through coord alone.",
 	Remedy: "A puts its position into the message. B sends it as `Coord-Min-Zxid`, with `Coord-Consistency: causal`. " +
 		"In Go, `SendPosition` and `ReceivePosition` pass it on.",
 	Cost: "Every message between services has to carry the position. Where that is impossible, pay the round trip of a linearizable read.",

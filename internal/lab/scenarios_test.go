@@ -185,6 +185,36 @@ func testSteps(t *testing.T, level, want string, steps func(*script)) {
 	})
 }
 
+// The verdicts are about values. The order W2, W1, R1 explains the stale read, but then nothing explains R2.
+func TestOtherOrderExplains(t *testing.T) {
+	stale := func(s *script) {
+		s.must(s.write("A", "n1", "a"))
+		s.settle()
+		s.link("n3", cluster.Cut)
+		s.must(s.write("B", "n1", "b"))
+		s.must(s.read("B", "n3"))
+		s.link("n3", cluster.Joined)
+	}
+	testSteps(t, "eventual", "R1=a linearizable:W2>R1", stale)
+	testSteps(t, "eventual", "R1=a R2=b linearizable:W2>R1 sequential:W2>R1", func(s *script) {
+		stale(s)
+		s.must(s.read("A", "n1"))
+	})
+}
+
+// A write that was never sent explains no read.
+func TestRefusedWrite(t *testing.T) {
+	testSteps(t, "eventual", "R1=open W2!unreachable linearizable:W1>R1", func(s *script) {
+		s.link("n3", cluster.Cut)
+		s.must(s.write("A", "n1", "shut"))
+		s.process("n2", cluster.Killed)
+		s.wait(s.write("A", "n2", "open"))
+		s.must(s.read("B", "n3"))
+		s.process("n2", cluster.Running)
+		s.link("n3", cluster.Joined)
+	})
+}
+
 func TestOneDirection(t *testing.T) {
 	for link, want := range map[string]string{cluster.NoSend: "R1=shut", cluster.NoReceive: "R1=open linearizable:W1>R1"} {
 		testSteps(t, "eventual", want, func(s *script) {

@@ -10,10 +10,16 @@ func init() {
 			{"coord/asking.go", `, Position(ctx))`, `)`},
 		}, "coord"},
 		{"lab-concurrent-write", "a read must see a write that is still in progress", []edit{
-			{"internal/lab/check/models.go", ` || !o.before(r)`, ``},
+			{"internal/lab/check/operation.go", `o.End.Order < next.Start.Order`, `o.Start.Order < next.Start.Order`},
 		}, "internal/lab/check"},
 		{"lab-early-message", "a message passes on what its sender learns later", []edit{
-			{"internal/lab/check/models.go", ` && follows(m)`, ``},
+			{"internal/lab/check/models.go", ` && informed[m.Client].before(m)`, ``},
+		}, "internal/lab/check"},
+		{"lab-order-of-log", "a stale read breaks a model, although another order explains it", []edit{
+			{"internal/lab/check/models.go", `if explains(s, steps) {`, `if false {`},
+		}, "internal/lab/check"},
+		{"lab-read-is-no-cause", "a write doesn't follow what its client has read", []edit{
+			{"internal/lab/check/search.go", ` || x.source != anyWrite && placed[x.source] == 0`, ` || x.reads() && x.source != anyWrite && placed[x.source] == 0`},
 		}, "internal/lab/check"},
 		{"lab-position-not-told", "a message between clients carries no position", []edit{
 			{"internal/lab/clients.go", `max(receiver.told, sender.causes())`, `0`},

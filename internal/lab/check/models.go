@@ -2,144 +2,79 @@ package check
 
 import (
 	"fmt"
+	"slices"
 	"time"
-
-	"github.com/coord-kv/coord/op"
 )
 
-// Moment is a time, and a position in the order of the lab's events.
-type Moment struct {
-	Order int64         // from 1, or 0 for never
-	At    time.Duration // since the start
-}
+// order reports whether a model requires that a takes effect before b. It is transitive.
+type order func(a, b *Operation) bool
 
-// Never reports whether the moment never came.
-func (m Moment) Never() bool { return m.Order == 0 }
+// programOrder is the order of each client's own operations.
+func programOrder(a, b *Operation) bool { return a.Client == b.Client && a.before(b) }
 
-// Operation is a client's operation on one node, lock, barrier or queue, as that client saw it. A client has one operation in
-// progress at a time.
-type Operation struct {
-	ID, Client string
-	Kind       Kind
-	Start      Moment
-	End        Moment  // Never unless the operation has succeeded
-	Value      string  // that was written or read; for Tell the receiver; for a queue the item
-	Zxid       op.Zxid // of the write that has set Value; for Lock the fencing token
-	Settled    bool    // all members had applied all writes when the operation began
-}
-
-// Kind says what an Operation does.
-type Kind string
-
-// The kinds of operations.
-const (
-	Read    Kind = "read"
-	Write   Kind = "write"
-	Tell    Kind = "tell" // a message to another client, outside of coord
-	Lock    Kind = "lock"
-	Enter   Kind = "enter" // a double barrier
-	Push    Kind = "push"
-	Receive Kind = "receive"
-	Ack     Kind = "ack"
-)
-
-func (o *Operation) did(k Kind) bool { return o.Kind == k && !o.End.Never() }
-
-// before reports whether o had succeeded when next began.
-func (o *Operation) before(next *Operation) bool {
-	return !o.End.Never() && o.End.Order < next.Start.Order
-}
-
-// Violation is a pair of operations that breaks a guarantee.
-type Violation struct {
-	First, Second *Operation
-	Why           string
-}
-
-// Guarantee returns the first violation in a list of operations, or nil. The list must be in the order of their starts.
-type Guarantee func([]*Operation) *Violation
-
-// firstPair returns the first pair of successful operations for which why returns a reason. The second one has this kind.
-func firstPair(ops []*Operation, kind Kind, why func(first, second *Operation) string) *Violation {
-	for _, second := range ops {
-		if !second.did(kind) {
-			continue
-		}
-		for _, first := range ops {
-			if first == second || first.End.Never() {
-				continue
-			}
-			if reason := why(first, second); reason != "" {
-				return &Violation{first, second, reason}
-			}
-		}
-	}
-	return nil
-}
-
-// missed finds a read that returned an older value than an earlier read or write that it must see. Writes have one order, that
-// of their zxids, so the consistency models differ only in mustSee.
-func missed(ops []*Operation, mustSee func(earlier, read *Operation) bool) *Violation {
-	return firstPair(ops, Read, func(o, r *Operation) string {
-		if o.Kind != Read && o.Kind != Write || o.Zxid <= r.Zxid || !o.before(r) || !mustSee(o, r) {
-			return ""
-		}
-		verb := "read"
-		if o.Kind == Write {
-			verb = "wrote"
-		}
-		return fmt.Sprintf("%s %s %q (position %d), and %.1f s later %s read %q (position %d).",
-			o.Client, verb, o.Value, o.Zxid, (r.Start.At - o.End.At).Seconds(), r.Client, r.Value, r.Zxid)
-	})
-}
-
-// Linearizability requires a read to see everything that any client had written or read before the read began.
-func Linearizability(ops []*Operation) *Violation {
-	return missed(ops, func(_, _ *Operation) bool { return true })
-}
-
-// SequentialConsistency requires a read to see everything that its client has written or read. With one order of writes, this
-// is also session consistency.
-func SequentialConsistency(ops []*Operation) *Violation {
-	return missed(ops, func(o, r *Operation) bool { return o.Client == r.Client })
-}
-
-// CausalConsistency requires a read to see every operation from which a chain of messages between clients leads to it.
-func CausalConsistency(ops []*Operation) *Violation {
-	return missed(ops, func(o, r *Operation) bool {
+// happenedBefore adds the messages between clients to the program order.
+func happenedBefore(ops []*Operation) order {
+	after := map[*Operation]map[string]*Operation{}
+	for _, o := range ops {
 		informed := map[string]*Operation{o.Client: o} // for each client, the operation after which it depends on o
-		follows := func(next *Operation) bool { return informed[next.Client] != nil && informed[next.Client].before(next) }
 		for _, m := range ops {
-			if m.did(Tell) && follows(m) && informed[m.Value] == nil {
+			if m.did(Tell) && informed[m.Client] != nil && informed[m.Client].before(m) && informed[m.Value] == nil {
 				informed[m.Value] = m
 			}
 		}
-		return follows(r)
-	})
+		after[o] = informed
+	}
+	return func(a, b *Operation) bool { return after[a][b.Client] != nil && after[a][b.Client].before(b) }
 }
 
-// ReadYourWrites requires a read to see the writes of its client.
-func ReadYourWrites(ops []*Operation) *Violation {
-	return missed(ops, func(o, r *Operation) bool { return o.Client == r.Client && o.Kind == Write })
+// Linearizability requires one sequence of all operations that keeps their order in real time (Herlihy and Wing).
+func Linearizability(ops []*Operation) *Violation {
+	return judge(ops, (*Operation).before, (*search).oneSequence)
 }
 
-// MonotonicReads requires a read to see what its client has read before.
-func MonotonicReads(ops []*Operation) *Violation {
-	return missed(ops, func(o, r *Operation) bool { return o.Client == r.Client && o.Kind == Read })
-}
-
-// BoundedStaleness requires a read to see everything that ended more than bound before the read began.
+// BoundedStaleness requires linearizability of the history in which each read begins earlier by bound (Δ-atomicity).
 func BoundedStaleness(bound time.Duration) Guarantee {
 	return func(ops []*Operation) *Violation {
-		return missed(ops, func(o, r *Operation) bool { return r.Start.At-o.End.At > bound })
+		return judge(ops, func(a, b *Operation) bool {
+			return a.before(b) && (b.Kind == Write || b.Start.At-a.End.At > bound)
+		}, (*search).oneSequence)
 	}
+}
+
+// SequentialConsistency requires one sequence of all operations that keeps the order of each client (Lamport). Messages between
+// clients don't count.
+func SequentialConsistency(ops []*Operation) *Violation {
+	return judge(ops, programOrder, (*search).oneSequence)
+}
+
+// CausalConsistency requires for each client a sequence of all writes and its own reads that keeps the causal order (the causal
+// memory of Ahamad and others). Messages between clients are causes too.
+func CausalConsistency(ops []*Operation) *Violation {
+	return judge(ops, happenedBefore(ops), (*search).causalSequences)
+}
+
+// SessionConsistency requires read your writes, monotonic reads, monotonic writes and writes follow reads together. That is
+// causal consistency without the messages.
+func SessionConsistency(ops []*Operation) *Violation {
+	return judge(ops, programOrder, (*search).causalSequences)
+}
+
+// ReadYourWrites requires for each client a sequence in which its reads follow its earlier writes. The writes of any one client
+// keep their order.
+func ReadYourWrites(ops []*Operation) *Violation {
+	return judge(ops, func(a, b *Operation) bool { return a.Kind == Write && programOrder(a, b) }, (*search).ownSequences)
+}
+
+// MonotonicReads requires for each client a sequence in which its reads keep their order. So do the writes of any one client.
+func MonotonicReads(ops []*Operation) *Violation {
+	return judge(ops, func(a, b *Operation) bool { return a.Kind == b.Kind && programOrder(a, b) }, (*search).ownSequences)
 }
 
 // EventualConsistency requires that all clients see the same value at a position, and the newest value once the members have
 // settled.
 func EventualConsistency(ops []*Operation) *Violation {
-	if v := missed(ops, func(_, r *Operation) bool { return r.Settled }); v != nil {
-		return v
+	if stale := staleReads(ops, func(o, r *Operation) bool { return r.Settled && o.before(r) }); len(stale) > 0 {
+		return stale[0]
 	}
 	return firstPair(ops, Read, func(o, r *Operation) string {
 		if o.Kind != Read && o.Kind != Write || o.Zxid != r.Zxid || o.Value == r.Value {
@@ -147,4 +82,51 @@ func EventualConsistency(ops []*Operation) *Violation {
 		}
 		return fmt.Sprintf("The value at position %d was %q for %s, but %q for %s.", r.Zxid, o.Value, o.Client, r.Value, r.Client)
 	})
+}
+
+// judge returns a violation unless explains finds the sequences that a model requires. The log of the cluster is one such
+// sequence if no read is stale. A stale read alone proves nothing, because another order of the writes may explain its value.
+func judge(ops []*Operation, precedes order, explains func(*search, []step) bool) *Violation {
+	stale := staleReads(ops, precedes)
+	if len(stale) == 0 {
+		return nil
+	}
+	s := &search{budget: budget}
+	steps := stepsOf(ops, precedes)
+	if explains(s, steps) {
+		return nil
+	}
+	latest := stale[len(stale)-1]
+	if s.budget < 0 {
+		latest.Why += " This verdict assumes the order of the cluster's log: the run has too many other orders to try them all."
+		return latest
+	}
+	for _, v := range slices.Backward(stale) { // some of them may be harmless
+		if explains(s, ignoring(steps, func(read *Operation) bool { return read == v.Second })) {
+			return v
+		}
+	}
+	return latest
+}
+
+// staleReads returns the reads whose value is older in the log than another value that precedes them.
+func staleReads(ops []*Operation, precedes order) (stale []*Violation) {
+	for _, r := range ops {
+		if !r.did(Read) {
+			continue
+		}
+		i := slices.IndexFunc(ops, func(o *Operation) bool {
+			return (o.did(Read) || o.did(Write)) && o.Zxid > r.Zxid && o.Value != r.Value && precedes(o, r)
+		})
+		if i < 0 {
+			continue
+		}
+		o, verb := ops[i], "read"
+		if o.Kind == Write {
+			verb = "wrote"
+		}
+		stale = append(stale, &Violation{o, r, fmt.Sprintf("%s %s %q (position %d), and %.1f s later %s read %q (position %d).",
+			o.Client, verb, o.Value, o.Zxid, (r.Start.At - o.End.At).Seconds(), r.Client, r.Value, r.Zxid)})
+	}
+	return stale
 }
