@@ -33,7 +33,8 @@ var (
 		Method: "POST", Path: "/v1/barriers/{id}/enter", ID: "enterBarrier", Headers: InSession, Wait: 30 * time.Second,
 		Summary: "Enter a double barrier, and wait until all members are there",
 		Detail: "The member is the session. Without `Coord-Session`, a session is made for the barrier. If the time is over first, the " +
-			"error is `timeout`, and the member has left again. With `hold`, the member leaves when the connection ends.",
+			"error is `timeout`, and the member has left again. With `hold`, the member leaves when the connection ends. If the other " +
+			"members have another `count`, the error is `node_exists`.",
 		Status: 201, Answer: "All members are there.", Event: "entered",
 	})
 	LeaveBarrier = newRoute[AwaitNamed, Left](Info{

@@ -146,7 +146,8 @@ func NewDouble(s *coord.Session, name string, n int) *Double {
 
 // Enter waits until n participants have entered. More than n can enter before the round begins. A participant that
 // arrives during a round waits for the next one. If ctx ends first, this one leaves again, in the background if
-// need be. The error is coord.ErrNodeExists if the session has already entered.
+// need be. The error is coord.ErrNodeExists if the session has already entered, or if the other participants have
+// another n.
 func (d *Double) Enter(ctx context.Context) error {
 	if d.err != nil {
 		return d.err

@@ -251,3 +251,29 @@ func TestDoubleOvertaken(t *testing.T) {
 		return left
 	})
 }
+
+// TestDoubleOtherCount checks that no member begins before its own count is reached, if another member has a lower count.
+func TestDoubleOtherCount(t *testing.T) {
+	ctx := context.Background()
+	eachSeed(t, func(w *recipetest.World) (problem error) {
+		results := make([]error, 3)
+		enter := func(i, n int) {
+			d, _ := barrier.NewDouble(w.Open(), "step", n)
+			results[i] = errors.New("it waits")
+			w.Go(func() { results[i] = d.Enter(ctx) })
+		}
+		enter(0, 4)
+		alone := w.Chance(2)
+		if alone {
+			w.Run()
+		}
+		enter(1, 2)
+		enter(2, 2)
+		w.Run()
+		refused := func(i int) bool { return errors.Is(results[i], &op.Error{Code: op.NodeExists}) }
+		if results[0] == nil || (results[1] == nil) != (results[2] == nil) || alone && (refused(0) || !refused(1) || !refused(2)) {
+			return fmt.Errorf("members with the counts 4, 2 and 2 get %v", results)
+		}
+		return nil
+	})
+}

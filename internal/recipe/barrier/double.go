@@ -3,6 +3,7 @@ package barrier
 import (
 	"context"
 	"errors"
+	"strconv"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
@@ -23,6 +24,10 @@ import (
 // the first release have no node in present. If present is deleted while some of them are left, the others check every
 // change.
 //
+// The data of ready and of the nodes in members is n. A member with another n than those that wait is refused. If two such
+// members enter at the same moment, neither counts for the other, and the start of one's round refuses the other. Releases up
+// to 0.2 store no n, and their members match any.
+//
 // A member whose session ends counts as having left. If that happens before the round begins, another member must take
 // its place. Later, the others don't wait for it. More than n members can enter before the round begins. A member that
 // arrives during a round waits for the next one.
@@ -36,7 +41,7 @@ type Double struct {
 }
 
 // NewDouble returns the double barrier with this name for n members, at least 1. Each member needs its own session, and
-// all must pass the same n. The error is bad_path or bad_request.
+// all members of a round must pass the same n. The error is bad_path or bad_request.
 func NewDouble(c recipe.Conn, name string, n int) (*Double, error) {
 	if err := recipe.CheckName(name); err != nil {
 		return nil, err
@@ -57,6 +62,7 @@ func (d *Double) here() string    { return op.Join(d.present(), d.conn.Session()
 type Round struct {
 	Members int
 	ID      op.Zxid // unique id of the current round; 0 if none has begun
+	n       string  // the data of ready
 	present bool    // the end of the round is visible as the deletion of a node
 }
 
@@ -74,7 +80,7 @@ func (d *Double) Read(ctx context.Context, o op.ReadOptions) (r Round, at op.Zxi
 		case d.members():
 			r.Members = int(n.Stat.NumChildren)
 		case d.ready():
-			r.ID = n.Stat.Czxid
+			r.ID, r.n = n.Stat.Czxid, string(n.Data)
 		case d.present():
 			r.present = true
 		}
@@ -89,7 +95,7 @@ func (d *Double) Round() op.Zxid { return d.round }
 func (d *Double) Filter() watch.Filter { return watch.Filter{Path: d.dir, Scope: watch.Subtree} }
 
 // Enter waits until n members have entered. If ctx ends first, the member leaves again, at the latest when its session
-// ends. If the session has already entered, the error is node_exists.
+// ends. If the session has already entered, or the other members have another n, the error is node_exists.
 func (d *Double) Enter(ctx context.Context) error {
 	err := d.come(ctx)
 	if e, ok := errors.AsType[*op.Error](err); err != nil && (!ok || e.Outcome != op.Unknown) {
@@ -116,10 +122,11 @@ func (d *Double) come(ctx context.Context) error {
 			Code: op.NodeExists, Outcome: op.Decided, Path: d.me(), Detail: "this session has already entered; each member needs its own session",
 		}
 	}
+	size := []byte(strconv.Itoa(d.n))
 	enter := &op.Txn{
 		If: []op.Op{&op.Check{Path: d.ready(), If: op.Cond{Absent: true}}},
 		Then: []op.Op{
-			&op.Create{Path: d.me(), Kind: op.Ephemeral, Parents: true},
+			&op.Create{Path: d.me(), Data: size, Kind: op.Ephemeral, Parents: true},
 			&op.Create{Path: d.present(), Kind: op.Container, Replace: true}, &op.Create{Path: d.here(), Kind: op.Ephemeral},
 			&op.Exists{Path: d.members()},
 		},
@@ -129,6 +136,9 @@ func (d *Double) come(ctx context.Context) error {
 		r, _, err := d.Read(ctx, op.ReadOptions{Level: op.Linearizable})
 		if err == nil && r.ID != 0 { // the previous round isn't over
 			err = d.over(ctx, r.ID)
+		}
+		if err == nil && r.Members > 0 {
+			err = d.agreesWithFirst(ctx)
 		}
 		if err != nil {
 			return err
@@ -142,8 +152,8 @@ func (d *Double) come(ctx context.Context) error {
 		case int(res.Results[3].Stat.NumChildren) >= d.n:
 			var n int
 			ctx := context.WithoutCancel(ctx) // the member has entered, and the others rely on it to begin the round
-			if n, err = d.count(ctx); err == nil && n >= d.n {
-				_, err = d.conn.Do(ctx, &op.Create{Path: d.ready()})
+			if _, n, err = d.count(ctx); err == nil && n >= d.n {
+				_, err = d.conn.Do(ctx, &op.Create{Path: d.ready(), Data: size})
 			}
 		}
 		return unless(op.NodeExists, err)
@@ -154,22 +164,48 @@ func (d *Double) come(ctx context.Context) error {
 func (d *Double) begin(ctx context.Context) error {
 	ready := watch.Filter{Path: d.ready(), Types: watch.TypesOf(op.Created)}
 	r, err := follow.Until(ctx, d.conn, ready, d.Read, func(r Round) bool { return r.ID != 0 })
-	d.round = r.ID
+	if err == nil {
+		err = d.agrees(r.n)
+	}
+	if err == nil {
+		d.round = r.ID
+	}
 	return err
 }
 
-// count returns the number of members. It ignores nodes that a user has created there.
-func (d *Double) count(ctx context.Context) (n int, err error) {
+// agrees returns node_exists if data is another n than that of this member.
+func (d *Double) agrees(data string) error {
+	if n, err := strconv.Atoi(data); err == nil && n != d.n {
+		e := op.Errorf(op.NodeExists, "the others in this barrier have a count of %d, not %d; all must use the same count", n, d.n)
+		e.Path, e.Outcome = d.dir, op.Decided
+		return e
+	}
+	return nil
+}
+
+// agreesWithFirst compares n with that of one member that has entered.
+func (d *Double) agreesWithFirst(ctx context.Context) error {
+	res, err := d.conn.Read(ctx, &op.Children{Path: d.members(), Limit: 1, WithData: true}, op.ReadOptions{Level: op.Linearizable})
+	if err != nil || len(res.Nodes) == 0 {
+		return unless(op.NoNode, err)
+	}
+	return d.agrees(string(res.Nodes[0].Data))
+}
+
+// count returns the number of all members, and of those that agree on n. It ignores nodes that a user has created there.
+func (d *Double) count(ctx context.Context) (all, agreeing int, err error) {
 	for m, err := range recipe.Children(ctx, d.conn, d.members()) {
 		switch {
 		case is(err, op.NoNode):
 		case err != nil:
-			return n, err
+			return all, agreeing, err
 		case m.Stat.EphemeralOwner != 0:
-			n++
+			if all++; d.agrees(string(m.Data)) == nil {
+				agreeing++
+			}
 		}
 	}
-	return n, nil
+	return all, agreeing, nil
 }
 
 // over waits until a round has no more members, and ends it.
@@ -182,7 +218,7 @@ func (d *Double) over(ctx context.Context, round op.Zxid) error {
 		case r.Members == 0:
 			return d.end(ctx)
 		case !r.present:
-			if n, err := d.count(ctx); n == 0 || err != nil {
+			if n, _, err := d.count(ctx); n == 0 || err != nil {
 				return errors.Join(err, d.end(ctx))
 			}
 		}
@@ -264,7 +300,7 @@ func (d *Double) end(ctx context.Context) error {
 		If: []op.Op{&op.Check{Path: d.members(), If: op.Always}}, Then: []op.Op{members, ready}, Else: []op.Op{ready},
 	})
 	if is(err, op.NotEmpty) {
-		if n, countErr := d.count(ctx); n == 0 && countErr == nil {
+		if n, _, countErr := d.count(ctx); n == 0 && countErr == nil {
 			_, err = d.conn.Do(ctx, ready)
 		}
 	}
