@@ -33,7 +33,10 @@ var (
 	})
 	UpdateInstance = newRoute[InstanceStatus, Instance](Info{
 		Method: "PATCH", Path: "/v1/services/{name}/instances/{id}", ID: "updateInstance", Headers: Writing,
-		Summary: "Change the status of an instance, whoever has registered it", Answer: "The instance as it is now.",
+		Summary: "Change the status of an instance, whoever has registered it",
+		Detail: "Unless `Coord-Session` is the instance's own session, `warning` and `critical` are an override: the ID has no better status, " +
+			"even if it is registered again, until such a request sets `passing` or the ID is removed without `Coord-Session`.",
+		Answer: "The instance as it is now.",
 	})
 	DeregisterInstance = newRoute[InstanceName, Deregistered](Info{
 		Method: "DELETE", Path: "/v1/services/{name}/instances/{id}", ID: "deregisterInstance", Message: "deregister", Headers: Writing,

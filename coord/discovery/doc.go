@@ -9,8 +9,10 @@
 // # Guarantees
 //
 //   - An instance is removed when its Registration is closed, or when the session that registered it ends.
-//   - The status of an instance comes only from its own checks and from SetStatus. With checks, it is critical until
+//   - The status of an instance comes from its own checks and from SetStatus. With checks, it is critical until
 //     they have passed. If a status can't be written, it is written after the next check.
+//   - If an operator has set a worse status over HTTP, that status stays until an operator changes it, also if the id is
+//     registered again.
 //   - Watch yields the current instances first, and always the latest state in the end. It may combine several changes.
 //   - A Balancer and a Watch keep the last known instances while no member can be reached.
 //

@@ -108,7 +108,7 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 	if err != nil {
 		return nil, err
 	}
-	r.at, r.written = instance(made), health{Status(made.Status), made.Reason}
+	r.at, r.written = instance(made), now
 	r.ctx, r.end = context.WithCancelCause(s.Context())
 	r.tasks.Go(func() { r.oversee(s) })
 	r.tasks.Go(r.writeAll)
@@ -125,7 +125,7 @@ func (r *Registration) Instance() Instance { return r.at.clone() }
 // why the session has ended.
 func (r *Registration) Context() context.Context { return r.ctx }
 
-// Status returns the current status. Other clients may not see it yet.
+// Status returns the instance's own status. Other clients may not see it yet, or may see one that an operator has set.
 func (r *Registration) Status() Status { return r.health().status }
 
 func (r *Registration) health() health {

@@ -1,6 +1,7 @@
 package recipecmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -351,6 +352,9 @@ func (r *registering) keep(ctx context.Context, s *coord.Session) error {
 		switch {
 		case err == nil:
 			r.a.Note("%s is registered at %s", r.name(), r.x.HostPort())
+			if x := reg.Instance(); x.Reason != "" || x.Status != discovery.Passing && len(r.checks) == 0 {
+				r.a.Note("%s stays %s, as an operator has set it: %s", r.name(), x.Status, cmp.Or(x.Reason, "no reason given"))
+			}
 			if first && r.unreachable {
 				r.a.Note("other machines can't reach it there; --address says where they can")
 			}

@@ -2,7 +2,7 @@
 //
 // An instance is an ephemeral node, /services/NAME/ID, with JSON data: address, port, tags, meta and status. The client
 // that registers an instance also sets its status; coord makes no health checks. The node is deleted when the client's
-// session ends.
+// session ends. A status that another client has set is an override, which outlives the instance: see override.go.
 //
 // Guarantees: an id is registered only once. Resolve returns one state of the service if it fits into one response
 // (10,000 instances, 1 MiB). Otherwise it reads several pages, none of which is older than the returned position. A
@@ -20,6 +20,7 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
@@ -39,7 +40,7 @@ func (r *Registry) group(service string) *group.Group { return group.At(r.conn, 
 
 // Register registers an instance for this session. If the session already has an instance with this id, it changes that
 // one. If another session has one, replace replaces it in one transaction; otherwise the error is node_exists. Invalid
-// fields are a bad_request. Register returns the registered instance.
+// fields are a bad_request. Register returns the registered instance, whose status may be that of an override.
 func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Instance, error) {
 	x.Status = cmp.Or(x.Status, Passing)
 	if err := x.Check(); err != nil {
@@ -50,10 +51,11 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 		if old.Stat.EphemeralOwner != r.conn.Session() {
 			return nil, errNotMine
 		}
-		return x.data(x.sinceIn(old)), nil
+		y, err := r.overridden(ctx, x)
+		return y.data(y.sinceIn(old)), err
 	})
 	if errors.Is(err, errNotMine) || errors.Is(err, &op.Error{Code: op.NoNode}) {
-		m, err = g.Join(ctx, x.ID, x.data(0), replace)
+		return r.join(ctx, x, replace)
 	}
 	if err != nil {
 		return x, err
@@ -61,29 +63,59 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 	return instance(x.Service, m)
 }
 
+// join creates the node of an instance. Until then, an operator can still change the override through the instance's
+// predecessor, so join reads the override again afterwards.
+func (r *Registry) join(ctx context.Context, x Instance, replace bool) (Instance, error) {
+	before, err := r.overridden(ctx, x)
+	if err != nil {
+		return x, err
+	}
+	m, err := r.group(x.Service).Join(ctx, x.ID, before.data(0), replace)
+	if err != nil {
+		return x, err
+	}
+	if now, err := r.overridden(ctx, x); err == nil && now.health() != before.health() {
+		return r.SetStatus(ctx, x.Service, x.ID, x.Status, x.Reason, true)
+	}
+	return instance(x.Service, m)
+}
+
 var errNotMine = errors.New("the instance belongs to another session")
 
-// SetStatus changes the status of an instance and the reason for it. With mine, the instance must belong to this
-// session; otherwise the error is not_holder. The error is no_node if the instance doesn't exist.
+// SetStatus changes the status of an instance and the reason for it. If the instance doesn't belong to this session, the
+// status is an override, or with mine the error is not_holder. The error is no_node if the instance doesn't exist.
 func (r *Registry) SetStatus(ctx context.Context, service, id string, s Status, reason string, mine bool) (Instance, error) {
 	if err := cmp.Or(CheckName(service), checkHealth(s, reason)); err != nil {
 		return Instance{}, err
 	}
-	m, err := r.group(service).Update(ctx, id, func(old group.Member) ([]byte, error) {
-		if owner := old.Stat.EphemeralOwner; mine && owner != r.conn.Session() {
+	var data []byte
+	res, err := attempt.Do(ctx, r.conn, func() ([]op.Op, error) {
+		old, err := r.group(service).Member(ctx, id, op.ReadOptions{Level: op.Linearizable})
+		if err != nil {
+			return nil, err
+		}
+		owner := old.Stat.EphemeralOwner
+		if mine && owner != r.conn.Session() {
 			return nil, &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: id + " belongs to " + owner.String()}
 		}
 		x, err := instance(service, old)
 		if err != nil {
 			return nil, err
 		}
-		x.Status, x.Reason = s, reason
-		return x.data(x.sinceIn(old)), nil
+		var more []op.Op
+		if x.Status, x.Reason = s, reason; owner == r.conn.Session() {
+			x, err = r.overridden(ctx, x)
+		} else {
+			x, more, err = r.override(ctx, x)
+		}
+		data = x.data(x.sinceIn(old))
+		unchanged := op.Cond{Version: old.Stat.Version, Mzxid: old.Stat.Mzxid}
+		return append([]op.Op{&op.Set{Path: op.Join(op.Join(Dir, service), id), Data: data, If: unchanged}}, more...), err
 	})
 	if err != nil {
 		return Instance{}, err
 	}
-	return instance(service, m)
+	return instance(service, group.Member{ID: id, Data: data, Stat: *res.Results[0].Stat})
 }
 
 // Instance reads one instance. The error is no_node if it doesn't exist.
@@ -99,12 +131,20 @@ func (r *Registry) Instance(ctx context.Context, service, id string, o op.ReadOp
 }
 
 // Deregister removes an instance. With mine, the instance must belong to this session; otherwise the error is
-// not_holder. The error is no_node if the instance doesn't exist.
+// not_holder. Without mine, Deregister also removes the override. The error is no_node if there is nothing to remove.
 func (r *Registry) Deregister(ctx context.Context, service, id string, mine bool) error {
 	if err := CheckName(service); err != nil {
 		return err
 	}
-	return r.group(service).Leave(ctx, id, mine)
+	err := r.group(service).Leave(ctx, id, mine)
+	if mine || err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {
+		return err
+	}
+	if o, readErr := r.readOverride(ctx, service, id); o == nil {
+		return cmp.Or(err, readErr)
+	}
+	_, err = r.conn.Do(ctx, &op.Delete{Path: overridePath(service, id), If: op.Always})
+	return err
 }
 
 // Quit removes exactly the instance that Register has returned. The error is not_holder if it no longer exists.

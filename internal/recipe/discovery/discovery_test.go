@@ -215,3 +215,19 @@ func idsIn(v *fsm.View) string {
 	slices.Sort(all)
 	return fmt.Sprint(all)
 }
+
+// TestOverrideDuringReplacement checks that an override holds, at whatever moment the instance is replaced.
+func TestOverrideDuringReplacement(t *testing.T) {
+	for seed := *first; seed < *first+*seeds; seed++ {
+		w, ctx := recipetest.New(seed), t.Context()
+		x := discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80}
+		discovery.New(w.Open()).Register(ctx, x, false)
+		successor := discovery.New(w.Open())
+		w.Go(func() { successor.Register(ctx, x, true) })
+		w.Go(func() { discovery.New(w.Guest()).SetStatus(ctx, "web", "a", discovery.Critical, "", false) })
+		w.Run()
+		if got, err := successor.Instance(ctx, "web", "a", op.ReadOptions{Level: op.Linearizable}); got.Status != discovery.Critical {
+			t.Fatalf("-seeds 1 -first-seed %d: %s", seed, show(got, err))
+		}
+	}
+}

@@ -13,7 +13,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Status is the health of an instance, as set by the client that has registered it.
+// Status is the health of an instance, as set by the client that has registered it, or by an override.
 type Status string
 
 // The statuses.
@@ -58,6 +58,7 @@ type Instance struct {
 	Session    op.SessionID // that has registered the instance
 
 	created, revision op.Zxid // czxid and mzxid of its node
+	own               health  // what the instance has reported during an override, unless that is Passing
 }
 
 // Created reports whether Register has created the instance, and not only changed it.
@@ -88,6 +89,7 @@ type record struct {
 	Status  Status            `json:"status"`
 	Reason  string            `json:"reason,omitempty"`
 	Since   op.Time           `json:"since,omitzero"`
+	Own     health            `json:"own,omitzero"`
 }
 
 // instance decodes a member of a service's group. If it isn't an instance, the error is bad_request.
@@ -102,7 +104,7 @@ func instance(service string, m group.Member) (Instance, error) {
 	return Instance{
 		Service: service, ID: m.ID, Address: r.Address, Port: r.Port, Tags: r.Tags, Meta: r.Meta, Status: r.Status,
 		Reason: r.Reason, Since: r.Since, Registered: m.Stat.Ctime, Session: m.Stat.EphemeralOwner,
-		created: m.Stat.Czxid, revision: m.Stat.Mzxid,
+		created: m.Stat.Czxid, revision: m.Stat.Mzxid, own: r.Own,
 	}, nil
 }
 
@@ -127,7 +129,7 @@ func (x *Instance) sinceIn(old group.Member) op.Time {
 }
 
 func (x *Instance) data(since op.Time) []byte {
-	b, err := json.Marshal(record{x.Address, x.Port, x.Tags, x.Meta, x.Status, x.Reason, since})
+	b, err := json.Marshal(record{x.Address, x.Port, x.Tags, x.Meta, x.Status, x.Reason, since, x.own})
 	if err != nil {
 		panic(fmt.Sprintf("registry: couldn't encode an instance: %v", err)) // these types can always be encoded
 	}
