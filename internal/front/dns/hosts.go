@@ -2,6 +2,8 @@ package dns
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/netip"
 	"sync"
 	"time"
@@ -13,6 +15,7 @@ const (
 	lookupTime = 2 * time.Second
 	lookupWait = time.Second // maximum time that a query waits for a host name; after that, the response doesn't have the host
 	hostTime   = 10 * time.Second
+	retryTime  = time.Second // instead of hostTime, if the resolver has failed
 	maxHosts   = 10_000
 )
 
@@ -30,8 +33,9 @@ type hosts struct {
 type hostEntry struct {
 	asked  time.Time
 	before []netip.Addr  // addresses of the previous entry, which are used until the new ones are known
-	done   chan struct{} // closed when addrs is set
+	done   chan struct{} // closed when addrs and failed are set
 	addrs  []netip.Addr
+	failed bool // the resolver gave no answer, so addrs is the same as before
 }
 
 // ask starts to resolve a host name, unless that was done recently. It doesn't resolve names in this zone, because the
@@ -40,7 +44,7 @@ func (h *hosts) ask(name string) *hostEntry {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	old := h.known[name]
-	if old != nil && time.Since(old.asked) < hostTime {
+	if old != nil && time.Since(old.asked) < old.lifetime() {
 		return old
 	}
 	e := &hostEntry{asked: time.Now(), done: make(chan struct{})}
@@ -59,9 +63,25 @@ func (h *hosts) ask(name string) *hostEntry {
 		defer close(e.done)
 		ctx, cancel := context.WithTimeout(context.Background(), lookupTime)
 		defer cancel()
-		e.addrs, _ = h.lookup(ctx, "ip", name) // without an answer the host has no addresses
+		var err error
+		e.addrs, err = h.lookup(ctx, "ip", name)
+		if answer, ok := errors.AsType[*net.DNSError](err); err != nil && (!ok || !answer.IsNotFound) {
+			e.addrs, e.failed = e.before, true
+		}
 	}()
 	return e
+}
+
+// lifetime returns how long the entry is used before the name is resolved again.
+func (e *hostEntry) lifetime() time.Duration {
+	select {
+	case <-e.done:
+		if e.failed {
+			return retryTime
+		}
+	default:
+	}
+	return hostTime
 }
 
 // now returns the known addresses without waiting.

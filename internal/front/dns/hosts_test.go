@@ -1,0 +1,43 @@
+package dns
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A host keeps its addresses while the resolver fails, and loses them if the name no longer exists.
+func TestLookupFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h hosts
+		for _, step := range []struct {
+			after time.Duration
+			addr  string
+			err   error
+			want  string
+		}{
+			{0, "10.0.0.1", nil, "[10.0.0.1]"},
+			{hostTime, "", &net.DNSError{IsTemporary: true}, "[10.0.0.1]"},
+			{hostTime, "", context.DeadlineExceeded, "[10.0.0.1]"},
+			{retryTime, "10.0.0.2", nil, "[10.0.0.2]"},
+			{retryTime, "10.0.0.3", nil, "[10.0.0.2]"},
+			{hostTime, "", &net.DNSError{IsNotFound: true}, "[]"},
+		} {
+			time.Sleep(step.after)
+			h.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
+				if step.err != nil {
+					return nil, step.err
+				}
+				return []netip.Addr{netip.MustParseAddr(step.addr)}, nil
+			}
+			e := h.ask("backend.example.com")
+			if <-e.done; fmt.Sprint(e.now()) != step.want {
+				t.Errorf("%+v: the addresses are %v", step, e.now())
+			}
+		}
+	})
+}
