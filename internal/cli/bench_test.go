@@ -31,3 +31,24 @@ func TestBench(t *testing.T) {
 		}
 	}
 }
+
+// TestBenchManyKeys: keys are created and deleted in transactions that fit the limits of the cluster.
+func TestBenchManyKeys(t *testing.T) {
+	url := startMember(t)
+	execute(t.Context(), "", "limits", "txn_ops=300", "-e", url)
+	if r := execute(t.Context(), "", "bench", "read", "-e", url, "--duration", "1ms", "--connections", "1", "--keys", "11000"); r.code != 0 {
+		t.Fatal(r.show())
+	}
+	r := execute(t.Context(), "", "create", "/after", "--endpoints", url, "-o", "json")
+	var after struct {
+		Stat struct {
+			Czxid int `json:",string"`
+		}
+	}
+	if err := json.Unmarshal([]byte(r.out), &after); err != nil || after.Stat.Czxid < 80 || after.Stat.Czxid > 200 {
+		t.Errorf("want about 90 writes (%v):\n%s", err, r.show())
+	}
+	if r := execute(t.Context(), "", "stat", "/coord-bench", "-e", url); r.code != command.ExitNotFound {
+		t.Errorf("something is left:\n%s", r.show())
+	}
+}

@@ -3,7 +3,6 @@ package admincmd
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,7 +26,9 @@ type bench struct {
 	duration                          time.Duration
 
 	control *coord.Client // for everything but the load
+	name    string
 	dir     string
+	filled  int // number of keys that fill has created
 	value   []byte
 	done    atomic.Int64
 }
@@ -60,7 +61,7 @@ source: see docs/performance.md.`,
 type benchRun = func(*bench, context.Context) (*tally, error)
 
 func newBenchOf(g *command.Globals, name, short, example string, run benchRun) *cobra.Command {
-	b := &bench{Globals: g}
+	b := &bench{Globals: g, name: name}
 	c := &cobra.Command{Use: name, Short: short, Args: cobra.NoArgs, Example: "  coord bench " + name + " " + example}
 	f := c.Flags()
 	f.IntVar(&b.connections, "connections", 8, "number of connections, 1 to 10000")
@@ -75,13 +76,13 @@ func newBenchOf(g *command.Globals, name, short, example string, run benchRun) *
 		if b.connections < 1 || b.connections > 10_000 || b.inFlight < 1 || b.inFlight > 10_000 || b.keys < 1 || b.size < 0 || b.duration <= 0 {
 			return command.UsageError(c, fmt.Errorf("--connections and --in-flight are 1 to 10000, --keys and --duration more than 0"))
 		}
-		return b.measure(c, name, run)
+		return b.measure(c, run)
 	}
 	return g.WithFlags(c)
 }
 
 // measure runs a benchmark and prints the result.
-func (b *bench) measure(c *cobra.Command, name string, run benchRun) error {
+func (b *bench) measure(c *cobra.Command, run benchRun) error {
 	ctx := c.Context()
 	b.dir, b.value = "/coord-bench/"+rand.Text(), make([]byte, b.size)
 	cl, err := b.Dial(ctx)
@@ -93,14 +94,12 @@ func (b *bench) measure(c *cobra.Command, name string, run benchRun) error {
 		return benchError(c, err)
 	}
 	b.control = cl
-	defer b.cleanUp(c, cl)
-	stop := b.progress(name)
+	defer b.cleanUp(c)
 	t, err := run(b, ctx)
-	stop()
 	if err != nil {
 		return benchError(c, err)
 	}
-	return b.show(c, name, t)
+	return b.show(c, b.name, t)
 }
 
 func benchError(c *cobra.Command, err error) error {
@@ -109,25 +108,8 @@ func benchError(c *cobra.Command, err error) error {
 	}
 }
 
-// cleanUp deletes the nodes of the benchmark, also after an interrupt.
-func (b *bench) cleanUp(c *cobra.Command, cl *coord.Client) {
-	ctx, cancel := context.WithTimeout(context.Background(), b.Timeout)
-	defer cancel()
-	err := cl.Delete(ctx, b.dir, coord.Recursive())
-	if errors.Is(err, coord.ErrTooLarge) { // too much for one request
-		for i := range b.keys {
-			cl.Delete(ctx, b.key(i))
-		}
-		err = cl.Delete(ctx, b.dir, coord.Recursive())
-	}
-	cl.Delete(ctx, "/coord-bench") // unless another one is running
-	if err != nil {
-		b.Note("couldn't delete %s: %v; see: %s", b.dir, err, command.Typed(c).SameService(c, command.Proposal("rm -R", b.dir)))
-	}
-}
-
-// progress prints the progress every second.
-func (b *bench) progress(name string) (stop func()) {
+// progress prints the progress of the measurement every second.
+func (b *bench) progress() (stop func()) {
 	end := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -139,7 +121,7 @@ func (b *bench) progress(name string) (stop func()) {
 				return
 			case <-tick.C:
 				now := b.done.Load()
-				b.Note("%s: %d in the last second", name, now-last)
+				b.Note("%s: %d in the last second", b.name, now-last)
 				last = now
 			}
 		}
@@ -183,6 +165,7 @@ func (b *bench) loop(ctx context.Context, start func(ctx context.Context, cl *co
 	}
 	var all tally
 	defer b.observe(ctx)(&all)
+	defer b.progress()()
 	begin := time.Now()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -222,21 +205,6 @@ func (b *bench) worker(ctx context.Context, ask askOne, self int, until time.Tim
 		}
 	}
 	return t
-}
-
-// fill creates the nodes that are read or written.
-func (b *bench) fill(ctx context.Context) error {
-	cl, err := b.Dial(ctx)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	for i := range b.keys {
-		if _, err := cl.Create(ctx, b.key(i), b.value); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (b *bench) write(ctx context.Context) (*tally, error) {
@@ -352,6 +320,7 @@ func (b *bench) watch(ctx context.Context) (*tally, error) {
 func (b *bench) changes(ctx context.Context, cl *coord.Client, told <-chan struct{}) (*tally, error) {
 	t := &tally{}
 	defer b.observe(ctx)(t)
+	defer b.progress()()
 	for begin := time.Now(); t.took < b.duration; t.took = time.Since(begin) {
 		start := time.Now()
 		if _, err := cl.Set(ctx, b.key(0), b.value); err != nil {
