@@ -43,6 +43,9 @@ type server struct{ Config }
 // Run serves until ctx ends or a member fails. The package comment has the order in which it starts and stops the parts.
 func Run(ctx context.Context, c Config) error {
 	s := &server{c}
+	if err := enforceCoreLimit(); err != nil {
+		s.Log.Warn("couldn't turn off core dumps", "error", err)
+	}
 	if len(s.Members) == 0 {
 		m, err := s.configured()
 		if err != nil {
