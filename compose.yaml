@@ -8,8 +8,7 @@ name: coord
 x-cluster: &cluster n1=n1:7071,n2=n2:7071,n3=n3:7071
 
 x-member: &member
-  build: .
-  image: coord
+  build: . # no image name: three builds of one name can collide
   restart: unless-stopped
   stop_grace_period: 30s # more than hand-over-timeout and drain-timeout together
   read_only: true

@@ -37,6 +37,7 @@ spec:
     - coord.coord.svc
     - coord.coord.svc.cluster.local
     - "*.coord-members.coord.svc"
+    - "*.coord-members.coord.svc.cluster.local"
     - localhost
   ipAddresses: [127.0.0.1] # for kubectl exec and port-forward
   issuerRef: {name: coord-ca}

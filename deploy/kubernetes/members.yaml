@@ -38,7 +38,7 @@ spec:
     spec:
       enableServiceLinks: false # their variables would begin with COORD_ too
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30 # more than hand-over-timeout and drain-timeout together
+      terminationGracePeriodSeconds: 30 # more than preStop, hand-over-timeout and drain-timeout together
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532
@@ -49,6 +49,11 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector: {matchLabels: {app: coord}}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway # DoNotSchedule would exclude nodes without a zone
+          labelSelector: {matchLabels: {app: coord}}
       containers:
         - name: coord
           image: registry.example.com/coord:VERSION
@@ -64,7 +69,7 @@ spec:
             - name: COORD_AUTO_REPLACE # a pod that has lost its volume joins again
               value: "true"
             - name: COORD_BACKUP_DIR
-              value: /data/backups
+              value: /backups/coord
           startupProbe: # ten minutes to read the data directory
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             periodSeconds: 2
@@ -76,12 +81,15 @@ spec:
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             timeoutSeconds: 5
             failureThreshold: 12
+          lifecycle:
+            preStop: {sleep: {seconds: 5}} # the Service sends new connections until all nodes have removed the pod
           resources:
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 1Gi}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: backups, mountPath: /backups}
             - {name: tls, mountPath: /tls, readOnly: true} # no subPath: such mounts aren't updated
       volumes:
         - name: tls
@@ -93,6 +101,10 @@ spec:
                   items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
   volumeClaimTemplates:
     - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 10Gi}}
+    - metadata: {name: backups} # on the data volume, they could fill it, and would be lost with it
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 10Gi}}

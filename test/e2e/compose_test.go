@@ -34,6 +34,13 @@ func TestComposeFile(t *testing.T) {
 		}
 		return s
 	}
+	built := map[string]bool{}
+	for name, s := range services {
+		if s.Build != "" && s.Image != "" && built[s.Image] {
+			t.Errorf("%s builds the image %s at the same time as another service", name, s.Image)
+		}
+		built[s.Image] = built[s.Image] || s.Build != ""
+	}
 	var endpoints []string
 	t.Cleanup(c.stop)
 	for _, p := range c.members {
@@ -102,8 +109,9 @@ func (p *process) asked(t *testing.T, host string) (int, string) {
 
 // service is a service of compose.yaml.
 type service struct {
-	Command     []string
-	Healthcheck struct{ Test []string }
+	Build, Image string
+	Command      []string
+	Healthcheck  struct{ Test []string }
 }
 
 // readComposeFile returns the services of compose.yaml, and the environment that the Dockerfile sets.

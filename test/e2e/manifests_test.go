@@ -7,15 +7,20 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/coord-kv/coord/internal/server/config"
 )
 
 // manifest has the fields that the tests use, from the spec of any object in deploy/kubernetes.
@@ -28,7 +33,16 @@ type manifest struct {
 	Replicas    int
 	ServiceName string `yaml:"serviceName"`
 	Template    struct {
-		Spec struct{ Containers []container }
+		Spec struct {
+			Containers []container
+			Grace      int `yaml:"terminationGracePeriodSeconds"`
+		}
+	}
+	Claims []struct{ Metadata struct{ Name string } } `yaml:"volumeClaimTemplates"`
+
+	Ingress []struct {
+		From  []map[string]any
+		Ports []struct{ Port int }
 	}
 
 	Endpoints []struct {
@@ -47,9 +61,12 @@ type container struct {
 		From        map[string]map[string]string `yaml:"valueFrom"`
 	}
 	Mounts    []map[string]string `yaml:"volumeMounts"`
-	Startup   probe               `yaml:"startupProbe"`
-	Readiness probe               `yaml:"readinessProbe"`
-	Liveness  probe               `yaml:"livenessProbe"`
+	Lifecycle struct {
+		PreStop struct{ Sleep struct{ Seconds int } } `yaml:"preStop"`
+	}
+	Startup   probe `yaml:"startupProbe"`
+	Readiness probe `yaml:"readinessProbe"`
+	Liveness  probe `yaml:"livenessProbe"`
 }
 
 type probe struct {
@@ -122,6 +139,55 @@ func (c *cluster) startPod(p *process, set *manifest, tlsVolume string) {
 	pollUntil(c.t, "the startup probe of "+p.name, func() bool { return p.passes(pod.Startup) })
 }
 
+// TestKubernetesManifests checks what processes on one machine can't show.
+func TestKubernetesManifests(t *testing.T) {
+	all := readManifests(t)
+	set := all["StatefulSet/coord"]
+	pod := set.Template.Spec.Containers[0]
+
+	cert := &x509.Certificate{DNSNames: all["Certificate/coord-members"].DNSNames}
+	for _, host := range []string{"coord.coord.svc", "coord-0." + set.ServiceName + ".coord.svc"} {
+		if err := errors.Join(cert.VerifyHostname(host), cert.VerifyHostname(host+".cluster.local")); err != nil {
+			t.Error(err)
+		}
+	}
+
+	_, env := readComposeFile(t)
+	for _, v := range pod.Env {
+		env[v.Name] = v.Value
+	}
+	claimOf := func(dir string) string {
+		for _, m := range pod.Mounts {
+			for _, c := range set.Claims {
+				if c.Metadata.Name == m["name"] && strings.HasPrefix(dir, m["mountPath"]+"/") {
+					return m["name"]
+				}
+			}
+		}
+		t.Errorf("%s is on no persistent volume", dir)
+		return ""
+	}
+	if claimOf(env["COORD_DATA_DIR"]) == claimOf(env["COORD_BACKUP_DIR"]) {
+		t.Error("the backups are on the data volume")
+	}
+
+	defaults, sleep := config.New(), time.Duration(pod.Lifecycle.PreStop.Sleep.Seconds)*time.Second
+	if stop := sleep + defaults.HandOverTimeout + defaults.Limits.DrainTimeout; sleep == 0 || stop >= time.Duration(set.Template.Spec.Grace)*time.Second {
+		t.Errorf("preStop takes %s, a stop up to %s, and the grace period is %d s", sleep, stop, set.Template.Spec.Grace)
+	}
+
+	admitted := map[string]string{}
+	for _, rule := range all["NetworkPolicy/coord"].Ingress {
+		for _, p := range rule.Ports {
+			admitted[fmt.Sprint(":", p.Port)] += fmt.Sprint(rule.From)
+		}
+	}
+	const members = "[map[podSelector:map[matchLabels:map[app:coord]]]]"
+	if admitted[env["COORD_PEER_LISTEN"]] != members || !strings.Contains(admitted[env["COORD_LISTEN"]], "coord-client:true") {
+		t.Errorf("the NetworkPolicy admits %v", admitted)
+	}
+}
+
 // TestKubernetesPods runs the pods of deploy/kubernetes as processes, with their probes and the ServiceMonitor's scrape.
 func TestKubernetesPods(t *testing.T) {
 	t.Parallel()
@@ -146,7 +212,10 @@ func TestKubernetesPods(t *testing.T) {
 	}
 	expectOutput(t, 0, "3 of 3", first.cmd.Env, binary, "status", "--wait", "healthy") // kubectl exec
 	expectOutput(t, 0, "", first.cmd.Env, binary, "upgrade")
-	expectOutput(t, 0, "", first.cmd.Env, binary, "rules", "set", "/", "x509:CN=ops=admin")
+	page := string(orPanic(os.ReadFile("../../docs/kubernetes.md")))
+	for _, m := range regexp.MustCompile(`(?m)-- /coord ((?:accounts|rules) [^>\n]*)`).FindAllStringSubmatch(page, -1) {
+		expectOutput(t, 0, "", first.cmd.Env, append([]string{binary}, strings.Fields(m[1])...)...)
+	}
 
 	prometheus := clientConfig(issue(scrape.TLS.KeySecret.Name))
 	prometheus.ServerName = scrape.TLS.ServerName

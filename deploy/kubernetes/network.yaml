@@ -1,0 +1,12 @@
+# Only members reach the peer port, and only namespaces with the label coord-client=true reach the client port; see docs/kubernetes.md.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: coord}
+spec:
+  podSelector: {matchLabels: {app: coord}}
+  policyTypes: [Ingress]
+  ingress:
+    - from: [{podSelector: {matchLabels: {app: coord}}}]
+      ports: [{port: 7070}, {port: 7071}]
+    - from: [{namespaceSelector: {matchLabels: {coord-client: "true"}}}]
+      ports: [{port: 7070}]
