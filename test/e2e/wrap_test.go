@@ -270,9 +270,22 @@ func TestLockSeveral(t *testing.T) {
 	if text := locks(); strings.Contains(text, `"owner":"one"`) {
 		t.Errorf("the other lock is still held: %s", text)
 	}
-	inner := binary + " lock again -- true"
-	c.command("lock", "again", "--", "sh", "-c", inner).says(125, `this command already runs under lock "again"`)
-	c.command("lock", "again", "--limit", "2", "--", "sh", "-c", binary+" lock again --limit 2 -- true").says(0)
+}
+
+// TestWithinItself: a command that would wait for a command under which it runs fails at once.
+func TestWithinItself(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	nested := func(commands ...string) *command {
+		words := strings.Split(strings.Join(commands, ",--,"+binary+","), ",")
+		return c.command(append(words, "--", "true")...)
+	}
+	const under = "this command already runs under "
+	nested("lock,a b", "lock,a b").says(125, under+`lock "a b"`)
+	nested("lock,c", "elect,c", "lock,/locks/c,--shared").says(125, under+`lock "/locks/c"`)
+	nested("elect,d", "elect,d").says(125, under+`the leadership of "d"`)
+	nested("barrier,e,--count=1", "barrier,e,--count=1").says(125, under+`barrier "e"`)
+	nested("lock,f,--limit=2", "lock,f,--limit=2").says(0)
 }
 
 // TestLockSignals: signals are forwarded to the program, and the lock is released after the program has ended. A

@@ -47,7 +47,7 @@ stopped before another client can take its place. The time between the two signa
 Only writes with the fencing token are always safe.
 
 The program's environment has COORD_ENDPOINTS, COORD_SESSION, COORD_SESSION_SECRET_FILE (a file that exists while the
-program runs), and:
+program runs), COORD_OUTER_SESSIONS (those of the commands under which this one runs), and:
 `
 
 // WrapFlags are the flags of commands that run a program while they hold something.
@@ -261,8 +261,8 @@ func Interrupted(ctx context.Context, what string) error {
 	return &Error{Child: true, Code: code, Err: errors.New(what), Why: context.Cause(ctx).Error()}
 }
 
-// OpenSession opens a session, which ends the previous one of this command. Call closeAll to end it.
-func (w *WrapFlags) OpenSession(ctx context.Context, a *Invocation) (s *coord.Session, closeAll func(), err error) {
+// openSession opens a session, which ends the previous one of this command. Call closeAll to end it.
+func (w *WrapFlags) openSession(ctx context.Context, a *Invocation) (s *coord.Session, closeAll func(), err error) {
 	w.identity = cmp.Or(w.identity, a.Cmd.CommandPath()+" "+rand.Text())
 	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -293,14 +293,22 @@ func (w *WrapFlags) OpenSession(ctx context.Context, a *Invocation) (s *coord.Se
 	}, nil
 }
 
-// Obtain opens a session and calls get, which waits for something; both together take at most --wait. If the session
-// is lost before get succeeds, for example in a long outage, Obtain repeats both. That is safe, because no program is
-// running yet. If no session could be opened, the error is for the user, otherwise it is that of get.
-func (w *WrapFlags) Obtain(
-	ctx context.Context, a *Invocation, get func(context.Context, *coord.Session) error,
-) (s *coord.Session, closeAll func(), err error) {
-	if s, closeAll, err = w.OpenSession(ctx, a); err != nil {
-		return nil, nil, err
+// Claim says how a command gets something, and what it does with it.
+type Claim struct {
+	Get    func(context.Context, *coord.Session) error // may wait; the context ends after --wait
+	Failed func(error) error                           // converts an error of Get to that of the command
+	Use    func(*coord.Session) error                  // called after Get has succeeded; usually calls RunProgram
+}
+
+// errNotStarted is how RunProgram tells Obtain that the session didn't last until the start of the program.
+var errNotStarted = errors.New("the session was lost before the program could start")
+
+// Obtain opens a session, and gets and uses c. If the session is lost before a program has started, for example in a long
+// outage, Obtain begins again in a new session, until --wait is over.
+func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Claim) error {
+	s, closeAll, err := w.openSession(ctx, a)
+	if err != nil {
+		return err
 	}
 	waiting, cancel := ctx, func() {}
 	if w.MaxWait > 0 {
@@ -308,25 +316,52 @@ func (w *WrapFlags) Obtain(
 	}
 	defer cancel()
 	for {
-		err = get(waiting, s)
-		if !errors.Is(err, coord.ErrSessionExpired) || waiting.Err() != nil {
-			return s, closeAll, err
+		var again bool
+		if err = c.Get(waiting, s); err == nil {
+			err = c.Use(s)
+			again = err == errNotStarted
+		} else if again = errors.Is(err, coord.ErrSessionExpired); !again {
+			err = c.Failed(err)
+		}
+		if !again {
+			closeAll()
+			return err
 		}
 		a.Note("the session was lost; waiting again in a new one")
 		go closeAll() // in the background, because it may have to wait; the new session ends the old one anyway
-		for s = nil; s == nil; {
-			if s, closeAll, err = w.OpenSession(waiting, a); err == nil {
+		for {
+			if s, closeAll, err = w.openSession(waiting, a); err == nil {
 				break
 			}
 			if e, ok := errors.AsType[*Error](err); ok && e.Code == ExitDenied { // waiting doesn't make a token valid
-				return nil, nil, err
+				return err
 			}
 			select {
 			case <-waiting.Done():
-				return nil, nil, err
+				if ctx.Err() != nil {
+					return Interrupted(ctx, "opened no session")
+				}
+				return NotReached(waiting.Err(), "open a new session before --wait was over")
 			case <-time.After(time.Second):
 			}
 		}
+	}
+}
+
+// OuterSessions returns the sessions of the commands whose program has started this command, directly or not, if they use
+// the same endpoints. Waiting for what one of these sessions holds would never end.
+func (a *Invocation) OuterSessions() []string {
+	if os.Getenv("COORD_ENDPOINTS") != strings.Join(a.Endpoints, ",") {
+		return nil
+	}
+	return strings.Fields(os.Getenv("COORD_OUTER_SESSIONS") + " " + os.Getenv("COORD_SESSION"))
+}
+
+// WaitsForItself returns the error of a command that needs what one of the OuterSessions holds.
+func WaitsForItself(what string) error {
+	return &Error{
+		Code: ExitWrapper, Err: errors.New("this command already runs under " + what), Why: "it would wait for itself",
+		Next: "run the program directly, or use another name",
 	}
 }
 
@@ -357,20 +392,26 @@ type Hold struct {
 	Env     []string
 
 	// Optional:
+	Final bool                                      // the grant has had an effect that a second attempt would run into, so it isn't waited for again
 	Stdin io.Reader                                 // for the program (default: that of this command)
 	Ended func(context.Context, child.Result) error // called instead of Release after the program has ended, with the command's context
 }
 
-// RunProgram runs the program while t is held, releases t, and returns the result.
+// RunProgram runs the program while t is held, releases t, and returns the result. Only Claim.Use may call it.
 func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Session, t Hold, args []string) error {
 	release := func() error {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 		defer cancel()
 		return t.Release(limited)
 	}
-	if ctx.Err() != nil {
+	awaitConfirmation(ctx, s)
+	switch {
+	case ctx.Err() != nil:
 		release()
 		return Interrupted(ctx, "gave "+t.What+" back before anything ran")
+	case s.Context().Err() != nil:
+		release()
+		return tooLateToRun(t, args[0])
 	}
 	if w.shell {
 		args = child.Shell(strings.Join(args, " "))
@@ -382,7 +423,8 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 	began, reserve := time.Now(), min(w.grace, s.TTL()/3)
 	p, err := child.Start(child.Command{
 		Args: args, Stdin: stdin, Stdout: a.IO.Out, Stderr: a.IO.Err, Grace: w.grace, Deadline: s.ValidUntil(), Reserve: reserve,
-		Env:        append(t.Env, "COORD_SESSION="+s.ID(), "COORD_ENDPOINTS="+strings.Join(a.Endpoints, ",")),
+		Env: append(t.Env, "COORD_SESSION="+s.ID(), "COORD_OUTER_SESSIONS="+strings.Join(a.OuterSessions(), " "),
+			"COORD_ENDPOINTS="+strings.Join(a.Endpoints, ",")),
 		SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
 	})
 	late := time.Since(began)
@@ -417,6 +459,22 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 		return &Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", args[0])}
 	}
 	return nil
+}
+
+// awaitConfirmation waits until s is valid for half of its timeout, or has ended. With less, a program could be stopped right
+// after its start. On a network that is too slow for that, it gives up after the timeout.
+func awaitConfirmation(ctx context.Context, s *coord.Session) {
+	ctx, cancel := context.WithTimeout(ctx, s.TTL())
+	defer cancel()
+	for time.Until(s.ValidUntil()) < s.TTL()/2 {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.Context().Done():
+			return
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
 }
 
 // outOfTouch returns the reason for stopping a program whose session couldn't be confirmed in time. late is how long
@@ -471,6 +529,9 @@ func lost(t Hold, program string, r child.Result, gone error) error {
 }
 
 func tooLateToRun(t Hold, program string) error {
+	if !t.Final {
+		return errNotStarted
+	}
 	return &Error{
 		Child: true, Code: ExitLost, Next: t.See, Err: fmt.Errorf("%s was lost before %s could start", t.What, program),
 		Why: "the session was about to expire, because this command stood still or the service could not be reached",

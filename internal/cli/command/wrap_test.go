@@ -2,10 +2,14 @@ package command
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/coordtest"
@@ -21,24 +25,45 @@ func TestOutOfTouch(t *testing.T) {
 	}
 }
 
-// TestTooLateToRun: a program isn't started under a session that is no longer valid, even if the loss of the lock isn't known yet.
-func TestTooLateToRun(t *testing.T) {
+// TestLostBeforeStart: no program is started under a session that is about to expire. The command waits again in a new
+// session, unless the grant is final.
+func TestLostBeforeStart(t *testing.T) {
 	t.Parallel()
 	cluster := coordtest.Start(t, 1, coordtest.InMemory())
-	s, err := cluster.Client(t).Session(t.Context(), coord.TTL(5*time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
-	cluster.PauseSession(s.ID())
-	<-s.Context().Done()
-	var out strings.Builder
-	a := &Invocation{Globals: &Globals{Timeout: time.Minute}}
-	a.IO.Out = &out
-	released := false
-	h := Hold{What: `lock "a"`, Ctx: t.Context(), Release: func(context.Context) error { released = true; return nil }}
-	err = new(WrapFlags).RunProgram(t.Context(), a, s, h, []string{"echo", "ran"})
-	e, ok := err.(*Error)
-	if !ok || e.Code != ExitLost || e.Err.Error() != `lock "a" was lost before echo could start` || out.Len() > 0 || !released {
-		t.Errorf("error %v, output %q, released: %t", err, &out, released)
+	for _, final := range []bool{false, true} {
+		t.Run(fmt.Sprint("final=", final), func(t *testing.T) {
+			t.Parallel()
+			var out strings.Builder
+			a := &Invocation{Cmd: &cobra.Command{}, Globals: &Globals{
+				Timeout: time.Minute, Quiet: true, Endpoints: cluster.Endpoints(), extra: []coord.Option{coord.WithDialer(cluster.Dialer())},
+			}}
+			a.IO.Out, a.IO.Err = &out, io.Discard
+			w, grants, releases := &WrapFlags{ttl: 4 * time.Second}, 0, 0
+			err := w.Obtain(t.Context(), a, Claim{
+				Get: func(_ context.Context, s *coord.Session) error {
+					if grants++; grants == 1 {
+						w.ttl = time.Minute
+						cluster.PauseSession(s.ID())
+						for time.Until(s.ValidUntil()) >= s.TTL()/2 {
+							<-time.After(time.Until(s.ValidUntil()) - s.TTL()/2)
+						}
+					}
+					return nil
+				},
+				Use: func(s *coord.Session) error {
+					h := Hold{What: `lock "a"`, Ctx: t.Context(), Final: final, Release: func(context.Context) error { releases++; return nil }}
+					return w.RunProgram(t.Context(), a, s, h, []string{"echo", "ran"})
+				},
+			})
+			want := `2 2 "ran\n" <nil>`
+			if e, ok := err.(*Error); ok && final && e.Code == ExitLost {
+				want, err = `1 1 "" lock "a" was lost before echo could start`, e.Err
+			} else if final {
+				want = "exit code 123"
+			}
+			if got := fmt.Sprintf("%d %d %q %v", grants, releases, &out, err); got != want {
+				t.Errorf("grants, releases, output and error are %s, want %s", got, want)
+			}
+		})
 	}
 }

@@ -29,9 +29,9 @@ func newBarrier(g *command.Globals) *cobra.Command {
 		Use:   "barrier NAME --count N [--wait 30s] -- CMD [ARG...]",
 		Short: "Run a program on several machines together",
 		Long: `Wait until N of these commands have started, run a program, and wait until all of their programs have
-ended. All commands must have the same N. If a participant dies before the start, another one must take its
-place. If it dies later, the others finish without it. For a barrier that a person or script opens, see coord
-barriers.
+ended. A command with another N than those that wait is refused. If a participant dies before the start, another one
+must take its place. If it dies later, the others finish without it. For a barrier that a person or script opens,
+see coord barriers.
 ` + fmt.Sprintf(command.WrapperEnv, "the session") + `
   COORD_BARRIER         the name of the barrier
 ` + fmt.Sprintf(command.WrapperCodes, "the barrier"),
@@ -53,43 +53,49 @@ func (o *barrierFlags) run(ctx context.Context, a *command.Invocation, args []st
 	}
 	name := args[0]
 	var d *barrier.Double
-	s, done, err := o.Obtain(ctx, a, func(ctx context.Context, s *coord.Session) error {
-		limited, cancel := o.Limited(ctx, a)
-		defer cancel()
-		d = barrier.NewDouble(s, name, o.count)
-		return d.Enter(limited)
-	})
-	if s == nil {
-		return err
-	}
-	defer done()
-	if err != nil {
-		return o.notBegun(ctx, name, err)
-	}
-	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
-		What: fmt.Sprintf("the session in barrier %q", name), See: command.Proposal("ls", "/double-barriers/"+name+"/members"),
-		Ctx: s.Context(), Release: d.Leave, Env: []string{"COORD_BARRIER=" + name},
-		Ended: func(ctx context.Context, _ child.Result) error {
-			err := d.Leave(ctx)
-			if ctx.Err() != nil {
-				return nil // interrupted; the end of the session is the end of its membership
+	return o.Obtain(ctx, a, command.Claim{
+		Get: func(ctx context.Context, s *coord.Session) error {
+			limited, cancel := o.Limited(ctx, a)
+			defer cancel()
+			for _, outer := range a.OuterSessions() { // the next round begins only after they have left
+				if _, err := s.Get(limited, membersOf(name)+"/"+outer); err == nil {
+					return command.WaitsForItself(fmt.Sprintf("barrier %q", name))
+				}
 			}
-			return err
+			d = barrier.NewDouble(s, name, o.count)
+			return d.Enter(limited)
 		},
-	}, args[1:])
+		Failed: func(err error) error { return o.notBegun(ctx, name, err) },
+		Use: func(s *coord.Session) error {
+			return o.RunProgram(ctx, a, s, command.Hold{
+				What: fmt.Sprintf("the session in barrier %q", name), See: command.Proposal("ls", membersOf(name)),
+				Ctx: s.Context(), Release: d.Leave, Env: []string{"COORD_BARRIER=" + name},
+				Final: true, // the others have begun
+				Ended: func(ctx context.Context, _ child.Result) error {
+					err := d.Leave(ctx)
+					if ctx.Err() != nil {
+						return nil // interrupted; the end of the session is the end of its membership
+					}
+					return err
+				},
+			}, args[1:])
+		},
+	})
 }
+
+func membersOf(barrier string) string { return "/double-barriers/" + barrier + "/members" }
 
 func (o *barrierFlags) notBegun(ctx context.Context, name string, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return command.Interrupted(ctx, fmt.Sprintf("left barrier %q before it began", name))
 	case !errors.Is(err, context.DeadlineExceeded):
-		return command.ClientFailed(err, "enter barrier %q", name)
+		return withNextStep(command.ClientFailed(err, "enter barrier %q", name), command.Proposal("ls", membersOf(name)), op.NodeExists)
 	}
 	return &command.Error{
 		Child: true, Code: o.NotGot, Err: fmt.Errorf("barrier %q didn't begin", name),
 		Why:  fmt.Sprintf("fewer than %d were there together; gave up after %s (--wait)", o.count, o.MaxWait),
-		Next: command.Proposal("ls", "/double-barriers/"+name+"/members"),
+		Next: command.Proposal("ls", membersOf(name)),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -49,31 +50,33 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 	if err := o.CheckFlags(a.Cmd); err != nil {
 		return err
 	}
-	name := args[0]
+	name, what := args[0], fmt.Sprintf("the leadership of %q", args[0])
 	o.ID = o.Holder
 	var e *election.Election
 	var t *election.Term
-	s, done, err := o.Obtain(ctx, a, func(ctx context.Context, s *coord.Session) (err error) {
-		limited, cancel := o.Limited(ctx, a)
-		defer cancel()
-		e = election.New(s, name, func(c *lock.Candidacy) { c.CandidateOptions = o.CandidateOptions },
-			election.OnWait(noteWaiting(a, "election", name)))
-		t, err = e.Campaign(limited)
-		return err
+	return o.Obtain(ctx, a, command.Claim{
+		Get: func(ctx context.Context, s *coord.Session) (err error) {
+			limited, cancel := o.Limited(ctx, a)
+			defer cancel()
+			e = election.New(s, name, func(c *lock.Candidacy) { c.CandidateOptions = o.CandidateOptions },
+				election.OnWait(noteWaiting(a, "election", name)))
+			if outer := a.OuterSessions(); len(outer) > 0 {
+				if l, err := e.Leader(limited); err == nil && slices.Contains(outer, l.Session) {
+					return command.WaitsForItself(what)
+				}
+			}
+			t, err = e.Campaign(limited)
+			return err
+		},
+		Failed: func(err error) error { return o.notElected(ctx, e, name, err) },
+		Use: func(s *coord.Session) error {
+			term := fmt.Sprint(t.Token().Zxid)
+			return o.RunProgram(ctx, a, s, command.Hold{
+				What: what, See: command.Proposal("elections show", name), Ctx: t.Context(), Release: t.Resign,
+				Env: []string{"COORD_ELECTION=" + name, "COORD_LEADER_TERM=" + term, "COORD_FENCING_TOKEN=" + term},
+			}, args[1:])
+		},
 	})
-	if s == nil {
-		return err
-	}
-	defer done()
-	if err != nil {
-		return o.notElected(ctx, e, name, err)
-	}
-	term := fmt.Sprint(t.Token().Zxid)
-	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
-		What: fmt.Sprintf("the leadership of %q", name), See: command.Proposal("elections show", name),
-		Ctx: t.Context(), Release: t.Resign,
-		Env: []string{"COORD_ELECTION=" + name, "COORD_LEADER_TERM=" + term, "COORD_FENCING_TOKEN=" + term},
-	}, args[1:])
 }
 
 // notElected returns the error if the candidate wasn't elected in time.

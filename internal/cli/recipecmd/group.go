@@ -59,36 +59,40 @@ func (o *joinFlags) run(ctx context.Context, a *command.Invocation, args []strin
 	if err := o.CheckFlags(a.Cmd); err != nil {
 		return err
 	}
-	s, done, err := o.OpenSession(ctx, a)
-	if err != nil {
-		return err
-	}
-	defer done()
 	opts := []group.JoinOption{group.Data([]byte(o.data))}
 	if o.replace {
 		opts = append(opts, group.Replace())
 	}
 	var m *group.Membership
-	a.WhileTaken(ctx, o.Holder, s.TTL(), func() bool {
-		limited, cancel := context.WithTimeout(ctx, a.Timeout)
-		defer cancel()
-		m, err = group.Join(limited, s, args[0], o.Holder, opts...)
-		return command.OfSession(err)
+	return o.Obtain(ctx, a, command.Claim{
+		Get: func(_ context.Context, s *coord.Session) (err error) {
+			a.WhileTaken(ctx, o.Holder, s.TTL(), func() bool {
+				limited, cancel := context.WithTimeout(ctx, a.Timeout)
+				defer cancel()
+				m, err = group.Join(limited, s, args[0], o.Holder, opts...)
+				return command.OfSession(err)
+			})
+			return err
+		},
+		Failed: func(err error) error { return o.notJoined(ctx, args[0], err) },
+		Use: func(s *coord.Session) error {
+			return o.RunProgram(ctx, a, s, command.Hold{
+				What: fmt.Sprintf("the membership of %q in group %q", o.Holder, args[0]), See: command.Proposal("groups show", args[0]),
+				Ctx: m.Context(), Release: m.Leave, Env: []string{"COORD_GROUP=" + args[0], "COORD_MEMBER=" + o.Holder},
+			}, args[1:])
+		},
 	})
-	if err != nil && ctx.Err() != nil {
+}
+
+func (o *joinFlags) notJoined(ctx context.Context, name string, err error) error {
+	if ctx.Err() != nil {
 		return command.Interrupted(ctx, "joined no group")
 	}
-	if err != nil {
-		out := command.ClientFailed(err, "join group %q as %q", args[0], o.Holder)
-		if errors.Is(err, coord.ErrNodeExists) {
-			out.(*command.Error).Next = "give another --id, or --replace to take this one"
-		}
-		return out
+	out := command.ClientFailed(err, "join group %q as %q", name, o.Holder)
+	if errors.Is(err, coord.ErrNodeExists) {
+		out.(*command.Error).Next = "give another --id, or --replace to take this one"
 	}
-	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
-		What: fmt.Sprintf("the membership of %q in group %q", o.Holder, args[0]), See: command.Proposal("groups show", args[0]),
-		Ctx: m.Context(), Release: m.Leave, Env: []string{"COORD_GROUP=" + args[0], "COORD_MEMBER=" + o.Holder},
-	}, args[1:])
+	return out
 }
 
 func listGroups(g *command.Globals) *cobra.Command {

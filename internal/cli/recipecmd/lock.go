@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -96,22 +95,21 @@ func (o *lockFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		return command.UsageError(a.Cmd, errors.New("--at-least works only with one lock, because released locks would stay taken if another one isn't free"))
 	}
 	var held []*lock.Held
-	s, done, err := o.Obtain(ctx, a, func(ctx context.Context, s *coord.Session) (err error) {
-		if err = o.refuseReentrance(ctx, a, s, names); err == nil {
-			held, err = o.take(ctx, a, o.mutexes(s, a, names))
-		}
-		return err
+	return o.Obtain(ctx, a, command.Claim{
+		Get: func(ctx context.Context, s *coord.Session) (err error) {
+			if err = o.refuseReentrance(ctx, a, s, names); err == nil {
+				held, err = o.take(ctx, a, o.mutexes(s, a, names))
+			}
+			return err
+		},
+		Failed: func(err error) error { return o.notHeld(ctx, names, err) },
+		Use: func(s *coord.Session) error {
+			t, forget := o.combine(names, held)
+			defer forget()
+			t.Final = o.AtLeast > 0 && (o.try || a.Cmd.Flags().Changed("wait")) // its own minimum hold would look like another's run
+			return o.RunProgram(ctx, a, s, t, program)
+		},
 	})
-	if s == nil {
-		return err
-	}
-	defer done()
-	if err != nil {
-		return o.notHeld(ctx, names, err)
-	}
-	t, forget := o.combine(names, held)
-	defer forget()
-	return o.WrapFlags.RunProgram(ctx, a, s, t, program)
 }
 
 // combine treats several locks as one: if one of them is lost, so are all.
@@ -140,28 +138,29 @@ func locksNamed(names []string) string {
 	return "one of the locks " + strings.Join(quoted, ", ")
 }
 
-// refuseReentrance returns an error if this command runs as the program of a coord lock that holds the same lock,
-// because it would wait for ever.
+// refuseReentrance returns an error if a command under which this one runs keeps it from getting one of the locks.
 func (o *lockFlags) refuseReentrance(ctx context.Context, a *command.Invocation, s *coord.Session, names []string) error {
-	if o.Shared || o.Limit > 0 || os.Getenv("COORD_ENDPOINTS") != strings.Join(a.Endpoints, ",") {
+	outer := a.OuterSessions()
+	if len(outer) == 0 {
 		return nil
 	}
-	outer := strings.Fields(os.Getenv("COORD_LOCK"))
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
 	for _, name := range names {
-		if !slices.Contains(outer, name) {
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, a.Timeout)
-		i, err := lock.Inspect(limited, s, name)
-		cancel()
-		if err == nil && len(i.Holders) > 0 && i.Holders[0].Session == os.Getenv("COORD_SESSION") {
-			return &command.Error{
-				Code: command.ExitWrapper, Err: fmt.Errorf("this command already runs under lock %q", name), Why: "locks aren't reentrant, so it would wait for itself",
-				Next: "run the program without another coord lock, or under a lock of another name",
-			}
+		if i, err := lock.Inspect(ctx, s, name); err == nil && o.blockedBy(outer, i) {
+			return command.WaitsForItself(fmt.Sprintf("lock %q", name))
 		}
 	}
 	return nil
+}
+
+// blockedBy reports whether this command can't get a lock as long as these sessions hold it.
+func (o *lockFlags) blockedBy(sessions []string, i *lock.Info) bool {
+	theirs := slices.DeleteFunc(slices.Clone(i.Holders), func(c coord.Contender) bool { return !slices.Contains(sessions, c.Session) })
+	if len(theirs) > 0 && o.Shared { // a reader also waits for the writers that have come before it
+		return slices.ContainsFunc(append(theirs, i.Waiters...), func(c coord.Contender) bool { return !c.Shared })
+	}
+	return len(theirs) >= max(1, o.Limit)
 }
 
 func (o *lockFlags) mutexes(s *coord.Session, a *command.Invocation, names []string) (all []*lock.Mutex) {

@@ -20,3 +20,32 @@ func TestHeldBy(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// TestBlockedBy: a command is refused exactly if the commands under which it runs would keep it waiting.
+func TestBlockedBy(t *testing.T) {
+	type all = []coord.Contender
+	outer, second, other := coord.Contender{Session: "s-1"}, coord.Contender{Session: "s-2"}, coord.Contender{Session: "s-3"}
+	reads := func(c coord.Contender) coord.Contender { c.Shared = true; return c }
+	for _, c := range []struct {
+		shared           bool
+		limit            int
+		holders, waiters all
+		want             bool
+	}{
+		{holders: all{other}},
+		{holders: all{second}, want: true},
+		{holders: all{reads(other), reads(outer)}, want: true},
+		{shared: true, holders: all{other}},
+		{shared: true, holders: all{outer}, want: true},
+		{shared: true, holders: all{reads(outer)}},
+		{shared: true, holders: all{reads(outer)}, waiters: all{other}, want: true},
+		{limit: 2, holders: all{outer, other}},
+		{limit: 2, holders: all{outer, second}, want: true},
+	} {
+		var o lockFlags
+		o.Shared, o.Limit = c.shared, c.limit
+		if o.blockedBy([]string{"s-1", "s-2"}, &lock.Info{Holders: c.holders, Waiters: c.waiters}) != c.want {
+			t.Errorf("wrong for %+v", c)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
@@ -64,19 +65,36 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 	if o.every < time.Millisecond || o.every%time.Millisecond != 0 {
 		return command.UsageError(a.Cmd, fmt.Errorf("--every %s: use at least 1ms, in whole milliseconds", o.every))
 	}
-	s, done, err := o.OpenSession(ctx, a)
-	if err != nil {
-		return err
-	}
-	defer done()
 	name := args[0]
 	opts := []once.Option{once.Owner(o.Holder)}
 	if o.atMostOnce {
 		opts = append(opts, once.AtMostOnce())
 	}
-	limited, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	r, err := once.New(s, name, o.every, opts...).Begin(limited)
+	var r *once.Run
+	return o.Obtain(ctx, a, command.Claim{
+		Get: func(ctx context.Context, s *coord.Session) (err error) {
+			limited, cancel := context.WithTimeout(ctx, a.Timeout)
+			defer cancel()
+			r, err = once.New(s, name, o.every, opts...).Begin(limited)
+			if o.atMostOnce && errors.Is(err, coord.ErrSessionExpired) { // if the run has begun, a retry would report nothing to do
+				return command.ClientFailed(err, "begin %q", name)
+			}
+			return err
+		},
+		Failed: func(err error) error { return o.notBegun(ctx, a, name, err) },
+		Use: func(s *coord.Session) error {
+			return o.RunProgram(ctx, a, s, command.Hold{
+				What: fmt.Sprintf("the run of %q", name), See: command.Proposal("ls -l", "/once/"+name), Ctx: r.Context(),
+				Env: []string{"COORD_ONCE=" + name}, Final: o.atMostOnce,
+				Release: func(ctx context.Context) error { return r.Fail(ctx, "it could not be run") },
+				Ended:   func(ctx context.Context, p child.Result) error { return o.end(ctx, a, r, p) },
+			}, args[1:])
+		},
+	})
+}
+
+// notBegun returns the result of the command if it hasn't begun a run.
+func (o *onceFlags) notBegun(ctx context.Context, a *command.Invocation, name string, err error) error {
 	switch {
 	case errors.Is(err, once.ErrDone), errors.Is(err, once.ErrRunning):
 		a.Note("nothing to do for %q: %s", name, strings.TrimPrefix(err.Error(), "once: "))
@@ -89,15 +107,8 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		return &command.Error{Child: true, Silent: true, Code: o.NotGot, Err: err}
 	case ctx.Err() != nil:
 		return command.Interrupted(ctx, fmt.Sprintf("did not begin %q", name))
-	case err != nil:
-		return command.ClientFailed(err, "begin %q", name)
 	}
-	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
-		What: fmt.Sprintf("the run of %q", name), See: command.Proposal("ls -l", "/once/"+name), Ctx: r.Context(),
-		Env:     []string{"COORD_ONCE=" + name},
-		Release: func(ctx context.Context) error { return r.Fail(ctx, "it could not be run") },
-		Ended:   func(ctx context.Context, p child.Result) error { return o.end(ctx, a, r, p) },
-	}, args[1:])
+	return command.ClientFailed(err, "begin %q", name)
 }
 
 // end records the result of the program.

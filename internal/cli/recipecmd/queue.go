@@ -103,17 +103,17 @@ func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string
 		return err
 	}
 	var x *queue.Item
-	s, done, err := o.Obtain(ctx, a, func(ctx context.Context, s *coord.Session) (err error) {
-		x, err = o.take(ctx, a, s, args[0])
-		return err
+	return o.Obtain(ctx, a, command.Claim{
+		Get: func(ctx context.Context, s *coord.Session) (err error) {
+			x, err = o.take(ctx, a, s, args[0])
+			return err
+		},
+		Failed: func(err error) error { return o.notTaken(ctx, args, err) },
+		Use:    func(s *coord.Session) error { return o.use(ctx, a, s, x, args) },
 	})
-	if s == nil {
-		return err
-	}
-	defer done()
-	if err != nil {
-		return o.notTaken(ctx, args, err)
-	}
+}
+
+func (o *popFlags) use(ctx context.Context, a *command.Invocation, s *coord.Session, x *queue.Item, args []string) error {
 	if len(args) == 1 {
 		return printItem(ctx, a, args[0], x)
 	}
