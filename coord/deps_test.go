@@ -2,11 +2,13 @@ package coord_test
 
 import (
 	"os/exec"
+	"runtime"
 	"strings"
 	"testing"
 )
 
-// TestLinksNoServer: a program with the client links nothing of the server, and one module besides coord.
+// TestLinksNoServer: a program with the client links nothing of the server, and one module besides coord. On macOS, it also
+// links x/sys, because the standard library has no clock there that continues while the machine sleeps.
 func TestLinksNoServer(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	if err != nil {
@@ -15,7 +17,7 @@ func TestLinksNoServer(t *testing.T) {
 	const module = "github.com/coord-kv/coord/"
 	allowed := map[string]bool{
 		"api/spec": true, "coord": true, "coord/internal/background": true, "internal/base/phrase": true, "coord/internal/dialing": true, "internal/protocol/endpoint": true, "internal/protocol/errcode": true, "internal/protocol/frame": true, "internal/protocol/health": true,
-		"internal/protocol/locknode": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
+		"internal/base/suspend": true, "internal/protocol/locknode": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
 	}
 	for _, pkg := range strings.Fields(string(out)) {
 		first, _, _ := strings.Cut(pkg, "/")
@@ -23,6 +25,7 @@ func TestLinksNoServer(t *testing.T) {
 		switch {
 		case ours && (allowed[name] || strings.HasPrefix(name, "internal/recipe/")):
 		case strings.HasPrefix(pkg, "github.com/gorilla/websocket"):
+		case pkg == "golang.org/x/sys/unix" && runtime.GOOS == "darwin":
 		case strings.HasPrefix(pkg, "vendor/golang.org/"): // of the standard library
 		case strings.Contains(first, "."):
 			t.Errorf("the client links %s", pkg)
