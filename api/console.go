@@ -88,7 +88,11 @@ func (s *Server) serveConsole(w http.ResponseWriter, r *http.Request) {
 		API: s.Handler(), Conn: conn, Handshake: r,
 		IdleTimeout: s.limits.IdleTimeout, BodyTimeout: s.limits.BodyTimeout, WriteTimeout: s.limits.WriteTimeout,
 	}
-	socket.Serve(s.frontend.Draining())
+	// A load balancer gives the page's next connection to another member. Without one, the page returns and shows old data as such.
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	go func() { s.frontend.AwaitOutage(ctx); cancel() }()
+	socket.Serve(ctx.Done())
 }
 
 func (c *call) pulse() error {

@@ -72,9 +72,9 @@ func (w *heldStream) Waiting(ahead int) {
 	}
 }
 
-// giveUp ends the session if it was opened for this request.
+// giveUp ends the session if it was opened for this request. A stale member lets it expire, and doesn't keep the client waiting.
 func (w *heldStream) giveUp() error {
-	if w.secret == "" {
+	if stale, _ := w.c.s.frontend.Stale(); w.secret == "" || stale != nil {
 		return nil
 	}
 	return w.abandon(w.dir)
@@ -89,6 +89,9 @@ func (w *heldStream) leave() {
 
 // failed handles a request that was granted nothing. If events have been sent, it sends the error as an event too.
 func (w *heldStream) failed(err error) error {
+	if stale, _ := w.c.s.frontend.Stale(); stale != nil && w.secret == "" && errors.Is(err, stale) {
+		err = &op.Error{Code: stale.Code, Outcome: op.Unknown, Detail: stale.Detail + "; the session may still be in the wait queue"}
+	}
 	if left := w.giveUp(); left != nil {
 		w.c.s.log.Warn("couldn't end a session, which will expire", "session", w.ID.String(), "error", left)
 	}

@@ -25,6 +25,7 @@ type member struct {
 	shown   shown
 	follows map[*follower]bool
 	changed chan struct{}    // closed and replaced whenever shown changes
+	restale chan struct{}    // the same for stale
 	metrics *metrics.Metrics // may be nil
 
 	// Trouble, changed with tell.
@@ -35,6 +36,7 @@ type member struct {
 	lagging  bool      // what is applied is not shown: eventual reads see an old state
 	unproven bool      // keep-alives are never confirmed
 	hurried  bool      // what would go on until a request's time is over ends at once, as if it were
+	stale    *op.Error // why it can't serve current data
 	asked    int       // how often the status was asked for
 }
 
@@ -49,7 +51,7 @@ const tick = 100 * time.Millisecond
 func newMember() *member {
 	m := &member{
 		machine: fsm.New(), tracker: session.NewTracker(tick), wall: 1_700_000_000_000, changed: make(chan struct{}),
-		follows: make(map[*follower]bool),
+		follows: make(map[*follower]bool), restale: make(chan struct{}),
 		status: op.Status{
 			Cluster: 0xc1, Member: 1, Name: "n1", Boot: 1, Ready: true, Leader: 1, Term: 3, Role: "leader", Uptime: time.Minute,
 			Members: []op.MemberStatus{
@@ -277,6 +279,19 @@ func (m *member) ViewNow(o op.ReadOptions) (*fsm.View, op.ReadInfo, error, bool)
 }
 
 func (m *member) Drive() {}
+
+func (m *member) Stale() (*op.Error, <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.stale, m.restale
+}
+
+func (m *member) setStale(why *op.Error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	close(m.restale)
+	m.stale, m.restale = why, make(chan struct{})
+}
 
 func (m *member) KeepAliveLater(id op.SessionID, done func(error), timeout func(time.Duration, error)) {
 	m.mu.Lock()

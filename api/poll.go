@@ -74,7 +74,8 @@ func (w *watching) poll() ([]op.Event, error) {
 	return events, err
 }
 
-// await returns the next events, or none if the wait ends first.
+// await returns the next events, or none if the wait ends first. A stale member returns an error instead of none, which would
+// mean that nothing has changed.
 func (w *watching) await() ([]op.Event, error) {
 	start := w.c.s.now()
 	defer func() { w.c.waited = w.c.s.now().Sub(start) }()
@@ -82,11 +83,18 @@ func (w *watching) await() ([]op.Event, error) {
 	defer over.Stop()
 	for last := false; ; {
 		events, err := w.take()
-		if len(events) > 0 || err != nil || last {
+		stale, changed := w.c.s.frontend.Stale()
+		switch {
+		case len(events) > 0 || err != nil:
 			return events, err
+		case stale != nil:
+			return nil, stale
+		case last:
+			return nil, nil
 		}
 		select {
 		case <-w.stream.Ready():
+		case <-changed:
 		case <-over.C:
 			last = true
 		case <-w.c.s.frontend.Draining():

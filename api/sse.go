@@ -20,9 +20,9 @@ import (
 // An event stream (HTML standard, 9.2) has one message for each transaction. The id of the message is the zxid. When an
 // EventSource reconnects, it sends the last id that it has received, and the stream continues from there.
 
-// serveEvents writes messages until the client disconnects, the server drains, or the history no longer has the position. If the
-// stream can't continue from the position that the client has sent, lost is the reason. serveEvents sends it in a message,
-// because an EventSource doesn't show the status of an answer to its page.
+// serveEvents writes messages until the client disconnects, the server drains or is stale, or the history no longer has the
+// position. If the stream can't continue from the position that the client has sent, lost is the reason. serveEvents sends it in a
+// message, because an EventSource doesn't show the status of an answer to its page.
 func (w *watching) serveEvents(lost error) error {
 	h := w.c.w.Header()
 	h["Content-Type"] = []string{string(eventFormat)}
@@ -84,9 +84,13 @@ func (w *watching) follow() error {
 		if err != nil || ending {
 			return err
 		}
-		quiet = false
+		stale, changed := w.c.s.frontend.Stale()
+		if quiet, ending = false, stale != nil; ending {
+			continue
+		}
 		select {
 		case <-w.stream.Ready():
+		case <-changed:
 		case <-bookmark.C:
 			quiet = true
 		case <-w.c.s.frontend.Draining():

@@ -60,7 +60,9 @@ func (w *watching) serve(sse bool) error {
 		defer w.stream.Close()
 		defer c.s.metrics.WatchBegan(w.filter.Scope)()
 	}
-	switch {
+	switch stale, _ := c.s.frontend.Stale(); {
+	case sse && err == nil && stale != nil && !w.initial: // an initial state has the consistency that the caller asked for
+		return stale
 	case sse && (err == nil || w.from == lastEventID && handler.PositionLost(err)):
 		return w.serveEvents(err)
 	case err != nil:

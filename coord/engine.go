@@ -53,6 +53,8 @@ type engine struct {
 	behind    error     // why no member serves the calls and watches; nil if one does
 	refusedAt time.Time // when members began to refuse the token; zero while they accept it
 
+	whyLeaving error // valid while leaving is set
+
 	// Only for a session.
 	session op.SessionID
 	nonce   uint64    // of the current attachment; kept until the answer arrives, so that all attempts mean the same attachment
@@ -389,6 +391,9 @@ func (e *engine) detach(err error) {
 		return
 	}
 	e.failures++
+	if _, told := errors.AsType[*op.Error](err); !told && !e.leaving.IsZero() {
+		err = e.whyLeaving
+	}
 	e.lastErr = fmt.Errorf("the connection broke: %w", err)
 	e.p.detached(e.lastErr)
 	if e.open != nil || e.p.busy() {

@@ -70,7 +70,9 @@ func (e *engine) handle(f frame.Frame) error {
 		return e.sessionEnded(f)
 	case *frame.Goaway:
 		e.cfg.finder.learn(f.Endpoints)
-		e.leaving = time.Now().Add(leaveTime)
+		if e.leaving.IsZero() {
+			e.leaving, e.whyLeaving = time.Now().Add(leaveTime), fmt.Errorf("%w (%s)", errLeft, f.Reason)
+		}
 	case *frame.Welcome:
 		return errors.New("the member said welcome twice")
 	default:
@@ -89,7 +91,10 @@ func (e *engine) forgetPosition(err *op.Error) {
 func (e *engine) follow(v verdict, r *op.Result) error {
 	switch v {
 	case move:
-		return fmt.Errorf("%w: %w", errLeft, r.Err)
+		if e.whyLeaving = fmt.Errorf("%w: %w", errLeft, r.Err); e.leaving.IsZero() {
+			return e.whyLeaving
+		}
+		return nil // after Goaway, further answers may say that writes had no effect
 	case pause:
 		e.failures++
 		e.held = time.Now().Add(backoff(e.failures, backoffCap, e.cfg.float))
@@ -118,7 +123,10 @@ func (e *engine) refused(f *frame.Failed) error {
 	if ends(f.Err) && e.open != nil {
 		e.failLocked(f.Err)
 	}
-	return nil // a keep-alive was refused: the next one may be confirmed
+	if transient(f.Err.Code) && again(f.Err) == move { // a keep-alive was refused, and the session's time is running
+		return fmt.Errorf("%w: %w", errLeft, f.Err)
+	}
+	return nil // the next keep-alive may be confirmed
 }
 
 // sessionEnded handles the end of the session, or of its attachment to this connection. Only this client has the secret, so a

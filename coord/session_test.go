@@ -216,6 +216,28 @@ func TestGoaway(t *testing.T) {
 	})
 }
 
+// A member of an older release with a full disk refuses keep-alives, but sends no goaway. The client leaves it.
+func TestRefusedKeepAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(1)
+		c := s.client()
+		defer c.Close()
+		ses := must(c.Session(t.Context()))(t)
+		s.set(func() {
+			for l := range s.conns {
+				l.send(&frame.Failed{ID: 99, Err: op.Errorf(op.Starting, "the disk is full")})
+			}
+		})
+		synctest.Wait()
+		must(ses.Create(t.Context(), "/x", nil))(t)
+		s.set(func() {
+			if s.hellos != 2 {
+				t.Errorf("there were %d hellos", s.hellos)
+			}
+		})
+	})
+}
+
 // While no member is reachable, calls end with their contexts, and the error has the cause.
 func TestNobodyThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -119,7 +119,11 @@ func (s *server) open(spec Member) (*running, error) {
 		}
 	}
 	if spec.DNS != "" {
-		r.dns, err = dns.Listen(spec.DNS, dns.Config{Source: m, Logger: log, Observe: metrics.DNSQueryDone})
+		cfg := dns.Config{Source: m, Logger: log, Observe: metrics.DNSQueryDone}
+		if !s.Options.DNSStale {
+			cfg.Stale = c.Guard.Frontend().Stale
+		}
+		r.dns, err = dns.Listen(spec.DNS, cfg)
 		if err != nil {
 			r.close()
 			return nil, err

@@ -51,6 +51,14 @@ func (m *Member) Access() *fsm.Access {
 	return nil
 }
 
+// Stale returns why this member can't serve current data, or nil; see replica.Replica.Stale.
+func (m *Member) Stale() (why *op.Error, changed <-chan struct{}) {
+	if r := m.replica.Load(); r != nil {
+		return r.Stale()
+	}
+	return op.Errorf(op.Starting, "%s", m.whyNot()), m.started
+}
+
 // Watch returns a stream of the changes after from that match f.
 func (m *Member) Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error) {
 	r, err := m.running()

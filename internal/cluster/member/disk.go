@@ -62,7 +62,13 @@ func (d *Disk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) 
 }
 
 // Entries reads from the log.
-func (d *Disk) Entries(lo, hi uint64) ([]*raftpb.Entry, error) { return d.Store.Entries(lo, hi) }
+func (d *Disk) Entries(lo, hi uint64) ([]*raftpb.Entry, error) {
+	entries, err := d.Store.Entries(lo, hi)
+	if errors.Is(err, storage.ErrNoFiles) {
+		return nil, errors.Join(replica.ErrNoFiles, err)
+	}
+	return entries, err
+}
 
 // Flush makes the log durable in a tick without appends.
 func (d *Disk) Flush() error { return d.Store.Flush() }
@@ -70,15 +76,22 @@ func (d *Disk) Flush() error { return d.Store.Flush() }
 // LogComplete records that a truncated log has all entries again.
 func (d *Disk) LogComplete() error { return d.Store.LogComplete() }
 
-// Free returns the free space for the member in bytes. The reserve counts as free. The size of the next checkpoint
-// doesn't, because the current one can be deleted only after the next one is complete.
+// lastBytes is less than the store leaves free while it has a reserve.
+const lastBytes = 512 << 10
+
+// Free returns the free space for the member in bytes. The reserve counts as free, unless nothing else is: the member's
+// own files never take the last bytes, so another program has filled the disk. The size of the next checkpoint doesn't
+// count, because the current one can be deleted only after the next one is complete.
 func (d *Disk) Free() int64 {
 	n, err := d.Store.Free()
 	if err != nil {
 		return replica.UnknownSpace
 	}
+	if n >= lastBytes {
+		n += min(d.Store.Reserved(), math.MaxInt64-n)
+	}
 	size := d.size.Load()
-	return n - size - size/4 + min(d.Store.Reserved(), math.MaxInt64-n)
+	return n - size - size/4
 }
 
 // LogRoom returns the size of the entries that the log can still store, even if the file system is full.
@@ -128,11 +141,13 @@ func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64
 	return info.Size, nil
 }
 
-// unlessFull returns err, but nil for errors that do no harm: a full disk, and a checkpoint that a snapshot has
-// overtaken or that was given up because the member stops.
+// unlessFull returns err, but nil for errors that do no harm: a full disk, too many open files, and a checkpoint that
+// a snapshot has overtaken or that was given up because the member stops.
 func unlessFull(err error) error {
-	if errors.Is(err, storage.ErrNoSpace) || errors.Is(err, storage.ErrUnreachable) || errors.Is(err, errStopping) {
-		return nil
+	for _, harmless := range []error{storage.ErrNoSpace, storage.ErrNoFiles, storage.ErrUnreachable, errStopping} {
+		if errors.Is(err, harmless) {
+			return nil
+		}
 	}
 	return err
 }

@@ -67,8 +67,8 @@ type Config struct {
 // of the manifest, and a reserve for the next checkpoint.
 const spaceMark = 256 << 20
 
-// spaceReserve is the part of it that a file really occupies: two log files, and one growth step of the manifest.
-const spaceReserve = 2*storage.DefaultSegmentBytes + 4<<20
+// maxReserve is the part of it that a file really occupies: two log files, and one growth step of the manifest.
+const maxReserve = 2*storage.DefaultSegmentBytes + 4<<20
 
 // Member is an open or running member. Its methods are safe for concurrent use.
 type Member struct {
@@ -84,6 +84,7 @@ type Member struct {
 	uptime    *suspend.Clock
 
 	replica atomic.Pointer[replica.Replica] // nil until the member has a cluster
+	started chan struct{}                   // closed when replica is set
 	intro   atomic.Pointer[peer.PeerInfo]
 	waiting atomic.Pointer[peer.Wait] // what the first start waits for, until the cluster exists
 
@@ -113,7 +114,7 @@ type Observer interface {
 // Open opens the data directory, or creates it. Call Run or Close afterwards.
 func Open(cfg Config) (*Member, error) {
 	m := &Member{
-		cfg: cfg, log: cfg.Logger, uptime: suspend.NewClock(),
+		cfg: cfg, log: cfg.Logger, uptime: suspend.NewClock(), started: make(chan struct{}),
 		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1),
 	}
 	opt := cfg.Disk
@@ -201,6 +202,15 @@ func (m *Member) spaceMark() int64 {
 		return 0
 	}
 	return cmp.Or(m.cfg.Replica.MinFreeSpace, spaceMark)
+}
+
+// reserve returns the size of the reserve: a third of a small volume, or 0 without a disk.
+func (m *Member) reserve() int64 {
+	total, err := m.store.Total()
+	if err != nil || m.cfg.Memory {
+		return 0
+	}
+	return min(maxReserve, total/3)
 }
 
 // checkVolume returns an error for a new directory if the volume is too small: if it can't have the required free space
@@ -298,9 +308,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	cfg.MinFreeSpace, cfg.Name = m.spaceMark(), m.names()
 	cfg.Addr = func(id uint64) string { return m.configuredAddr(cfg.Name(id)) }
 	cfg.OnMembers = m.membersChanged
-	if !m.cfg.Memory {
-		m.disk.Reserve = spaceReserve
-	}
+	m.disk.Reserve = m.reserve()
 	m.disk.Pace = pace(ctx)
 	if err := m.disk.KeepReserve(); err != nil {
 		return err
@@ -319,6 +327,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 		return err
 	}
 	m.replica.Store(r)
+	close(m.started)
 	g.Go(func() error { return r.Run(ctx) })
 	g.Go(func() error { return m.watchQuotas(ctx) })
 	voters := begin.ConfState.GetVoters()

@@ -105,3 +105,40 @@ func TestFullDisk(t *testing.T) {
 	disk.SetFree(-1)
 	c.until("writes are accepted again", func() bool { return do(&op.Set{Path: "/a", Data: []byte("y"), If: op.Always}).Err == nil })
 }
+
+// A small volume has a reserve too. When another program has filled the volume, the log continues there, in a shorter
+// file if need be.
+func TestReserveOfSmallVolume(t *testing.T) {
+	c := newCluster(t, 1)
+	x := c.nodes[0]
+	disk := x.cfg.Disk.FS.(*vfs.Mem)
+	x.cfg.Disk.SegmentBytes, x.cfg.Replica.CheckpointBytes = 6<<20, 0
+	disk.SetFree(30 << 20)
+	c.start()
+	if got := x.store.Reserved(); got != 10<<20 {
+		t.Fatalf("%d bytes are reserved", got)
+	}
+	disk.SetFree(0)
+	if free := x.disk.Free(); free > 0 {
+		t.Errorf("a full disk has %d bytes free, so its member would keep leading", free)
+	}
+	x.halt()
+	x.start() // the start gives up the reserve
+	c.until("it is ready", func() bool { return x.Status().Ready && !x.Status().ReadOnly })
+	written, value := 0, make([]byte, 200<<10)
+	for ; ; written += len(value) {
+		r := x.Do(t.Context(), &op.Request{Op: &op.Create{Path: "/a", Data: value, Replace: true}})
+		if r.Err != nil && r.Err.Code != op.NoSpace {
+			t.Fatal(r.Err)
+		}
+		if r.Err != nil {
+			break
+		}
+	}
+	if written < 12<<20 {
+		t.Errorf("only %d bytes were written", written)
+	}
+	if r := x.Do(t.Context(), &op.Request{Op: &op.Delete{Path: "/a", If: op.Always}}); r.Err != nil {
+		t.Errorf("a deletion is answered with %v", r.Err)
+	}
+}

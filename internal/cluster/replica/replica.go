@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Disk is a data directory. An error ends the member, except those of WriteCheckpoint: after a failed sync, it is
+// Disk is a data directory. An error ends the member, except ErrNoFiles and those of WriteCheckpoint: after a failed sync, it is
 // unknown what the disk contains.
 type Disk interface {
 	// Append writes entries and the hard state to the log. If sync is true, it makes everything durable that was
@@ -96,6 +96,7 @@ type Replica struct {
 	watch   stopwatch // only for the driving goroutine, except for its observer
 	pub     atomic.Pointer[Published]
 	leader  atomic.Uint64
+	stale   atomic.Pointer[staleness]
 	history *watch.History
 	space   diskSpaceTimer
 	done    chan struct{} // closed when the loop has ended
@@ -108,8 +109,12 @@ func NewReplica(opt Options) (*Replica, error) {
 	r := &Replica{opt: opt, done: make(chan struct{}), history: opt.Start.History}
 	r.inbox.init()
 	r.driver.init()
+	r.stale.Store(&staleness{changed: make(chan struct{})})
 	opt.Config.ReadLog = opt.Disk.Entries
-	opt.Config.Publish = func(p Published) { r.pub.Store(&p) }
+	opt.Config.Publish = func(p Published) {
+		r.setStale(p.Stale) // first, so that the reader of a current view isn't sent away
+		r.pub.Store(&p)
+	}
 	if o := opt.Observe; o != nil {
 		r.watch.observe = o
 		opt.Config.OnApply, opt.Config.OnLockEvent, opt.Config.OnKeepAlive = o.Applied, o.Turn, o.Heartbeat
@@ -131,6 +136,7 @@ func NewReplica(opt Options) (*Replica, error) {
 func (r *Replica) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	r.jobs, r.jobsCtx = g, ctx
+	g.Go(func() error { r.watchForStall(ctx); return nil })
 	g.Go(func() error {
 		defer close(r.done)
 		defer r.inbox.close()

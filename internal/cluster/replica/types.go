@@ -24,3 +24,6 @@ const (
 	EntryCost            = core.EntryCost
 	UnknownSpace         = core.UnknownSpace
 )
+
+// ErrNoFiles is the error of Disk.Entries that doesn't end the member.
+var ErrNoFiles = core.ErrNoFiles

@@ -14,6 +14,9 @@ var ErrDisk = errors.New("the disk failed")
 // ErrNoSpace marks an error of a full file system. The directory is unchanged, and the call can be repeated.
 var ErrNoSpace = errors.New("no space left in the data directory")
 
+// ErrNoFiles marks an error of a process or system without a free file descriptor. The call can be repeated.
+var ErrNoFiles = errors.New("out of file descriptors")
+
 // ErrClosed is the error of a closed store.
 var ErrClosed = errors.New("the data directory is closed")
 
@@ -66,11 +69,14 @@ func (l *stickyError) close() { l.err.CompareAndSwap(nil, &closed) }
 
 var closed = ErrClosed
 
-// classify returns ErrNoSpace for a full file system. Any other error is fatal. Call it only if a failure leaves no
-// partial change.
+// classify returns ErrNoSpace or ErrNoFiles. Any other error is fatal. Call it only if a failure leaves no partial
+// change.
 func (l *stickyError) classify(err error) error {
-	if isFull(err) {
+	switch {
+	case isFull(err):
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
+	case (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && !errors.Is(err, errSync):
+		return fmt.Errorf("%w: %w", ErrNoFiles, err)
 	}
 	return l.fatal(err)
 }

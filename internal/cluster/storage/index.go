@@ -64,7 +64,7 @@ func (w *wal) read(records logIndex) (entries []*pb.Entry, err error) {
 			f.Close()
 		}
 		if err != nil {
-			return nil, w.fatal(fmt.Errorf("couldn't read %s: %w", name, err))
+			return nil, w.classify(fmt.Errorf("couldn't read %s: %w", name, err))
 		}
 		for _, l := range records[:n] {
 			var some []*pb.Entry

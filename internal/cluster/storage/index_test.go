@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"syscall"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
 // Entries returns what was appended last, across replaced entries, new files, snapshots and restarts.
@@ -45,5 +48,20 @@ func TestEntriesDetectsDamage(t *testing.T) {
 	s.wal.f.WriteAt([]byte("x"), s.wal.off-1)
 	if got, err := s.Entries(1, 2); !errors.As(err, new(*CorruptError)) {
 		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+// Without a free file descriptor, a read fails, but the store continues.
+func TestEntriesWithoutFiles(t *testing.T) {
+	s := newStore(t, newDisk())
+	must(t, s.Append(nil, []*pb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Data: []byte("data")}}, true))
+	fs := s.wal.fs
+	s.wal.fs = vfs.Hooked(fs, func(vfs.Op) vfs.Fault { return vfs.Fault{Err: syscall.EMFILE} })
+	if _, err := s.Entries(1, 2); !errors.Is(err, ErrNoFiles) {
+		t.Errorf("the error is %v", err)
+	}
+	s.wal.fs = fs
+	if got, err := s.Entries(1, 2); len(got) != 1 {
+		t.Errorf("later: %v, %v", got, err)
 	}
 }

@@ -20,7 +20,9 @@ type wal struct {
 	*stickyError
 	now     func() time.Duration
 	observe func(time.Duration)
-	release func() bool // frees the reserved space; returns false if there is none
+	release func() bool             // frees the reserved space; returns false if there is none
+	spare   func() int64            // returns the size of the largest file that the log may create
+	room    func(bytes int64) error // see Store.room
 
 	mark *markFile
 
@@ -205,7 +207,7 @@ func (w *wal) flush() error {
 	if err := w.moveMark(); err != nil {
 		return err
 	}
-	if _, err := w.f.WriteAt(w.buf, w.off); err != nil {
+	if err := w.orReserve(func() error { _, err := w.f.WriteAt(w.buf, w.off); return err }); err != nil {
 		return w.fatal(fmt.Errorf("couldn't append to %s: %w", w.current(), err))
 	}
 	w.stats.Appends++
@@ -213,6 +215,16 @@ func (w *wal) flush() error {
 	w.off += int64(len(w.buf))
 	w.buf = w.buf[:0]
 	return nil
+}
+
+// orReserve calls write, and on a full disk once more without the reserve. A file system that copies on write needs
+// space even to overwrite a block.
+func (w *wal) orReserve(write func() error) error {
+	err := write()
+	if isFull(err) && w.release() {
+		return write()
+	}
+	return err
 }
 
 // sync makes all written records durable. The watermark is written later, by moveMark.
@@ -243,7 +255,7 @@ func (w *wal) moveMark() error {
 	if w.mark.last.seq == w.seq() && w.mark.last.off == w.synced {
 		return nil
 	}
-	if err := w.mark.write(w.seq(), w.synced); err != nil {
+	if err := w.orReserve(func() error { return w.mark.write(w.seq(), w.synced) }); err != nil {
 		return w.fatal(fmt.Errorf("couldn't write the watermark: %w", err))
 	}
 	w.stats.Written += markSize
@@ -277,24 +289,29 @@ func (w *wal) roll(need int64) error {
 	if err := w.finish(true); err != nil {
 		return err
 	}
-	return w.next(w.last, max(w.capacity, segmentStart+need))
+	return w.next(w.last, segmentStart+need)
 }
 
-// next starts a new file whose entries follow base.
-func (w *wal) next(base Position, size int64) error {
+// next starts a new file of at least this size, whose entries follow base. On a full disk, the file is shorter than
+// usual.
+func (w *wal) next(base Position, least int64) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
 	h := &segmentHeader{ids: w.ids, seq: w.seq() + 1, prevEnd: w.off, prevCRC: w.crc, base: base, state: w.state}
 	old := w.f
-	err := w.create(h, size)
-	if isFull(err) && w.release() {
-		err = w.create(h, size)
+	size := max(w.capacity, least)
+	err := w.orReserve(func() error { return w.create(h, size) })
+	if isFull(err) {
+		if short := w.spare(); short >= least && short < size {
+			err = w.create(h, short)
+		}
 	}
 	if err != nil {
 		return w.classify(fmt.Errorf("couldn't start a new log file: %w", err))
 	}
 	old.Close()
+	_ = w.room(manifestSpace) // gives up the reserve if the new file has taken the last bytes
 	if err := w.moveMark(); err != nil {
 		return err
 	}

@@ -43,15 +43,24 @@ func (s *Store) LogRoom() int64 {
 	capacity := s.wal.capacity
 	room := s.wal.size - s.wal.off - capacity/16
 	if room < muchRoom {
-		free, err := s.Free()
-		if err != nil {
-			return math.MaxInt64 // the next append will return the error
-		}
-		files := (free + min(s.Reserved(), math.MaxInt64-free)) / capacity
-		room += files * (capacity - capacity/16)
+		// No record continues in the next file, so the rest of this one may stay unused, and up to half of the new ones.
+		room = max(room, (s.spare()-capacity/16)/2)
 	}
 	return max(room, 0)
 }
+
+// spare returns how many bytes new files of the log may take, with the reserve. It leaves space for the manifest, without
+// which the member couldn't start again.
+func (s *Store) spare() int64 {
+	free, err := s.Free()
+	if err != nil {
+		return math.MaxInt64 // the next append will return the error
+	}
+	return (free + min(s.Reserved(), math.MaxInt64-free) - manifestSpace) &^ (pageBytes - 1)
+}
+
+// pageBytes is the unit in which file systems allocate space.
+const pageBytes = 4 << 10
 
 // Reserve creates a file of this size, whose space the log and the manifest can use when the file system is full. It
 // replaces an earlier reserve. After ErrNoSpace, nothing is reserved.

@@ -140,7 +140,7 @@ func (s *Store) newWAL(i Identity) *wal {
 		fs: s.fs, dir: s.dir, stickyError: &s.stickyError,
 		ids: ids{i.ClusterID, i.MemberID}, capacity: s.opt.SegmentBytes,
 		now: s.opt.Now, observe: s.opt.ObserveSync,
-		release: s.releaseReserve,
+		release: s.releaseReserve, spare: s.spare, room: s.room,
 	}
 }
 

@@ -14,3 +14,5 @@ func datasync(f *os.File) error { return f.Sync() }
 func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }
 
 func allocate(*os.File, int64, int64) error { return unix.EOPNOTSUPP }
+
+func disableCopyOnWrite(*os.File) {}

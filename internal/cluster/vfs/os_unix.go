@@ -29,6 +29,9 @@ func openOS(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if flag&os.O_CREATE != 0 {
+		disableCopyOnWrite(f)
+	}
 	return osFile{f}, nil
 }
 

@@ -111,6 +111,11 @@ func (a *response) host(addr netip.Addr) {
 
 // service adds the passing instances of a service.
 func (a *response) service(ctx context.Context, what subject) error {
+	if stale := a.s.cfg.Stale; stale != nil {
+		if why, _ := stale(); why != nil {
+			return why // after SERVFAIL, a resolver asks its next server
+		}
+	}
 	state, _, err := a.s.cfg.Source.View(ctx, op.ReadOptions{Level: op.Eventual})
 	if err != nil {
 		return err

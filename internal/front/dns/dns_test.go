@@ -108,6 +108,16 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
+// A stale member answers SERVFAIL, not its last known instances.
+func TestStale(t *testing.T) {
+	w := newWorld()
+	w.many(t, 1)
+	s := serve(t, Config{Source: w, Stale: func() (*op.Error, <-chan struct{}) { return op.Errorf(op.NoLeader, "cut off"), nil }})
+	if r := exchange(t, s, "udp", new(dns.Msg).SetQuestion("big.service.coord.", dns.TypeA)); r.Rcode != dns.RcodeServerFailure {
+		t.Errorf("got %s", show(r))
+	}
+}
+
 func (w *testMember) command(t *testing.T, s *Server, d *datadriven.TestData) string {
 	arg := func(i int) string { return d.CmdArgs[i].Key }
 	switch d.Cmd {

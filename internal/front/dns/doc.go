@@ -12,7 +12,7 @@
 // TCP it is complete, up to 500 instances, which are selected at random if there are more. Services that not everyone
 // may read aren't returned.
 //
-// Limitations: reads are eventually consistent, so a member without contact to the others returns its last known state.
+// Limitations: reads are eventually consistent. Without Config.Stale, there is no limit to the age of the state.
 // Resolvers may cache responses for the TTL of one second. Each query reads all instances of its service. There is no
 // TLS, authentication, zone transfer, recursion or DNSSEC. Don't make the server available on the internet.
 package dns

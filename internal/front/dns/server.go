@@ -27,6 +27,8 @@ type Source interface {
 // Config is the configuration of a Server. Only Source is required.
 type Config struct {
 	Source Source
+	// Stale is frontend.Frontend.Stale. While it returns an error, queries for services fail. It may be nil.
+	Stale  func() (why *op.Error, changed <-chan struct{})
 	Logger *slog.Logger // default: slog.DiscardHandler
 	// Observe is called after each query with its type (a, aaaa, srv or other) and its result: noerror, formerr,
 	// servfail, nxdomain, notimp, refused, badvers or dropped. It must be safe for concurrent use. It may be nil.

@@ -10,6 +10,8 @@
 //  3. For each request, take what it needs from the pools of the [Frontend], and give it back when the request ends.
 //     Prepare large amounts of events with [Frontend.CatchUp].
 //  4. When [Frontend.Draining] is closed, end the requests that wait for something, and refuse new ones.
+//  5. While [Frontend.Stale] returns an error, end sessions' connections and whatever follows changes, so that the clients go to
+//     other members. Reads that accept an older state continue.
 //
 // Front ends that share a Frontend also share its pools, so a client can't get more by using several protocols. [Pool] and
 // [Listener] work without a Frontend too: internal/front/dns has limits of its own.
@@ -27,6 +29,8 @@ import (
 
 // Config is what a Frontend is made of.
 type Config struct {
+	Backend Backend // may be nil
+
 	// What one client alone may use. All clients together may use twice that, and no client more than what is still free.
 	Conns             int   // connections
 	Requests          int   // requests in progress, and as many whose body hasn't arrived
@@ -57,6 +61,7 @@ type Frontend struct {
 	Answers   *Pool // bytes, see TakeAnswer
 	Scrapes   *Pool // requests for metrics
 
+	member    staleReporter // may be nil
 	super     string
 	hosts     hostList
 	catchUp   chan struct{} // has a place for each processor that may do such work
@@ -89,6 +94,7 @@ func New(c Config) *Frontend {
 		super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
 		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 	}
+	f.member, _ = c.Backend.(staleReporter)
 	for _, p := range f.Pools() {
 		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }
 	}

@@ -102,7 +102,7 @@ type connEvents struct {
 	conn *Conn
 }
 
-// Next waits for events, or until the member drains.
+// Next waits for events, or until the member drains or is stale.
 func (e *connEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 	renewer, _ := e.conn.Client.(Renewer)
 	var due <-chan time.Time
@@ -111,11 +111,16 @@ func (e *connEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 		if len(events) > 0 || err != nil {
 			return events, pos, err
 		}
+		stale, changed := e.conn.Guard.Frontend().Stale()
+		if stale != nil {
+			return nil, pos, stale
+		}
 		if renewer != nil && due == nil {
 			due = time.After(time.Until(renewer.RenewAt()))
 		}
 		select {
 		case <-e.Ready():
+		case <-changed:
 		case <-due:
 			due = nil
 			if err := renewer.Renew(ctx); err != nil {

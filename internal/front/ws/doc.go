@@ -13,7 +13,7 @@
 //	watch.go    keeps the watches, and delivers their events; await.go is a read that waits for one event
 //	recipes.go  runs locks, elections and services for JSON clients, with participant.go
 //	session.go  sends keep-alives and answers pings, by the rules of package liveness
-//	sweep.go    finds timeouts and due work
+//	sweep.go    finds timeouts and due work; stale.go sends clients to other members
 //
 // # Goroutines
 //

@@ -102,6 +102,9 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 		w.Zxid = v.Zxid()
 		return w, nil
 	}
+	if stale, _ := c.s.frontend.Stale(); stale != nil {
+		return nil, stale
+	}
 	if f.Open != nil { // resuming keeps a session alive, and so it doesn't count
 		if err := c.s.guard.Throttle(c.who()); err != nil {
 			return nil, err

@@ -253,8 +253,8 @@ func (c *conn) abandonable(r *request, abandon func() bool) {
 }
 
 // giveUp answers the requests that have reached the request timeout. The outcome is refused if they can't take effect
-// any more, otherwise unknown.
-func (c *conn) giveUp(now time.Duration) {
+// any more, otherwise unknown. If stale isn't nil, it is the error of those that are refused.
+func (c *conn) giveUp(now time.Duration, stale *op.Error) {
 	c.mu.Lock()
 	var late []*request
 	for id, r := range c.requests.pending {
@@ -266,14 +266,14 @@ func (c *conn) giveUp(now time.Duration) {
 	c.mu.Unlock()
 	slices.SortFunc(late, func(a, b *request) int { return cmp.Compare(requestID(a.frame), requestID(b.frame)) })
 	for _, r := range late {
-		c.answerGivenUp(r)
+		c.answerGivenUp(r, stale)
 	}
 }
 
 // answerGivenUp gives up a request that is no longer pending, and answers it.
-func (c *conn) answerGivenUp(r *request) {
+func (c *conn) answerGivenUp(r *request, stale *op.Error) {
 	g := r.withoutAnswer()
-	g.err = c.tooLate(g, r.abandon())
+	g.err = c.tooLate(g, r.abandon(), stale)
 	c.mu.Lock()
 	c.queueAnswerLocked(g)
 	c.mu.Unlock()
@@ -298,9 +298,11 @@ func (r *request) withoutAnswer() *request {
 	}
 }
 
-func (c *conn) tooLate(r *request, surely bool) *op.Error {
+func (c *conn) tooLate(r *request, surely bool, stale *op.Error) *op.Error {
 	_, isWrite := r.frame.(*frame.Write)
 	switch {
+	case stale != nil && (surely || !isWrite):
+		return stale
 	case !isWrite:
 		return op.Errorf(op.Timeout, "no state was fresh enough before the timeout")
 	case !surely:

@@ -150,8 +150,15 @@ func (k *keepAlive) send() {
 	}
 }
 
-// done is called by the goroutine that drives the member when the keep-alive was confirmed or has failed.
+// done is called by the goroutine that drives the member when the keep-alive was confirmed or has failed. With pings, it
+// counts as confirmed only when they are answered: a member that is behind gets confirmations, but can't read the timeout.
 func (k *keepAlive) done(err error) {
+	if err != nil || len(k.Pings) == 0 { // otherwise confirm is called as well
+		k.finish(err)
+	}
+}
+
+func (k *keepAlive) finish(err error) {
 	c := k.c
 	var next *keepAlive
 	c.mu.Lock()
@@ -161,9 +168,7 @@ func (k *keepAlive) done(err error) {
 	}
 	c.scheduleLocked()
 	c.mu.Unlock()
-	if len(k.Pings) == 0 { // otherwise confirm is called as well
-		k.free()
-	}
+	k.free()
 	next.send()
 }
 
@@ -176,7 +181,8 @@ func (k *keepAlive) confirm(ttl time.Duration, err error) {
 		}
 		k.c.mu.Unlock()
 	}
-	k.free()
+	k.Pings = k.Pings[:0]
+	k.finish(err)
 }
 
 // pongs are reused, because they would otherwise be half of the garbage of idle sessions.

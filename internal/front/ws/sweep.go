@@ -8,6 +8,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
 )
 
 // The sweep is one goroutine that checks all connections once per tick for timeouts and due work. An idle connection
@@ -25,10 +26,12 @@ func (s *Server) sweep(stop <-chan struct{}) {
 	tick := time.NewTicker(s.sweepInterval())
 	defer tick.Stop()
 	draining, ending := s.frontend.Draining(), s.sockets.ending
+	stale, changed := s.frontend.Stale()
 	var list []*conn
 	for {
 		select {
 		case <-tick.C:
+		case <-changed:
 		case <-draining:
 			draining = nil
 		case <-ending:
@@ -37,16 +40,23 @@ func (s *Server) sweep(stop <-chan struct{}) {
 			return
 		}
 		now := s.uptime()
-		by := now
-		if draining == nil || ending == nil {
+		by, wasCurrent := now, stale == nil
+		if stale, changed = s.frontend.Stale(); draining == nil || ending == nil || stale != nil {
 			by = forever
 		}
 		list = s.sockets.due(by, list[:0])
 		for _, c := range list {
-			c.check(now, draining == nil, ending == nil)
+			c.check(now, memberState{draining: draining == nil, stopping: ending == nil, stale: stale, wasCurrent: wasCurrent})
 		}
 		clear(list)
 	}
+}
+
+// memberState is what a sweep has found out about the member.
+type memberState struct {
+	draining, stopping bool
+	stale              *op.Error // why it can't serve current data; nil if it can
+	wasCurrent         bool      // at the previous sweep
 }
 
 // schedule is the part of a connection that the sweep uses.
@@ -55,7 +65,8 @@ type schedule struct {
 	// need an earlier check calls soon: a request, a ping, or a new session timeout.
 	next       *atomic.Int64
 	slot       int
-	sentGoaway bool
+	sentGoaway bool          // because the member drains
+	sentAway   bool          // because the member is stale
 	endBy      time.Duration // when requests in progress no longer delay the end; 0 while the server isn't ending
 	pinged     time.Duration
 }
@@ -67,15 +78,18 @@ func (x *schedule) soon() { x.next.Store(0) }
 func (c *conn) scheduleLocked() { c.sweep.next.Store(int64(c.nextLocked())) }
 
 // check does all due work. It must not block, because all other connections wait for it.
-func (c *conn) check(now time.Duration, draining, stopping bool) {
+func (c *conn) check(now time.Duration, m memberState) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.panicked(p)
 		}
 	}()
-	c.giveUp(now)
+	if m.stale != nil {
+		c.sendAway(m.stale, m.wasCurrent)
+	}
+	c.giveUp(now, m.stale)
 	c.checkSession()
-	c.sendDue(now, draining, stopping)
+	c.sendDue(now, m.draining, m.stopping)
 }
 
 // sendDue queues what is due without a request: Goaway, pings and bookmarks.

@@ -128,7 +128,7 @@ func (c *conn) unwatch(r *request, id uint64) {
 	case w == nil && begun.endable():
 		c.requests.settle(begun)
 		c.mu.Unlock()
-		c.answerGivenUp(begun)
+		c.answerGivenUp(begun, nil)
 		c.finish(r)
 		return
 	case w == nil:
@@ -172,8 +172,10 @@ func (c *conn) dropWatches() {
 // appendWatching starts the watch and appends the answer.
 func (c *conn) appendWatching(r *request, f *frame.Watch) error {
 	w, err := r.watch, r.err
-	switch {
+	switch stale, _ := c.s.frontend.Stale(); {
 	case err != nil:
+	case stale != nil && f.Start != frame.FromInitial: // an initial state has the consistency that the client asked for
+		err = stale
 	case !c.isOpen(w):
 		err = op.Errorf(op.BadRequest, "unwatch ended the watch before it started")
 	default:

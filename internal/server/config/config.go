@@ -34,7 +34,8 @@ type Config struct {
 	DataDir    string
 	Listen     string
 	PeerListen string
-	DNSListen  string        // empty if DNS is off
+	DNSListen  string // empty if DNS is off
+	DNSStale   bool
 	Cluster    []peer.Member // empty for a single member; the ids aren't set
 
 	CreateCluster    bool
@@ -132,6 +133,8 @@ func (c *Config) memberOptions() []Option {
 		option("listen", "address for clients (HTTP, or HTTPS with tls-dir)", address{&c.Listen}),
 		option("peer-listen", "address for the other members", address{&c.PeerListen}),
 		option("dns-listen", "address for DNS over UDP and TCP (default: no DNS)", address{&c.DNSListen}),
+		option("dns-stale", "answer DNS queries from the last known state, instead of SERVFAIL, while this member can't serve current data",
+			boolean{&c.DNSStale}),
 		option("cluster", "all members as name=host:port, with their peer addresses, separated by commas; optional for a "+
 			"single member", members{&c.Cluster}),
 		option("create-cluster", "let members with empty directories create a cluster; turn it off after the first start, so that "+

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -87,6 +88,10 @@ type Published struct {
 	Serving bool   // the member has caught up with a leader since it started
 	FreshAt uint64 // Clock.Mono at the start of the last ReadIndex round that View reflects; 0 if there was none
 
+	// Stale is why the member can't serve current data, or nil. Without a later value, it is stale after CurrentUntil.
+	Stale        *op.Error
+	CurrentUntil uint64 // Clock.Mono
+
 	// Removed has the ids whose removal a majority of the voters has applied. Only these members may be refused and told
 	// to stop. After a start, the list is empty until a majority has reported.
 	Removed []uint64
@@ -137,14 +142,15 @@ type Core struct {
 	checkpoints      checkpoints
 	fastElection     fastElection
 
-	ready         raft.Ready
-	hasReady      bool
-	logRoom       int64 // bytes of entries that the log can take
-	missesEntries bool  // the log had no space for the last entries of the leader
-	early         []Message
-	out           []Message
-	lastAck       ack  // of this tick, unless it may be lost
-	ticked        bool // a tick has passed since the last iteration
+	ready        raft.Ready
+	hasReady     bool
+	logRoom      int64  // bytes of entries that the log can take
+	refusedEntry uint64 // index of an entry of the leader for which the log had no space; 0 once it takes entries again
+	noFiles      bool   // the last read of the log returned ErrNoFiles
+	early        []Message
+	out          []Message
+	lastAck      ack  // of this tick, unless it may be lost
+	ticked       bool // a tick has passed since the last iteration
 }
 
 // New returns a core that begins from start. It fails if start is inconsistent.
@@ -260,9 +266,20 @@ func (c *Core) loadLog(s Start) error {
 	return nil
 }
 
-// readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted.
+// ErrNoFiles is the error of Config.ReadLog if the process can't open a file at the moment.
+var ErrNoFiles = errors.New("no more files can be opened")
+
+// readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted. After ErrNoFiles it gets no
+// entries, and asks again after the next heartbeat. Only entries for other members are read from the disk.
 func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 	entries, err := c.cfg.ReadLog(lo, hi)
+	logged := c.noFiles
+	if c.noFiles = errors.Is(err, ErrNoFiles); c.noFiles {
+		if !logged {
+			c.cfg.Log(Warn, "couldn't read entries for a member that is behind; trying again", "error", err)
+		}
+		return nil, nil
+	}
 	if err != nil {
 		c.fail("couldn't read the log: %w", err)
 		return nil, raft.ErrCompacted
@@ -380,8 +397,13 @@ func (c *Core) must(err error) {
 func (c *Core) settle() {
 	c.reads.settle()
 	members := c.pub.View.Membership() != c.machine.Membership() || len(c.pub.Removed) != len(c.contacts.removed)
-	if members || c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level() || c.pub.Serving != c.reads.serving || c.pub.FreshAt != c.reads.freshAt {
-		c.pub = Published{View: c.machine.View(), Serving: c.reads.serving, FreshAt: c.reads.freshAt, Removed: c.contacts.removed}
+	stale, until := c.stale(), c.currentUntil()
+	fresh := c.pub.Serving != c.reads.serving || c.pub.FreshAt != c.reads.freshAt || c.pub.Stale != stale || c.pub.CurrentUntil != until
+	if members || fresh || c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level() {
+		c.pub = Published{
+			View: c.machine.View(), Serving: c.reads.serving, FreshAt: c.reads.freshAt, Stale: stale, CurrentUntil: until,
+			Removed: c.contacts.removed,
+		}
 		c.cfg.Publish(c.pub)
 	}
 	if members && c.cfg.OnMembers != nil {

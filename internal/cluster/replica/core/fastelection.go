@@ -125,12 +125,18 @@ func (c *Core) transfer() {
 }
 
 // successor returns the voter with the most complete log among those that are connected and may lead, 0 if there is
-// none. Raft's RecentActive doesn't tell who is connected: it is cleared at each quorum check, and stays set for a stopped member.
+// none. It prefers those that have caught up and have free space.
+//
+// Raft's RecentActive doesn't tell who is connected: it is cleared at each quorum check, and stays set for a stopped member.
 func (c *Core) successor() uint64 {
+	return cmp.Or(c.mostComplete(func(id uint64) bool { return c.contacts.unfit(id) == "" }), c.mostComplete(func(uint64) bool { return true }))
+}
+
+func (c *Core) mostComplete(among func(id uint64) bool) uint64 {
 	var best, match uint64
 	c.raft.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
 		fits := id != c.cfg.Self && typ == raft.ProgressTypePeer && c.contacts.up(id) && c.couldLead(id)
-		if fits && (best == 0 || pr.Match > match) {
+		if fits && among(id) && (best == 0 || pr.Match > match) {
 			best, match = id, pr.Match
 		}
 	})

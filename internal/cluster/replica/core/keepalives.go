@@ -92,9 +92,14 @@ func (l *keepalives) init(c *Core, t *session.Tracker) {
 	l.deadlines.l = l
 }
 
-// KeepAlive takes a keep-alive.
+// KeepAlive takes a keep-alive. A stale member refuses it at once, so that the client has time to find another member. It
+// still reports the keep-alive, in case there is no other.
 func (c *Core) KeepAlive(k *KeepAlive) {
 	l := &c.keepalives
+	if err := c.stale(); err != nil {
+		l.finish(k, err)
+		k = &KeepAlive{Session: k.Session, Age: k.Age}
+	}
 	if !c.machine.Alive(k.Session) && !c.quarantine.halted() {
 		l.finish(k, errEnded)
 		return

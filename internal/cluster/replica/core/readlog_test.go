@@ -2,6 +2,7 @@ package core
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -21,4 +22,27 @@ func TestUnreadableLog(t *testing.T) {
 	if err := c.cores[1].Fatal(); !errors.Is(err, broken) {
 		t.Errorf("the leader's error is %v", err)
 	}
+}
+
+// A leader that is out of file descriptors keeps running, and sends the entries later.
+func TestLogWithoutFiles(t *testing.T) {
+	c, failure := &cluster{t: t}, ErrNoFiles
+	c.found(3, Config{CheckpointBytes: 1 << 20, ReadLog: func(lo, hi uint64) ([]*raftpb.Entry, error) {
+		if failure != nil {
+			return nil, failure
+		}
+		return slices.Clone(c.disks[1].entries[lo-1 : hi-1]), nil
+	}})
+	c.kill(3)
+	c.do(1, &op.Create{Path: "/a", Data: make([]byte, 100_000)})
+	c.do(1, &op.Create{Path: "/b"})
+	delete(c.dead, 3)
+	c.start(3)
+	c.ticks(3)
+	if c.cores[3].Applied() == c.cores[1].Applied() {
+		t.Fatal("the leader didn't have to read its log")
+	}
+	failure = nil
+	c.ticks(3)
+	c.agree()
 }

@@ -47,8 +47,10 @@ type reads struct {
 	asked   []*Read      // reads whose round has finished, until its index is applied
 	fresh   [2]freshness // results of the first and the last round whose index isn't applied yet
 
-	serving bool
-	freshAt uint64
+	serving  bool
+	freshAt  uint64
+	provedAt uint64 // like freshAt, but a halt doesn't reset it
+	began    uint64 // Clock.Mono at the start of the last round
 }
 
 // freshness is the result of a ReadIndex round. A state that has applied index contains everything that was committed
@@ -70,17 +72,18 @@ func (c *Core) Read(r *Read) {
 func (c *Core) InRound() bool { return c.reads.round != nil }
 
 // iterate begins a round if one is needed. For reads, it does so immediately. The same applies to a member that hasn't
-// caught up yet, which learns from the round how far it has to get. Keep-alives and expiries wait for a tick.
+// caught up yet, which learns from the round how far it has to get. Keep-alives, expiries and the proof that the member
+// is current wait for a tick.
 //
 // A new leader first has to apply an entry of its own term. Raft ensures this itself, except in a cluster with one
 // member: there, the commit index after a restart may be lower than that of acknowledged entries.
 func (q *reads) iterate() {
-	lives := q.c.leading && q.c.ticked && q.c.keepalives.wantRound()
-	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || len(q.waiting) == 0 && !lives && (q.serving || q.fresh[0].start != 0) {
+	due := q.c.ticked && (q.c.leading && q.c.keepalives.wantRound() || q.wantsProof())
+	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || len(q.waiting) == 0 && !due && (q.serving || q.fresh[0].start != 0) {
 		return
 	}
 	q.round = &round{start: q.c.now.Mono, reads: q.waiting}
-	q.waiting = nil
+	q.waiting, q.began = nil, q.c.now.Mono
 	if q.c.leading {
 		q.round.keepalives = q.c.keepalives.beginRound()
 	}
@@ -121,7 +124,7 @@ func (q *reads) restart() {
 	if q.round.keepalives != nil {
 		q.c.keepalives.abandonRound(q.round.keepalives)
 	}
-	q.round = nil
+	q.round, q.began = nil, 0
 }
 
 // confirmed takes Raft's answer to a round.
@@ -152,7 +155,7 @@ func (q *reads) settle() {
 		if q.c.quarantine.halted() || first.start == 0 || q.c.applied < first.index {
 			return
 		}
-		q.freshAt, q.serving = first.start, true
+		q.freshAt, q.provedAt, q.serving = first.start, first.start, true
 		if q.fresh[0] = q.fresh[1]; first == q.fresh[1] {
 			q.fresh = [2]freshness{}
 		}

@@ -55,6 +55,7 @@ import (
 //	logroom nX BYTES                  sets how many bytes of entries the log can take
 //	memory nX BYTES [more]            sets the memory for the state, or with more, for additional state
 //	upgrade nX                        requests the next state version at nX
+//	stale nX...                       shows whether members send their clients away
 //	tree nX, sessions nX, status nX, events nX [since=ZXID], level nX
 //	agree                             checks that all running members have the same state
 func TestScenarios(t *testing.T) {
@@ -144,7 +145,7 @@ func (s *scenario) run(cmd string, args []datadriven.CmdArg) {
 		"logroom": func(w *words) { s.c.cores[w.member(0)].LogRoom(int64(w.number(1))) },
 		"read":    s.read, "fill": s.fill, "spoil": s.spoil, "space": s.space, "memory": s.memory, "upgrade": s.upgrade,
 		"tree": s.tree, "sessions": s.alive, "status": s.status, "events": s.events, "level": s.level,
-		"agree": s.agree,
+		"agree": s.agree, "stale": s.stale,
 	}[cmd]
 	if f == nil {
 		s.t.Fatalf("unknown command %q", cmd)
@@ -677,6 +678,16 @@ func (s *scenario) status(w *words) {
 			line += " (leader)"
 		}
 		s.say("%s", line)
+	}
+}
+
+func (s *scenario) stale(w *words) {
+	for i := range w.plain {
+		if err := s.c.cores[w.member(i)].pub.Stale; err != nil {
+			s.say("%s is stale: %s", w.word(i), err)
+		} else {
+			s.say("%s is current", w.word(i))
+		}
 	}
 }
 

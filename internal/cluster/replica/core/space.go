@@ -37,7 +37,7 @@ const entryOverhead = 64
 // fitsLog reports whether the log has space for the new entries of a message.
 func (c *Core) fitsLog(m *raftpb.Message) bool {
 	entries := m.GetEntries()
-	if len(entries) == 0 {
+	if m.GetType() != raftpb.MsgApp || len(entries) == 0 { // the messages of a ReadIndex round have an entry too
 		return true
 	}
 	last := entries[len(entries)-1]
@@ -48,15 +48,20 @@ func (c *Core) fitsLog(m *raftpb.Message) bool {
 	for _, e := range entries {
 		size += int64(len(e.GetData())) + entryOverhead
 	}
-	if c.missesEntries = size > c.logRoom; !c.missesEntries {
-		c.logRoom -= size
+	if size > c.logRoom {
+		c.refusedEntry = last.GetIndex()
+		return false
 	}
-	return !c.missesEntries
+	c.logRoom -= size
+	if m.GetIndex() <= c.lastIndex() { // Raft rejects entries after a gap, however short they are
+		c.refusedEntry = 0
+	}
+	return true
 }
 
 // missing returns an error if this member can't serve clients, because its log had no space for the leader's entries.
 func (c *Core) missing() *op.Error {
-	if !c.missesEntries || c.isLeader() {
+	if c.refusedEntry <= c.lastIndex() || c.isLeader() {
 		return nil
 	}
 	return op.Errorf(op.Starting, "this member's disk is full, so it misses the latest changes; ask another member")

@@ -31,6 +31,8 @@ func (c *Core) Status() op.Status {
 	return s
 }
 
+// serves reports whether new clients should use this member, and why not. That excludes a stale member, and also one
+// that keeps the clients that it has: during an election, and while it joins.
 func (c *Core) serves() (bool, string) {
 	switch {
 	case c.fatal != nil:
@@ -41,18 +43,22 @@ func (c *Core) serves() (bool, string) {
 		return false, c.truncatedLog.reason()
 	case c.quarantine.halted():
 		return false, c.quarantine.reason()
+	case c.missing() != nil:
+		return false, c.missing().Detail
 	case !c.reads.serving && c.lead == 0:
 		return false, "no leader is known yet"
 	case !c.reads.serving:
 		return false, "catching up with the leader"
 	case c.membership.joining():
 		return false, "joining the cluster: this member doesn't have its final role yet"
+	case c.lead == 0:
+		return false, "no leader is known: writes and linearizable reads wait"
+	case c.now.Mono > c.currentUntil():
+		return false, "for " + c.staleLimit().String() + ", the leader hasn't confirmed that this member has the latest changes"
 	case c.memory.full():
 		return true, "writes are refused: " + c.memory.why()
 	case c.digests.lowSpace():
 		return true, "writes are refused: " + c.digests.whyNoSpace()
-	case c.lead == 0:
-		return false, "no leader is known: writes and linearizable reads wait"
 	}
 	return true, ""
 }

@@ -13,7 +13,7 @@ import (
 
 // Log implements raft.Storage. Its other methods behave like those of raft.MemoryStorage. It isn't safe for concurrent use.
 type Log struct {
-	// Read returns the stored entries from lo to before hi. If it is nil, all entries stay in memory.
+	// Read returns the stored entries from lo to before hi, or none. If it is nil, all entries stay in memory.
 	Read func(lo, hi uint64) ([]*raftpb.Entry, error)
 
 	hard     *raftpb.HardState // at the start
@@ -96,7 +96,7 @@ func (l *Log) Entries(lo, hi, maxSize uint64) (entries []*raftpb.Entry, err erro
 	}
 	first := l.firstCached()
 	if lo < first {
-		if entries, err = l.Read(lo, min(hi, first)); err != nil || hi <= first {
+		if entries, err = l.Read(lo, min(hi, first)); len(entries) == 0 || hi <= first {
 			return entries, err
 		}
 	}

@@ -1,0 +1,127 @@
+package api
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+var errCutOff = op.Errorf(op.NoLeader, "cut off")
+
+// A stale member ends polls and event streams, and refuses new ones. It serves eventual reads, also as an initial state.
+func TestStaleEndsPolls(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		refused := func(c *conversation) {
+			t.Helper()
+			if got := c.body(); !strings.HasPrefix(got, "503 ") || !strings.Contains(got, "cut off") {
+				t.Errorf("got %s", got)
+			}
+		}
+		b.write(set("/n", "old"))
+		stream := b.events("/v1/watch/n")
+		defer stream.conn.Close()
+		polls := []*conversation{b.ask("/v1/watch/n?wait=10m"), b.ask("/v1/services/web?since=1&wait=10m")}
+		synctest.Wait()
+		b.m.setStale(errCutOff)
+		stream.expect(`event: bookmark | data: {"zxid":"1"} | id: 1`, "end")
+		for _, poll := range polls {
+			refused(poll)
+		}
+		refused(b.ask("/v1/watch/n?since=1&wait=0s"))
+		refused(b.ask("/v1/watch/n?since=1", "Accept: text/event-stream"))
+		for _, target := range []string{"/v1/nodes/n?consistency=eventual", "/v1/watch/n?initial&consistency=eventual"} {
+			if got := b.ask(target).body(); !strings.HasPrefix(got, "200 ") || !strings.Contains(got, "old") {
+				t.Errorf("%s: %s", target, got)
+			}
+		}
+		b.m.setStale(nil)
+		b.events("/v1/watch/n?since=1").conn.Close()
+	})
+}
+
+// A stale member tells holders and waiters, and closes the console's connection once.
+func TestStaleEndsHolds(t *testing.T) {
+	f := newFixture(t)
+	console := f.dialConsole()
+	console.want(200, "", "GET /v1/nodes/")
+	holder := f.follow(t, "/v1/locks/x?hold")
+	holder.want("acquired 2")
+	f.m.setStale(errCutOff)
+	holder.want("lost no_leader")
+	if _, _, err := console.ReadMessage(); err == nil {
+		t.Error("the console stays connected")
+	}
+	f.dialConsole().want(200, "", "GET /v1/nodes/?consistency=eventual")
+}
+
+// A stale member sends Goaway to all WebSocket clients, answers their requests, and closes the connections that follow
+// something. The others still get eventual reads.
+func TestStaleSendsWebSocketsAway(t *testing.T) {
+	inBubble(t, Limits{}, func(f *bubble) {
+		dial := func() *binConn {
+			b := f.wsDial(frame.Subprotocol)
+			t.Cleanup(func() { b.ws.Close() })
+			return b
+		}
+		ended := func(b *binConn) {
+			t.Helper()
+			if x := next[*frame.Failed](b); x.Err.Code != op.NoLeader || b.closed() != websocket.CloseServiceRestart {
+				t.Errorf("ended with %+v", x)
+			}
+		}
+		session, watcher, reader := dial(), dial(), dial()
+		session.open()
+		watcher.plain()
+		watcher.send(&frame.Watch{ID: 2, Path: "/a"})
+		next[*frame.Watching](watcher)
+		reader.plain()
+		f.m.tell(func() { f.m.lagging = true })
+		f.write(set("/b", ""))
+		reader.send(&frame.Read{ID: 2, Op: &op.Exists{Path: "/"}})
+		synctest.Wait()
+
+		f.m.setStale(errCutOff)
+		for _, b := range []*binConn{session, watcher, reader} {
+			if g := next[*frame.Goaway](b); g.Reason != "stale" || len(g.Endpoints) != 1 {
+				t.Errorf("got %+v", g)
+			}
+		}
+		if r := next[*frame.Reply](reader); r.Result.Err == nil || r.Result.Err.Code != op.NoLeader {
+			t.Errorf("a linearizable read: %+v", r.Result)
+		}
+		ended(session)
+		ended(watcher)
+		reader.send(&frame.Read{ID: 3, Op: &op.Exists{Path: "/"}, Options: op.ReadOptions{Level: op.Eventual}})
+		if r := next[*frame.Reply](reader); r.Result.Err != nil {
+			t.Errorf("an eventual read: %v", r.Result.Err)
+		}
+
+		late := dial()
+		late.plain()
+		late.send(&frame.Watch{ID: 2, Path: "/a", Start: frame.FromSince, Since: 1})
+		next[*frame.Failed](late)
+		next[*frame.Goaway](late)
+		ended(late)
+	})
+}
+
+// A member that gets confirmations of keep-alives, but is too far behind to answer pings, ends the connection in time.
+func TestUnansweredPingEndsConnection(t *testing.T) {
+	inBubble(t, Limits{}, func(f *bubble) {
+		b := f.wsDial(frame.Subprotocol)
+		defer b.ws.Close()
+		b.open()
+		f.m.tell(func() { f.m.lagging = true })
+		f.write(set("/a", ""))
+		b.send(&frame.Ping{ID: 2})
+		if g := next[*frame.Goaway](b); g.Reason != "unconfirmed" {
+			t.Errorf("got %+v", g)
+		}
+		f.m.tell(func() { f.m.lagging = false })
+	})
+}

@@ -1,0 +1,55 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// staleness is an answer of Stale. It is immutable.
+type staleness struct {
+	why     *op.Error
+	changed chan struct{} // closed when another answer replaces this one
+}
+
+func (r *Replica) setStale(why *op.Error) {
+	if r.stale.Load().why == why {
+		return
+	}
+	old := r.stale.Swap(&staleness{why, make(chan struct{})})
+	close(old.changed)
+	switch {
+	case old.why == nil && why != nil:
+		r.opt.Logger.Warn("this member can't serve current data, and sends its clients to the others", "reason", why.Detail)
+	case old.why != nil && why == nil:
+		r.opt.Logger.Info("this member serves current data again")
+	}
+}
+
+// Stale returns why this member can't serve current data, or nil if it can. changed is closed when the answer may be
+// another one. Stale never waits.
+func (r *Replica) Stale() (why *op.Error, changed <-chan struct{}) {
+	s := r.stale.Load()
+	return s.why, s.changed
+}
+
+var errStalled = op.Errorf(op.Starting, "this member has stalled, probably because of its disk; ask another member")
+
+// stallCheck is the interval of watchForStall, and the time that it leaves the core to give a better reason.
+const stallCheck = 500 * time.Millisecond
+
+// watchForStall makes the member stale when the core can't, because its driver is blocked.
+func (r *Replica) watchForStall(ctx context.Context) {
+	for tick := time.Tick(stallCheck); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		now, p := r.opt.Now().Mono, r.pub.Load()
+		if p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds()) {
+			r.setStale(errStalled)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package frontend
+
+import (
+	"context"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// staleReporter is optional for a Backend, because programs outside of coord implement api.Backend too.
+type staleReporter interface {
+	Stale() (why *op.Error, changed <-chan struct{})
+}
+
+// Stale returns why the member can't serve current data, or nil if it can. Clients can retry after that error at another
+// member. changed is closed when the answer may be another one. Stale never waits.
+//
+// An election doesn't make a member stale. Neither do the first seconds after its start, in which reads wait.
+func (f *Frontend) Stale() (why *op.Error, changed <-chan struct{}) {
+	if f.member == nil {
+		return nil, nil
+	}
+	return f.member.Stale()
+}
+
+// AwaitOutage returns when the member drains, when it becomes stale after the call, or when ctx ends.
+func (f *Frontend) AwaitOutage(ctx context.Context) {
+	for wasCurrent := false; ; {
+		why, changed := f.Stale()
+		if why != nil && wasCurrent {
+			return
+		}
+		wasCurrent = why == nil
+		select {
+		case <-changed:
+		case <-f.draining:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
