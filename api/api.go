@@ -73,6 +73,9 @@ type Config struct {
 
 	// Settings are the member's options, for /v1/cluster/config.
 	Settings []Setting
+	// Examine updates those conditions of the member that it checks only now and then. It is called for /v1/cluster/vitals,
+	// and may be nil.
+	Examine func(context.Context)
 
 	// Lab serves the requests below /ui/lab, without this prefix, and the console links to it. It may be nil.
 	Lab http.Handler

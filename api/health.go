@@ -14,6 +14,8 @@ import (
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/op"
 )
 
 // scraper returns the function that answers with the metrics.
@@ -54,11 +56,12 @@ func (c *call) readyz(in *spec.Readiness) error {
 		}
 		checks = append(checks, is)
 	}
-	c.reportChecks("readyz", checks, in.Verbose)
+	c.reportChecks("readyz", checks, st.Conditions, in.Verbose)
 	return nil
 }
 
-func (c *call) reportChecks(name string, checks []frontend.Check, verbose bool) {
+// reportChecks answers a probe. Conditions never fail it, and it shows only their fixed texts, because it needs no token.
+func (c *call) reportChecks(name string, checks []frontend.Check, conditions []op.MemberCondition, verbose bool) {
 	status, verdict := http.StatusOK, "ok"
 	var lines strings.Builder
 	for _, k := range checks {
@@ -68,6 +71,11 @@ func (c *call) reportChecks(name string, checks []frontend.Check, verbose bool) 
 		}
 		status, verdict = http.StatusServiceUnavailable, "failed"
 		fmt.Fprintf(&lines, "[-] %s: %s\n", k.Name, k.Failure)
+	}
+	for _, x := range conditions {
+		if line := fmt.Sprintf("[!] %s: %s\n", x.Name, x.Problem); x.Name != condition.NotServing.Name && !strings.Contains(lines.String(), line) {
+			lines.WriteString(line)
+		}
 	}
 	if status == http.StatusOK && !verbose {
 		c.respondText(status, "ok\n")
@@ -88,7 +96,7 @@ func (c *call) startupz(*spec.None) error {
 	if !st.Ready {
 		started.Failure = cmp.Or(st.Reason, "still starting")
 	}
-	c.reportChecks("startupz", []frontend.Check{started}, false)
+	c.reportChecks("startupz", []frontend.Check{started}, nil, false)
 	return nil
 }
 

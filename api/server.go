@@ -49,6 +49,7 @@ type Server struct {
 	console  map[string]*router.Route // by path
 	conns    connCounts
 	settings []Setting
+	examine  func(context.Context)
 
 	ids    string // prefix of this server's request ids
 	lastID atomic.Uint64
@@ -68,7 +69,7 @@ func New(c Config) (*Server, error) {
 	s := &Server{
 		backend: c.Backend, name: c.Name, log: c.Logger, now: c.Now, limits: c.Limits, metrics: c.Metrics.Metrics,
 		guard: c.Guard, frontend: c.Guard.Frontend(), audit: c.Guard.Audit(),
-		version: c.Version, servedBy: []string{c.Name}, settings: c.Settings,
+		version: c.Version, servedBy: []string{c.Name}, settings: c.Settings, examine: c.Examine,
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
 		development: c.Development, noFastPath: c.NoFastPath,
 	}

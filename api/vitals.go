@@ -10,6 +10,9 @@ func (c *call) showVitals(*spec.None) error {
 		return err
 	}
 	defer c.s.frontend.Scrapes.Give(c.who.Client, 1)
+	if c.s.examine != nil {
+		c.s.examine(c.r.Context())
+	}
 	c.respondJSON(spec.ShowVitals.Status, c.s.vitals.Report(c.who.Auth))
 	return nil
 }

@@ -155,10 +155,10 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 		return op.Errorf(op.Unsupported, "%s expects https, not http", at.Authority())
 	}
 	p := struct {
-		Code, Outcome, Path, Detail, Operation string
-		Zxid, Oldest                           Zxid
-		Limit, Have                            int64
-		Fields                                 []struct{ Name, Reason string } `json:"field_errors"`
+		Code, Outcome, Path, Detail, Operation, Hint string
+		Zxid, Oldest                                 Zxid
+		Limit, Have                                  int64
+		Fields                                       []struct{ Name, Reason string } `json:"field_errors"`
 	}{}
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	if kind != "application/problem+json" || json.Unmarshal(body, &p) != nil || p.Code == "" {
@@ -179,6 +179,9 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 		if !strings.Contains(e.Detail, f.Reason) {
 			e.Detail += "; " + f.Name + " " + f.Reason
 		}
+	}
+	if resp.StatusCode == http.StatusMisdirectedRequest && p.Hint != "" { // the hint for the code is about permissions
+		e.Detail += ". " + strings.TrimSuffix(p.Hint, ".")
 	}
 	if p.Operation != "" {
 		e.Detail += " (" + p.Operation + ")"

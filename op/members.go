@@ -53,6 +53,7 @@ type MemberProgress struct {
 	Up     bool
 	Behind uint64        // committed entries that it hadn't applied at its last report
 	Silent time.Duration // since its last report, or since the start of the reporting member
+	Free   int64         // bytes on its disk at its last report
 }
 
 // MemberAction is what a SetMember does.

@@ -57,6 +57,19 @@ type Status struct {
 	Uptime    time.Duration
 
 	CertificateExpires Time // of the TLS certificate, or of its CA if that is earlier; zero without TLS
+
+	Conditions []MemberCondition // the oldest first
+}
+
+// MemberCondition is something that is wrong with a member, would stop its next start, or is unfinished.
+type MemberCondition struct {
+	Name     string `json:"name" doc:"its kind, such as peer-link"`
+	Severity string `json:"severity" enum:"critical,warning,note"`
+	Problem  string `json:"problem" doc:"a fixed text, which is also the message in the log"`
+	Subject  string `json:"subject,omitempty" doc:"the member or option that it is about"`
+	Cause    string `json:"cause,omitempty"`
+	Repair   string `json:"repair"`
+	Since    Time   `json:"since" doc:"when the member noticed it, by its clock"`
 }
 
 // HistoryStatus describes the event history of a member.

@@ -85,6 +85,8 @@ type Status struct {
 	Ready  bool   `json:"ready" doc:"it serves requests"`
 	Reason string `json:"reason,omitempty" doc:"why it isn't ready, or what is wrong although it is"`
 
+	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"what is wrong, would stop the next start, or is unfinished"`
+
 	Role    string   `json:"role" enum:"leader,follower,candidate,learner,"`
 	Leader  string   `json:"leader" doc:"name of the leader; empty if none is known"`
 	Term    uint64   `json:"term"`
@@ -135,7 +137,7 @@ func (s *Status) Report(version string) *health.Report {
 		if m.Self {
 			r.Member = m.Name // differs while it is being replaced
 			one.Role, one.Ready, one.Zxid, one.Version = s.Role, s.Ready, fmt.Sprint(s.Zxid), version
-			one.CertificateExpires = s.CertificateExpires
+			one.CertificateExpires, one.Conditions = s.CertificateExpires, s.Conditions
 			one.State = health.OwnState(s.Ready, s.Reason, s.ReadOnly, s.Leader != "")
 		}
 		r.Members = append(r.Members, one)

@@ -7,7 +7,7 @@ var (
 	ShowVitals = newRoute[None, health.Vitals](Info{
 		Method: "GET", Path: "/v1/cluster/vitals", ID: "showVitals", Needs: AdministratorIfRules,
 		Summary: "Show the recent measurements of this member",
-		Detail:  "`coord doctor` derives its findings from them. The request needs no quorum.",
+		Detail:  "`coord doctor` derives its findings from them. The member first checks its files and its newest backup again. The request needs no quorum.",
 		Answer:  "The measurements.",
 	})
 	ShowLog = newRoute[None, None](Info{

@@ -1,5 +1,7 @@
 # Alerts for a coord cluster whose members are scraped under a job with "coord" in its name. Each has a section in
 # docs/runbooks.md that says what it means and what to do.
+#
+# A cluster is the targets that differ only in the label instance. Rules therefore aggregate with "without", never with "by".
 groups:
   - name: coord
     rules:
@@ -11,6 +13,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberdown
+      - alert: CoordClusterDown
+        expr: >- # the targets may be gone from service discovery too
+          count without (instance) (last_over_time(up{job=~".*coord.*"}[1d]))
+          unless max without (instance) (up{job=~".*coord.*"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No member of {{ $labels.job }} answers."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordclusterdown
       - alert: CoordQuorumAtRisk
         expr: >-
           sum without (instance) (up{job=~".*coord.*"} unless last_over_time(coord_raft_is_learner[1d]) == 1)
@@ -45,9 +56,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs but serves nobody; its /readyz?verbose says why."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordnotready
+      - alert: CoordCondition
+        expr: >- # other alerts report the conditions that are left out
+          sum without (severity) (coord_conditions{severity!="note", condition!~"serving|memory|certificate"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the condition {{ $labels.condition }}; coord doctor shows its cause and repair."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcondition
       - alert: CoordTwoLeadersSameTerm
         expr: >-
-          count by (job) (coord_raft_is_leader == 1 and on (instance, job) (coord_raft_term == on (job) group_left () max by (job) (coord_raft_term))) > 1
+          count without (instance) (coord_raft_is_leader == 1 and (coord_raft_term == ignoring (instance) group_left () max without (instance) (coord_raft_term))) > 1
         labels: {severity: critical}
         annotations:
           summary: "Two members of {{ $labels.job }} lead in one term, which must not be."
@@ -78,7 +97,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordpeerlinkdown
       - alert: CoordSlowFsync
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, le) (rate(coord_wal_fsync_duration_seconds_bucket[5m]))) > 0.25
+          histogram_quantile(0.99, rate(coord_wal_fsync_duration_seconds_bucket[5m])) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -118,7 +137,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
       - alert: CoordRequestsSlow
         expr: >-
-          histogram_quantile(0.99, sum by (job, op, le) (rate(coord_request_duration_seconds_bucket[5m]))) > 0.25
+          histogram_quantile(0.99, sum without (instance, transport) (rate(coord_request_duration_seconds_bucket[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -126,14 +145,14 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequestsslow
       - alert: CoordSessionExpiryBurst
         expr: >-
-          sum by (job) (increase(coord_sessions_closed_total{reason="expired"}[5m])) > 0.2 * max by (job) (max_over_time(coord_sessions{kind="session"}[5m])) and max by (job) (max_over_time(coord_sessions{kind="session"}[5m])) > 10
+          sum without (instance, reason) (increase(coord_sessions_closed_total{reason="expired"}[5m])) > 0.2 * max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m])) and max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m])) > 10
         labels: {severity: critical}
         annotations:
           summary: "More than a fifth of the sessions of {{ $labels.job }} expired within five minutes: locks and leaders move."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
       - alert: CoordHeartbeatSlackLow
         expr: >-
-          histogram_quantile(0.01, sum by (job, le) (rate(coord_session_heartbeat_slack_seconds_bucket[5m]))) < 1
+          histogram_quantile(0.01, sum without (instance) (rate(coord_session_heartbeat_slack_seconds_bucket[5m]))) < 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -186,7 +205,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordstatediffers
       - alert: CoordInvariantViolated
         expr: >-
-          sum by (job, check) (increase(coord_invariant_violations_total[1h])) > 0
+          sum without (instance) (increase(coord_invariant_violations_total[1h])) > 0
         labels: {severity: critical}
         annotations:
           summary: "The self-check {{ $labels.check }} of {{ $labels.job }} has failed."

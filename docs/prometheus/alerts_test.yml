@@ -381,3 +381,50 @@ tests:
       - {series: 'coord_raft_is_learner{job="coord", instance="o2"}', values: "1 stale"}
     alert_rule_test:
       - {eval_time: 15m, alertname: CoordQuorumAtRisk, exp_alerts: []}
+  - name: all members of one cluster are down, and those of another have left service discovery
+    interval: 1m
+    input_series:
+      - {series: 'up{job="coord", namespace="down", instance="n1"}', values: "1x4 0x30"}
+      - {series: 'up{job="coord", namespace="down", instance="n2"}', values: "1x4 0x30"}
+      - {series: 'up{job="coord", namespace="gone", instance="n1"}', values: "1x4 stale"}
+      - {series: 'up{job="coord", namespace="well", instance="n1"}', values: "1x4 0x30"}
+      - {series: 'up{job="coord", namespace="well", instance="n2"}', values: "1x35"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: CoordClusterDown, exp_alerts: []}
+      - eval_time: 30m
+        alertname: CoordClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: coord, namespace: down}
+            exp_annotations: &down
+              summary: "No member of coord answers."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordclusterdown
+          - exp_labels: {severity: critical, job: coord, namespace: gone}
+            exp_annotations: *down
+  - name: two clusters have the same job, instances and term, and one loses its sessions
+    interval: 1m
+    input_series:
+      - {series: 'coord_raft_is_leader{job="coord", namespace="a", instance="n1"}', values: "1x20"}
+      - {series: 'coord_raft_is_leader{job="coord", namespace="b", instance="n1"}', values: "1x20"}
+      - {series: 'coord_raft_term{job="coord", namespace="a", instance="n1"}', values: "2x20"}
+      - {series: 'coord_raft_term{job="coord", namespace="b", instance="n1"}', values: "2x20"}
+      - {series: 'coord_sessions{job="coord", namespace="a", instance="n1", kind="session"}', values: "100x10 0x10"}
+      - {series: 'coord_sessions{job="coord", namespace="b", instance="n1", kind="session"}', values: "9000x20"}
+      - {series: 'coord_sessions_closed_total{job="coord", namespace="a", instance="n1", reason="expired"}', values: "0x10 100x10"}
+    promql_expr_test:
+      - expr: count by (alertname, namespace) (ALERTS)
+        eval_time: 13m
+        exp_samples: [{labels: '{alertname="CoordSessionExpiryBurst", namespace="a"}', value: 1}]
+  - name: a condition lasts, and so does a note
+    interval: 1m
+    input_series:
+      - {series: 'coord_conditions{job="coord", instance="n1", condition="next-start", severity="warning"}', values: "1x30"}
+      - {series: 'coord_conditions{job="coord", instance="n1", condition="options", severity="note"}', values: "1x30"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CoordCondition, exp_alerts: []}
+      - eval_time: 20m
+        alertname: CoordCondition
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord, instance: n1, condition: next-start}
+            exp_annotations:
+              summary: "n1 has the condition next-start; coord doctor shows its cause and repair."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcondition

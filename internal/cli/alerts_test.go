@@ -41,6 +41,18 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(6)
 	}},
+	{"ClusterDown", 1, nil, func(d *scrapedDrill) {
+		d.nodes[0].halt()
+		d.pass(4, nil)
+		d.fires()
+		d.resolves(1)
+	}},
+	{"Condition", 1, nil, func(d *scrapedDrill) {
+		d.must("coord members add n44 --no-wait")
+		d.pass(17, nil)
+		d.fires()
+		d.resolves(1)
+	}},
 	{"MemberNoLeader NotReady", 3, nil, func(d *scrapedDrill) {
 		n := d.nodes[0]
 		n.halt()

@@ -1,16 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/doctor"
 	"github.com/coord-kv/coord/op"
 )
@@ -237,6 +241,73 @@ func TestDoctor(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestConditions causes faults that only the members can see. After the repair, no condition is left.
+func TestConditions(t *testing.T) {
+	for name, c := range map[string]struct {
+		configure func(*drill, *drillNode)
+		run       func(*drill)
+	}{
+		"forgotten change": {nil, func(d *drill) {
+			d.must("coord members add n44 --no-wait")
+			time.Sleep(time.Minute)
+			const text = "n1, n2, n3: the addition of a member is in progress…(n44): waiting for n44 to start…; since 2000-01-01 00:00:"
+			d.finds(2, "warning [member-change] "+text+"\ncoord members rm n44\nproblems: 1")
+			d.shows(d.shell("coord status"), "degraded\n"+text+"\nnext: …coord members rm n44")
+			d.shows(d.shell("coord check"), "degraded: "+text)
+			d.shows(d.shell("curl localhost:7070/readyz?verbose"), "[!] member-change: the addition\nreadyz ok")
+			d.shows(d.shell("curl localhost:7070/metrics"), `coord_conditions{condition="member-change",severity="warning"} 1`)
+			d.must("coord doctor --ignore backup,member-change")
+			d.must("coord members rm n44")
+		}},
+		"blocked peer ports": {nil, func(d *drill) {
+			for _, n := range d.nodes {
+				n.cutOff.Store(true)
+			}
+			time.Sleep(time.Minute)
+			d.finds(3, "critical [quorum] …can't connect to each other\nwarning [peer-link] …no stream to peer (n2): couldn't dial n2:7071")
+			for _, n := range d.nodes {
+				n.cutOff.Store(false)
+			}
+		}},
+		"another CA": {certificateFor(400 * 24 * time.Hour), func(d *drill) {
+			plan, err := certs.Prepare("other", []certs.Subject{{Name: "n3", Member: true}}, time.Now())
+			d.check(err)
+			d.check(os.MkdirAll("other/n3", 0o700))
+			d.check(command.ReplaceFiles(plan.Files))
+			d.check(cmp.Or(os.Rename("certs/n3", "before"), os.Rename("other/n3", "certs/n3")))
+			d.nodes[2].cfg.TLS.Certs.Reload()
+			time.Sleep(3 * time.Second)
+			d.finds(2, "warning [peer-link] n3: new connections to a peer fail…unknown authority\nrestart no member")
+			d.check(cmp.Or(os.RemoveAll("certs/n3"), os.Rename("before", "certs/n3")))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runDrill(t, 3, c.configure, func(d *drill) {
+				c.run(d)
+				time.Sleep(2 * time.Minute)
+				for _, n := range d.nodes {
+					if left := n.Status().Conditions; len(left) > 0 {
+						d.Errorf("%s still has %+v", n.cfg.Name, left)
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestHostNameAdvice: every way to a member passes on why it refuses a host name.
+func TestHostNameAdvice(t *testing.T) {
+	runDrill(t, 1, func(_ *drill, n *drillNode) { n.front.AllowedHosts = nil }, func(d *drill) {
+		for _, line := range []string{"get /", "status", "check", "doctor", "members ls"} {
+			r := d.shell("coord " + line)
+			if said := r.out + r.err; r.code == 0 || !strings.Contains(said, "host name") || strings.Contains(said, "whoami") || strings.Contains(said, "is it running") {
+				d.Errorf("coord %s: exit code %d\n%s", line, r.code, said)
+			}
+		}
+		d.shows(d.shell("coord get /"), "--allow-host")
+	})
 }
 
 // TestDoctorHidesNames: without rules, anyone can read the vitals, but not the names that ACLs protect.

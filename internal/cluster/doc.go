@@ -9,5 +9,5 @@
 //	member    builds one member from these; it is the Backend of the front ends
 //	backup    writes, schedules, verifies and restores backups
 //
-// This group may import base, fsm, session, watch and op. It knows no client protocol, and never imports front.
+// This group may import base, protocol/condition, fsm, session, watch and op. It knows no client protocol, and never imports front.
 package cluster

@@ -4,6 +4,7 @@
 //	frame      the binary protocol between the Go client and a member
 //	encode     op's types as JSON
 //	errcode    what each error code means: HTTP status, exit code, hints, and whether a retry makes sense
+//	condition  a member's list of what is wrong or unfinished, and all kinds of such conditions
 //	endpoint   the addresses at which clients find members
 //	health     the verdict on a cluster, for GET /v1/cluster/health and coord status
 //	locknode   the names of lock nodes, which the recipes build and the state machine reads

@@ -2,11 +2,10 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"log/slog"
 
 	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // ownFiles is the number of open files that are reserved for the members of this process: logs, checkpoints and
@@ -33,10 +32,10 @@ func (s *server) limitConns() {
 	if why == "" {
 		return
 	}
-	level := slog.LevelInfo // no warning if the limit is only the default
 	if l.Conns != api.DefaultLimits().Conns {
-		level = slog.LevelWarn
+		s.conditions().Raise(condition.Option, "connections", why)
+	} else { // no warning if the limit is only the default
+		s.Log.Info(why)
 	}
-	s.Log.Log(context.Background(), level, why)
 	l.Conns = max(1, conns/2)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"time"
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
@@ -17,6 +18,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/front/dns"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -31,6 +33,8 @@ type Member struct {
 
 	plain string       // second address for clients, without TLS; "" for none
 	certs *certs.Store // nil without TLS
+
+	conditions *condition.List
 }
 
 // configured returns the member that the options describe.
@@ -62,6 +66,20 @@ type running struct {
 	certs    *certs.Store // nil without TLS
 
 	backups *backup.Schedule // nil without backup-dir
+	next    nextStart
+}
+
+// examineTimeout is how long coord doctor waits for the verification of a backup.
+const examineTimeout = 2 * time.Second
+
+// examine updates the conditions that come from files.
+func (r *running) examine(ctx context.Context) {
+	r.next.check()
+	if r.backups != nil {
+		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+		defer cancel()
+		r.backups.Verify(ctx)
+	}
 }
 
 func (r *running) serve(ctx context.Context) error {
@@ -76,6 +94,14 @@ func (r *running) reload() {
 	if r.certs != nil {
 		r.certs.Reload()
 	}
+	r.next.check()
+}
+
+func (s *server) logOf(spec Member) *slog.Logger {
+	if len(s.Members) > 1 {
+		return s.Log.With("member", spec.Name)
+	}
+	return s.Log
 }
 
 func (s *server) open(spec Member) (*running, error) {
@@ -83,33 +109,28 @@ func (s *server) open(spec Member) (*running, error) {
 	if err != nil {
 		return nil, fmt.Errorf("couldn't listen for clients: %w", err)
 	}
-	log := s.Log
-	if len(s.Members) > 1 {
-		log = log.With("member", spec.Name)
-	}
-	metrics := api.NewMetrics()
+	log, metrics := s.logOf(spec), api.NewMetrics()
 	m, err := member.Open(s.memberConfig(spec, log, metrics))
 	if err != nil {
 		ln.Close()
 		return nil, err
 	}
+	r := &running{member: m, listener: ln, certs: spec.certs, backups: s.backupSchedule(spec, m, metrics), next: s.nextStart(spec)}
 	c := api.Config{
 		Backend: m, Name: spec.Name, Version: s.Version, Logger: log, Metrics: metrics,
 		AllowedHosts: s.Options.AllowHosts, AllowedOrigins: s.Options.AllowOrigins, Super: s.Options.Super, Limits: s.Options.Limits,
 		Settings: s.settings(spec), Audit: s.Audit, AuditWrites: s.Options.Audit == "writes", Development: s.Development, Lab: s.Lab,
 		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
-		NoFastPath: !s.Options.FastHTTP,
+		NoFastPath: !s.Options.FastHTTP, Examine: r.examine,
 	}
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
-	front, err := api.New(c)
-	if err != nil {
+	if r.http, err = api.New(c); err != nil {
 		ln.Close()
 		return nil, errors.Join(err, m.Close())
 	}
-	r := &running{member: m, http: front, listener: ln, certs: spec.certs, backups: s.backupSchedule(m, metrics)}
 	if !spec.Memory {
 		if r.admin, err = listenAdmin(spec.Dir); err != nil && !s.Development {
-			log.Warn("there is no administration socket", "error", err)
+			spec.conditions.Set(condition.NoAdminSocket, "", err)
 		}
 	}
 	if spec.plain != "" {
@@ -151,7 +172,7 @@ func (s *server) settings(spec Member) []api.Setting {
 func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metrics) member.Config {
 	c := member.Config{
 		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
-		Logger: log, Observe: metrics.Metrics, History: s.Options.History, AcceptCutTail: s.Options.AcceptCutTail,
+		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.Options.History, AcceptCutTail: s.Options.AcceptCutTail,
 		JoinOnly: !s.Options.CreateCluster,
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
@@ -187,13 +208,13 @@ func (r *running) close() {
 }
 
 // backupSchedule returns the schedule of a member, or nil without backup-dir.
-func (s *server) backupSchedule(member backup.Source, metrics *api.Metrics) *backup.Schedule {
+func (s *server) backupSchedule(spec Member, member backup.Source, metrics *api.Metrics) *backup.Schedule {
 	if s.Options.BackupDir == "" {
 		return nil
 	}
 	schedule := &backup.Schedule{
 		Source: member, Dir: s.Options.BackupDir, Every: s.Options.BackupEvery, Keep: s.Options.BackupKeep,
-		DataDir: s.Options.DataDir, MinFree: s.Options.SpaceMark, Log: s.Log,
+		DataDir: s.Options.DataDir, MinFree: s.Options.SpaceMark, Log: s.Log, Conditions: spec.conditions,
 	}
 	metrics.ObserveBackups(schedule.Newest)
 	return schedule

@@ -7,13 +7,16 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/internal/server/gcpace"
+	"github.com/coord-kv/coord/op"
 )
 
 // Config says what Run runs.
@@ -53,10 +56,16 @@ func Run(ctx context.Context, c Config) error {
 		}
 		s.Members = []Member{m}
 	}
+	for i, m := range s.Members {
+		s.Members[i].conditions = condition.NewList(s.logOf(m))
+	}
+	for i, w := range s.Options.Warnings(op.DefaultLimits().SessionMin) {
+		s.conditions().Raise(condition.Option, strconv.Itoa(i+1), w)
+	}
 	if s.Options.Audit == "off" {
 		s.Audit = nil
 	} else if s.Options.AuditLog != "" {
-		file := &audit.File{Path: s.Options.AuditLog, Fallback: s.Audit, Log: s.Log}
+		file := &audit.File{Path: s.Options.AuditLog, Fallback: s.Audit, Conditions: s.conditions()}
 		if err := file.Open(); err != nil {
 			return &FileError{"audit-log", err}
 		}
@@ -65,6 +74,9 @@ func Run(ctx context.Context, c Config) error {
 	}
 	return s.run(ctx)
 }
+
+// conditions returns the list for what concerns the whole process.
+func (s *server) conditions() *condition.List { return s.Members[0].conditions }
 
 func (s *server) run(ctx context.Context) error {
 	hangups := make(chan os.Signal, 1)
@@ -92,6 +104,7 @@ func (s *server) run(ctx context.Context) error {
 			g.Go(func() error { r.backups.Run(life); return nil })
 		}
 		g.Go(func() error { feedWatchdog(life, s.Log, r.member.Ping); return nil })
+		g.Go(func() error { r.next.run(life); return nil })
 		if r.certs != nil {
 			g.Go(func() error { r.certs.Run(life); return nil })
 		}
@@ -125,9 +138,7 @@ func (s *server) reloadOn(ctx context.Context, signals <-chan os.Signal, all []*
 				r.reload()
 			}
 			if file, ok := s.Audit.(*audit.File); ok {
-				if err := file.Open(); err != nil {
-					s.Log.Error("the old audit log stays in use", "error", err)
-				}
+				s.conditions().Set(condition.AuditLogNotReopened, "", file.Open())
 			}
 		}
 	}

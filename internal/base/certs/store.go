@@ -24,6 +24,7 @@ type Store struct {
 	log         *slog.Logger
 	reloading   sync.Mutex
 	current     atomic.Pointer[bundle]
+	version     atomic.Uint64
 }
 
 // bundle is the verified content of a directory. It is immutable.
@@ -57,13 +58,12 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// Reload reads the files again, for new connections. If they are invalid, it logs why and keeps the previous ones.
+// Reload reads the files again, for new connections. If they are invalid, it keeps the previous ones, and Check says why.
 func (s *Store) Reload() {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
 	b, err := load(s.dir, s.member)
 	if err != nil {
-		s.log.Error("couldn't reload the TLS files; the previous ones stay in use", "error", err)
 		return
 	}
 	if old := s.current.Load(); !b.cas.Equal(old.cas) || !slices.EqualFunc(b.chain, old.chain, (*x509.Certificate).Equal) {
@@ -71,8 +71,20 @@ func (s *Store) Reload() {
 	}
 }
 
+// Check returns the error that Open would return now.
+func (s *Store) Check() error {
+	if _, err := load(s.dir, s.member); err != nil {
+		return fmt.Errorf("couldn't reload the TLS files; the previous ones stay in use: %w", err)
+	}
+	return nil
+}
+
+// Version returns a number that grows whenever other files are loaded.
+func (s *Store) Version() uint64 { return s.version.Load() }
+
 func (s *Store) use(b *bundle) {
 	s.current.Store(b)
+	s.version.Add(1)
 	s.log.Info("loaded the TLS files", "dir", s.dir, "serial", b.chain[0].SerialNumber.Text(16), "expires", b.expires)
 }
 

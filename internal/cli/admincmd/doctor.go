@@ -41,8 +41,8 @@ Exit codes:
 		Args: command.NoArgs,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			for i, name := range ignore {
-				if ignore[i] = strings.ToLower(strings.TrimSpace(name)); !slices.Contains(doctor.Checks(), ignore[i]) {
-					return command.UsageError(a.Cmd, fmt.Errorf("--ignore %q: the checks are %s", name, strings.Join(doctor.Checks(), ", ")))
+				if ignore[i] = strings.ToLower(strings.TrimSpace(name)); !slices.Contains(doctor.Names(), ignore[i]) {
+					return command.UsageError(a.Cmd, fmt.Errorf("--ignore %q: the checks are %s", name, strings.Join(doctor.Names(), ", ")))
 				}
 			}
 			cluster, err := examineVitals(ctx, g)
@@ -96,7 +96,7 @@ func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, er
 		case errs[i] != nil:
 			c.Skipped[m.Name] = shortReason(m.Endpoint, errs[i])
 		case members[i] != nil:
-			c.Members = append(c.Members, *members[i])
+			c.Members, r.Members[i].Conditions = append(c.Members, *members[i]), members[i].Conditions // these are newer
 		}
 	}
 	return c, nil

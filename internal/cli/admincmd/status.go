@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 )
 
@@ -85,6 +86,11 @@ func printReport(a *command.Invocation, r *health.Report) {
 	a.Out.Line("%s%s", name, a.Out.Color(how, r.Status.String()))
 	for _, m := range r.Meaning {
 		a.Out.Line("%s", m)
+	}
+	for _, c := range r.Conditions() {
+		if c.Severity == condition.Note {
+			a.Out.Line("note: %s", c)
+		}
 	}
 	if r.Next != "" {
 		a.Out.Line("next: %s", command.Typed(a.Cmd).SameService(a.Cmd, r.Next))

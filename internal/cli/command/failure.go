@@ -29,7 +29,7 @@ func Failed(err error, what string, args ...any) error {
 		}
 	}
 	switch {
-	case errors.Is(err, coord.ErrUnreachable):
+	case errors.Is(err, coord.ErrUnreachable), refusesHost(out.Why):
 		out.Next = UnreachableHint(out.Why)
 	case errors.Is(err, context.Canceled):
 		out.Why, out.Next = "interrupted", "try again"

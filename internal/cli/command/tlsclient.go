@@ -71,10 +71,14 @@ func TLSFilesError(code int, err error) error {
 	return &Error{Code: code, Err: errors.New("couldn't use the TLS files"), Why: err.Error(), Next: "coord tls init --help"}
 }
 
+func refusesHost(reason string) bool { return strings.Contains(reason, "doesn't accept the host name") }
+
 // UnreachableHint returns the next step if no endpoint could be used. It examines the text of the reason, because the
 // client reports the failures of all endpoints as one text.
 func UnreachableHint(reason string) string {
 	switch {
+	case refusesHost(reason):
+		return "use an IP address in --endpoints, until the members have this name in --allow-host"
 	case strings.Contains(reason, "unauthenticated"):
 		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate"
 	case strings.Contains(reason, "unix"):

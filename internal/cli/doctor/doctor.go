@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
@@ -79,9 +80,15 @@ func Checks() (names []string) {
 	return names
 }
 
-// Examine returns the findings of all checks, the most serious first.
+// Names returns all values of Finding.Check: the names of the checks, and of the members' conditions.
+func Names() []string {
+	names := Checks()
+	return append(names, slices.DeleteFunc(condition.Names(), func(name string) bool { return slices.Contains(names, name) })...)
+}
+
+// Examine returns the members' conditions and the findings of all checks, the most serious first.
 func Examine(c *Cluster) []Finding {
-	all := []Finding{}
+	all := append([]Finding{}, conditions(c)...) // first, because they are causes
 	for _, check := range checks {
 		for _, f := range check.run(c) {
 			f.Check = check.name

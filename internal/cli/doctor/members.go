@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/op"
 )
 
 const (
@@ -26,6 +28,9 @@ func quorum(c *Cluster) []Finding {
 		return nil
 	}
 	steps := []Step{step("start or reconnect the missing members, and wait for an election", "coord", "status", "--wait", "healthy")}
+	if h.Up == h.Voters && len(h.Conditions()) > 0 {
+		steps[0].Advice = "repair the other findings, and wait for an election"
+	}
 	if h.Cluster != "" && h.Up < h.Needed {
 		steps = append(steps, step("only if a majority is lost for good, restore from a survivor", "coord", "restore", "--help"))
 	}
@@ -65,7 +70,11 @@ func serving(c *Cluster) (all []Finding) {
 	}
 	for _, m := range c.Health.Members {
 		if m.Answered() && m.State != "ok" {
-			all = append(all, finding(Warning, m.Name+": "+m.State, readLog(m.Name)))
+			problem := m.Name + ": " + m.State
+			if i := slices.IndexFunc(m.Conditions, func(x op.MemberCondition) bool { return x.Name == condition.NotServing.Name }); i >= 0 {
+				problem += health.Since(m.Conditions[i])
+			}
+			all = append(all, finding(Warning, problem, readLog(m.Name)))
 		}
 	}
 	return all

@@ -21,7 +21,6 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
-	"github.com/coord-kv/coord/op"
 )
 
 // devOptions are the flags of `coord dev`.
@@ -110,9 +109,6 @@ func (o *devOptions) server(io command.Stdio) (*server.Config, error) {
 	log, err := newLogger(io, o.logLevel, "text")
 	if err != nil {
 		return nil, err
-	}
-	for _, w := range o.cfg.Warnings(op.DefaultLimits().SessionMin) {
-		log.Warn(w)
 	}
 	s := &server.Config{Options: o.cfg, Version: command.Version(), Log: log, Development: true, Ready: func() { o.welcome(io) }}
 	if s.Members, err = o.specs(); err != nil {

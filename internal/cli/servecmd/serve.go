@@ -16,7 +16,6 @@ import (
 	"github.com/coord-kv/coord/internal/front/vitals"
 	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
-	"github.com/coord-kv/coord/op"
 )
 
 func newServe(io command.Stdio) *cobra.Command {
@@ -59,9 +58,6 @@ func serve(ctx context.Context, io command.Stdio, cfg *config.Config) error {
 		return err
 	}
 	log.Info("starting", "version", command.Version(), "member", cfg.Name, "options", strings.Join(cfg.Given(), " "))
-	for _, w := range cfg.Warnings(op.DefaultLimits().SessionMin) {
-		log.Warn(w)
-	}
 	return explain(server.Run(ctx, server.Config{
 		Options: cfg, Version: command.Version(), Log: log, Audit: io.Messages(),
 		Ready: func() {

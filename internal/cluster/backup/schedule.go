@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -12,11 +13,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -38,9 +41,19 @@ type Schedule struct {
 	MinFree int64 // bytes that must stay free for DataDir
 	Log     *slog.Logger
 
+	Conditions *condition.List // may be nil
+
 	newest atomic.Int64
-	valid  map[fileVersion]bool // files that needn't be read again
+
+	mu      sync.Mutex            // held while the directory is in use
+	checked map[fileVersion]error // files that needn't be read again, with the result
+	readAt  time.Time             // when these were last forgotten
+	readFor time.Duration         // how long Verify has taken
 }
+
+// verifyInterval is the time after which the newest backup is read again. A disk damages a file without changing its size
+// or time.
+const verifyInterval = time.Hour
 
 type fileVersion struct {
 	name           string
@@ -55,9 +68,11 @@ func (s *Schedule) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		wait := min(s.Every, time.Minute)
 		status := s.Source.Status()
-		if err := s.step(ctx, status, time.Now()); err != nil && ctx.Err() == nil {
-			s.Log.Error("the scheduled backup failed", "dir", s.Dir, "error", err)
-		} else if !status.Ready {
+		err := s.step(ctx, status, time.Now())
+		if ctx.Err() == nil {
+			s.Conditions.Set(condition.BackupFailed, "", err)
+		}
+		if err == nil && !status.Ready {
 			wait = time.Second
 		}
 		select {
@@ -67,8 +82,38 @@ func (s *Schedule) Run(ctx context.Context) {
 	}
 }
 
+// Verify reads the newest backup again, unless one is being written. However often it is called, it reads for at most a
+// tenth of the time. If ctx ends first, it continues in the background.
+func (s *Schedule) Verify(ctx context.Context) {
+	if !s.mu.TryLock() {
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer s.mu.Unlock()
+		now := time.Now()
+		if now.Sub(s.readAt) < 10*s.readFor {
+			return
+		}
+		files, _ := s.list(s.Source.Status(), now) // the next step reports an error
+		s.checked, s.readAt = nil, now
+		s.newest.Store(s.newestValid(files))
+		s.readFor = time.Since(now)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
 // step writes a backup if the current period has none.
 func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now.Sub(s.readAt) >= verifyInterval {
+		s.checked, s.readAt = nil, now
+	}
 	files, err := s.list(status, now)
 	s.newest.Store(s.newestValid(files))
 	if err != nil || !status.Ready || s.Newest() >= s.periodStart(status.Name, now).Unix() {
@@ -80,6 +125,7 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		return err
 	}
 	previous := s.newest.Swap(info.Time.Unix())
+	s.Conditions.Clear(condition.BackupUnusable, "")
 	s.Log.Info("wrote a backup", "file", name, "zxid", info.Zxid, "bytes", info.Bytes)
 	files = slices.DeleteFunc(files, func(f file) bool { return f.name == name })
 	if i := slices.IndexFunc(files, func(f file) bool { return f.time.Unix() == previous }); i > 0 {
@@ -174,27 +220,26 @@ func (s *Schedule) list(status op.Status, now time.Time) (files []file, err erro
 // newestValid returns the time of the first file with valid checksums, or 0. It doesn't load the state, because the
 // member may not have memory for a second one.
 func (s *Schedule) newestValid(files []file) int64 {
-	known := s.valid
-	s.valid = map[fileVersion]bool{}
+	known, damage := s.checked, error(nil)
+	s.checked = map[fileVersion]error{}
+	defer func() { s.Conditions.Set(condition.BackupUnusable, "", damage) }()
 	for _, f := range files {
 		stat, err := os.Stat(f.name)
 		if err != nil {
 			continue
 		}
 		version := fileVersion{f.name, stat.Size(), stat.ModTime().UnixNano()}
-		valid, checked := known[version]
+		err, checked := known[version]
 		if !checked {
-			if _, err = checkFile(f.name); err != nil {
-				s.Log.Error("a backup is unusable", "error", err)
-			}
-			if errors.As(err, new(*os.PathError)) {
-				continue // it may be readable next time
-			}
-			valid = err == nil
+			_, err = checkFile(f.name)
 		}
-		if s.valid[version] = valid; valid {
+		if !errors.As(err, new(*os.PathError)) { // otherwise it may be readable next time
+			s.checked[version] = err
+		}
+		if err == nil {
 			return f.time.Unix()
 		}
+		damage = cmp.Or(damage, err)
 	}
 	return 0
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -95,6 +96,34 @@ func TestSpaceMarkIsForTheVolumeOfTheData(t *testing.T) {
 	}{{200, 9000, false}, {200, 50, false}, {200, 199, true}, {260, 260, true}, {300, 300, false}} {
 		if err := s.checkSpace(volumes{free: map[string]int64{"backups": c.backups << 20, "data": c.data << 20}}, 10<<20); (err != nil) != c.refused {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+// TestSilentDamage: damage that keeps the size and the time of a verified backup is found on request, and within an hour.
+func TestSilentDamage(t *testing.T) {
+	for _, asked := range []bool{true, false} {
+		log, status := slog.New(slog.DiscardHandler), source{}.Status()
+		s := &Schedule{Source: source{}, Dir: t.TempDir(), Every: 1000 * time.Hour, Keep: 2, Log: log, Conditions: condition.NewList(log)}
+		first := s.periodStart(status.Name, time.Now().Add(-s.Every))
+		must(0, s.step(t.Context(), status, first))
+		must(0, s.step(t.Context(), status, first.Add(time.Minute)))
+		name := filepath.Join(s.Dir, fileName(status, first))
+		data, stat := must(os.ReadFile(name)), must(os.Stat(name))
+		data[len(data)/2] ^= 1
+		must(0, os.WriteFile(name, data, 0o600))
+		must(0, os.Chtimes(name, stat.ModTime(), stat.ModTime()))
+		if asked {
+			s.Verify(t.Context())
+		} else {
+			must(0, s.step(t.Context(), op.Status{Name: status.Name, Cluster: status.Cluster}, first.Add(verifyInterval)))
+		}
+		if got := s.Conditions.Current(); len(got) != 1 || got[0].Kind != condition.BackupUnusable || s.Newest() != 0 {
+			t.Errorf("asked %t: the conditions are %+v, and the newest backup is of %d", asked, got, s.Newest())
+		}
+		must(0, s.step(t.Context(), status, first.Add(2*verifyInterval)))
+		if got := s.Conditions.Current(); len(got) != 0 || s.Newest() == 0 {
+			t.Errorf("asked %t: after the next step, the conditions are %+v", asked, got)
 		}
 	}
 }

@@ -105,6 +105,7 @@ func (m *Member) Status() op.Status {
 	st := m.store.Stats()
 	s.LogWritten = st.Log.Written
 	s.LogBytes, s.CheckpointBytes, s.FreeBytes = st.Log.Bytes, st.Checkpoint, free(m.store)
+	m.addConditions(&s)
 	return s
 }
 

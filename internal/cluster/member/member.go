@@ -28,6 +28,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -46,6 +47,9 @@ type Config struct {
 
 	// JoinOnly forbids this member to create a cluster with empty directories.
 	JoinOnly bool
+
+	// Conditions is the member's list, if other parts of the process raise conditions too. It may be nil.
+	Conditions *condition.List
 
 	// ReplaceAfter is how long a member must have been silent until one with its name and an empty directory replaces
 	// it automatically; 0 for never.
@@ -98,6 +102,9 @@ type Member struct {
 	changed  chan struct{} // has a token if the members may have changed
 	removed  atomic.Bool   // this member has left the cluster for good
 
+	conditions        *condition.List
+	serving, changing condition.Slot // see addConditions
+
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
 
@@ -117,6 +124,8 @@ func Open(cfg Config) (*Member, error) {
 		cfg: cfg, log: cfg.Logger, uptime: suspend.NewClock(), started: make(chan struct{}),
 		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1),
 	}
+	m.conditions = cmp.Or(cfg.Conditions, condition.NewList(cfg.Logger))
+	m.serving.List, m.changing.List = m.conditions, m.conditions
 	opt := cfg.Disk
 	opt.Dir, opt.Logger, opt.RandomBoot = cfg.Dir, cfg.Logger, true
 	if cfg.Memory && opt.FS == nil {
@@ -157,6 +166,7 @@ func (m *Member) prepare() (err error) {
 		Handler:      handler{m},
 		NameOf:       m.nameOf,
 		Logger:       m.log,
+		Conditions:   m.conditions,
 		Dial:         m.cfg.Dial,
 		TLS:          m.cfg.TLS,
 
@@ -222,13 +232,12 @@ func (m *Member) checkVolume() error {
 	if err != nil || mark == 0 || total >= mark+log {
 		return nil
 	}
-	const remedy = "use a larger volume, or set a lower --space-mark"
 	problem := fmt.Sprintf("the volume holds %d MiB, and writes require %d MiB of free space (--space-mark) besides %d MiB for the log",
 		total>>20, mark>>20, log>>20)
 	if m.recovered.Identity.ClusterID == 0 {
-		return m.refuse(problem, remedy)
+		return m.refuse(problem, condition.SmallVolume.Repair)
 	}
-	m.log.Warn("this member can't take writes: "+problem+"; "+remedy, "dir", m.cfg.Dir)
+	m.conditions.Raise(condition.SmallVolume, "", problem, "dir", m.cfg.Dir)
 	return nil
 }
 
@@ -279,6 +288,7 @@ func (m *Member) Run(ctx context.Context) (err error) {
 		g.Go(func() error { return m.network.Serve(ctx, m.cfg.Listener) })
 	}
 	g.Go(func() error { return m.start(ctx, g) })
+	g.Go(func() error { return m.watchStatus(ctx) })
 	if err := g.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err
 	}
@@ -308,6 +318,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	cfg.MinFreeSpace, cfg.Name = m.spaceMark(), m.names()
 	cfg.Addr = func(id uint64) string { return m.configuredAddr(cfg.Name(id)) }
 	cfg.OnMembers = m.membersChanged
+	cfg.Raise, cfg.Clear = m.conditions.Raise, m.conditions.Clear
 	m.disk.Reserve = m.reserve()
 	m.disk.Pace = pace(ctx)
 	if err := m.disk.KeepReserve(); err != nil {
@@ -355,7 +366,7 @@ func (m *Member) join(ctx context.Context) (first bool, err error) {
 	id := m.recovered.Identity
 	if first = id.ClusterID == 0; first {
 		roster, err := peer.Bootstrap(ctx, peer.BootstrapConfig{
-			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, JoinOnly: m.cfg.JoinOnly, Logger: m.log, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
+			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, JoinOnly: m.cfg.JoinOnly, Conditions: m.conditions, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
 			Announce: func(in peer.PeerInfo) { m.intro.Store(&in) },
 			Waiting:  func(w peer.Wait) { m.waiting.Store(&w) },
 		})

@@ -260,6 +260,10 @@ func TestOlderDirectoryIsRefused(t *testing.T) {
 	n3.cfg.Dir = older
 	n3.start()
 	c.until("n1 refuses n3", func() bool { return n1.log.has("an older copy") })
+	namesCopy := func(s op.Status) bool {
+		return slices.ContainsFunc(s.Conditions, func(x op.MemberCondition) bool { return x.Name == "older-copy" && x.Subject == "n3" })
+	}
+	c.until("both have the condition", func() bool { return namesCopy(n1.Status()) && namesCopy(n3.Status()) })
 	n1.create("/c")
 	if n3.Status().Ready {
 		t.Error("n3 serves")
@@ -270,6 +274,7 @@ func TestOlderDirectoryIsRefused(t *testing.T) {
 	n3.start()
 	last = n1.create("/d")
 	c.until("n3 has caught up", func() bool { return n3.Status().Ready && n3.Status().Zxid >= last })
+	c.until("the condition has ended", func() bool { return !namesCopy(n1.Status()) })
 }
 
 // After a restart, a member still knows what the others had acknowledged.

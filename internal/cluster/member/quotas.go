@@ -5,17 +5,19 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
 // quotaInterval is the interval for checking soft quotas. They only cause warnings for people.
 const quotaInterval = 10 * time.Second
 
-// watchQuotas logs which soft quotas are exceeded and counts them for the status, until ctx ends.
+// watchQuotas checks the soft quotas until ctx ends.
 func (m *Member) watchQuotas(ctx context.Context) error {
 	tick := time.NewTicker(quotaInterval)
 	defer tick.Stop()
-	exceeded, seen := map[string]bool{}, op.Zxid(0)
+	seen := op.Zxid(0)
 	for {
 		select {
 		case <-ctx.Done():
@@ -26,24 +28,22 @@ func (m *Member) watchQuotas(ctx context.Context) error {
 		if err != nil || v.Zxid() == seen {
 			continue
 		}
-		seen, exceeded = v.Zxid(), m.checkQuotas(v, exceeded)
+		seen = v.Zxid()
+		m.checkQuotas(v)
 	}
 }
 
-// checkQuotas logs new violations and returns all of them. Only the leader logs them, so that each is logged once.
-func (m *Member) checkQuotas(v *fsm.View, before map[string]bool) map[string]bool {
-	now := map[string]bool{}
-	leads := m.replica.Load().Leads()
+// checkQuotas counts the exceeded soft quotas, and raises or clears their condition.
+func (m *Member) checkQuotas(v *fsm.View) {
+	var paths []string
 	for u := range v.Quotas() {
-		if !u.OverSoft() {
-			continue
-		}
-		now[u.Path] = true
-		if leads && !before[u.Path] {
-			m.log.Warn("a soft quota is exceeded", "path", u.Path, "nodes", u.Nodes, "soft_count", u.Quota.SoftCount,
-				"bytes", u.Bytes, "soft_bytes", u.Quota.SoftBytes)
+		if u.OverSoft() {
+			paths = append(paths, u.Path)
 		}
 	}
-	m.overQuota.Store(int64(len(now)))
-	return now
+	if m.overQuota.Store(int64(len(paths))); len(paths) == 0 {
+		m.conditions.Clear(condition.OverQuota, "")
+		return
+	}
+	m.conditions.Raise(condition.OverQuota, "", "in "+phrase.Plural(len(paths), "subtree"), "paths", paths[:min(len(paths), 10)])
 }

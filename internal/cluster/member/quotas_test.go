@@ -15,14 +15,13 @@ func TestSoftQuota(t *testing.T) {
 			t.Fatal(res.Err)
 		}
 	}
-	var exceeded map[string]bool
 	look := func(want int) {
 		t.Helper()
 		v, _, err := x.View(t.Context(), op.ReadOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		exceeded = x.checkQuotas(v, exceeded)
+		x.checkQuotas(v)
 		if n := x.Status().OverQuota; n != want {
 			t.Errorf("%d soft quotas are exceeded, should be %d", n, want)
 		}

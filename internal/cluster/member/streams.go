@@ -6,6 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -61,7 +62,7 @@ func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) er
 		return errNotYet
 	}
 	in, err := h.m.disk.Receive(t.Header, t.Size, t)
-	if err != nil {
+	if h.m.conditions.Set(condition.SnapshotFailed, "", err); err != nil {
 		return err
 	}
 	h.m.log.Info("received a snapshot", "peer", h.m.nameOf(from), "index", in.Message.GetSnapshot().GetMetadata().GetIndex(), "chunks", len(in.History))

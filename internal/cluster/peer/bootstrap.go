@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // BootstrapConfig describes the first start of a member. Name, ID, Members and Announce are required.
@@ -30,10 +31,10 @@ type BootstrapConfig struct {
 	// it. It must not block.
 	Waiting func(Wait)
 
-	Logger *slog.Logger
-	Dial   Dial
-	TLS    TLS
-	Every  time.Duration // interval of requests to the same member, default 200 ms; after every 25 intervals, a log entry names the missing members
+	Conditions *condition.List // may be nil
+	Dial       Dial
+	TLS        TLS
+	Every      time.Duration // interval of requests to the same member, default 200 ms; after every 25 intervals, a condition names the missing members
 }
 
 // Wait says what a first start waits for.
@@ -66,7 +67,7 @@ func (c BootstrapConfig) validate() error {
 // Bootstrap is for a member whose directory has an id but no configuration. The Network must be serving during the
 // call, and continue to answer afterwards, because other members may still wait for this one.
 func Bootstrap(ctx context.Context, cfg BootstrapConfig) (Membership, error) {
-	setDefault(&cfg.Logger, slog.New(slog.DiscardHandler))
+	defer cfg.Conditions.Clear(condition.FirstStart, "")
 	setDefault(&cfg.Every, 200*time.Millisecond)
 	if cfg.Dial == nil {
 		cfg.Dial = dialTCP
@@ -240,6 +241,5 @@ func (b *bootstrap) report(waiting []string) {
 	for _, name := range slices.Sorted(maps.Keys(b.failures)) {
 		failures = append(failures, b.failures[name].Error())
 	}
-	b.cfg.Logger.Warn("waiting for the other members before the first start",
-		"waiting", strings.Join(waiting, "; "), "failures", strings.Join(failures, "; "))
+	b.cfg.Conditions.Raise(condition.FirstStart, "", strings.Join(slices.Concat(waiting, failures), "; "))
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // disk is the durable state of a member.
@@ -185,8 +187,9 @@ func TestWaitingMemberSaysForWhom(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 16*time.Second)
 		defer cancel()
 		_, err := Bootstrap(ctx, BootstrapConfig{
-			Name: "n1", ID: 1, Members: members, Announce: func(PeerInfo) {}, Dial: sim.Dial, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-			Waiting: func(w Wait) { told = w },
+			Name: "n1", ID: 1, Members: members, Announce: func(PeerInfo) {}, Dial: sim.Dial,
+			Conditions: condition.NewList(slog.New(slog.NewTextHandler(&log, nil))),
+			Waiting:    func(w Wait) { told = w },
 		})
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "n3 (n3:7071) hasn't answered") || strings.Contains(err.Error(), "n2 (") {
 			t.Errorf("%v", err)
@@ -194,7 +197,7 @@ func TestWaitingMemberSaysForWhom(t *testing.T) {
 		if !slices.Equal(told.Answered, []string{"n2"}) || !strings.Contains(strings.Join(told.Why, "; "), "n3 (n3:7071) hasn't answered") {
 			t.Errorf("told was %+v", told)
 		}
-		if len(log.lines) != 3 {
+		if len(log.lines) != 2 { // the condition, and its end
 			t.Fatalf("%d lines in 16 s: %q", len(log.lines), log.lines)
 		}
 		for _, want := range []string{"n3 (n3:7071) hasn't answered", "couldn't dial n3:7071: connection refused"} {

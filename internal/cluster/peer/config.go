@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // Identity identifies a member. It is part of every handshake. No number may be 0 once the cluster exists.
@@ -111,6 +113,9 @@ type Config struct {
 	Introduction func() PeerInfo
 	Removed      func()
 
+	// Conditions gets what is wrong with the connections. By default, that is only logged.
+	Conditions *condition.List
+
 	Logger *slog.Logger
 	NameOf func(id uint64) string // returns the name of another member, for the log and for TLS; default: its id
 	Dial   Dial
@@ -153,6 +158,7 @@ const (
 
 func (c Config) withDefaults() Config {
 	setDefault(&c.Logger, slog.New(slog.DiscardHandler))
+	setDefault(&c.Conditions, condition.NewList(c.Logger))
 	setDefault(&c.MaxFrame, 8<<20)
 	setDefault(&c.UrgentQueue, QueueLimit{Bytes: 1 << 20, Frames: 4096})
 	setDefault(&c.BulkQueue, QueueLimit{Bytes: 32 << 20, Frames: 4096})

@@ -40,7 +40,7 @@ func (p *peer) connectTo(ctx context.Context, addr string, r role) (conn net.Con
 	if err != nil {
 		stop()
 		conn.Close()
-		return nil, Identity{}, nil, fmt.Errorf("couldn't open the %v stream to %s: %w", r, addr, err)
+		return nil, Identity{}, nil, handshakeError{fmt.Errorf("couldn't open the %v stream to %s: %w", r, addr, err)}
 	}
 	return conn, theirs, stop, nil
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // Network manages the streams between this member and all others. Its methods are safe for concurrent use.
@@ -120,7 +122,7 @@ func (n *Network) Serve(ctx context.Context, ln net.Listener) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("couldn't accept connections from other members: %w", err)
 		case err != nil: // usually no free file descriptors, which is temporary
-			n.log.Error("couldn't accept connections from other members", "error", err)
+			n.cfg.Conditions.Set(condition.PeerPort, "", err)
 			pause(ctx, time.Second)
 		default:
 			conns.Go(func() { n.admit(ctx, conn) })

@@ -11,8 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"github.com/coord-kv/coord/internal/base/socket"
 )
 
@@ -27,22 +25,20 @@ type outgoing struct {
 	idle    *idleStream // nil while send can't write
 
 	// Only run uses these fields.
-	missingLog rate.Sometimes
-	backoff    time.Duration
-	broken     time.Time // when the last stream broke
+	backoff time.Duration
+	broken  time.Time // when the last stream broke
 }
 
-// quietPeriod is the time for which a missing stream isn't logged as a warning. Members start one after the other, and
+// quietPeriod is the time for which a missing stream is no condition. Members start one after the other, and
 // networks have short interruptions.
 const quietPeriod = 3 * time.Second
 
 func newOutgoing(p *peer, class Class) *outgoing {
 	return &outgoing{
-		peer:       p,
-		class:      class,
-		queue:      newQueue(p.net.cfg.queueLimit(class)),
-		wake:       make(chan struct{}, 1),
-		missingLog: rate.Sometimes{Interval: logInterval},
+		peer:  p,
+		class: class,
+		queue: newQueue(p.net.cfg.queueLimit(class)),
+		wake:  make(chan struct{}, 1),
 	}
 }
 
@@ -62,14 +58,11 @@ func (o *outgoing) run(ctx context.Context) {
 }
 
 func (o *outgoing) logMissing(err error) {
-	missing := time.Since(o.broken)
-	if missing < quietPeriod {
+	if o.class != Urgent || time.Since(o.broken) < quietPeriod { // one stream speaks for both
 		o.peer.log.Debug("no stream to peer", "class", o.class.String(), "error", err)
 		return
 	}
-	o.missingLog.Do(func() {
-		o.peer.log.Warn("no stream to peer", "class", o.class.String(), "for", missing.Round(time.Second), "error", err)
-	})
+	o.peer.reportMissing(err)
 }
 
 // wait pauses before the next attempt to connect. The pause doubles each time. Its jitter keeps two members that lost
@@ -106,6 +99,9 @@ func (o *outgoing) connectAndServe(ctx context.Context) (time.Duration, error) {
 	if !o.peer.addStream(s) {
 		conn.Close()
 		return 0, errors.New(o.peer.older(theirs.Boot))
+	}
+	if o.class == Urgent {
+		o.peer.missing.Clear()
 	}
 	stood := time.Now()
 	err = o.serve(conn)

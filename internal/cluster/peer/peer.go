@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // peer is another member.
@@ -33,6 +35,7 @@ type peer struct {
 	up        atomic.Bool
 	open      atomic.Int32   // number of streams
 	streamLog rate.Sometimes // for streams that the peer has opened and that have ended
+	missing   condition.Slot // why there is no stream
 
 	// handlerMu serializes the Handler's calls about this peer, except Receive, and is held during them. It guards
 	// streams, and writes to boot and up.
@@ -68,6 +71,7 @@ func newPeer(n *Network, self Identity, id uint64) *peer {
 		log:       n.log.With("peer", n.nameOf(id)),
 		streams:   make(map[streamKey]*stream),
 		streamLog: rareLog(),
+		missing:   condition.Slot{List: n.cfg.Conditions},
 	}
 	p.life, p.drop = context.WithCancel(context.Background())
 	p.boot.Store(n.cfg.Boots[id])
@@ -87,9 +91,11 @@ func (p *peer) run(ctx context.Context) {
 		tasks.Go(func() { p.out[class].run(ctx) })
 	}
 	if p.net.cfg.Introduction != nil {
+		tasks.Go(func() { p.probe(ctx) })
 		p.introduce(ctx)
 	}
 	tasks.Wait()
+	p.missing.Clear()
 }
 
 // introduce sends this member's introduction while a stream is missing. The other member may have missed that this one
@@ -97,7 +103,7 @@ func (p *peer) run(ctx context.Context) {
 func (p *peer) introduce(ctx context.Context) {
 	cfg := &p.net.cfg
 	for pause(ctx, jitter(cfg.PingInterval)); ctx.Err() == nil; pause(ctx, jitter(cfg.PingInterval)) {
-		if int(p.open.Load()) == 2*len(classes) {
+		if p.complete() {
 			continue
 		}
 		for _, addr := range *p.addrs.Load() {

@@ -352,7 +352,7 @@ func TestMissingStreamIsToldInTime(t *testing.T) {
 		}
 		b.stop()
 		time.Sleep(time.Minute)
-		if n := warnings(); n < 2 || n > 2*7 { // two streams, one warning every ten seconds each
+		if n := warnings(); n != 1 {
 			t.Errorf("%d warnings in a minute without the other: %s", n, log.String())
 		}
 	})

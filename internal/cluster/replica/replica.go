@@ -14,6 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -217,7 +218,7 @@ func (r *Replica) input(in any) {
 		r.core.TimeLeft(in)
 	case *frame:
 		if err := r.core.Step(in.from, in.kind, in.payload); err != nil {
-			r.opt.Logger.Warn("invalid message from another member", "peer", r.core.Name(in.from), "error", err)
+			r.opt.Config.Raise(condition.InvalidMessage, r.core.Name(in.from), err.Error())
 		}
 	case func(*Core):
 		in(r.core)

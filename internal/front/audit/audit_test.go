@@ -3,7 +3,6 @@ package audit
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -79,7 +78,7 @@ func TestActions(t *testing.T) {
 
 func TestFileLosesNothing(t *testing.T) {
 	var log bytes.Buffer
-	f := &File{Path: filepath.Join(t.TempDir(), "audit"), Fallback: &log, Log: slog.New(slog.DiscardHandler)}
+	f := &File{Path: filepath.Join(t.TempDir(), "audit"), Fallback: &log}
 	for i, step := range []func() error{f.Open, func() error { return os.Rename(f.Path, f.Path+".1") }, f.Open, f.Close} {
 		if err := step(); err != nil {
 			t.Fatal(err)

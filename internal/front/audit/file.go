@@ -3,20 +3,20 @@ package audit
 import (
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"sync"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // File is a file of records that tools such as logrotate may move away. It is safe for concurrent use.
 type File struct {
-	Path     string
-	Fallback io.Writer // gets the records that can't be written to the file
-	Log      *slog.Logger
+	Path       string
+	Fallback   io.Writer // gets the records that can't be written to the file
+	Conditions *condition.List
 
-	mu      sync.Mutex
-	file    *os.File
-	failing bool
+	mu   sync.Mutex
+	file *os.File
 }
 
 // Open opens or creates the file at Path. If that fails, a file that was open before stays in use.
@@ -31,6 +31,7 @@ func (f *File) Open() error {
 		f.file.Close()
 	}
 	f.file = file
+	f.Conditions.Clear(condition.AuditLog, "")
 	return nil
 }
 
@@ -39,10 +40,7 @@ func (f *File) Write(record []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n, err := f.file.Write(record)
-	if err != nil && !f.failing {
-		f.Log.Error("couldn't write the audit log; its records go to this log instead", "error", err)
-	}
-	if f.failing = err != nil; f.failing {
+	if f.Conditions.Set(condition.AuditLog, "", err); err != nil {
 		return f.Fallback.Write(record)
 	}
 	return n, nil

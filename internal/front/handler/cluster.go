@@ -11,7 +11,7 @@ import (
 func ShowCluster(st *op.Status) (*spec.Status, error) {
 	out := &spec.Status{
 		Cluster: HexID("c", st.Cluster), Member: HexID("m", st.Member), Name: st.Name, Boot: st.Boot,
-		Ready: st.Ready, Reason: st.Reason,
+		Ready: st.Ready, Reason: st.Reason, Conditions: st.Conditions,
 		Role: st.Role, Leader: MemberName(st, st.Leader), Term: st.Term, Members: newMembers(st),
 		Zxid: st.Zxid, Oldest: st.Oldest, Committed: st.Committed, Applied: st.Applied, Last: st.Last,
 		StateLevel: st.Level, Digest: st.Digest, Upgrade: newUpgrade(st), MemoryUsed: st.MemoryUsed, MemoryLimit: st.MemoryLimit, OverQuota: st.OverQuota,

@@ -27,6 +27,7 @@ type collector struct {
 	ended   *prometheus.Desc
 	quota   *prometheus.Desc
 	failed  *prometheus.Desc
+	current *prometheus.Desc
 	recipes recipeMetrics
 }
 
@@ -51,6 +52,7 @@ func newCollector(m Member) *collector {
 		ended:   desc("sessions_closed_total", "Sessions and leases ended through this member, by reason; an expiry is the leader's.", "reason"),
 		quota:   desc("store_quota_bytes", "Data quota of the whole tree; 0 means none."),
 		failed:  desc("invariant_violations_total", "Runtime self-checks that failed; must stay 0.", "check"),
+		current: desc("conditions", "Current conditions of this member: what is wrong or unfinished. Absent without any.", "condition", "severity"),
 		recipes: newRecipeMetrics(),
 	}
 	c.describeStatus()
@@ -133,6 +135,7 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.ended
 	ch <- c.quota
 	ch <- c.failed
+	ch <- c.current
 	c.recipes.describe(ch)
 }
 
@@ -151,6 +154,13 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(c.ended, prometheus.CounterValue, float64(n), reason)
 	}
 	ch <- prometheus.MustNewConstMetric(c.failed, prometheus.CounterValue, float64(st.Differed), "state_digest")
+	conditions := map[[2]string]float64{}
+	for _, x := range st.Conditions {
+		conditions[[2]string{x.Name, x.Severity}]++
+	}
+	for labels, n := range conditions {
+		ch <- prometheus.MustNewConstMetric(c.current, prometheus.GaugeValue, n, labels[:]...)
+	}
 	c.collectState(ch)
 }
 

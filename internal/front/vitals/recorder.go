@@ -92,6 +92,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		DiskFree:     max(0, st.FreeBytes-st.CheckpointBytes),
 		DiskGrowth:   growth(all, func(s sample) int64 { return -s.free }),
 		MemoryGrowth: growth(all, func(s sample) int64 { return s.memory }),
+		Conditions:   st.Conditions,
 	}
 	v.LastBackup, v.BacksUp = r.Metrics.LastBackup()
 	if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {

@@ -3,10 +3,12 @@ package health
 import (
 	"cmp"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // CertificateWarning is how long before the expiry of a certificate a report warns.
-const CertificateWarning = 30 * 24 * time.Hour
+const CertificateWarning = condition.CertificateWarning
 
 // checkCertificates warns of certificates that expire soon. An expired certificate degrades the cluster: open
 // connections still work, but new ones fail.

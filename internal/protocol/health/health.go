@@ -79,6 +79,8 @@ type Member struct {
 	Learner  bool   `json:"learner,omitempty"`
 
 	CertificateExpires op.Time `json:"certificate_expires,omitzero" doc:"when its TLS certificate expires; only the member itself reports it"`
+
+	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"what is wrong or unfinished; only the member itself reports it"`
 }
 
 // Answered reports whether the member itself has answered. Otherwise, the fields are what others know about it.
@@ -200,6 +202,10 @@ func (r *Report) judge(reports []*Report) {
 			r.say("the cluster shows its status only to callers with a valid token or certificate")
 			break
 		}
+		if slices.ContainsFunc(r.Members, func(m Member) bool { return strings.Contains(m.State, "--allow-host") }) {
+			r.say("the members don't accept the host names of these endpoints")
+			break
+		}
 		r.say("no endpoint answers: the service is down, or not at these addresses")
 	case differ(reports):
 		r.Status = Unclear
@@ -207,6 +213,7 @@ func (r *Report) judge(reports []*Report) {
 		r.Next = "give --endpoints of one cluster alone"
 	case !slices.ContainsFunc(reports, confirmed):
 		r.withoutQuorum(reports[len(reports)-1].Unconfirmed)
+		r.sayConditions()
 	default:
 		r.withQuorum()
 	}
@@ -250,6 +257,8 @@ func (r *Report) withoutQuorum(why string) {
 		r.say("%d of %s answer and %d are needed: writes and linearizable reads are refused; %s",
 			r.Up, phrase.Plural(r.Voters, "member"), r.Needed, reads)
 		r.Next = "start " + r.down() + " again"
+	case r.separated():
+		r.say("there is no leader, because the members run but can't connect to each other's peer addresses")
 	default:
 		r.say("there is no leader just now, and an election takes about a second: %s", why)
 		r.Next = "coord status --wait healthy"
@@ -271,6 +280,7 @@ func (r *Report) withQuorum() {
 			r.say("%s: %s", m.Name, m.State)
 		}
 	}
+	r.sayConditions()
 	switch {
 	case r.Status != Healthy:
 	case r.Voters == 1:

@@ -24,6 +24,8 @@ type Vitals struct {
 	Tokens       []TokenExpiry `json:"tokens,omitempty" doc:"the tokens that have an expiry time"`
 	TokensHidden bool          `json:"tokens_hidden,omitempty" doc:"there are accounts, but only administrators see their tokens"`
 	OldSubjects  []OldSubject  `json:"old_subjects,omitempty" doc:"up to 200 entries of rules and ACLs that name a client's certificate only as release 0.2 did"`
+
+	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"as in /v1/cluster, after the member has checked its files again"`
 }
 
 // OldSubject is an entry of a rule or an ACL that names a certificate by an old text of its subject.

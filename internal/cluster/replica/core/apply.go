@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -150,15 +151,14 @@ type sequenceWarnings struct {
 // sequenceWarningInterval is the time between two warnings, in milliseconds.
 const sequenceWarningInterval = 3_600_000
 
-// warnSequences logs a warning about such nodes.
+// warnSequences raises a condition about such nodes.
 func (c *Core) warnSequences(paths []string) {
 	c.sequenceWarnings.count += uint64(len(paths))
 	if c.sequenceWarnings.loggedAt != 0 && c.now.Mono-c.sequenceWarnings.loggedAt < sequenceWarningInterval {
 		return
 	}
 	c.sequenceWarnings.loggedAt = max(c.now.Mono, 1)
-	c.cfg.Log(Warn, "the sequence numbers of a directory are close to 2^31, the limit of ZooKeeper clients: delete the directory while it "+
-		"is empty, or use another one", "path", paths[len(paths)-1])
+	c.cfg.Raise(condition.HighSequence, "", "", "path", paths[len(paths)-1])
 }
 
 // sessionCounts counts the sessions that were opened and ended by requests of this member.

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -155,9 +156,10 @@ func (q *checkpoints) take() *Checkpoint {
 func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 	c.checkpoints.busy = false
 	if err != nil {
-		c.cfg.Log(Warn, "checkpoint postponed", "error", err)
+		c.cfg.Raise(condition.CheckpointPostponed, "", err.Error())
 		return
 	}
+	c.cfg.Clear(condition.CheckpointPostponed, "")
 	if err := c.log.CreateSnapshot(index, c.checkpoints.busyConf); err != nil {
 		return // a snapshot from the leader has replaced it
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/session"
 	"github.com/coord-kv/coord/watch"
@@ -58,6 +59,10 @@ type Config struct {
 	OnKeepAlive   func(left time.Duration)                     // called on a leader with the time that a session had left when its keep-alive arrived; may be nil
 	Publish       func(Published)                              // called when the state has changed, before any reply
 	Log           func(level LogLevel, what string, kv ...any) // logs an event; may be nil
+
+	// Raise and Clear change the member's conditions; see condition.List. If they are nil, conditions are only logged.
+	Raise func(k *condition.Kind, subject, cause string, kv ...any)
+	Clear func(k *condition.Kind, subject string)
 }
 
 // LogLevel is the severity of a log message. The values are those of slog.
@@ -169,6 +174,10 @@ func New(cfg Config, start Start) (*Core, error) {
 	}
 	if cfg.Log == nil {
 		cfg.Log = func(LogLevel, string, ...any) {}
+	}
+	if cfg.Raise == nil {
+		cfg.Raise = func(k *condition.Kind, _, _ string, kv ...any) { cfg.Log(Warn, k.Problem, kv...) }
+		cfg.Clear = func(*condition.Kind, string) {}
 	}
 	if cfg.OnPeerApplied == nil {
 		cfg.OnPeerApplied = func(uint64, uint64) {}

@@ -212,6 +212,7 @@ func (c *Core) Plan() (p op.Plan) {
 	for _, x := range c.membership.list() {
 		p.Members = append(p.Members, op.MemberProgress{
 			Member: x, Up: c.contacts.up(x.ID), Behind: c.contacts.last[x.ID].behind, Silent: c.contacts.silent(x.ID),
+			Free: c.digests.states[x.ID].Free,
 		})
 	}
 	_, p.WaitingFor = c.membership.next()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -20,7 +21,7 @@ type memory struct {
 	ticks  int              // until this member sends its value again
 	limit  int64            // the lowest value; 0 for no limit
 	lowest uint64           // the member with the lowest value
-	stage  fullness         // as of the last log message
+	stage  fullness         // as of the last report
 }
 
 type fullness int
@@ -49,7 +50,7 @@ func (m *memory) tick() {
 			}
 		}
 	}
-	m.log()
+	m.report()
 }
 
 // setLimit finds the member with the least memory.
@@ -84,20 +85,18 @@ func (m *memory) fullness() fullness {
 
 func (m *memory) full() bool { return m.fullness() == full }
 
-// log warns operators before writes are refused, and when they are.
-func (m *memory) log() {
+// report warns operators before writes are refused, and when they are.
+func (m *memory) report() {
 	was, is := m.stage, m.fullness()
-	m.stage = is
-	used, limit := m.c.machine.Size(), m.limit
-	switch {
-	case is == full && was != full:
-		m.c.cfg.Log(Warn, "the data has reached its memory limit (--max-data): writes are refused", "used", used, "limit", limit,
-			"peer", m.c.Name(m.lowest))
-	case is == nearlyFull && was == roomy:
-		m.c.cfg.Log(Warn, "the data takes more than 80 % of its memory limit (--max-data), at which writes are refused",
-			"used", used, "limit", limit)
-	case is != full && was == full:
-		m.c.cfg.Log(Info, "the data is below its memory limit again: writes continue", "used", used, "limit", limit)
+	if m.stage = is; is == was {
+		return
+	}
+	kinds := [...]*condition.Kind{nearlyFull: condition.MemoryNearlyFull, full: condition.MemoryFull}
+	if was != roomy {
+		m.c.cfg.Clear(kinds[was], "")
+	}
+	if is != roomy {
+		m.c.cfg.Raise(kinds[is], "", fmt.Sprintf("member %s has the lowest limit, %s", m.c.Name(m.lowest), phrase.Mebibytes(m.limit)), "used", m.c.machine.Size())
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,9 +22,9 @@ func (c *Core) Free(bytes int64) {
 	d.free = bytes
 	switch has := d.hasSpace(c.cfg.Self); {
 	case had && !has:
-		c.cfg.Log(Warn, "the data directory's disk has less free space than writes require (--space-mark)", "free", phrase.Mebibytes(bytes), "space-mark", phrase.Mebibytes(c.cfg.MinFreeSpace))
+		c.cfg.Raise(condition.LowSpace, "", "less than "+phrase.Mebibytes(c.cfg.MinFreeSpace)+" is free", "free", phrase.Mebibytes(bytes))
 	case !had && has:
-		c.cfg.Log(Info, "the data directory's disk has enough free space again", "free", phrase.Mebibytes(bytes), "space-mark", phrase.Mebibytes(c.cfg.MinFreeSpace))
+		c.cfg.Clear(condition.LowSpace, "")
 	}
 }
 

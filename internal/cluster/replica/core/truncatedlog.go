@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // truncatedLog restricts the votes of a member whose log has lost its end in a power failure.
@@ -30,8 +32,7 @@ func (t *truncatedLog) init(c *Core) {
 	t.c, t.restricted = c, c.cfg.LogTruncated
 	t.ends = map[uint64]logEnd{}
 	if t.restricted {
-		c.cfg.Log(Warn, "the end of this member's log is lost: until it has caught up with a leader, it votes only if it has heard from all "+
-			"voters; if one of them is gone for good, restart this member with --accept-cut-tail")
+		c.cfg.Raise(condition.TruncatedLog, "", "")
 	}
 }
 
@@ -54,7 +55,7 @@ func (t *truncatedLog) iterate() {
 		return
 	}
 	t.restricted, t.completed = false, true
-	t.c.cfg.Log(Info, "this member has caught up after its log was truncated")
+	t.c.cfg.Clear(condition.TruncatedLog, "")
 }
 
 func (t *truncatedLog) reached() bool {

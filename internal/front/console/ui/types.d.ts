@@ -36,7 +36,9 @@ type Health = {
   next?: string
 }
 type Member = { name: string; peer_addr: string; learner: boolean; self: boolean; leader: boolean; up: boolean; lag: number; rtt: string }
+type Condition = { name: string; severity: string; problem: string; subject?: string; cause?: string; repair: string; since: string }
 type Status = {
+  conditions?: Condition[]
   cluster: string
   name: string
   role: string

@@ -1,7 +1,7 @@
 import { html, useMemo, useRef } from '../shared/preact.js'
 import { coord, useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
-import { count, duration, milliseconds, plural, sentence, size } from '../format.js'
+import { count, date, duration, milliseconds, plural, sentence, size } from '../format.js'
 import { isRefusal, oldSince, useLive, view } from '../live.js'
 import { Facts, Finding, Flag, Missing, Name, Section } from '../parts.js'
 import { Store } from '../store.js'
@@ -68,6 +68,14 @@ function HealthFindings({ health, members }) {
     ${health.next && html`<p><b>Next:</b> ${health.next}</p>`}
   <//>`
 }
+
+/** @param {{of: Condition}} props */
+const ConditionFinding = ({ of: c }) => html`
+  <${Finding} kind=${c.severity === 'critical' ? 'bad' : 'warn'} title=${sentence(c.problem) + (c.subject ? ` (${c.subject})` : '')}>
+    ${c.cause && html`<p class="dim">${sentence(c.cause)}.</p>`}
+    <p><b>Repair:</b> ${c.repair}</p>
+    <p class="note">${c.severity} · ${c.name} · since ${date(c.since)}</p>
+  <//>`
 
 /** @param {{member: Member, status: Status}} props */
 function IfItFails({ member, status }) {
@@ -146,6 +154,7 @@ export function Cluster({ health }) {
       ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. As ${status.name} sees them${status.role !== 'leader' && '; only the leader knows how far each is behind'}.
     <//>
     <${Table} label="Members" columns=${columns(status)} rows=${status.members} id=${(/** @type {Member} */ m) => m.name} />
+    ${status.conditions && html`<${Section} title="Conditions of ${status.name}" />${status.conditions.map(c => html`<${ConditionFinding} of=${c} />`)}`}
     <${Section} title="Load">Since you opened this screen<//>
     <${Load} key=${status.boot} status=${status} />
     <${Section} title="About ${status.name}" />

@@ -1,0 +1,75 @@
+package condition
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		l, began := NewList(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
+		expect := func(what, list string, logged ...string) {
+			t.Helper()
+			got := ""
+			for _, c := range l.Current() {
+				got += fmt.Sprintf("[%s %s %s %s]", c.Name, c.Subject, c.Cause, c.Since.Sub(began))
+			}
+			if got != list || strings.Count(log.String(), "\n") != len(logged) {
+				t.Fatalf("%s: the list has %s, want %s; the log has %q, want %q", what, got, list, &log, logged)
+			}
+			for _, text := range logged {
+				if !strings.Contains(log.String(), text) {
+					t.Errorf("%s: %q isn't in the log: %s", what, text, &log)
+				}
+			}
+			log.Reset()
+		}
+		l.Set(OlderCopy, "n3", errors.New("a"))
+		expect("the start", "[older-copy n3 a 0s]", "coord members replace n3")
+		time.Sleep(time.Second)
+		l.Raise(OlderCopy, "n3", "b")
+		expect("another cause soon", "[older-copy n3 b 0s]")
+		time.Sleep(logInterval)
+		l.Raise(OlderCopy, "n3", "b")
+		expect("another cause later", "[older-copy n3 b 0s]", "cause=b")
+		time.Sleep(logInterval)
+		l.Raise(OlderCopy, "n3", "b")
+		expect("the same cause", "[older-copy n3 b 0s]")
+		l.Set(OlderCopy, "n3", nil)
+		expect("the end", "", "lasted=2m1s")
+
+		began = time.Now()
+		slot := Slot{List: l}
+		slot.Raise(Adding, "n4", "a")
+		slot.Raise(Removing, "n4", "a")
+		expect("a slot, within the quiet time", "[member-change n4 a 0s]")
+		time.Sleep(Removing.Quiet)
+		slot.Raise(Removing, "n4", "a")
+		slot.Clear()
+		expect("after the quiet time", "", "the removal", "has ended")
+
+		l.Raise(PeerPort, "", "a")
+		time.Sleep(PeerPort.Lasts + time.Second)
+		expect("not raised again", "", "level=ERROR")
+	})
+}
+
+func TestAllAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/operations.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "\n## Conditions\n")
+	for _, name := range Names() {
+		if !strings.Contains(section, "`"+name+"`") {
+			t.Errorf("docs/operations.md doesn't list the condition %s", name)
+		}
+	}
+}

@@ -1,0 +1,158 @@
+package condition
+
+import (
+	"slices"
+	"time"
+)
+
+// CertificateWarning is how long before its expiry a certificate is a condition.
+const CertificateWarning = 30 * 24 * time.Hour
+
+// Whether the member serves. The member's status decides that, and these conditions only show its reason.
+var (
+	NotServing = define(Kind{
+		Name: "serving", Severity: Warning, Quiet: 10 * time.Second, Problem: "this member doesn't serve current data",
+		Repair: "repair the cause, or the other conditions of the members: coord doctor",
+	})
+	ServesPartly = define(Kind{
+		Name: "serving", Severity: Warning, Quiet: 10 * time.Second, Problem: "this member refuses some requests",
+		Repair: NotServing.Repair,
+	})
+)
+
+// Connections between members. The subject is the other member; for OlderCopy, it may be this one.
+var (
+	FirstStart = define(Kind{
+		Name: "first-start", Severity: Warning, Problem: "waiting for the other members before the first start",
+		Repair: "start all members with the same cluster list, and check their peer addresses and certificates",
+	})
+	PeerUnreachable = define(Kind{
+		Name: "peer-link", Severity: Warning, Problem: "no stream to peer",
+		Repair: "if NAME runs, compare its peer-listen with the cluster list, and check firewalls and certificates",
+	})
+	PeerRefuses = define(Kind{
+		Name: "peer-link", Severity: Warning, Problem: "the handshake with a peer fails",
+		Repair: "check that the cluster list has the address of NAME, and that NAME has its own data directory",
+	})
+	PeerNoReconnect = define(Kind{
+		Name: "peer-link", Severity: Warning, Problem: "new connections to a peer fail, so the next restart would separate the members",
+		Repair: "restart no member; check that ca.crt of each member has the CAs of all certificates, and that a firewall doesn't block NAME",
+	})
+	PeerPort = define(Kind{
+		Name: "peer-link", Severity: Warning, Error: true, Lasts: 10 * time.Second, Problem: "couldn't accept connections from other members",
+		Repair: "raise the limit of open files (ulimit -n, or LimitNOFILE= of systemd)",
+	})
+	OlderCopy = define(Kind{
+		Name: "older-copy", Severity: Critical, Problem: "a member is refused because its data directory is an older copy or has lost data",
+		Repair: "stop NAME, start it on an empty directory, and replace it: coord members replace NAME",
+	})
+	InvalidMessage = define(Kind{
+		Name: "invalid-message", Severity: Note, Lasts: 10 * time.Minute, Problem: "invalid message from another member",
+		Repair: "if it happens again, report a bug: coord debug report.tar.gz",
+	})
+)
+
+// Changes of the members. The subject is the member that is being changed.
+var (
+	Adding    = change("the addition", "or cancel it: coord members rm NAME")
+	Promoting = change("the promotion", "or remove the learner: coord members rm NAME")
+	Replacing = change("the replacement", "or cancel it: coord members replace NAME --cancel")
+	Removing  = change("the removal", "or cancel it: coord members rm NAME --cancel")
+)
+
+func change(what, orElse string) *Kind {
+	return define(Kind{
+		Name: "member-change", Severity: Warning, Quiet: time.Minute,
+		Problem: what + " of a member is in progress, and blocks other changes and automatic replacements", Repair: "let it finish, " + orElse,
+	})
+}
+
+const makeRoom = "enlarge the volume, or delete files outside the data directory"
+
+// The disk and the data.
+var (
+	LowSpace = define(Kind{
+		Name: "disk-space", Severity: Warning, Problem: "the data directory's disk has less free space than writes require (--space-mark)",
+		Repair: makeRoom,
+	})
+	SmallVolume = define(Kind{
+		Name: "volume", Severity: Warning, Problem: "this member can't take writes", Repair: "use a larger volume, or set a lower --space-mark",
+	})
+	CheckpointPostponed = define(Kind{
+		Name: "checkpoint", Severity: Note, Problem: "checkpoint postponed", Repair: "if the disk is still full, " + makeRoom,
+	})
+	SnapshotFailed = define(Kind{
+		Name: "snapshot", Severity: Warning, Lasts: time.Minute, Problem: "this member can't catch up, because it couldn't receive a snapshot",
+		Repair: "if the disk is full, " + makeRoom + "; the leader then sends the snapshot again",
+	})
+	TruncatedLog = define(Kind{
+		Name: "truncated-log", Severity: Warning,
+		Problem: "the end of this member's log is lost: until it has caught up with a leader, it votes only if it has heard from all " +
+			"voters; if one of them is gone for good, restart this member with --accept-cut-tail",
+		Repair: "start all voters",
+	})
+	MemoryNearlyFull = define(Kind{
+		Name: "memory", Severity: Warning, Problem: "the data takes more than 80 % of its memory limit (--max-data), at which writes are refused",
+		Repair: "delete data, or add memory and raise max-data",
+	})
+	MemoryFull = define(Kind{
+		Name: "memory", Severity: Critical, Problem: "the data has reached its memory limit (--max-data): writes are refused",
+		Repair: MemoryNearlyFull.Repair,
+	})
+	OverQuota = define(Kind{
+		Name: "quota", Severity: Warning, Problem: "a soft quota is exceeded", Repair: "delete data there, or raise the quota: coord quotas ls",
+	})
+	HighSequence = define(Kind{
+		Name: "sequence", Severity: Note, Lasts: 24 * time.Hour,
+		Problem: "the sequence numbers of a directory are close to 2^31, the limit of ZooKeeper clients",
+		Repair:  "delete the directory while it is empty, or use another one; the log has its path",
+	})
+)
+
+// Backups.
+var (
+	BackupFailed = define(Kind{
+		Name: "backup", Severity: Warning, Error: true, Problem: "the scheduled backup failed",
+		Repair: "make sure that backup-dir is writable and has space, and take a backup now: coord backup coord.backup",
+	})
+	BackupUnusable = define(Kind{
+		Name: "backup", Severity: Warning, Error: true, Problem: "the newest backup is unusable",
+		Repair: "check the disk of backup-dir, and take a backup now: coord backup coord.backup",
+	})
+)
+
+// Files and options of the process.
+var (
+	NextStart = define(Kind{
+		Name: "next-start", Severity: Warning, Error: true, Problem: "the next start of this member would fail",
+		Repair: "repair what NAME refers to, before the member restarts",
+	})
+	CertificateExpiring = define(Kind{
+		Name: "certificate", Severity: Warning, Problem: "the TLS certificate or its CA expires soon, or has expired",
+		Repair: "renew the certificates: coord tls init --help",
+	})
+	AuditLog = define(Kind{
+		Name: "audit-log", Severity: Warning, Error: true, Problem: "couldn't write the audit log; its records go to the member's log instead",
+		Repair: "make room for the file of audit-log, and send SIGHUP to the member",
+	})
+	AuditLogNotReopened = define(Kind{
+		Name: "audit-log", Severity: Warning, Error: true, Problem: "the old audit log stays in use",
+		Repair: "make the file of audit-log writable, and send SIGHUP to the member",
+	})
+	Option = define(Kind{
+		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change it as the cause says, and restart the member",
+	})
+	NoAdminSocket = define(Kind{
+		Name: "admin-socket", Severity: Note, Problem: "there is no administration socket", Repair: "repair the cause, and restart the member",
+	})
+)
+
+var names []string
+
+func define(k Kind) *Kind {
+	names = append(names, k.Name)
+	return &k
+}
+
+// Names returns the names of all kinds, sorted.
+func Names() []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
