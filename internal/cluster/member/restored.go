@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -33,11 +34,11 @@ func (m *Member) foundRestored(ctx context.Context) error {
 		}
 		if founders != nil {
 			m.restoreWaits.Store(nil)
+			m.conditions.Clear(condition.Restored, "")
 			return m.setVoters(founders)
 		}
-		if before := m.restoreWaits.Swap(&waiting); before == nil || *before != waiting {
-			m.log.Warn("restored from a backup, and waiting for a majority", "waiting", waiting, "error", failures)
-		}
+		m.restoreWaits.Store(&waiting)
+		m.conditions.Raise(condition.Restored, "", waiting, "error", failures)
 		select {
 		case <-ctx.Done():
 		case <-time.After(200 * time.Millisecond):

@@ -270,9 +270,16 @@ func TestRestoreOnEveryMember(t *testing.T) {
 		}
 		s.expectWriters("")
 		s.expectReason(0, "n2, n3", "only one member may be restored")
+		waits := func() bool {
+			return slices.ContainsFunc(s.machines[0].Status().Conditions, func(c op.MemberCondition) bool { return c.Name == "first-start" })
+		}
+		before := waits()
 		s.startEmpty(1)
 		s.startEmpty(2)
 		s.expectWriters("n1 n2 n3")
+		if !before || waits() {
+			s.t.Errorf("n1 had the condition: %t; has it: %t", before, waits())
+		}
 	})
 }
 

@@ -26,6 +26,11 @@ var (
 		Name: "first-start", Severity: Warning, Problem: "waiting for the other members before the first start",
 		Repair: "start all members with the same cluster list, and check their peer addresses and certificates",
 	})
+	Restored = define(Kind{
+		Name: "first-start", Severity: Warning, Problem: "restored from a backup, and waiting for a majority",
+		Repair: "restore only one member, and start the others on empty directories; if the old cluster is to stay, " +
+			"empty this member's directory instead, and replace the member",
+	})
 	PeerUnreachable = define(Kind{
 		Name: "peer-link", Severity: Warning, Problem: "no stream to peer",
 		Repair: "if NAME runs, compare its peer-listen with the cluster list, and check firewalls and certificates",
@@ -114,6 +119,11 @@ var (
 	BackupFailed = define(Kind{
 		Name: "backup", Severity: Warning, Error: true, Problem: "the scheduled backup failed",
 		Repair: "make sure that backup-dir is writable and has space, and take a backup now: coord backup coord.backup",
+	})
+	EarlierCluster = define(Kind{
+		Name: "earlier-cluster", Severity: Warning, Problem: "this cluster was created empty, but backup-dir has backups of an earlier cluster",
+		Repair: "if the empty cluster is intended, move these backups away; otherwise stop all members, " +
+			"and mount their old volumes or restore a backup: coord restore --help",
 	})
 	BackupUnusable = define(Kind{
 		Name: "backup", Severity: Warning, Error: true, Problem: "the newest backup is unusable",
