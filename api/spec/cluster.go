@@ -2,6 +2,7 @@ package spec
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/health"
@@ -132,7 +133,12 @@ func (s *Status) Report(version string) *health.Report {
 			r.State.Upgrade.In = u.In.String()
 		}
 	}
-	for _, m := range s.Members {
+	members := s.Members
+	if !slices.ContainsFunc(members, func(m Member) bool { return m.Self }) { // it joins, and doesn't have the data that lists it yet
+		members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Name == s.Name })
+		members = append(members, Member{Name: s.Name, Self: true, Up: true, Learner: true})
+	}
+	for _, m := range members {
 		one := health.Member{Name: m.Name, Up: m.Up, Lag: m.Lag, Learner: m.Learner}
 		if m.Self {
 			r.Member = m.Name // differs while it is being replaced

@@ -45,7 +45,9 @@ func unreachable(c *Cluster) (all []Finding) {
 			f := finding(criticalIf(!m.Learner && h.Up <= h.Needed),
 				fmt.Sprintf("%s is unreachable; %d of %d voters are up, and writes need %d", m.Name, h.Up, h.Voters, h.Needed),
 				step("start it on its machine", "systemctl", "start", "coord"))
-			if h.Status != health.NoQuorum {
+			if strings.Contains(m.Name, " (old, ") { // its successor has joined
+				f.Steps = []Step{step("see what its replacement waits for", "coord", "members", "ls")}
+			} else if h.Status != health.NoQuorum {
 				f.Steps = append(f.Steps, step("if its machine or data is lost, replace it", "coord", "members", "replace", m.Name))
 			}
 			all = append(all, f)

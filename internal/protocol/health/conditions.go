@@ -44,6 +44,12 @@ func (r *Report) Conditions() (all []Condition) {
 			if slices.Contains(restated, c.Name) || c.Problem == condition.PeerUnreachable.Problem && r.stopped(c.Subject) {
 				continue
 			}
+			replaces := func(o op.MemberCondition) bool {
+				return o.Problem == condition.Replacing.Problem && o.Subject == c.Subject
+			}
+			if c.Problem == condition.PeerRefuses.Problem && slices.ContainsFunc(m.Conditions, replaces) {
+				continue // the successor answers at the address of the old member
+			}
 			i := slices.IndexFunc(all, func(o Condition) bool { return o.Problem == c.Problem && o.Subject == c.Subject && o.Cause == c.Cause })
 			if i < 0 {
 				all = append(all, Condition{c, []string{m.Name}})
