@@ -177,7 +177,7 @@ func (q *requests) admit(o op.Op, size int) *op.Error {
 	case q.c.missing() != nil:
 		return q.c.missing()
 	case int64(size)+entryOverhead > q.c.logRoom:
-		return op.Errorf(op.NoSpace, "the disk of the data directory is full: free space there; writes then continue")
+		return errLogFull()
 	case q.c.memory.full() && !frees(o):
 		return op.Errorf(op.NoSpace, "%s", q.c.memory.why())
 	case q.c.digests.lowSpace() && !frees(o):
@@ -409,7 +409,7 @@ func (q *requests) propose() {
 			continue
 		}
 		if int64(size)+entryOverhead > q.c.logRoom {
-			q.putBack(batch)
+			q.putBack(slices.DeleteFunc(batch, q.refuseForSpace))
 			return
 		}
 		if err := q.c.raft.Propose(q.encode(batch, size)); err != nil {
@@ -422,6 +422,21 @@ func (q *requests) propose() {
 		q.inFlight = append(q.inFlight, size)
 		proposed += size
 	}
+}
+
+func errLogFull() *op.Error {
+	return op.Errorf(op.NoSpace, "the disk of the data directory is full: free space there; writes then continue")
+}
+
+// refuseForSpace refuses a request of this member's client that was admitted, but doesn't fit into the log after all.
+// Otherwise the client would wait for its timeout, and not learn the cause.
+func (q *requests) refuseForSpace(it item) (refused bool) {
+	if it.call == nil || it.call.maybeApplied.Load() {
+		return false
+	}
+	q.forget(it.call)
+	q.c.answerCall(it.call, &op.Result{Err: errLogFull()})
+	return true
 }
 
 // takeBatch takes the requests for one entry from the queue, and returns them with their size. It drops abandoned ones.
