@@ -67,7 +67,7 @@ func (r *report) writeHeadline(out io.Writer) {
 		{"read 64x1", "single reads"}, {"read 64x16", "pipelined reads"}, {"set 64x1", "single writes"}, {"set 64x16", "pipelined writes"},
 	} {
 		if peer, factor := r.row(h.what).lead(); peer != "" {
-			rates = append(rates, fmt.Sprintf("%.1f times as many %s as %s", factor, h.words, title(peer)))
+			rates = append(rates, fmt.Sprintf("%.1f times %s's %s", factor, title(peer), h.words))
 		}
 	}
 	if len(rates) > 0 {

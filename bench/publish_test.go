@@ -57,7 +57,7 @@ func TestPublish(t *testing.T) {
 `+endMark+" kept",
 		"| a write | 9.98 | 15 | 30 |",
 		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |\n\n"+endMark+" kept")
-	contains(t, root, "README.md", "before\n"+beginMark, "serves 1.5 times as many single writes as ZooKeeper.", "30 ms, against 10 ms with etcd.",
+	contains(t, root, "README.md", "before\n"+beginMark, "serves 1.5 times ZooKeeper's single writes.", "30 ms, against 10 ms with etcd.",
 		`coord is about level with the best peer in "this & that" (1.10 × etcd), and behind it in "leader killed: median gap" (0.33 × etcd).`+
 			"\n\n"+endMark+"\nafter\n")
 	var plot struct {
