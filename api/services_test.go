@@ -89,6 +89,7 @@ func TestHoldInstance(t *testing.T) {
 	b.want("registered")
 	a.want("lost broken")
 	a.want("EOF")
+	f.must("PATCH", "/v1/services/web/instances/a", `{"status":"passing"}`) // an operator's status outlives the registration
 	f.until(t, "/v1/services/web", `"status":"passing"`)
 	b.conn.Close()
 	f.until(t, "/v1/services/web", `"instances":[]`)

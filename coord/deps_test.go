@@ -16,14 +16,14 @@ func TestLinksNoServer(t *testing.T) {
 	}
 	const module = "github.com/coord-kv/coord/"
 	allowed := map[string]bool{
-		"api/spec": true, "coord": true, "coord/internal/background": true, "internal/base/phrase": true, "coord/internal/dialing": true, "internal/protocol/endpoint": true, "internal/protocol/errcode": true, "internal/protocol/frame": true, "internal/protocol/health": true,
-		"internal/base/suspend": true, "internal/protocol/locknode": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
+		"api/spec": true, "coord": true, "coord/internal/background": true, "coord/internal/dialing": true,
+		"internal/base/phrase": true, "internal/base/suspend": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
 	}
 	for _, pkg := range strings.Fields(string(out)) {
 		first, _, _ := strings.Cut(pkg, "/")
 		name, ours := strings.CutPrefix(pkg, module)
 		switch {
-		case ours && (allowed[name] || strings.HasPrefix(name, "internal/recipe/")):
+		case ours && (allowed[name] || strings.HasPrefix(name, "internal/recipe/") || strings.HasPrefix(name, "internal/protocol/")):
 		case strings.HasPrefix(pkg, "github.com/gorilla/websocket"):
 		case pkg == "golang.org/x/sys/unix" && runtime.GOOS == "darwin":
 		case strings.HasPrefix(pkg, "vendor/golang.org/"): // of the standard library

@@ -89,7 +89,7 @@ func checkRequired(t *testing.T, dir string) {
 	for _, m := range regexp.MustCompile(`(?m)^\s+(\S+) v`).FindAllStringSubmatch(string(text), -1) {
 		got = append(got, m[1])
 	}
-	if want := []string{"github.com/coord-kv/coord", "github.com/gorilla/websocket"}; !slices.Equal(got, want) {
+	if want := []string{"github.com/coord-kv/coord", "github.com/gorilla/websocket", "golang.org/x/sys"}; !slices.Equal(got, want) {
 		t.Errorf("the program needs the modules %q, not %q:\n%s", got, want, text)
 	}
 }
