@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/fsm"
 )
 
 // members runs coord members on the administration socket of p.
@@ -145,7 +146,7 @@ func TestMembersThreeFiveThree(t *testing.T) {
 	}
 	w.stop()
 	c.members = c.members[2:]
-	c.sameState(2)
+	c.sameState(int(fsm.MaxLevel))
 
 	var replacing sync.WaitGroup
 	defer replacing.Wait()
