@@ -103,6 +103,7 @@ func (s *Stream) review(pos op.Zxid) error {
 	f, before, now := &s.filter, s.rules, s.h.rules.Load()
 	switch {
 	case now == before:
+	case f.awaitsDeletion() && !now.reads(f.Path, f):
 	case now.hides(f), before.reads(f.Path, f) && !now.reads(f.Path, f):
 		return &op.Error{Code: op.Denied, Path: f.Path, Detail: "the rules no longer let the caller read " + f.Path}
 	case now.revealsMore(before, f):
@@ -112,6 +113,11 @@ func (s *Stream) review(pos op.Zxid) error {
 	return nil
 }
 
+// awaitsDeletion reports whether the filter selects only the deletion of one node, as that of a lock's holder does. Such
+// a stream outlasts a missing right, and ends only if the node is deleted meanwhile. Otherwise the holder would give its
+// lock up without the right to release it, and the lock would stay taken for as long as the session lives.
+func (f *Filter) awaitsDeletion() bool { return f.Scope == Exact && f.Types == TypesOf(op.Deleted) }
+
 func rightsChanged(at op.Zxid) error {
 	return &op.Error{Code: op.HistoryGone, Oldest: at, Detail: "the caller's rights have changed, so the watch may have missed changes"}
 }
@@ -120,6 +126,9 @@ func rightsChanged(at op.Zxid) error {
 // acl_changed, because that event tells the others when an ACL hides or reveals a node. The ACL of a recipe hides its
 // nodes without such an event, so a filter of one node also ends if that node comes or goes unseen.
 func (f *Filter) misses(ev *op.Event, r *ruleSet) bool {
+	if f.awaitsDeletion() && ev.Type == op.Deleted && f.covers(ev.Path) {
+		return true
+	}
 	existence := f.Scope == Exact && (ev.Type == op.Created || ev.Type == op.Deleted) && f.Types.has(ev.Type)
 	if f.Types.has(op.ACLChanged) || !existence && ev.OldACL == nil || !f.covers(ev.Path) || !r.reads(ev.Path, f) || r.administers(f) {
 		return false

@@ -57,6 +57,20 @@ func TestRulesChange(t *testing.T) {
 	}
 }
 
+// TestDeletionWithoutRight: the stream of a lock's holder goes on while the right is missing, until its node is deleted.
+func TestDeletionWithoutRight(t *testing.T) {
+	h := New(Limits{}, nil, 0, 0)
+	h.SetRules(&readable{map[string]bool{"/a": true}})
+	s := subscribe(t, h, Filter{Path: "/a", Types: TypesOf(op.Deleted)}, 0)
+	h.SetRules(&readable{})
+	h.Publish([]op.Event{{Zxid: 1, Type: op.Changed, Path: "/a", ACL: openToAll}}, 1)
+	events, _ := takeAll(t, s)
+	want(t, events, "")
+	h.Publish([]op.Event{{Zxid: 2, Type: op.Deleted, Path: "/a", ACL: openToAll}}, 2)
+	_, _, err := s.Take(1)
+	wantCode(t, err, op.HistoryGone)
+}
+
 // TestNoPositionWithoutRight: a caller can't move its position past hidden changes, so it gets them when the right is back.
 func TestNoPositionWithoutRight(t *testing.T) {
 	h, f := New(Limits{}, nil, 0, 0), Filter{Path: "/a", Scope: Children}
