@@ -39,6 +39,9 @@ func (c *Core) catchUp() {
 		if c.fatal == nil {
 			c.must(err)
 		}
+		if c.fatal == nil && len(entries) == 0 {
+			c.fail("couldn't read the log: %w", ErrNoFiles)
+		}
 		for _, e := range entries {
 			if c.fatal == nil {
 				c.applyEntry(e)

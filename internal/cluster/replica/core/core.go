@@ -279,7 +279,7 @@ func (c *Core) loadLog(s Start) error {
 var ErrNoFiles = errors.New("no more files can be opened")
 
 // readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted. After ErrNoFiles it gets no
-// entries, and asks again after the next heartbeat. Only entries for other members are read from the disk.
+// entries, and asks again after the next heartbeat. Only catchUp can't wait for that.
 func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 	entries, err := c.cfg.ReadLog(lo, hi)
 	logged := c.noFiles

@@ -41,6 +41,9 @@ func (c *Core) fitsLog(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgApp || len(entries) == 0 { // the messages of a ReadIndex round have an entry too
 		return true
 	}
+	if m.GetTerm() < c.raft.BasicStatus().GetTerm() { // Raft drops the entries of a deposed leader
+		return true
+	}
 	last := entries[len(entries)-1]
 	if term, err := c.log.Term(last.GetIndex()); err == nil && term == last.GetTerm() {
 		return true
