@@ -128,6 +128,12 @@ func (t *Tracker) Heard(id op.SessionID, agoTicks uint32) bool {
 	return true
 }
 
+// Outdated reports whether a keep-alive from agoTicks ago is older than the last time from which the session's timeout counts.
+func (t *Tracker) Outdated(id op.SessionID, agoTicks uint32) bool {
+	e := t.sessions[id]
+	return e != nil && t.now-int64(agoTicks) < e.heard
+}
+
 // Tick advances the time by one tick.
 func (t *Tracker) Tick() {
 	t.now++

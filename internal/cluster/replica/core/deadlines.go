@@ -73,6 +73,13 @@ func (d *deadlines) tick() {
 	d.propose(silent)
 }
 
+// onlyFormer reports whether a session's only record is a former timeout. A keep-alive from before the change of the
+// timeout must leave that record, because the client relies on it until the confirmation arrives.
+func (d *deadlines) onlyFormer(id op.SessionID) bool {
+	s, _ := d.l.c.machine.Session(id)
+	return s.Former != 0 && s.Deadline == 0 && !d.recorded[id]
+}
+
 // remove reports whether a session has a record, and proposes the removal. If it returns true, the keep-alive must not
 // be confirmed yet.
 func (d *deadlines) remove(id op.SessionID) bool {

@@ -220,7 +220,7 @@ func (l *keepalives) receive(from, report uint64, list []keepAliveEntry) {
 		if l.c.cfg.OnKeepAlive != nil {
 			l.observe(s, left)
 		}
-		if !l.deadlines.remove(s.session) {
+		if l.tracker.Outdated(s.session, l.ticks(s.ago)) && l.deadlines.onlyFormer(s.session) || !l.deadlines.remove(s.session) {
 			c.sessions = append(c.sessions, s.session)
 		}
 	}
