@@ -18,7 +18,7 @@ import (
 // A Session has its own connection, which keeps it alive. It is safe for concurrent use.
 type Session struct {
 	tree
-	sendOff func() <-chan struct{} // starts the farewell, once
+	sendOff *func() <-chan struct{} // starts the farewell, once; a pointer keeps Session comparable
 }
 
 func newSession(ctx context.Context, c *Client, opts []SessionOption) *Session {
@@ -28,7 +28,7 @@ func newSession(ctx context.Context, c *Client, opts []SessionOption) *Session {
 		o.applySession(open)
 	}
 	e := newEngine(ctx, c.cfg, open)
-	return &Session{tree{e}, sync.OnceValue(func() <-chan struct{} { return c.sendOff(e) })}
+	return &Session{tree{e}, new(sync.OnceValue(func() <-chan struct{} { return c.sendOff(e) }))}
 }
 
 // ID returns the session's ID, such as "s-1c".
@@ -95,10 +95,10 @@ func (s *Session) Close(ctx context.Context) error {
 	err := s.e.closeSession(ctx)
 	s.e.close()
 	if err != nil {
-		s.sendOff()
+		(*s.sendOff)()
 	} else if s.e.gaveUp() {
 		select {
-		case <-s.sendOff():
+		case <-(*s.sendOff)():
 		case <-time.After(farewellTime):
 		case <-ctx.Done():
 		}
