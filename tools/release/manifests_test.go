@@ -25,6 +25,7 @@ var schemas = map[string]struct{ module, file, pointer string }{
 	"v1 Service":                              {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.Service"},
 	"apps/v1 StatefulSet":                     {kubernetes, "api/openapi-spec/v3/apis__apps__v1_openapi.json", builtIn + "apps.v1.StatefulSet"},
 	"policy/v1 PodDisruptionBudget":           {kubernetes, "api/openapi-spec/v3/apis__policy__v1_openapi.json", builtIn + "policy.v1.PodDisruptionBudget"},
+	"networking.k8s.io/v1 NetworkPolicy":      {kubernetes, "api/openapi-spec/v3/apis__networking.k8s.io__v1_openapi.json", builtIn + "networking.v1.NetworkPolicy"},
 	"cert-manager.io/v1 Issuer":               {certManager, "deploy/crds/cert-manager.io_issuers.yaml", custom},
 	"cert-manager.io/v1 Certificate":          {certManager, "deploy/crds/cert-manager.io_certificates.yaml", custom},
 	"monitoring.coreos.com/v1 ServiceMonitor": {prometheus, "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml", custom},
