@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"strconv"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sync/errgroup"
@@ -59,8 +59,8 @@ func Run(ctx context.Context, c Config) error {
 	for i, m := range s.Members {
 		s.Members[i].conditions = condition.NewList(s.logOf(m))
 	}
-	for i, w := range s.Options.Warnings(op.DefaultLimits().SessionMin) {
-		s.conditions().Raise(condition.Option, strconv.Itoa(i+1), w)
+	if warnings := s.Options.Warnings(op.DefaultLimits().SessionMin); len(warnings) > 0 {
+		s.conditions().Raise(condition.Option, "", strings.Join(warnings, ". Also, "))
 	}
 	if s.Options.Audit == "off" {
 		s.Audit = nil

@@ -150,7 +150,7 @@ var (
 		Repair: "make the file of audit-log writable, and send SIGHUP to the member",
 	})
 	Option = define(Kind{
-		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change it as the cause says, and restart the member",
+		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change the options, and restart the member",
 	})
 	NoAdminSocket = define(Kind{
 		Name: "admin-socket", Severity: Note, Problem: "there is no administration socket", Repair: "repair the cause, and restart the member",
