@@ -241,9 +241,10 @@ func TestStalledScript(t *testing.T) {
 func TestSlowClock(t *testing.T) {
 	for speed, want := range map[float64]string{1: "R1=shut", 0.25: "R1=open linearizable:W1>R1 bounded:W1>R1"} {
 		testSteps(t, "bounded", want, func(s *script) {
+			s.sleep(bound) // from then on, n3's last ReadIndex round is at most about a second old
 			s.r.cluster.Set("n3", cluster.Faults{Link: cluster.Cut, Clock: speed})
 			s.must(s.write("A", "n1", "shut"))
-			s.sleep(2 * bound)
+			s.sleep(bound * 5 / 4)
 			s.read("B", "n3")
 			s.sleep(time.Second)
 			s.link("n3", cluster.Joined)
