@@ -379,6 +379,32 @@ func TestTimeOver(t *testing.T) {
 	}
 }
 
+// lateContext ends after its deadline, like a context whose timer waits for a processor.
+type lateContext struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
+
+// TestErrorOfALateContext: a request that runs out of time returns the error of its context, even if that ends late.
+func TestErrorOfALateContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClient(t, "http://a")
+		c.cfg.http.Transport = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+			conn, other := net.Pipe()
+			go io.Copy(io.Discard, other)
+			return conn, nil
+		}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second+time.Millisecond)
+		defer cancel()
+		_, err := c.Do(lateContext{ctx, time.Now().Add(time.Second)}, &Request{Method: "GET", Path: "/livez"})
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the error isn't that of the context: %v", err)
+		}
+	})
+}
+
 // TestProxyIsNamed: an error of a proxy names the proxy.
 func TestProxyIsNamed(t *testing.T) {
 	closed := nobody(t)

@@ -103,7 +103,7 @@ func (c *Client) failOver(
 	for round := 1; ; round++ {
 		list := set.ranked()
 		send := func(ctx context.Context, i int) (*Answer, error) {
-			ctx, cancel := context.WithTimeout(ctx, share(ctx, len(list)-i))
+			ctx, cancel := share(ctx, len(list)-i)
 			defer cancel()
 			return try(ctx, list[i], r)
 		}
@@ -138,14 +138,16 @@ func (c *Client) findMember(ctx context.Context) error {
 	return err
 }
 
-// share returns the time limit for the next of n attempts. A member that doesn't answer thus leaves time for the
-// others.
-func share(ctx context.Context, n int) time.Duration {
+// share returns the context for the next of n attempts. A member that doesn't answer thus leaves time for the others.
+func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
-	if !ok {
-		return attemptTime
+	switch {
+	case !ok:
+		return context.WithTimeout(ctx, attemptTime)
+	case n == 1: // a timer of its own could fire before that of ctx, and the request's error wouldn't be that of ctx
+		return context.WithCancel(ctx)
 	}
-	return time.Until(deadline) / time.Duration(n)
+	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
 // failures has the errors of all attempts of one request.
