@@ -2,6 +2,8 @@
 // must stay compatible with every release:
 //
 //	frame      the binary protocol between the Go client and a member
+//	jute       ZooKeeper's encoding, opcodes and error codes
+//	zkclient   the least that a client of ZooKeeper's protocol needs, for the import and for tests
 //	encode     op's types as JSON
 //	errcode    what each error code means: HTTP status, exit code, hints, and whether a retry makes sense
 //	condition  a member's list of what is wrong or unfinished, and all kinds of such conditions
