@@ -20,7 +20,7 @@ func (m *machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 	have := int64(len(list))
 	if have <= m.limits.ACLEntries {
 		resolved, ok := op.ResolveACL(list, auth)
-		if !ok || m.level < AccessLevel && slices.ContainsFunc(list, func(a op.ACL) bool { return a.Scheme == "user" }) {
+		if !ok || !m.knowsACL(list) {
 			return &op.Error{Code: op.InvalidACL}
 		}
 		have = int64(len(resolved))

@@ -38,8 +38,9 @@ func (a *Applied) stamp(request, sessions, turns int) {
 
 // caller is the client that sent an operation.
 type caller struct {
-	session op.SessionID
-	auth    []op.Identity
+	session   op.SessionID
+	auth      []op.Identity
+	zooKeeper bool // the session is that of a ZooKeeper client
 }
 
 // request applies r and returns its result. Requests that take effect only once are handled in once.go.
@@ -76,7 +77,7 @@ func (m *machine) decide(r *op.Request, allowed allowance) op.Result {
 		}
 	default:
 		m.zxid++
-		res = m.write(&caller{r.Session, r.Auth}, r.Op, allowed)
+		res = m.write(&caller{r.Session, r.Auth, in != nil && in.zooKeeper}, r.Op, allowed)
 	}
 	m.stamp(&res)
 	return res
@@ -157,6 +158,9 @@ func (m *machine) internal(o op.Op) op.Result {
 // setLevel raises the state version, and never lowers it. It takes no zxid: a new cluster begins by raising the
 // version, and the zxids of its clients should start at 1.
 func (m *machine) setLevel(x *op.SetLevel) op.Result {
+	if m.level < ZooKeeperLevel && x.Level >= ZooKeeperLevel {
+		m.raiseLimits()
+	}
 	m.level = max(m.level, x.Level)
 	for u := range m.Quotas() {
 		m.reschedule(u.Path)

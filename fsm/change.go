@@ -103,9 +103,12 @@ func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	n := old.clone()
 	r := n.mutableExtra()
 	r.acl, r.aversion = m.intern(list), nextVersion(r.aversion)
-	if n.kind == op.Container && r.acl != openACL && m.isRecipe(x.Path) {
+	// An ACL that covers keeps doing so. Otherwise, repeating a setAcl in ZooKeeper's shell would open the nodes below.
+	restricts := r.acl != openACL && m.isRecipe(x.Path)
+	r.ownACL = restricts && c.zooKeeper && old.coveringACL() == openACL
+	if n.kind == op.Container && restricts && !r.ownACL {
 		// A container is deleted when it is empty, so a lock would lose its ACL as soon as it is free.
-		n.kind, r.touched = op.Persistent, 0
+		n.kind, r.touched, r.delayed = op.Persistent, 0, false
 		m.kinds[old.kind]--
 		m.kinds[n.kind]++
 	}

@@ -187,7 +187,8 @@ func (l *loader) acl(r *wire.Reader) {
 func (l *loader) session(r *wire.Reader) {
 	p := &profile{id: op.SessionID(r.Uint())}
 	r.Fixed(p.secret[:])
-	p.name, p.identity, p.principal, p.lease = r.String(), r.String(), r.String(), r.Bool()
+	p.name, p.identity, p.principal = r.String(), r.String(), r.String()
+	l.flags(r, &p.lease, &p.zooKeeper)
 	p.metadata, p.opened = bytes.Clone(r.Bytes()), op.Time(r.Int())
 	id := op.SessionID(r.Uint())
 	a := attachment{epoch: r.Uint(), nonce: r.Uint(), next: r.Uint(), low: r.Uint(), timeout: r.Int()}

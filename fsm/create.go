@@ -208,13 +208,13 @@ func (m *machine) newChild(c *caller, x *op.Create, path string) node {
 	case op.Ephemeral:
 		n.mutableExtra().owner, n.mutableExtra().ttl = c.session, uint64(x.TTL/time.Millisecond)
 	case op.Container:
-		n.mutableExtra().touched = m.age
+		n.mutableExtra().touched, n.mutableExtra().delayed = m.age, c.zooKeeper
 	case op.TTL:
 		n.mutableExtra().touched, n.mutableExtra().ttl = m.clockOf(x.Kind, path), uint64(x.TTL/time.Millisecond)
 	}
 	list, _ := op.ResolveACL(x.ACL, c.auth)
 	if acl := m.intern(list); acl != openACL {
-		n.mutableExtra().acl = acl
+		n.mutableExtra().acl, n.mutableExtra().ownACL = acl, c.zooKeeper && m.isRecipe(path)
 	}
 	return n
 }

@@ -32,7 +32,7 @@ func TestAgainstModel(t *testing.T) {
 			t.Fatalf("still not covered: done %v, refused %v", done, refused)
 		}
 		d := differ{t: t, seed: seed, m: initial(), model: newModel(), g: newGenerator(seed)}
-		d.model.level = 1 + uint32(seed)%MaxLevel
+		d.model.raise(1 + uint32(seed)%MaxLevel)
 		d.m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: d.model.level}}}})
 		for range 150 {
 			d.step()

@@ -211,6 +211,7 @@ func (m *model) create(r *op.Request, x *op.Create) op.Result {
 		m.add(p, modelNode{acl: op.OpenACL})
 	}
 	n := modelNode{acl: acl, data: slices.Clone(x.Data), kind: x.Kind, ttl: x.TTL, numbered: x.Sequence}
+	n.delayed = x.Kind == op.Container && m.sessions[r.Session].zooKeeper
 	if x.Kind == op.Ephemeral {
 		n.owner = r.Session
 	}
@@ -312,7 +313,7 @@ func (m *model) resolve(path string, list []op.ACL, auth []op.Identity) ([]op.AC
 		return nil, tooMuch(op.TooLarge, path, m.limits.ACLEntries, n)
 	}
 	acl, ok := op.ResolveACL(list, auth)
-	if !ok {
+	if !ok || m.level < 3 && slices.ContainsFunc(list, func(a op.ACL) bool { return a.Perms == 0 || a.Scheme == "sasl" }) {
 		return nil, no(op.InvalidACL, path)
 	}
 	if n := int64(len(acl)); n > m.limits.ACLEntries {
@@ -439,7 +440,9 @@ func (m *model) remove(path string) {
 	delete(m.quotas, path)
 	delete(m.terms, path)
 	p := m.nodes[op.Parent(path)]
-	p.pzxid = m.zxid
+	if p.pzxid = m.zxid; p.delayed {
+		p.touched = m.age
+	}
 	m.nodes[op.Parent(path)] = p
 	m.event(op.Deleted, path, n)
 }
@@ -452,7 +455,7 @@ func (m *model) isDue(path string) bool {
 	case n.kind == op.TTL:
 		return m.age-n.touched > uint64(n.ttl/time.Millisecond)
 	case n.kind == op.Container && n.creates > 0:
-		return true
+		return !n.delayed || m.age-n.touched >= 60_000
 	}
 	return n.kind == op.Container && m.age-n.touched >= uint64(m.limits.ContainerUnused/time.Millisecond)
 }

@@ -149,6 +149,9 @@ func (m *model) open(r *op.Request, x *op.OpenSession) op.Result {
 	if n := max(len(x.Name), len(x.Identity)); n > 512 {
 		return tooMuch(op.TooLarge, "", 512, int64(n))
 	}
+	if x.ZooKeeper && m.level < 3 {
+		return no(op.Unsupported, "")
+	}
 	var res op.Result
 	for id, s := range m.sessions {
 		if x.Identity == "" || s.identity != x.Identity {
@@ -174,7 +177,7 @@ func (m *model) open(r *op.Request, x *op.OpenSession) op.Result {
 	id := op.SessionID(m.zxid)
 	m.sessions[id] = modelSession{
 		id: id, secret: x.Secret, epoch: 1, next: 1, low: 1, timeout: m.clamp(x.Timeout), name: x.Name, identity: x.Identity,
-		principal: modelPrincipal(r.Auth), client: client, results: map[uint64]op.Result{},
+		principal: modelPrincipal(r.Auth), client: client, results: map[uint64]op.Result{}, zooKeeper: x.ZooKeeper,
 	}
 	res.Session = m.info(id)
 	return res

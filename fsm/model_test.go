@@ -39,7 +39,7 @@ type modelNode struct {
 	owner               op.SessionID
 	ttl                 time.Duration
 	touched             uint64
-	numbered            bool
+	numbered, delayed   bool
 }
 
 type modelTerm struct {
@@ -56,6 +56,7 @@ type modelSession struct {
 	client                    string
 	results                   map[uint64]op.Result
 	deadline, renewals        uint64
+	zooKeeper                 bool
 }
 
 type modelKey struct {
@@ -77,6 +78,13 @@ func newModel() *model {
 		data: []byte{}, version: -1, aversion: -1, acl: []op.ACL{{Perms: op.Read, Scheme: "world", ID: "anyone"}},
 	}
 	return m
+}
+
+func (m *model) raise(level uint32) {
+	if m.level < 3 && level >= 3 && m.limits.TxnOps == 4096 {
+		m.limits.TxnOps = 10_000
+	}
+	m.level = max(m.level, level)
 }
 
 // copied returns a copy to return to.
@@ -240,6 +248,11 @@ func (m *model) sequenced(r *op.Request) op.Result {
 	if r.Seq > s.next {
 		return m.refused(op.OutOfOrder, op.Refused)
 	}
+	if s.zooKeeper {
+		s.low, s.next = s.next+1, s.next+1
+		m.sessions[s.id] = s
+		return m.decide(r, 1<<62, m.limits.RequestBytes)
+	}
 	s.results = maps.Clone(s.results)
 	for ; s.low < r.Ack && s.low < s.next; s.low++ {
 		delete(s.results, s.low)
@@ -338,7 +351,7 @@ func (m *model) decide(r *op.Request, free, reads int64) op.Result {
 	case *op.Reap:
 		return m.decided(m.reap(x))
 	case *op.SetLevel:
-		m.level = max(m.level, x.Level)
+		m.raise(x.Level)
 		return m.decided(op.Result{})
 	case *op.SetDeadlines:
 		for _, d := range x.Sessions {

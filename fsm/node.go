@@ -30,9 +30,11 @@ type nodeExtra struct {
 	dir      *dir       // nil if the node never had a child
 	owner    op.SessionID
 	ttl      uint64 // milliseconds; also of an ephemeral node that can outlive its session
-	touched  uint64 // when a container was created, or the data of a TTL node was last changed; see clockOf
+	touched  uint64 // when a container was created, a delayed one lost a child, or the data of a TTL node was last changed; see clockOf
 	aversion int32
-	dataHash sum // of data above inlineHash
+	ownACL   bool // the node is that of a recipe, but a ZooKeeper client has set its ACL, which therefore covers nothing else
+	delayed  bool // a ZooKeeper client has created the container; see containerDelay
+	dataHash sum  // of data above inlineHash
 }
 
 // dir has the fields of a node that has or had children. It may be changed in place only in the version that created

@@ -48,7 +48,9 @@ func (m *machine) sequenced(r *op.Request) op.Result {
 	case r.Seq > s.next:
 		return m.refuse(op.OutOfOrder, op.Refused)
 	}
-	s = m.mutable(s)
+	if s = m.mutable(s); s.zooKeeper {
+		return m.withoutAnswer(s, r)
+	}
 	m.acknowledge(s, r.Ack)
 	free := m.freeAnswerBytes(s.client)
 	if m.fair() && administers(r.Op) {

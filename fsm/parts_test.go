@@ -138,6 +138,8 @@ func TestEveryFieldCounts(t *testing.T) {
 		"rare.ttl":      func(n *node) { n.mutableExtra().ttl++ },
 		"rare.touched":  func(n *node) { n.mutableExtra().touched++ },
 		"rare.aversion": func(n *node) { n.mutableExtra().aversion++ },
+		"rare.ownACL":   func(n *node) { n.mutableExtra().ownACL = true },
+		"rare.delayed":  func(n *node) { n.mutableExtra().delayed = true },
 		"dir.creates":   func(n *node) { n.newDir(1).creates++ },
 		"dir.pzxid":     func(n *node) { n.newDir(1).pzxid++ },
 	}
@@ -156,7 +158,7 @@ func TestEveryFieldCounts(t *testing.T) {
 		"identity": func(s *session) { s.identity = "i" }, "principal": func(s *session) { s.principal = "p" },
 		"client": func(s *session) { s.client = "c" }, "lease": func(s *session) { s.lease = true }, "metadata": func(s *session) { s.metadata = []byte{1} }, "opened": func(s *session) { s.opened++ },
 		"epoch": func(s *session) { s.epoch++ }, "nonce": func(s *session) { s.nonce++ }, "next": func(s *session) { s.next++ },
-		"low": func(s *session) { s.low++ }, "timeout": func(s *session) { s.timeout++ },
+		"low": func(s *session) { s.low++ }, "timeout": func(s *session) { s.timeout++ }, "zooKeeper": func(s *session) { s.zooKeeper = true },
 	}
 	covers(t, sessions, reflect.TypeFor[profile](), "")
 	covers(t, sessions, reflect.TypeFor[attachment](), "")

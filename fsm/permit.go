@@ -52,10 +52,18 @@ func (s *state) aclOf(path string, n *node) *op.ACLRef {
 func (s *state) recipeACL(path string) *op.ACLRef {
 	if top := s.recipeOf(path); top != "" {
 		if n, ok := s.nodes.Get(top); ok {
-			return n.acl()
+			return n.coveringACL()
 		}
 	}
 	return openACL
+}
+
+// coveringACL returns the ACL that the nodes below a recipe's node get from it.
+func (n *node) coveringACL() *op.ACLRef {
+	if n.extra().ownACL {
+		return openACL
+	}
+	return n.acl()
 }
 
 // recipePermits reports whether a recipe lets the caller create or delete the node at path below the ancestor dir. These

@@ -292,6 +292,7 @@ func (g *generator) op(r *op.Request) op.Op {
 		return &op.OpenSession{
 			Secret: pick(g, op.Hash{}, op.Hash{1}, op.Hash{2}), Timeout: time.Duration(g.IntN(20_000)) * time.Millisecond,
 			Name: pick(g, "", "n", strings.Repeat("n", 600)), Identity: pick(g, "", "i", "j"), Proof: pick(g, op.Hash{}, op.Hash{1}), Lease: g.one(2),
+			ZooKeeper: g.one(3),
 		}
 	case 2:
 		return &op.Attach{Session: g.session(), Secret: pick(g, op.Hash{1}, op.Hash{2}), Nonce: uint64(g.IntN(3))}

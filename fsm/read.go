@@ -105,7 +105,7 @@ func (s *state) getACL(path string, auth []op.Identity) op.Result {
 	if !s.May(path, auth, op.Admin) {
 		list = masked(list)
 	}
-	return op.Result{ACL: list, Stat: n.stat(), More: s.isRecipe(path)}
+	return op.Result{ACL: list, Stat: n.stat(), More: s.isRecipe(path) && !n.extra().ownACL}
 }
 
 // masked returns the ACL without the secrets of digest identities.

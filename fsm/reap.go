@@ -22,8 +22,8 @@ func compareDues(a, b due) int {
 	return strings.Compare(a.path, b.path)
 }
 
-// dueAge returns from when an empty node can be reaped: a container that had a child at once, a TTL node when its data
-// is older than the TTL. For a container that never had a child, it returns the time of creation and true for
+// dueAge returns from when an empty node can be reaped: a container that had a child at once or after its delay, a TTL node when
+// its data is older than the TTL. For a container that never had a child, it returns the time of creation and true for
 // neverUsed, because Limits.ContainerUnused can change.
 func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 	switch {
@@ -31,6 +31,8 @@ func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 		return 0, false, false
 	case n.kind == op.TTL:
 		return n.rare.touched + n.rare.ttl + 1, false, true
+	case n.creates() > 0 && n.rare.delayed:
+		return n.rare.touched + containerDelay, false, true
 	case n.creates() > 0:
 		return 0, false, true
 	}

@@ -12,7 +12,7 @@ const inlineHash = 256
 // appendStat appends everything but the data of a node. Most numbers are encoded as differences, which are short.
 func (n *node) appendStat(b []byte, path string) []byte {
 	x := n.extra()
-	b = wire.Bool(append(wire.String(b, path), byte(n.kind)), n.numbered)
+	b = appendFlags(append(wire.String(b, path), byte(n.kind)), n.numbered, x.ownACL, x.delayed)
 	b = wire.Uint(b, uint64(n.czxid))
 	b = wire.Int(b, int64(n.mzxid-n.czxid))
 	b = wire.Int(b, int64(n.pzxid()-n.czxid))
@@ -27,16 +27,19 @@ func (n *node) appendStat(b []byte, path string) []byte {
 
 // readNode decodes what appendStat appended. The caller adds the names and the size of the subtree to its dir.
 func (l *loader) readNode(r *wire.Reader) (path string, n node) {
-	path, n = r.String(), node{kind: op.NodeKind(r.Byte()), numbered: r.Bool(), czxid: op.Zxid(r.Uint())}
+	var x nodeExtra
+	path, n = r.String(), node{kind: op.NodeKind(r.Byte())}
+	l.flags(r, &n.numbered, &x.ownACL, &x.delayed)
+	n.czxid = op.Zxid(r.Uint())
 	n.mzxid = n.czxid + op.Zxid(r.Int())
 	pzxid := n.czxid + op.Zxid(r.Int())
 	n.ctime = op.Time(r.Int())
 	n.mtime = n.ctime + op.Time(r.Int())
 	n.version = r.Int32()
-	x := nodeExtra{aversion: r.Int32()}
+	x.aversion = r.Int32()
 	creates, acl := r.Uint(), r.Uint()
 	x.owner, x.ttl, x.touched = op.SessionID(r.Uint()), r.Uint(), r.Uint()
-	if !validExtra(&n, &x) {
+	if !validExtra(&n, &x) || x.ownACL && acl == 0 || x.delayed && n.kind != op.Container {
 		r.Fail("impossible node %q", path)
 	}
 	if r.Err() == nil && acl != 0 {
@@ -53,6 +56,27 @@ func (l *loader) readNode(r *wire.Reader) (path string, n node) {
 		n.rare = new(x) // with &x, every node would allocate it
 	}
 	return path, n
+}
+
+// appendFlags appends one byte with a bit for each flag. Before state version 3, only the first one can be set.
+func appendFlags(b []byte, flags ...bool) []byte {
+	var bits byte
+	for i, set := range flags {
+		if set {
+			bits |= 1 << i
+		}
+	}
+	return append(b, bits)
+}
+
+func (l *loader) flags(r *wire.Reader, flags ...*bool) {
+	bits := r.Byte()
+	if bits>>len(flags) != 0 || bits > 1 && l.m.level < ZooKeeperLevel {
+		r.Fail("impossible flags %d", bits)
+	}
+	for i, flag := range flags {
+		*flag = bits>>i&1 != 0
+	}
 }
 
 // validExtra reports whether a node has exactly the fields that its kind needs.

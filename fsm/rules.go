@@ -73,7 +73,7 @@ func (m *machine) setRule(x *op.SetRule) *op.Error {
 	list, _ := op.ResolveACL(x.ACL, nil)
 	_, exists := m.access.rules.Get(x.Path)
 	switch {
-	case x.ACL == nil || slices.ContainsFunc(list, m.access.namesNoAccount):
+	case x.ACL == nil || slices.ContainsFunc(list, m.access.namesNoAccount), slices.ContainsFunc(list, grantsNothing):
 		return &op.Error{Code: op.InvalidACL}
 	case x.Path != op.Root && !m.access.HasRules(), x.Path == op.Root && !slices.ContainsFunc(list, m.namesAdministrator):
 		return &op.Error{Code: op.PreconditionFailed}
@@ -83,6 +83,9 @@ func (m *machine) setRule(x *op.SetRule) *op.Error {
 	m.putRule(Rule{x.Path, list})
 	return nil
 }
+
+// grantsNothing reports whether an entry has no permission. In a rule, it would still admit its identity to the cluster.
+func grantsNothing(e op.ACL) bool { return e.Perms == 0 }
 
 func (a *policy) namesNoAccount(e op.ACL) bool {
 	_, ok := a.Account(e.ID)

@@ -534,6 +534,7 @@ func (w *words) op() op.Op {
 		return &op.OpenSession{
 			Secret: hashOf(w.named["secret"]), Timeout: w.duration("timeout"), Name: w.named["name"], Identity: w.named["identity"],
 			Proof: hashOf(w.named["proof"]), Lease: w.has("lease"), Metadata: []byte(w.named["metadata"]),
+			ZooKeeper: w.has("zookeeper"),
 		}
 	case "attach":
 		return &op.Attach{Session: w.session("of"), Secret: hashOf(w.named["secret"]), Nonce: w.uint("nonce")}

@@ -35,6 +35,9 @@ type Session struct {
 	Revision uint64
 	// Former is a longer timeout that was replaced since the last keep-alive, or 0. The client may still rely on it.
 	Former time.Duration
+	// ZooKeeper says that the session belongs to a ZooKeeper client. Its answers aren't stored, the ACLs that it sets don't cover
+	// the nodes below, and its containers stay for a minute when they are empty.
+	ZooKeeper bool
 
 	ephemerals pathSet
 }
@@ -80,6 +83,7 @@ type profile struct {
 	identity  string
 	principal string
 	lease     bool
+	zooKeeper bool
 	metadata  []byte
 	opened    op.Time
 	client    string // the client whose share it uses; "" in state version 1
@@ -99,7 +103,7 @@ func compareIDs(a, b op.SessionID) int { return cmp.Compare(a, b) }
 func (x *profile) append(b []byte) []byte {
 	b = wire.Fixed(wire.Uint(b, uint64(x.id)), x.secret[:])
 	b = wire.String(wire.String(wire.String(b, x.name), x.identity), x.principal)
-	return wire.Int(wire.Bytes(wire.Bool(b, x.lease), x.metadata), int64(x.opened))
+	return wire.Int(wire.Bytes(appendFlags(b, x.lease, x.zooKeeper), x.metadata), int64(x.opened))
 }
 
 // texts returns the size of the session's strings and metadata.
@@ -131,7 +135,7 @@ func (s *session) public() Session {
 		ID: s.id, Secret: s.secret, Epoch: s.epoch, NextSeq: s.next, Timeout: time.Duration(s.timeout) * time.Millisecond,
 		Name: s.name, Identity: s.identity, Principal: s.principal, Lease: s.lease, Metadata: s.metadata, Opened: s.opened,
 		Results: len(s.results), Deadline: s.deadline, Revision: s.revision(), Former: time.Duration(s.former) * time.Millisecond,
-		ephemerals: s.ephemerals,
+		ZooKeeper: s.zooKeeper, ephemerals: s.ephemerals,
 	}
 }
 
@@ -211,6 +215,8 @@ func (m *machine) open(c *caller, x *op.OpenSession) op.Result {
 	own, _ := m.clients.Get(client)
 	share := m.share(m.limits.Sessions, int64(m.sessions.Len()), own.sessions)
 	switch {
+	case x.ZooKeeper && m.level < ZooKeeperLevel:
+		return fail(op.Unsupported, "")
 	case !m.access.Admits(c.auth), exists && !m.mayTakeOver(old, x, c.auth):
 		return fail(op.Denied, "")
 	case !exists && own.sessions >= share:
@@ -224,7 +230,7 @@ func (m *machine) open(c *caller, x *op.OpenSession) op.Result {
 	s := &session{
 		profile: &profile{
 			id: op.SessionID(m.zxid), secret: x.Secret, name: x.Name, identity: x.Identity, principal: principal(c.auth),
-			lease: x.Lease, metadata: append([]byte(nil), x.Metadata...), opened: m.wall, client: client,
+			lease: x.Lease, zooKeeper: x.ZooKeeper, metadata: append([]byte(nil), x.Metadata...), opened: m.wall, client: client,
 		},
 		attachment: attachment{epoch: 1, next: 1, low: 1, timeout: m.clampTimeout(x.Timeout)},
 	}

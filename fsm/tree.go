@@ -97,7 +97,9 @@ func (m *machine) unlinkChild(path string, n *node) {
 	dir := op.Parent(path)
 	p, d := m.mutableDir(dir)
 	m.removeFromDigest(dir, p)
-	d.pzxid = m.zxid
+	if d.pzxid = m.zxid; p.rare.delayed {
+		p.rare.touched = m.age // rare is as new as d
+	}
 	d.names, _ = d.names.Delete(&m.epoch, op.Base(path))
 	d.sequence = d.sequence.without(&m.epoch, path, n)
 	m.addToDigest(dir, p)

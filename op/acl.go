@@ -42,7 +42,7 @@ func ipWithin(addr, pattern string) bool {
 
 // ResolveACL returns the ACL of a new node whose creator has these identities and asks for acl. It replaces "auth"
 // entries by one entry for each of the identities, and checks every entry. It returns false if the list is empty, or an
-// entry has no permission, an unknown scheme or a malformed id (ZooKeeper's fixupACL).
+// entry has an unknown permission, an unknown scheme or a malformed id (ZooKeeper's fixupACL).
 func ResolveACL(acl []ACL, auth []Identity) ([]ACL, bool) {
 	if acl == nil {
 		return OpenACL, true
@@ -63,7 +63,7 @@ func ResolveACL(acl []ACL, auth []Identity) ([]ACL, bool) {
 }
 
 func resolveEntry(a ACL, auth []Identity) ([]ACL, bool) {
-	if a.Perms == 0 || a.Perms&^AllPerm != 0 {
+	if a.Perms&^AllPerm != 0 {
 		return nil, false
 	}
 	switch a.Scheme {
@@ -78,7 +78,7 @@ func resolveEntry(a ACL, auth []Identity) ([]ACL, bool) {
 		return []ACL{a}, validIP(a.ID)
 	case "user":
 		return []ACL{a}, ValidAccountName(a.ID)
-	case "x509":
+	case "x509", "sasl":
 		return []ACL{a}, a.ID != ""
 	}
 	return nil, false

@@ -102,7 +102,7 @@ var Super = Identity{Scheme: "super"}
 func (id Identity) Issued() bool { return id.Scheme == "user" || id.Scheme == "x509" || id == Super }
 
 // ACL grants permissions to an identity: world:anyone, auth (the creator's identities), user:account,
-// x509:subject, digest:user:hash or ip:addr[/bits].
+// x509:subject, sasl:name, digest:user:hash or ip:addr[/bits].
 type ACL struct {
 	Perms      Perm
 	Scheme, ID string

@@ -41,6 +41,7 @@ const (
 	VerbRemoveMember
 	VerbTakeSeat
 	VerbInitMembers
+	VerbOpenZooKeeperSession
 	numVerbs
 )
 
@@ -54,6 +55,7 @@ var verbNames = [numVerbs]string{
 	VerbSetAccount: "set_account", VerbRemoveAccount: "remove_account", VerbAddToken: "add_token",
 	VerbRemoveToken: "remove_token", VerbSetRule: "set_rule", VerbRemoveRule: "remove_rule",
 	VerbSetMember: "set_member", VerbRemoveMember: "remove_member", VerbTakeSeat: "take_seat", VerbInitMembers: "init_members",
+	VerbOpenZooKeeperSession: "open_zookeeper_session",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -79,7 +81,7 @@ func (v Verb) Internal() bool {
 }
 
 // Administrative reports whether the verb changes the cluster itself, not its data. Such verbs need state version 2.
-func (v Verb) Administrative() bool { return v >= VerbSetAccount && v < numVerbs }
+func (v Verb) Administrative() bool { return v >= VerbSetAccount && v <= VerbInitMembers }
 
 // InTxn reports whether a transaction may contain the verb.
 func (v Verb) InTxn() bool { return v <= VerbLead && v != VerbTxn }
@@ -185,7 +187,7 @@ type Subtree struct {
 }
 
 // GetACL reads the ACL that applies to a node, and its stat. Without Admin, the secrets of digest identities are masked.
-// Result.More says that the ACL also covers the nodes below, because the node is that of a recipe.
+// Result.More says that the ACL also covers the nodes below, because the node is that of a recipe, and no ZooKeeper client has set it.
 type GetACL struct{ Path string }
 
 // Rank reads the position of a sequence node among its siblings. In a transaction, Of can name the node instead of
@@ -238,6 +240,18 @@ type OpenSession struct {
 	Proof    Hash          // hash of the secret of the session to take over; may be zero
 	Lease    bool          // only requests keep the session alive, a connection doesn't
 	Metadata []byte        // opaque, at most 4 KiB
+
+	// ZooKeeper marks the session of a ZooKeeper client; see fsm.Session. It needs state version 3, and only the ZooKeeper port
+	// may set it. It is encoded as a verb of its own, so that the encoding of other sessions is that of every release.
+	ZooKeeper bool
+}
+
+// Verb returns VerbOpenSession or VerbOpenZooKeeperSession.
+func (x *OpenSession) Verb() Verb {
+	if x.ZooKeeper {
+		return VerbOpenZooKeeperSession
+	}
+	return VerbOpenSession
 }
 
 // Attach binds a session to a connection. The session gets a new epoch, which invalidates requests sent under older
@@ -307,7 +321,6 @@ func (*Rank) Verb() Verb         { return VerbRank }
 func (*Holder) Verb() Verb       { return VerbHolder }
 func (*Term) Verb() Verb         { return VerbTerm }
 func (*Lead) Verb() Verb         { return VerbLead }
-func (*OpenSession) Verb() Verb  { return VerbOpenSession }
 func (*Attach) Verb() Verb       { return VerbAttach }
 func (*SetTimeout) Verb() Verb   { return VerbSetTimeout }
 func (*CloseSession) Verb() Verb { return VerbCloseSession }
@@ -351,8 +364,8 @@ func newOp(v Verb) Op {
 		return new(Term)
 	case VerbLead:
 		return new(Lead)
-	case VerbOpenSession:
-		return new(OpenSession)
+	case VerbOpenSession, VerbOpenZooKeeperSession:
+		return &OpenSession{ZooKeeper: v == VerbOpenZooKeeperSession}
 	case VerbAttach:
 		return new(Attach)
 	case VerbSetTimeout:

@@ -62,6 +62,8 @@ func (c *conn) checkWrite(w *frame.Write) error {
 	switch {
 	case verb.Internal() || verb == op.VerbAttach || isRead(verb):
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
+	case verb == op.VerbOpenZooKeeperSession:
+		return op.Errorf(op.Unsupported, "%s is only available on the ZooKeeper port", verb)
 	case verb.Administrative():
 		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
 	case w.Seq != 0 && c.session.ID() == 0:

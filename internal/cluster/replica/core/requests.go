@@ -132,6 +132,8 @@ type requests struct {
 	unsent  []*Call // in the order of their ids
 	forward forwarder
 
+	maxSessions int64 // while the cluster is full; 0 otherwise
+
 	queue         []item // on a leader: requests to propose
 	queueBytes    int
 	batch         []item // the requests of the next entry; the array is reused
@@ -178,9 +180,9 @@ func (q *requests) admit(o op.Op, size int) *op.Error {
 		return q.c.missing()
 	case int64(size)+entryOverhead > q.c.logRoom:
 		return errLogFull()
-	case q.c.memory.full() && !frees(o):
+	case q.c.memory.full() && !q.admitsWhileFull(o):
 		return op.Errorf(op.NoSpace, "%s", q.c.memory.why())
-	case q.c.digests.lowSpace() && !frees(o):
+	case q.c.digests.lowSpace() && !q.admitsWhileFull(o):
 		return op.Errorf(op.NoSpace, "%s", q.c.digests.whyNoSpace())
 	case q.c.quarantine.halted():
 		return op.Errorf(op.Starting, "%s; ask another member", q.c.quarantine.reason())
@@ -205,6 +207,9 @@ func (q *requests) iterate() {
 func (q *requests) tick() {
 	q.forward.clock.send()
 	q.forward.tick()
+	if !q.c.memory.full() && !q.c.digests.lowSpace() {
+		q.maxSessions = 0
+	}
 	if q.transferTicks > 0 {
 		q.transferTicks--
 	}

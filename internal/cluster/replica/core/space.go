@@ -126,6 +126,21 @@ func (d *digests) yieldSpace() {
 	}
 }
 
+// sessionsWhileFull is how many more sessions ZooKeeper's clients may open in a full cluster.
+const sessionsWhileFull = 1000
+
+// admitsWhileFull reports whether a full cluster accepts a request. A ZooKeeper client can't delete anything without a session.
+func (q *requests) admitsWhileFull(o op.Op) bool {
+	if o.Verb() != op.VerbOpenZooKeeperSession {
+		return frees(o)
+	}
+	sessions := q.c.pub.View.Counts().Sessions
+	if q.maxSessions == 0 {
+		q.maxSessions = sessions + sessionsWhileFull
+	}
+	return sessions < q.maxSessions
+}
+
 // frees reports whether a request frees space, ends something, or changes limits or a quota. Such requests are
 // always accepted, so that users can empty a full cluster, keep it from filling up again, and release their locks.
 func frees(o op.Op) bool {
