@@ -1,0 +1,7 @@
+module github.com/coord-kv/coord/test/zookeeper
+
+go 1.26.0
+
+require github.com/coord-kv/coord v0.0.0
+
+replace github.com/coord-kv/coord => ../..
