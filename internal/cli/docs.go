@@ -77,7 +77,8 @@ func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	m := &markdown{}
 	m.printf("# The command\n\n")
 	m.printf("This page is made from the command itself by `coord docs markdown`; a test checks that it is up to date. ")
-	m.printf("What a\ncommand prints is data on standard output; everything else goes to standard error.\n\n")
+	m.printf("What a\ncommand prints is data on standard output; everything else goes to standard error. On a terminal, a\n")
+	m.printf("command that takes more than a second shows its progress there, unless `--quiet` is given.\n\n")
 	m.printf("A plural noun manages things with `ls`, `show` and `rm`; `lock`, `elect`, `once` and `barrier` run a program. ")
 	m.printf("`list` works for\n`ls`, and `remove` and `delete` for `rm`. A noun's singular works too, except for `locks` and `barriers`.\n\n")
 	m.printf("| | commands |\n|---|---|\n")

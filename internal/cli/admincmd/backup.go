@@ -119,13 +119,15 @@ func backupSummary(i backup.Info) string {
 func downloadBackup(ctx context.Context, a *command.Invocation, w io.Writer) (backup.Info, error) {
 	asking, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
+	a.Progress("waiting for the backup")
 	body, err := a.Client.Backup(asking)
 	if err != nil {
 		return backup.Info{}, notBackedUp(err)
 	}
 	defer body.Close()
 	defer context.AfterFunc(ctx, func() { body.Close() })()
-	return backup.Check(io.TeeReader(timedReader{body, a.Timeout}, w), "the download")
+	download := a.ProgressReader(timedReader{body, a.Timeout}, "downloading the backup", 0)
+	return backup.Check(io.TeeReader(download, w), "the download")
 }
 
 func notBackedUp(err error) error {
@@ -164,6 +166,7 @@ func backUpDir(a *command.Invocation, dir string, w io.Writer) (backup.Info, err
 		return backup.Info{}, fmt.Errorf("a member is running in %s: use --endpoints %s instead of --data-dir, or stop the member if "+
 			"the majority is lost", dir, command.Pasteable("unix:"+socket))
 	}
+	a.Progress("reading %s", dir)
 	s, err := backup.ReadDir(dir)
 	if err != nil {
 		return backup.Info{}, err
@@ -172,5 +175,6 @@ func backUpDir(a *command.Invocation, dir string, w io.Writer) (backup.Info, err
 	if s.Truncated {
 		a.Note("a power failure has damaged the end of this log: writes that the member acknowledged may be missing")
 	}
+	a.Progress("writing the backup")
 	return backup.Write(w, s.State.View(), s.Cluster, s.Time)
 }

@@ -93,6 +93,7 @@ type bugReport struct {
 func writeBugReport(ctx context.Context, g *command.Globals, cpu time.Duration, w io.Writer) error {
 	r := &bugReport{files: map[string][]byte{}}
 	cluster, unclear := examineVitals(ctx, g)
+	g.Progress("collecting logs and profiles")
 	// Every endpoint is asked: a member whose status hangs may still show its goroutines.
 	var wg sync.WaitGroup
 	for _, endpoint := range g.Endpoints {

@@ -67,6 +67,7 @@ Exit codes:
 
 // examineVitals examines the cluster, and asks each member that has answered for its vitals.
 func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, error) {
+	g.Progress(askingMembers)
 	r := examine(ctx, g, g.Timeout)
 	if r.Status == health.Unclear {
 		var states []string

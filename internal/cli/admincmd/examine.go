@@ -3,6 +3,7 @@ package admincmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -92,6 +93,7 @@ func await(ctx context.Context, g *command.Globals, limit time.Duration) *health
 		if r.Status == health.Healthy {
 			return r
 		}
+		g.Progress("waiting until the cluster is healthy: %s", whyUnhealthy(r))
 		t := time.NewTimer(pollInterval)
 		select {
 		case <-ctx.Done():
@@ -100,6 +102,16 @@ func await(ctx context.Context, g *command.Globals, limit time.Duration) *health
 		case <-t.C:
 		}
 	}
+}
+
+// whyUnhealthy names a member that is catching up, or else the first problem.
+func whyUnhealthy(r *health.Report) string {
+	for _, m := range r.Members {
+		if m.Up && m.Lag > 0 {
+			return fmt.Sprintf("%s is %d log entries behind", m.Name, m.Lag)
+		}
+	}
+	return strings.Join(r.Meaning[:min(1, len(r.Meaning))], "")
 }
 
 // shortReason returns why an endpoint doesn't answer, without its address.

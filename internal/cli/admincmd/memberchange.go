@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
 )
@@ -34,6 +35,7 @@ func changeCommand(g *command.Globals, c *cobra.Command, describe func(args []st
 	c.RunE = g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 		x := describe(args)
 		x.Name = strings.TrimSpace(cmp.Or(x.Name, args[0]))
+		a.Progress("waiting for the cluster")
 		before, err := readMembers(ctx, a)
 		if err != nil {
 			return changeFailed(err, x.verb, x.Name)
@@ -100,6 +102,7 @@ func (x *memberChange) await(ctx context.Context, a *command.Invocation, ms *spe
 			shown = text
 			a.Note("%s", text)
 		}
+		a.Progress("%s", catchingUp(x.seatIn(ms)))
 		time.Sleep(changePoll)
 		next, err := readMembers(ctx, a)
 		if err != nil {
@@ -115,6 +118,17 @@ func (x *memberChange) await(ctx context.Context, a *command.Invocation, ms *spe
 		}
 	}
 	return ms, nil
+}
+
+// catchingUp says how far a member is whose role changes.
+func catchingUp(m *spec.Seat) string {
+	switch {
+	case m.CopySize > 0:
+		return fmt.Sprintf("copying the data to %s: %s of %s", m.Name, phrase.Mebibytes(m.Copied), phrase.Mebibytes(m.CopySize))
+	case m.Up && m.Behind > 0 && m.Target != "none":
+		return fmt.Sprintf("%s is catching up: %d log entries are left", m.Name, m.Behind)
+	}
+	return "waiting for the change of " + m.Name
 }
 
 func (x *memberChange) seatIn(ms *spec.Members) *spec.Seat {

@@ -21,8 +21,8 @@ import (
 
 // The commands that read a backup. They need no cluster.
 
-func newRestore(io command.Stdio) *cobra.Command {
-	cfg := config.New()
+func newRestore(g *command.Globals) *cobra.Command {
+	cfg, io := config.New(), g.IO
 	var above uint64
 	c := &cobra.Command{
 		Use:   "restore FILE",
@@ -40,13 +40,15 @@ Zxids and fencing tokens continue above those of the old cluster, if this machin
 			if err := cfg.Load(c.Flags(), os.LookupEnv); err != nil {
 				return command.ConfigError(c, err)
 			}
-			m, info, err := loadBackup(c, args[0])
+			m, info, err := loadBackup(g, c, args[0])
 			if err == nil {
+				g.Progress("writing %s", cfg.DataDir)
 				err = backup.Restore(m, info, backup.Target{
 					Disk: storage.Options{Dir: cfg.DataDir, SegmentBytes: cfg.SegmentBytes},
 					Name: cfg.Name, Members: cfg.Members(), Now: time.Now(), Above: op.Zxid(above),
 				})
 			}
+			g.EndProgress()
 			if err != nil {
 				return backupError(c, "restore the backup", err)
 			}
@@ -77,12 +79,13 @@ func afterRestore(cfg *config.Config) string {
 		"Don't restore on the others; %[1]s serves once a majority runs", cfg.Name, strings.Join(others, ", "))
 }
 
-func loadBackup(c *cobra.Command, file string) (*fsm.Machine, backup.Info, error) {
+func loadBackup(g *command.Globals, c *cobra.Command, file string) (*fsm.Machine, backup.Info, error) {
+	const doing = "reading the backup"
 	if file == "-" && command.IsTerminal(c.InOrStdin()) {
 		return nil, backup.Info{}, command.UsageError(c, errors.New("a backup is binary data: name a file, or redirect standard input"))
 	}
 	if file == "-" {
-		return backup.Load(c.InOrStdin(), "standard input")
+		return backup.Load(g.ProgressReader(c.InOrStdin(), doing, 0), "standard input")
 	}
 	file, err := userfile.Path(file)
 	if err != nil {
@@ -94,7 +97,11 @@ func loadBackup(c *cobra.Command, file string) (*fsm.Machine, backup.Info, error
 	}
 	defer f.Close()
 	defer context.AfterFunc(c.Context(), func() { f.Close() })()
-	return backup.Load(f, file)
+	var size int64
+	if info, err := f.Stat(); err == nil {
+		size = info.Size()
+	}
+	return backup.Load(g.ProgressReader(f, doing, size), file)
 }
 
 func newBackupVerify(g *command.Globals) *cobra.Command {
@@ -107,7 +114,7 @@ much memory as a member, but no cluster. "-" is standard input. The exit code is
   gunzip < coord.backup.gz | coord backup verify -`,
 		Args: backupArgs(0),
 		RunE: g.AsksForever(func(_ context.Context, a *command.Invocation, args []string) error {
-			m, info, err := loadBackup(a.Cmd, args[0])
+			m, info, err := loadBackup(g, a.Cmd, args[0])
 			switch {
 			case err != nil:
 				return backupError(a.Cmd, "verify the backup", err)
@@ -131,7 +138,7 @@ is printed as several, one on each line.`,
 		Example: `  coord backup show coord.backup /app | coord txn`,
 		Args:    cobra.MatchAll(backupArgs(1), func(c *cobra.Command, args []string) error { return showArgs(c, args[1:]) }),
 		RunE: g.AsksForever(func(_ context.Context, a *command.Invocation, args []string) error {
-			m, _, err := loadBackup(a.Cmd, args[0])
+			m, _, err := loadBackup(g, a.Cmd, args[0])
 			if err != nil {
 				return backupError(a.Cmd, "read the backup", err)
 			}

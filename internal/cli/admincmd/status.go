@@ -22,6 +22,8 @@ const statusCodes = `Exit codes:
   2   degraded: the cluster works, but has a problem
   3   no quorum: writes and linearizable reads are refused`
 
+const askingMembers = "asking the members"
+
 // oneLook is the maximum time for one examination while the command waits for a healthy cluster.
 const oneLook = 10 * time.Second
 
@@ -62,6 +64,7 @@ proves that there is a quorum.
 }
 
 func examineOnce(ctx context.Context, a *command.Invocation, wait string) (*health.Report, error) {
+	a.Progress(askingMembers)
 	switch wait {
 	case "":
 		return examine(ctx, a.Globals, a.Timeout), nil
@@ -142,6 +145,7 @@ UNKNOWN.`,
 			if !ok {
 				return command.UsageError(a.Cmd, fmt.Errorf("--format %q: use text, json, nagios or prometheus", format))
 			}
+			a.Progress(askingMembers)
 			if member {
 				return checkMember(ctx, a)
 			}

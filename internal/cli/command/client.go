@@ -57,6 +57,7 @@ func WithClientOptions(ctx context.Context, opts ...coord.Option) context.Contex
 
 // NewGlobals returns the global flags with their defaults.
 func NewGlobals(io Stdio) *Globals {
+	io.progress = newProgressLine(io.Err)
 	g := &Globals{IO: io, flags: pflag.NewFlagSet("global", pflag.ContinueOnError)}
 	f := g.flags
 	f.StringSliceVarP(&g.Endpoints, "endpoints", "e", []string{endpoint.Default.String()}, "members of the cluster; the next one is used if one fails")
@@ -270,6 +271,8 @@ type Invocation struct {
 	Out    *Printer
 }
 
+const waitingForCluster = "waiting for the cluster"
+
 // AskFunc runs a command that needs a service.
 type AskFunc = func(ctx context.Context, a *Invocation, args []string) error
 
@@ -278,6 +281,7 @@ func (g *Globals) Asks(f AskFunc) func(*cobra.Command, []string) error {
 	return g.AsksForever(func(ctx context.Context, a *Invocation, args []string) error {
 		ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 		defer cancel()
+		g.Progress(waitingForCluster)
 		return f(ctx, a, args)
 	})
 }
@@ -294,6 +298,7 @@ func (g *Globals) AsksForever(f AskFunc) func(*cobra.Command, []string) error {
 			return err
 		}
 		defer cl.Close()
+		defer g.EndProgress()
 		a := &Invocation{g, cl, c, NewPrinter(g)}
 		if err := f(c.Context(), a, args); err != nil {
 			a.Out.Flush()

@@ -32,6 +32,8 @@ func (a *Invocation) Stdin(limit int64) ([]byte, error) {
 			Why: `"-" stands for standard input`, Next: `redirect standard input from a file or a pipe; an empty value is "" instead of "-"`,
 		}
 	}
+	a.EndProgress() // the user, or a program in the pipeline, may use the terminal
+	defer a.Progress(waitingForCluster)
 	return a.readInput("standard input", a.IO.In, limit)
 }
 

@@ -56,7 +56,9 @@ func (t *plainText) Write(b []byte) (int, error) {
 }
 
 // Messages returns the writer for everything that isn't data.
-func (s Stdio) Messages() io.Writer { return withoutTokens{&plainText{w: s.Err}} }
+func (s Stdio) Messages() io.Writer {
+	return withoutTokens{&plainText{w: aboveProgress{s.progress, s.Err}}}
+}
 
 // withoutTokens hides tokens. Messages repeat flags and variables, and end up in logs.
 type withoutTokens struct{ w io.Writer }

@@ -26,7 +26,7 @@ type Printer struct {
 // NewPrinter returns a printer for standard output. On a terminal, it escapes control characters.
 func NewPrinter(g *Globals) *Printer {
 	p := &Printer{terminal: IsTerminal(g.IO.Out)}
-	out := g.IO.Out
+	var out io.Writer = afterProgress{g.IO.progress, g.IO.Out}
 	if p.terminal {
 		out = &plainText{w: out}
 	}
@@ -207,6 +207,7 @@ func Confirm(io Stdio, question string) bool {
 	if !IsTerminal(io.In) || !IsTerminal(io.Err) {
 		return true
 	}
+	io.progress.end()
 	fmt.Fprintf(io.Messages(), "%s [y/N] ", question)
 	answer, _ := readLine(io.In)
 	return strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")
@@ -224,4 +225,6 @@ func QuoteJSON(s string) (json.RawMessage, error) { return json.Marshal(s) }
 type Stdio struct {
 	In       io.Reader
 	Out, Err io.Writer
+
+	progress *progressLine // set by NewGlobals if Err is a terminal
 }

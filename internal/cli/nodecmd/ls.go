@@ -87,6 +87,7 @@ func (o *listing) read(ctx context.Context, a *command.Invocation, path string) 
 			return nil, err
 		}
 		all.nodes = append(all.nodes, l.Children...)
+		a.Progress("listing %s: %d nodes", path, len(all.nodes))
 		if all.next = l.Next; a.Output == "json" {
 			all.bodies = append(all.bodies, answer.Body)
 		}

@@ -219,6 +219,7 @@ alive, so the node is deleted or will be.`,
 			if o.hold {
 				return o.createHeld(ctx, a, args[0], data)
 			}
+			a.Progress("creating %s", args[0])
 			w := o.WriteOptions(a.Cmd)
 			if o.Ephemeral {
 				w.Session, w.Secret = o.session, command.SessionSecret()

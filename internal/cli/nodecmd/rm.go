@@ -61,6 +61,7 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 
 // remove deletes a node or a subtree, and returns the number of deleted nodes.
 func remove(ctx context.Context, a *command.Invocation, path string, recursive bool, v spec.IfVersion, w command.WriteOptions) (int64, error) {
+	a.Progress("deleting %s", path)
 	var res *spec.Deleted
 	err := within(ctx, a.Timeout, func(ctx context.Context) (err error) {
 		in := &spec.NodeDeletion{NodePath: spec.NodePath{Path: path}, IfVersion: v, Recursive: recursive}
@@ -70,6 +71,7 @@ func remove(ctx context.Context, a *command.Invocation, path string, recursive b
 	if recursive && errors.Is(err, &op.Error{Code: op.TooLarge}) {
 		d := &subtreeDeleter{a: a, root: path, cond: spec.If{IfVersion: v, IfMatch: w.IfMatch}, fence: w.Fence}
 		a.Note("%s is too large for one request: it is deleted in steps, not at once", path)
+		d.count(ctx)
 		if err := d.subtree(ctx, path); err != nil {
 			a.Note("%s were deleted before this", phrase.Plural(int(d.deleted), "node"))
 			return d.deleted, err
@@ -97,6 +99,16 @@ type subtreeDeleter struct {
 	cond    spec.If
 	fence   string
 	deleted int64
+	nodes   int64 // at the start; 0 if it is unknown
+}
+
+// count reads the size of the subtree. It ignores errors, because only the progress shows the size.
+func (d *subtreeDeleter) count(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, d.a.Timeout)
+	defer cancel()
+	if u, _, err := coord.Ask(ctx, d.a.Client, spec.ReadQuota, &spec.NodePath{Path: d.root}); err == nil {
+		d.nodes = u.Nodes
+	}
 }
 
 // stepNodes is the maximum number of nodes in a step. It is far below the limit for a transaction, so that other
@@ -186,5 +198,6 @@ func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 			d.deleted += *r.Deleted
 		}
 	}
+	d.a.Progress("deleting %s: %d of %d nodes", d.root, d.deleted, max(d.deleted, d.nodes))
 	return nil
 }

@@ -91,7 +91,8 @@ func settleFailed(
 				break
 			}
 		}
-		for _, id := range ids {
+		for i, id := range ids {
+			a.Progress("%d of %d items done", i, len(ids))
 			in := &spec.FailedName{Named: spec.Named{Name: args[0]}, ItemName: spec.ItemName{Item: id}}
 			_, answer, err := coord.Ask(ctx, a.Client, r, in)
 			if err != nil {
