@@ -76,11 +76,7 @@ func (l *loader) run() error {
 	for {
 		tag, record, err := l.in.Next()
 		if l.tag == tagNode && tag != tagNode {
-			l.ascend("")
-			l.hashNodes()
-			l.nodes.MoveTo(&l.m.nodes)
-			l.jobs.Wait()
-			l.m.sum.Add(l.nodeSum)
+			l.endNodes()
 		}
 		switch {
 		case err != nil:
@@ -92,6 +88,14 @@ func (l *loader) run() error {
 			return err
 		}
 	}
+}
+
+func (l *loader) endNodes() {
+	l.ascend("")
+	l.hashNodes()
+	l.nodes.MoveTo(&l.m.nodes)
+	l.jobs.Wait()
+	l.m.sum.Add(l.nodeSum)
 }
 
 func (l *loader) load(tag byte, record []byte) error {
@@ -253,6 +257,11 @@ func (l *loader) node(r *wire.Reader) {
 		r.Fail("%q %s", path, why)
 		return
 	}
+	l.addNode(path, &fields, data)
+}
+
+// addNode adds a node that isn't misplaced.
+func (l *loader) addNode(path string, fields *node, data []byte) {
 	n := fields.with(path, data)
 	if d := n.dir(); d != nil {
 		d.bytes = int64(len(data))

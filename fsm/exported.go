@@ -20,6 +20,7 @@ type Machine struct {
 		View() *View
 		SetRole(uint64, op.MemberRole)
 		Rebase(op.Zxid)
+		rebase(floor op.Zxid, keepSessions bool)
 	}
 }
 
@@ -58,6 +59,9 @@ func (m *Machine) SetRole(id uint64, role op.MemberRole) { m.writer.SetRole(id, 
 // old history. It panics if floor isn't above the current zxid, because zxids would be used twice.
 func (m *Machine) Rebase(floor op.Zxid) { m.writer.Rebase(floor) }
 
+// RebaseWithSessions is like Rebase, but keeps the sessions. That is safe only if no client has seen a later state than this one.
+func (m *Machine) RebaseWithSessions(floor op.Zxid) { m.writer.rebase(floor, true) }
+
 // View is an immutable version of the state. Any number of goroutines can read it.
 type View struct{ State }
 
@@ -82,6 +86,8 @@ type State interface {
 	Answer(r *op.Request) (*op.Result, bool)
 	// Names yields the names of the children of dir, each with whether the caller may read that child.
 	Names(dir, after string, auth []op.Identity) (iter.Seq2[string, bool], error)
+	// Nodes yields all nodes, parents before children and siblings in byte order. A node is valid until the next one.
+	Nodes() iter.Seq[*StoredNode]
 	// Order yields the sequence nodes of a directory in order.
 	Order(dir string) iter.Seq[SequenceNode]
 	// Line returns the state of a lock directory.

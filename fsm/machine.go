@@ -171,13 +171,15 @@ func (m *machine) atomically(f func() *op.Error) *op.Error {
 	return err
 }
 
-func (m *machine) Rebase(floor op.Zxid) {
+func (m *machine) Rebase(floor op.Zxid) { m.rebase(floor, false) }
+
+func (m *machine) rebase(floor op.Zxid, keepSessions bool) {
 	if floor <= m.zxid {
 		panic("fsm: a floor that isn't above the zxid")
 	}
 	m.view = nil
 	m.zxid++
-	for id, ok := m.byID.Min(); ok; id, ok = m.byID.Min() {
+	for id, ok := m.byID.Min(); ok && !keepSessions; id, ok = m.byID.Min() {
 		m.end(id, Killed)
 	}
 	for b, ok := m.keysByAge.Min(); ok; b, ok = m.keysByAge.Min() {

@@ -28,17 +28,30 @@ type Info struct {
 	Time    time.Time `json:"time,omitzero"` // zero for a checkpoint from a data directory
 	Nodes   int64     `json:"nodes"`
 	Bytes   int64     `json:"bytes"`
+
+	// Imported says that the state is the last one of a ZooKeeper ensemble. A restore keeps its sessions.
+	Imported bool `json:"imported,omitempty"`
 }
 
 // meta is what a backup adds to the header of a checkpoint.
 type meta struct {
-	Time  time.Time `json:"time,omitzero"`
-	Nodes int64     `json:"nodes"`
+	Time     time.Time `json:"time,omitzero"`
+	Nodes    int64     `json:"nodes"`
+	Imported bool      `json:"imported,omitempty"`
 }
 
 // Write writes a backup of the state that a cluster had at a time.
 func Write(w io.Writer, v *fsm.View, cluster uint64, at time.Time) (Info, error) {
-	extra, err := json.Marshal(meta{at.UTC().Truncate(time.Second), countNodes(v)})
+	return write(w, v, cluster, at, false)
+}
+
+// WriteImported writes a backup of a state that was imported from ZooKeeper at a time.
+func WriteImported(w io.Writer, v *fsm.View, at time.Time) (Info, error) {
+	return write(w, v, 0, at, true)
+}
+
+func write(w io.Writer, v *fsm.View, cluster uint64, at time.Time, imported bool) (Info, error) {
+	extra, err := json.Marshal(meta{at.UTC().Truncate(time.Second), countNodes(v), imported})
 	if err != nil {
 		return Info{}, err
 	}
@@ -70,7 +83,7 @@ func describe(h storage.Header, size int64) (Info, error) {
 			return Info{}, fmt.Errorf("invalid header: %w", err)
 		}
 	}
-	return Info{fmt.Sprintf("c-%016x", h.ClusterID), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size}, nil
+	return Info{fmt.Sprintf("c-%016x", h.ClusterID), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size, m.Imported}, nil
 }
 
 // Check verifies the checksums of a backup, with constant memory. name is for errors.

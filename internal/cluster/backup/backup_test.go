@@ -123,6 +123,22 @@ func TestFloor(t *testing.T) {
 	}
 }
 
+// ZooKeeper's session ids begin with the id of a server, which may be any number.
+func TestImportedBackupKeepsItsSessions(t *testing.T) {
+	var b bytes.Buffer
+	must(WriteImported(&b, sample().View(), noon))
+	m, info, err := Load(&b, "b")
+	to := target(storage.Options{Dir: filepath.Join(t.TempDir(), "n2")})
+	if must(0, errors.Join(err, Restore(m, info, to))); !has(must(ReadDir(to.Disk.Dir)).State, "/ephemeral") {
+		t.Error("the session has ended")
+	}
+	info.Zxid = 101 << 56
+	first, second := must(Target{Now: noon}.floor(info)), must(Target{Now: noon.Add(time.Second)}.floor(info))
+	if first <= info.Zxid || second != first+1<<32 {
+		t.Errorf("restores of zxid %x start at %x and %x", info.Zxid, first, second)
+	}
+}
+
 func TestRestoreAndReadDir(t *testing.T) {
 	to := target(storage.Options{Dir: filepath.Join(t.TempDir(), "coord[prod]", "n2")})
 	must(0, Restore(sample(), Info{}, to))

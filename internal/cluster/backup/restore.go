@@ -41,7 +41,11 @@ func Restore(m *fsm.Machine, info Info, to Target) error {
 	if err := apply(&op.SetLevel{Level: fsm.MaxLevel}); err != nil {
 		return err
 	}
-	m.Rebase(floor)
+	if info.Imported {
+		m.RebaseWithSessions(floor)
+	} else {
+		m.Rebase(floor)
+	}
 	if apply(&op.InitMembers{Members: to.seats(self.ID)}) != nil || m.Membership().ByID(self.ID) == nil {
 		return fmt.Errorf("the list of members must contain %s, and no name twice", to.Name)
 	}
@@ -74,7 +78,7 @@ func (t Target) floor(info Info) (op.Zxid, error) {
 			t.Now.UTC().Format(time.RFC3339), info.Time.Format(time.RFC3339))
 	}
 	seconds := op.Zxid(max(0, t.Now.Unix()-epochZero.Unix()))
-	if t.Above == 0 && info.Zxid>>32 > seconds+1 {
+	if t.Above == 0 && info.Zxid>>32 > seconds+1 && !info.Imported {
 		return 0, fmt.Errorf("the backup's zxid %d is ahead of the clock, so two restores would use the same zxids; "+
 			"give --above a zxid that no cluster with this data has reached", info.Zxid)
 	}
@@ -82,6 +86,9 @@ func (t Target) floor(info Info) (op.Zxid, error) {
 	epoch := seconds + 1
 	if used := max(info.Zxid, t.Above); used >= epoch<<32|fraction {
 		epoch = used>>32 + 1
+		if info.Imported { // ZooKeeper's session ids can be ahead of the clock; a second restore must still start above the first
+			epoch += op.Zxid(max(0, t.Now.Unix()-info.Time.Unix()))
+		}
 	}
 	if epoch >= math.MaxInt32 {
 		return 0, fmt.Errorf("too few zxids would be left (limit %d); check the clock and --above", int64(math.MaxInt64))

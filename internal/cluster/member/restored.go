@@ -61,7 +61,7 @@ func (m *Member) setVoters(list []peer.Member) error {
 		voters.Members = append(voters.Members, op.Member{Name: p.Name, Addr: p.Addr, ID: p.ID, Role: op.Voter, Target: op.Voter})
 		conf.Voters = append(conf.Voters, p.ID)
 	}
-	state.Rebase(state.Zxid() + 1) // drops the members of the restore, whose list may differ
+	state.RebaseWithSessions(state.Zxid() + 1) // drops the members of the restore, whose list may differ
 	if err := state.Apply(&op.Batch{Wall: m.clock().Wall, Requests: []*op.Request{{Op: voters}}}).Results[0].Err; err != nil {
 		return fmt.Errorf("couldn't make the listed members voters: %w", err)
 	}
