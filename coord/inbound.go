@@ -147,6 +147,7 @@ func (e *engine) watchFrame(f frame.Frame) error {
 			e.served()
 		}
 	case *frame.Initial:
+		e.seen = max(e.seen, f.Pos)
 		if s := e.p.subs[f.Watch]; s != nil {
 			s.state(f)
 		}

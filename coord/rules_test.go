@@ -185,7 +185,7 @@ var rules = []rule{
 	}},
 	{
 		covers: "coord.tree.Create coord.tree.Set coord.tree.Update coord.tree.Get coord.tree.Exists coord.tree.Sync coord.tree.Children " +
-			"coord.tree.Subtree coord.Txn.Commit coord.tree.Delete coord.tree.Watch",
+			"coord.tree.Subtree coord.tree.Snapshot coord.Txn.Commit coord.tree.Delete coord.tree.Watch",
 		use: func(ctx context.Context, x *trial) error {
 			return inOrder(
 				func() error { return errOf(x.s.Create(ctx, x.path(), nil)) },
@@ -195,6 +195,7 @@ var rules = []rule{
 				func() error { return errOf(x.s.Sync(ctx)) },
 				func() error { return drain(x.s.Children(ctx, x.path())) },
 				func() error { return drain(x.s.Subtree(ctx, x.path())) },
+				func() error { _, _, err := x.s.Snapshot(ctx, x.path()); return err },
 				func() error { return errOf(x.s.Txn().Get(x.path()).Commit(ctx)) },
 				func() error { return x.s.Delete(ctx, x.path()) },
 				func() error { return drain(x.s.Watch(ctx, x.path())) })

@@ -156,6 +156,17 @@ func (s *subscription) next(ctx context.Context) (item, error) {
 	}
 }
 
+// first waits for the initial state. If ctx ends before, the error is that of a read, which names the last connection error.
+func (s *subscription) first(ctx context.Context) (item, error) {
+	it, err := s.next(ctx)
+	s.e.mu.Lock()
+	defer s.e.mu.Unlock()
+	if err != nil && err == ctx.Err() {
+		err = interrupt(s.want.Path, false, context.Cause(ctx), s.e.behind)
+	}
+	return it, err
+}
+
 // events implements recipe.Events.
 type events struct{ s *subscription }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
 )
 
 // tree has the methods that Client and Session share: they read, write and watch nodes.
@@ -68,6 +69,23 @@ func (t tree) Subtree(ctx context.Context, path string, opts ...ReadOption) iter
 	return t.pages(ctx, r, func(after string) op.Op {
 		return &op.Subtree{Path: path, After: after, Depth: r.depth, Limit: pageNodes}
 	})
+}
+
+// Snapshot returns the nodes that Subtree lists, but all from one state, however many they are, and the position of that
+// state. The read is linearizable. A node that the caller may not read has no data and a zero Stat, and its descendants are
+// left out. If the node at path doesn't exist, the error is ErrNoNode.
+func (t tree) Snapshot(ctx context.Context, path string) ([]Node, Zxid, error) {
+	if err := op.CheckPath(path); err != nil {
+		return nil, 0, err
+	}
+	// A member sends all pages of an initial state from one view. After a lost connection, the next member begins again.
+	s := t.e.subscribe(frame.Watch{Path: path, Scope: watch.Subtree, Start: frame.FromInitial})
+	defer t.e.unsubscribe(s)
+	it, err := s.first(ctx)
+	if err == nil && len(it.nodes) == 0 {
+		err = &Error{Code: op.NoNode, Outcome: Decided, Path: path, Zxid: it.pos}
+	}
+	return it.nodes, it.pos, err
 }
 
 // pages yields the nodes page by page. No page is from an older state than the page before it.
