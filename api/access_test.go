@@ -310,3 +310,27 @@ func TestHiddenRevealsNoName(t *testing.T) {
 		}
 	}
 }
+
+// TestZooKeeperEntries: state version 3 accepts sasl, and in a node's ACL entries without permissions.
+func TestZooKeeperEntries(t *testing.T) {
+	f := newClosed(t)
+	rule := func(perms string) *response {
+		return f.send("PUT", "/v1/rules/solr", `{"acl":[{"scheme":"sasl","id":"solr","perms":"`+perms+`"}]}`, as("ops"))
+	}
+	if r := rule("r"); !strings.Contains(string(r.body), "coord upgrade") {
+		t.Errorf("a rule in version 2: %s", r.body)
+	}
+	f.administer(&op.SetLevel{Level: 3})
+	if empty, read := rule(""), rule("r"); empty.code() != "invalid_acl" || read.StatusCode >= 300 {
+		t.Errorf("a rule without permissions: %s\nwith one: %s", empty.body, read.body)
+	}
+	const list = `"acl":[{"scheme":"sasl","id":"hbase","perms":""},{"scheme":"world","id":"anyone","perms":"ra"}]`
+	f.must("PUT", "/v1/nodes/a?acl=sasl:hbase:&acl=world:anyone:ra", "", as("ops"))
+	f.must("PUT", "/v1/nodes/b", "", as("ops"))
+	f.must("PUT", "/v1/nodes/b?acl", "{"+list+"}", as("ops"))
+	for _, name := range []string{"a", "b"} {
+		if r := f.must("GET", "/v1/nodes/"+name+"?acl", "", as("ops")); !strings.Contains(string(r.body), list) {
+			t.Errorf("%s", r.body)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package api
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -222,7 +223,7 @@ func pathParams(pattern, arg string) map[string]string {
 	params := map[string]string{}
 	args := strings.Split(arg, "/")
 	for i, name := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(pattern, -1) {
-		params[name[1]] = args[i]
+		params[name[1]] = cmp.Or(args[i], url.PathEscape(arg))
 	}
 	params["path"] = pathParam(arg)
 	return params

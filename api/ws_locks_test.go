@@ -264,6 +264,19 @@ func TestOddNames(t *testing.T) {
 	}
 }
 
+// TestPathAsName: a lock or an election that is shared with ZooKeeper's clients can be anywhere.
+func TestPathAsName(t *testing.T) {
+	f := newFixture(t)
+	f.tryOddName("/app/db", true)
+	f.must("POST", "/v1/elections/%2Fapp%2Fleader?scheme=kazoo&candidate=ann", "")
+	if r := f.must("GET", "/v1/nodes/app/leader?children", ""); !strings.Contains(string(r.body), "__lock__") {
+		t.Errorf("the candidates: %s", r.body)
+	}
+	if r := f.must("GET", "/v1/elections/%2Fapp%2Fleader", ""); !strings.Contains(string(r.body), `"candidate":"ann"`) {
+		t.Errorf("the election: %s", r.body)
+	}
+}
+
 // tryOddName acquires and releases a lock over HTTP.
 func (f *fixture) tryOddName(name string, ok bool) {
 	f.t.Helper()

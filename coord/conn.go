@@ -2,6 +2,7 @@ package coord
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/internal/recipe"
@@ -29,6 +30,8 @@ func (c conn) Session() op.SessionID {
 }
 
 func (c conn) Context() context.Context { return c.t.e.life }
+
+func (c conn) Log() *slog.Logger { return c.t.e.cfg.log }
 
 func (c conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	a := c.t.e.do(ctx, &call{o: o})

@@ -58,7 +58,8 @@ func WithEndpoints(endpoints ...string) Option {
 	return func(c *config) { c.endpoints = append(c.endpoints, endpoints...) }
 }
 
-// WithLogger makes the Client log lost connections and failed attempts. By default, it logs nothing.
+// WithLogger makes the Client log lost connections and failed attempts, and as an error that a lock is also used with
+// another naming scheme. By default, it logs nothing.
 func WithLogger(l *slog.Logger) Option { return func(c *config) { c.log = l } }
 
 // WithSingleAttempt makes Ask send a request to each endpoint at most once. It is meant for programs that examine

@@ -11,9 +11,9 @@ type ACL []ACLEntry
 
 // ACLEntry grants permissions to an identity.
 type ACLEntry struct {
-	Scheme string `json:"scheme" doc:"world, auth, user, digest, ip or x509"`
+	Scheme string `json:"scheme" doc:"world, auth, user, digest, ip, x509 or sasl"`
 	ID     string `json:"id,omitempty"`
-	Perms  Perms  `json:"perms" schema:"Perms" doc:"letters of cdrwa: create, delete, read, write, admin"`
+	Perms  Perms  `json:"perms" schema:"Perms" doc:"letters of cdrwa: create, delete, read, write, admin; in a node's ACL it may be empty"`
 }
 
 // Entries returns the list as the state machine takes it. A nil list, which stands for the default, stays nil.

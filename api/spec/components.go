@@ -100,7 +100,7 @@ func sharedSchemas() object {
 		"MaybeText":      object{"type": []any{"string", "null"}},
 		"Duration":       describe(matching("([0-9.]+(ns|us|µs|ms|s|m|h))+"), "a duration such as 15s or 1h30m"),
 		"Time":           matching(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}\.[0-9]{3}Z`),
-		"Perms":          matching("[cdrwa]+"),
+		"Perms":          matching("[cdrwa]*"),
 		"ETagText":       matching(etagPattern),
 		"URLPath":        object{"type": "string", "maxLength": 3 * op.MaxPathBytes},
 		"NodeKind":       object{"enum": []string{"persistent", "ephemeral", "container", "ttl"}},

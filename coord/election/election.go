@@ -67,6 +67,11 @@ func Value(value string) Option { return func(c *lock.Candidacy) { c.Value = val
 // default is 0.
 func Priority(n int) Option { return func(c *lock.Candidacy) { c.Priority = n } }
 
+// Scheme shares the election with the clients of a ZooKeeper library that use the same directory, whoever comes first:
+// "curator-latch" for Curator's LeaderLatch, "curator-mutex" for its LeaderSelector, or "kazoo" for kazoo's Election. A Priority
+// is refused. Their leaders have no term, so Leader and Observe don't report them.
+func Scheme(name string) Option { return func(c *lock.Candidacy) { c.Scheme = name } }
+
 // OnWait sets a function to call with the number of candidates ahead, whenever it changes. The campaigning goroutine
 // calls it.
 func OnWait(f func(ahead int)) Option { return func(c *lock.Candidacy) { c.Waiting = f } }

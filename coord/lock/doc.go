@@ -5,8 +5,8 @@
 //		return backup(ctx, token) // ctx ends if the lock is lost
 //	})
 //
-// The same lock can be acquired from Go, with curl, and with the command coord lock. Its nodes are named like those of
-// Curator and kazoo.
+// The same lock can be acquired from Go, with curl, and with the command coord lock. With [Scheme], it also
+// excludes the clients of Curator or kazoo.
 //
 // # Guarantees
 //

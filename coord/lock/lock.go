@@ -60,6 +60,12 @@ func Delay(d time.Duration) Option { return func(s *lock.Spec) { s.Delay = d } }
 // waiters from piling up behind a slow holder.
 func MaxAhead(n int) Option { return func(s *lock.Spec) { s.MaxAhead = n } }
 
+// Scheme shares the lock with the clients of a ZooKeeper library that use the same directory, whoever comes first:
+// "curator-mutex" for Curator's InterProcessMutex, "curator-rw" for its InterProcessReadWriteLock, or "kazoo" for kazoo's Lock,
+// WriteLock and ReadLock. kazoo's Lock ignores readers. A semaphore, AtLeast, and a reader with "curator-mutex" are refused.
+// If the lock is in use with another scheme, the error is ErrMixed.
+func Scheme(name string) Option { return func(s *lock.Spec) { s.Scheme = name } }
+
 // OnWait sets a function to call with the number of clients ahead in the wait queue, whenever it changes. 0 means that
 // only the minimum hold of the previous holder is left. The waiting goroutine calls it.
 func OnWait(f func(ahead int)) Option { return func(s *lock.Spec) { s.Waiting = f } }

@@ -98,6 +98,19 @@ func TestMaxAhead(t *testing.T) {
 	})
 }
 
+// TestScheme: a lock with a scheme has the names of that library, and doesn't wait behind another scheme.
+func TestScheme(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		s := w.Session()
+		held := clustertest.Must(lock.New(s, "x", lock.Scheme("kazoo")).Lock(w.Context()))
+		defer held.Unlock(w.Context())
+		_, err := lock.New(w.Session(), "x", lock.Scheme("curator-mutex")).Lock(w.Context())
+		if !errors.Is(err, lock.ErrMixed) || !strings.Contains(err.Error(), "__lock__") {
+			t.Errorf("another scheme: %v", err)
+		}
+	})
+}
+
 // TestGivingUp: when its context ends, a waiter leaves the wait queue.
 func TestGivingUp(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {

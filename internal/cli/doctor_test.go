@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/doctor"
+	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -53,6 +54,10 @@ func (d *drill) connectAs(subject ...pkix.AttributeTypeAndValue) {
 	r, chain := httptest.NewRequest("GET", "https://localhost/v1/whoami", nil), []*x509.Certificate{{Subject: pkix.Name{Names: subject}}}
 	r.TLS = &tls.ConnectionState{PeerCertificates: chain, VerifiedChains: [][]*x509.Certificate{chain}}
 	d.nodes[0].server.Handler().ServeHTTP(httptest.NewRecorder(), r)
+}
+
+func (d *drill) zooKeeperSession(metadata []byte) op.SessionID {
+	return d.do(&op.OpenSession{Secret: op.Hash{1}, Timeout: time.Hour, ZooKeeper: true, Metadata: metadata}).Session.ID
 }
 
 // doctorDrills cause the fault of each check, and then repair it.
@@ -159,6 +164,26 @@ var doctorDrills = map[string]struct {
 		d.queue("a; b", 1)
 		d.finds(2, "warning [lock-waiters] 1000 clients wait for the lock a; b\ncoord locks show 'a; b'\ncoord locks break 'a; b'")
 		d.must("coord locks break 'a; b' -y")
+	}},
+	"lock-schemes": {1, nil, func(d *drill) {
+		d.must("coord locks acquire /app/db --owner ann --ttl 1h")
+		d.must("coord locks acquire /app/cache --scheme kazoo --ttl 1h")
+		s := d.zooKeeperSession(nil)
+		for _, dir := range []string{"/app/cache", "/app/db", "/app/db"} {
+			create := &op.Create{Path: dir + "/x__lock__", Data: []byte("bob"), Kind: op.Ephemeral, Sequence: true}
+			if err := d.nodes[0].Do(d.Context(), &op.Request{Session: s, Op: create}).Err; err != nil {
+				d.Fatal(err)
+			}
+		}
+		d.finds(2, "warning [lock-schemes] the clients of the lock /app/db …curator-rw and kazoo\ncoord locks show /app/db\nproblems: 1")
+		d.shows(d.shell("coord locks show /app/db"), "HOLDER\nann\nbob\nWAITER\nbob")
+		d.do(&op.CloseSession{Session: s, Killed: true})
+	}},
+	"imported-sessions": {1, nil, func(d *drill) {
+		d.zooKeeperSession(nil)
+		s := d.zooKeeperSession(jute.ImportMark(7))
+		d.finds(0, "note [imported-sessions] sessions that were imported from ZooKeeper: 1;")
+		d.do(&op.CloseSession{Session: s, Killed: true})
 	}},
 	"certificate": {1, certificateFor(20 * 24 * time.Hour), func(d *drill) {
 		d.finds(2, "warning [certificate] the TLS certificate of n1, or its CA, expires in 20 days\ncoord tls init certs")

@@ -70,8 +70,8 @@ func setRule(g *command.Globals) *cobra.Command {
 		Long: `Set the rule of a path, replacing the one that it has. The path needn't exist. A lock, a queue or another recipe is
 protected by the rule of its node, such as /locks/nightly or /queues/jobs.
 
-WHO is an account, anyone, ip:ADDRESS[/BITS], digest:NAME:HASH, or a certificate: x509:SUBJECT as openssl or Java
-prints it, x509:URI:NAME or x509:DNS:NAME. RIGHT is one of these, or letters:
+WHO is an account, anyone, ip:ADDRESS[/BITS], digest:NAME:HASH, sasl:NAME on the ZooKeeper port, or a certificate:
+x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. RIGHT is one of these, or letters:
 
   read   r      read and watch
   write  cdrw   also create, delete and write; this is what recipes need

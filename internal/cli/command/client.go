@@ -221,16 +221,17 @@ func (g *Globals) ClientOptions() (opts []coord.Option) {
 	default:
 		opts = append(opts, coord.WithToken(g.token))
 	}
-	if g.Verbose {
-		opts = append(opts, coord.WithLogger(slog.New(&requestLog{g})))
-	}
+	opts = append(opts, coord.WithLogger(slog.New(&requestLog{g})))
 	return append(opts, g.extra...)
 }
 
-// requestLog shows the log of the client on standard error, for --verbose: requests in a short form, all else with its attributes.
+// requestLog shows the log of the client on standard error: requests in a short form, all else with its attributes. Without
+// --verbose, it shows only errors.
 type requestLog struct{ g *Globals }
 
-func (*requestLog) Enabled(context.Context, slog.Level) bool { return true }
+func (l *requestLog) Enabled(_ context.Context, level slog.Level) bool {
+	return l.g.Verbose || level >= slog.LevelError
+}
 
 func (l *requestLog) Handle(_ context.Context, r slog.Record) error {
 	text, attrs := r.Message, map[string]slog.Value{}

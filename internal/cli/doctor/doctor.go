@@ -69,7 +69,7 @@ var checks = []struct {
 	{"quorum", quorum}, {"unreachable", unreachable}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
 	{"serving", serving}, {"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"quota", quotas}, {"versions", versions}, {"backup", backups},
-	{"incomplete", incomplete},
+	{"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
 
 // Checks returns the names of all checks.

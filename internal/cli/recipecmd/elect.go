@@ -30,7 +30,7 @@ leadership is lost, the program is stopped and the command ends. To campaign aga
 example with Restart=always of systemd.
 
 The name is one path segment, such as scheduler for /elections/scheduler, or a path that begins with a slash, such
-as /app/leader.
+as /app/leader. If programs with Curator or kazoo are candidates too, give their --scheme.
 ` + fmt.Sprintf(command.WrapperEnv, "the leadership") + `
   COORD_ELECTION        the name of the election
   COORD_LEADER_TERM     a number that increases with each term. After the end of the term, writes with

@@ -51,11 +51,14 @@ If this command is killed or cut off, its session expires after --ttl. --delay k
 for that much longer, so that work already started can finish. The delay doesn't apply to a command with the same
 --owner, which gets the lock at once, ahead of all waiters. Give each machine its own --owner, which must be the same
 after a restart.
+
+A lock that programs with Curator or kazoo use too needs their --scheme. Without it, both can hold the lock at once.
 ` + fmt.Sprintf(command.WrapperCodes, "the lock"),
 		Example: `  coord lock nightly -- ./backup.sh --all
   coord lock nightly --try --at-least 55s -E 0 -- ./backup.sh
   coord lock db --owner db-1 --delay 30s -- ./primary
   coord lock report --wait 30s --shell -- 'make report | mail -s report boss'
+  coord lock /app/locks/db --scheme curator-mutex -- ./migrate.sh
   coord lock builders --limit 3 -- make
   coord lock db cache --wait 1m -- ./migrate.sh`,
 		RunE: g.AsksForever(o.run),

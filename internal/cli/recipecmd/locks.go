@@ -145,7 +145,11 @@ func lockRow(l *spec.Lock) []string {
 	if n := len(l.Holders); n > 0 {
 		h := &l.Holders[0]
 		row[2], row[3], row[4] = command.Plain(h.Owner), command.Decimal(h.Token), command.Span(h.HeldFor)
-		if n > 1 {
+		if l.Mode == "exclusive" { // further holders have other naming schemes
+			for _, other := range l.Holders[1:] {
+				row[2] += ", " + command.Plain(other.Owner)
+			}
+		} else if n > 1 {
 			row[2] += fmt.Sprintf(" and %d more", n-1)
 		}
 	} else if d := l.Delayed; d != nil {

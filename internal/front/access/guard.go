@@ -69,6 +69,9 @@ func New(c Config) *Guard {
 // Frontend returns the pools, which all front ends with this guard share.
 func (g *Guard) Frontend() *frontend.Frontend { return g.cfg.Frontend }
 
+// Log returns the log of the member.
+func (g *Guard) Log() *slog.Logger { return g.cfg.Log }
+
 // Audit returns the audit log.
 func (g *Guard) Audit() *audit.Log { return g.cfg.Audit }
 

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -41,7 +42,13 @@ type Renewer interface {
 	Renew(ctx context.Context) error
 }
 
-var _ lock.Owner = (*Conn)(nil)
+var (
+	_ lock.Owner  = (*Conn)(nil)
+	_ lock.Logger = (*Conn)(nil)
+)
+
+// Log returns the log of the member.
+func (c *Conn) Log() *slog.Logger { return c.Guard.Log() }
 
 // Session returns the session, or 0.
 func (c *Conn) Session() op.SessionID { return c.ID }

@@ -71,8 +71,8 @@ func checkIdentity(a *fsm.Access, scheme, id string) error {
 			"x509:URI:NAME or x509:DNS:NAME; coord whoami shows them to its holder", scheme+":"+id)
 	}
 	if _, ok := op.ResolveACL([]op.ACL{{Perms: op.Read, Scheme: scheme, ID: id}}, nil); !ok {
-		return op.Errorf(op.InvalidACL, "%.100q is not an identity such as user:shop, world:anyone, x509:CN=shop, ip:10.0.0.0/8 or "+
-			"digest:NAME:HASH", scheme+":"+id)
+		return op.Errorf(op.InvalidACL, "%.100q is not an identity such as user:shop, world:anyone, x509:CN=shop, ip:10.0.0.0/8, "+
+			"sasl:NAME or digest:NAME:HASH", scheme+":"+id)
 	}
 	return nil
 }
@@ -82,6 +82,9 @@ func PutRule(ctx context.Context, x Request, in *spec.RuleSettings) (*spec.Rule,
 	for _, e := range in.ACL {
 		if err := checkIdentity(x.State().Access(), e.Scheme, e.ID); err != nil {
 			return nil, err
+		}
+		if e.Scheme == "sasl" && x.State().Level() < fsm.ZooKeeperLevel {
+			return nil, op.Errorf(op.InvalidACL, "a rule with sasl needs state version %d: see coord upgrade", fsm.ZooKeeperLevel)
 		}
 	}
 	r := fsm.Rule{Path: in.Path, ACL: certid.Translate(in.ACL.Entries())}

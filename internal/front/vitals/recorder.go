@@ -98,6 +98,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 	if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
 		c := caller{view, auth}
 		v.HotPaths, v.BusyLocks = c.hotPaths(r.Metrics.HotPaths()), c.busyLocks()
+		v.MixedLocks, v.ImportedSessions = c.mixedLocks(), c.importedSessions()
 		v.Largest = c.largest()
 		v.Tokens, v.TokensHidden = c.tokens()
 		v.OldSubjects = c.oldSubjects(r.Renamed())

@@ -208,10 +208,10 @@ var table = map[op.Code]Info{
 	},
 	op.InvalidACL: {
 		Title: "The access control list is not valid", Status: 422, Exit: 2, ZooKeeper: -114,
-		HTTP: "Give each entry a scheme (world, auth, user, digest, ip, x509), an id of that scheme, and permissions of the letters " +
-			"cdrwa.",
+		HTTP: "Give each entry a scheme (world, auth, user, digest, ip, x509, sasl), an id of that scheme, and permissions of the letters " +
+			"cdrwa. sasl and entries without permissions need state version 3.",
 		Command: "write each entry as scheme:id:permissions, such as world:anyone:r",
-		Go:      "Give each entry a scheme, an id of that scheme, and at least one permission.",
+		Go:      "Give each entry a scheme and an id of that scheme. sasl and entries without permissions need state version 3.",
 	},
 	op.InvalidConfig: {
 		Title: "The configuration is not valid", Status: 422, Exit: 2, ZooKeeper: -114,

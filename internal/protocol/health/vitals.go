@@ -25,6 +25,9 @@ type Vitals struct {
 	TokensHidden bool          `json:"tokens_hidden,omitempty" doc:"there are accounts, but only administrators see their tokens"`
 	OldSubjects  []OldSubject  `json:"old_subjects,omitempty" doc:"up to 200 entries of rules and ACLs that name a client's certificate only as release 0.2 did"`
 
+	MixedLocks       []MixedLock `json:"mixed_locks,omitempty" doc:"up to 10 directories in which a ZooKeeper client meets lock nodes of another naming scheme"`
+	ImportedSessions int         `json:"imported_sessions,omitempty" doc:"number of sessions that were imported from ZooKeeper"`
+
 	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"as in /v1/cluster, after the member has checked its files again"`
 }
 
@@ -48,6 +51,12 @@ type HotPath struct {
 type BusyLock struct {
 	Name    string `json:"name,omitempty" doc:"absent if the caller may not read the lock"`
 	Waiters int    `json:"waiters"`
+}
+
+// MixedLock is a lock or an election whose clients don't exclude each other.
+type MixedLock struct {
+	Path    string   `json:"path,omitempty" doc:"absent if the caller may not read the directory"`
+	Schemes []string `json:"schemes" doc:"in the order of their first nodes"`
 }
 
 // TokenExpiry says when a token of an account expires.

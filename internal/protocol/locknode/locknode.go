@@ -44,6 +44,19 @@ func SchemeOf(name string) (scheme string, shared bool) {
 	return "", false
 }
 
+// Family returns the scheme of a name or path with a number, or "". Nodes of one family exclude each other: both schemes of
+// kazoo are the family "kazoo".
+func Family(name string) string {
+	scheme, _ := SchemeOf(name)
+	switch _, numbered := Number(name); {
+	case !numbered:
+		return ""
+	case strings.HasPrefix(scheme, "kazoo-"):
+		return "kazoo"
+	}
+	return scheme
+}
+
 // Shared reports whether the node of that name shares the lock.
 func Shared(name string) bool {
 	_, shared := SchemeOf(name)

@@ -231,3 +231,16 @@ func TestOverrideDuringReplacement(t *testing.T) {
 		}
 	}
 }
+
+// TestCuratorRecords: Curator's service discovery also uses /services, but its records aren't instances.
+func TestCuratorRecords(t *testing.T) {
+	c := recipetest.New(1).Open()
+	record := `{"name":"web","id":"a","address":"10.0.0.1","port":80,"sslPort":null,"payload":{"status":"passing"},"serviceType":"DYNAMIC"}`
+	if _, err := c.Do(t.Context(), &op.Create{Path: "/services/web/a", Data: []byte(record), Kind: op.Ephemeral, Parents: true}); err != nil {
+		t.Fatal(err)
+	}
+	s, err := discovery.New(c).Count(t.Context(), "web", op.ReadOptions{Level: op.Linearizable})
+	if err != nil || s.Passing+s.Warning+s.Critical != 0 {
+		t.Errorf("%+v, %v", s, err)
+	}
+}

@@ -28,6 +28,8 @@ type CandidateOptions struct {
 	ID       string `json:"candidate" max:"512" doc:"name of the candidate, for people and for transfers (default: the session's ID)"`
 	Value    string `json:"value" max:"4096" doc:"text that the leader publishes, such as its address"`
 	Priority int    `json:"priority" min:"-1000000" max:"1000000" doc:"the candidate with the highest priority becomes the next leader; a higher priority doesn't replace a leader"`
+
+	Scheme string `json:"scheme" max:"32" enum:"curator-latch,curator-mutex,kazoo" doc:"share the election with a ZooKeeper library: curator-latch (LeaderLatch), curator-mutex (LeaderSelector) or kazoo"`
 }
 
 // Election is an election with one candidate.
@@ -43,7 +45,7 @@ const maxPriority = 1_000_000
 func NewElection(conn recipe.Conn, c Candidacy) (*Election, error) {
 	dir, err := recipe.Dir(recipe.ElectionsDir, c.Name)
 	if err == nil {
-		err = checkTexts(c.CandidateOptions)
+		err = cmp.Or(c.checkScheme(), checkTexts(c.CandidateOptions))
 	}
 	if err == nil && (c.Priority < -maxPriority || c.Priority > maxPriority) {
 		err = op.Errorf(op.BadRequest, "the priority must be from -%[2]d to %[2]d, not %[1]d", c.Priority, maxPriority)
@@ -56,7 +58,10 @@ func NewElection(conn recipe.Conn, c Candidacy) (*Election, error) {
 	if e.rand == nil {
 		e.rand = crand.Reader
 	}
-	e.waitQueue = waitQueue{conn: conn, dir: dir, data: encode(participantData{Owner: c.ID, Label: Label{Metadata: c.Value}, Priority: c.Priority})}
+	e.waitQueue = waitQueue{
+		conn: conn, dir: dir, data: encode(participantData{Owner: c.ID, Label: Label{Metadata: c.Value}, Priority: c.Priority}),
+		stays: needsDirectory(c.Scheme),
+	}
 	return e, nil
 }
 
@@ -128,11 +133,15 @@ func (e *Election) enterQueue(leave *queuePosition) (*queuePosition, error) {
 	if leave != nil {
 		before = e.leaving(leave)
 	}
-	p, err := e.enter(curatorName(id, "latch-"), nil, before...)
+	scheme, prefix := cmp.Or(e.c.Scheme, curatorLatch), curatorName(id, "latch-")
+	if scheme != curatorLatch {
+		prefix, _ = Exclusive.prefix(scheme, id, 0)
+	}
+	p, err := e.enter(prefix, nil, before...)
 	if err != nil {
 		return nil, err
 	}
-	if other := incompatibleNode(p, "curator-latch"); other != "" {
+	if other := incompatibleNode(p, scheme); other != "" {
 		return nil, errors.Join(mixedError(e.dir, other), e.leave(p))
 	}
 	return p, nil
@@ -235,7 +244,7 @@ func (e *Election) takeTerm(ctx context.Context, p *queuePosition) (*Term, error
 // outranked reports whether a candidate behind p has a higher priority. Only the first candidate calls it, and then
 // moves to the end. This repeats until the one with the highest priority is the first.
 func (e *Election) outranked(ctx context.Context, p *queuePosition) (bool, error) {
-	if p.rank.Len == 1 {
+	if p.rank.Len == 1 || namingScheme(p.name()) != curatorLatch {
 		return false, nil
 	}
 	res, err := e.conn.Read(ctx, &op.Children{Path: e.dir, After: curatorPrefix, Limit: 1, WithData: true}, linearizable)
@@ -272,7 +281,7 @@ func ranked(id string, priority int) string {
 // foreign returns the name of a candidate from another client library, which has no priorities, or "".
 func (i *Info) foreign() string {
 	for _, c := range i.Waiters {
-		if c.foreign || namingScheme(op.Base(c.Path)) != "curator-latch" {
+		if c.foreign || namingScheme(op.Base(c.Path)) != curatorLatch {
 			return op.Base(c.Path)
 		}
 	}
@@ -326,7 +335,7 @@ func (t *Term) Resign(context.Context) error {
 
 // Lost waits until the term is over and returns the reason, like Grant.Lost.
 func (t *Term) Lost(ctx context.Context) error {
-	return t.queue.waitUntilDeleted(ctx, t.Path, t.czxid, t.Token, t.record)
+	return t.queue.waitUntilDeleted(ctx, t.Path, t.czxid, t.Token, t.Token, t.record)
 }
 
 // InTerm returns the term in which the session leads an election, for a program that has stored only the session. The

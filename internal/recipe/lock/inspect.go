@@ -27,6 +27,7 @@ type Participant struct {
 	Since    op.Time // time of the grant, or of the arrival
 
 	foreign bool // created by another client library
+	number  uint64
 	kind    op.NodeKind
 	ttl     time.Duration
 	mzxid   op.Zxid
@@ -167,7 +168,7 @@ func (i *Info) read(ctx context.Context, r recipe.Reader, path string) error {
 // complete sorts the participants and reads the history. found says that the directory isn't empty.
 func (i *Info) complete(ctx context.Context, r recipe.Reader, found bool) error {
 	slices.SortFunc(i.Waiters, func(a, b Participant) int {
-		return cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(a.Path, b.Path))
+		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(a.Token, b.Token)) // see downgraded
 	})
 	past, err := i.readHistory(ctx, r)
 	if err == nil && !found && !past {
@@ -192,14 +193,18 @@ func (i *Info) add(n op.Node) {
 		i.MinHoldOf = t.Token
 		i.minHold = Participant{Path: n.Path, Token: t.Token, Session: t.Session, Owner: t.Owner, Since: t.Since, mzxid: n.Stat.Mzxid}
 	}
-	if _, ok := locknode.Number(name); !ok {
+	number, ok := locknode.Number(name)
+	if !ok {
 		return
 	}
 	c, ours := participantOf(n.Data)
+	if c.Owner == "" && n.Stat.EphemeralOwner != 0 { // kazoo's default
+		c.Owner = n.Stat.EphemeralOwner.String()
+	}
 	i.Waiters = append(i.Waiters, Participant{
 		Path: n.Path, Token: n.Stat.Czxid, Session: n.Stat.EphemeralOwner, Owner: c.Owner, Label: c.Label,
 		Priority: c.Priority, Shared: locknode.Shared(name), Slots: locknode.Slots(name), Since: n.Stat.Ctime,
-		foreign: !ours, kind: n.Stat.Kind, ttl: n.Stat.TTL, mzxid: n.Stat.Mzxid, mtime: n.Stat.Mtime,
+		foreign: !ours, number: number, kind: n.Stat.Kind, ttl: n.Stat.TTL, mzxid: n.Stat.Mzxid, mtime: n.Stat.Mtime,
 	})
 }
 
@@ -208,8 +213,9 @@ func (i *Info) split() {
 	if len(i.Waiters) == 0 {
 		return
 	}
-	n := 1
-	switch first := i.Waiters[0]; {
+	n, first := 1, i.Waiters[0]
+	defer i.addStrangers(first)
+	switch {
 	case first.kind == op.TTL:
 		i.Mode = exclusive
 		i.Waiters = i.Waiters[1:]

@@ -49,6 +49,8 @@ type Options struct {
 	Delay   time.Duration `json:"delay" doc:"if the session of an exclusive lock is lost, the time for which only a client with the same owner can acquire it; up to 24h"`
 
 	MaxAhead int `json:"max_ahead" min:"1" max:"1000000" doc:"don't wait if more clients than this are ahead, including holders (default: no limit)"`
+
+	Scheme string `json:"scheme" max:"32" enum:"curator-mutex,curator-rw,kazoo" doc:"share the lock with a ZooKeeper library: curator-mutex (InterProcessMutex), curator-rw (InterProcessReadWriteLock) or kazoo"`
 }
 
 // Label has the texts that a participant stores for people who look at the lock. The answers about participants have the
@@ -79,7 +81,10 @@ func NewLock(c recipe.Conn, s Spec) (*Lock, error) {
 	if l.rand == nil {
 		l.rand = crand.Reader
 	}
-	l.waitQueue = waitQueue{conn: c, dir: dir, data: encode(participantData{Owner: s.Owner, Label: s.Label, Scoped: s.Scoped}), delay: s.Delay}
+	l.waitQueue = waitQueue{
+		conn: c, dir: dir, data: encode(participantData{Owner: s.Owner, Label: s.Label, Scoped: s.Scoped}), delay: s.Delay,
+		stays: needsDirectory(s.Scheme),
+	}
 	return l, nil
 }
 
@@ -108,7 +113,7 @@ func (s *Spec) check() error {
 	case s.AtLeast < 0 || s.AtLeast%time.Millisecond != 0 || s.AtLeast > maxDelay:
 		return op.Errorf(op.BadRequest, "the minimum hold must be in whole milliseconds and up to %[2]s, not %[1]s", s.AtLeast, maxDelay)
 	}
-	return checkTexts(s.Options)
+	return cmp.Or(s.checkScheme(), checkTexts(s.Options))
 }
 
 // Grant is a lock that is held until it is released or lost.
@@ -120,6 +125,7 @@ type Grant struct {
 
 	queue  waitQueue
 	record string
+	first  op.Zxid // of the grant, if the holder was the first participant
 }
 
 // HeldError is the error if a lock is held by another client. Its code is lock_held. If a context ended the waiting,
@@ -174,7 +180,7 @@ func (l *Lock) acquire(ctx context.Context, wait bool) (*Grant, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.first(p) && !p.minHold && l.spec.AtLeast == 0 {
+	if l.first(p) && !p.minHold && l.spec.AtLeast == 0 && !l.followsDowngrades() {
 		return l.granted(p), nil
 	}
 	if l.spec.MaxAhead > 0 && int(p.rank.Position) > l.spec.MaxAhead {
@@ -198,17 +204,21 @@ var errBusy = errors.New("busy")
 
 func (l *Lock) granted(p *queuePosition) *Grant {
 	l.tidy(p.record)
-	return &Grant{Name: l.spec.Name, Token: p.token, Path: p.path, Owner: l.spec.Owner, queue: l.waitQueue, record: p.record}
+	g := &Grant{Name: l.spec.Name, Token: p.token, Path: p.path, Owner: l.spec.Owner, queue: l.waitQueue, record: p.record}
+	if p.rank.Position == 0 || l.isExclusive() {
+		g.first = p.zxid
+	}
+	return g
 }
 
-// join enters the wait queue with a name that the other participants recognise. The first one determines the naming
-// scheme. It may have changed in the meantime, so join makes several attempts.
+// join enters the wait queue with a name that the other participants recognise. Unless the spec has a naming scheme, the
+// first participant determines it. That one may have changed in the meantime, so join makes several attempts.
 func (l *Lock) join() (*queuePosition, error) {
 	id, err := newID(l.rand)
 	if err != nil {
 		return nil, err
 	}
-	scheme := l.spec.Mode.defaultScheme(l.spec.Slots)
+	scheme := cmp.Or(l.spec.Scheme, l.spec.Mode.defaultScheme(l.spec.Slots))
 	prefix, _ := l.spec.Mode.prefix(scheme, id, l.spec.Slots)
 	var leave []op.Op
 	for range 3 {
@@ -221,7 +231,7 @@ func (l *Lock) join() (*queuePosition, error) {
 			return p, nil
 		}
 		next, ok := l.spec.Mode.prefix(namingScheme(p.rank.First), id, l.spec.Slots)
-		if !ok || namingScheme(p.rank.First) == scheme {
+		if !ok || l.spec.Scheme != "" || namingScheme(p.rank.First) == scheme {
 			return nil, errors.Join(mixedError(l.dir, other), l.leave(p))
 		}
 		prefix, scheme, leave = next, namingScheme(p.rank.First), l.leaving(p)
@@ -281,6 +291,9 @@ func (l *Lock) waitForGrant(ctx context.Context, p *queuePosition, wait bool) er
 			return err
 		}
 		if (l.first(p) || l.canReclaim(p)) && !p.minHold {
+			if err := l.awaitDowngraded(ctx, p, wait); err != nil {
+				return err
+			}
 			if ok, err := l.confirm(ctx, p); ok || err != nil {
 				return err
 			}
@@ -380,10 +393,7 @@ func (l *Lock) confirm(ctx context.Context, p *queuePosition) (bool, error) {
 // one: an exclusive one watches its predecessor, and a reader the nearest writer before it. For semaphores see
 // slotFree. A change of that node can mean that its session has ended and it stays for a lock delay.
 func (l *Lock) waitForChange(ctx context.Context, p *queuePosition) error {
-	if n := l.ahead(p); l.spec.Waiting != nil && n != p.reported {
-		p.reported = n
-		l.spec.Waiting(n)
-	}
+	l.report(p, l.ahead(p))
 	kept := l.first(p) || l.canReclaim(p) // then only the end of the minimum hold is missing
 	p.minHold = false                     // unknown again when p.zxid advances
 	switch {
@@ -395,6 +405,14 @@ func (l *Lock) waitForChange(ctx context.Context, p *queuePosition) error {
 		return l.awaitOrphan(ctx, p)
 	}
 	return l.await(ctx, p, watch.Filter{Path: op.Join(l.dir, l.predecessor(p)), Types: watch.TypesOf(op.Deleted, op.Changed)})
+}
+
+// report calls Waiting if the number of participants ahead has changed.
+func (l *Lock) report(p *queuePosition, ahead int) {
+	if l.spec.Waiting != nil && ahead != p.reported {
+		p.reported = ahead
+		l.spec.Waiting(ahead)
+	}
 }
 
 // predecessor returns the name of the node that p waits for. It is "" for a semaphore.
@@ -479,17 +497,17 @@ func (l *waitQueue) notHeld(ctx context.Context, token op.Zxid, record string) e
 // Lost waits until the lock is no longer held, and returns the reason: not_holder if Release or Break deleted its node;
 // session_expired if the session is lost or can't be confirmed. If ctx ends first, Lost returns its error.
 func (g *Grant) Lost(ctx context.Context) error {
-	return g.queue.waitUntilDeleted(ctx, g.Path, g.Token, g.Token, g.record)
+	return g.queue.waitUntilDeleted(ctx, g.Path, g.Token, g.Token, g.first, g.record)
 }
 
 // waitUntilDeleted waits until the node that was created at czxid is deleted. token is the fencing token of the grant.
-func (l *waitQueue) waitUntilDeleted(ctx context.Context, path string, czxid, token op.Zxid, record string) error {
+// See awaitLoss for granted.
+func (l *waitQueue) waitUntilDeleted(ctx context.Context, path string, czxid, token, granted op.Zxid, record string) error {
 	within, end := l.during(ctx)
 	defer end()
 	p := &queuePosition{path: path, token: czxid, zxid: czxid}
 	for {
-		gone := false
-		err := l.awaitDeleted(within, p, watch.Filter{Path: path}, func(op.Event) bool { gone = true; return true })
+		gone, err := l.awaitLoss(within, p, granted)
 		if err == nil && !gone {
 			err = l.refresh(within, p)
 		}

@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -26,30 +27,20 @@ func historyOf(dir string) string { return recipe.HistoryDir + dir }
 
 // Names of lock nodes.
 
-// namingScheme returns the naming scheme of a lock node. Clients with the same scheme exclude each other. A writer of
-// kazoo's read-write lock has the same name as a client of its plain lock, so both have the scheme "kazoo". The scheme
+// namingScheme returns the naming scheme of a lock node. Clients with the same scheme exclude each other. The scheme
 // of a semaphore includes its size, so that different sizes are detected. "" means a name that isn't from a recipe.
-func namingScheme(name string) string {
-	switch scheme, _ := locknode.SchemeOf(name); scheme {
-	case "kazoo-lock", "kazoo-rw":
-		return "kazoo"
-	case "":
-		return slotsOf(name)
-	default:
-		return scheme
-	}
-}
+func namingScheme(name string) string { return cmp.Or(locknode.Family(name), slotsOf(name)) }
 
 // useOf describes, for an error message, how a directory with this node is used.
 func useOf(name string) string {
 	switch f := namingScheme(name); f {
-	case "curator-mutex":
+	case curatorMutex:
 		return "an exclusive lock"
-	case "curator-rw":
+	case curatorRW:
 		return "a read-write lock"
-	case "curator-latch":
+	case curatorLatch:
 		return "an election"
-	case "kazoo":
+	case kazoo:
 		return "a kazoo lock"
 	case "":
 		return "something else"
@@ -70,11 +61,11 @@ func slotsOf(name string) string {
 func (m Mode) defaultScheme(slots int) string {
 	switch m {
 	case Write, Read:
-		return "curator-rw"
+		return curatorRW
 	case Slot:
 		return fmt.Sprintf("slot%d", slots)
 	}
-	return "curator-mutex"
+	return curatorMutex
 }
 
 // prefix returns the name of a lock node without its number. It returns false if the naming scheme has no name for the
@@ -82,14 +73,14 @@ func (m Mode) defaultScheme(slots int) string {
 func (m Mode) prefix(family, id string, slots int) (string, bool) {
 	shared := m == Read
 	switch family {
-	case "curator-mutex":
+	case curatorMutex:
 		return curatorName(id, "lock-"), !shared && m != Slot
-	case "curator-rw":
+	case curatorRW:
 		if shared {
 			return curatorName(id, "__READ__"), true
 		}
 		return curatorName(id, "__WRIT__"), m != Slot
-	case "kazoo":
+	case kazoo:
 		if shared {
 			return id + "__rlock__", true
 		}

@@ -97,6 +97,11 @@ func Held(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Gran
 			return nil, errors.Join(err, l.notHeldBySession(ctx, name, token))
 		}
 		record, err := recordOf(ctx, c, dir, h.Token)
+		if err == nil && record == "" && !h.Shared { // a waiter has no record
+			if reader, err := l.downgraded(ctx, h.Path); err != nil || reader != "" {
+				return nil, errors.Join(err, l.notHeldBySession(ctx, name, token))
+			}
+		}
 		return &Grant{Name: name, Token: h.Token, Path: h.Path, Owner: h.Owner, queue: l, record: record}, err
 	}
 	return nil, l.notHeldBySession(ctx, name, token)

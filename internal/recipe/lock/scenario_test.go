@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -18,13 +20,15 @@ import (
 // TestScenarios runs clients with the real state machine. Each command ends when no client can continue. Sessions have
 // letters as names. The output has the actions of the clients in order. Commands:
 //
-//	lock WHO NAME [try] [mode=read|write|slot] [slots=N] [at-least=D] [delay=D] [session=S] [owner=O]
+//	lock WHO NAME [try] [mode=read|write|slot] [slots=N] [at-least=D] [delay=D] [session=S] [owner=O] [scheme=S]
 //	all WHO names=(NAME,...)  acquires several locks
-//	elect WHO NAME [priority=N] [id=ID] [session=S] [value=V]
+//	elect WHO NAME [priority=N] [id=ID] [session=S] [value=V] [scheme=S]
 //	release WHO              releases the lock of WHO
 //	cancel WHO               ends the context of WHO
 //	expire S, close S        ends the session, by expiry or by its owner; the client notices it
-//	foreign S PATH           creates a sequence node of another client library
+//	foreign S PATH [plain]   creates a node of another client library: a sequence node, or one with this name
+//	hold WHO                 waits for the loss of the lock, with a log
+//	held S NAME              asks whether the session holds the lock
 //	delete PATH
 //	break NAME [token=N]     breaks the lock
 //	transfer NAME ID
@@ -48,6 +52,7 @@ type scenario struct {
 // act is what a client has started, and how to end it.
 type act struct {
 	task    *task
+	grant   *Grant
 	release func() error
 }
 
@@ -102,9 +107,13 @@ func (s *scenario) command(t *testing.T, d *datadriven.TestData) string {
 	case "foreign":
 		c := s.session(word(0))
 		res := s.apply(&op.Request{Session: c.id, Op: &op.Create{
-			Path: word(1), Data: []byte("10.0.0.7"), Kind: op.Ephemeral, Sequence: true, Parents: true,
+			Path: word(1), Data: []byte("10.0.0.7"), Kind: op.Ephemeral, Sequence: !d.HasArg("plain"), Parents: true,
 		}}, 0)
 		s.say("%s %v", res.Path, res.Err)
+	case "hold":
+		s.hold(word(0))
+	case "held":
+		_, err = Held(t.Context(), s.session(word(0)), word(1), 0)
 	case "delete":
 		s.apply(&op.Request{Op: &op.Delete{Path: word(0), If: op.Always}}, 0)
 	case "break":
@@ -150,7 +159,7 @@ func (s *scenario) fail(who string, err error) {
 func (s *scenario) lock(d *datadriven.TestData, who, name string) {
 	own := s.session(arg(d, "session", who))
 	spec := Spec{
-		Name: name, Options: Options{Owner: arg(d, "owner", who)}, Rand: s, Slots: number(arg(d, "slots", "0")),
+		Name: name, Options: Options{Owner: arg(d, "owner", who), Scheme: arg(d, "scheme", "")}, Rand: s, Slots: number(arg(d, "slots", "0")),
 		Mode: Mode(slices.Index([]string{"exclusive", "write", "read", "slot"}, arg(d, "mode", "exclusive"))),
 	}
 	spec.AtLeast, _ = time.ParseDuration(arg(d, "at-least", "0s"))
@@ -175,10 +184,34 @@ func (s *scenario) lock(d *datadriven.TestData, who, name string) {
 			return
 		}
 		s.say("%s: holds %s, token %d; calls %v", who, name, g.Token, c.calls)
-		g.queue.conn = own
+		g.queue.conn, a.grant = own, g
 		a.release = func() error { return g.Release(ctx) }
 	})
 	s.acts[who] = a
+}
+
+// logging is a connection whose log is the output of the scenario.
+type logging struct {
+	*conn
+	out io.Writer
+}
+
+func (c logging) Log() *slog.Logger {
+	return slog.New(slog.NewTextHandler(c.out, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.Attr{}
+		}
+		return a
+	}}))
+}
+
+func (s *scenario) hold(who string) {
+	g := *s.acts[who].grant
+	s.spawn(who, func(ctx context.Context, t *task) {
+		defer stopped()
+		g.queue.conn = logging{s.session(who).as(t), &s.out}
+		s.fail(who, g.Lost(ctx))
+	})
 }
 
 func (s *scenario) all(who string, names []string) {
@@ -216,8 +249,10 @@ func (s *scenario) elect(d *datadriven.TestData, who, name string) {
 		defer stopped()
 		e, err := NewElection(c.as(t), Candidacy{
 			Name: name, Rand: s,
-			CandidateOptions: CandidateOptions{ID: arg(d, "id", who), Priority: number(arg(d, "priority", "0")), Value: arg(d, "value", "")},
-			Waiting:          func(n int) { s.say("%s: %d ahead", who, n) },
+			CandidateOptions: CandidateOptions{
+				ID: arg(d, "id", who), Priority: number(arg(d, "priority", "0")), Value: arg(d, "value", ""), Scheme: arg(d, "scheme", ""),
+			},
+			Waiting: func(n int) { s.say("%s: %d ahead", who, n) },
 		})
 		if err != nil {
 			s.fail(who, err)

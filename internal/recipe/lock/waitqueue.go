@@ -22,6 +22,7 @@ type waitQueue struct {
 	dir   string
 	data  []byte        // of the participant's node
 	delay time.Duration // time for which the node outlives its session; see op.Create.Lingering
+	stays bool          // a missing directory isn't created as a container
 }
 
 // queuePosition is the position of a participant at zxid.
@@ -95,9 +96,13 @@ func (l *waitQueue) enterTxn(prefix string, record []byte, before []op.Op) *op.T
 
 // createDirs returns the operations that create the directories.
 func (l *waitQueue) createDirs() []op.Op {
+	kind := op.Container
+	if l.stays {
+		kind = op.Persistent
+	}
 	return []op.Op{
 		&op.Create{Path: historyOf(l.dir), Kind: op.Container, Parents: true, Replace: true},
-		&op.Create{Path: l.dir, Kind: op.Container, Parents: true},
+		&op.Create{Path: l.dir, Kind: kind, Parents: true},
 	}
 }
 

@@ -43,8 +43,9 @@ func unescape(s string) (string, error) {
 	return plain, nil
 }
 
-// pathSegment decodes one segment of a URL path: the name of a lock, a queue or the like.
-func pathSegment(seg string) (string, error) {
+// pathSegment decodes one segment of a URL path: the name of a lock, a queue or the like. With paths, the name may also be
+// a path that begins with a slash.
+func pathSegment(seg string, paths bool) (string, error) {
 	if !strings.Contains(seg, "%") {
 		return seg, nil
 	}
@@ -52,7 +53,7 @@ func pathSegment(seg string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if strings.Contains(name, "/") {
+	if strings.Contains(name, "/") && !(paths && name[0] == '/') {
 		return "", op.Errorf(op.BadPath, "a name can't contain a slash, which %%2F stands for")
 	}
 	return name, nil

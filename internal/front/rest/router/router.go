@@ -76,7 +76,7 @@ func Find(method, path string) (*Route, string, error) {
 		if routes[i].Method != method {
 			continue
 		}
-		v, ok, err := matchRest(routes[i].Path[len(resource):], rest)
+		v, ok, err := matchRest(resource, routes[i].Path[len(resource):], rest)
 		switch {
 		case err != nil:
 			return nil, "", err
@@ -91,7 +91,7 @@ func Find(method, path string) (*Route, string, error) {
 func otherMethod(method, resource, rest string) error {
 	var allowed []string
 	for _, rt := range resources[resource] {
-		_, ok, err := matchRest(rt.Path[len(resource):], rest)
+		_, ok, err := matchRest(resource, rt.Path[len(resource):], rest)
 		switch {
 		case err != nil:
 			return err
@@ -118,17 +118,17 @@ func methodError(method string, allowed []string) error {
 }
 
 // matchRest matches the part of a path after its resource with that of a pattern.
-func matchRest(pattern, rest string) (string, bool, error) {
+func matchRest(resource, pattern, rest string) (string, bool, error) {
 	if pattern == "/{path}" {
 		path, err := nodePath(rest)
 		return path, err == nil, err
 	}
-	return matchSegments(pattern, rest)
+	return matchSegments(pattern, rest, resource == "/v1/locks" || resource == "/v1/elections")
 }
 
 // matchSegments compares segment by segment. A variable in braces matches any segment that isn't empty. The values of several
-// variables are joined by slashes, because they can't contain one.
-func matchSegments(pattern, rest string) (string, bool, error) {
+// variables are joined by slashes, because they can't contain one. With paths, the only variable may be the path of a directory.
+func matchSegments(pattern, rest string, paths bool) (string, bool, error) {
 	want, have := strings.Split(pattern, "/"), strings.Split(rest, "/")
 	if len(want) != len(have) {
 		return "", false, nil
@@ -148,7 +148,7 @@ func matchSegments(pattern, rest string) (string, bool, error) {
 	}
 	for i, seg := range args {
 		var err error
-		if args[i], err = pathSegment(seg); err != nil {
+		if args[i], err = pathSegment(seg, paths); err != nil {
 			return "", true, err
 		}
 	}

@@ -26,7 +26,7 @@ export function userName(all) {
 /** @param {{acl: Grant[]}} props */
 export function Grants({ acl }) {
   const words = (perms = '') => perms.length === permissions.length ? 'Everything' : permissions.filter(([letter]) => perms.includes(letter)).map(([, word]) => word).join(', ')
-  return html`<dl class="facts">${acl.map(g => html`<div><dt class="m">${label(g)}</dt><dd>${words(g.perms)}</dd></div>`)}</dl>`
+  return html`<dl class="facts">${acl.map(g => html`<div><dt class="m">${label(g)}</dt><dd>${words(g.perms) || 'Nothing'}</dd></div>`)}</dl>`
 }
 
 function SignIn() {

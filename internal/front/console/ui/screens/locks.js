@@ -55,7 +55,9 @@ function Details({ name = '' }) {
   const { rows: holders, total } = lock.holders
   return html`
     <${DetailsHead} name=${name}>${token && total < 2 && html`<${Break} name=${name} token=${token} />`}<//>
-    ${lock.slots ? html`<p class="dim">A semaphore: ${count(total)} of ${count(lock.slots)} slots are taken.</p>` : total > 1 && html`<p class="dim">Shared by ${count(total)} readers.</p>`}
+    ${lock.slots ? html`<p class="dim">A semaphore: ${count(total)} of ${count(lock.slots)} slots are taken.</p>` : total > 1 && (lock.mode === 'exclusive'
+      ? html`<p><${Flag} kind="warn">${count(total)} clients hold this exclusive lock, because their naming schemes differ.<//></p>`
+      : html`<p class="dim">Shared by ${count(total)} readers.</p>`)}
     ${holders.map(p => html`<${Holder} party=${p} label="Held by" token="Token">${total > 1 && html`<${Break} name=${name} token=${p.token} />`}<//>`)}
     ${lock.delayed ? html`<p>The session of <bdi>${lock.delayed.owner}</bdi> was lost. Its lock delay lasts until ${date(lock.delayed.until)}.</p>`
       : !total && html`<p class="dim">${token ? `The minimum hold of token ${token} isn’t over.` : 'The lock is free.'}</p>`}
