@@ -3,6 +3,7 @@ package gcpace
 import (
 	"context"
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
 	"testing"
 	"testing/synctest"
@@ -81,41 +82,46 @@ func TestRun(t *testing.T) {
 	})
 }
 
-// Each collection is sent, and none after stop.
+// Each collection is sent.
 func TestNotify(t *testing.T) {
 	collected := make(chan struct{}, 1)
-	stop := notify(collected)
-	for range 3 {
+	defer notify(collected)()
+	for i := range 3 {
 		runtime.GC()
-		<-collected
+		select {
+		case <-collected:
+		case <-time.After(30 * time.Second):
+			t.Fatalf("collection %d wasn't sent", i+1)
+		}
 	}
-	stop()
 }
 
+// Run restores the default at its end. It changes nothing if the user has chosen the settings.
 func TestRunEnds(t *testing.T) {
-	t.Setenv("GOGC", "")
-	t.Setenv("GOMEMLIMIT", "")
+	const chosen = 77
+	defer debug.SetGCPercent(100)
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		Run(ctx)
-	}()
 	stop()
-	<-ended
-	if left := setting(); left != 100 {
-		t.Errorf("it has left %d %%", left)
-	}
-}
-
-func TestRunDecided(t *testing.T) {
-	for name, value := range map[string]string{"GOGC": "100", "GOMEMLIMIT": "1GiB"} {
-		t.Run(name, func(t *testing.T) {
-			t.Setenv("GOGC", "")
-			t.Setenv("GOMEMLIMIT", "")
-			t.Setenv(name, value)
-			Run(t.Context()) // returns immediately
-		})
+	for _, c := range []struct {
+		gogc, limit string
+		want        uint64
+	}{{"", "", 100}, {"77", "", chosen}, {"", "1GiB", chosen}} {
+		t.Setenv("GOGC", c.gogc)
+		t.Setenv("GOMEMLIMIT", c.limit)
+		debug.SetGCPercent(chosen)
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			Run(ctx)
+		}()
+		select {
+		case <-ended:
+		case <-time.After(30 * time.Second):
+			t.Fatalf("%+v: Run doesn't end with its context", c)
+		}
+		if left := setting(); left != c.want {
+			t.Errorf("%+v: it has left %d %%", c, left)
+		}
 	}
 }
 
