@@ -99,6 +99,35 @@ func TestFailedSaveKeepsTheOldFile(t *testing.T) {
 	}
 }
 
+// After a power failure at any moment, the name has the old or the new backup, complete. After Save has returned, it has the new one.
+func TestSaveSurvivesPowerFailures(t *testing.T) {
+	const name = "/b"
+	newer := func(w io.Writer) (Info, error) { return Write(w, sample().View(), 8, noon) }
+	newCluster := must(newer(io.Discard)).Cluster
+	for steps, saved := 0, false; !saved; steps++ {
+		for seed := range uint64(20) {
+			disk, left := vfs.NewMem(), steps
+			old := must(save(disk, name, writeSample))
+			info, err := save(vfs.Hooked(disk, func(o vfs.Op) vfs.Fault {
+				if left--; left < 0 {
+					return vfs.Fault{Err: syscall.EIO}
+				}
+				return vfs.Fault{}
+			}), name, newer)
+			saved = err == nil
+			disk.Crash(rand.New(rand.NewPCG(seed, 1)))
+			f, err := disk.Open(name)
+			if err != nil {
+				t.Fatalf("after %d steps, seed %d: %v", steps, seed, err)
+			}
+			got, err := Check(io.NewSectionReader(f, 0, must(f.Size())), name)
+			if err != nil || saved && got != info || got != old && got.Cluster != newCluster {
+				t.Fatalf("after %d steps, seed %d: saved: %t, the file has %+v, %v", steps, seed, saved, got, err)
+			}
+		}
+	}
+}
+
 func TestFloor(t *testing.T) {
 	byClock := op.Zxid(noon.Sub(epochZero)/time.Second+1) << 32
 	for name, c := range map[string]struct {

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
@@ -20,27 +20,32 @@ func Save(name string, write func(io.Writer) (Info, error)) (Info, error) {
 	if old, err := os.Lstat(name); err == nil && !old.Mode().IsRegular() {
 		return Info{}, fmt.Errorf("%s exists and is not a regular file", name)
 	}
-	dir := filepath.Dir(name)
-	f, err := os.CreateTemp(dir, filepath.Base(name)+partial+"*") // the last * is replaced, and the name may have one
+	return save(vfs.OS(), name, write)
+}
+
+func save(fsys vfs.FS, name string, write func(io.Writer) (Info, error)) (Info, error) {
+	dir, temporary := filepath.Dir(name), fmt.Sprint(name, partial, rand.Uint32())
+	f, err := fsys.Create(temporary)
 	if err != nil {
 		return Info{}, fmt.Errorf("couldn't create a file in %s: %w", dir, errors.Unwrap(err))
 	}
-	defer os.Remove(f.Name())
+	defer fsys.Remove(temporary)
 	defer f.Close()
-	if _, err := write(&syncingWriter{f: f}); err != nil {
+	w := &syncingWriter{f: f}
+	if _, err := write(w); err != nil {
 		return Info{}, err
 	}
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+	if err := f.Sync(); err != nil {
 		return Info{}, err
 	}
-	info, err := checkFile(f.Name())
+	info, err := Check(io.NewSectionReader(f, 0, w.size), temporary)
 	if err == nil {
-		err = os.Rename(f.Name(), name)
+		err = fsys.Rename(temporary, name)
 	}
-	if err == nil && runtime.GOOS != "windows" { // which can't sync a directory
-		err = vfs.OS().SyncDir(dir)
+	if err != nil {
+		return info, err
 	}
-	return info, err
+	return info, fsys.SyncDir(dir)
 }
 
 func checkFile(name string) (Info, error) {
@@ -55,12 +60,14 @@ func checkFile(name string) (Info, error) {
 // syncingWriter syncs after every 8 MiB, because the log of a member may have to wait for all unwritten data of its file
 // system.
 type syncingWriter struct {
-	f        *os.File
+	f        vfs.File
+	size     int64
 	unsynced int
 }
 
 func (w *syncingWriter) Write(p []byte) (int, error) {
-	n, err := w.f.Write(p)
+	n, err := w.f.WriteAt(p, w.size)
+	w.size += int64(n)
 	if w.unsynced += n; err == nil && w.unsynced >= 8<<20 {
 		w.unsynced, err = 0, w.f.Sync()
 	}
