@@ -35,6 +35,8 @@ type service struct {
 	ended   bool
 	down    bool // nobody can connect
 	silent  bool // nothing is answered
+	deaf    bool // keep-alives are lost
+	expires time.Time
 	conns   map[*fakeLink]bool
 	watches []*fakeWatch
 	hellos  int
@@ -199,7 +201,10 @@ func (s *service) handle(l *fakeLink, f frame.Frame) {
 		s.watches = slices.DeleteFunc(s.watches, func(w *fakeWatch) bool { return w.l == l && w.id == f.Watch })
 		l.send(&frame.Reply{ID: f.ID, Result: &op.Result{}})
 	case *frame.Ping:
-		l.send(&frame.Pong{ID: f.ID, TTL: s.ttl})
+		if !s.deaf {
+			s.expires = time.Now().Add(s.ttl)
+			l.send(&frame.Pong{ID: f.ID, TTL: s.ttl})
+		}
 	case *frame.Bye:
 		if s.chance(5 * s.cutBefore) {
 			l.close()
@@ -222,12 +227,13 @@ func (s *service) hello(l *fakeLink, f *frame.Hello) {
 		return
 	case f.Resume != nil:
 		if f.Resume.Nonce != s.nonce {
-			s.nonce = f.Resume.Nonce
+			s.nonce, s.expires = f.Resume.Nonce, time.Now().Add(s.ttl)
 			s.epoch++
 		}
 	case f.Open != nil:
 		s.zxid++
 		s.session, s.epoch, s.next = op.SessionID(s.zxid), 1, 1
+		s.expires = time.Now().Add(s.ttl)
 	}
 	if f.Open != nil || f.Resume != nil {
 		w.Session, w.Epoch, w.NextSeq, l.epoch = s.session, s.epoch, s.next, s.epoch

@@ -3,6 +3,7 @@ package coord
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -303,5 +304,32 @@ func TestLeaseProvesNothingByForgottenPings(t *testing.T) {
 	l.confirmed(100, 20*time.Second)
 	if got, want := l.until.Sub(start), 99*time.Second+20*time.Second-200*time.Millisecond; got != want {
 		t.Errorf("it is proven until %v, not %v", got, want)
+	}
+}
+
+// Whichever keep-alives, answers and connections are lost, ValidUntil is never later than the time at which the service may end the
+// session. An attach that is repeated doesn't extend the session again.
+func TestValidUntilIsSafe(t *testing.T) {
+	for seed := range uint64(50) {
+		synctest.Test(t, func(t *testing.T) {
+			s, r := newService(seed), rand.New(rand.NewPCG(seed, 2))
+			c := s.client()
+			defer c.Close()
+			ses := must(c.Session(t.Context()))(t)
+			for step := 0; step < 100 && ses.Context().Err() == nil; step++ {
+				s.set(func() { s.silent, s.deaf, s.down = r.IntN(3) == 0, r.IntN(2) == 0, r.IntN(10) == 0 })
+				if r.IntN(3) == 0 {
+					s.cut()
+				}
+				time.Sleep(time.Duration(r.IntN(2000)) * time.Millisecond)
+				synctest.Wait()
+				until := ses.ValidUntil()
+				s.set(func() {
+					if until.After(s.expires) {
+						t.Fatalf("seed %d, step %d: the client relies on the session for %v too long", seed, step, until.Sub(s.expires))
+					}
+				})
+			}
+		})
 	}
 }

@@ -7,6 +7,13 @@ var backupBugs = []bug{
 	{"backup-unchecked", "a backup replaces the old file although its checksums don't match", []edit{
 		{"internal/cluster/backup/file.go", `if err == nil {`, `if true {`},
 	}, "internal/cluster/backup"},
+	{"backup-no-sync", "a backup file gets its name before it is synced", []edit{
+		{"internal/cluster/backup/file.go", `err := f.Sync();`, `err := error(nil);`},
+		{"internal/cluster/backup/file.go", `fsys.SyncDir(dir)`, `errors.Join(f.Sync(), fsys.SyncDir(dir))`},
+	}, "internal/cluster/backup"},
+	{"backup-no-syncdir", "the name of a backup file isn't synced", []edit{
+		{"internal/cluster/backup/file.go", `fsys.SyncDir(dir)`, `nil`},
+	}, "internal/cluster/backup"},
 	{"backup-floor", "a restored cluster reuses the zxids of an earlier restore", []edit{
 		{"internal/cluster/backup/restore.go", `epoch := seconds + 1`, `epoch := 0*seconds + 1`},
 	}, "internal/cluster/backup"},

@@ -142,6 +142,9 @@ var bugs = []bug{
 	{"expiry-epoch", "an expiry is applied although a client has attached to the session again since", []edit{
 		{"fsm/session.go", `s.revision() == e.Epoch && `, ``},
 	}, "fsm"},
+	{"attach-retried", "after a retried attach, ValidUntil counts from the last attempt", []edit{
+		{"coord/engine.go", `e.lease.begun(proven, w.TTL)`, `e.lease.begun(sent, w.TTL)`},
+	}, "coord"},
 	{"expiry-early-1", "after a change of leader, sessions expire one tick early", []edit{
 		{"session/tracker.go", `t.Changed(s.Session, s.Epoch, s.Timeout)`, `t.Changed(s.Session, s.Epoch, s.Timeout)
 			e := t.sessions[s.Session]

@@ -53,6 +53,15 @@ var memberBugs = []bug{
 	{"members-dead-voter-counts", "a successor votes before the dead voter is removed", []edit{
 		{"internal/cluster/replica/core/members.go", ` || !c.contacts.up(x.Replaces)`, ``},
 	}, "internal/cluster/replica/core"},
+	{"members-promote-behind", "a learner is promoted although it is far behind", []edit{
+		{"internal/cluster/replica/core/contacts.go", ` || k.last[id].behind > maxBehind`, ``},
+	}, "internal/cluster/replica/core"},
+	{"members-promote-full", "a learner is promoted although its disk is nearly full", []edit{
+		{"internal/cluster/replica/core/contacts.go", `case !k.c.digests.hasSpace(id):`, `case false:`},
+	}, "internal/cluster/replica/core"},
+	{"members-stranger-stale", "the check for an unknown member uses a stale read", []edit{
+		{"internal/cluster/member/admit.go", `Level: op.Linearizable`, `Level: op.Eventual`},
+	}, "internal/cluster/member"},
 	{"members-leader-first", "a leader that is leaving takes no other step, although no voter can succeed it", []edit{
 		{"internal/cluster/replica/core/members.go", `case x.ID == m.c.lead:`, `case false:`},
 	}, "internal/cluster/replica/core"},

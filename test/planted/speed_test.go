@@ -12,6 +12,19 @@ func init() {
 		{"speed-sleeps-with-input", "a reader ends although a message is in its buffer", []edit{
 			{"internal/front/ws/idle.go", `len(s.left)+s.in.Buffered() > 0`, `len(s.left) > 0`},
 		}, "internal/front/ws"},
+		{"speed-closed-in-poller", "a connection that is closed while the poller handles its ping never ends", []edit{
+			{"internal/front/ws/idle.go", `!taken || !s.maySleepLocked()`, `!taken`},
+		}, "internal/front/ws"},
+		{"speed-direct-no-sync", "Sync does nothing with direct I/O", []edit{
+			{"internal/cluster/vfs/append_linux.go", `func (a *appender) Close()`, `func (a *appender) Sync() error { return nil }
+				func (a *appender) Close()`},
+		}, "internal/cluster/vfs"},
+		{"speed-gc-chosen", "the pace of the garbage collector overrides GOMEMLIMIT", []edit{
+			{"internal/server/gcpace/gcpace.go", `os.Getenv("GOMEMLIMIT") != ""`, `false`},
+		}, "internal/server/gcpace"},
+		{"speed-gc-once", "only the first garbage collection is noticed", []edit{
+			{"internal/server/gcpace/gcpace.go", `wait() // before sending`, `// before sending`},
+		}, "internal/server/gcpace"},
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
 			{"internal/front/ws/senders.go", "{\n\t\ts.startLocked()", `{`},
 		}, "internal/front/ws"},

@@ -148,6 +148,21 @@ func TestWhoIsAdmitted(t *testing.T) {
 	}
 }
 
+// A member that is cut off may have missed that another one has joined, and now leads. So its own state must not decide, however
+// recent that is.
+func TestStrangerIsTrustedWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2).start()
+	n1 := c.nodes[0]
+	n1.settled(2)
+	n1.create("/a")
+	c.nodes[1].halt()
+	joined := peer.PeerInfo{Name: "n3", Member: 2, Cluster: n1.Status().Cluster, Members: []peer.Member{{Name: "n3", Addr: freeAddr(t)}}}
+	if _, err := (handler{n1.Member}).PeerInfo(t.Context(), joined); err != nil || n1.nameOf(2) != "n3" {
+		t.Errorf("%v, known as %q", err, n1.nameOf(2))
+	}
+}
+
 func TestNamesInStatusAreUnique(t *testing.T) {
 	s := op.Status{Members: []op.MemberStatus{{ID: 1}, {ID: 0xabcdef << 40}}}
 	for _, id := range []uint64{0xabcdef << 40, 1, 0} {

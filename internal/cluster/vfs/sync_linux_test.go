@@ -15,8 +15,10 @@ func TestSyncReachesTheKernel(t *testing.T) {
 	}
 	defer r.Close()
 	defer w.Close()
-	if err := (osFile{w}).Sync(); !errors.Is(err, syscall.EINVAL) {
-		t.Errorf("Sync of a pipe: %v", err)
+	for name, f := range map[string]File{"a file": osFile{w}, "a file with direct I/O": &appender{File: osFile{w}, direct: w, end: 1}} {
+		if err := f.Sync(); !errors.Is(err, syscall.EINVAL) {
+			t.Errorf("Sync of a pipe as %s: %v", name, err)
+		}
 	}
 	if err := OS().SyncDir("/proc"); !errors.Is(err, syscall.EINVAL) {
 		t.Errorf("SyncDir of /proc: %v", err)

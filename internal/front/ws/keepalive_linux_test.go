@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
+	"golang.org/x/sys/unix"
 
 	"github.com/coord-kv/coord/internal/front/liveness"
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -182,5 +183,37 @@ func TestReusedPongHasNoError(t *testing.T) {
 		if r := pongRequest(liveness.Ping{ID: 2}, ttl, nil); r.err != nil || *r.frame.(*frame.Pong) != (frame.Pong{ID: 2, TTL: ttl}) {
 			t.Fatalf("got %+v, %v", r.frame, r.err)
 		}
+	}
+}
+
+// Close and a deadline find no sleeping reader to wake while the poller has the connection, so the poller must start one.
+func TestEndDuringKeepAlive(t *testing.T) {
+	for name, end := range map[string]func(*conn){
+		"close":    func(c *conn) { c.ws.Close() },
+		"deadline": func(c *conn) { c.ws.SetReadDeadline(time.Now()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, client := connect(t)
+			s, pong := c.ws.NetConn().(*netConn), clientFrame(final|websocket.PongMessage, nil)
+			awaitSleep(c)
+			deliver(c, client, pong)
+			awaitSleep(c)
+			c.mu.Lock() // holds up the poller once it has read the frame
+			client.ws.NetConn().Write(pong)
+			for asleep, unread := true, 1; asleep || unread > 0; runtime.Gosched() {
+				s.mu.Lock()
+				asleep = s.asleep
+				s.mu.Unlock()
+				s.raw.Control(func(fd uintptr) { unread, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+			}
+			end(c)
+			c.mu.Unlock()
+			select {
+			case <-c.s.sockets.none:
+			case <-time.After(30 * time.Second):
+				s.wake()
+				t.Fatal("the connection doesn't end")
+			}
+		})
 	}
 }

@@ -346,3 +346,42 @@ func TestInvalidChangesAreRefused(t *testing.T) {
 		t.Error("the last voter was removed")
 	}
 }
+
+// A member that would weaken the majority gets neither a vote nor the leadership until it has recovered.
+func TestUnfitMemberWaits(t *testing.T) {
+	for waitsFor, fault := range map[string]func(c *cluster, id uint64){
+		"come up": func(c *cluster, id uint64) {
+			c.drop = func(e envelope) bool { return e.from == id && e.m.Kind == FrameMemberState }
+		},
+		"catch up": func(c *cluster, id uint64) {
+			c.drop = func(e envelope) bool { return e.m.To == id && raftOf(e).GetType() == raftpb.MsgApp }
+			c.writes(1001)
+		},
+		"get free disk space": func(c *cluster, id uint64) { c.cores[id].Free(99) },
+	} {
+		t.Run(waitsFor, func(t *testing.T) {
+			c := &cluster{t: t}
+			c.found(1, Config{MinFreeSpace: 100, Addr: func(uint64) string { return "host" }})
+			c.do(1, &op.Create{Path: "/n"})
+			c.join("2", 2, op.AddVoter)
+			c.voters(1, "[1] [1 2]")
+			c.join("3", 3, op.AddLearner)
+			c.ticks(5)
+			heal := func() { c.drop = nil; c.cores[3].Free(100) }
+
+			fault(c, 3)
+			c.ticks(3 * DefaultElectionTicks)
+			c.change(&op.SetMember{Name: "3", Action: op.PromoteMember}, "")
+			c.voters(1, "[1 2]")
+			c.waitsFor("3 to " + waitsFor)
+			heal()
+			c.voters(1, "[1 2] [1 2 3]")
+
+			fault(c, 3)
+			c.ticks(3 * DefaultElectionTicks)
+			if _, err := c.cores[1].TransferTo("3"); err == nil || !strings.Contains(err.Error(), waitsFor) {
+				t.Errorf("a transfer of leadership: %v", err)
+			}
+		})
+	}
+}
