@@ -9,6 +9,8 @@
 //	condition  a member's list of what is wrong or unfinished, and all kinds of such conditions
 //	endpoint   the addresses at which clients find members
 //	health     the verdict on a cluster, for GET /v1/cluster/health and coord status
+//	acltext    entries of access control lists as text
+//	treefile   a subtree as a YAML or JSON file, and the difference between the two
 //	locknode   the names of lock nodes, which the recipes build and the state machine reads
 //
 // This group may import watch, op and base.

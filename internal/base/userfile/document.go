@@ -141,6 +141,13 @@ func fromJSON(text string) (*yaml.Node, error) {
 			x.Value = hujson.Literal(strconv.QuoteToASCII(s.String()))
 		}
 	}
+	for x := range v.All() {
+		if o, ok := x.Value.(*hujson.Object); ok {
+			for i := range o.Members { // without the mark, YAML limits a key to 1024 characters, on the line of its colon
+				o.Members[i].Name.BeforeExtra = append(slices.Clip(o.Members[i].Name.BeforeExtra), "? "...)
+			}
+		}
+	}
 	return fromYAML(strings.ReplaceAll(string(v.Pack()), "\t", " "))
 }
 

@@ -1,0 +1,155 @@
+package treefile
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// Step is one transaction of a plan. Each of its operations fails if its node has changed since the plan was made. Only
+// quotas have no version to check.
+type Step struct {
+	ops   []op.Op
+	lines []int // of the file, for each operation
+}
+
+// Steps returns the transactions that apply the plan, in order. There is one, unless the plan exceeds the limits of a
+// transaction. The data and the ACL of a node always change in the same one.
+func (p *Plan) Steps() (steps []Step) {
+	// The rest is for missing parents, and for the header of the request.
+	room := cost{min(p.limits.TxnOps, p.limits.ChangedNodes-int64(op.Depth(p.root))), p.limits.RequestBytes / 8 * 7, p.limits.EventBytes / 8 * 7}
+	var used cost
+	add := func(line int, need cost, ops ...op.Op) {
+		used = cost{used.ops + need.ops, used.bytes + need.bytes, used.events + need.events}
+		if steps == nil || used.ops > room.ops || used.bytes > room.bytes || used.events > room.events {
+			steps, used = append(steps, Step{}), need
+		}
+		s := &steps[len(steps)-1]
+		s.ops, s.lines = append(s.ops, ops...), append(s.lines, slices.Repeat([]int{line}, len(ops))...)
+	}
+	for _, c := range p.Changes {
+		if ops := c.ops(c.Path == p.root); len(ops) > 0 {
+			add(c.line, costOf(c.Path, ops...), ops...)
+		}
+	}
+	// A subtree may be larger than its quota, so a quota that becomes stricter is set after the nodes.
+	for _, c := range p.Changes {
+		if c.New != nil && c.New.Quota != c.interimQuota() {
+			o := &op.SetQuota{Path: c.Path, Quota: c.New.Quota}
+			add(c.line, costOf(c.Path, o), o)
+		}
+	}
+	return steps
+}
+
+func (c *Change) ops(isRoot bool) (ops []op.Op) {
+	if n := c.New; c.Old == nil {
+		return []op.Op{&op.Create{Path: c.Path, Data: n.Data, Kind: n.Stat.Kind, TTL: n.Stat.TTL, ACL: n.ownACL(), Parents: isRoot}}
+	}
+	unchanged := op.Cond{Version: c.Old.Stat.Version, Mzxid: c.Old.Stat.Mzxid}
+	if c.New == nil {
+		return []op.Op{&op.Delete{Path: c.Path, If: unchanged}}
+	}
+	if c.changesACL() {
+		ops = append(ops, &op.SetACL{Path: c.Path, ACL: c.New.ACL, Version: c.Old.Stat.Aversion})
+	}
+	if q := c.interimQuota(); q != c.Old.Quota {
+		ops = append(ops, &op.SetQuota{Path: c.Path, Quota: q})
+	}
+	if c.changesData() {
+		ops = append(ops, &op.Set{Path: c.Path, Data: c.New.Data, If: unchanged})
+	}
+	return ops
+}
+
+// interimQuota returns the quota of the node while the plan is applied: the more generous of the old and the new limits.
+func (c *Change) interimQuota() (q op.Quota) {
+	if c.Old == nil {
+		return q
+	}
+	old, new := limitsOf(&c.Old.Quota), limitsOf(&c.New.Quota)
+	for i, limit := range limitsOf(&q) {
+		if *old[i] != 0 && *new[i] != 0 {
+			*limit = max(*old[i], *new[i])
+		}
+	}
+	return q
+}
+
+// cost is an upper bound for what operations use of the limits of a transaction.
+type cost struct{ ops, bytes, events int64 }
+
+func costOf(path string, ops ...op.Op) (c cost) {
+	const fields = 64
+	for _, o := range ops {
+		times, bytes := 1, len(path)+fields
+		switch o := o.(type) {
+		case *op.Create:
+			if o.ACL != nil { // see aclsLast
+				times = 2
+			}
+			bytes = times*(bytes+len(op.AppendACL(nil, o.ACL))) + len(o.Data)
+		case *op.Set:
+			bytes += len(o.Data)
+		case *op.SetACL:
+			bytes += len(op.AppendACL(nil, o.ACL))
+		}
+		c = cost{c.ops + int64(times), c.bytes + int64(bytes), c.events + int64(times*(len(path)+fields))}
+	}
+	return c
+}
+
+// ErrConflict matches the error of a step that failed because another client has changed one of its nodes.
+var ErrConflict = errors.New("another client has changed it since it was compared")
+
+// Apply executes the step with do, which sends a transaction. The error wraps that of do.
+func (s Step) Apply(do func(op.Op) error) error {
+	err := do(&op.Txn{Then: s.ops})
+	if errors.Is(err, &op.Error{Code: op.Denied}) {
+		if ops := aclsLast(s.ops); ops != nil {
+			if again := do(&op.Txn{Then: ops}); !errors.Is(again, &op.Error{Code: op.Denied}) {
+				return explain(again, nil)
+			}
+		}
+	}
+	return explain(err, s.lines)
+}
+
+func explain(err error, lines []int) error {
+	e, ok := errors.AsType[*op.Error](err)
+	switch {
+	case !ok || e.Outcome != op.Decided || e.Path == "":
+		return err
+	case slices.Contains([]op.Code{op.BadVersion, op.NodeExists, op.NoNode, op.NotEmpty, op.ChildrenOfEphemeral}, e.Code):
+		return fmt.Errorf("%s: %w (%w)", e.Path, ErrConflict, err)
+	case int(e.Index) < len(lines) && lines[e.Index] > 0:
+		return fmt.Errorf("line %d: %w", lines[e.Index], err)
+	}
+	return err
+}
+
+// aclsLast returns the same transaction for a caller whom its ACLs shut out, or nil if it has no ACLs. Until their ACLs
+// are set at the end, new nodes also let anyone create and administer. That is invisible outside of the transaction,
+// and lets nobody read its events. This isn't the first attempt, because setting an ACL needs more rights than creating a
+// node with it.
+func aclsLast(ops []op.Op) []op.Op {
+	var first, last []op.Op
+	for _, o := range ops {
+		if c, ok := o.(*op.Create); ok && c.ACL != nil {
+			open := *c
+			open.ACL = append(slices.Clip(c.ACL), op.ACL{Perms: op.Make | op.Admin, Scheme: "world", ID: "anyone"})
+			first, last = append(first, &open), append(last, &op.SetACL{Path: c.Path, ACL: c.ACL, Version: op.AnyVersion})
+		} else if o.Verb() == op.VerbSetACL {
+			last = append(last, o)
+		} else {
+			first = append(first, o)
+		}
+	}
+	if last == nil {
+		return nil
+	}
+	slices.Reverse(last)
+	return append(first, last...)
+}

@@ -1,0 +1,138 @@
+package treefile
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// Change is the difference for one node.
+type Change struct {
+	Path     string
+	Old, New *Node // Old is nil for a creation, and New for a deletion
+
+	line int // of the file; 0 for a deletion
+}
+
+// Verb returns "create", "change" or "delete".
+func (c *Change) Verb() string {
+	switch {
+	case c.Old == nil:
+		return "create"
+	case c.New == nil:
+		return "delete"
+	}
+	return "change"
+}
+
+func (c *Change) changesData() bool {
+	return !bytes.Equal(c.Old.Data, c.New.Data) || (c.Old.Data == nil) != (c.New.Data == nil)
+}
+
+func (c *Change) changesACL() bool { return !slices.Equal(c.Old.ACL, c.New.ACL) }
+
+// Details describes the change for people, in lines of bounded length. Values are quoted.
+func (c *Change) Details() (lines []string) {
+	if c.Old == nil || c.New == nil {
+		n := cmp.Or(c.Old, c.New)
+		if n.Data != nil {
+			lines = append(lines, preview(n.Data))
+		}
+		if n.Stat.Kind != op.Persistent {
+			lines = append(lines, "kind: "+kindText(n.Stat.Kind, n.Stat.TTL))
+		}
+		if acl := n.ownACL(); acl != nil {
+			lines = append(lines, "acl: "+aclText(acl))
+		}
+		if n.Quota != (op.Quota{}) {
+			lines = append(lines, "quota: "+quotaText(n.Quota))
+		}
+		return lines
+	}
+	if c.changesData() {
+		lines = dataDifference(c.Old.Data, c.New.Data)
+	}
+	if c.changesACL() {
+		lines = append(lines, "acl: "+aclText(c.Old.ACL)+" -> "+aclText(c.New.ACL))
+	}
+	if c.Old.Quota != c.New.Quota {
+		lines = append(lines, "quota: "+quotaText(c.Old.Quota)+" -> "+quotaText(c.New.Quota))
+	}
+	return lines
+}
+
+func aclText(acl []op.ACL) string {
+	list := aclTexts(acl)
+	for i, s := range list {
+		list[i] = yamlString(s)
+	}
+	return strings.Join(list, " ")
+}
+
+func quotaText(q op.Quota) string { return cmp.Or(strings.Join(quotaTexts(q, "%s=%d"), " "), "none") }
+
+func kindText(kind op.NodeKind, ttl time.Duration) string {
+	if kind == op.TTL {
+		return "ttl " + ttl.String()
+	}
+	return kind.String()
+}
+
+const (
+	previewBytes = 72
+	previewLines = 20
+)
+
+// dataDifference shows two values. Of long texts, it shows the lines from the first that differs to the last.
+func dataDifference(from, to []byte) []string {
+	if from == nil || to == nil || !isText(from) || !isText(to) || max(len(from), len(to)) <= previewBytes {
+		return []string{preview(from) + " -> " + preview(to)}
+	}
+	same := 0
+	for same < min(len(from), len(to)) && from[same] == to[same] {
+		same++
+	}
+	start := bytes.LastIndexByte(from[:same], '\n') + 1
+	where := fmt.Sprintf("from line %d", 1+bytes.Count(from[:start], []byte("\n")))
+	if same-start > previewBytes/2 { // otherwise the preview could end before the difference
+		for start = same - previewBytes/4; !utf8.RuneStart(from[start]); {
+			start--
+		}
+		where = fmt.Sprintf("from byte %d", start+1)
+	}
+	old, new := bytes.Split(from[start:], []byte("\n")), bytes.Split(to[start:], []byte("\n"))
+	for len(old) > 0 && len(new) > 0 && bytes.Equal(old[len(old)-1], new[len(new)-1]) {
+		old, new = old[:len(old)-1], new[:len(new)-1]
+	}
+	return slices.Concat([]string{where + ":"}, previews("- ", old), previews("+ ", new))
+}
+
+func previews(mark string, lines [][]byte) (list []string) {
+	for i, line := range lines {
+		if i == previewLines {
+			return append(list, fmt.Sprintf("%s… (%d lines in all)", mark, len(lines)))
+		}
+		list = append(list, mark+preview(line))
+	}
+	return list
+}
+
+// preview returns the beginning of data for a line of a difference.
+func preview(data []byte) string {
+	switch {
+	case data == nil:
+		return "null"
+	case !isText(data):
+		return fmt.Sprintf("(%d bytes, not text)", len(data))
+	case len(data) > previewBytes:
+		return strconv.Quote(strings.ToValidUTF8(string(data[:previewBytes]), "")) + fmt.Sprintf("… (%d bytes)", len(data))
+	}
+	return strconv.Quote(string(data))
+}

@@ -1,0 +1,93 @@
+// Package treefile writes a subtree as YAML or JSON, reads such a file, and computes and applies the difference between
+// a file and a subtree. docs/export.md describes the format.
+//
+// A file maps paths to nodes. The paths are relative to the top of the subtree, which is ".". A file has nothing that
+// changes by itself, such as zxids, times or ephemeral nodes, so equal subtrees give equal files.
+//
+// The package does no I/O of its own. A [Source] reads the subtree, in a member or over a connection.
+package treefile
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// Node is a node with its settings.
+type Node struct {
+	op.Node
+	ACL    []op.ACL // the one that applies
+	Covers bool     // the ACL also applies to the nodes below; see op.GetACL
+	Quota  op.Quota
+
+	inherited bool // the ACL is that of a node above
+}
+
+// Source returns the page of a subtree that follows the path after, like op.Subtree, and whether there are more nodes.
+// Ephemeral and unreadable nodes need no settings.
+type Source func(after string) (page []Node, more bool, err error)
+
+// nodes yields all nodes, parents before children.
+func (src Source) nodes() iter.Seq2[*Node, error] {
+	return func(yield func(*Node, error) bool) {
+		var cover *Node
+		for after, more := "", true; more; {
+			page, rest, err := src(after)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for i := range page {
+				n := &page[i]
+				if n.Covers {
+					cover = n
+				} else if cover != nil && op.Within(n.Path, cover.Path) {
+					n.inherited = slices.Equal(n.ACL, cover.ACL)
+				}
+				if after = n.Path; !yield(n, nil) {
+					return
+				}
+			}
+			more = rest && len(page) > 0
+		}
+	}
+}
+
+// ownACL returns the ACL that was set on the node, or nil if that is the default.
+func (n *Node) ownACL() []op.ACL {
+	if n.inherited || slices.Equal(n.ACL, op.OpenACL) {
+		return nil
+	}
+	return n.ACL
+}
+
+// foreign reports whether the node belongs to a session or to the cluster, like /zookeeper.
+func (n *Node) foreign() bool {
+	return n.Stat.Kind == op.Ephemeral || n.Stat.Czxid == 0 && n.Path != op.Root
+}
+
+// top is the name of a subtree's own node in a file.
+const top = "."
+
+func relative(root, path string) string {
+	if path == root {
+		return top
+	}
+	return strings.TrimPrefix(path[len(root):], "/")
+}
+
+func absolute(root, name string) string {
+	if name == top {
+		return root
+	}
+	return op.Join(root, name)
+}
+
+// quotaNames are the names of the limits of a quota, in the order of limitsOf.
+var quotaNames = []string{"soft_count", "hard_count", "soft_bytes", "hard_bytes"}
+
+func limitsOf(q *op.Quota) []*int64 {
+	return []*int64{&q.SoftCount, &q.HardCount, &q.SoftBytes, &q.HardBytes}
+}

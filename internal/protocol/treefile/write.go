@@ -1,0 +1,266 @@
+package treefile
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"iter"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/coord-kv/coord/internal/protocol/acltext"
+	"github.com/coord-kv/coord/op"
+)
+
+// Format is the syntax of a file.
+type Format string
+
+// The formats.
+const (
+	JSON Format = "json"
+	YAML Format = "yaml"
+)
+
+// Check returns the error that Write would return for this subtree, without writing anything.
+func Check(src Source) error {
+	for _, err := range exported(src) {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// exported yields the nodes that a file has. A file is complete or isn't written: importing one with a gap could delete
+// nodes, or shut out their owners.
+func exported(src Source) iter.Seq2[*Node, error] {
+	return func(yield func(*Node, error) bool) {
+		for n, err := range src.nodes() {
+			switch {
+			case err != nil:
+			case n.Unreadable():
+				err = denied(n.Path, "no permission to read %s, so the file would be incomplete")
+			case n.foreign():
+				continue
+			case slices.ContainsFunc(n.ACL, acltext.Masked):
+				err = denied(n.Path, "the ACL of %s has the hash of a password, and reading that needs the admin permission")
+			}
+			if !yield(n, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+func denied(path, format string) error {
+	return &op.Error{Code: op.Denied, Path: path, Detail: fmt.Sprintf(format, path)}
+}
+
+// Write writes the subtree at root as a file, with constant memory. The error is that of w or src, or denied if the
+// caller may not read everything.
+//
+// It doesn't use the encoder of the YAML library, which needs the whole document, and whose style may change.
+func Write(w io.Writer, root string, src Source, f Format) error {
+	out, empty := bufio.NewWriterSize(w, 64<<10), true
+	for n, err := range exported(src) {
+		if err != nil {
+			return err
+		}
+		name, text := relative(root, n.Path), ""
+		switch {
+		case f == YAML:
+			text = yamlNode(name, fieldsOf(n))
+		case empty:
+			text = "{\n" + jsonNode(name, fieldsOf(n))
+		default:
+			text = ",\n" + jsonNode(name, fieldsOf(n))
+		}
+		if _, err := out.WriteString(text); err != nil {
+			return err
+		}
+		empty = false
+	}
+	if empty {
+		out.WriteString("{}\n")
+	} else if f != YAML {
+		out.WriteString("\n}\n")
+	}
+	return out.Flush()
+}
+
+// field is a property of a node. Its value is nil, a string, a []string or an op.Quota.
+type field struct {
+	name  string
+	value any
+}
+
+// fieldsOf returns the data of a node, and the settings that differ from the default.
+func fieldsOf(n *Node) []field {
+	fields := []field{{"data", nil}}
+	if !isText(n.Data) {
+		fields[0] = field{"data_base64", base64.StdEncoding.EncodeToString(n.Data)}
+	} else if n.Data != nil {
+		fields[0].value = string(n.Data)
+	}
+	if n.Stat.Kind != op.Persistent {
+		fields = append(fields, field{"kind", n.Stat.Kind.String()})
+	}
+	if n.Stat.Kind == op.TTL {
+		fields = append(fields, field{"ttl", n.Stat.TTL.String()})
+	}
+	if acl := n.ownACL(); acl != nil {
+		fields = append(fields, field{"acl", aclTexts(acl)})
+	}
+	if n.Quota != (op.Quota{}) {
+		fields = append(fields, field{"quota", n.Quota})
+	}
+	return fields
+}
+
+func isText(data []byte) bool { return utf8.Valid(data) && bytes.IndexByte(data, 0) < 0 }
+
+func onlyData(fields []field) bool { return len(fields) == 1 && fields[0].name == "data" }
+
+func aclTexts(acl []op.ACL) (list []string) {
+	for _, a := range acl {
+		list = append(list, acltext.Format(a))
+	}
+	return list
+}
+
+// quotaTexts formats the name and the value of each limit that is set.
+func quotaTexts(q op.Quota, format string) (list []string) {
+	for i, limit := range limitsOf(&q) {
+		if *limit != 0 {
+			list = append(list, fmt.Sprintf(format, quotaNames[i], *limit))
+		}
+	}
+	return list
+}
+
+func jsonNode(name string, fields []field) string {
+	if onlyData(fields) {
+		return "  " + jsonValue(name) + ": " + jsonValue(fields[0].value)
+	}
+	var lines []string
+	for _, f := range fields {
+		lines = append(lines, "    "+jsonValue(f.name)+": "+jsonValue(f.value))
+	}
+	return "  " + jsonValue(name) + ": {\n" + strings.Join(lines, ",\n") + "\n  }"
+}
+
+func jsonValue(value any) string {
+	switch v := value.(type) {
+	case string:
+		return quote(v)
+	case []string:
+		var quoted []string
+		for _, s := range v {
+			quoted = append(quoted, quote(s))
+		}
+		return "[" + strings.Join(quoted, ", ") + "]"
+	case op.Quota:
+		return "{" + strings.Join(quotaTexts(v, "%q: %d"), ", ") + "}"
+	}
+	return "null"
+}
+
+// quote returns a string of both JSON and YAML. It escapes invisible characters, which editors may change.
+func quote(s string) string {
+	b := append(make([]byte, 0, len(s)+2), '"')
+	for _, r := range s {
+		switch i := strings.IndexRune("\"\\\n\r\t", r); {
+		case i >= 0:
+			b = append(b, '\\', `"\nrt`[i])
+		case r <= 0xffff && invisible(r):
+			b = fmt.Appendf(b, `\u%04x`, r)
+		default:
+			b = utf8.AppendRune(b, r)
+		}
+	}
+	return string(append(b, '"'))
+}
+
+func invisible(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }
+
+// longestKey is the maximum length of a key that YAML allows without a question mark before it.
+const longestKey = 1000
+
+func yamlNode(name string, fields []field) string {
+	key := name
+	if name != top {
+		key = yamlString(name)
+	}
+	if len(key) > longestKey {
+		key = "? " + key + "\n"
+	}
+	if onlyData(fields) {
+		return key + ":" + yamlValue(fields[0].value, "  ")
+	}
+	text := key + ":\n"
+	for _, f := range fields {
+		text += "  " + f.name + ":" + yamlValue(f.value, "    ")
+	}
+	return text
+}
+
+// yamlValue returns what follows the colon of a key. indent begins each further line.
+func yamlValue(value any, indent string) string {
+	var b strings.Builder
+	lines := func(head, bullet string, list []string) string {
+		b.WriteString(head + "\n")
+		for _, line := range list {
+			if line != "" {
+				b.WriteString(indent + bullet + line)
+			}
+			b.WriteByte('\n')
+		}
+		return b.String()
+	}
+	switch v := value.(type) {
+	case string:
+		switch body, ends := strings.CutSuffix(v, "\n"); {
+		case !strings.Contains(v, "\n") || !fitsBlock(body):
+			return " " + yamlString(v) + "\n"
+		case ends:
+			return lines(" |", "", strings.Split(body, "\n"))
+		default:
+			return lines(" |-", "", strings.Split(body, "\n"))
+		}
+	case []string:
+		for i, s := range v {
+			v[i] = yamlString(s)
+		}
+		return lines("", "- ", v)
+	case op.Quota:
+		return lines("", "", quotaTexts(v, "%s: %d"))
+	}
+	return " null\n"
+}
+
+// fitsBlock reports whether lines can be written as they are, and survive an editor that trims their ends.
+func fitsBlock(s string) bool {
+	return s != "" && s == strings.TrimSpace(s) && !strings.Contains(s, " \n") && !strings.Contains(s, "\t\n") &&
+		!strings.ContainsFunc(s, func(r rune) bool { return invisible(r) && r != '\n' && r != '\t' })
+}
+
+var (
+	// plain matches text that needs no quotes. It leaves out numbers and dates, which other tools would rewrite.
+	plain    = regexp.MustCompile(`^[\pL/_](?:[: ]?[\pL\pN/_.@+=,-])*$`)
+	keywords = []string{"null", "true", "false", "yes", "no", "on", "off", "y", "n"}
+)
+
+func yamlString(s string) string {
+	switch {
+	case len(s) <= longestKey && plain.MatchString(s) && !slices.Contains(keywords, strings.ToLower(s)):
+		return s
+	case strings.ContainsAny(s, `"\`) && !strings.ContainsFunc(s, invisible):
+		return "'" + strings.ReplaceAll(s, "'", "''") + "'"
+	}
+	return quote(s)
+}
