@@ -108,7 +108,7 @@ type Limits frontend.Limits
 func DefaultLimits() Limits {
 	return Limits{
 		Conns: 16_384, Requests: 4096, Watches: 10_000, BodyBytes: 64 << 20, AnswerBytes: 64 << 20,
-		Subscriptions: 250_000, PipelinedRequests: 16_384, ConnRequests: 1024, ConnWatches: 10_000,
+		Subscriptions: 250_000, PipelinedRequests: 16_384, ConnRate: 5000, ConnRequests: 1024, ConnWatches: 10_000,
 		HeaderBytes: 16 << 10, HeaderTimeout: 5 * time.Second, BodyTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute,
 		RequestTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, PollMax: 10 * time.Minute,
 		Bookmark: 5 * time.Second, DrainTimeout: 10 * time.Second,
@@ -128,6 +128,7 @@ func (l Limits) withDefaults() Limits {
 	orDefault(&l.Watches, d.Watches)
 	orDefault(&l.BodyBytes, d.BodyBytes)
 	orDefault(&l.AnswerBytes, d.AnswerBytes)
+	orDefault(&l.ConnRate, d.ConnRate)
 	orDefault(&l.ConnRequests, d.ConnRequests)
 	orDefault(&l.ConnWatches, d.ConnWatches)
 	orDefault(&l.Subscriptions, d.Subscriptions)

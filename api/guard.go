@@ -15,7 +15,7 @@ func NewGuard(c Config) *access.Guard {
 	c = c.withDefaults()
 	l := c.Limits
 	pools := frontend.New(frontend.Config{
-		Backend: c.Backend, Conns: l.Conns, ConnsPerIP: l.ConnsPerIP, Requests: l.Requests, Polls: l.Watches,
+		Backend: c.Backend, Conns: l.Conns, ConnsPerIP: l.ConnsPerIP, ConnRate: l.ConnRate, Requests: l.Requests, Polls: l.Watches,
 		Watches: l.Subscriptions, PipelinedRequests: l.PipelinedRequests, BodyBytes: l.BodyBytes, AnswerBytes: l.AnswerBytes,
 		Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: c.Logger, Refused: c.Metrics.Rejected,
 	})

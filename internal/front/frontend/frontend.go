@@ -4,7 +4,8 @@
 //
 // A front end takes these steps:
 //
-//  1. Accept connections from a [Listener]. It refuses clients that have too many. Closing a connection frees its place.
+//  1. Accept connections from a [Listener]. It refuses clients that have too many, and delays those that connect too fast.
+//     Closing a connection frees its place.
 //  2. Find out who the client is: [CallerAt] its address, and whatever it proves with a certificate or a
 //     password ([Frontend.Login]).
 //  3. For each request, take what it needs from the pools of the [Frontend], and give it back when the request ends.
@@ -39,6 +40,7 @@ type Config struct {
 	PipelinedRequests int   // requests in progress on connections that have many, beyond the first of each
 	BodyBytes         int64 // requests in memory; at most a sixteenth of the memory for all clients
 	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
+	ConnRate          int   // new connections of one client each second while others are connected; 0 for no limit
 	ConnsPerIP        int   // connections of one client even if more are free; 0 for no such limit
 
 	Super        string   // digest identity that may do everything; "" for none
@@ -80,7 +82,7 @@ func New(c Config) *Frontend {
 	bytes := func(alone int64) int64 { return min(2*alone, memory.Available()/16) }
 	count := func(alone int) int64 { return 2 * int64(alone) }
 	f := &Frontend{
-		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), memory.Available()/connBytes), Max: int64(c.ConnsPerIP)},
+		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), memory.Available()/connBytes), Max: int64(c.ConnsPerIP), Rate: c.ConnRate},
 		Uploads:   &Pool{Name: "uploads", Unit: "requests with unfinished bodies", Option: "max-requests", Total: count(c.Requests)},
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
 		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},

@@ -17,6 +17,7 @@ type Limits struct {
 	PipelinedRequests int   // requests in progress on WebSocket connections; beyond that, a connection has one at a time. As many leases may wait for renewal
 
 	ConnsPerIP   int // connections of one client even if more are free; 0: no such limit
+	ConnRate     int // new connections of one client each second while others are connected; the rest waits
 	ConnRequests int // requests in progress on one WebSocket connection
 	ConnWatches  int // watches of one WebSocket connection
 

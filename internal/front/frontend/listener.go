@@ -1,8 +1,10 @@
 package frontend
 
 import (
+	"context"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -10,6 +12,9 @@ import (
 
 // Listener accepts the connections of clients that may have one more. It closes the others at once instead of leaving them in
 // the kernel's queue: there they would look like a broken network, and slow clients could keep everybody else out.
+//
+// If Conns has a Rate, the connections of a faster client wait here, unread and without a goroutine. Pausing between two accepts
+// would delay the other clients too, because the kernel has one queue for all.
 type Listener struct {
 	net.Listener
 	Conns *Pool
@@ -18,6 +23,17 @@ type Listener struct {
 	Count        func(by int)                   // counts open connections; may be nil
 	WriteTimeout time.Duration                  // of each write; 0 for none
 	LossTimeout  time.Duration                  // after which a lost client is noticed, see detectLoss; 0 for the system's
+
+	// With a Rate, a goroutine accepts, so that Accept can wait for both new and delayed connections.
+	start sync.Once
+	ready chan accepted
+	open  context.Context // ends when the listener is closed
+	close context.CancelFunc
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
 }
 
 // retryPause is the time between two failed attempts. Callers try again at once, for example without free file descriptors.
@@ -25,10 +41,73 @@ const retryPause = time.Millisecond
 
 // Accept returns the next connection, which is a *[Conn].
 func (l *Listener) Accept() (net.Conn, error) {
+	if l.Conns.Rate == 0 {
+		return l.accept()
+	}
+	l.start.Do(l.startAccepting)
+	select {
+	case a := <-l.ready:
+		return a.conn, a.err
+	case <-l.open.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Close also closes the connections that Accept hasn't returned yet.
+func (l *Listener) Close() error {
+	l.start.Do(func() { l.open, l.close = context.WithCancel(context.Background()) })
+	l.close()
+	return l.Listener.Close()
+}
+
+func (l *Listener) startAccepting() {
+	l.ready = make(chan accepted)
+	l.open, l.close = context.WithCancel(context.Background())
+	go func() {
+		defer l.close()
+		for l.open.Err() == nil {
+			c, err := l.accept()
+			if errors.Is(err, net.ErrClosed) {
+				return
+			}
+			l.pass(accepted{c, err})
+		}
+	}()
+}
+
+// pass gives a to Accept when its client's rate allows that.
+func (l *Listener) pass(a accepted) {
+	if a.err == nil {
+		if wait := l.Conns.delay(a.conn.(*Conn).Client, time.Now()); wait > 0 {
+			stillOpen := context.AfterFunc(l.open, func() { a.conn.Close() })
+			time.AfterFunc(wait, func() {
+				if stillOpen() {
+					l.passNow(a)
+				}
+			})
+			return
+		}
+	}
+	l.passNow(a)
+}
+
+func (l *Listener) passNow(a accepted) {
+	select {
+	case l.ready <- a:
+	case <-l.open.Done():
+		if a.err == nil {
+			a.conn.Close()
+		}
+	}
+}
+
+func (l *Listener) accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
-			time.Sleep(retryPause)
+			if !errors.Is(err, net.ErrClosed) {
+				time.Sleep(retryPause)
+			}
 			return nil, err
 		}
 		client := ClientAt(AddrOf(c.RemoteAddr()))

@@ -19,16 +19,18 @@ type Pool struct {
 	Option string // that sets the size; "" for none
 	Total  int64
 	Max    int64 // for one client even if more is free; 0 for no such limit
+	Rate   int   // see delay; 0 for no limit
 
 	Logger  *slog.Logger
 	Refused func() // counts a refusal; may be nil
 
 	mu     sync.Mutex
 	used   int64
-	held   map[Client]int64 // has only clients that hold something
-	over   int64            // refusals because of the client's own use
-	full   int64            // refusals because of the use of others
-	logged time.Time        // when a client was last named in the log
+	held   map[Client]int64     // has only clients that hold something
+	due    map[Client]time.Time // when a client in held will have paid off what it has taken at Rate
+	over   int64                // refusals because of the client's own use
+	full   int64                // refusals because of the use of others
+	logged time.Time            // when a client was last named in the log
 }
 
 // shareLocked returns how much a client may hold that now holds that much. It is rounded up, so that the last one of
@@ -78,6 +80,7 @@ func (p *Pool) Give(c Client, n int64) {
 	p.used -= n
 	if p.held[c] -= n; p.held[c] == 0 {
 		delete(p.held, c)
+		delete(p.due, c)
 	}
 }
 
@@ -109,10 +112,7 @@ func (p *Pool) refuse(c Client, n int64) error {
 	own, log := held+n > equal, false
 	if own {
 		p.over++
-		now := time.Now()
-		if log = now.Sub(p.logged) >= time.Minute; log {
-			p.logged = now
-		}
+		log = p.mayLogLocked(time.Now())
 	} else {
 		p.full++
 	}
@@ -132,6 +132,36 @@ func (p *Pool) refuse(c Client, n int64) error {
 		e.Detail += " (option " + p.Option + ")"
 	}
 	return &Refusal{Err: e, OwnUse: own}
+}
+
+func (p *Pool) mayLogLocked(now time.Time) bool {
+	may := now.Sub(p.logged) >= time.Minute
+	if may {
+		p.logged = now
+	}
+	return may
+}
+
+// burst is the time for which a client may be ahead of its rate.
+const burst = 200 * time.Millisecond
+
+// delay returns how long a client must wait before it uses one that it has just taken, so that it keeps to Rate. A client that is
+// alone harms nobody, and doesn't wait. What waits is held, so the share limits the delay.
+func (p *Pool) delay(c Client, now time.Time) (wait time.Duration) {
+	p.mu.Lock()
+	if len(p.held) > 1 {
+		if p.due == nil {
+			p.due = make(map[Client]time.Time)
+		}
+		ahead := max(0, p.due[c].Sub(now)) + time.Second/time.Duration(p.Rate)
+		p.due[c], wait = now.Add(ahead), max(0, ahead-burst)
+	}
+	log := wait > 0 && p.mayLogLocked(now)
+	p.mu.Unlock()
+	if log {
+		p.Logger.Info("a client exceeds its rate, and has to wait", "client", c.Value(), "resource", p.Name, "rate", p.Rate)
+	}
+	return wait
 }
 
 // Alone returns how much a client may hold if no other holds anything.

@@ -200,6 +200,8 @@ func (c *Config) limitOptions() []Option {
 			number{&l.Conns, 1, 1_000_000}),
 		option("max-connections-per-ip", "lower limit for the connections of one client, even if more are free (default: none)",
 			number{&l.ConnsPerIP, 1, 1_000_000}),
+		option("max-connect-rate", "maximum number of new connections of one client each second while other clients are connected; the rest waits",
+			number{&l.ConnRate, 100, 1_000_000}),
 		option("max-requests", "maximum number of requests in progress of one client, without those that wait", number{&l.Requests, 1, 1_000_000}),
 		option("max-watches", "maximum number of long polls and event streams of one client", number{&l.Watches, 1, 1_000_000}),
 		option("max-body-memory", "memory for the request bodies of one client, at most 1/32 of all memory",

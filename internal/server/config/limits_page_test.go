@@ -61,6 +61,7 @@ func limitTables(t *testing.T) map[string][][]any {
 			{"option", "default", "limits", "beyond it"},
 			option("max-connections", "connections of one client", "429 or 503, and closed"),
 			option("max-connections-per-ip", "the same, even if more are free", "429 or 503, and closed"),
+			option("max-connect-rate", "new connections of one client each second", "[they wait](#new-connections)"),
 			option("max-requests", "requests in progress of one client, and as many whose body hasn't arrived", op.Overloaded),
 			option("max-watches", "long polls, event streams and waiting lock requests of one client", op.Overloaded),
 			option("max-body-memory", "request bodies of one client", op.Overloaded),
