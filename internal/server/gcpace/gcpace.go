@@ -9,6 +9,9 @@
 // suddenly, there are more collections than by default for a tenth of a second, and a busy server uses up to 64 MiB
 // more.
 //
+// While the live data grows, a server can allocate only half as much as by default. Otherwise, loading data would end with up to
+// twice the memory that the data needs.
+//
 // The rate is measured ten times per second while it is high enough to matter, and otherwise after each collection.
 //
 // Only the main package should use it, because Run changes a setting of the whole process.
@@ -66,6 +69,7 @@ func run(ctx context.Context, collected <-chan struct{}) {
 	rest := time.NewTimer(restAfter)
 	defer rest.Stop()
 	released, releasedAt := uint64(0), time.Time{} // allocated bytes and the time when memory was last returned
+	live, growing := kept(), false                 // as of the last collection
 	defer func() { debug.SetGCPercent(100) }()
 	for {
 		mayLower := true
@@ -75,6 +79,8 @@ func run(ctx context.Context, collected <-chan struct{}) {
 		case <-look.C:
 			mayLower = kept() < roomMax // after a short pause, the load would meet a long collection that has no time left
 		case <-collected:
+			now := kept()
+			live, growing = now, now > live+live/16
 		case <-rest.C:
 			if wait := time.Until(releasedAt.Add(time.Duration(kept()) * periodPerByte / 2)); wait > 0 {
 				rest.Reset(wait) // otherwise short bursts would cause many collections
@@ -86,7 +92,7 @@ func run(ctx context.Context, collected <-chan struct{}) {
 		total, now := allocated(), time.Now()
 		rate = max(float64(total-before)/max(now.Sub(at), time.Millisecond).Seconds(), rate*decay)
 		before, at = total, now
-		p, least := percent(kept(), rate)
+		p, least := percent(kept(), rate, growing)
 		if differ(p, set) && (p > set || mayLower) {
 			set = p
 			debug.SetGCPercent(p)
@@ -127,11 +133,15 @@ func differ(a, b int) bool { return 8*max(a-b, b-a) > b }
 
 // percent returns the value of GOGC for this number of live bytes and allocated bytes per second, and whether it is the
 // minimum.
-func percent(kept uint64, rate float64) (gogc int, least bool) {
+func percent(kept uint64, rate float64, growing bool) (gogc int, least bool) {
 	kept = max(kept, smallest)
 	period := max(minPeriod, time.Duration(kept)*periodPerByte)
 	room := rate * period.Seconds()
-	room = min(room, float64(max(kept, roomMax)))
+	most := kept
+	if growing {
+		most /= 2
+	}
+	room = min(room, float64(max(most, roomMax)))
 	if floor := float64(max(roomMin+kept/16, kept/8)); room <= floor {
 		room, least = floor, true
 	}

@@ -27,10 +27,31 @@ func TestPercent(t *testing.T) {
 		{"a large heap, and idle", 1000, 0, 12, true},
 		{"a large heap is looked through less often", 400, 10, 52, false},
 	} {
-		if got, least := percent(uint64(c.kept*mib), c.rate*mib); got != c.want || least != c.least {
+		if got, least := percent(uint64(c.kept*mib), c.rate*mib, false); got != c.want || least != c.least {
 			t.Errorf("%s: %v MiB kept, %v MiB a second: %d %%, %t, want %d, %t", c.name, c.kept, c.rate, got, least, c.want, c.least)
 		}
 	}
+}
+
+// A large heap has less garbage after a collection that has found more live data, until one doesn't.
+func TestGrowth(t *testing.T) {
+	defer runtime.GC() // for the next test
+	synctest.Test(t, func(t *testing.T) {
+		collected := make(chan struct{})
+		go run(t.Context(), collected)
+		synctest.Wait()
+		live := make([]byte, 3*roomMax)
+		for _, want := range []uint64{50, 100} {
+			runtime.GC()
+			allocate(8 << 20)
+			collected <- struct{}{}
+			synctest.Wait()
+			if got := setting(); got < want-1 || got > want {
+				t.Errorf("%d %%, want %d", got, want)
+			}
+		}
+		runtime.KeepAlive(live)
+	})
 }
 
 var sink []byte
