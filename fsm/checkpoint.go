@@ -20,14 +20,19 @@ const magic = "coord state 1\n"
 
 func (s *state) writeTo(w io.Writer) (int64, error) {
 	out := records.NewWriter(w, magic)
+	rest := *s
 	for _, p := range parts {
-		for record := range p.records(s) {
+		all := p.records(&rest)
+		if p.tag == tagNode {
+			rest.nodes = tree.Table[string, *node]{} // see nodeRecords
+		}
+		for record := range all {
 			if out.Record(p.tag, record) != nil {
 				return out.Flush()
 			}
 		}
 	}
-	d := s.Digest()
+	d := rest.Digest()
 	out.Record(tagEnd, d[:])
 	return out.Flush()
 }

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"iter"
 	"math/bits"
+	"slices"
 	"unsafe"
 )
 
@@ -55,6 +56,42 @@ func (t *Table[K, E]) Get(k K) (x E, ok bool) {
 		return b.entries[i], true
 	}
 	return x, false
+}
+
+// Together is the number of keys that GetAll takes.
+const Together = 16
+
+// GetAll appends the entries with the keys, which must exist. In a large table it is faster than Get: each step is a loop without
+// branches, so that the processor waits for the memory of all keys at the same time.
+func (t *Table[K, E]) GetAll(to []E, keys []K) []E {
+	var (
+		hashes  [Together]uint64
+		firsts  [Together]*bucket[K, E]
+		buckets [Together]bucket[K, E]
+		got     [Together]K
+	)
+	for i, k := range keys {
+		hashes[i] = t.hash(k)
+	}
+	for i := range keys {
+		firsts[i] = t.bucket(t.index(hashes[i]))
+	}
+	for i := range keys {
+		buckets[i] = *firsts[i]
+	}
+	for i := range keys {
+		to = append(to, buckets[i].firstWith(tag(hashes[i])))
+	}
+	found := to[len(to)-len(keys):]
+	for i, x := range found {
+		got[i] = x.Key()
+	}
+	for i, k := range keys {
+		if got[i] != k {
+			found[i], _ = t.Get(k)
+		}
+	}
+	return to
 }
 
 // Len returns the number of entries.
@@ -189,6 +226,15 @@ func (b *bucket[K, E]) find(tag uint8, k K) (*bucket[K, E], int) {
 		}
 	}
 	return nil, 0
+}
+
+// firstWith returns the first entry with the tag. The chain must have one.
+func (b *bucket[K, E]) firstWith(tag uint8) E {
+	for ; ; b = b.next {
+		if i := slices.Index(b.tags[:b.n], tag); i >= 0 {
+			return b.entries[i]
+		}
+	}
 }
 
 // writableChain makes the buckets from *first to b writable, and returns the new b.

@@ -106,7 +106,8 @@ func (d *Disk) KeepReserve() error {
 	return unlessFull(d.Store.Reserve(d.Reserve))
 }
 
-// WriteCheckpoint writes a checkpoint and makes it current, together with the event history up to it.
+// WriteCheckpoint writes a checkpoint and makes it current, together with the event history up to it. It takes the view out
+// of cut.
 func (d *Disk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (size int64, err, fatal error) {
 	size, err = d.writeCheckpoint(cut, h)
 	return size, err, errors.Join(unlessFull(err), d.KeepReserve())
@@ -122,7 +123,9 @@ func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64
 		}
 		return d.Pace(now)
 	}, func(w io.Writer) error {
-		_, err := cut.View.WriteTo(w)
+		view := cut.View
+		cut.View = nil // see View.WriteTo
+		_, err := view.WriteTo(w)
 		return err
 	})
 	if err != nil {

@@ -1,0 +1,25 @@
+package tree
+
+import (
+	"slices"
+	"testing"
+)
+
+// There are so many keys that some share a bucket and a tag.
+func TestGetAll(t *testing.T) {
+	m := NewMap[int, int](new(Epoch))
+	var keys []int
+	for k := range 10_001 {
+		m.Set(k, -k)
+		keys = append(keys, k)
+	}
+	var all []entry[int, int]
+	for some := range slices.Chunk(keys, Together) {
+		all = m.now.GetAll(all, some)
+	}
+	for _, k := range keys {
+		if all[k] != (entry[int, int]{k, -k}) {
+			t.Fatalf("%d: %v", k, all[k])
+		}
+	}
+}
