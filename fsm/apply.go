@@ -13,17 +13,39 @@ func (m *machine) Apply(b *op.Batch) Applied {
 	m.view = nil
 	m.wall = b.Wall
 	m.age, m.calendar = m.clocksAt(b)
-	m.done = Applied{Results: make([]op.Result, len(b.Requests)), Events: make([]op.Event, 0, len(b.Requests))}
+	n := len(b.Requests)
+	m.done = Applied{Results: slices.Grow(m.spare.Results, n)[:n], Events: slices.Grow(m.spare.Events, n), stats: slices.Grow(m.spare.stats, n)[:n]}
+	m.spare = Applied{}
 	for i, r := range b.Requests {
 		m.deleteOldKeys()
 		sessions := len(m.done.Sessions)
-		m.earlierEvents = len(m.done.Turns)
+		m.earlierEvents, m.stat = len(m.done.Turns), &m.done.stats[i]
 		m.done.Results[i] = m.request(r)
 		m.done.stamp(i, sessions, m.earlierEvents)
 	}
 	done := m.done
-	m.done = Applied{}
+	m.done, m.stat = Applied{}, nil
 	return done
+}
+
+// maxSpare is the number of results or events up to which their memory is kept for the next batch.
+const maxSpare = 1 << 13
+
+func (m *machine) Release(done Applied) {
+	if max(cap(done.Results), cap(done.Events)) <= maxSpare {
+		clear(done.Results)
+		clear(done.Events)
+		m.spare = Applied{Results: done.Results[:0], Events: done.Events[:0], stats: done.stats[:0]}
+	}
+}
+
+// resultStat returns the stat of n for the result of an operation.
+func (m *machine) resultStat(n *node) *op.Stat {
+	if m.stat == nil {
+		return n.stat()
+	}
+	n.describe(m.stat)
+	return m.stat
 }
 
 // stamp sets the index of the request in the session changes and lock events that it has caused.

@@ -24,7 +24,7 @@ func (m *machine) set(c *caller, x *op.Set) op.Result {
 	if err != nil {
 		return failed(err, x.Path)
 	}
-	return op.Result{Stat: n.stat()}
+	return op.Result{Stat: m.resultStat(n)}
 }
 
 // checkCond checks a condition. The error includes the node's stat only if the caller may read the node.

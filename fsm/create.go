@@ -49,7 +49,7 @@ func (m *machine) create(c *caller, x *op.Create) op.Result {
 	if x.Sequence && path[len(path)-digits:] >= highSequence {
 		m.done.High = append(m.done.High, path)
 	}
-	return op.Result{Path: path, Stat: n.stat()}
+	return op.Result{Path: path, Stat: m.resultStat(n)}
 }
 
 // checkCreate makes the checks that don't depend on the tree.
@@ -228,5 +228,5 @@ func (m *machine) replace(c *caller, x *op.Create, n *node) op.Result {
 	if err != nil {
 		return failed(err, x.Path)
 	}
-	return op.Result{Path: x.Path, Stat: n.stat()}
+	return op.Result{Path: x.Path, Stat: m.resultStat(n)}
 }

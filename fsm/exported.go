@@ -17,6 +17,7 @@ type Machine struct {
 	State
 	writer interface {
 		Apply(*op.Batch) Applied
+		Release(Applied)
 		View() *View
 		SetRole(uint64, op.MemberRole)
 		Rebase(op.Zxid)
@@ -48,6 +49,10 @@ func RestoreWith(r io.Reader, jobs Runner) (*Machine, error) {
 // batch and its buffer.
 func (m *Machine) Apply(b *op.Batch) Applied { return m.writer.Apply(b) }
 
+// Release lets the next Apply reuse the memory of done. Calling it is optional. Its Results, their Stat fields and its Events
+// become invalid. Everything else that they point to stays valid, including the results of a transaction's operations.
+func (m *Machine) Release(done Applied) { m.writer.Release(done) }
+
 // View returns the current state. It takes constant time.
 func (m *Machine) View() *View { return m.writer.View() }
 
@@ -66,7 +71,7 @@ func (m *Machine) RebaseWithSessions(floor op.Zxid) { m.writer.rebase(floor, tru
 type View struct{ State }
 
 // WriteTo writes the state and returns the number of bytes. It can take long, but doesn't delay the writer of the
-// state.
+// state. If nothing else refers to v, the memory of a replaced node is free once the node is written.
 func (v *View) WriteTo(w io.Writer) (int64, error) { return v.writeTo(w) }
 
 // State has the methods with which a [View] and a [Machine] are read.

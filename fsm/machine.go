@@ -25,7 +25,10 @@ type machine struct {
 	earlierEvents int       // length of done.Turns before this request
 	endReason     EndReason // why nodes that are deleted now go away
 	spent         budget
-	buf           []byte // for encoding an answer
+	buf           []byte   // for encoding an answer
+	stat          *op.Stat // the place for the stat of the result; nil in a transaction, which has several
+
+	spare Applied // empty slices from Release
 }
 
 // state is everything that Apply reads and writes. It contains only plain values and the roots of persistent
@@ -79,6 +82,8 @@ type Applied struct {
 	Sessions []SessionChange // in order
 	Turns    []LockEvent     // in order
 	High     []string        // paths of the new sequence nodes with a number of op.HighSequence or above
+
+	stats []op.Stat // to which Results point
 }
 
 // SessionChange tells the leader's session tracker that a session was opened, attached or ended, or has a new timeout.

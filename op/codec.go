@@ -64,17 +64,16 @@ func DecodeBatch(p []byte) (*Batch, error) {
 	if d.Err() == nil && format != plainFormat && format != FormatVersion {
 		return nil, &FormatError{Version: format}
 	}
-	x := &Batch{Wall: Time(d.Int()), Age: d.Uint()}
+	x := reused[Batch](&batches)
+	x.Wall, x.Age = Time(d.Int()), d.Uint()
 	if format == FormatVersion {
 		if x.Earliest, x.Latest = Time(d.Int()), x.Wall+Time(d.Int()); x.format() != format {
 			d.Fail("format %d without bounds of the time", format)
 		}
 	}
-	requests := make([]Request, d.Count(minRequestBytes))
-	x.Requests = make([]*Request, len(requests))
-	for i := range requests {
-		x.Requests[i] = &requests[i]
-		requests[i].decode(d)
+	x.resize(d.Count(minRequestBytes))
+	for _, r := range x.Requests {
+		r.decode(d)
 	}
 	return x, d.Done()
 }

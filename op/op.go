@@ -333,11 +333,11 @@ func (*SetDeadlines) Verb() Verb { return VerbSetDeadlines }
 func newOp(v Verb) Op {
 	switch v {
 	case VerbCreate:
-		return new(Create)
+		return reused[Create](&creates)
 	case VerbSet:
-		return new(Set)
+		return reused[Set](&sets)
 	case VerbDelete:
-		return new(Delete)
+		return reused[Delete](&deletes)
 	case VerbCheck:
 		return new(Check)
 	case VerbSetACL:
@@ -347,7 +347,7 @@ func newOp(v Verb) Op {
 	case VerbTxn:
 		return new(Txn)
 	case VerbGet:
-		return new(Get)
+		return reused[Get](&gets)
 	case VerbExists:
 		return new(Exists)
 	case VerbChildren:

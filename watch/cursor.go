@@ -63,6 +63,7 @@ func (h *History) seek(s *Stream) (*page, op.Zxid, error) {
 		h.markGone(s)
 		return nil, s.next - 1, h.historyGone()
 	case s.next >= h.packed.first:
+		h.wanted = true
 		return &page{last: h.current, events: loaded(h.open)}, s.next - 1, nil
 	}
 	return h.page(h.chunks.covering(s.next)), s.next - 1, nil

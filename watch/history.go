@@ -42,6 +42,7 @@ type History struct {
 	floor   op.Zxid    // lower positions belong to another history of the cluster
 	chunks  chunks     // closed and contiguous
 	open    []op.Event // events after the chunks, up to current; append-only, so readers can share the slice
+	wanted  bool       // a reader has seen open, or it has more than its packed form; otherwise its array is reused
 	packed  packer     // the events of open, packed
 	current op.Zxid
 	pages   pages // recently read chunks, unpacked
@@ -107,7 +108,7 @@ func (h *History) trim() { h.chunks.trim(h.limits, h.archive != nil, len(h.packe
 
 func (h *History) append(ev *op.Event) {
 	h.packed.add(ev)
-	h.open = append(h.open, *ev)
+	h.open, h.wanted = append(h.open, *ev), h.wanted || ev.OldACL != nil
 	h.behind += h.index.wake(ev)
 }
 
@@ -121,8 +122,12 @@ func (h *History) sealIfFull(last op.Zxid) {
 func (h *History) seal(last op.Zxid) {
 	c := h.packed.seal(h.chunks.nextSeq(), last)
 	h.chunks.push(c)
-	h.pages.put(&page{seq: c.Seq, last: last, events: loaded(h.open)})
-	h.open = make([]op.Event, 0, len(h.open))
+	if h.wanted || h.behind > 0 {
+		h.pages.put(&page{seq: c.Seq, last: last, events: loaded(h.open)})
+		h.open = make([]op.Event, 0, len(h.open))
+	}
+	clear(h.open)
+	h.open, h.wanted = h.open[:0], false
 	h.packed.reset(last + 1)
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -17,6 +18,19 @@ func (m *Member) DoLater(req *op.Request, done func(*op.Result)) (abandon func()
 		return func() bool { return true }
 	}
 	return r.Submit(req, done)
+}
+
+// NewSubmitter returns a DoLater that reuses the memory of its previous request; see replica.Replica.SubmitIn.
+func (m *Member) NewSubmitter(done func(*op.Result)) func(op.Request) (abandon func() bool) {
+	var slot replica.Slot
+	return func(req op.Request) func() bool {
+		r, err := m.running()
+		if err != nil {
+			done(&op.Result{Err: err.(*op.Error)})
+			return func() bool { return true }
+		}
+		return r.SubmitIn(&slot, req, done)
+	}
 }
 
 // ViewLater finds a state that is as fresh as o requires; see replica.Replica.ViewLater.

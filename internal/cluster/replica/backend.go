@@ -44,8 +44,8 @@ func (r *Replica) Do(ctx context.Context, req *op.Request) *op.Result {
 	if end, known := deadline.Deadline(ctx); known {
 		until = r.after(time.Until(end))
 	}
-	k := r.start(req, until, func(res *op.Result) { ch <- res })
-	if k == nil {
+	k := &Call{Request: req, Body: encoded(req), Done: func(res *op.Result) { ch <- res }, Until: until}
+	if !r.start(k) {
 		return &op.Result{Err: r.refusal()}
 	}
 	r.Drive()
@@ -102,31 +102,29 @@ func (r *Replica) after(d time.Duration) uint64 {
 	return r.opt.Now().Mono + uint64(max(0, d.Milliseconds()))
 }
 
-// start adds a request to the inbox without driving the core. done is called by the goroutine that drives the core, so
-// it must not block. If too many requests are waiting, start returns nil. For until, see Call.Until.
-func (r *Replica) start(req *op.Request, until uint64, done func(*op.Result)) *Call {
-	k := &Call{Request: req, Body: encoded(req), Done: done, Until: until}
+// start adds a call to the inbox without driving the core. It returns false if too many requests are waiting.
+func (r *Replica) start(k *Call) bool {
 	if r.watch.observe != nil {
 		k.Watch, k.Start = &r.watch, time.Now()
 	}
-	if !r.inbox.put(k, r.urgencyOfWrite(req.Op)) {
-		return nil
-	}
-	return k
+	return r.inbox.put(k, r.urgencyOfWrite(k.Request.Op))
 }
 
 // Submit is like Do, but doesn't wait. The goroutine that drives the core calls done, which must not block. Submit
 // returns Call.Abandon of the call. The caller must give up after Config.RequestTimeout at the latest.
 func (r *Replica) Submit(req *op.Request, done func(*op.Result)) (abandon func() bool) {
-	until := uint64(0)
+	k := &Call{Request: req, Body: encoded(req), Done: done}
+	r.submit(k)
+	return k.Abandon
+}
+
+func (r *Replica) submit(k *Call) {
 	if limit := r.opt.Config.RequestTimeout; limit > 0 {
-		until = r.after(limit)
+		k.Until = r.after(limit)
 	}
-	if k := r.start(req, until, done); k != nil {
-		return k.Abandon
+	if !r.start(k) {
+		k.Done(&op.Result{Err: r.refusal()})
 	}
-	done(&op.Result{Err: r.refusal()})
-	return func() bool { return true }
 }
 
 // ViewNow is like View, but returns ok = false instead of waiting.

@@ -20,6 +20,7 @@ import (
 type input struct {
 	now       time.Duration // arrival time of the current input; 0 if the clock wasn't read yet
 	messageAt time.Duration // arrival time of the previous message
+	lent      *[]byte       // from scratch, for the current message
 	greeted   bool
 	inMessage bool // the library hasn't read all of the current message
 	busy      bool // the last message came soon after the one before
@@ -95,6 +96,7 @@ func (c *conn) runReader() (asleep bool) {
 			return false
 		case msg != nil:
 			c.take(msg, p)
+			c.in.returnScratch()
 			msg.release()
 			c.received()
 			c.messageDone()
@@ -156,6 +158,7 @@ func (c *conn) readMessage() (*message, []byte, error) {
 	m.refs.Store(1)
 	p, err := c.readAll(m, r)
 	if err != nil || p == nil {
+		c.in.returnScratch()
 		m.release()
 		return nil, nil, err
 	}
@@ -163,19 +166,27 @@ func (c *conn) readMessage() (*message, []byte, error) {
 	return m, p, nil
 }
 
-// scratch has buffers of up to scratchBytes bytes, which readers use while a message arrives.
+// scratch has buffers of up to scratchBytes bytes, which readers use while a message arrives and its requests are started.
 var scratch = sync.Pool{New: func() any { return new(make([]byte, 0, 512)) }}
 
-// readAll reads a message within the limits. It counts the bytes that have arrived, not the announced length. A short
-// message is copied out of the shared buffer.
+func (in *input) returnScratch() {
+	scratch.Put(in.lent)
+	in.lent = nil
+}
+
+// readAll reads a message within the limits. It counts the bytes that have arrived, not the announced length.
+//
+// A short binary message after hello stays in the shared buffer. Of its frames, only the data of writes refers to it, which a
+// frontend.Submitter copies.
 func (c *conn) readAll(m *message, r io.Reader) ([]byte, error) {
-	lent := scratch.Get().(*[]byte)
-	defer scratch.Put(lent)
-	p, err := c.readInto((*lent)[:0], m, r)
+	c.in.lent = scratch.Get().(*[]byte)
+	p, err := c.readInto((*c.in.lent)[:0], m, r)
 	if err != nil || p == nil || cap(p) > scratchBytes {
 		return p, err
 	}
-	*lent = p
+	if *c.in.lent = p; c.in.greeted && c.codec == (binCodec{}) {
+		return p, nil
+	}
 	return append(make([]byte, 0, len(p)), p...), nil
 }
 
@@ -183,7 +194,7 @@ func (c *conn) readAll(m *message, r io.Reader) ([]byte, error) {
 func (c *conn) readInto(p []byte, m *message, r io.Reader) ([]byte, error) {
 	for {
 		if len(p) == cap(p) {
-			p = append(p, make([]byte, cap(p))...)[:len(p)]
+			p = append(make([]byte, 0, 2*cap(p)), p...) // exactly twice, so that a buffer of scratchBytes can be shared
 		}
 		n, err := r.Read(p[len(p):cap(p)])
 		p = p[:len(p)+n]

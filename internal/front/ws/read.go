@@ -36,6 +36,7 @@ func (c *conn) readNow(f *frame.Read) bool {
 	*r = request{frame: f, op: f.Op, start: start, view: v, info: info}
 	c.appendDone(r)
 	*r = request{}
+	f.Release()
 	if c.out.frames++; len(c.out.buf) >= flushBytes {
 		c.pause()
 		c.resume()

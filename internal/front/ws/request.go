@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -44,15 +45,16 @@ type request struct {
 	op      op.Op // of a read or write
 	start   time.Duration
 	msg     *message
-	bytes   int64         // counted in requests.held
-	repeat  bool          // the request may be a retry, so an earlier copy may have taken effect
-	abandon func() bool   // gives the request up; guarded by conn.mu; nil if it can't be given up
-	watch   *subscription // the watch to start
-	parked  bool          // an await that has waited; it no longer counts in requests.count
-	active  bool          // counts in requests.active
-	shared  bool          // counts as one of the client's pipelined requests
-	audit   *access.Write // nil if the audit log needs no record
-	ended   *subscription // the watch that this request ends
+	bytes   int64              // counted in requests.held
+	repeat  bool               // the request may be a retry, so an earlier copy may have taken effect
+	abandon func() bool        // gives the request up; guarded by conn.mu; nil if it can't be given up
+	watch   *subscription      // the watch to start
+	parked  bool               // an await that has waited; it no longer counts in requests.count
+	active  bool               // counts in requests.active
+	shared  bool               // counts as one of the client's pipelined requests
+	audit   *access.Write      // nil if the audit log needs no record
+	ended   *subscription      // the watch that this request ends
+	submit  frontend.Submitter // of a write; it stays when the request is reused
 
 	res  *op.Result
 	view *fsm.View
@@ -108,7 +110,8 @@ func requestID(f any) uint64 {
 // begin adds a request. While there are too many, it waits and the reader reads nothing, so the client is slowed down
 // by its socket. It returns nil if the connection is ending.
 func (c *conn) begin(m *message, f any) *request {
-	r := &request{frame: f, start: c.arrived(), msg: m, bytes: weight(f, m.bytes)}
+	r := c.s.newRequest(f)
+	r.frame, r.start, r.msg, r.bytes = f, c.arrived(), m, weight(f, m.bytes)
 	id := requestID(f)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -356,9 +359,15 @@ func (r *request) drop() {
 
 // answer sends the answer of a request.
 func (c *conn) answer(r *request) error {
-	defer r.drop()
+	spent := false
+	defer func() {
+		if r.drop(); spent {
+			c.s.reuse(r)
+		}
+	}()
 	c.appendDone(r)
 	c.mu.Lock()
+	spent = r.isSpentLocked()
 	c.leaveActiveLocked(r)
 	if !r.parked {
 		c.requests.count--

@@ -57,10 +57,11 @@ type Server struct {
 	endpoints []string
 	messages  map[string]Message
 
-	sockets *sockets
-	senders senders
-	born    time.Time
-	heard   func(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
+	sockets     *sockets
+	senders     senders
+	spareWrites sync.Pool // of *request, with a Submitter of this backend
+	born        time.Time
+	heard       func(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
 }
 
 // New returns a server.
@@ -142,7 +143,7 @@ func (s *Server) Wait(ctx context.Context) { s.sockets.wait(ctx) }
 // Limits and timeouts of one connection, in addition to those in Limits.
 const (
 	maxHeldBytes = 8 << 20          // total size of the messages whose requests are in progress; one more message may be read
-	scratchBytes = 16 << 10         // maximum size of a message that is read into a shared buffer and then copied
+	scratchBytes = 16 << 10         // maximum size of a message that is read into a shared buffer
 	shortAnswer  = 4 << 10          // maximum size of an answer whose encoding time is ignored
 	flushBytes   = 32 << 10         // size of the buffered frames after which they are sent as one message
 	pingAfter    = 20 * time.Second // time without a frame from the client after which it gets a ping

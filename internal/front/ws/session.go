@@ -72,7 +72,7 @@ func (c *conn) bye(r *request) {
 	c.mu.Lock()
 	c.session.Leave()
 	c.mu.Unlock()
-	c.doLater(r, &op.Request{Session: c.session.ID(), Op: &op.CloseSession{Session: c.session.ID()}})
+	c.doLater(r, op.Request{Session: c.session.ID(), Op: &op.CloseSession{Session: c.session.ID()}})
 }
 
 // ping adds a ping to the next keep-alive, which is sent after the whole message was processed.

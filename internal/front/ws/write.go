@@ -19,7 +19,7 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		return
 	}
 	r.op = w.Op
-	req := &op.Request{Session: c.session.ID(), Op: w.Op}
+	req := op.Request{Session: c.session.ID(), Op: w.Op}
 	switch {
 	case w.Seq != 0:
 		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.Epoch()
@@ -38,12 +38,42 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 }
 
 // doLater submits a write, which is answered when it was decided.
-func (c *conn) doLater(r *request, req *op.Request) {
-	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), req)
-	c.abandonable(r, c.s.backend.DoLater(req, func(res *op.Result) {
-		r.res = res
-		c.finish(r)
-	}))
+func (c *conn) doLater(r *request, req op.Request) {
+	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), &req)
+	if r.submit == nil {
+		r.submit = frontend.NewSubmitter(c.s.backend, r.decided)
+	}
+	c.abandonable(r, r.submit(req))
+}
+
+// decided takes the result of a write.
+func (r *request) decided(res *op.Result) {
+	r.res = res
+	r.msg.c.finish(r)
+}
+
+// newRequest returns an empty request for a frame. A write gets one that has served an earlier write, if there is any.
+func (s *Server) newRequest(f any) *request {
+	if _, ok := f.(*frame.Write); ok {
+		if r, ok := s.spareWrites.Get().(*request); ok {
+			return r
+		}
+	}
+	return new(request)
+}
+
+// isSpentLocked reports whether the backend and the reader are done with an answered write. That never applies to one that was
+// given up, because a copy without submit is answered in its place.
+func (r *request) isSpentLocked() bool {
+	_, isWrite := r.frame.(*frame.Write)
+	return isWrite && r.submit != nil && r.abandon != nil
+}
+
+// reuse keeps the memory of a spent write for a later one.
+func (s *Server) reuse(r *request) {
+	r.frame.(*frame.Write).Release()
+	*r = request{submit: r.submit}
+	s.spareWrites.Put(r)
 }
 
 func idempotencyKey(principal string, w *frame.Write) *op.Key {

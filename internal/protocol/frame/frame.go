@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"sync"
 
+	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -63,14 +65,33 @@ type Frame interface {
 	decode(r *wire.Reader)
 }
 
+var (
+	writes = sync.Pool{New: func() any { return new(Write) }}
+	reads  = sync.Pool{New: func() any { return new(Read) }}
+)
+
+// Release is [op.Release] for the frame and its operation.
+func (x *Write) Release() {
+	op.Release(x.Op)
+	*x = Write{}
+	writes.Put(x)
+}
+
+// Release is [op.Release] for the frame and its operation.
+func (x *Read) Release() {
+	op.Release(x.Op)
+	*x = Read{}
+	reads.Put(x)
+}
+
 func newFrame(k Kind) Frame {
 	switch k {
 	case KindHello:
 		return new(Hello)
 	case KindWrite:
-		return new(Write)
+		return writes.Get().(*Write)
 	case KindRead:
-		return new(Read)
+		return reads.Get().(*Read)
 	case KindWatch:
 		return new(Watch)
 	case KindUnwatch:

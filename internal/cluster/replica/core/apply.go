@@ -88,7 +88,11 @@ func (c *Core) applyBatch(e *raftpb.Entry) bool {
 		return false
 	}
 	zxid := c.machine.Zxid()
-	c.quarantine.notify(func() { c.announce(batch, &done, zxid) })
+	c.quarantine.notify(func() {
+		c.announce(batch, &done, zxid)
+		c.machine.Release(done)
+		batch.Release()
+	})
 	return true
 }
 

@@ -38,6 +38,22 @@ type Call struct {
 	state        atomic.Int32
 	maybeApplied atomic.Bool // the state may already contain the effect, because a snapshot has replaced the result of an earlier attempt
 	unknownAfter uint64      // Clock.Mono when the outcome becomes unknown for good, because a snapshot has replaced the result; 0 if not
+	reusable     bool
+
+	// The result is copied here, because the memory of a batch is reused.
+	result op.Result
+	stat   op.Stat
+}
+
+// Reusable reports whether the core has dropped all references to the call. It may be asked after Done was called.
+func (k *Call) Reusable() bool { return k.reusable }
+
+// keep returns a copy of r that is valid as long as the call.
+func (k *Call) keep(r *op.Result) *op.Result {
+	if k.result = *r; r.Stat != nil {
+		k.stat, k.result.Stat = *r.Stat, &k.stat
+	}
+	return &k.result
 }
 
 const (
@@ -137,6 +153,7 @@ type requests struct {
 	queue         []item // on a leader: requests to propose
 	queueBytes    int
 	batch         []item // the requests of the next entry; the array is reused
+	entry         []byte // the latest entry; the array is reused, because Raft copies a proposal
 	uncommitted   int    // bytes that this leader has proposed and that aren't committed yet
 	inFlight      []int  // the size of each of these entries
 	lastBatch     uint64 // Clock.Mono when the last batch in the log was proposed or, if another leader did that, stored
@@ -191,6 +208,7 @@ func (q *requests) admit(o op.Op, size int) *op.Error {
 }
 
 func (q *requests) iterate() {
+	array := q.unsent[:0]
 	switch {
 	case q.c.lead == 0 || q.transferTicks > 0 || q.c.levels.holdsRequests() || q.c.reaper.holdsWrites():
 	case q.c.isLeader():
@@ -198,6 +216,9 @@ func (q *requests) iterate() {
 		q.propose()
 	default:
 		q.forward.iterate()
+	}
+	if len(q.unsent) == 0 {
+		q.unsent = array
 	}
 	if q.transferTicks > 0 && q.uncommitted == 0 {
 		q.c.transfer()
@@ -347,9 +368,13 @@ func (q *requests) answer(id uint64, r *op.Result) {
 		return
 	}
 	q.forget(k)
-	if k.state.Swap(callSent) == callQueued { // the result belongs to an earlier attempt, from before a snapshot
+	switch k.state.Swap(callSent) {
+	case callQueued: // the result belongs to an earlier attempt, from before a snapshot
 		q.unsent = slices.DeleteFunc(q.unsent, func(u *Call) bool { return u == k })
+	case callSent: // so it is neither in unsent nor in the queue
+		k.reusable = true
 	}
+	r = k.keep(r)
 	if k.maybeApplied.Load() && r.Err != nil && r.Err.Code == op.SessionExpired {
 		ended := *r.Err // the results of the session have ended with it, so that of the first attempt is gone
 		ended.Outcome = op.Unknown
@@ -486,9 +511,12 @@ func (q *requests) putBack(batch []item) {
 
 func (q *requests) encode(batch []item, size int) []byte {
 	next := q.nextBatch()
-	entry := next.AppendHeader(make([]byte, 0, size+32), len(batch))
+	entry := next.AppendHeader(slices.Grow(q.entry[:0], size+32), len(batch))
 	for _, it := range batch {
 		entry = it.append(entry)
+	}
+	if size <= maxEntryBytes {
+		q.entry = entry
 	}
 	return entry
 }

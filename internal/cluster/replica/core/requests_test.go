@@ -41,3 +41,35 @@ func TestQueueDropsGivenUp(t *testing.T) {
 		}
 	}
 }
+
+// TestReusable: a call that is answered while it is still in the queue, as after a snapshot, must not be reused.
+func TestReusable(t *testing.T) {
+	c := newCluster(t, 1)
+	leader := &c.cores[1].requests
+	send := func() *Call {
+		r := &op.Request{Op: &op.Create{Path: "/a"}}
+		k := &Call{Request: r, Body: r.AppendBody(nil), Done: func(*op.Result) {}}
+		c.cores[1].Submit(k)
+		c.run()
+		return k
+	}
+	applied := send()
+	leader.uncommitted = maxUncommitted
+	queued := send()
+	leader.answer(queued.id, &op.Result{})
+	if !applied.Reusable() || queued.Reusable() {
+		t.Errorf("reusable: the applied call %t, the queued one %t", applied.Reusable(), queued.Reusable())
+	}
+}
+
+// TestRaftCopiesProposals: encode relies on that, and Raft doesn't promise it.
+func TestRaftCopiesProposals(t *testing.T) {
+	node, data := newCluster(t, 1).cores[1].raft, []byte("entry")
+	if err := node.Propose(data); err != nil {
+		t.Fatal(err)
+	}
+	clear(data)
+	if got := node.Ready().Entries[0].GetData(); string(got) != "entry" {
+		t.Errorf("the entry is %q", got)
+	}
+}

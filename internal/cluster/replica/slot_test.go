@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// Each request in a slot has its own data and result, although the caller overwrites the data at once. Results of other calls
+// don't change later.
+func TestSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, stop, _ := startReplica(t, &gatedDisk{})
+		defer stop()
+		kept := r.Do(t.Context(), create("/kept"))
+		var slot Slot
+		for i, size := range []int{10, 1000, 20, 8 << 20, 30} {
+			path, data := fmt.Sprint("/", i), []byte(strings.Repeat("x", size))
+			var res *op.Result
+			r.SubmitIn(&slot, op.Request{Op: &op.Create{Path: path, Data: data}}, func(got *op.Result) { res = got })
+			clear(data)
+			r.Drive()
+			stored := r.Published().View.Read(&op.Get{Path: path}, nil)
+			if size > 1<<20 && res.Err != nil && res.Err.Code == op.TooLarge {
+				continue
+			}
+			if res.Err != nil || res.Path != path || *res.Stat != *stored.Stat || string(stored.Data) != strings.Repeat("x", size) {
+				t.Errorf("%s: %+v, stored as %+v", path, res, stored)
+			}
+		}
+		if kept.Path != "/kept" || kept.Stat.Czxid != kept.Zxid {
+			t.Errorf("the first result is now %+v, %+v", kept, kept.Stat)
+		}
+	})
+}
