@@ -106,6 +106,17 @@ var scenarios = []*scenario{{
 		"Staying at one member works too, until that member fails.",
 	Cost: "A read waits only while its member is behind the last read. The answer can still be stale.",
 }, {
+	ID: "only-eventually", Name: "Only eventually", Path: "/price", initial: "10", Clients: 2, Focus: "bounded",
+	Question: "A price changes while n3 is cut off. What does eventual consistency promise about the answers?",
+	Choice:   readsAre, steps: onlyEventually,
+	Variants: []variant{{ID: "eventual", Name: "Eventual", Level: "eventual"}, {ID: "bounded", Name: "Bounded, 2 s", Level: "bounded"}},
+	Look:     "Seven models break, and eventual consistency is kept: each answer was true at some time, and R4 gets the newest one.",
+	Why: "Eventual consistency promises that the members agree once they reach each other and writes stop. It doesn't say when. " +
+		"Until then, an answer can be of any age, older than the last one, or without the client's own write.",
+	Remedy: "`Coord-Consistency: bounded; max=2s` limits the age. A position in `Coord-Min-Zxid` keeps a client from going back. " +
+		"With eventual reads, `Coord-Staleness` says how old an answer may be.",
+	Cost: "Each further promise makes a member that is cut off wait or fail. Use eventual reads where an old answer is better than none.",
+}, {
 	ID: "majority-lost", Name: "Majority lost", Path: "/door", initial: "open", Clients: 2,
 	Question: "Two of three members are killed. What can the last member still do?",
 	Choice:   readsAre, Variants: levels("session"), steps: majorityLost,

@@ -84,10 +84,13 @@ var outcomes = map[string]string{
 	"time-goes-back/eventual":     "R1=1:0 R2=0:0 R3=1:0 linearizable:W1>R2 sequential:R1>R2 causal:R1>R2 session:R1>R2 monotonic-reads:R1>R2",
 	"time-goes-back/position":     "R1=1:0 R2=1:0 R3=1:0",
 	"time-goes-back/linearizable": "R1=1:0 R2=1:0 R3=1:0",
-	"majority-lost/eventual":      "R1=open R2=shut",
-	"majority-lost/position":      "R1=open R2=shut",
-	"majority-lost/linearizable":  "R1=(open|shut) R2=shut", // R1 is concurrent with the write
-	"barrier-queue/plain":         "Q1=job Q2=job Q3=job Q4=job R1=done",
+	"only-eventually/eventual": "R1=12 R2=10 R3=10 R4=12 linearizable:W1>R2 sequential:R1>R2 causal:R1>R2 session:R1>R2 " +
+		"monotonic-reads:R1>R2 bounded:W1>R2 read-your-writes:W1>R3",
+	"only-eventually/bounded":    "R1=12 R2=12 R3=12 R4=12",
+	"majority-lost/eventual":     "R1=open R2=shut",
+	"majority-lost/position":     "R1=open R2=shut",
+	"majority-lost/linearizable": "R1=(open|shut) R2=shut", // R1 is concurrent with the write
+	"barrier-queue/plain":        "Q1=job Q2=job Q3=job Q4=job R1=done",
 }
 
 func TestScenarios(t *testing.T) {

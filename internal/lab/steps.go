@@ -118,6 +118,25 @@ func timeGoesBack(s *script) {
 	s.readAll("B", "n3")
 }
 
+func onlyEventually(s *script) {
+	s.step("n3 is cut off. A raises the price to 12 at n1, and B reads it there.")
+	s.link("n3", cluster.Cut)
+	s.must(s.write("A", "n1", "12"))
+	s.readAll("B", "n1")
+	s.sleep(bound - s.pace) // with the pause before the next step, the bound has passed
+	s.step("Seconds later, B reads 10 at n3. Nothing limits the age of an answer, or keeps it from going back.",
+		"Seconds later, B reads at n3. n3 can't confirm that its state is less than 2 s old, so B waits.")
+	s.read("B", "n3")
+	s.step("A reads 10 too. Eventual consistency doesn't promise a client its own write.", "A waits too.")
+	s.read("A", "n3")
+	s.step("The link is repaired, and n3 catches up. That could have taken hours.", "The link is repaired, and the reads finish.")
+	s.link("n3", cluster.Joined)
+	s.settle()
+	s.step("Now all members agree, and that is the whole promise: eventual consistency is kept, and all other models are broken.",
+		"No answer was older than 2 s. The price: both clients waited until the link was repaired.")
+	s.readAll("B", "n3")
+}
+
 func majorityLost(s *script) {
 	s.step("n2 and n3 are killed. n1 is alone.")
 	s.process("n2", cluster.Killed)

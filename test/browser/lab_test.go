@@ -54,7 +54,7 @@ func labFile(t *testing.T, name string) string {
 func TestLabFirstVisit(t *testing.T) {
 	p, _ := labOpen(t)
 	labEnd(p, "were stale")
-	for _, text := range []string{"W1 → R2", "Coord-Consistency: linearizable", "costs a round trip"} {
+	for _, text := range []string{"Broken W1 → R2", "Coord-Consistency: linearizable", "costs a round trip"} {
 		p.see("[data-model=linearizable]", text)
 	}
 	p.see("[data-model=linearizable] .value", "shut")
@@ -105,6 +105,7 @@ func TestLabScenarios(t *testing.T) {
 		{"Own write", "The write has arrived", "read-your-writes", "W1 → R1", true},
 		{"Causal", "The payment has arrived", "causal", "W1 → R1", false},
 		{"Time goes", "The goal is back", "monotonic-reads", "R1 → R2", true},
+		{"Only eventually", "the whole promise", "eventual", "Kept", false},
 		{"Majority", "availability", "linearizable", "Kept", false},
 		{"Barrier", "received twice", "queue", "Kept", true},
 	} {
@@ -176,7 +177,7 @@ func TestLabDiagrams(t *testing.T) {
 	style = light.ReplaceAllString(style, "$1")
 	for model, scenario := range map[string]string{
 		"linearizable": "stale-read", "sequential": "time-goes-back", "causal": "causal-chain", "session": "stale-read",
-		"read-your-writes": "load-balancer", "monotonic-reads": "time-goes-back", "bounded": "stale-read", "eventual": "stale-read",
+		"read-your-writes": "load-balancer", "monotonic-reads": "time-goes-back", "bounded": "stale-read", "eventual": "only-eventually",
 	} {
 		svg := eval[string](p, fmt.Sprintf(`(async () => {
 			const { h, render } = await import('./shared/preact.js'), { Picture } = await import('./diagram.js')

@@ -9,7 +9,7 @@ import { Code, Icon } from './parts.js'
 /** @param {Event[]} events @param {string} model */
 function verdict(events, model) {
   const by = violation(events, model)?.by
-  if (by) return html`<b class="verdict bad"><${Icon} d="M2 2l8 8m0-8l-8 8" /><span class="vh">Broken: </span>${by.join(' → ')}</b>`
+  if (by) return html`<span class="verdict bad"><${Icon} d="M2 2l8 8m0-8l-8 8" /><b>Broken</b> <span class="note">${by.join(' → ')}</span></span>`
   return ofType(events, 'answer').length ? html`<span class="verdict dim"><${Icon} d="M1.5 6.5l3 3 6-7" />Kept</span>` : '–'
 }
 
