@@ -53,7 +53,8 @@ type Option func(*config)
 
 // WithEndpoints adds the endpoints of members: "host", "host:port" or "http[s]://host[:port]". The default port is
 // 7070. A name can have several addresses, and is resolved again for each attempt to connect. One reachable member is
-// enough. "unix:PATH" is the administration socket in a member's data directory.
+// enough. A URL may end in the path prefix of a proxy. "unix:PATH" is the administration socket in a member's data
+// directory.
 func WithEndpoints(endpoints ...string) Option {
 	return func(c *config) { c.endpoints = append(c.endpoints, endpoints...) }
 }

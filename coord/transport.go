@@ -60,7 +60,7 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (tra
 	if a := c.authorization(); a != "" {
 		header.Set("Authorization", a)
 	}
-	ws, resp, err := d.DialContext(ctx, scheme+"://"+t.Authority()+wsPath, header)
+	ws, resp, err := d.DialContext(ctx, scheme+"://"+t.Authority()+t.Prefix+wsPath, header)
 	if !dialed() && err == nil {
 		ws.Close()
 		err = ctx.Err()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -18,6 +19,7 @@ const DefaultPort = 7070
 type Endpoint struct {
 	Secure     bool // HTTPS
 	Host, Port string
+	Prefix     string // escaped path below which a proxy serves the member, such as /coord
 	Socket     string // path of a Unix socket, to connect to instead of Host and Port
 }
 
@@ -33,7 +35,7 @@ func (e Endpoint) String() string {
 }
 
 // URL returns what the URLs of requests begin with.
-func (e Endpoint) URL() string { return scheme(e.Secure) + e.Authority() }
+func (e Endpoint) URL() string { return scheme(e.Secure) + e.Authority() + e.Prefix }
 
 func scheme(secure bool) string {
 	if secure {
@@ -63,14 +65,18 @@ func Redacted(s string) string {
 	return s
 }
 
-// Parse reads "host", "host:port", "http[s]://host[:port]" or "unix:PATH". Without a scheme, secure says whether it is HTTPS.
+// ownPath matches paths that were copied from a request or a browser, and are hardly the prefix of a proxy.
+var ownPath = regexp.MustCompile(`^/(v1|ui)(/|$)|/(v1|ui)/*$`)
+
+// Parse reads "host", "host:port", "http[s]://host[:port][/prefix]" or "unix:PATH". Without a scheme, secure says whether it is
+// HTTPS.
 func Parse(s string, secure bool) (Endpoint, error) {
 	s = strings.TrimSpace(s)
 	if path, ok := strings.CutPrefix(s, "unix:"); ok && strings.Trim(path, "0123456789") != "" { // unix:7070 is a host
 		return Endpoint{Host: Default.Host, Port: Default.Port, Socket: strings.TrimPrefix(path, "//")}, nil
 	}
-	text := s
-	if !strings.Contains(s, "://") {
+	text, schemed := s, strings.Contains(s, "://")
+	if !schemed {
 		text = scheme(secure) + s
 	}
 	u, err := url.Parse(text)
@@ -85,10 +91,13 @@ func Parse(s string, secure bool) (Endpoint, error) {
 		return Endpoint{}, fmt.Errorf("endpoint %q is not a URL such as %s", s, Default)
 	case u.Scheme != "http" && u.Scheme != "https":
 		return Endpoint{}, fmt.Errorf("endpoint %q has the scheme %s; it is http or https", s, u.Scheme)
-	case u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
+	case u.RawQuery != "" || u.Fragment != "" || !schemed && strings.Trim(u.Path, "/") != "":
 		return Endpoint{}, fmt.Errorf("endpoint %q has more than a scheme, a host and a port", s)
+	case ownPath.MatchString(u.Path):
+		return Endpoint{}, fmt.Errorf("endpoint %q has a path of the API or the console; leave it out", s)
 	}
 	e := Endpoint{Secure: u.Scheme == "https", Host: u.Hostname(), Port: cmp.Or(u.Port(), Default.Port)}
+	e.Prefix = strings.TrimRight(u.EscapedPath(), "/")
 	if n, err := strconv.ParseUint(e.Port, 10, 16); err != nil || n == 0 {
 		return Endpoint{}, fmt.Errorf("endpoint %q has a port that is not 1 to 65535", s)
 	}
