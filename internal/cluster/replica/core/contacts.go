@@ -40,6 +40,19 @@ func (k *contacts) silent(id uint64) time.Duration {
 	return time.Duration(k.c.now.Mono-max(k.started, k.last[id].at)) * time.Millisecond
 }
 
+// behind returns how many committed entries a member hadn't applied at its last report. This member may be behind itself, so
+// the leader's report counts too.
+func (k *contacts) behind(id uint64) uint64 {
+	c := k.c
+	newest, applied := c.digests.states[c.lead].Index, c.digests.states[id].Index
+	if id == c.cfg.Self {
+		applied = c.applied
+	} else if !k.up(id) {
+		newest = 0
+	}
+	return max(k.last[id].behind, newest-min(newest, applied))
+}
+
 // up reports whether a member supports the state version, and has sent its state within the longest election timeout.
 func (k *contacts) up(id uint64) bool {
 	c := k.c

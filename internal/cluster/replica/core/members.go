@@ -210,9 +210,12 @@ func (m *membership) joining() bool {
 // Plan returns the members, and what a change of them waits for.
 func (c *Core) Plan() (p op.Plan) {
 	for _, x := range c.membership.list() {
+		free := c.digests.states[x.ID].Free
+		if x.ID == c.cfg.Self {
+			free = c.digests.free
+		}
 		p.Members = append(p.Members, op.MemberProgress{
-			Member: x, Up: c.contacts.up(x.ID), Behind: c.contacts.last[x.ID].behind, Silent: c.contacts.silent(x.ID),
-			Free: c.digests.states[x.ID].Free,
+			Member: x, Up: c.contacts.up(x.ID), Behind: c.contacts.behind(x.ID), Silent: c.contacts.silent(x.ID), Free: free,
 		})
 	}
 	_, p.WaitingFor = c.membership.next()

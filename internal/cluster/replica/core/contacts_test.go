@@ -1,0 +1,33 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// TestReportsAtEveryMember: a follower knows the lag and the disk of each member, also while it is behind itself. The members
+// run an old release.
+func TestReportsAtEveryMember(t *testing.T) {
+	c := &cluster{t: t}
+	c.found(5, Config{MaxLevel: 1})
+	for id, core := range c.cores {
+		core.Free(int64(id) << 30)
+	}
+	c.drop = func(e envelope) bool { return e.m.To >= 4 && e.m.Kind == FrameRaft && !e.m.Urgent }
+	for _, path := range []string{"/a", "/b", "/c"} {
+		c.do(1, &op.Create{Path: path})
+	}
+	c.ticks(2)
+	for id, core := range c.cores {
+		members := core.Plan().Members
+		for _, m := range members {
+			if want := m.ID / 4 * 3; m.Behind != want || m.Free != int64(m.ID)<<30 {
+				t.Errorf("at %d, %d is %d entries behind, want %d, and has %d bytes", id, m.ID, m.Behind, want, m.Free)
+			}
+		}
+		if len(members) != 5 {
+			t.Errorf("%d has the members %v", id, members)
+		}
+	}
+}
