@@ -25,11 +25,18 @@ func (s *Server) addConsole(lab http.Handler) {
 	public := func(path string, serve func(*call) error) route {
 		return route{spec: &spec.Info{Method: http.MethodGet, Path: path, Needs: spec.Public}, name: "console", serve: serve}
 	}
-	add(public("/ui", mount(http.RedirectHandler(console.PagePath, http.StatusFound))))
+	signedIn := func(path string, answer func() any) route {
+		rt := public(path, func(c *call) error { c.respondJSON(http.StatusOK, answer()); return nil })
+		rt.spec.Needs = spec.SignedIn
+		return rt
+	}
+	add(public("/ui", mount(http.HandlerFunc(console.Redirect))))
 	add(public(console.PagePath, mount(console.Page())))
 	add(uncounted(public(console.SocketPath, (*call).consoleSocket)))
 	add(public(console.PulsePath, (*call).pulse))
-	for name, show := range view.All {
+	add(signedIn(console.ClusterPath, func() any { return view.NewCluster(new(s.backend.Status())) }))
+	add(signedIn(console.LoadPath, func() any { return s.vitals.Load() }))
+	for name, show := range view.All(&s.vitals.Past) {
 		add(withState(spec.Route[view.Query, any]{Info: &spec.Info{
 			Method: http.MethodGet, Path: console.ViewsPath + name, Status: http.StatusOK, Headers: spec.Reading,
 			In: spec.Fields(reflect.TypeFor[view.Query]()),

@@ -78,9 +78,9 @@ func TestConsolePage(t *testing.T) {
 		status                    int
 		has                       string
 	}{
-		{plain, "GET", "localhost/", "Accept: text/html,*/*", "", 302, "Location:[/ui/]"},
+		{plain, "GET", "localhost/", "Accept: text/html,*/*", "", 302, "Location:[ui/]"},
 		{plain, "GET", "localhost/", "Accept: */*", "", 404, "problem+json"},
-		{plain, "GET", "localhost/ui", "", "", 302, "Location:[/ui/]"},
+		{plain, "GET", "localhost/ui", "", "", 302, "Location:[ui/]"},
 		{plain, "GET", "localhost/ui/", "", "", 200, "frame-ancestors 'none'"},
 		{plain, "GET", "localhost/ui/shared/preact.js", "", "", 200, "text/javascript"},
 		{plain, "GET", "localhost/ui/../console.go", "", "", 404, ""},
@@ -152,14 +152,18 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 		c.want(201, "ops", "PUT /v1/services/"+name+`/instances/private {"address":"a","port":1,"ttl":"1h"}`)
 		c.want(200, "ops", "PUT /v1/config/"+name+` {"values":{"k":"private"}}`)
 	}
+	c.want(200, "ops", "PUT /v1/queues/private?max_items=1")
 	f.administer(&op.SetRule{Path: "/config", ACL: only("eve")})
 	f.administer(&op.SetRule{Path: "/config/x", ACL: only("shop")}, &op.SetRule{Path: "/config/private", ACL: only("shop")})
 	queries := map[string]string{
 		"children": "name=/locks&from=private", "events": "name=/config/x&since=" + session.Zxid, "rights": "name=/x",
-		"search": "filter=priv", "session": "name=" + session.ID,
+		"search": "filter=priv", "session": "name=" + session.ID, "find": "filter=priv", "attention": "",
 	}
-	for name := range view.All {
+	for name := range view.All(nil) {
 		query, secret := cmp.Or(queries[name], "name=x"), "private"
+		if name == "places" {
+			secret = `"path":"/",`
+		}
 		if name == "rights" {
 			secret = "cdrwa"
 		}
@@ -170,6 +174,10 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 				t.Errorf("%s as %s: %+v", request, account, a)
 			}
 		}
+	}
+	for _, name := range []string{"cluster", "load"} {
+		c.want(401, "", "GET /ui/views/"+name)
+		c.want(200, "eve", "GET /ui/views/"+name)
 	}
 	for _, filter := range []string{"priv", "other"} {
 		if a := c.ask("eve", "GET /ui/views/locks?filter="+filter); !strings.Contains(a.Body, `"hidden":2`) {
@@ -198,5 +206,88 @@ func TestConsoleViewsCut(t *testing.T) {
 		if a := c.ask("", "GET /ui/views/"+query); !strings.Contains(a.Body, want) {
 			t.Errorf("%s lacks %s: %s", query, want, a.Body)
 		}
+	}
+}
+
+func (c consoleConn) has(account, view, want string) {
+	c.t.Helper()
+	if a := c.want(200, account, "GET /ui/views/"+view); !strings.Contains(a.Body, want) {
+		c.t.Errorf("%s as %q lacks %s: %s", view, account, want, a.Body)
+	}
+}
+
+// TestConsoleFind: a search continues over several requests and subtrees, and finds only what the caller may read.
+func TestConsoleFind(t *testing.T) {
+	f := newClosed(t)
+	for _, path := range []string{"/a/team/early/Needle", "/a/team/zoo/needles", "/a/team/closed/needle", "/a/needle", "/b/team/x/needle"} {
+		f.administer(&op.Create{Path: path, Parents: true})
+	}
+	for i := range 25 {
+		hay := &op.Txn{}
+		for j := range 1000 {
+			hay.Then = append(hay.Then, &op.Create{Path: fmt.Sprintf("/a/team/hay-%d-%d", i, j)})
+		}
+		f.administer(hay)
+	}
+	f.administer(&op.Create{Path: "/b/team/needle-with-acl", ACL: only("shop")}, &op.SetRule{Path: "/a/team", ACL: only("eve")},
+		&op.SetRule{Path: "/a/team/zoo", ACL: only("eve")}, &op.SetRule{Path: "/a/team/closed", ACL: only("shop")},
+		&op.SetRule{Path: "/b/team", ACL: only("eve")})
+	c := f.dialConsole()
+	c.has("eve", "places", `"rows":[{"path":"/a/team","perms":"cdrwa"},{"path":"/b/team","perms":"cdrwa"}]`)
+	c.has("eve", "find?filter=x/NEE", `"rows":[],"searched":20000,"next"`)
+	c.has("eve", "find?filter=x/NEE&name=/b/team", `"rows":[{"screen":"tree","name":"/b/team/x/needle"`)
+	var found []string
+	for from := ""; ; {
+		var page struct {
+			Rows []struct{ Name string }
+			Next *struct{ Name, From string }
+		}
+		json.Unmarshal([]byte(c.want(200, "eve", "GET /ui/views/find?filter=needle"+from).Body), &page)
+		if found = append(found, fmt.Sprint(page.Rows)); page.Next == nil {
+			break
+		}
+		from = "&name=" + page.Next.Name + "&from=" + page.Next.From
+	}
+	if got, want := strings.Join(found, " "), "[{/a/team/early/Needle}] [{/a/team/zoo/needles} {/b/team/x/needle}]"; got != want {
+		t.Errorf("the requests have found %s, want %s", got, want)
+	}
+}
+
+func TestConsoleAttention(t *testing.T) {
+	f := newClosed(t)
+	c := f.dialConsole()
+	for _, i := range []string{"up/instances/a critical", "up/instances/b warning", "down/instances/a critical", "gone/instances/a passing"} {
+		path, status, _ := strings.Cut(i, " ")
+		c.want(201, "ops", "PUT /v1/services/"+path+` {"address":"a","port":1,"ttl":"1h","status":"`+status+`"}`)
+	}
+	c.want(201, "ops", "PUT /v1/nodes/services/expected")
+	c.want(201, "ops", "PUT /v1/nodes/services/foreign/a?parents {}")
+	c.want(201, "ops", "POST /v1/queues/fine/items a")
+	const down = `{"name":"down","kind":"critical","count":1},{"name":"expected","kind":"empty"}],`
+	c.has("ops", "attention", `"queues":{"rows":[],`)
+	c.has("ops", "attention", `"services":{"rows":[`+down)
+
+	c.want(200, "ops", "DELETE /v1/nodes/services/gone?recursive")
+	c.has("ops", "attention", `"services":{"rows":[{"name":"gone","kind":"empty","since":`)
+	c.has("ops", "attention?dismissed=99999999999999", `"services":{"rows":[`+down)
+	c.has("ops", "services?filter=gone", `"name":"gone"`)
+	c.has("eve", "attention", `"services":{"rows":[],`)
+	f.administer(&op.SetRule{Path: "/services/gone", ACL: only("eve")})
+	c.has("eve", "attention", `"name":"gone"`)
+}
+
+// TestConsoleEventTimes: an event has a time also if its node is gone.
+func TestConsoleEventTimes(t *testing.T) {
+	c := newFixture(t).dialConsole()
+	var events struct {
+		Next string
+		Rows []struct{ Time op.Time }
+	}
+	json.Unmarshal([]byte(c.ask("", "GET /ui/views/events?name=/").Body), &events)
+	c.want(201, "", "PUT /v1/nodes/a")
+	c.want(200, "", "DELETE /v1/nodes/a")
+	a := c.ask("", "GET /ui/views/events?name=/&since="+events.Next)
+	if json.Unmarshal([]byte(a.Body), &events); len(events.Rows) != 2 || events.Rows[0].Time == 0 || events.Rows[1].Time == 0 {
+		t.Error(a.Body)
 	}
 }

@@ -1,6 +1,10 @@
 package browser
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -43,8 +47,8 @@ func TestScreens(t *testing.T) {
 	p.see(".empty", "No event yet")
 	m.fill()
 	for _, s := range [][3]string{
-		{"events", "td", "/config/shop/banner"},
-		{"cluster", "td", "The service stops."},
+		{"events", "tr:has(time)", "/config/shop/banner"},
+		{"cluster", ".finding", "thumbnails has 2 failed items."},
 		{"tree//shop/checkout/rollout", ".code", `"merchant": 9007199254740993`},
 		{"locks", ".details li:nth-child(3)", "cron-1c"},
 		{"elections", ".details .timeline .current", "scheduler-1"},
@@ -141,6 +145,19 @@ func TestRecipeActions(t *testing.T) {
 	p.visit("cluster")
 	p.see(".finding", "Deadlockann waits for b.bob waits for a.")
 	p.see(".finding code", "coord locks break --token")
+	p.see("nav [href='#locks'] .bad", "2")
+
+	// The node of a service goes with its last instance.
+	p.gone("nav [href='#services'] .flag", "")
+	m.do("DELETE", "/services/checkout/instances/checkout-1", "")
+	p.see(".finding", "checkout lost its last instance")
+	p.see(".verdict", "Needs attention: 2 locks, 1 service")
+	p.inspect("attention-400")
+	p.click("nav [href='#services'] .bad", "1")
+	p.see("tr", "checkoutNo instance")
+	p.visit("cluster")
+	p.click("button", "Dismiss")
+	p.gone("nav [href='#services'] .flag", "")
 }
 
 func TestTree(t *testing.T) {
@@ -159,19 +176,18 @@ func TestTree(t *testing.T) {
 	p.click("button", "Download")
 	p.until("saved === 'open all night'")
 	p.click("button", "Edit")
-	p.fill(".editor", "hello\nmine")
-	m.set("/shop/motd", "hello\ntheirs")
+	p.fill(".editor", "hello\nmine is at 9")
+	m.set("/shop/motd", "hello\ntheirs is at 10")
 	p.click("[role=treeitem]", "rollout") // the draft and its version outlast this
 	p.see(".code", "percent")
 	p.click("[role=treeitem]", "motd")
 	p.click("button", "Save if still version 0")
-	p.see("[aria-label=Yours] mark", "mine")
-	p.see("[aria-label=Theirs] mark", "theirs")
+	p.until(`[...document.querySelectorAll('.conflict mark strong')].map(e => e.textContent).join() === 'mine,9,theirs,10'`)
 	p.inspect("conflict")
-	m.wantData("/shop/motd", "hello\ntheirs")
+	m.wantData("/shop/motd", "hello\ntheirs is at 10")
 	p.click("button", "Replace version 1")
 	p.see(".toast", "Saved as version 2")
-	m.wantData("/shop/motd", "hello\nmine")
+	m.wantData("/shop/motd", "hello\nmine is at 9")
 
 	big := strings.Repeat(strings.Repeat("x", 255)+"\n", 4096)[1:]
 	for name, c := range map[string]struct{ data, keys, want string }{
@@ -188,6 +204,19 @@ func TestTree(t *testing.T) {
 		m.wantData("/"+name, c.want)
 	}
 
+	for stored, want := range map[string]string{`{"a":[1.0],"b":"x"}`: `{"a":[2.50],"b":"$&, y"}`, `{"a": [1.0], "b": "x"}` + "\n": `{"a": [2.50], "b": "$&, y"}` + "\n"} {
+		path := fmt.Sprint("/json", len(stored))
+		m.set(path, stored)
+		p.visit("tree/" + path)
+		p.see("h1", path)
+		p.click("button", "Edit")
+		p.until("document.querySelector('.editor').value === " + quote("{\n  \"a\": [\n    1.0\n  ],\n  \"b\": \"x\"\n}"))
+		p.fill(".editor", "{\n  \"a\": [\n    2.50\n  ],\n  \"b\": \"$&, y\"\n}")
+		p.click("button", "Save")
+		p.gone(".editor", "")
+		m.wantData(path, want)
+	}
+
 	m.createMany(0, 250, `"path":"/workers/w-%03d"`)
 	p.click("[role=treeitem]", "workers")
 	p.click("[role=treeitem]", "Next 100")
@@ -201,10 +230,58 @@ func TestTree(t *testing.T) {
 	m.wantData("/workers/zoe", "new")
 	p.click("h1 a", "workers")
 	p.see("h1 b", "workers")
+	for n := 0; n < 12_000; n += 4000 { // too much for one request, also below the top
+		m.createMany(n, 4000, `"path":"/workers/zoe/job-%05d"`)
+	}
 	p.click("button", "Delete…")
+	p.see("dialog", "This deletes 12,252 nodes")
 	p.fill("dialog input", "workers")
 	p.confirm("Delete")
+	p.see(".toast", "12,252 nodes deleted")
 	p.gone("[role=treeitem]", "workers")
+
+	p.fill("#search", "ROLL")
+	p.click("[role=option]", "/shop/checkout/rollout")
+	p.see("h1 b", "rollout")
+}
+
+// TestValuesMakeVersions: the tree changes the values of a configuration by commits, and other nodes below /config plainly.
+func TestValuesMakeVersions(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.do("PUT", "/config/shop", `{"values":{"limit":"10","currency":"EUR"}}`)
+	m.set("/config/topics/orders", "plain")
+	p := m.open("tree//config/shop/limit")
+	p.click("button", "Edit")
+	p.fill(".editor", "20")
+	p.fill("[name=comment]", "for the sale")
+	m.do("PUT", "/config/shop?merge", `{"values":{"limit":"15"}}`)
+	p.click("button", "Save as a new version")
+	p.see("[aria-label=Theirs]", "15")
+	m.do("PUT", "/config/shop?merge", `{"values":{"currency":"USD"}}`) // another key is no conflict
+	p.click("button", "Replace their value")
+	p.see(".toast", "Saved as version 4 of shop")
+	p.see(".code", "20")
+	p.click("button", "Delete…")
+	p.fill("dialog [name=retyped]", "limit")
+	p.confirm("Delete")
+	p.see("h1 b", "shop")
+	p.click("button", "New child…")
+	p.fill("dialog input", "currency")
+	p.click("dialog button", "Create")
+	p.see("dialog .finding", "node_exists")
+	p.fill("dialog input", "motd")
+	p.confirm("Create")
+	p.click("a", "configuration of shop")
+	p.see("li:first-child", "Version 6")
+	p.see("li:nth-child(3)", "for the sale")
+	m.wantData("/config/shop/currency", "USD")
+
+	p.visit("tree//config/topics/orders")
+	p.click("button", "Edit")
+	p.click("button", "Save if still version 0")
+	p.gone(".editor", "")
+	m.wantData("/config/topics", "")
 }
 
 func TestKeyboard(t *testing.T) {
@@ -221,7 +298,7 @@ func TestKeyboard(t *testing.T) {
 		}
 		p.press(kb.Enter)
 	}
-	p.see(".verdict", "Healthy")
+	p.see(".verdict", "Needs attention: 1 queue")
 	p.press("gt")
 	p.see("[role=treeitem]", "shop")
 	p.press(kb.End + kb.ArrowUp + kb.ArrowRight)
@@ -284,6 +361,9 @@ func TestMemberFails(t *testing.T) {
 	p.see(".verdict", "Degraded")
 	p.see(".finding", "systemctl start coord")
 	p.see("td", "Writes stop.")
+	p.see("td", "Down for ")
+	p.until(`[...document.querySelectorAll('[data-title="Free disk"]')].filter(e => e.textContent === 'In memory').length === 2`)
+	p.until(`[...document.querySelectorAll('[data-title="Entries behind"]')].filter(e => e.textContent === '0').length === 2`)
 	p.inspect("degraded")
 
 	c.Kill((own + 2) % 3)
@@ -298,7 +378,15 @@ func TestWithCommand(t *testing.T) {
 	t.Parallel()
 	bin := buildCoord(t)
 	t.Run("access", func(t *testing.T) { testAccess(startDev(t, bin)) })
-	t.Run("names", func(t *testing.T) { testOddNames(startDev(t, bin), bin) })
+	t.Run("names", func(t *testing.T) { testOddNames(behindProxy(startDev(t, bin)), bin) })
+}
+
+// behindProxy serves a member below a path, and nothing outside of it.
+func behindProxy(m *member) *member {
+	target, _ := url.Parse(m.url)
+	proxy := httptest.NewServer(http.StripPrefix("/tools/coord", httputil.NewSingleHostReverseProxy(target)))
+	m.t.Cleanup(proxy.Close)
+	return &member{t: m.t, url: proxy.URL + "/tools/coord"}
 }
 
 func testAccess(m *member) {
@@ -312,6 +400,7 @@ func testAccess(m *member) {
 	m.do("PUT", "/rules/", `{"acl":[{"scheme":"user","id":"ops","perms":"cdrwa"}]}`)
 	m.token = tokens["ops"]
 	m.do("PUT", "/rules/shop", `{"acl":[{"scheme":"user","id":"ann","perms":"r"}]}`)
+	m.do("PUT", "/rules/teams/blue/jobs", `{"acl":[{"scheme":"user","id":"ann","perms":"cdrwa"}]}`)
 
 	p := m.open("tree//secret")
 	signIn := func(token string) {
@@ -337,7 +426,16 @@ func testAccess(m *member) {
 	p.see("tr", "ReadRefusedThe nearest rule")
 	p.inspect("rights")
 
-	p.visit("tree//shop")
+	// The root is closed to ann, and leads to what she may use.
+	p.visit("tree")
+	p.see(".places", "/shopRead/teams/blue/jobsEverything")
+	p.see("[role=treeitem]", "jobs")
+	p.gone("[role=treeitem]", "permitted")
+	p.inspect("places")
+	p.click(".places a", "/teams/blue/jobs")
+	p.click("button", "Create…")
+	p.confirm("Create")
+	p.see(".empty", "This node has no data")
 	p.click("[role=treeitem]", "shop")
 	p.click("[role=treeitem]", "motd")
 	p.see(".code", "welcome")
@@ -350,6 +448,7 @@ func testAccess(m *member) {
 }
 
 // testOddNames: names stay text on the page, and one argument in the commands, which a shell runs here.
+// They work only if they have the path of a proxy.
 func testOddNames(m *member, bin string) {
 	const name = `-<img src=x onerror=alert(1)> it's "$(echo x)" ?#%41 שלום`
 	m.set("/"+name, "<b>"+name)
@@ -359,7 +458,7 @@ func testOddNames(m *member, bin string) {
 	m.do("PUT", "/services/web/instances/a", `{"address":"::1","port":1,"ttl":"1h","status":"warning","reason":`+quote(name)+`}`)
 	m.do("PUT", "/config/app", `{"values":{"k":"1"}}`)
 	m.do("PUT", "/config/app", `{"values":{"k":`+quote(name)+`},"author":`+quote(name)+`}`)
-	p := m.open("")
+	p := open(m.t, m.url+"/")
 	var snippets []string
 	for _, screen := range []string{"tree//" + url.PathEscape(name), "locks", "elections", "sessions", "services", "queues", "config"} {
 		p.visit(screen)
@@ -390,7 +489,17 @@ func testOddNames(m *member, bin string) {
 		p.see("dialog code", "ctx")
 		snippets = append(snippets, eval[[]string](p, `[...document.querySelectorAll('dialog code')].map(e => e.textContent)`)...)
 	}
-	checkGo(m.t, snippets)
+	p.visit("tree//config/app/k")
+	p.see(".belongs", "")
+	p.click("button", "As command")
+	p.see("dialog code", "config.Set")
+	checkGo(m.t, append(snippets, eval[[]string](p, `[...document.querySelectorAll('dialog code')].map(e => e.textContent)`)...))
+
+	lock := exec.Command(filepath.Join(bin, "coord"), "lock", "by-websocket", "-e", m.url, "--", "true")
+	lock.Env = []string{"HOME=" + bin, "PATH=" + os.Getenv("PATH")}
+	if out, err := lock.CombinedOutput(); err != nil {
+		m.t.Errorf("%v: %s", err, out)
+	}
 }
 
 // checkGo reports all compile errors of the snippets, except unused variables.

@@ -14,6 +14,13 @@ func init() {
 		{"console-hidden-names", "the console's search finds names that the caller may not read", []edit{
 			{"internal/front/console/view/view.go", `if !readable {`, `if !readable && false {`},
 		}, "api"},
+		{"console-find-unreadable", "the console's search finds nodes that the caller may not read", []edit{
+			{"internal/front/console/view/search.go", `text) &&
+			x.State().May(path, x.Auth(), op.Read)`, `text)`},
+		}, "api"},
+		{"console-gone-service", "the console names a lost service to a caller without rights to it", []edit{
+			{"internal/front/console/view/attention.go", ` && x.State().Access().Allows(path, x.Auth(), op.Read)`, ``},
+		}, "api"},
 		{"console-foreign-session", "the console shows the session of another account", []edit{
 			{"internal/front/console/view/sessions.go", ` || !handler.MaySee(x.State(), s, x.Auth())`, ``},
 		}, "api"},

@@ -14,11 +14,13 @@ import (
 
 // The paths of the console. They aren't part of the API, and may change with any release.
 const (
-	PagePath   = "/ui/"
-	SocketPath = "/ui/ws"
-	LabPath    = "/ui/lab/"
-	ViewsPath  = "/ui/views/"
-	PulsePath  = ViewsPath + "pulse"
+	PagePath    = "/ui/"
+	SocketPath  = "/ui/ws"
+	LabPath     = "/ui/lab/"
+	ViewsPath   = "/ui/views/"
+	PulsePath   = ViewsPath + "pulse"
+	ClusterPath = ViewsPath + "cluster"
+	LoadPath    = ViewsPath + "load"
 )
 
 //go:embed ui
@@ -28,6 +30,12 @@ var files embed.FS
 func Page() http.Handler {
 	page, _ := fs.Sub(files, "ui")
 	return http.StripPrefix(PagePath, web.Handler(page))
+}
+
+// Redirect leads from / and /ui to the page. The location is relative, so it keeps the path prefix of a proxy.
+func Redirect(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Location", PagePath[1:])
+	w.WriteHeader(http.StatusFound)
 }
 
 // Pulse tells the page whether its data is current. Every caller may read it.

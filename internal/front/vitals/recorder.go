@@ -1,5 +1,5 @@
-// Package vitals keeps the recent past of a member in memory: measurements for coord doctor, and the end of the log for coord
-// debug. Both commands therefore work without a monitoring system.
+// Package vitals keeps the recent past of a member in memory: measurements for coord doctor and the console, and the end of the
+// log for coord debug. They therefore work without a monitoring system.
 package vitals
 
 import (
@@ -34,6 +34,7 @@ type Recorder struct {
 	Metrics *metrics.Metrics
 	Now     func() time.Time      // the wall clock
 	Renamed func() []certid.Names // see access.Guard.Renamed
+	Past    Past                  // observes the state once a second
 
 	mu      sync.Mutex
 	samples []sample // the oldest first
@@ -43,17 +44,31 @@ type sample struct {
 	at               time.Time // compared by the monotonic clock
 	wall             op.Time
 	syncs, slowSyncs int64
-	free, memory     int64
+	free             int64
+	Load
+}
+
+// Load is how busy the member was at one time.
+type Load struct {
+	Uptime   int64  `json:"uptime"` // in milliseconds
+	Applied  uint64 `json:"applied"`
+	Pending  int    `json:"pending"`
+	Sessions int    `json:"sessions"`
+	Memory   int64  `json:"memory_used"`
 }
 
 // Run records until ctx ends. Several calls may run at once.
 func (r *Recorder) Run(ctx context.Context) {
-	for tick := time.Tick(interval); ; {
+	for tick, second := time.Tick(interval), time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick:
 			r.record()
+		case <-second:
+			if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
+				r.Past.Observe(view, r.Now())
+			}
 		}
 	}
 }
@@ -62,14 +77,31 @@ func (r *Recorder) record() {
 	st := r.Member.Status()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if n := len(r.samples); n > 0 && time.Since(r.samples[n-1].at) < interval/2 {
+		return // another call of Run has measured
+	}
 	r.samples = slices.DeleteFunc(r.samples, func(s sample) bool { return time.Since(s.at) > retention })
 	r.samples = append(r.samples, r.measure(&st))
 }
 
 func (r *Recorder) measure(st *op.Status) sample {
-	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: st.FreeBytes, memory: st.MemoryUsed}
+	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: st.FreeBytes}
+	s.Load = Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, st.MemoryUsed}
 	s.syncs, s.slowSyncs = r.Metrics.Syncs()
 	return s
+}
+
+// Load returns the load of the last hour, the oldest first.
+func (r *Recorder) Load() []Load {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make([]Load, 0, len(r.samples))
+	for _, s := range r.samples {
+		if s.Applied > 0 { // the member had loaded its data
+			all = append(all, s.Load)
+		}
+	}
+	return all
 }
 
 // Report returns the vitals, without the names that a caller with these identities may not see.
@@ -91,7 +123,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		Syncs: now.syncs - before.syncs, SlowSyncs: now.slowSyncs - before.slowSyncs,
 		DiskFree:     max(0, st.FreeBytes-st.CheckpointBytes),
 		DiskGrowth:   growth(all, func(s sample) int64 { return -s.free }),
-		MemoryGrowth: growth(all, func(s sample) int64 { return s.memory }),
+		MemoryGrowth: growth(all, func(s sample) int64 { return s.Memory }),
 		Conditions:   st.Conditions,
 	}
 	v.LastBackup, v.BacksUp = r.Metrics.LastBackup()

@@ -1,6 +1,7 @@
 // The frame of the console: top bar, navigation, keys.
 import { html, render, useEffect } from './shared/preact.js'
 import { ThemeButton } from './shared/theme.js'
+import { Badge, summary, useAttention } from './attention.js'
 import { coord } from './commands.js'
 import { Overlays } from './dialogs.js'
 import { oldSince, pulse, useLive } from './live.js'
@@ -74,13 +75,15 @@ function App() {
   const health = useLive('/v1/cluster/health?wait=2s')
   /** @type {Identity[] | undefined} */
   const identities = useLive('/v1/whoami').data?.identities
-  const alarm = oldSince.use() || (health.data && health.data.status !== 'healthy')
+  const attention = useAttention()
+  const concerns = summary(attention)
+  const alarm = oldSince.use() || concerns || (health.data && health.data.status !== 'healthy')
   useEffect(() => void (document.title = `${alarm ? '▲ ' : ''}${current.title} · ${location.host} · coord`))
 
   return html`
     <div class="app">
       <header class="bar">
-        <${Verdict} ...${health} />
+        <${Verdict} ...${health} concerns=${concerns} />
         <${Search} />
         <${Freshness} />
         <${ThemeButton} />
@@ -90,11 +93,11 @@ function App() {
         <a class="brand" href="#cluster"><img src="shared/icon.svg" width="18" height="16" alt="" />coord</a>
         <div class="items">
           ${screens.map(s => html`${s.separated && html`<hr />`}
-            <a href="#${s.id}" aria-current=${s === current ? 'page' : null}>${s.title}<kbd aria-hidden="true">g ${s.key}</kbd></a>`)}
+            <a href="#${s.id}" aria-current=${s === current ? 'page' : null}>${s.title}<kbd aria-hidden="true">g ${s.key}</kbd><${Badge} of=${attention[s.id]} /></a>`)}
           <${LabLink} />
         </div>
       </nav>
-      <main class="page" tabindex="-1"><${OldData} /><${current.Screen} ...${{ name, health, identities }} /></main>
+      <main class="page" tabindex="-1"><${OldData} /><${current.Screen} ...${{ name, health, identities, attention }} /></main>
     </div>
     <${Overlays} />`
 }

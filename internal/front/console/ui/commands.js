@@ -2,6 +2,11 @@
 import { useLayoutEffect } from './shared/preact.js'
 import { authorization } from './socket.js'
 
+/** The path below which a proxy serves the member; "" for none. */
+export const prefix = new URL('..', location.href).pathname.slice(0, -1)
+// The default port of an endpoint isn't that of its scheme.
+const member = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}${prefix}`
+
 const quote = (word = '') => /^[\w./:@=-]+$/.test(word) && word[0] !== '=' ? word : `'${word.replaceAll("'", `'\\''`)}'`
 
 /** A template tag for Go code. Its values become literals. */
@@ -12,7 +17,7 @@ export const golang = (/** @type {TemplateStringsArray} */ raw, /** @type {(stri
 export function coord(/** @type {string[]} */ ...args) {
   const at = args.includes('--') ? args.indexOf('--') : args.length
   const rest = args.slice(at + 1)
-  const endpoint = /^http:\/\/(localhost|127\.0\.0\.1):7070$/.test(location.origin) ? [] : ['--endpoints', location.origin.replace('http://', '')]
+  const endpoint = /^http:\/\/(localhost|127\.0\.0\.1):7070$/.test(member) ? [] : ['--endpoints', prefix ? member : member.replace('http://', '')]
   const tail = rest.some(arg => /^-./.test(arg)) ? [...endpoint, '--', ...rest] : [...rest, ...endpoint]
   return ['coord', ...args.slice(0, at), ...tail].map(quote).join(' ')
 }
@@ -21,7 +26,7 @@ export function coord(/** @type {string[]} */ ...args) {
 function curl(c) {
   return [
     c.method ? `curl -X ${c.method}` : 'curl',
-    quote(location.origin + c.url),
+    quote(location.origin + prefix + c.url),
     authorization.value && (authorization.value.startsWith('Basic') ? '-u USER' : '-H "Authorization: Bearer $COORD_TOKEN"'),
     c.stream && `-N -H 'Accept: text/event-stream'`,
     c.if_match && '-H ' + quote('If-Match: ' + c.if_match),

@@ -64,17 +64,37 @@ export function asHex(/** @type {Bytes} */ bytes, annotate = false) {
 
 /**
  * Returns the data for a text area, and the way back. A text area turns every line ending into LF, so text with mixed endings
- * is edited as hex. encode returns null for invalid input.
+ * is edited as hex. JSON on one line is edited with indentation. encode returns null for invalid input.
  * @param {TreeNode} node
- * @returns {{text: string, hex?: boolean, encode: (text: string) => string | Bytes | null}}
+ * @returns {{text: string, hex?: boolean, indented?: boolean, encode: (text: string) => string | Bytes | null}}
  */
 export function editable(node) {
   const text = node.data ?? ''
+  const line = text.trim()
+  const tokens = line.length <= maxIndented && /^[{[][^\r\n]*$/.test(line) && tokensOf(line)
+  if (tokens && tokens.length > 1) return { text: asJSON(tokens), indented: true, encode: onOneLine(text, tokens) }
   if (!node.data_base64 && !text.includes('\r')) return { text, encode: edited => edited }
   if (!node.data_base64 && !/\r(?!\n)|(?<!\r)\n/.test(text)) {
     return { text: text.replaceAll('\r', ''), encode: edited => edited.replaceAll('\n', '\r\n') }
   }
   return { text: asHex(bytesOf(node)), hex: true, encode: fromHex }
+}
+
+const maxIndented = 100_000 // characters; a text area with more lines is slow
+
+/**
+ * Returns a function that writes JSON in the style of the original. Invalid JSON stays as it was typed.
+ * @type {(original: string, tokens: string[]) => (edited: string) => string}
+ */
+function onOneLine(original, tokens) {
+  const line = original.trim()
+  const gap = line === tokens.join('') ? '' : ' '
+  return edited => {
+    const now = tokensOf(edited)
+    if (!now) return edited
+    if (now.join('') === tokens.join('')) return original
+    return original.replace(line, () => now.map(token => (token === ',' || token === ':' ? token + gap : token)).join(''))
+  }
 }
 
 function fromHex(text = '') {

@@ -53,11 +53,13 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
  * @property {string} title
  * @property {Content} text the consequences
  * @property {string} button
- * @property {string} done
+ * @property {string | ((answer: any) => string)} done
  * @property {Command | ((values: Record<string, string>) => Command)} command
  * @property {('Name' | 'Data' | 'Comment')[]} [fields]
  * @property {string} [retype] what the user must type before an action that can't be undone
- * @property {(answer: any) => void} [onDone]
+ * @property {(command: Command, progress: (text: string) => boolean, values: Record<string, string>) => Promise<Answer<any>>} [run]
+ *   sends the command, if that takes several requests; progress returns false once the dialog is closed
+ * @property {(answer: any, values: Record<string, string>) => void} [onDone]
  */
 
 /** Asks for a confirmation, and sends the command. */
@@ -66,7 +68,7 @@ export const ask = (/** @type {Question} */ question) => current.set(html`<${Con
 /** @param {Question} q */
 function Confirmation(q) {
   const [values, setValues] = useState({ Name: '', Data: '', Comment: '', retyped: '' })
-  const [state, setState] = useState(/** @type {{busy?: boolean, problem?: Problem}} */ ({}))
+  const [state, setState] = useState(/** @type {{busy?: boolean, progress?: string, problem?: Problem}} */ ({}))
   const command = typeof q.command === 'function' ? q.command(values) : q.command
   const onInput = (/** @type {Typing} */ { currentTarget: { name, value } }) => setValues(old => ({ ...old, [name]: value }))
   const visible = (text = '') => text.replace(/[\s\p{Cf}]/gu, '')
@@ -75,12 +77,13 @@ function Confirmation(q) {
     e.preventDefault()
     setState({ busy: true })
     const dialog = document.querySelector('dialog')
-    const { data, problem } = await send(command)
+    const report = (progress = '') => (setState({ busy: true, progress }), !!dialog?.open)
+    const { data, problem } = await (q.run ? q.run(command, report, values) : send(command))
     setState({ problem })
     if (problem) return dialog?.open || announce('Failed: ' + problem.detail)
     dialog?.close()
-    announce(q.done)
-    q.onDone?.(data)
+    announce(typeof q.done === 'function' ? q.done(data) : q.done)
+    q.onDone?.(data, values)
   }
 
   return html`
@@ -94,7 +97,8 @@ function Confirmation(q) {
         <${Copyable} text=${languages.coord(command)} />
         ${state.problem && html`<div role="alert"><${Failure} problem=${state.problem} /></div>`}
         <div class="tools">
-          <button type="button" class="btn quiet right" onClick=${close}>Cancel</button>
+          <span class="dim" role="status">${state.progress}</span>
+          <button type="button" class="btn quiet right" onClick=${close}>${state.progress ? 'Stop' : 'Cancel'}</button>
           <${Action} kind=${q.retype ? 'danger' : 'main'} disabled=${state.busy || visible(q.retype) !== visible(values.retyped)}>${q.button}<//>
         </div>
       </form>

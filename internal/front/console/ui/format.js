@@ -2,10 +2,12 @@
 
 const numbers = new Intl.NumberFormat('en')
 const times = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'medium' })
+const timesOfDay = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' })
 
 export const count = (n = 0) => numbers.format(Math.round(n))
 export const plural = (n = 0, noun = '') => `${count(n)} ${noun}${n === 1 ? '' : 's'}`
 export const date = (/** @type {string | number} */ time) => times.format(new Date(time))
+export const timeOfDay = (/** @type {string} */ time) => timesOfDay.format(new Date(time))
 /** Names of members and commands keep their case. */
 export const sentence = (text = '') => text.replace(/^(?!coord )[a-z](?=[a-z]* )/, c => c.toUpperCase())
 

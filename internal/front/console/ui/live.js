@@ -27,14 +27,18 @@ const pause = ms => new Promise(resolve => {
   pausing.add(wake)
 })
 
+/** @type {(ms: number) => Promise<void>} */
+export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms))
+
 export const isRefusal = (/** @type {{status: number} | undefined} */ a) => a?.status === 401 || a?.status === 403
 
 /**
  * Repeats a read and reports each new answer, until the returned function is called.
  * @param {() => string} url
  * @param {(answer: Answer<any>) => void} report
+ * @param {number} period in milliseconds
  */
-export function follow(url, report) {
+export function follow(url, report, period = 1000) {
   let stopped = false
   async function repeat() {
     /** @type {Answer<any> | undefined} */
@@ -45,7 +49,7 @@ export function follow(url, report) {
       if (stopped || caller !== authorization.value) continue
       if (answer.status !== 0 && answer.status !== 304) report((last = answer))
       // Each refusal is a line of the audit log. A busy member gets fewer requests.
-      const usual = 1000 + Math.min(3 * (performance.now() - start), 1000)
+      const usual = period + Math.min(3 * (performance.now() - start), 1000)
       if (before === refreshes) await pause(isRefusal(last) ? 300_000 : document.hidden ? 15_000 : usual)
     }
   }
@@ -58,10 +62,10 @@ export function follow(url, report) {
  * @param {string | false | undefined} url
  * @returns {Live<any> & {loading: boolean}}
  */
-export function useLive(url) {
+export function useLive(url, period = 1000) {
   const [last, setLast] = useState({ url: '', answer: {} })
   useLayoutEffect(() => {
-    if (url) return follow(() => url, answer => setLast({ url, answer }))
+    if (url) return follow(() => url, answer => setLast({ url, answer }), period)
     setLast({ url: '', answer: {} })
   }, [url])
   return { ...(url && last.answer), loading: last.url !== url }
@@ -79,6 +83,7 @@ export function eventual(path, query = {}) {
 /** @type {typeof eventual} */
 export const view = (name, query) => eventual('/ui/views/' + name, query)
 export const escapePath = (/** @type {string} */ path) => path.split('/').map(encodeURIComponent).join('/')
+export const nodeURL = (path = '') => '/v1/nodes' + escapePath(path)
 
 export const pulse = new Store(/** @type {Pulse} */ ({ member: location.host, now: Date.now(), current: true, lab: false }))
 /** The member's time, once a second. */

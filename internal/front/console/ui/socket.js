@@ -45,7 +45,7 @@ function expectAnswer() {
 }
 
 /** @type {(status: number, code: string, detail: string) => Answer<never>} */
-const failure = (status, code, detail) => ({ status, problem: { status, code, detail } })
+export const failure = (status, code, detail) => ({ status, problem: { status, code, detail } })
 
 /** @param {MessageEvent<ArrayBuffer>} message */
 function receive(message) {

@@ -35,7 +35,7 @@ type Health = {
   meaning: string[]
   next?: string
 }
-type Member = { name: string; peer_addr: string; learner: boolean; self: boolean; leader: boolean; up: boolean; lag: number; rtt: string }
+type Member = { id: string; name: string; peer_addr: string; learner: boolean; self: boolean; leader: boolean; up: boolean; lag: number; rtt: string }
 type Condition = { name: string; severity: string; problem: string; subject?: string; cause?: string; repair: string; since: string }
 type Status = {
   conditions?: Condition[]
@@ -57,7 +57,11 @@ type Status = {
   pending: number
   sessions: number
   leader_changes: number
+  reports: Record<string, { age: number; behind: number; free: number }>
 }
+type Sample = { uptime: number; applied: number; pending: number; sessions: number; memory_used: number }
+type Concern = { name: string; kind: string; count?: number; since?: string }
+type Attention = Record<string, Page<Concern>>
 
 type Stat = {
   etag: string
@@ -74,9 +78,10 @@ type Stat = {
 }
 type TreeNode = { path: string; data?: string | null; data_base64?: string; stat: Stat }
 type Child = { name: string; children?: number; ephemeral?: boolean; mzxid?: string }
-type Change = { zxid: string; type: string; path: string; data?: string }
+type Change = { zxid: string; time?: string; type: string; path: string; data?: string }
 type Identity = { scheme: string; id: string }
 type Grant = Identity & { perms: string }
+type Place = { path: string; perms: string }
 type Rights = { rules: boolean; administrator: boolean; perms: string; denied_by_acl: string }
 
 type Party = { owner: string; token: string; session?: string; since: string; until?: string; ended?: string; by?: string }

@@ -14,13 +14,14 @@ const maxTakes = 100
 
 type event struct {
 	Zxid op.Zxid `json:"zxid"`
+	Time op.Time `json:"time,omitzero"`
 	Type string  `json:"type"`
 	Path string  `json:"path"`
 	Data string  `json:"data,omitempty"`
 }
 
 // events counts the matching events after Since, and lists the newest ones. Without Since, it only returns the position.
-func events(ctx context.Context, x handler.Request, q *Query) (any, error) {
+func (h history) events(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	out := struct {
 		Rows  []event `json:"rows"`
 		Total int     `json:"total"`
@@ -38,6 +39,7 @@ func events(ctx context.Context, x handler.Request, q *Query) (any, error) {
 		}
 		out.Next = *q.Since
 	}
+	h.Observe(x.State(), x.Now())
 	opened, err := x.Watch(ctx, watch.Filter{Path: q.Name, Scope: watch.Subtree}, out.Next)
 	if err != nil {
 		return nil, err
@@ -62,7 +64,23 @@ func events(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	values := handler.EventData{View: x.State(), Auth: x.Auth(), Room: handler.AnswerData}
 	for _, e := range slices.Backward(newest) {
 		data, _ := values.Of(&e)
-		out.Rows = append(out.Rows, event{e.Zxid, e.Type.String(), e.Path, preview(data)})
+		at := h.timeOf(x, &e)
+		if n := len(out.Rows); n > 0 && out.Rows[n-1].Time != 0 {
+			at = min(at, out.Rows[n-1].Time)
+		}
+		out.Rows = append(out.Rows, event{e.Zxid, at, e.Type.String(), e.Path, preview(data)})
 	}
 	return out, nil
+}
+
+// timeOf returns the time of an event, or 0. The history has none. A node has the exact time of its creation and of its last
+// change; for other events, it is the time at which this member applied them.
+func (h history) timeOf(x handler.Request, e *op.Event) op.Time {
+	switch s := x.State().Read(&op.Exists{Path: e.Path}, x.Auth()).Stat; {
+	case s != nil && s.Czxid == e.Zxid:
+		return s.Ctime
+	case s != nil && s.Mzxid == e.Zxid:
+		return s.Mtime
+	}
+	return h.AppliedAt(e.Zxid)
 }

@@ -70,21 +70,26 @@ func inUse(x handler.Request, dir string, q *Query) ([]string, int, error) {
 	}), hidden, err
 }
 
-// locks lists locks, the longest wait first. It reads only the wait queues of the page, and finds deadlocks among those.
+type lockPage struct {
+	page[contest]
+	Deadlock []spec.Wait `json:"deadlock,omitempty"`
+}
+
 func locks(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	return longestWaits(ctx, x, q)
+}
+
+// longestWaits lists locks, the longest wait first. It reads only the wait queues of the page, and finds deadlocks among those.
+func longestWaits(ctx context.Context, x handler.Request, q *Query) (out lockPage, err error) {
 	list, hidden, err := inUse(x, recipe.LocksDir, q)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	since := make(map[string]op.Time, len(list))
 	for _, name := range list {
 		since[name] = cmp.Or(x.State().Line(op.Join(recipe.LocksDir, name)).Since, math.MaxInt64)
 	}
 	slices.SortStableFunc(list, func(a, b string) int { return cmp.Compare(since[a], since[b]) })
-	var out struct {
-		page[contest]
-		Deadlock []spec.Wait `json:"deadlock,omitempty"`
-	}
 	var infos []*lock.Info
 	out.page, err = describe(cut(list, hidden, q), func(name string) (contest, error) {
 		i, err := lock.Inspect(ctx, x, name)

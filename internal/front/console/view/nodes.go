@@ -55,3 +55,31 @@ func rights(_ context.Context, x handler.Request, q *Query) (any, error) {
 		"rules": a.HasRules(), "administrator": a.Administers(x.Auth()), "perms": allowed.String(), "denied_by_acl": denied.String(),
 	}, nil
 }
+
+// place is a path at which a rule gives the caller other permissions than above it.
+type place struct {
+	Path  string `json:"path"`
+	Perms string `json:"perms"`
+}
+
+// granted returns the caller's places, by path. Without rules, there are none.
+func granted(x handler.Request) (all []place) {
+	allowed := func(path string) op.Perm {
+		perms, _ := handler.RightsAt(x.State(), path, x.Auth())
+		return perms
+	}
+	for r := range x.State().Access().Rules() {
+		if len(r.ACL) == 0 || !op.Permits(r.ACL, x.Auth(), op.AllPerm) {
+			continue
+		}
+		if perms := allowed(r.Path); r.Path == op.Root || perms != allowed(op.Parent(r.Path)) {
+			all = append(all, place{r.Path, perms.String()})
+		}
+	}
+	return all
+}
+
+// places shows callers what they may use. It reveals only rules that name the caller, and not whether their nodes exist.
+func places(_ context.Context, x handler.Request, q *Query) (any, error) {
+	return cut(granted(x), 0, q), nil
+}

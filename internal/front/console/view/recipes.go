@@ -14,10 +14,15 @@ import (
 )
 
 // services lists services, the least healthy first.
-func services(ctx context.Context, x handler.Request, q *Query) (any, error) {
+func (h history) services(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	all, err := handler.ListServices(ctx, x, nil)
 	if err != nil {
 		return nil, err
+	}
+	for _, c := range h.downServices(x) {
+		if c.Kind == "empty" {
+			all.Services = append(all.Services, spec.Service{Name: c.Name, Tags: []string{}})
+		}
 	}
 	list := slices.DeleteFunc(all.Services, func(s spec.Service) bool { return !q.matches(s.Name) && !q.matches(s.Tags...) })
 	slices.SortStableFunc(list, func(a, b spec.Service) int {

@@ -20,16 +20,19 @@ type link struct {
 	Label  string `json:"label"`
 }
 
-const hitsOfKind = 5
+const (
+	hitsOfKind  = 5
+	maxSearched = 20_000 // nodes of one request, or of each recipe
+)
 
-// search completes a path, and finds names that contain the filter. It leaves out what the caller may not read.
+// search completes a path, and finds recipes and sessions by name. It leaves out what the caller may not read.
 func search(_ context.Context, x handler.Request, q *Query) (any, error) {
 	hits := []link{}
 	for _, kind := range []struct{ screen, dir, label string }{
 		{"locks", recipe.LocksDir, "Lock"}, {"elections", recipe.ElectionsDir, "Election"}, {"services", discovery.Dir, "Service"},
 		{"queues", queue.Dir, "Queue"}, {"config", appconfig.Dir, "Configuration"},
 	} {
-		list, _, _ := names(x, kind.dir, q)
+		list, _, _ := someNames(x, kind.dir, q, maxSearched)
 		for _, name := range first(list, hitsOfKind) {
 			hits = append(hits, link{kind.screen, name, kind.label})
 		}
@@ -46,4 +49,65 @@ func search(_ context.Context, x handler.Request, q *Query) (any, error) {
 		hits = append(hits, link{"sessions", s.ID.String(), "Session " + s.Name})
 	}
 	return hits, err
+}
+
+// position is where find continues. Its fields are those of the next Query.
+type position struct {
+	Root  string `json:"name"`
+	After string `json:"from"`
+}
+
+// find lists the nodes whose name contains the filter; with a slash, their path must contain all of it. It visits only nodes
+// that the caller could list, and about maxSearched of them. If there are more, the answer says where to continue.
+func find(_ context.Context, x handler.Request, q *Query) (any, error) {
+	out := struct {
+		Rows     []link    `json:"rows"`
+		Searched int       `json:"searched"`
+		Next     *position `json:"next,omitempty"`
+	}{Rows: []link{}}
+	text := strings.Trim(strings.ToLower(strings.TrimSpace(q.Filter)), "/")
+	name := text[strings.LastIndexByte(text, '/')+1:]
+	matches := func(path string) bool {
+		return strings.Contains(strings.ToLower(op.Base(path)), name) && strings.Contains(strings.ToLower(path), text) &&
+			x.State().May(path, x.Auth(), op.Read)
+	}
+	for _, root := range readableRoots(x) {
+		at := position{Root: root}
+		if root == q.Name {
+			at.After = q.From
+		}
+		for more := root >= q.Name; more; {
+			if out.Searched >= maxSearched {
+				out.Next = &at
+				return out, nil
+			}
+			res := x.State().Read(&op.Subtree{Path: root, After: at.After, Limit: 1000}, x.Auth())
+			if res.Err != nil {
+				return nil, res.Err
+			}
+			for _, n := range res.Nodes {
+				if at.After = n.Path; matches(n.Path) {
+					if out.Rows = append(out.Rows, link{"tree", n.Path, "Node"}); len(out.Rows) == q.Limit {
+						return out, nil
+					}
+				}
+			}
+			out.Searched, more = out.Searched+len(res.Nodes), res.More
+		}
+	}
+	return out, nil
+}
+
+// readableRoots returns the tops of the subtrees that the caller may read, by path.
+func readableRoots(x handler.Request) (roots []string) {
+	readable := func(path string) bool { return x.State().May(path, x.Auth(), op.Read) }
+	if readable(op.Root) {
+		roots = append(roots, op.Root)
+	}
+	for _, p := range granted(x) {
+		if p.Path != op.Root && readable(p.Path) && !readable(op.Parent(p.Path)) {
+			roots = append(roots, p.Path)
+		}
+	}
+	return roots
 }

@@ -8,10 +8,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/vitals"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,6 +25,8 @@ type Query struct {
 	Limit  int      `json:"limit" min:"1" max:"200" default:"50"`
 	From   string   `json:"from"`  // first child
 	Since  *op.Zxid `json:"since"` // of events
+
+	Dismissed int64 `json:"dismissed" min:"0"` // in Unix milliseconds; leave out services that were gone by then
 }
 
 // matches reports whether one of the texts contains the filter, in any case.
@@ -39,11 +43,18 @@ func (v View) Answer(ctx context.Context, x handler.Request, q *Query) (*any, er
 	return &out, err
 }
 
-// All has the views by name.
-var All = map[string]View{
-	"children": children, "events": events, "rights": rights, "search": search,
-	"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
-	"services": services, "service": service, "queues": queues, "queue": queueItems, "configs": configs, "config": config,
+// history has the views that need more than one state.
+type history struct{ *vitals.Past }
+
+// All returns the views by name.
+func All(past *vitals.Past) map[string]View {
+	h := history{past}
+	return map[string]View{
+		"children": children, "events": h.events, "rights": rights, "places": places, "search": search, "find": find,
+		"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
+		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "configs": configs, "config": config,
+		"attention": h.attention,
+	}
 }
 
 // page is a part of a list.
@@ -81,11 +92,19 @@ func describe[T, Row any](p page[T], row func(T) (Row, error)) (page[Row], error
 
 // names returns the readable children of dir that match. Hidden doesn't depend on the filter, which would reveal their names.
 func names(x handler.Request, dir string, q *Query) (list []string, hidden int, err error) {
+	return someNames(x, dir, q, math.MaxInt)
+}
+
+// someNames is names for the first n children.
+func someNames(x handler.Request, dir string, q *Query, n int) (list []string, hidden int, err error) {
 	all, err := x.Names(dir, "")
 	if err != nil {
 		return nil, 0, err
 	}
 	for name, readable := range all {
+		if n--; n < 0 {
+			break
+		}
 		if !readable {
 			hidden++
 		} else if q.matches(name) {

@@ -4,11 +4,10 @@ import { Head } from '../dialogs.js'
 import { sentence } from '../format.js'
 import { escapePath, eventual, signedOut, useLive, view } from '../live.js'
 import { Copyable, Facts, Flag, Missing, PathForm, Section } from '../parts.js'
+import { inWords, permissions, Places } from '../places.js'
 import { go } from '../route.js'
 import { authorization, send } from '../socket.js'
 import { Table } from '../table.js'
-
-const permissions = Object.entries({ r: 'Read', w: 'Write', c: 'Create', d: 'Delete', a: 'Administer' })
 
 /** The ID of a digest identity has a password hash, which doesn't belong on a screen. */
 const nameOf = (/** @type {Identity} */ i) => (i.scheme === 'digest' ? i.id.split(':')[0] : i.id)
@@ -24,10 +23,7 @@ export function userName(all) {
 }
 
 /** @param {{acl: Grant[]}} props */
-export function Grants({ acl }) {
-  const words = (perms = '') => perms.length === permissions.length ? 'Everything' : permissions.filter(([letter]) => perms.includes(letter)).map(([, word]) => word).join(', ')
-  return html`<dl class="facts">${acl.map(g => html`<div><dt class="m">${label(g)}</dt><dd>${words(g.perms) || 'Nothing'}</dd></div>`)}</dl>`
-}
+export const Grants = ({ acl }) => html`<dl class="facts">${acl.map(g => html`<div><dt class="m">${label(g)}</dt><dd>${inWords(g.perms) || 'Nothing'}</dd></div>`)}</dl>`
 
 function SignIn() {
   const reason = signedOut.use()
@@ -101,6 +97,7 @@ export function Access({ name, identities }) {
         ${authorization.value ? html`<button class="btn pager" onClick=${() => authorization.set('')}>Sign out</button>` : html`<${SignIn} />`}
       </section>
       <section>
+        <${Places} />
         <${Section} title="What may I do at a path?" />
         <div class="tools"><${PathForm} label="Path" path=${path} button="Check" onSubmit=${check} /></div>
         <${Explanation} key=${checks + path} path=${path} identities=${identities} />

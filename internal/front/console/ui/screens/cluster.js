@@ -1,8 +1,9 @@
 import { html, useMemo, useRef } from '../shared/preact.js'
-import { coord, useCommands } from '../commands.js'
+import { ApplicationFindings } from '../attention.js'
+import { coord, prefix, useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
 import { count, date, duration, milliseconds, plural, sentence, size } from '../format.js'
-import { isRefusal, oldSince, useLive, view } from '../live.js'
+import { clock, isRefusal, oldSince, useLive, view } from '../live.js'
 import { Facts, Finding, Flag, Missing, Name, Section } from '../parts.js'
 import { Store } from '../store.js'
 import { Table } from '../table.js'
@@ -12,12 +13,12 @@ const verdicts = { healthy: 'Healthy', degraded: 'Degraded', no_quorum: 'No quor
 const severity = (/** @type {Health} */ h) => (h.status === 'no_quorum' ? 'bad' : 'warn')
 const hostOf = (/** @type {Member | undefined} */ m) => m?.peer_addr.replace(/:\d+$/, '')
 
-/** Members don't know each other's client addresses, so these links assume that all hosts use the port of this page. */
+/** Members don't know each other's client addresses, so these links assume that all hosts use the port of this page, and no proxy. */
 export const otherConsoles = new Store(/** @type {{name: string, url: string}[]} */ ([]))
 
 /** @param {Member[]} members */
 function rememberConsoles(members) {
-  const others = members.filter(m => hostOf(m) !== hostOf(members.find(x => x.self)))
+  const others = members.filter(m => !prefix && hostOf(m) !== hostOf(members.find(x => x.self)))
   otherConsoles.set(others.map(m => ({ name: m.name, url: `${location.protocol}//${hostOf(m)}:${location.port}/ui/` })))
 }
 
@@ -34,8 +35,8 @@ function Quorum({ members, leader, without }) {
   </svg>`
 }
 
-/** @param {Live<Health>} props */
-export function Verdict({ data, problem }) {
+/** @param {Live<Health> & {concerns: string}} props */
+export function Verdict({ data, problem, concerns }) {
   const old = oldSince.use() > 0
   if (isRefusal(problem)) return html`<a class="verdict" href="#access">Sign in to see the cluster’s health</a>`
   if (!data) return html`<span class="verdict dim">${problem?.detail ?? 'Checking the cluster…'}</span>`
@@ -43,7 +44,9 @@ export function Verdict({ data, problem }) {
   const unknown = old && data.status !== 'no_quorum'
   return html`<a class="verdict" href="#cluster">
     <span class=${colour || 'dim'}><${Quorum} ...${data} /></span>
-    <span class="cut">${unknown ? html`<b class="warn">Unknown:</b> was ${verdicts[data.status].toLowerCase()}` : html`<b class=${colour}>${verdicts[data.status]}:</b> ${data.meaning[0]}`}</span>
+    <span class="cut">${unknown ? html`<b class="warn">Unknown:</b> was ${verdicts[data.status].toLowerCase()}`
+      : concerns && !colour ? html`<b class="warn">Needs attention:</b> ${concerns}<span class="dim wide"> · the members are healthy</span>`
+      : html`<b class=${colour}>${verdicts[data.status]}:</b> ${data.meaning[0]}`}</span>
   </a>`
 }
 
@@ -93,45 +96,76 @@ function IfItFails({ member, status }) {
   return html`<span class="outcome ${critical ? 'warn' : 'dim'}"><${Quorum} members=${status.members} leader=${status.leader} without=${member.name} />${outcome()}</span>`
 }
 
+/** @type {(member: Member, status: Status) => Content} */
+function role(m, status) {
+  if (m.up) return m.leader ? html`<b>Leader</b>` : m.learner ? 'Learner' : 'Follower'
+  const report = status.reports[m.id]
+  // Without a report, the member was down when this one started.
+  const since = report && (report.free ? `Since ${date(clock.value - report.age)}` : `Since before ${status.name} started`)
+  return html`<${Flag} kind="warn"><span title=${since}>Down${report && ` for ${report.free ? '' : 'over '}${duration(report.age)}`}</span><//>`
+}
+
+const roundTrip = (ms = 0) => (ms ? ms.toFixed(ms < 1 ? 2 : 1) + ' ms' : '–')
+
+/** @type {(member: Member, status: Status) => Content} */
+function disk(m, status) {
+  const free = status.reports[m.id]?.free
+  if (!m.up || free === undefined) return '–'
+  return free < 2 ** 59 ? size(free) : status.free_bytes > 2 ** 59 ? 'In memory' : '–'
+}
+
 /** @type {(status: Status) => Column<Member>[]} */
 const columns = status => [
-  { title: 'Member', width: '16%', cell: m => html`<b><${Name} text=${m.name} /></b>` },
-  { title: 'Role', width: 90, cell: m => !m.up ? html`<${Flag} kind="warn">Down<//>` : m.leader ? html`<b>Leader</b>` : m.learner ? 'Learner' : 'Follower' },
-  { title: 'Peer address', width: '18%', class: 'm optional', cell: m => html`<${Name} text=${m.peer_addr || '–'} />` },
-  { title: 'Entries behind', width: 104, class: 'num', cell: m => (status.role === 'leader' ? count(m.lag) : '–') },
-  { title: 'Round trip', width: 90, class: 'num', cell: m => (m.up && !m.self ? milliseconds(m.rtt).toFixed(1) + ' ms' : '–') },
-  { title: 'Free disk', width: 90, class: 'num', cell: m => (!m.self ? '–' : status.free_bytes > 2 ** 59 ? 'In memory' : size(status.free_bytes)) },
+  { title: 'Member', width: '12%', cell: m => html`<b><${Name} text=${m.name} /></b>` },
+  { title: 'Role', width: 184, cell: m => role(m, status) },
+  { title: 'Peer address', width: '15%', class: 'm optional', cell: m => html`<${Name} text=${m.peer_addr || '–'} />` },
+  { title: 'Entries behind', width: 104, class: 'num', cell: m => (m.up && status.reports[m.id] ? count(status.reports[m.id].behind) : '–') },
+  { title: 'Round trip', width: 90, class: 'num', cell: m => (m.self ? html`<span class="dim">Local</span>` : m.up ? roundTrip(milliseconds(m.rtt)) : '–') },
+  { title: 'Free disk', width: 90, class: 'num', cell: m => disk(m, status) },
   { title: 'If it fails now', cell: m => html`<${IfItFails} member=${m} status=${status} />` },
 ]
 
-/** @param {{title: string, values: number[], format?: (n?: number) => string}} props */
-function Figure({ title, values, format = count }) {
-  const top = Math.max(...values, 1)
-  const line = values.length > 1 ? values : [values[0] ?? 0, values[0] ?? 0]
-  const points = line.map((v, i) => `${(100 * i) / (line.length - 1)},${30 - (v / top) * 24}`).join(' ')
+/** @param {{title: string, samples: Sample[], value: (s: Sample, i: number) => number, format?: (n?: number) => string}} props */
+function Figure({ title, samples, value, format = count }) {
+  const values = samples.map(value)
+  const peak = Math.max(...values, 0)
+  const [from, to] = [samples[0]?.uptime, samples.at(-1)?.uptime ?? 0]
+  const y = (v = 0) => 30 - (v / (peak || 1)) * 24
+  const points = values.length > 1 ? values.map((v, i) => `${(100 * (samples[i].uptime - from)) / (to - from)},${y(v)}`).join(' ') : `0,${y(peak)} 100,${y(peak)}`
   return html`<div>
-    <span class="note">${title}</span><b>${values.length ? format(values.at(-1)) : '–'}</b>
+    <span class="note">${title}</span>
+    <p class="line"><b>${values.length ? format(values.at(-1)) : '–'}</b><span class="note right">peak ${format(peak)}</span></p>
     <svg viewBox="0 0 100 32" preserveAspectRatio="none" aria-hidden="true"><polygon points="0,32 ${points} 100,32" /><polyline points=${points} /></svg>
   </div>`
 }
 
-/** @param {{status: Status}} props */
+/**
+ * The member has a sample for every 10 seconds of the last hour. The page adds its own, so that the figures are current.
+ * @param {{status: Status}} props
+ */
 function Load({ status }) {
-  const kept = useRef(/** @type {Status[]} */ ([]))
-  const all = useMemo(() => (kept.current = [...kept.current.filter(s => s.uptime !== status.uptime).slice(-900), status]), [status])
-  const rates = all.slice(1).map((s, i) => (1000 * (s.applied - all[i].applied)) / (milliseconds(s.uptime) - milliseconds(all[i].uptime)))
-  return html`<div class="box figures">
-    <${Figure} title="Log entries a second" values=${rates} />
-    <${Figure} title="Requests in progress" values=${all.map(s => s.pending)} />
-    <${Figure} title="Sessions" values=${all.map(s => s.sessions)} />
-    <${Figure} title="Data in memory" values=${all.map(s => s.memory_used)} format=${size} />
-  </div>`
+  /** @type {Sample[]} */
+  const past = useLive('/ui/views/load', 10_000).data ?? []
+  const kept = useRef(/** @type {Sample[]} */ ([]))
+  const now = milliseconds(status.uptime)
+  const own = useMemo(() => (kept.current = [...kept.current.filter(s => s.uptime < now && s.uptime > now - 60_000), { ...status, uptime: now }]), [status])
+  const all = [...past.filter(s => s.uptime < own[0].uptime - 1000), ...own]
+  const span = now - all[0].uptime
+  return html`
+    <${Section} title="Load of ${status.name}">${span > 59 * 60_000 ? 'The last hour' : span >= 1000 && `The last ${duration(span)}`}<//>
+    <div class="box figures">
+      <${Figure} title="Log entries a second" samples=${all.slice(1)}
+        value=${(/** @type {Sample} */ s, i = 0) => (1000 * (s.applied - all[i].applied)) / (s.uptime - all[i].uptime)} />
+      <${Figure} title="Requests in progress" samples=${all} value=${(/** @type {Sample} */ s) => s.pending} />
+      <${Figure} title="Sessions" samples=${all} value=${(/** @type {Sample} */ s) => s.sessions} />
+      <${Figure} title="Data in memory" samples=${all} value=${(/** @type {Sample} */ s) => s.memory_used} format=${size} />
+    </div>`
 }
 
-/** @param {{health: Live<Health>}} props */
-export function Cluster({ health }) {
+/** @param {{health: Live<Health>, attention: Attention}} props */
+export function Cluster({ health, attention }) {
   /** @type {Live<Status>} */
-  const { data: status, problem } = useLive('/v1/cluster')
+  const { data: status, problem } = useLive('/ui/views/cluster')
   const locks = useLive(status && view('locks', { limit: 5 })).data
   useCommands(
     { title: 'Show what is wrong', url: '/v1/cluster/health', coord: ['status'], go: 'report, _, err := coord.Ask(ctx, client, spec.ShowHealth, &spec.HealthWait{})' },
@@ -150,12 +184,12 @@ export function Cluster({ health }) {
     <${Head}>Cluster<//>
     ${health.data && html`<${HealthFindings} health=${health.data} members=${status.members} />`}
     ${locks && html`<${LockFindings} page=${locks} />`}
+    <${ApplicationFindings} attention=${attention} />
     <${Section} title="Members">
-      ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. As ${status.name} sees them${status.role !== 'leader' && '; only the leader knows how far each is behind'}.
+      ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. Round trips are from ${status.name}.
     <//>
     <${Table} label="Members" columns=${columns(status)} rows=${status.members} id=${(/** @type {Member} */ m) => m.name} />
     ${status.conditions && html`<${Section} title="Conditions of ${status.name}" />${status.conditions.map(c => html`<${ConditionFinding} of=${c} />`)}`}
-    <${Section} title="Load">Since you opened this screen<//>
     <${Load} key=${status.boot} status=${status} />
     <${Section} title="About ${status.name}" />
     <div class="columns">${facts.map(of => html`<${Facts} of=${of} />`)}</div>

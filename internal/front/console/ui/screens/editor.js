@@ -3,9 +3,11 @@ import { html, useLayoutEffect, useMemo, useRef, useState } from '../shared/prea
 import { golang } from '../commands.js'
 import { editable, tokensOf } from '../data.js'
 import { announce } from '../dialogs.js'
-import { escapePath } from '../live.js'
+import { nodeURL } from '../live.js'
 import { Action, Failure, Finding, Flag } from '../parts.js'
 import { authorization, send } from '../socket.js'
+import { compare } from '../words.js'
+import { commit, committing, isValue } from './values.js'
 
 // A browser needs seconds to lay out a mebibyte of text.
 export const maxLines = 1000
@@ -21,38 +23,57 @@ addEventListener('beforeunload', e => void (drafts.size && e.preventDefault()))
 
 /** @type {(node: TreeNode) => Command} */
 export const saving = ({ path, stat }) => ({
-  title: 'Change it if nobody else has', method: 'PUT', url: '/v1/nodes' + escapePath(path), if_match: `"${stat.etag}"`, stdin: true,
+  title: 'Change it if nobody else has', method: 'PUT', url: nodeURL(path), if_match: `"${stat.etag}"`, stdin: true,
   coord: ['set', path, '-', '--if-version', String(stat.version)],
   go: golang`node, err = client.Set(ctx, ${path}, data, coord.IfMatch(node))`,
 })
 
 /**
- * Numbered lines. With other, it begins near the first difference, and marks that line and all lines that other lacks.
+ * Numbered lines. With other, it begins near the first difference, and marks that line and all lines that other lacks. In
+ * these, it marks the words that differ.
  * @param {{label: string, text: string, other?: string}} props
  */
 export const Code = ({ label, text, other = text }) => useMemo(() => {
   const [lines, others] = [text.split('\n'), other.split('\n')]
-  const known = new Set(others)
   const differs = (lines.length > others.length ? lines : others).findIndex((_, i) => lines[i] !== others[i])
   const start = Math.max(0, differs - 10)
-  const shown = lines.slice(start, start + maxLines).join('\n').slice(0, maxCharacters)
-  const marked = (line = '', i = 0) => !known.has(line) || (start + i === differs && lines.length >= others.length)
+  /** @type {(own: string[], theirs: string[]) => {shown: string, marked: boolean[], changed: string}} */
+  function part(own, theirs) {
+    const known = new Set(theirs)
+    const shown = own.slice(start, start + maxLines).join('\n').slice(0, maxCharacters)
+    const marked = own.slice(start, start + maxLines).map((line, i) => !known.has(line) || (start + i === differs && own.length >= theirs.length))
+    return { shown, marked, changed: shown.split('\n').filter((_, i) => marked[i]).join('\n') }
+  }
+  const { shown, marked, changed } = part(lines, others)
+  const words = compare(changed, changed && part(others, lines).changed)
+  const nextMarked = () => html`<mark>${words.shift()?.map((word, i) => (i % 2 ? html`<strong>${word}</strong>` : word))}</mark>`
   return html`
     <div class="code m" tabindex="0" role="group" aria-label=${label} style=${{ counterReset: `line ${start}` }}>
-      ${shown.split('\n').map((line, i) => (marked(lines[start + i], i) ? html`<mark>${line}</mark>` : html`<div>${line}</div>`))}
+      ${shown.split('\n').map((line, i) => (marked[i] ? nextMarked() : html`<div>${line}</div>`))}
     </div>
     ${shown.length < text.length && html`<p class="note pager">Only a part of the data is shown.</p>`}`
 }, [text, other])
 
-/** @param {{path: string, node: TreeNode, onClose: () => void}} props */
-export function Editor({ path, node, onClose }) {
+/** Returns the text of a configuration's value, or null if the bytes aren't UTF-8. */
+function asText(/** @type {string | Bytes | null} */ body) {
+  try {
+    return body === null || typeof body === 'string' ? body : new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(body)
+  } catch {
+    return null
+  }
+}
+
+/** @param {{path: string, node: TreeNode, app: string, onClose: () => void}} props */
+export function Editor({ path, node, app, onClose }) {
   const [base] = useState(drafts.get(path)?.base ?? node)
   const form = useMemo(() => editable(base), [])
   const wasJSON = useMemo(() => /^\s*[{[]/.test(form.text) && !!tokensOf(form.text), [])
   const [text, setText] = useState(drafts.get(path)?.text ?? form.text)
   // A save replaces only a version that the user has seen: base, or theirs after a conflict.
   const [{ theirs, problem, busy }, setState] = useState(/** @type {{theirs?: TreeNode, problem?: Problem, busy?: boolean}} */ ({}))
-  const body = useMemo(() => form.encode(text), [text])
+  const versioned = isValue(app, base)
+  const [comment, setComment] = useState('')
+  const body = useMemo(() => (versioned ? asText(form.encode(text)) : form.encode(text)), [text, versioned])
   const area = useRef(document.body)
   useLayoutEffect(() => area.current.focus(), [])
 
@@ -66,13 +87,13 @@ export function Editor({ path, node, onClose }) {
   }
   async function save() {
     setState({ theirs, busy: true })
-    const command = saving(theirs ?? base)
-    const saved = await send({ ...command, body: body ?? '' })
+    const seen = theirs ?? base
+    const saved = await (versioned ? commit(committing(path, String(body), comment), path, seen.stat.etag) : send({ ...saving(seen), body: body ?? '' }))
     if (saved.problem) {
-      const current = saved.status === 412 ? await send({ url: command.url }) : saved
+      const current = saved.status === 412 ? await send({ url: nodeURL(path) }) : saved
       return setState({ theirs: current.data ?? theirs, problem: current.problem })
     }
-    announce(`Saved as version ${saved.data.stat.version}`)
+    announce(versioned ? `Saved as version ${saved.data.version} of ${app}` : `Saved as version ${saved.data.stat.version}`)
     close()
   }
 
@@ -81,20 +102,23 @@ export function Editor({ path, node, onClose }) {
     <div role="alert">
       ${problem && html`<${Failure} problem=${problem} />`}
       ${theirs && html`<${Finding} kind="warn" title="Not saved: somebody else has changed this node">
-        <p class="dim">You began with version ${base.stat.version}. Add their changes to your text below, or discard yours.</p>
+        <p class="dim">${!versioned && `You began with version ${base.stat.version}. `}Add their changes to your text below, or discard yours.</p>
       <//>`}
     </div>
     ${theirs && html`<div class="conflict">
       <div><h2>Yours</h2><${Code} label="Yours" text=${text} other=${theirText} /></div>
-      <div><h2>In the cluster, version ${theirs.stat.version}</h2><${Code} label="Theirs" text=${theirText} other=${text} /></div>
+      <div><h2>In the cluster${!versioned && `, version ${theirs.stat.version}`}</h2><${Code} label="Theirs" text=${theirText} other=${text} /></div>
     </div>`}
     <textarea ref=${area} class="input m editor" aria-label=${form.hex ? 'Data as hex' : 'Data'} spellcheck=${false} value=${text} onInput=${onInput} />
     <div class="tools">
+      ${versioned && html`<input class="input" name="comment" aria-label="Comment" placeholder="Comment" autocomplete="off"
+        onInput=${(/** @type {Typing} */ e) => setComment(e.currentTarget.value)} />`}
       <${Action} kind="main" disabled=${busy || body === null} onClick=${save}>
-        ${theirs ? `Replace version ${theirs.stat.version}` : `Save if still version ${base.stat.version}`}
+        ${versioned ? (theirs ? 'Replace their value' : 'Save as a new version') : theirs ? `Replace version ${theirs.stat.version}` : `Save if still version ${base.stat.version}`}
       <//>
       <button class="btn quiet" onClick=${close}>Discard</button>
-      ${body === null && html`<${Flag} kind="bad">Each byte needs two hex digits<//>`}
-      ${wasJSON && !tokensOf(text) && html`<${Flag} kind="warn">No longer valid JSON<//>`}
+      ${body === null && html`<${Flag} kind="bad">Each byte needs two hex digits${versioned && ', and a value must be UTF-8'}<//>`}
+      ${wasJSON && !tokensOf(text) ? html`<${Flag} kind="warn">No longer valid JSON<//>`
+        : form.indented && html`<span class="note right">Indented for editing. It is saved on one line, as it was.</span>`}
     </div>`
 }

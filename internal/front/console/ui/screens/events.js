@@ -1,9 +1,10 @@
 import { html, useLayoutEffect, useRef, useState } from '../shared/preact.js'
 import { coord, golang, useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
-import { plural } from '../format.js'
+import { date, plural, timeOfDay } from '../format.js'
 import { escapePath, follow, view } from '../live.js'
 import { Empty, Failure, Filter, Finding, Missing, Name, PathForm } from '../parts.js'
+import { Places } from '../places.js'
 import { go, href } from '../route.js'
 import { Table } from '../table.js'
 
@@ -41,6 +42,7 @@ function useEvents(path, filter, paused) {
 
 /** @type {Column<Change>[]} */
 const columns = [
+  { title: 'Time', width: 84, cell: e => (e.time ? html`<time datetime=${e.time} title=${date(e.time)}>${timeOfDay(e.time)}</time>` : '–') },
   { title: 'Position', width: 112, class: 'm', cell: e => e.zxid },
   { title: 'Event', width: 104, cell: e => e.type },
   { title: 'Node', width: '42%', class: 'm', cell: e => html`<a class="cut" href=${href('tree', e.path)}><${Name} text=${e.path} /></a>` },
@@ -68,7 +70,7 @@ function Stream({ path = '' }) {
     ${gap && html`<${Finding} kind="warn" title="Some events are missing"><p class="dim">The member’s history no longer had them.</p><//>`}
     ${problem && html`<${Failure} problem=${problem} />`}
     ${shown.length ? html`<${Table} label="Events, newest first" columns=${columns} rows=${shown} id=${({ n = 0 }) => String(n)} />`
-      : problem ? null
+      : problem ? problem.status === 403 && html`<${Places} screen="events" />`
       : !next ? html`<${Missing} />`
       : filter ? html`<${Empty} title="No event matches the filter yet" />`
       : html`<${Empty} title="No event yet" command=${coord('set', path.replace(/\/?$/, '/hello'), 'world', '-p')} />`}`

@@ -3,26 +3,29 @@ import { html, useMemo, useState } from '../shared/preact.js'
 import { golang, useCommands } from '../commands.js'
 import { asHex, asJSON, asYAML, bytesOf, tokensOf } from '../data.js'
 import { ask, Head } from '../dialogs.js'
-import { count, date, size } from '../format.js'
-import { escapePath, eventual, useLive } from '../live.js'
+import { count, date, plural, size } from '../format.js'
+import { eventual, nodeURL, useLive } from '../live.js'
 import { Action, Age, Choice, Facts, Missing, Section, SessionLink } from '../parts.js'
+import { places, Places, waysFrom } from '../places.js'
 import { go, href } from '../route.js'
+import { send } from '../socket.js'
 import { Grants } from './access.js'
 import { Code, drafts, Editor, maxLines, saving } from './editor.js'
+import { prune } from './prune.js'
+import { commit, committing, isKey, isValue, useApplication } from './values.js'
 
 export const join = (dir = '', name = '') => (dir === '/' ? '' : dir) + '/' + name
-const urlOf = (path = '') => '/v1/nodes' + escapePath(path)
 
 /** @type {(path: string, body: string) => Command} */
 const creating = (path, body) => ({
-  title: 'Create a child', method: 'PUT', url: urlOf(path) + '?parents', if_none_match: '*', body, coord: ['create', '-p', '--', path, body],
+  title: 'Create a child', method: 'PUT', url: nodeURL(path) + '?parents', if_none_match: '*', body, coord: ['create', '-p', '--', path, body],
   go: golang`child, err := client.Create(ctx, ${path}, []byte(${body}), coord.Parents())`,
 })
 
 /** @type {(node: TreeNode) => Command} */
 const deleting = ({ path, stat }) => ({
   title: stat.num_children ? 'Delete it and everything below it' : 'Delete it', method: 'DELETE',
-  url: urlOf(path) + (stat.num_children ? '?recursive' : ''), if_match: `"${stat.etag}"`,
+  url: nodeURL(path) + (stat.num_children ? '?recursive' : ''), if_match: `"${stat.etag}"`,
   coord: ['rm', path, '--if-version', String(stat.version), ...(stat.num_children ? ['-R'] : [])],
   go: golang`err = client.Delete(ctx, ${path}, coord.IfMatch(node)` + (stat.num_children ? ', coord.Recursive())' : ')'),
 })
@@ -34,8 +37,41 @@ function download(node) {
   URL.revokeObjectURL(url)
 }
 
-/** @param {{node: TreeNode, onEdit: () => void}} props */
-function Viewer({ node, onEdit }) {
+/** Asks for a new node: the one at path, or with child one below it. */
+function create(app = '', path = '', child = false) {
+  const target = (/** @type {Record<string, string>} */ v) => (child ? join(path, v.Name.trim().replace(/^\/+|\/+$/g, '')) : path)
+  const keyed = isKey(app, child ? join(path, 'NAME') : path)
+  ask({
+    title: child ? `Create a node below ${path}` : `Create ${path}`,
+    text: keyed ? `A new key makes a version of the configuration of ${app}.` : child ? 'A name with slashes also creates the nodes in between.' : 'Missing parents are created too.',
+    fields: child ? ['Name', 'Data'] : ['Data'], button: 'Create', done: 'Node created', onDone: (_, v) => go('tree', target(v)),
+    command: v => (isKey(app, target(v)) ? committing : creating)(target(v), v.Data),
+    run: (command, _, v) => (isKey(app, target(v)) ? commit(command, target(v)) : send(command)),
+  })
+}
+
+/** @type {(app: string, node: TreeNode) => Promise<void>} */
+async function remove(app, node) {
+  const { path, stat } = node
+  const question = { title: `Delete ${path}?`, retype: path.split('/').at(-1), button: 'Delete', onDone: () => go('tree', path.replace(/\/[^/]*$/, '')) }
+  if (isValue(app, node)) {
+    return ask({
+      ...question, text: `This makes a version of the configuration of ${app}. A rollback restores the value.`, fields: ['Comment'],
+      done: made => `Deleted in version ${made.version} of ${app}`, command: v => committing(path, null, v.Comment), run: command => commit(command, path, stat.etag),
+    })
+  }
+  /** @type {{nodes: number, bytes: number} | undefined} */
+  const usage = stat.num_children ? (await send({ url: eventual(nodeURL(path)) + '&quota' })).data : undefined
+  const steps = usage && usage.nodes > 10_000 && 'That takes several steps, so others can see the subtree partly deleted. '
+  ask({
+    ...question, done: answer => (answer.deleted > 1 ? `${plural(answer.deleted, 'node')} deleted` : 'Node deleted'),
+    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}This can’t be undone.`,
+    command: deleting(node), run: (command, progress) => prune(command, node, usage?.nodes ?? 0, progress),
+  })
+}
+
+/** @param {{node: TreeNode, app: string, onEdit: () => void}} props */
+function Viewer({ node, app, onEdit }) {
   const { path, stat } = node
   const tokens = useMemo(() => tokensOf(node.data ?? ''), [node.data])
   const formats = node.data_base64 ? ['Hex'] : tokens ? ['JSON', 'YAML', 'Text', 'Hex'] : ['Text', 'Hex']
@@ -46,22 +82,14 @@ function Viewer({ node, onEdit }) {
     return tokens && format !== 'Text' ? (format === 'JSON' ? asJSON : asYAML)(tokens) : node.data
   }, [stat.etag, format])
 
-  const create = () => ask({
-    title: `Create a node below ${path}`, text: 'A name with slashes also creates the nodes in between.', fields: ['Name', 'Data'],
-    button: 'Create', done: 'Node created', command: v => creating(join(path, v.Name.trim().replace(/^\/+|\/+$/g, '')), v.Data), onDone: made => go('tree', made.path),
-  })
-  const remove = () => ask({
-    title: `Delete ${path}?`, text: `${stat.num_children ? 'Everything below it is deleted too. ' : ''}This can’t be undone.`, retype: path.split('/').at(-1),
-    button: 'Delete', done: 'Node deleted', command: deleting(node), onDone: () => go('tree', path.replace(/\/[^/]*$/, '')),
-  })
   return html`
     <div class="tools">
       ${stat.data_length > 0 && html`<${Choice} label="Show the data as" options=${formats} value=${format} onChange=${choose} />
         <button class="btn quiet" onClick=${() => download(node)}>Download</button>`}
       <div class="line right">
         <${Action} id="edit" onClick=${onEdit}>Edit<//>
-        ${!stat.ephemeral_owner && html`<${Action} onClick=${create}>New child…<//>`}
-        ${path !== '/' && html`<${Action} kind="danger" onClick=${remove}>Delete…<//>`}
+        ${!stat.ephemeral_owner && html`<${Action} onClick=${() => create(app, path, true)}>New child…<//>`}
+        ${path !== '/' && html`<${Action} kind="danger" onClick=${() => remove(app, node)}>Delete…<//>`}
       </div>
     </div>
     ${stat.data_length ? html`<${Code} label="Data" text=${text} />` : html`<p class="box empty dim">This node has no data.</p>`}`
@@ -69,7 +97,7 @@ function Viewer({ node, onEdit }) {
 
 /** @param {{node: TreeNode}} props */
 function About({ node: { path, stat } }) {
-  const acl = useLive(eventual(urlOf(path)) + '&acl').data?.acl
+  const acl = useLive(eventual(nodeURL(path)) + '&acl').data?.acl
   const facts = {
     Version: count(stat.version), Size: size(stat.data_length), Children: count(stat.num_children), Kind: stat.kind, TTL: stat.ttl,
     Session: stat.ephemeral_owner && html`<${SessionLink} id=${stat.ephemeral_owner} />`,
@@ -82,14 +110,30 @@ function About({ node: { path, stat } }) {
   </div>`
 }
 
+/**
+ * Stands in for a node that is missing, or that the user may not read.
+ * @param {{path: string, app?: string, problem?: Problem}} props
+ */
+function Absent({ path, app, problem }) {
+  places.use()
+  if (problem?.status === 403 && waysFrom(path).length) return html`<p class="dim">You may not read this node, but you have rights below it.</p><${Places} />`
+  return html`
+    <${Missing} problem=${problem} />
+    ${problem?.status === 403 && html`<${Places} />`}
+    ${problem?.status === 404 && html`<div class="tools"><${Action} onClick=${() => create(app, path)}>Create…<//></div>`}`
+}
+
 export function NodePane({ path = '' }) {
   /** @type {Live<TreeNode>} */
-  const { data: node, problem } = useLive(eventual(urlOf(path)))
+  const { data: node, problem } = useLive(eventual(nodeURL(path)))
+  const app = useApplication(path)
+  const versioned = !!app && !!node && isValue(app, node)
   const [editing, setEditing] = useState(drafts.has(path))
   useCommands(
-    { title: 'Show this node', url: urlOf(path), coord: ['get', path], go: golang`node, err := client.Get(ctx, ${path})` },
-    { title: 'List its children', url: urlOf(path) + '?children', coord: ['ls', path], go: golang`children := client.Children(ctx, ${path})` },
-    node && saving(node), creating(join(path, 'NAME'), 'DATA'), path !== '/' && node && deleting(node),
+    { title: 'Show this node', url: nodeURL(path), coord: ['get', path], go: golang`node, err := client.Get(ctx, ${path})` },
+    { title: 'List its children', url: nodeURL(path) + '?children', coord: ['ls', path], go: golang`children := client.Children(ctx, ${path})` },
+    ...(versioned ? [committing(path, 'VALUE'), committing(path, null)]
+      : [node && saving(node), (isKey(app, join(path, 'NAME')) ? committing : creating)(join(path, 'NAME'), 'DATA'), path !== '/' && node && deleting(node)]),
   )
   function closeEditor() {
     setEditing(false)
@@ -99,8 +143,10 @@ export function NodePane({ path = '' }) {
     i === all.length - 1 ? html`/<b><bdi>${name}</bdi></b>` : html`/<a href=${href('tree', '/' + all.slice(0, i + 1).join('/'))}><bdi>${name}</bdi></a>`)
   return html`<div class="pane">
     <${Head}><span class="path">${crumbs}</span><//>
-    ${!node && html`<${Missing} problem=${problem} />`}
-    ${editing ? html`<${Editor} path=${path} node=${node} onClose=${closeEditor} />`
-      : node && html`<div class="node"><div><${Viewer} node=${node} onEdit=${() => setEditing(true)} /></div><${About} node=${node} /></div>`}
+    ${versioned && html`<p class="dim belongs">A value of the <a href=${href('config', app)}>configuration of <bdi>${app}</bdi></a>. Each change makes a version.</p>`}
+    ${!node && html`<${Absent} path=${path} app=${app} problem=${problem} />`}
+    ${app === undefined ? null
+      : editing ? html`<${Editor} path=${path} node=${node} app=${app} onClose=${closeEditor} />`
+      : node && html`<div class="node"><div><${Viewer} node=${node} app=${app} onEdit=${() => setEditing(true)} /></div><${About} node=${node} /></div>`}
   </div>`
 }

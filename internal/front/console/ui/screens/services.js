@@ -24,13 +24,14 @@ function Details({ name = '' }) {
   if (!data) return html`<${Missing} problem=${problem} />`
   return html`
     <${DetailsHead} name=${name}><span class="note">${plural(data.total, 'instance')}</span><//>
+    ${!data.total && html`<p class="dim">No instance is registered. An instance leaves when its program stops or its session expires.</p>`}
     <ul class="entries">${data.rows.map(i => html`<${InstanceEntry} instance=${i} />`)}</ul>
     <${Pager} page=${data} onMove=${setOffset} />`
 }
 
 /** @param {Service} s */
 function health(s) {
-  if (!s.passing && !s.warning) return html`<${Flag} kind="bad">Down<//>`
+  if (!s.passing && !s.warning) return html`<${Flag} kind="bad">${s.critical ? 'Down' : 'No instance'}<//>`
   return s.warning || s.critical ? html`<${Flag} kind="warn">Degraded<//>` : 'Healthy'
 }
 
@@ -39,7 +40,7 @@ const list = {
   title: 'Services', view: 'services', order: 'least healthy first', id: s => s.name,
   columns: [
     { title: 'Service', cell: s => html`<${Name} text=${s.name} />` },
-    { title: 'Health', width: 112, cell: health },
+    { title: 'Health', width: 124, cell: health },
     { title: 'Tags', class: 'optional', cell: s => html`<${Name} text=${s.tags.join(', ')} />` },
     { title: 'Passing', width: 72, class: 'num', cell: s => count(s.passing) },
     { title: 'Warning', width: 72, class: 'num', cell: s => count(s.warning) },

@@ -3,20 +3,19 @@ import { html, useLayoutEffect, useState } from '../shared/preact.js'
 import { count, sentence } from '../format.js'
 import { useLive, view } from '../live.js'
 import { Name, useTint } from '../parts.js'
+import { places, towards, waysFrom } from '../places.js'
 import { go } from '../route.js'
 import { join, NodePane } from './node.js'
 
 const limit = 100
 const indent = (level = 0) => ({ paddingLeft: level * 14 - 6 })
 
-/** Returns the name of the child of dir that leads to path; "" if path isn't below dir. */
-const towards = (dir = '', path = '') => path.startsWith(join(dir, '')) ? path.slice(join(dir, '').length).split('/')[0] : ''
-
 /** @param {{node: Child, path: string, level: number, selected: string}} props */
 function Item({ node, path, level, selected }) {
   const above = towards(path, selected) !== ''
-  const branch = level === 1 || above || !!node.children || 'unlisted' in node
-  const [open, setOpen] = useState(level === 1 || above)
+  const leadsOn = !Number(node.mzxid) && waysFrom(path).length > 0 // through a node that the user can't read
+  const branch = level === 1 || above || leadsOn || !!node.children || !node.mzxid
+  const [open, setOpen] = useState(level === 1 || above || (leadsOn && !node.mzxid))
   const element = useTint(node.mzxid && `${node.mzxid} ${node.children}`)
   useLayoutEffect(() => {
     if (above) setOpen(true)
@@ -50,6 +49,7 @@ function Branch({ dir, level, selected }) {
   const [starts, setStarts] = useState(['']) // of this page, and of those that led to it
   /** @type {Live<{rows: Child[], next?: string}>} */
   const { data, problem } = useLive(view('children', { name: dir, from: starts[0], limit }))
+  places.use()
   const wanted = towards(dir, selected)
   useLayoutEffect(() => {
     const paged = data?.next || starts[0]
@@ -60,12 +60,13 @@ function Branch({ dir, level, selected }) {
   const extra = (text, to) => html`<div role="treeitem" class=${to ? 'link' : 'note'} aria-level=${level} aria-selected="false" tabindex="-1"
     style=${indent(level)} onClick=${to && (() => setStarts(to))}><span class="twist" /><span class="cut" title=${text}>${text}</span></div>`
   // A user may have rights below a node that the user can't list.
-  const rows = data?.rows ?? (wanted && problem?.status === 403 ? [{ name: wanted, unlisted: true }] : [])
+  const ways = problem?.status === 403 ? waysFrom(dir) : []
+  const rows = data?.rows ?? (problem?.status === 403 ? [...new Set([...ways, wanted])].filter(Boolean).sort().map(name => ({ name })) : [])
   return html`
     ${starts.length > 1 && extra('Earlier nodes', starts.slice(1))}
     ${rows.map(node => html`<${Item} key=${node.name} node=${node} path=${join(dir, node.name)} level=${level} selected=${selected} />`)}
     ${data?.next && extra(`Next ${limit} nodes`, [data.next, ...starts])}
-    ${problem && extra(sentence(problem.detail))}`
+    ${problem && !ways.length && extra(sentence(problem.detail))}`
 }
 
 /** @param {KeyboardEvent & {currentTarget: HTMLElement, target: HTMLElement}} e */

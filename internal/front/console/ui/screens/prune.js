@@ -1,0 +1,46 @@
+// Deletes a subtree of any size.
+import { count, plural } from '../format.js'
+import { nodeURL, sleep } from '../live.js'
+import { send } from '../socket.js'
+
+const stepNodes = 1000 // far below the limit of a request, so that other writes needn't wait long
+
+/**
+ * Sends the command that deletes a subtree. If that is too large for one request, it deletes in steps, from the leaves up, as
+ * coord rm does. Each step checks the ETag of the top node. It stops once progress returns false.
+ * @type {(command: Command, top: TreeNode, total: number, progress: (text: string) => boolean) => Promise<Answer<any>>}
+ */
+export async function prune(command, top, total, progress) {
+  const whole = await send(command)
+  if (whole.problem?.code !== 'too_large') return whole
+  let deleted = 0
+
+  /** @type {(paths: string[]) => Promise<Problem | undefined>} */
+  async function remove(paths) {
+    for (;;) {
+      if (!progress(`${count(deleted)} of ${plural(Math.max(total, deleted), 'node')} deleted`)) return { status: 0, code: 'stopped', detail: 'you have stopped the deletion' }
+      const txn = { checks: [{ path: top.path, if_match: top.stat.etag }], ops: paths.map(path => ({ op: 'delete', path, recursive: true })) }
+      const { data, problem } = await send({ method: 'POST', url: '/v1/txn', body: JSON.stringify(txn) })
+      if (!problem) {
+        for (const result of data.results) deleted += result.deleted
+        return
+      }
+      if (problem.status === 429) { // the account's rate; nothing was changed
+        await sleep(1000)
+        continue
+      }
+      const gone = problem.code === 'no_node' && problem.path !== top.path // another client has deleted a node
+      if (!gone && problem.code !== 'too_large') return problem
+      if (paths.length > 1) return (await remove(paths.slice(0, paths.length >> 1))) ?? remove(paths.slice(paths.length >> 1))
+      if (gone) return
+      /** @type {Live<{children: Child[]}>} */
+      const page = await send({ url: `${nodeURL(paths[0])}?children&limit=${stepNodes}` })
+      if (!page.data?.children.length) return page.problem ?? problem
+      const failed = await remove(page.data.children.map(child => `${paths[0]}/${child.name}`))
+      if (failed) return failed
+    }
+  }
+  const problem = await remove([top.path])
+  if (!problem) return { status: 200, data: { deleted } }
+  return { status: problem.status, problem: { ...problem, detail: `${plural(deleted, 'node')} deleted, the others remain: ${problem.detail}` } }
+}
