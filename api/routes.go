@@ -87,6 +87,7 @@ func (s *Server) newRoutes() []route {
 
 		longPoll(spec.ListServices, "service_read", handler.ServiceListChanges, handler.ListServices),
 		longPoll(spec.ResolveService, "service_read", handler.ServiceChanges, handler.ResolveService),
+		withState(spec.ListTargets, "service_read", (*call).reading, handler.ListTargets),
 		withState(spec.ReadInstance, "service_read", (*call).reading, handler.ReadInstance),
 		alsoOnSocket(custom(spec.RegisterInstance, "service_write", (*call).registerInstance), spec.RegisterInstance, handler.RegisterInstance),
 		withState(spec.UpdateInstance, "service_write", (*call).writing, handler.UpdateInstance),

@@ -18,6 +18,12 @@ var (
 		Detail:  "A service that nobody has registered has no instances. From one poll to the next, no change is missed.",
 		Answer:  "The instances that match, by ID.",
 	})
+	ListTargets = newRoute[TargetQuery, []ScrapeTarget](Info{
+		Method: "GET", Path: "/v1/targets", ID: "listTargets", Group: "services", Headers: Reading,
+		Summary: "List instances for the HTTP service discovery of Prometheus",
+		Detail:  "Without `service`, services that the caller may not read are left out.",
+		Answer:  "A list with one object for each instance, by service and ID: `targets` has its address and port, and `labels` the rest.",
+	})
 	ReadInstance = newRoute[InstanceName, Instance](Info{
 		Method: "GET", Path: "/v1/services/{name}/instances/{id}", ID: "readInstance", Headers: Reading,
 		Summary: "Read one instance", Answer: "The instance as it is now.",
@@ -60,6 +66,18 @@ type Resolve struct {
 	ServiceName
 	Poll
 	Matching
+}
+
+// TargetQuery has the parameters of ListTargets.
+type TargetQuery struct {
+	Services []string `json:"service" doc:"only instances of this service; can be repeated (default: all services)"`
+	Matching
+}
+
+// ScrapeTarget is an instance in the form of Prometheus's HTTP service discovery.
+type ScrapeTarget struct {
+	Targets []string          `json:"targets" doc:"address and port of the instance"`
+	Labels  map[string]string `json:"labels" doc:"their names begin with __meta_coord_"`
 }
 
 // Matching says which instances are meant.

@@ -1,0 +1,63 @@
+package handler
+
+import (
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/op"
+)
+
+// ListTargets answers spec.ListTargets.
+func ListTargets(ctx context.Context, x Request, in *spec.TargetQuery) (*[]spec.ScrapeTarget, error) {
+	out := []spec.ScrapeTarget{}
+	add := func(service string) error {
+		list, _, err := discovery.New(x).Resolve(ctx, service, discovery.Query{Passing: in.Passing, Tags: in.Tags}, op.ReadOptions{})
+		for i := range list {
+			out = append(out, targetOf(&list[i]))
+		}
+		return err
+	}
+	if len(in.Services) == 0 {
+		_, err := eachName(x, discovery.Dir, spec.Page{}, func(name string) error {
+			if discovery.CheckName(name) != nil {
+				return nil // a node that is no service
+			}
+			return add(name)
+		})
+		return &out, err
+	}
+	for _, service := range slices.Compact(slices.Sorted(slices.Values(in.Services))) {
+		if err := add(service); err != nil {
+			return nil, err
+		}
+	}
+	return &out, nil
+}
+
+func targetOf(x *discovery.Instance) spec.ScrapeTarget {
+	const prefix = "__meta_coord_"
+	port := strconv.Itoa(int(x.Port))
+	labels := map[string]string{
+		prefix + "service": x.Service, prefix + "id": x.ID, prefix + "address": x.Address, prefix + "port": port,
+		prefix + "status": string(x.Status),
+		prefix + "tags":   "," + strings.Join(x.Tags, ",") + ",", // so that .*,v1,.* matches at any position
+	}
+	for _, key := range slices.Sorted(maps.Keys(x.Meta)) { // of two keys with the same label, always the same one wins
+		labels[prefix+"meta_"+strings.Map(inLabel, key)] = x.Meta[key]
+	}
+	return spec.ScrapeTarget{Targets: []string{net.JoinHostPort(x.Address, port)}, Labels: labels}
+}
+
+// inLabel replaces a character that the name of a label can't have. Prometheus 2 refuses the whole list for one such name.
+func inLabel(r rune) rune {
+	if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+		return r
+	}
+	return '_'
+}
