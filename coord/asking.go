@@ -160,8 +160,8 @@ func (e *engine) takeItem(s *subscription) (it item, ok bool, err error) {
 // resume continues a paused watch. The caller holds e.mu.
 func (s *subscription) resume() {
 	s.bytes = 0
-	if s.paused && s.err == nil {
-		s.paused = false
+	if s.e.p.paused[s] {
+		delete(s.e.p.paused, s)
 		s.e.p.waiting = append(s.e.p.waiting, s)
 		s.e.signal()
 	}

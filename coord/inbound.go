@@ -155,7 +155,7 @@ func (e *engine) watchFrame(f frame.Frame) error {
 		e.seen = max(e.seen, f.Pos)
 		if s := e.p.subs[f.Watch]; s != nil && s.events(f) {
 			e.dropWatch(s)
-			s.paused = true
+			e.p.paused[s] = true
 		}
 	case *frame.Bookmark:
 		if s := e.p.subs[f.Watch]; s != nil {
@@ -188,6 +188,7 @@ func (e *engine) dropWatch(s *subscription) {
 		e.p.unwatch = append(e.p.unwatch, s.id)
 		s.id = 0
 	}
+	delete(e.p.paused, s)
 	e.p.waiting = slices.DeleteFunc(e.p.waiting, func(x *subscription) bool { return x == s })
 	e.signal()
 }

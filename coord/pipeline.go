@@ -36,6 +36,7 @@ type pipeline struct {
 
 	subs    map[uint64]*subscription // active or requested on this connection, by ID
 	waiting []*subscription          // to be requested
+	paused  map[*subscription]bool   // ended at the server because their buffers are full
 	unwatch []uint64                 // IDs of watches and writes to be ended on this connection
 
 	room    int // maximum number of unanswered requests on this connection
@@ -66,7 +67,9 @@ type answer struct {
 }
 
 func newPipeline(session bool) *pipeline {
-	return &pipeline{session: session, next: 1, calls: map[uint64]*call{}, subs: map[uint64]*subscription{}}
+	return &pipeline{
+		session: session, next: 1, calls: map[uint64]*call{}, subs: map[uint64]*subscription{}, paused: map[*subscription]bool{},
+	}
 }
 
 func (p *pipeline) id() uint64 {
@@ -381,6 +384,9 @@ func (p *pipeline) end(why error) {
 		p.subs[id].fail(why)
 	}
 	for _, s := range p.waiting {
+		s.fail(why)
+	}
+	for s := range p.paused {
 		s.fail(why)
 	}
 	last := p.lastID

@@ -27,7 +27,6 @@ type subscription struct {
 	initial []op.Node // nodes of an initial state that is still arriving
 	items   []item    // not yet read
 	bytes   int       // approximate size of items
-	paused  bool      // ended at the server because the buffer was full
 	err     error     // returned after the last item
 
 	ready chan struct{} // signalled when there are items or an error; capacity 1
@@ -58,6 +57,10 @@ func newSubscription(e *engine, want frame.Watch) *subscription {
 	return s
 }
 
+// restarts reports whether the watch begins again with the state, where others continue at their position. A Cache needs that:
+// a watch that continues misses changes of rights, and most replayed events have no data.
+func (s *subscription) restarts() bool { return s.want.Types == watch.Copy }
+
 // request returns the frame that starts the watch, or continues it at its position.
 func (s *subscription) request() frame.Frame {
 	if s.awaits != nil {
@@ -67,7 +70,7 @@ func (s *subscription) request() frame.Frame {
 	}
 	w := s.want
 	w.ID = s.id
-	if s.placed {
+	if s.placed && !s.restarts() {
 		w.Start, w.Since, w.Options = frame.FromSince, s.pos, op.ReadOptions{}
 	}
 	return &w
@@ -92,6 +95,7 @@ func (s *subscription) state(f *frame.Initial) {
 		return
 	}
 	s.pos, s.placed = f.Pos, true
+	s.items, s.bytes = nil, 0 // the state replaces them
 	s.put(item{pos: f.Pos, state: true, nodes: s.initial})
 	s.initial = nil
 }
@@ -108,7 +112,7 @@ func (s *subscription) events(f *frame.Events) (full bool) {
 	}
 	s.pos = f.Pos
 	s.put(item{pos: f.Pos, events: f.Events})
-	return s.bytes > bufferBytes
+	return s.bytes > bufferBytes && (len(s.items) > 1 || !s.restarts()) // one large value is no reason to read everything again
 }
 
 // bookmark adds a position. If the last item is only a position too, bookmark updates that item. Otherwise the buffer

@@ -29,6 +29,10 @@ func (s Scope) reaches(levels int) bool {
 // Types is a set of event types. The empty set stands for all types.
 type Types uint8
 
+// Copy has all types, for a reader that keeps a copy of the nodes. Its stream also ends with history_gone if the rules take
+// away a part of what it covers, because the copy of that part would become stale unnoticed.
+const Copy Types = 1<<7 | 1<<op.Created | 1<<op.Changed | 1<<op.Deleted | 1<<op.ACLChanged
+
 // TypesOf returns the set of these types.
 func TypesOf(types ...op.EventType) Types {
 	var set Types

@@ -106,7 +106,7 @@ func (s *Stream) review(pos op.Zxid) error {
 	case f.awaitsDeletion() && !now.reads(f.Path, f):
 	case now.hides(f), before.reads(f.Path, f) && !now.reads(f.Path, f):
 		return &op.Error{Code: op.Denied, Path: f.Path, Detail: "the rules no longer let the caller read " + f.Path}
-	case now.revealsMore(before, f):
+	case now.revealsMore(before, f), f.Types == Copy && before.revealsMore(now, f):
 		return rightsChanged(pos)
 	}
 	s.rules = now

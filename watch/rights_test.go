@@ -57,6 +57,20 @@ func TestRulesChange(t *testing.T) {
 	}
 }
 
+// TestCopyLosesPart: the stream of a copy ends if the rules take away a part of it, but not for another change of the rules.
+func TestCopyLosesPart(t *testing.T) {
+	h := New(Limits{}, nil, 0, 0)
+	h.SetRules(&readable{map[string]bool{"/": true}})
+	s := subscribe(t, h, Filter{Path: "/a", Scope: Subtree, Types: Copy}, 0)
+	h.SetRules(&readable{map[string]bool{"/": true, "/b": false}})
+	if _, _, err := s.Take(1); err != nil {
+		t.Error(err)
+	}
+	h.SetRules(&readable{map[string]bool{"/": true, "/a/b": false}})
+	_, _, err := s.Take(1)
+	wantCode(t, err, op.HistoryGone)
+}
+
 // TestDeletionWithoutRight: the stream of a lock's holder goes on while the right is missing, until its node is deleted.
 func TestDeletionWithoutRight(t *testing.T) {
 	h := New(Limits{}, nil, 0, 0)

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
@@ -53,6 +55,42 @@ func TestRightLost(t *testing.T) {
 			t.Errorf("exit %d:\n%s", code, p.err.String())
 		}
 	}
+}
+
+// TestCacheAndRules: a change of the rules ends the watch of a Cache with history_gone or denied. The copy then has what its
+// caller may read. The test is here because only these members have administrators.
+func TestCacheAndRules(t *testing.T) {
+	url, file, admin, _ := closedMember(t)
+	admin("set", "/t/a/b", "1", "--parents")
+	client, err := coord.New(coord.WithEndpoints(url), coord.WithTokenFile(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	c, err := client.Cache(t.Context(), "/t", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	has := func(want string, wantErr error) func() bool {
+		return func() bool {
+			var got []string
+			nodes, _ := c.Subtree("/t")
+			for _, n := range nodes {
+				got = append(got, n.Path+"="+string(n.Data))
+			}
+			return strings.Join(got, " ") == want && errors.Is(c.Err(), wantErr)
+		}
+	}
+	admin("rules", "set", "/t/a", "ops=admin")
+	until(t, "the hidden part is gone", has("/t=", nil))
+	admin("rules", "rm", "/t/a")
+	until(t, "it is back", has("/t= /t/a= /t/a/b=1", nil))
+	admin("rules", "set", "/t", "ops=admin")
+	admin("set", "/t/a/b", "2")
+	until(t, "the copy stays, with an error", has("/t= /t/a= /t/a/b=1", coord.ErrDenied))
+	admin("rules", "rm", "/t")
+	until(t, "it follows again", has("/t= /t/a= /t/a/b=2", nil))
 }
 
 // TestTokenReplaced: commands go on with the new token of a file or a context. With a fixed token, they fail.
