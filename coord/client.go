@@ -17,6 +17,7 @@ type Client struct {
 	mu       sync.Mutex
 	sessions []*Session // open ones; own removes those that have ended
 	closed   bool
+	closing  bool // Shutdown has begun
 
 	farewells sync.WaitGroup // of closed sessions that the cluster may still have
 }
@@ -55,7 +56,7 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 }
 
 // Close closes the connections of the Client and its sessions, and returns when their goroutines have ended. Sessions
-// that are still open expire after their timeout. Waiting calls return ErrClosed.
+// that are still open expire after their timeout; Shutdown ends them at once. Waiting calls return ErrClosed.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	sessions := c.sessions
@@ -73,15 +74,41 @@ func (c *Client) Close() error {
 	return nil
 }
 
+// Shutdown closes all sessions of the Client, which frees their locks and deletes their ephemeral nodes at once, and then the
+// Client. Stop the work that needs a lock first. ctx may have ended already: like Session.Close, Shutdown then waits for half a
+// second. After an error, the Client is closed too, and sessions expire after their timeout.
+func (c *Client) Shutdown(ctx context.Context) error {
+	defer c.Close()
+	c.mu.Lock()
+	sessions := slices.Clone(c.sessions)
+	c.closing = true
+	c.mu.Unlock()
+	errs := make([]error, len(sessions))
+	var all sync.WaitGroup
+	for i, s := range sessions {
+		all.Go(func() { errs[i] = s.Close(ctx) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// ending reports whether Close or Shutdown was called.
+func (c *Client) ending() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closed || c.closing
+}
+
 // own registers a session, so that Close also closes its connection. It returns false if the Client is already closed.
 func (c *Client) own(s *Session) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sessions = slices.DeleteFunc(c.sessions, func(s *Session) bool { return s.e.life.Err() != nil })
-	if !c.closed {
-		c.sessions = append(c.sessions, s)
+	if c.closed || c.closing {
+		return false
 	}
-	return !c.closed
+	c.sessions = append(c.sessions, s)
+	return true
 }
 
 // Session opens a session. The end of ctx only stops the opening, not an open session. The session's Context has the

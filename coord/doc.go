@@ -3,7 +3,7 @@
 //
 // A [Client] reads, writes and watches nodes. [Dial] returns one. A [Session] does the same, and it can also own ephemeral
 // nodes, which are deleted when the session ends. Locks, elections and other recipes are packages below this one. Most of
-// them need a Session.
+// them need a Session. A [Keeper] opens a new session whenever one is lost, and a [Cache] keeps a subtree in memory.
 //
 // # Guarantees
 //

@@ -217,6 +217,53 @@ func ExampleClient_Session() {
 	// registered: false
 }
 
+func ExampleKeeper() {
+	ctx, stop := context.WithCancel(context.Background())
+	client := dial(ctx)
+	defer client.Close()
+	consume := func(ctx context.Context, _ *coord.Session) error {
+		stop() // a program stops at SIGTERM, say: see signal.NotifyContext
+		return ctx.Err()
+	}
+
+	keeper := client.Keeper(func(gap error) { fmt.Println("gap:", gap) }, coord.TTL(15*time.Second))
+	err := keeper.Run(ctx, func(ctx context.Context, session *coord.Session, ready func()) error {
+		if _, err := session.Create(ctx, "/consumers/c1", nil, coord.Ephemeral(), coord.Parents()); err != nil {
+			return err
+		}
+		ready()
+		return consume(ctx, session) // ctx ends when the session is lost
+	})
+	fmt.Println(err)
+	// Output:
+	// gap: <nil>
+	// context canceled
+}
+
+func ExampleCache() {
+	ctx := context.Background()
+	client := dial(ctx)
+	defer client.Close()
+	client.Create(ctx, "/routes/shop", []byte("10.0.0.1"), coord.Parents())
+
+	routes, err := client.Cache(ctx, "/routes", func(_ *coord.Cache, changes []coord.CacheChange) {
+		for _, c := range changes {
+			fmt.Println(c.Path, "exists:", c.New != nil)
+		}
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer routes.Close()
+	if shop := routes.Get("/routes/shop"); shop != nil && time.Since(routes.AsOf()) < time.Hour {
+		fmt.Printf("%s\n", shop.Data)
+	}
+	// Output:
+	// /routes exists: true
+	// /routes/shop exists: true
+	// 10.0.0.1
+}
+
 func ExampleSession_States() {
 	ctx := context.Background()
 	client := dial(ctx)

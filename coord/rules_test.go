@@ -50,12 +50,30 @@ type trial struct {
 	name     string         // unique
 	work     func()         // the program's own work
 	worked   bool
+	dial     func(ctx context.Context, network, addr string) (net.Conn, error) // that of c
 }
 
 func (x *trial) do(context.Context) error {
 	x.worked = true
 	x.work()
 	return nil
+}
+
+// keeper returns a Keeper whose reports are the program's work.
+func (x *trial) keeper(ctx context.Context) *coord.Keeper {
+	return x.c.Keeper(func(error) { x.do(ctx) }, coord.TTL(time.Hour))
+}
+
+// nothingIn checks that no session has a node in the directory of the trial.
+func nothingIn(base string) func(*trial) error {
+	return func(x *trial) error {
+		for n, err := range x.Client.Children(x.Context(), base+x.name) {
+			if err == nil && n.Stat.EphemeralOwner != 0 {
+				return fmt.Errorf("it has left %s", n.Path)
+			}
+		}
+		return nil
+	}
 }
 
 func (x *trial) path() string { return "/" + x.name }
@@ -173,6 +191,36 @@ var rules = []rule{
 		}
 		x.s = s
 		return errors.Join(errOf(s.Create(ctx, x.path(), nil, coord.Ephemeral())), s.Close(ctx))
+	}},
+	{covers: "coord.Client.Shutdown", use: func(ctx context.Context, x *trial) error {
+		c, err := coord.Dial(ctx, coord.WithEndpoints(x.Cluster.Endpoints()...), coord.WithDialer(x.dial))
+		if err != nil {
+			return err
+		}
+		_, err = c.Session(ctx) // after an error of Shutdown, it is left to expire
+		return errors.Join(err, c.Shutdown(ctx))
+	}},
+	{covers: "coord.Keeper.Run", use: func(ctx context.Context, x *trial) error {
+		return x.c.Keeper(nil, coord.TTL(time.Hour)).Run(ctx, func(ctx context.Context, s *coord.Session, _ func()) error {
+			x.s = s
+			return errors.Join(errOf(lock.New(s, x.name).Lock(ctx)), x.do(ctx))
+		})
+	}},
+	{covers: "discovery.Keep", check: nothingIn("/services/"), use: func(ctx context.Context, x *trial) error {
+		return discovery.Keep(ctx, x.keeper(ctx), discovery.Instance{Service: x.name, Address: "127.0.0.1", Port: 1})
+	}},
+	{covers: "group.Keep", check: nothingIn("/groups/"), use: func(ctx context.Context, x *trial) error {
+		return group.Keep(ctx, x.keeper(ctx), x.name, "me")
+	}},
+	{covers: "election.Keep", check: nothingIn("/elections/"), use: func(ctx context.Context, x *trial) error {
+		return election.Keep(ctx, x.keeper(ctx), x.name, func(ctx context.Context, _ *election.Term) error { <-ctx.Done(); return nil })
+	}},
+	{covers: "coord.tree.Cache", use: func(ctx context.Context, x *trial) error {
+		c, err := x.s.Cache(ctx, "/", func(*coord.Cache, []coord.CacheChange) { x.do(ctx) })
+		if err == nil {
+			c.Close()
+		}
+		return err
 	}},
 	{covers: "coord.Ask coord.Client.Do coord.Client.Backup", use: func(ctx context.Context, x *trial) error {
 		if _, _, err := coord.Ask(ctx, x.c, spec.WhoAmI, &spec.None{}); err != nil {
@@ -414,15 +462,13 @@ func (c trippingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// client returns a client whose messages the tripwire counts.
-func (w *tripwire) client(t *testing.T) *coord.Client {
-	return w.cluster.Client(t, coord.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		c, err := w.cluster.Dialer()(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		return trippingConn{c, w}, nil
-	}))
+// dial opens a connection whose messages the tripwire counts.
+func (w *tripwire) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	c, err := w.cluster.Dialer()(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return trippingConn{c, w}, nil
 }
 
 // TestRules runs each rule with an outage that begins at its first message, at its second one, and so on, and with work
@@ -432,7 +478,7 @@ func TestRules(t *testing.T) {
 		t.Run(strings.Fields(r.covers)[0], func(t *testing.T) {
 			clustertest.Run(t, 1, func(w *clustertest.World) {
 				wire := &tripwire{cluster: w.Cluster}
-				c, other := wire.client(w.T), w.Session()
+				c, other := w.Cluster.Client(w, coord.WithDialer(wire.dial)), w.Session()
 				run := func(name string, outageAt int, work func(cancel func())) *trial {
 					x := &trial{World: w, c: c, s: clustertest.Must(c.Session(w.Context(), coord.TTL(time.Hour))), other: other, name: name}
 					r.run(x, wire, outageAt, work)
@@ -460,7 +506,7 @@ func (r rule) run(x *trial, wire *tripwire, outageAt int, work func(cancel func(
 	const deadline, grace = time.Second, time.Second / 2
 	ctx, cancel := context.WithTimeout(x.Context(), deadline)
 	defer cancel()
-	x.work = func() { work(cancel) }
+	x.work, x.dial = func() { work(cancel) }, wire.dial
 	wire.left.Store(int64(outageAt))
 	start := time.Now() // virtual
 	err := func() error {

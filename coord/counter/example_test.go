@@ -18,12 +18,11 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer session.Close(ctx)
 
 	seats := counter.New(session, "seats")
 	if err := seats.Set(ctx, 1); err != nil {

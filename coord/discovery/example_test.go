@@ -40,36 +40,38 @@ func serve() int {
 
 // A server registers, clients find it, and it deregisters when it stops.
 func Example() {
-	ctx := context.Background()
-	client, session := dial(ctx)
-	defer client.Close()
-	port := serve()
-
-	health := discovery.HTTP(fmt.Sprintf("http://127.0.0.1:%d/health", port))
-	web, err := discovery.Register(ctx, session,
-		discovery.Instance{Service: "web", ID: "web-1", Address: "127.0.0.1", Port: port, Tags: []string{"v1"}},
-		discovery.WithChecks(health))
+	ctx, stop := context.WithCancel(context.Background())
+	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
+	defer client.Close()
+	port := serve()
 
-	for instances, err := range discovery.Watch(ctx, client, "web", discovery.PassingOnly(), discovery.Tag("v1")) {
-		if err != nil {
-			log.Fatal(err)
+	go func() { // a client of the service
+		for instances, err := range discovery.Watch(ctx, client, "web", discovery.PassingOnly(), discovery.Tag("v1")) {
+			if err != nil {
+				log.Fatal(err)
+			}
+			if len(instances) > 0 { // the check has passed
+				fmt.Println(instances[0].ID, instances[0].Status)
+				break
+			}
 		}
-		if len(instances) > 0 { // the check has passed
-			fmt.Println(instances[0].ID, instances[0].Status)
-			break
-		}
-	}
+		stop() // a program stops at SIGTERM, say: see signal.NotifyContext
+	}()
 
-	if err := web.Close(ctx); err != nil {
-		log.Fatal(err)
-	}
-	instances, err := discovery.Resolve(ctx, client, "web")
+	health := discovery.HTTP(fmt.Sprintf("http://127.0.0.1:%d/health", port))
+	err = discovery.Keep(ctx, client.Keeper(nil),
+		discovery.Instance{Service: "web", ID: "web-1", Address: "127.0.0.1", Port: port, Tags: []string{"v1"}},
+		discovery.WithChecks(health))
+	fmt.Println(err)
+
+	instances, err := discovery.Resolve(context.Background(), client, "web")
 	fmt.Println(len(instances), err)
 	// Output:
 	// web-1 passing
+	// context canceled
 	// 0 <nil>
 }
 
@@ -77,7 +79,7 @@ func Example() {
 func ExampleBalancer_Transport() {
 	ctx := context.Background()
 	client, session := dial(ctx)
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	shop := discovery.Instance{Service: "shop", Address: "127.0.0.1", Port: serve()}
 	if _, err := discovery.Register(ctx, session, shop); err != nil {
 		log.Fatal(err)
@@ -100,7 +102,7 @@ func ExampleBalancer_Transport() {
 func ExampleRegistration_SetStatus() {
 	ctx := context.Background()
 	client, session := dial(ctx)
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	mail := discovery.Instance{Service: "mail", ID: "mail-1", Address: "10.0.0.1", Port: 25}
 	r, err := discovery.Register(ctx, session, mail)
 	if err != nil {

@@ -118,6 +118,27 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 	return r, nil
 }
 
+// Keep keeps an instance registered until ctx ends, in one session after the other. Then it deregisters the instance, and
+// returns the cause of ctx. While another session has an instance with this id, such as that of a run that has crashed, Keep
+// waits, and k reports coord.ErrNodeExists. Keep returns ErrGone if another client deregisters or replaces the instance, and
+// otherwise the errors of Register and coord.Keeper.Run.
+func Keep(ctx context.Context, k *coord.Keeper, x Instance, opts ...RegisterOption) error {
+	return k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
+		r, err := Register(ctx, s, x, opts...)
+		if err != nil {
+			return err
+		}
+		defer r.tasks.Wait()
+		defer r.end(coord.ErrClosed) // the end of the session deregisters it
+		ready()
+		select {
+		case <-ctx.Done():
+		case <-r.ctx.Done():
+		}
+		return context.Cause(r.ctx)
+	})
+}
+
 // Instance returns the instance as it was registered. It doesn't include later changes of the status.
 func (r *Registration) Instance() Instance { return r.at.clone() }
 

@@ -1,9 +1,8 @@
 // Package election has leader election: of several candidates, one is the leader.
 //
-//	e := election.New(session, "scheduler", election.Candidate("host-1"))
-//	err := e.Run(ctx, func(ctx context.Context, term *election.Term) error {
+//	err := election.Keep(ctx, client.Keeper(nil), "scheduler", func(ctx context.Context, term *election.Term) error {
 //		return schedule(ctx, term.Token()) // ctx ends when the leadership is lost
-//	})
+//	}, election.Candidate("host-1"))
 //
 // # Guarantees
 //
@@ -13,8 +12,8 @@
 //     candidate with a higher priority doesn't depose a leader.
 //   - Every client can see the leader with a value such as its address, the candidates, and the recent leaders with the
 //     reason why each term ended.
-//   - Run campaigns again only after its function has returned, so a process never runs the function twice at the same
-//     time.
+//   - Keep and Run campaign again only after their function has returned, so a process never runs the function twice at
+//     the same time.
 //
 // # Limitations
 //
@@ -139,6 +138,25 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, term 
 			return err
 		}
 	}
+}
+
+// Keep is like Run, but outlives a session: it campaigns again in a new one. k reports the times in which the program is no
+// candidate. Keep returns when ctx ends, when lead returns while it is still the leader, or with an error of Campaign or
+// coord.Keeper.Run.
+func Keep(ctx context.Context, k *coord.Keeper, name string, lead func(ctx context.Context, term *Term) error, opts ...Option) error {
+	return k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
+		e := New(s, name, opts...)
+		waiting := e.c.Waiting
+		e.c.Waiting = func(ahead int) {
+			if ready(); waiting != nil {
+				waiting(ahead)
+			}
+		}
+		return e.Run(ctx, func(ctx context.Context, term *Term) error {
+			ready()
+			return lead(ctx, term)
+		})
+	})
 }
 
 // lead calls f and then resigns. It reports whether the term was already lost.

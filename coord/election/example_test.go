@@ -18,14 +18,9 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	session, err := client.Session(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	e := election.New(session, "scheduler", election.Candidate("host-1"), election.Value("10.0.0.1:8080"))
 
-	err = e.Run(ctx, func(ctx context.Context, term *election.Term) error {
-		leader, err := e.Leader(ctx)
+	schedule := func(ctx context.Context, term *election.Term) error {
+		leader, err := election.LeaderOf(ctx, client, "scheduler")
 		if err != nil {
 			return err
 		}
@@ -35,7 +30,8 @@ func Example() {
 		stop() // a program stops at SIGTERM, say: see signal.NotifyContext
 		<-ctx.Done()
 		return nil
-	})
+	}
+	err = election.Keep(ctx, client.Keeper(nil), "scheduler", schedule, election.Candidate("host-1"), election.Value("10.0.0.1:8080"))
 	fmt.Println(errors.Is(err, context.Canceled))
 	// Output:
 	// host-1 leads, at 10.0.0.1:8080
@@ -50,7 +46,7 @@ func ExampleObserve() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
 	if err != nil {
 		log.Fatal(err)

@@ -9,20 +9,40 @@ import (
 	"github.com/coord-kv/coord/coord/group"
 )
 
-// The example finds the service through COORD_ENDPOINTS.
+// The examples find the service through COORD_ENDPOINTS.
 
 func Example() {
-	ctx := context.Background()
+	ctx, stop := context.WithCancel(context.Background())
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
+	keeper := client.Keeper(func(gap error) {
+		members, _ := group.Members(ctx, client, "builders")
+		fmt.Println(len(members), gap)
+		stop() // a program stops at SIGTERM, say: see signal.NotifyContext
+	})
+
+	err = group.Keep(ctx, keeper, "builders", "b1", group.Data([]byte("10.0.0.3:80")))
+	fmt.Println(err)
+	// Output:
+	// 1 <nil>
+	// context canceled
+}
+
+// Join is for one session.
+func ExampleJoin() {
+	ctx := context.Background()
+	client, err := coord.Dial(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer session.Close(ctx)
 
 	me, err := group.Join(ctx, session, "workers", "w1", group.Data([]byte("10.0.0.1:80")))
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package group has groups of members. Each member has an id and some data, and is in the group until its session ends.
 //
-//	m, err := group.Join(ctx, session, "workers", "w1", group.Data([]byte("10.0.0.1:80")))
+//	err := group.Keep(ctx, client.Keeper(nil), "workers", "w1", group.Data([]byte("10.0.0.1:80")))
 //	...
 //	for members, err := range group.Watch(ctx, client, "workers") {
 //
@@ -114,6 +114,25 @@ func Join(ctx context.Context, s *coord.Session, name, id string, opts ...JoinOp
 	}
 	lost := func(ctx context.Context) error { return g.Lost(ctx, at) }
 	return &Membership{g, at, hold.Begin(s, lost)}, nil
+}
+
+// Keep keeps a member in a group until ctx ends, in one session after the other. Then it leaves, and returns the cause of
+// ctx. While another session has a member with this id, such as that of a run that has crashed, Keep waits, and k reports
+// coord.ErrNodeExists. Keep returns ErrNotMember if another client removes or replaces the member, and otherwise the errors
+// of Join and coord.Keeper.Run.
+func Keep(ctx context.Context, k *coord.Keeper, name, id string, opts ...JoinOption) error {
+	return k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
+		m, err := Join(ctx, s, name, id, opts...)
+		if err != nil {
+			return err
+		}
+		ready()
+		select {
+		case <-ctx.Done(): // the end of the session removes the member
+		case <-m.Context().Done():
+		}
+		return context.Cause(m.Context())
+	})
 }
 
 // ID returns the member's id.

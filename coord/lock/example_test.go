@@ -21,10 +21,7 @@ func dial(ctx context.Context) (*coord.Client, *coord.Session, func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	return client, session, func() {
-		session.Close(ctx)
-		client.Close()
-	}
+	return client, session, func() { client.Shutdown(ctx) }
 }
 
 // Only one client at a time does this work. If it has lost the lock in the meantime, its write is refused.

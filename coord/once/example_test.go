@@ -19,12 +19,11 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer session.Close(ctx)
 
 	job := once.New(session, "backup", 23*time.Hour, once.Owner("host-1"))
 	for range 2 {

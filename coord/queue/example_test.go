@@ -18,12 +18,11 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx) // what it has received is returned if it ends
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer session.Close(ctx)
 
 	jobs := queue.New(session, "jobs")
 	jobs.Push(ctx, []byte("resize cat.png"))

@@ -38,28 +38,19 @@ func main() {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	for ctx.Err() == nil { // a session that has ended is not to be revived: open another one
-		err := takePart(ctx, client, *name, *ttl, *every)
-		if ctx.Err() == nil && !errors.Is(err, coord.ErrSessionExpired) {
-			log.Fatal(err)
+	keeper := client.Keeper(func(gap error) {
+		if gap != nil {
+			fmt.Printf("%s: out of the election: %v\n", *name, gap)
 		}
-		fmt.Printf("%s: out of the election: %v\n", *name, err)
+	}, coord.TTL(*ttl), coord.Name(*name))
+	if err := election.Keep(ctx, keeper, "ledger", leader(client, *name, *every), election.Candidate(*name)); ctx.Err() == nil {
+		log.Fatal(err)
 	}
 }
 
-// takePart stands in the election until ctx or the session ends, and writes whenever it leads.
-func takePart(ctx context.Context, client *coord.Client, name string, ttl, every time.Duration) error {
-	session, err := client.Session(ctx, coord.TTL(ttl), coord.Name(name))
-	if err != nil {
-		return err
-	}
-	defer func() { // the next leader need not wait until it expires
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-		defer cancel()
-		session.Close(ctx)
-	}()
-	e := election.New(session, "ledger", election.Candidate(name))
-	return e.Run(ctx, func(ctx context.Context, term *election.Term) error {
+// leader returns what the program does while it leads.
+func leader(client *coord.Client, name string, every time.Duration) func(context.Context, *election.Term) error {
+	return func(ctx context.Context, term *election.Term) error {
 		fmt.Printf("%s: leads with %v\n", name, term.Token())
 		for n := 1; ctx.Err() == nil; n++ {
 			entry := fmt.Sprintf("entry %d of %s", n, name)
@@ -76,7 +67,7 @@ func takePart(ctx context.Context, client *coord.Client, name string, ttl, every
 		}
 		fmt.Printf("%s: leads no more: %v\n", name, context.Cause(ctx))
 		return nil
-	})
+	}
 }
 
 // write makes an entry, whatever the leader's context says: the token decides. In place of the ledger there could be a

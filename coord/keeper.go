@@ -1,0 +1,123 @@
+package coord
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+
+	"github.com/coord-kv/coord/coord/internal/background"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+)
+
+// Keeper runs work that outlives a session: when a session is lost, it opens a new one and starts the work again. The
+// functions Keep of the packages discovery, group and election take one. A Keeper needs no closing, and is safe for concurrent
+// use.
+type Keeper struct {
+	c      *Client
+	report func(error)
+	opts   []SessionOption
+}
+
+// Keeper returns a Keeper whose sessions have these options.
+//
+// report may be nil. It gets nil each time the work has what it needs, such as its registration. It gets the reason when a gap
+// begins, and when the gap continues for another reason. The goroutine that has called Run calls report.
+func (c *Client) Keeper(report func(gap error), opts ...SessionOption) *Keeper {
+	if report == nil {
+		report = func(error) {}
+	}
+	return &Keeper{c, report, slices.Clone(opts)}
+}
+
+// Run opens a session and calls work, whose context ends with ctx and with the session. work calls ready when it has taken
+// what it needs, which ends a gap. When work returns, Run closes the session.
+//
+// Run begins again, after a random pause of up to 2 s, in these cases:
+//
+//   - The session was lost, whatever work has returned; or its error is ErrSessionExpired.
+//   - work has failed with ErrNodeExists, ErrQuotaExceeded or ErrNoSpace before it has called ready.
+//
+// Otherwise Run returns the cause of ctx if that has ended, or the result of work, or the reason why no session can be opened,
+// such as ErrUnauthenticated, ErrClosed or the end of ctx. It waits for the end of any outage. Each call has sessions of its
+// own. A new one ends the previous one, if the cluster still has that.
+func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Session, ready func()) error) error {
+	opts := append(slices.Clone(k.opts), successors())
+	var gap error // the last reported reason; nil if there is no gap
+	for failures := 1; ; failures++ {
+		limited, cancel := context.WithTimeout(ctx, dialLimit)
+		s, err := k.c.Session(limited, opts...)
+		cancel()
+		again, held := errors.Is(err, context.DeadlineExceeded), false
+		if err == nil {
+			again, err = use(ctx, s, work, func() {
+				if !held {
+					held, gap, failures = true, nil, 1
+					k.report(nil)
+				}
+			})
+			again = again || !held && (errors.Is(err, ErrNodeExists) || errors.Is(err, ErrQuotaExceeded) || errors.Is(err, ErrNoSpace))
+		}
+		switch {
+		case ctx.Err() != nil && s == nil:
+			return err // it wraps the cause, and says why no member has answered
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case !again:
+			return err
+		case k.c.ending():
+			return ErrClosed
+		case gap == nil || s != nil && codeOf(err) != codeOf(gap):
+			gap = err
+			k.report(gap)
+		}
+		if err := pauseFor(ctx, backoff(failures, backoffCap, k.c.cfg.float)); err != nil {
+			return err
+		}
+	}
+}
+
+// successors returns an option with which each session ends the one before it. They all have the same secret, because the
+// client can't know whether an attempt without an answer has opened a session.
+func successors() SessionOption {
+	identity := "keeper " + rand.Text()
+	var secret []byte
+	return sessionOption(func(o *frame.Open) {
+		if o.Identity = cmp.Or(o.Identity, identity); secret == nil {
+			secret = o.Secret
+		} else {
+			o.Secret, o.ProofSecret = secret, secret
+		}
+	})
+}
+
+// use calls work, and closes the session. If the session was lost, the error is the reason.
+func use(ctx context.Context, s *Session, work func(context.Context, *Session, func()) error, ready func()) (lost bool, err error) {
+	late, stop := background.Graced(ctx)
+	defer stop()
+	defer func() {
+		if background.Wait(late, s.Conn()) == nil {
+			_ = s.Close(ctx) // after an error, the Client goes on trying
+		} else { // a call of work has already waited for the cluster in vain
+			s.e.close()
+			(*s.sendOff)()
+		}
+	}()
+	within, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(s.Context(), func() { cancel(context.Cause(s.Context())) })()
+	err = work(within, s, ready)
+	if state := s.State(); state.Phase == Lost {
+		return true, state.Err
+	}
+	return errors.Is(err, ErrSessionExpired), err
+}
+
+func codeOf(err error) op.Code {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Code
+	}
+	return op.OK
+}

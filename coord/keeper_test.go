@@ -1,0 +1,186 @@
+package coord_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/discovery"
+	"github.com/coord-kv/coord/coord/election"
+	"github.com/coord-kv/coord/coord/group"
+	"github.com/coord-kv/coord/coord/internal/clustertest"
+	"github.com/coord-kv/coord/coord/lock"
+)
+
+// kept is something that a function Keep holds as an ephemeral node in a directory.
+type kept struct {
+	dir  string
+	keep func(context.Context, *coord.Keeper) error
+	gone error // of Keep if another client deletes the node; nil if Keep goes on, and ids needn't be unique
+}
+
+var keptThings = map[string]kept{
+	"instance": {"/services/web", func(ctx context.Context, k *coord.Keeper) error {
+		return discovery.Keep(ctx, k, discovery.Instance{Service: "web", Address: "10.0.0.1", Port: 80})
+	}, discovery.ErrGone},
+	"member": {"/groups/workers", func(ctx context.Context, k *coord.Keeper) error {
+		return group.Keep(ctx, k, "workers", "w1")
+	}, group.ErrNotMember},
+	"candidate": {"/elections/boss", func(ctx context.Context, k *coord.Keeper) error {
+		return election.Keep(ctx, k, "boss", func(ctx context.Context, _ *election.Term) error { <-ctx.Done(); return nil })
+	}, nil},
+}
+
+// keeping is a running call of Keep.
+type keeping struct {
+	*testing.T
+	kept
+	c       *coord.Client
+	reports chan error
+	result  chan error
+	stop    func()
+}
+
+func (x kept) start(t *testing.T, c *coord.Client) *keeping {
+	ctx, stop := context.WithCancel(t.Context())
+	k := &keeping{t, x, c, make(chan error, 100), make(chan error, 1), stop}
+	go func() {
+		k.result <- x.keep(ctx, c.Keeper(func(gap error) { k.reports <- gap }, coord.TTL(clustertest.TTL)))
+	}()
+	return k
+}
+
+// expect lets a minute pass, and checks what was reported.
+func (k *keeping) expect(want ...error) {
+	k.Helper()
+	time.Sleep(time.Minute) // virtual
+	if len(k.reports) != len(want) {
+		k.Fatalf("%d reports, want %v", len(k.reports), want)
+	}
+	for _, w := range want {
+		if got := <-k.reports; !errors.Is(got, w) {
+			k.Fatalf("the report is %v, want %v", got, w)
+		}
+	}
+}
+
+// node returns the only ephemeral node in the directory, or nil.
+func (k *keeping) node() (found *coord.Node) {
+	k.Helper()
+	for n, err := range k.c.Children(k.Context(), k.dir) {
+		if err == nil && n.Stat.EphemeralOwner != 0 {
+			if found != nil {
+				k.Fatalf("there are %s and %s", found.Path, n.Path)
+			}
+			found = n
+		}
+	}
+	return found
+}
+
+func forKeptThings(t *testing.T, members int, test func(*clustertest.World, kept)) {
+	for name, x := range keptThings {
+		t.Run(name, func(t *testing.T) { clustertest.Run(t, members, func(w *clustertest.World) { test(w, x) }) })
+	}
+}
+
+// TestKeep: what is kept comes back after each loss of its session, with one report for the gap and one for its end. It is
+// gone when Keep has returned.
+func TestKeep(t *testing.T) {
+	forKeptThings(t, 3, func(w *clustertest.World, x kept) {
+		each := func(f func(int)) { f(0); f(1); f(2) }
+		each(w.Cluster.Pause)
+		k := x.start(w.T, w.Client)
+		k.expect(context.DeadlineExceeded)
+		each(w.Cluster.Resume)
+		k.expect(nil)
+
+		leader := w.Cluster.Leader()
+		w.Cluster.Kill(leader) // the session survives this
+		k.expect()
+		w.Cluster.Restart(leader)
+
+		w.Cluster.ExpireSession(k.node().Stat.EphemeralOwner.String())
+		k.expect(coord.ErrSessionExpired, nil)
+
+		for _, outage := range [][2]func(int){{w.Cluster.Kill, w.Cluster.Restart}, {w.Cluster.Partition, func(int) { w.Cluster.Heal() }}} {
+			before := k.node().Stat.EphemeralOwner
+			each(outage[0])
+			k.expect(coord.ErrSessionExpired)
+			each(outage[1])
+			if k.expect(nil); k.node().Stat.EphemeralOwner == before {
+				w.Error("the node is that of the lost session")
+			}
+		}
+		k.stop()
+		if err := <-k.result; err != context.Canceled || k.node() != nil {
+			w.Errorf("in the end: %v, %v", err, k.node())
+		}
+	})
+}
+
+// TestKeepAndOthers: Keep waits while its id is taken, and gives up if another client removes it.
+func TestKeepAndOthers(t *testing.T) {
+	forKeptThings(t, 1, func(w *clustertest.World, x kept) {
+		crashed := w.Cluster.Client(w)
+		first := x.start(w.T, crashed)
+		first.expect(nil)
+		k := x.start(w.T, w.Client)
+		if x.gone == nil {
+			k.expect(nil) // a candidate that waits has no gap
+			return
+		}
+		k.expect(coord.ErrNodeExists)
+		crashed.Close()
+		if err := <-first.result; !errors.Is(err, coord.ErrClosed) {
+			w.Errorf("with a closed client: %v", err)
+		}
+		k.expect(nil)
+		clustertest.Must(0, w.Client.Delete(w.Context(), k.node().Path))
+		if err := <-k.result; !errors.Is(err, x.gone) {
+			w.Errorf("after the removal: %v", err)
+		}
+	})
+}
+
+func TestKeepInReplacedCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, replace := clustertest.Replaceable(t)
+		k := keptThings["instance"].start(t, client)
+		k.expect(nil)
+		replace()
+		client.Sync(t.Context())                                           // it may fail, because it is the first to find the new cluster
+		if time.Sleep(time.Minute); k.node() == nil || len(k.result) > 0 { // virtual
+			t.Error("the new cluster doesn't have the instance")
+		}
+	})
+}
+
+// TestShutdown: locks with a delay are free at once, also if the context has ended, and Keep opens no new session.
+func TestShutdown(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		c := w.Cluster.Client(w)
+		k := keptThings["member"].start(w.T, c)
+		k.expect(nil)
+		names := []string{"a", "b"}
+		for _, name := range names {
+			clustertest.Must(lock.New(clustertest.Must(c.Session(w.Context())), name, lock.Delay(time.Minute)).Lock(w.Context()))
+		}
+		ended, cancel := context.WithCancel(w.Context())
+		cancel()
+		clustertest.Must(0, c.Shutdown(ended))
+		for _, name := range names {
+			clustertest.Must(lock.New(w.Session(), name).TryLock(w.Context()))
+		}
+		if k.c = w.Client; k.node() != nil {
+			w.Error("the member is still there")
+		}
+		if err := <-k.result; !errors.Is(err, coord.ErrClosed) {
+			w.Errorf("Keep has returned %v", err)
+		}
+		k.expect()
+	})
+}
