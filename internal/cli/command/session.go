@@ -1,10 +1,54 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
 )
+
+// InSessions calls work with one new session after the other, until it returns false, and closes each of them. The first
+// session must open within --timeout, and later ones before ctx ends. The error says why no session was opened.
+func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Duration, work func(*coord.Session) (again bool)) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	late := time.AfterFunc(time.Second, func() { a.Note("no member answers yet; trying for %s (--timeout)", a.Timeout) })
+	defer late.Stop()
+	limit := time.AfterFunc(a.Timeout, func() { stop(context.DeadlineExceeded) })
+	defer limit.Stop()
+	client, err := a.Dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	first, done := true, false
+	err = client.Keeper(nil, coord.TTL(ttl), coord.Name(name)).Run(ctx, func(_ context.Context, s *coord.Session, _ func()) error {
+		if first {
+			if late.Stop(); !limit.Stop() {
+				return context.DeadlineExceeded
+			}
+			first = false
+			a.NoteTTL(ttl, s.TTL())
+		}
+		go a.Staleness().Follow(s.States())
+		if work(s) {
+			return coord.ErrSessionExpired
+		}
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+		defer cancel()
+		s.Close(limited) // if it fails, the session expires
+		done = true
+		stop(nil) // or Run would begin again if the session was lost
+		return nil
+	})
+	if done {
+		return nil
+	}
+	return err
+}
 
 // SessionID returns the session from the flag or the environment. Its secret comes only from the environment, because
 // other users of the machine can see command lines.

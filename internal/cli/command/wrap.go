@@ -56,8 +56,6 @@ type WrapFlags struct {
 	NotGot              int
 	Holder              string // name for people
 	shell               bool
-	identity            string // of its sessions; a new session ends the old one with the same identity
-	secret              []byte // of the latest session
 }
 
 // AddTo adds the flags to c. nameFlag is the flag for the name of the holder.
@@ -261,38 +259,6 @@ func Interrupted(ctx context.Context, what string) error {
 	return &Error{Child: true, Code: code, Err: errors.New(what), Why: context.Cause(ctx).Error()}
 }
 
-// openSession opens a session, which ends the previous one of this command. Call closeAll to end it.
-func (w *WrapFlags) openSession(ctx context.Context, a *Invocation) (s *coord.Session, closeAll func(), err error) {
-	w.identity = cmp.Or(w.identity, a.Cmd.CommandPath()+" "+rand.Text())
-	limited, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	late := time.AfterFunc(time.Second, func() { a.Note("no member answers yet; trying for %s (--timeout)", a.Timeout) })
-	defer late.Stop()
-	client, err := a.Dial(limited)
-	if err == nil {
-		if s, err = client.Session(limited, coord.TTL(w.ttl), coord.Name(w.Holder), coord.Identity(w.identity, w.secret)); err != nil {
-			client.Close()
-		}
-	}
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return nil, nil, Interrupted(ctx, "opened no session")
-	case err != nil:
-		return nil, nil, NotReached(err, "open a session")
-	}
-	if w.secret == nil {
-		a.NoteTTL(w.ttl, s.TTL())
-	}
-	w.secret = s.Secret()
-	go a.Staleness().Follow(s.States())
-	return s, func() {
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
-		defer cancel()
-		s.Close(limited) // if it fails, the session expires
-		client.Close()
-	}, nil
-}
-
 // Claim says how a command gets something, and what it does with it.
 type Claim struct {
 	Get    func(context.Context, *coord.Session) error // may wait; the context ends after --wait
@@ -306,46 +272,37 @@ var errNotStarted = errors.New("the session was lost before the program could st
 // Obtain opens a session, and gets and uses c. If the session is lost before a program has started, for example in a long
 // outage, Obtain begins again in a new session, until --wait is over.
 func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Claim) error {
-	s, closeAll, err := w.openSession(ctx, a)
-	if err != nil {
-		return err
-	}
-	waiting, cancel := ctx, func() {}
-	if w.MaxWait > 0 {
-		waiting, cancel = context.WithTimeout(ctx, w.MaxWait)
-	}
-	defer cancel()
-	for {
-		var again bool
-		if err = c.Get(waiting, s); err == nil {
-			err = c.Use(s)
-			again = err == errNotStarted
-		} else if again = errors.Is(err, coord.ErrSessionExpired); !again {
-			err = c.Failed(err)
+	opening, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	waiting, cancel, first := ctx, func() {}, true
+	defer func() { cancel() }()
+	var result error
+	err := a.InSessions(opening, w.Holder, w.ttl, func(s *coord.Session) (again bool) {
+		if first && w.MaxWait > 0 {
+			waiting, cancel = context.WithTimeout(ctx, w.MaxWait)
+			context.AfterFunc(waiting, giveUp)
 		}
-		if !again {
-			closeAll()
-			return err
+		first = false
+		if result = c.Get(waiting, s); result == nil {
+			result = c.Use(s)
+			again = result == errNotStarted
+		} else if again = errors.Is(result, coord.ErrSessionExpired); !again {
+			result = c.Failed(result)
 		}
-		a.Note("the session was lost; waiting again in a new one")
-		go closeAll() // in the background, because it may have to wait; the new session ends the old one anyway
-		for {
-			if s, closeAll, err = w.openSession(waiting, a); err == nil {
-				break
-			}
-			if e, ok := errors.AsType[*Error](err); ok && e.Code == ExitDenied { // waiting doesn't make a token valid
-				return err
-			}
-			select {
-			case <-waiting.Done():
-				if ctx.Err() != nil {
-					return Interrupted(ctx, "opened no session")
-				}
-				return NotReached(waiting.Err(), "open a new session before --wait was over")
-			case <-time.After(time.Second):
-			}
+		if again {
+			a.Note("the session was lost; waiting again in a new one")
 		}
+		return again
+	})
+	switch {
+	case err == nil:
+		return result
+	case ctx.Err() != nil:
+		return Interrupted(ctx, "opened no session")
+	case waiting.Err() != nil:
+		return NotReached(waiting.Err(), "open a new session before --wait was over")
 	}
+	return NotReached(err, "open a session")
 }
 
 // OuterSessions returns the sessions of the commands whose program has started this command, directly or not, if they use

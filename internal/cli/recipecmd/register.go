@@ -3,7 +3,6 @@ package recipecmd
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -105,17 +104,13 @@ interrupted, and 4 instead of 123.`,
 // registering is an instance that this command keeps registered, and its program.
 type registering struct {
 	*registerFlags
-	a      *command.Invocation
-	args   []string // the program; empty if there is none
-	x      discovery.Instance
-	opts   []discovery.RegisterOption
-	client *coord.Client
-	was    discovery.Status // status in the last note
+	a    *command.Invocation
+	args []string // the program; empty if there is none
+	x    discovery.Instance
+	opts []discovery.RegisterOption
+	was  discovery.Status // status in the last note
 
 	unreachable bool // the address was detected, and only this machine can use it
-
-	identity string // of all sessions that this command opens
-	secret   []byte // of the latest session
 }
 
 // prepare checks the flags. Its errors are usage errors.
@@ -185,33 +180,40 @@ func (r *registering) tell(s discovery.Status, why error) {
 func (r *registering) name() string { return r.x.Service + "/" + r.x.ID }
 
 func (r *registering) run(ctx context.Context) error {
-	client, err := r.a.Dial(ctx)
-	if err != nil {
-		return &command.Error{
-			Code: command.ExitUnavailable, Err: errors.New("couldn't reach the service"), Why: command.Reason(err),
-			Next: command.UnreachableHint(command.Reason(err)),
-		}
-	}
-	defer client.Close()
-	r.client, r.identity = client, "coord services register "+rand.Text()
 	if err := r.complete(); err != nil {
 		return err
 	}
-	s, err := r.session(ctx)
-	if err != nil {
-		return command.ClientFailed(err, "open a session")
-	}
-	if len(r.args) == 0 {
-		err := r.keep(ctx, s)
-		if errors.Is(err, discovery.ErrGone) {
-			return &command.Error{
-				Code: command.ExitConflict, Err: fmt.Errorf("%s is not registered any more", r.name()), Why: goneWhy,
-				Next: command.Proposal("services show", r.x.Service),
+	life, stop := context.WithCancel(ctx) // also ends with the program
+	defer stop()
+	var p *child.Process
+	var failure error
+	first := true
+	err := r.a.InSessions(life, "service "+r.name(), r.ttl, func(s *coord.Session) (again bool) {
+		if first && len(r.args) > 0 {
+			if p, failure = r.start(ctx, stop); failure != nil {
+				return false
 			}
 		}
-		return err
+		again, failure = r.hold(life, s, first)
+		first = false
+		return again
+	})
+	switch {
+	case err != nil && first:
+		return command.NotReached(err, "open a session")
+	case err != nil && life.Err() == nil:
+		failure = r.refused(err)
 	}
-	return r.wrap(ctx, s)
+	if p != nil {
+		return r.await(p, failure)
+	}
+	if errors.Is(failure, discovery.ErrGone) {
+		return &command.Error{
+			Code: command.ExitConflict, Err: fmt.Errorf("%s is not registered any more", r.name()), Why: goneWhy,
+			Next: command.Proposal("services show", r.x.Service),
+		}
+	}
+	return failure
 }
 
 const goneWhy = "somebody has deregistered it, or registered another instance of the same id with --replace"
@@ -274,24 +276,8 @@ func localAddress(endpoints []string) (string, error) {
 	return "", last
 }
 
-// session opens a session, which replaces the previous one.
-func (r *registering) session(ctx context.Context) (*coord.Session, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
-	defer cancel()
-	s, err := r.client.Session(ctx, coord.TTL(r.ttl), coord.Name("service "+r.name()), coord.Identity(r.identity, r.secret))
-	if err != nil {
-		return nil, err
-	}
-	if r.secret == nil { // only for the first session; later ones get the same timeout
-		r.a.NoteTTL(r.ttl, s.TTL())
-	}
-	r.secret = s.Secret()
-	go r.a.Staleness().Follow(s.States())
-	return s, nil
-}
-
-// wrap runs the program and keeps the instance registered.
-func (r *registering) wrap(ctx context.Context, s *coord.Session) error {
+// start starts the program, and calls ended when it has ended.
+func (r *registering) start(ctx context.Context, ended func()) (*child.Process, error) {
 	p, err := child.Start(child.Command{
 		Args: r.args, Stdin: r.a.IO.In, Stdout: r.a.IO.Out, Stderr: r.a.IO.Err, Grace: r.grace, Drain: r.drain,
 		Env: []string{
@@ -299,19 +285,20 @@ func (r *registering) wrap(ctx context.Context, s *coord.Session) error {
 		},
 	})
 	if err != nil {
-		r.leave(ctx, s, nil)
-		return command.CannotRun(r.args[0], err)
+		return nil, command.CannotRun(r.args[0], err)
 	}
 	if ctx.Err() != nil { // before signals were the program's
 		p.Signal(syscall.SIGTERM)
 	}
-	life, stop := context.WithCancel(ctx)
-	defer stop()
 	go func() {
 		<-p.Done()
-		stop()
+		ended()
 	}()
-	err = r.keep(life, s)
+	return p, nil
+}
+
+// await waits for the end of the program. If err says why the instance is no longer registered, it stops the program first.
+func (r *registering) await(p *child.Process, err error) error {
 	if err != nil {
 		p.Stop(err, r.grace)
 	}
@@ -337,55 +324,44 @@ func (r *registering) ended(result child.Result) error {
 	return &command.Error{Child: true, Silent: true, Code: result.Code, Err: fmt.Errorf("%s ended with %d", r.args[0], result.Code)}
 }
 
-// keep keeps the instance registered, at first in session s, until ctx ends. Then it deregisters the instance, if that
-// is possible in time. The error is discovery.ErrGone if another client has deregistered or replaced the instance,
-// otherwise the reason why the first registration failed, or why the token is refused.
-func (r *registering) keep(ctx context.Context, s *coord.Session) error {
-	for first := true; ; first = false {
-		reg, err := r.register(ctx, s)
-		if first && command.OfSession(err) {
-			r.a.WhileTaken(ctx, r.name(), s.TTL(), func() bool {
-				reg, err = r.register(ctx, s)
-				return command.OfSession(err)
-			})
-		}
-		switch {
-		case err == nil:
-			r.a.Note("%s is registered at %s", r.name(), r.x.HostPort())
-			if x := reg.Instance(); x.Reason != "" || x.Status != discovery.Passing && len(r.checks) == 0 {
-				r.a.Note("%s stays %s, as an operator has set it: %s", r.name(), x.Status, cmp.Or(x.Reason, "no reason given"))
-			}
-			if first && r.unreachable {
-				r.a.Note("other machines can't reach it there; --address says where they can")
-			}
-			select {
-			case <-ctx.Done():
-			case <-reg.Context().Done():
-				err = context.Cause(reg.Context())
-			}
-		case !first && errors.Is(err, coord.ErrNodeExists):
-			err = discovery.ErrGone // while the session was lost
-		}
-		gone := errors.Is(err, discovery.ErrGone)
-		switch {
-		case gone:
-			r.leave(ctx, s, reg)
-			return err
-		case ctx.Err() != nil:
-			r.leave(ctx, s, reg)
-			return nil
-		}
-		if first && reg == nil {
-			r.leave(ctx, s, nil)
-			return r.refused(err)
-		}
-		r.a.Note("%s is to be registered again: %s", r.name(), command.Reason(err))
-		if s, err = r.again(ctx); ctx.Err() != nil && err != nil {
-			return nil // interrupted before the instance was registered
-		} else if err != nil {
-			return r.refused(err)
-		}
+// hold keeps the instance registered in one session, until ctx ends. It reports whether to go on in a new session. The error is
+// discovery.ErrGone if another client has deregistered or replaced the instance, or the reason why the first registration failed.
+func (r *registering) hold(ctx context.Context, s *coord.Session, first bool) (again bool, err error) {
+	reg, err := r.register(ctx, s)
+	if first && command.OfSession(err) {
+		r.a.WhileTaken(ctx, r.name(), s.TTL(), func() bool {
+			reg, err = r.register(ctx, s)
+			return command.OfSession(err)
+		})
 	}
+	switch {
+	case err == nil:
+		r.a.Note("%s is registered at %s", r.name(), r.x.HostPort())
+		if x := reg.Instance(); x.Reason != "" || x.Status != discovery.Passing && len(r.checks) == 0 {
+			r.a.Note("%s stays %s, as an operator has set it: %s", r.name(), x.Status, cmp.Or(x.Reason, "no reason given"))
+		}
+		if first && r.unreachable {
+			r.a.Note("other machines can't reach it there; --address says where they can")
+		}
+		select {
+		case <-ctx.Done():
+			r.leave(ctx, s, reg)
+		case <-reg.Context().Done():
+			err = context.Cause(reg.Context())
+		}
+	case !first && errors.Is(err, coord.ErrNodeExists):
+		err = discovery.ErrGone // while the session was lost
+	}
+	switch {
+	case errors.Is(err, discovery.ErrGone):
+		return false, err
+	case ctx.Err() != nil:
+		return false, nil
+	case first && reg == nil:
+		return false, r.refused(err)
+	}
+	r.a.Note("%s is to be registered again: %s", r.name(), command.Reason(err))
+	return true, nil
 }
 
 // refused explains why the instance couldn't be registered.
@@ -404,30 +380,12 @@ func (r *registering) register(ctx context.Context, s *coord.Session) (*discover
 	return discovery.Register(ctx, s, r.x, r.opts...)
 }
 
-// again opens a new session, and retries until that succeeds or the token is refused.
-func (r *registering) again(ctx context.Context) (*coord.Session, error) {
-	for {
-		pause := time.NewTimer(time.Second)
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			pause.Stop()
-			return nil, ctx.Err()
-		}
-		if s, err := r.session(ctx); err == nil || errors.Is(err, coord.ErrUnauthenticated) {
-			return s, err
-		}
-	}
-}
-
 // leave deregisters the instance and ends its session. If no member can be reached, the session expires.
 func (r *registering) leave(ctx context.Context, s *coord.Session, reg *discovery.Registration) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(r.a.Timeout, r.ttl))
 	defer cancel()
-	if reg != nil {
-		reg.Close(ctx)
-	}
-	if err := s.Close(ctx); err != nil && s.Context().Err() == nil {
+	reg.Close(ctx)
+	if err := s.Close(ctx); err != nil {
 		r.a.Note("%s stays registered for up to %s: %s", r.name(), r.ttl, command.Reason(err))
 	}
 }
