@@ -138,6 +138,7 @@ func TestKeepAndOthers(t *testing.T) {
 		if err := <-first.result; !errors.Is(err, coord.ErrClosed) {
 			w.Errorf("with a closed client: %v", err)
 		}
+		first.expect() // that is no gap
 		k.expect(nil)
 		clustertest.Must(0, w.Client.Delete(w.Context(), k.node().Path))
 		if err := <-k.result; !errors.Is(err, x.gone) {

@@ -34,7 +34,7 @@
 // Programs don't switch to a new version at the same time. If a program must not use an old value, it has to read the
 // configuration with Get, or fence the write.
 //
-// A program that starts while there is no majority can't read its configuration.
+// A program that starts while there is no majority can't read its configuration, except from the file of [Fallback].
 //
 // Everyone who may read the nodes can read the values. Store secrets only with an access control list. Errors of this
 // package contain keys, but never values.

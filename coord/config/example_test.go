@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -93,6 +95,33 @@ func ExampleOnError() {
 	// Output:
 	// config: version 2 of kiosk is invalid: limit must be at least 1
 	// still in use: 20 of version 1
+}
+
+// A program can start from its last valid configuration while no member can be reached.
+func ExampleFallback() {
+	ctx := context.Background()
+	dir, err := os.MkdirTemp("", "")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	client, err := coord.New()
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := config.Set(ctx, client, "stall", map[string]string{"limit": "20"}); err != nil {
+		log.Fatal(err)
+	}
+
+	stall, err := config.Bind[Shop](ctx, client, "stall", config.Fallback(filepath.Join(dir, "stall.fallback")),
+		config.OnError(func(err error) { log.Print(err) }))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer stall.Close()
+	fmt.Println(stall.Get().Limit, stall.FromFile())
+	// Output: 20 false
 }
 
 // A path can be bound to a single value.

@@ -57,6 +57,7 @@ type binding struct {
 	failed   func(error)
 	every    time.Duration
 	first    time.Duration
+	file     string
 }
 
 // Default sets the values of fields whose keys don't exist. For a path, it is the value while the node doesn't exist.
@@ -74,7 +75,8 @@ func Validate[T any](f func(T) error) Option { return func(b *binding) { b.valid
 func IgnoreUnknown() Option { return func(b *binding) { b.lenient = true } }
 
 // OnError sets a function to call with each new error of Err, except coord.ErrClosed, and once in each outage with
-// ErrUnconfirmed. It is never called at the same time as a function of OnChange, and must not call Close.
+// ErrUnconfirmed. Fallback adds further calls. It is never called at the same time as a function of OnChange, and must not
+// call Close.
 func OnError(f func(error)) Option { return func(b *binding) { b.failed = f } }
 
 // CheckEvery sets the interval in which the Value checks that it is up to date, in addition to the watch. Each check
@@ -102,6 +104,10 @@ type Value[T any] struct {
 	doubted   bool             // ErrUnconfirmed was reported since confirmed
 	invalid   error            // why latest is invalid; nil if it is valid
 
+	file     string            // of Fallback; may be empty
+	unsaved  *appconfig.Config // the version in use, until it is in the file
+	notSaved string            // the last reported reason for that
+
 	now atomic.Pointer[state[T]] // replaced by one goroutine at a time
 
 	mu      sync.Mutex
@@ -114,12 +120,14 @@ type state[T any] struct {
 	version Version
 	err     error
 	asOf    time.Time
+
+	fromFile bool
 }
 
 // Bind reads the configuration of an application, decodes it into a T, and then follows its changes. If the name begins
 // with a slash, it is the path of a node, whose data is decoded instead. The error is an *InvalidError if the current
-// version is invalid, the error of the cluster, or that of a timeout. When ctx or c ends, the Value stops following
-// changes, and Err says so. To limit only the first read, use Timeout.
+// version is invalid, the error of the cluster, or that of a timeout; see also Fallback. When ctx or c ends, the Value stops
+// following changes, and Err says so. To limit only the first read, use Timeout.
 //
 // For an application, T is a struct whose fields have the tag config:"key", config:"key,required", or config:"-" to
 // ignore the field. If a field is a struct, the keys of its fields begin with its own key and a dot. The fields of an
@@ -135,7 +143,7 @@ func Bind[T any](ctx context.Context, c Source, name string, opts ...Option) (*V
 	for _, o := range opts {
 		o(&b)
 	}
-	v := &Value[T]{name: name, conn: c.Conn(), failed: b.failed, every: b.every, ended: make(chan struct{})}
+	v := &Value[T]{name: name, conn: c.Conn(), failed: b.failed, every: b.every, file: b.file, ended: make(chan struct{})}
 	if err := v.prepare(&b); err != nil {
 		return nil, fmt.Errorf("config: couldn't bind %s: %w", name, err)
 	}
@@ -261,21 +269,33 @@ func (v *Value[T]) readTimed(ctx context.Context, o op.ReadOptions) (appconfig.C
 	return c, err
 }
 
-// begin reads the first configuration, which must be valid.
+// begin gets the first configuration, which must be valid.
 func (v *Value[T]) begin(limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(v.ctx, limit)
 	defer cancel()
 	c, _, err := v.follow.Next(ctx)
 	if err != nil {
-		return fmt.Errorf("config: couldn't read %s: %w", v.name, why(v.conn, err))
+		err = fmt.Errorf("config: couldn't read %s: %w", v.name, why(v.conn, err))
+		if errors.Is(err, context.DeadlineExceeded) && v.ctx.Err() == nil {
+			return v.fallBack(err)
+		}
+		return err
 	}
 	v.latest.Take(c)
 	value, err := v.decode(c)
 	if err != nil {
-		return &InvalidError{v.name, version(c.Version), err}
+		v.invalid = &InvalidError{v.name, version(c.Version), err}
+		return v.fallBack(v.invalid)
 	}
-	v.now.Store(&state[T]{value: value, version: version(c.Version), asOf: v.confirmed})
+	v.use(c, value)
 	return nil
+}
+
+// use switches to a valid configuration.
+func (v *Value[T]) use(c appconfig.Config, value T) {
+	v.now.Store(&state[T]{value: value, version: version(c.Version), asOf: v.confirmed})
+	v.unsaved = &c
+	v.save()
 }
 
 // run follows changes until the context, the Client or the Session ends.
@@ -301,6 +321,7 @@ func (v *Value[T]) run() {
 // recheck reads the configuration if there was no change for a while, or after the watch has failed. After a failure,
 // it also starts a new watch, because the old one may have missed a change.
 func (v *Value[T]) recheck(missed error) {
+	v.save()
 	ctx, cancel := context.WithTimeout(v.ctx, v.every)
 	defer cancel()
 	c, err := v.readTimed(ctx, op.ReadOptions{Level: op.Linearizable})
@@ -349,7 +370,7 @@ func (v *Value[T]) take(c appconfig.Config) {
 		v.fail(v.invalid)
 		return
 	}
-	v.now.Store(&state[T]{value: value, version: version(c.Version), asOf: v.confirmed})
+	v.use(c, value)
 	if !reflect.DeepEqual(old.value, value) {
 		v.notify(old.value, value)
 	}

@@ -25,6 +25,8 @@ func TestConfigRunFiles(t *testing.T) {
 		"--template a.tmpl:out --env-file ./a.tmpl":        "a.tmpl is a template",
 		"--template a.tmpl:out --template b.tmpl:./out":    "./out would be written twice",
 		"--template a.tmpl:out --template b.tmpl:link":     "link would be written twice",
+		"--env-file out --fallback link":                   "link would be written twice",
+		"--template a.tmpl:out --fallback a.tmpl":          "a.tmpl is a template",
 		"--template a.tmpl:out --env-file link":            "out would be written twice",
 	} {
 		r := execute(t.Context(), "", append(strings.Fields("config run shop "+flags), "--", "true")...)

@@ -2,14 +2,17 @@ package recipecmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"text/template"
 	"time"
@@ -17,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
@@ -29,6 +33,7 @@ type runFlags struct {
 	restart   bool
 	templates []string
 	envFile   string
+	fallback  string
 	prefix    string
 	allowed   []string
 	require   bool
@@ -50,7 +55,10 @@ it gets a signal instead, such as SIGHUP. Its environment can't change then, so 
 
   --template FILE:DEST   writes DEST from the template FILE, in the format of Go's text/template. {{value "db.url"}} is a
                          value that must exist, {{valueOr "limit" "20"}} a value with a default, and {{.Values}} has all
-                         values. {{.App}} is the application, and {{.Version}} the version
+                         values. {{.App}} is the application, and {{.Version}} the version.
+                         {{range service "web"}}{{.HostPort}} {{end}} lists the passing instances of a service, with
+                         further arguments only those with these tags. An instance also has .ID, .Address, .Port, .Tags
+                         and .Meta. If the instances change DEST, that counts as a change of the configuration
   --env-file DEST        writes the values to DEST as assignments, like coord config get -o env
 
 Changes that follow each other within --settle are applied together. Before a restart, the command also waits for a
@@ -62,6 +70,10 @@ replaced, and keeps its mode and owner. Only you can read a new file. If a new v
 because a template fails or two keys give the same variable name, the command reports the reason and leaves the files
 and the program as they are. If a file can't be written, it retries. While no member can be reached, the program
 continues to run.
+
+--fallback FILE keeps the version in use in a file that only you can read, with the instances that templates have
+listed. If no member can be reached at the start, or the current version can't be applied, the program starts from
+that file, and the command prints a note. It follows changes as soon as it can.
 
 Variables such as PATH, LD_PRELOAD, BASH_ENV or NODE_OPTIONS could be used to run other programs. They are left out,
 unless --prefix gives them another name or --allow-env names them.
@@ -89,6 +101,7 @@ run; 125 if coord itself failed, or the first configuration can't be applied.`,
 	f.BoolVar(&o.restart, "restart", false, "restart the program after a change (the default)")
 	f.StringArrayVar(&o.templates, "template", nil, "FILE:DEST: write DEST from a template; can be repeated")
 	command.FileVar(f, &o.envFile, "env-file", "", "", "file to which the values are written as assignments")
+	command.FileVar(f, &o.fallback, "fallback", "", "", "file for the last valid configuration, from which the program can start")
 	f.BoolVar(&o.require, "require", false, "fail if the application has no configuration")
 	f.StringVar(&o.prefix, "prefix", "", "prefix of the variables, such as SHOP_")
 	f.StringSliceVar(&o.allowed, "allow-env", nil, "variables such as PATH that the configuration may set")
@@ -108,6 +121,13 @@ type configRunner struct {
 	signal syscall.Signal // 0 to restart the program
 	made   []renderedFile // the files of --template
 	told   string         // the last note about variables that are left out
+
+	services *listedServices
+	inUse    *appConfig // the version that the program has
+	now      *outcome   // its result
+	newest   *appConfig // the last version that was read; it differs from inUse until it is applied
+	failure  string     // the last note about a change that can't be applied
+	notSaved string     // the last reason why the file of --fallback couldn't be written
 }
 
 // renderedFile is a file that is written from a template.
@@ -120,6 +140,8 @@ type renderedFile struct {
 type outcome struct {
 	env   []string
 	files map[string][]byte // by name
+
+	services map[string][]discovery.Instance // from which the files were made
 }
 
 func (s *configRunner) check() error {
@@ -147,8 +169,14 @@ func (s *configRunner) check() error {
 		return usage("--prefix %q: a variable's name has letters, digits and _", s.prefix)
 	}
 	written := map[string]bool{}
-	if s.envFile != "" {
-		written[samePlace(s.envFile)] = true
+	for _, name := range []string{s.envFile, s.fallback} {
+		if name == "" {
+			continue
+		}
+		if written[samePlace(name)] {
+			return usage("%s would be written twice", name)
+		}
+		written[samePlace(name)] = true
 	}
 	for _, spec := range s.templates {
 		m, err := readTemplate(spec)
@@ -214,13 +242,14 @@ func readTemplate(spec string) (m renderedFile, err error) {
 	if err != nil {
 		return m, fmt.Errorf("%s: %w", m.source, err)
 	}
-	m.template, err = template.New(filepath.Base(m.source)).Option("missingkey=error").Funcs(valuesOf(nil)).Parse(text)
+	m.template, err = template.New(filepath.Base(m.source)).Option("missingkey=error").Funcs(functions(nil, nil)).Parse(text)
 	return m, err
 }
 
-// valuesOf returns the functions for templates.
-func valuesOf(values map[string]string) template.FuncMap {
+// functions returns the functions for templates.
+func functions(values map[string]string, service func(name string, tags ...string) ([]discovery.Instance, error)) template.FuncMap {
 	return template.FuncMap{
+		"service": service,
 		"value": func(key string) (string, error) {
 			v, ok := values[key]
 			if !ok {
@@ -238,8 +267,12 @@ func valuesOf(values map[string]string) template.FuncMap {
 }
 
 // make returns the result of a version, without writing it.
-func (s *configRunner) make(x *appConfig) (*outcome, error) {
-	out := &outcome{files: map[string][]byte{}}
+func (s *configRunner) make(ctx context.Context, x *appConfig) (*outcome, error) {
+	s.services.begin()
+	service := func(name string, tags ...string) ([]discovery.Instance, error) {
+		return s.services.list(ctx, name, tags)
+	}
+	out := &outcome{files: map[string][]byte{}, services: s.services.used}
 	list, err := appconfig.Variables(x.Values)
 	if err != nil {
 		return nil, errors.New(detail(err))
@@ -266,7 +299,7 @@ func (s *configRunner) make(x *appConfig) (*outcome, error) {
 			Version int64
 			Values  map[string]string
 		}{s.app, x.Version, x.Values}
-		if err := m.template.Funcs(valuesOf(x.Values)).Execute(&b, data); err != nil {
+		if err := m.template.Funcs(functions(x.Values, service)).Execute(&b, data); err != nil {
 			return nil, err
 		}
 		out.files[m.dest] = b.Bytes()
@@ -293,51 +326,69 @@ var errRenewed = errors.New("the configuration has changed")
 
 // run runs the program, and restarts it after changes, until it ends by itself.
 func (s *configRunner) run(ctx context.Context) error {
-	first, cancel := context.WithTimeout(ctx, s.a.Timeout)
-	x, err := readConfig(first, s.a, s.app, spec.AppVersion{}, s.a.ReadHeader())
-	cancel()
-	if err != nil {
-		return command.Failed(err, "get the configuration of %s", s.app)
-	}
-	if err := s.written(ctx, x); err != nil {
+	following, stop := context.WithCancel(context.WithoutCancel(ctx))
+	s.services = newListedServices(following, s.a)
+	var follower sync.WaitGroup
+	defer func() { stop(); follower.Wait(); s.services.tasks.Wait() }()
+	if err := s.begin(ctx); err != nil {
 		return err
 	}
-	now, err := s.make(x)
-	if err == nil {
-		err = command.ReplaceFiles(now.files)
-	}
-	if err != nil {
-		return &command.Error{
-			Code: command.ExitWrapper, Err: fmt.Errorf("couldn't use version %d of %s", x.Version, s.app), Why: err.Error(),
-			Next: command.Proposal("config get", s.app),
-		}
-	}
-	following, stop := context.WithCancel(context.WithoutCancel(ctx))
-	changes, ended := make(chan *appConfig), make(chan struct{})
-	go func() {
-		defer close(ended)
-		s.follow(following, x, changes)
-	}()
-	defer func() { stop(); <-ended }()
+	changes, first, reached := make(chan *appConfig), cmp.Or(s.newest, s.inUse), s.newest != nil
+	s.newest = first
+	follower.Go(func() { s.follow(following, first, reached, changes) })
 	for {
-		p, err := s.start(x, now)
+		p, err := s.start()
 		if err != nil {
 			return command.CannotRun(s.args[0], err)
 		}
 		if ctx.Err() != nil { // before signals were the program's
 			p.Signal(syscall.SIGTERM)
 		}
-		x, now = s.oversee(p, x, now, changes)
+		what := s.oversee(ctx, p, changes)
 		r := p.Wait()
 		switch {
 		case r.Reason == errRenewed && ctx.Err() == nil:
-			s.a.Note("version %d of %s: restarting %s", x.Version, s.app, s.args[0])
+			s.a.Note("%s: restarting %s", what, s.args[0])
 		case r.Code != 0:
 			return &command.Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", s.args[0])}
 		default:
 			return nil
 		}
 	}
+}
+
+// begin gets the first version, and writes its files. If no member has answered, s.newest stays nil.
+func (s *configRunner) begin(ctx context.Context) error {
+	unusable := func(x *appConfig, err error) *command.Error {
+		return &command.Error{
+			Code: command.ExitWrapper, Err: fmt.Errorf("couldn't use version %d of %s", x.Version, s.app), Why: err.Error(),
+			Next: command.Proposal("config get", s.app),
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, s.a.Timeout)
+	defer cancel()
+	x, err := readConfig(limited, s.a, s.app, spec.AppVersion{}, s.a.ReadHeader())
+	if err != nil {
+		failed := command.Failed(err, "get the configuration of %s", s.app).(*command.Error)
+		if err = failed; failed.Code == command.ExitUnavailable {
+			err = s.fallBack(ctx, failed)
+		}
+	} else if err = s.written(ctx, x); err == nil {
+		s.inUse, s.newest = x, x
+		if s.now, err = s.make(ctx, x); err != nil {
+			err = s.fallBack(ctx, unusable(x, err))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := command.ReplaceFiles(s.now.files); err != nil {
+		return unusable(s.inUse, err)
+	}
+	if s.inUse == s.newest {
+		s.save()
+	}
+	return nil
 }
 
 // written prints a note if the application has no configuration. With --require, that is an error.
@@ -356,67 +407,93 @@ func (s *configRunner) written(ctx context.Context, x *appConfig) error {
 	return nil
 }
 
-func (s *configRunner) start(x *appConfig, now *outcome) (*child.Process, error) {
+func (s *configRunner) start() (*child.Process, error) {
 	return child.Start(child.Command{
 		Args: s.args, Stdin: s.a.IO.In, Stdout: s.a.IO.Out, Stderr: s.a.IO.Err, Grace: s.grace,
-		Env: append(slices.Clone(now.env), "COORD_CONFIG_APP="+s.app, fmt.Sprintf("COORD_CONFIG_VERSION=%d", x.Version),
+		Env: append(slices.Clone(s.now.env), "COORD_CONFIG_APP="+s.app, fmt.Sprintf("COORD_CONFIG_VERSION=%d", s.inUse.Version),
 			"COORD_ENDPOINTS="+strings.Join(s.a.Endpoints, ",")),
 	})
 }
 
-// oversee applies changes while the program runs. It returns the applied configuration when the program has ended or
-// was stopped for a restart.
-func (s *configRunner) oversee(
-	p *child.Process, x *appConfig, now *outcome, changes <-chan *appConfig,
-) (*appConfig, *outcome) {
-	var newest *appConfig
+// oversee applies changes while the program runs. It returns when the program has ended, or with the name of the change for
+// which it was stopped.
+func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-chan *appConfig) (what string) {
 	var due <-chan time.Time
-	wait, failure := burst{}, ""
+	if s.notSaved != "" || s.newest != s.inUse {
+		due = time.After(retryPause)
+	}
+	wait, instances := burst{}, "new instances"
 	for {
 		select {
 		case <-p.Done():
-			return x, now
-		case newest = <-changes:
+			return ""
+		case name := <-s.services.changed:
+			due, instances = time.After(wait.changed(time.Now(), s.settle, s.spread)), "the instances of "+name+" have changed"
+			continue
+		case s.newest = <-changes:
 			first := wait.first.IsZero()
 			due = time.After(wait.changed(time.Now(), s.settle, s.spread))
 			if first && wait.delay >= time.Second {
-				s.a.Note("version %d of %s will be applied in %s", newest.Version, s.app, (s.settle + wait.delay).Round(time.Second))
+				s.a.Note("version %d of %s will be applied in %s", s.newest.Version, s.app, (s.settle + wait.delay).Round(time.Second))
 			}
 			continue
 		case <-due:
 			wait = burst{}
 		}
-		next, err := s.make(newest)
-		if err == nil && next.same(now) && failure == "" {
+		version, before := s.inUse.Version, s.now
+		if retry := s.apply(ctx); retry {
+			due = time.After(retryPause)
+		}
+		if s.now.same(before) {
 			continue
 		}
-		retry := ""
-		if err == nil {
-			if err = command.ReplaceFiles(next.files); err != nil {
-				retry = "; trying again"
-				due = time.After(retryPause)
-			}
-		}
-		if err != nil {
-			if why := fmt.Sprintf("version %d of %s can't be used, so version %d stays in use: %v%s",
-				newest.Version, s.app, x.Version, err, retry); why != failure {
-				s.a.Note("%s", why)
-				failure = why
-			}
-			continue
-		}
-		unchanged := next.same(now)
-		x, now, failure = newest, next, ""
-		if unchanged {
-			continue // the change was reverted before it could be applied
+		if what = instances; s.inUse.Version != version || reflect.DeepEqual(s.now.services, before.services) {
+			what = fmt.Sprintf("version %d of %s", s.inUse.Version, s.app)
 		}
 		if s.signal == 0 {
 			p.Stop(errRenewed, s.grace)
-			return x, now
+			return what
 		}
-		s.a.Note("version %d of %s: %s gets %s", x.Version, s.app, s.args[0], s.reload)
+		s.a.Note("%s: %s gets %s", what, s.args[0], s.reload)
 		p.Signal(s.signal)
 	}
+}
+
+// apply writes the files of the newest version. If that can't be used, the version in use still follows its services. apply
+// reports whether to try again without a further change.
+func (s *configRunner) apply(ctx context.Context) (retry bool) {
+	x := s.newest
+	next, refused := s.make(ctx, x)
+	_, retry = errors.AsType[*unreadService](refused)
+	err := refused
+	if refused != nil && x != s.inUse {
+		x = s.inUse
+		next, err = s.make(ctx, x)
+	}
+	if err == nil && !next.same(s.now) {
+		err = command.ReplaceFiles(next.files)
+		retry = retry || err != nil
+	}
+	why := ""
+	if problem := cmp.Or(refused, err); problem != nil {
+		why = fmt.Sprintf("version %d of %s can't be used, so version %d stays in use: %v", s.newest.Version, s.app, s.inUse.Version, problem)
+		if s.newest == s.inUse {
+			why = fmt.Sprintf("the files stay as they are: %v", problem)
+		}
+		if retry {
+			why += "; trying again"
+		}
+		if why != s.failure {
+			s.a.Note("%s", why)
+		}
+	}
+	if s.failure = why; err != nil {
+		return retry
+	}
+	if s.inUse, s.now = x, next; refused == nil {
+		s.services.dropUnused()
+	}
+	return !s.save() || retry
 }
 
 // retryPause is the time until the next attempt after a file couldn't be written.
@@ -446,10 +523,10 @@ const maxSettles = 10
 // followPause is the pause after a long poll has failed.
 const followPause = time.Second
 
-// follow sends each configuration after x, until ctx ends.
-func (s *configRunner) follow(ctx context.Context, x *appConfig, changes chan<- *appConfig) {
+// follow sends each configuration after x, until ctx ends. reached says whether x has come from a member.
+func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, changes chan<- *appConfig) {
 	stale := s.a.Staleness()
-	for reached := true; ctx.Err() == nil; {
+	for ctx.Err() == nil {
 		if reached {
 			stale.Polling(nil)
 		}
@@ -474,7 +551,7 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, changes chan<- 
 		different := next.etag() != x.etag() || !maps.Equal(next.Values, x.Values)
 		if different && next.Version == 0 && x.Version > 0 {
 			s.a.Note("the configuration of %s was deleted; the last version stays in use", s.app)
-			x.Next = next.Next
+			x = next // so that the note isn't repeated after each poll
 			continue
 		}
 		if x = next; !different {

@@ -1,0 +1,81 @@
+package recipecmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/discovery"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
+)
+
+// save writes the version in use to the file of --fallback, with the instances that its templates have listed. It reports
+// whether the file is up to date.
+func (s *configRunner) save() bool {
+	if s.fallback == "" {
+		return true
+	}
+	x := s.inUse
+	services, err := json.Marshal(s.now.services)
+	if err == nil {
+		err = appconfig.Saved{
+			Name: s.app, Values: x.Values, Time: time.Now(), Services: services,
+			Version: appconfig.Version{
+				Number: x.Version, Author: x.Author, Comment: x.Comment, Set: x.Set, Deleted: x.Deleted, RolledBack: x.RolledBackTo,
+				At: x.Time, Written: x.Config.Zxid,
+			},
+		}.Save(s.fallback)
+	}
+	if err == nil {
+		s.notSaved = ""
+	} else if err.Error() != s.notSaved {
+		s.notSaved = err.Error()
+		s.a.Note("couldn't save version %d of %s: %v; trying again", x.Version, s.app, err)
+	}
+	return err == nil
+}
+
+// load reads the file of --fallback. It returns the configuration, and when it was saved.
+func (s *configRunner) load() (*appConfig, time.Time, error) {
+	saved, err := appconfig.LoadSaved(s.fallback, s.app)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	var services map[string][]discovery.Instance
+	if saved.Services != nil {
+		if err := json.Unmarshal(saved.Services, &services); err != nil {
+			return nil, time.Time{}, fmt.Errorf("%s: %w", s.fallback, err)
+		}
+	}
+	for name, all := range services {
+		s.services.assume(name, all)
+	}
+	v := spec.ConfigVersion{
+		App: s.app, Version: saved.Number, Author: saved.Author, Comment: saved.Comment, Set: saved.Set, Deleted: saved.Deleted,
+		RolledBackTo: saved.RolledBack, Time: saved.At, Zxid: saved.Written,
+	}
+	return &appConfig{&coord.Answer{Header: http.Header{}}, &spec.Config{ConfigVersion: v, Values: saved.Values}}, saved.Time, nil
+}
+
+// fallBack takes the first version from the file of --fallback, because of the error why.
+func (s *configRunner) fallBack(ctx context.Context, why *command.Error) error {
+	if s.fallback == "" || ctx.Err() != nil {
+		return why
+	}
+	x, saved, err := s.load()
+	if err == nil {
+		s.now, err = s.make(ctx, x)
+	}
+	if err != nil {
+		why.Why += fmt.Sprintf("\nthere is no fallback: %v", err)
+		return why
+	}
+	s.inUse = x
+	s.a.Note("starting from %s with version %d, saved at %s: %v: %s", s.fallback, x.Version, command.Stamp(saved), why.Err, why.Why)
+	return nil
+}

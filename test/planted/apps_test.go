@@ -1,0 +1,25 @@
+package planted
+
+// Bugs in what the Go client keeps for programs: caches, sessions and saved configurations.
+func init() {
+	bugs = append(bugs, []bug{
+		{"cache-incomplete", "a cache shows a node whose data hasn't arrived", []edit{
+			{"coord/cache.go", `if len(next.missing) == 0 {`, `if true {`},
+		}, "coord"},
+		{"cache-below-hidden", "a cache takes nodes below one that it may not read", []edit{
+			{"coord/cache.go", `case parent == nil && ev.Path != c.path:`, `case parent == nil && false:`},
+		}, "coord"},
+		{"cache-waits-for-data", "a cache waits for ever for data that was too large for its message", []edit{
+			{"coord/cache.go", `time.Now().Add(cachePause)}`, `time.Now().Add(time.Hour)}`},
+		}, "coord"},
+		{"paused-watch-goes-on", "a watch with a full buffer continues in a replaced cluster", []edit{
+			{"coord/pipeline.go", `for s := range p.paused {`, `for _, s := range p.waiting {`},
+		}, "coord"},
+		{"keeper-after-close", "a Keeper reports the end of its client as a gap", []edit{
+			{"coord/keeper.go", `case k.c.ending():`, `case false:`},
+		}, "coord"},
+		{"fallback-unchecked", "a program starts from a damaged file", []edit{
+			{"internal/recipe/appconfig/saved.go", ` || f.Sum != checksum(f.Config)`, ``},
+		}, "coord/config"},
+	}...)
+}
