@@ -93,6 +93,8 @@ type State interface {
 	Names(dir, after string, auth []op.Identity) (iter.Seq2[string, bool], error)
 	// Nodes yields all nodes, parents before children and siblings in byte order. A node is valid until the next one.
 	Nodes() iter.Seq[*StoredNode]
+	// ChildNames yields the names of the children of dir in byte order, without checking any right.
+	ChildNames(dir string) iter.Seq[string]
 	// Order yields the sequence nodes of a directory in order.
 	Order(dir string) iter.Seq[SequenceNode]
 	// Line returns the state of a lock directory.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"strings"
 
 	"github.com/coord-kv/coord/op"
@@ -177,6 +178,14 @@ func (s *state) children(x *op.Children, auth []op.Identity) op.Result {
 		}
 	}
 	return op.Result{Stat: n.stat(), Nodes: p.nodes, More: p.more}
+}
+
+// ChildNames yields the names of the children of dir in byte order, without checking any right.
+func (s *state) ChildNames(dir string) iter.Seq[string] {
+	if n, ok := s.nodes.Get(dir); ok && n.dir() != nil {
+		return n.dir().names.After("")
+	}
+	return func(func(string) bool) {}
 }
 
 func (s *state) child(x *op.Children, name string, auth []op.Identity) op.Node {

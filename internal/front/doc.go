@@ -5,6 +5,7 @@
 //
 //	rest       parts of the HTTP front end, which is package api: router, bind (parameters), problem (errors), fastpath
 //	ws         WebSocket connections, after api has accepted them
+//	zk         ZooKeeper's wire protocol
 //	dns        services as DNS records
 //	console    the web console: its page, its WebSocket, and the summaries that its screens show
 //

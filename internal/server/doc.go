@@ -3,7 +3,7 @@
 //
 // It starts the parts in this order: the certificates and the audit log; the member (internal/cluster/member), which
 // opens the data directory; what the front ends share (pools, identities, metrics); the front ends. SIGHUP reloads the
-// certificates and reopens the audit log.
+// certificates and the SASL users, and reopens the audit log.
 //
 // It stops them in this order: the front ends refuse new requests and send their clients to other members; the member
 // hands over its leadership; requests in progress are finished; the member stops.

@@ -28,6 +28,7 @@ type Member struct {
 	Memory    bool          // it keeps all data in memory
 	Listen    string        // address for clients
 	DNS       string        // address for DNS; "" for none
+	ZooKeeper net.Listener  // for ZooKeeper's clients without TLS; may be nil
 	Peers     net.Listener  // for other members; nil if there are none
 	Cluster   []peer.Member // all members
 
@@ -47,6 +48,11 @@ func (s *server) configured() (m Member, err error) {
 		}
 		m.plain = o.PlainListen
 	}
+	if o.ZooKeeper.Listen != "" {
+		if m.ZooKeeper, err = net.Listen("tcp", o.ZooKeeper.Listen); err != nil {
+			return m, fmt.Errorf("couldn't listen for ZooKeeper's clients: %w", err)
+		}
+	}
 	if len(m.Cluster) > 1 {
 		if m.Peers, err = net.Listen("tcp", o.PeerListen); err != nil {
 			return m, fmt.Errorf("couldn't listen for other members: %w", err)
@@ -60,10 +66,11 @@ type running struct {
 	member   *member.Member
 	http     *api.Server
 	listener net.Listener
-	dns      *dns.Server  // nil if there is none
-	plain    net.Listener // nil without plain-listen
-	admin    net.Listener // nil if there is no administration socket
-	certs    *certs.Store // nil without TLS
+	dns      *dns.Server    // nil if there is none
+	zk       *zooKeeperPort // nil if it is off
+	plain    net.Listener   // nil without plain-listen
+	admin    net.Listener   // nil if there is no administration socket
+	certs    *certs.Store   // nil without TLS
 
 	backups *backup.Schedule // nil without backup-dir
 	next    nextStart
@@ -93,6 +100,9 @@ func (r *running) serve(ctx context.Context) error {
 func (r *running) reload() {
 	if r.certs != nil {
 		r.certs.Reload()
+	}
+	if r.zk != nil {
+		r.zk.load() // the next check reports an error
 	}
 	r.next.check()
 }
@@ -128,6 +138,12 @@ func (s *server) open(spec Member) (*running, error) {
 		ln.Close()
 		return nil, errors.Join(err, m.Close())
 	}
+	if r.zk, err = s.zooKeeperPort(spec); err != nil {
+		r.close()
+		return nil, err
+	} else if r.zk != nil {
+		r.zk.attach(m, spec, s.Options, c)
+	}
 	if !spec.Memory {
 		if r.admin, err = listenAdmin(spec.Dir); err != nil && !s.Development {
 			spec.conditions.Set(condition.NoAdminSocket, "", err)
@@ -157,6 +173,9 @@ func (s *server) open(spec Member) (*running, error) {
 func (s *server) settings(spec Member) []api.Setting {
 	c := *s.Options
 	c.Name, c.DataDir, c.Listen, c.DNSListen = spec.Name, spec.Dir, spec.Listen, spec.DNS
+	if spec.ZooKeeper != nil && s.Development {
+		c.ZooKeeper.Listen = spec.ZooKeeper.Addr().String()
+	}
 	if len(spec.Cluster) > 1 {
 		c.Cluster = spec.Cluster
 	}
@@ -195,12 +214,17 @@ func (s *server) maxData() int64 {
 	return cmp.Or(s.Options.MaxData, config.MaxDataOf(memory.Available())/int64(len(s.Members)))
 }
 
-func (r *running) close() {
-	for _, ln := range []net.Listener{r.listener, r.plain, r.admin} {
+func closeAll(listeners ...net.Listener) {
+	for _, ln := range listeners {
 		if ln != nil {
 			ln.Close()
 		}
 	}
+}
+
+func (r *running) close() {
+	closeAll(r.listener, r.plain, r.admin)
+	r.zk.close()
 	if r.dns != nil {
 		r.dns.Close()
 	}

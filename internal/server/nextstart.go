@@ -44,6 +44,10 @@ func (s *server) nextStart(spec Member) nextStart {
 	if file := s.Options.AuditLog; file != "" && s.Options.Audit != "off" {
 		checks["audit-log"] = func() error { return canAppend(file) }
 	}
+	if z := s.Options.ZooKeeper; z.Listen+z.TLSListen != "" {
+		checks["zk-sasl-users"] = func() error { _, err := readSASLUsers(z.SASLUsers); return err }
+		checks["zk-client-ca"] = func() error { _, err := readClientCAs(z.ClientCA); return err }
+	}
 	return nextStart{spec.conditions, checks}
 }
 

@@ -105,6 +105,9 @@ func (s *server) run(ctx context.Context) error {
 		}
 		g.Go(func() error { feedWatchdog(life, s.Log, r.member.Ping); return nil })
 		g.Go(func() error { r.next.run(life); return nil })
+		if r.zk != nil {
+			g.Go(func() error { r.zk.Run(life); return nil })
+		}
 		if r.certs != nil {
 			g.Go(func() error { r.certs.Run(life); return nil })
 		}
@@ -156,6 +159,11 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 		}
 		if r.admin != nil {
 			g.Go(func() error { return r.http.ServeAdmin(serving, r.admin) })
+		}
+		if r.zk != nil {
+			for _, serve := range r.zk.servers(serving) {
+				g.Go(serve)
+			}
 		}
 		if r.dns != nil {
 			g.Go(func() error { return r.dns.Run(serving) })

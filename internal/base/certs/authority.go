@@ -111,7 +111,7 @@ func (a *authority) open() (err error) {
 
 // read finds the trusted CA to which the key belongs.
 func (a *authority) read(certFile, keyFile string) (err error) {
-	if a.trusted, err = readCertificates(certFile); err != nil {
+	if a.trusted, err = ReadCertificates(certFile); err != nil {
 		return err
 	}
 	for _, c := range a.trusted {
@@ -136,7 +136,7 @@ func (a *authority) withExisting(subjects []Subject) ([]Subject, error) {
 		if !e.IsDir() || missing(file) || slices.ContainsFunc(subjects, func(s Subject) bool { return s.Name == e.Name() }) {
 			continue
 		}
-		chain, err := readCertificates(file)
+		chain, err := ReadCertificates(file)
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +155,7 @@ func (a *authority) update(s Subject) error {
 	}
 	certFile, keyFile := filepath.Join(r.Path, CertFile), filepath.Join(r.Path, KeyFile)
 	if !missing(certFile) {
-		chain, err := readCertificates(certFile)
+		chain, err := ReadCertificates(certFile)
 		if err != nil {
 			return err
 		}

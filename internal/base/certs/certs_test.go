@@ -79,7 +79,7 @@ func TestCARenewal(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	apply(dir, now.AddDate(-10, 0, 20), n1)
 	apply(dir, now.AddDate(-1, 0, 0))
-	old, s := must(readCertificates(dir + "/ca.crt"))[0], must(Open(dir+"/n1", "n1", quiet))
+	old, s := must(ReadCertificates(dir + "/ca.crt"))[0], must(Open(dir+"/n1", "n1", quiet))
 	if !s.Expires().Equal(old.NotAfter) {
 		t.Errorf("the files expire at %v, but the CA at %v", s.Expires(), old.NotAfter)
 	}

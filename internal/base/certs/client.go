@@ -31,7 +31,7 @@ func (f ClientFiles) Config() (*tls.Config, error) {
 	}
 	c := &tls.Config{}
 	if f.CA != "" {
-		cas, err := readCertificates(f.CA)
+		cas, err := ReadCertificates(f.CA)
 		if err != nil {
 			return nil, err
 		}
@@ -50,7 +50,7 @@ func (f ClientFiles) Config() (*tls.Config, error) {
 }
 
 func (f ClientFiles) certificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	chain, err := readCertificates(f.Cert)
+	chain, err := ReadCertificates(f.Cert)
 	if err != nil {
 		return nil, err
 	}

@@ -60,9 +60,9 @@ func readPEM(file string) (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// readCertificates returns all certificates of a file, at least one. Unlike the standard library, it doesn't skip a
+// ReadCertificates returns all certificates of a file, at least one. Unlike the standard library, it doesn't skip a
 // damaged certificate: a half-written file would silently remove a CA.
-func readCertificates(file string) (all []*x509.Certificate, err error) {
+func ReadCertificates(file string) (all []*x509.Certificate, err error) {
 	text, err := readPEM(file)
 	if err != nil {
 		return nil, err

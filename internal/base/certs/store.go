@@ -105,11 +105,29 @@ var cipherSuites = []uint16{
 
 // HTTPS returns the configuration of the client port. Each connection gets the latest files.
 func (s *Store) HTTPS() *tls.Config {
+	return s.forClients(func(c *tls.Config) {
+		c.NextProtos = []string{"h2", "http/1.1"} // net/http sets them only in the outer configuration
+	})
+}
+
+// ZooKeeper returns the configuration of the ZooKeeper port. It also trusts the client certificates of further CAs, which count
+// on no other port.
+func (s *Store) ZooKeeper(needCertificate bool, further func() []*x509.Certificate) *tls.Config {
+	return s.forClients(func(c *tls.Config) {
+		if c.ClientCAs = c.ClientCAs.Clone(); needCertificate {
+			c.ClientAuth = tls.RequireAndVerifyClientCert
+		}
+		for _, ca := range further() {
+			c.ClientCAs.AddCert(ca)
+		}
+	})
+}
+
+func (s *Store) forClients(adjust func(*tls.Config)) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c := s.Peer()
-		c.MinVersion, c.ClientAuth = tls.VersionTLS12, tls.VerifyClientCertIfGiven
-		c.CipherSuites = cipherSuites
-		c.NextProtos = []string{"h2", "http/1.1"} // net/http sets them only in the outer configuration
+		c.MinVersion, c.ClientAuth, c.CipherSuites = tls.VersionTLS12, tls.VerifyClientCertIfGiven, cipherSuites
+		adjust(c)
 		return c, nil
 	}}
 }
@@ -127,12 +145,12 @@ func (s *Store) Peer() *tls.Config {
 }
 
 func load(dir, member string) (*bundle, error) {
-	cas, err := readCertificates(filepath.Join(dir, CAFile))
+	cas, err := ReadCertificates(filepath.Join(dir, CAFile))
 	if err != nil {
 		return nil, err
 	}
 	b, file := &bundle{cas: poolOf(cas)}, filepath.Join(dir, CertFile)
-	if b.chain, err = readCertificates(file); err != nil {
+	if b.chain, err = ReadCertificates(file); err != nil {
 		return nil, err
 	}
 	if b.pair, err = withKey(filepath.Join(dir, KeyFile), b.chain...); err != nil {

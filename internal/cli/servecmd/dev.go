@@ -1,6 +1,7 @@
 package servecmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -31,6 +32,7 @@ type devOptions struct {
 	host     string
 	port     int
 	dns      string
+	zk       []string       // the addresses for ZooKeeper's clients
 	cfg      *config.Config // options that `coord serve` has too
 	logLevel string
 }
@@ -43,8 +45,10 @@ func newDev(io command.Stdio) *cobra.Command {
 		Long: `Run a service for development: one or three members in this process. Only this machine can use it,
 unless you set --listen.
 
-With --members 3 it is a real cluster, whose members use the port of --listen and the next two. Press Ctrl-C to stop
-it. The data stays for the next start.`,
+ZooKeeper's clients connect to 127.0.0.1:2181. With --listen, that port is off unless you set --zk-listen too.
+
+With --members 3 it is a real cluster, whose members use these ports and the next two. Press Ctrl-C to stop it. The data
+stays for the next start.`,
 		Example: `  coord dev
   coord dev --members 3 --memory`,
 		Args: command.NoArgs,
@@ -56,6 +60,9 @@ it. The data stays for the next start.`,
 			s, err := o.server(io)
 			if err != nil {
 				return command.UsageError(c, err)
+			}
+			if err := o.listenZooKeeper(s, c.Flags()); err != nil {
+				return explain(err)
 			}
 			if o.members == 3 {
 				l := lab.New()
@@ -72,6 +79,8 @@ it. The data stays for the next start.`,
 	o.cfg.Register(f, "listen")
 	f.Lookup("listen").Usage = "address of the first member for clients; the others use the next ports"
 	f.StringVar(&o.dns, "dns-listen", "", "address at which the first member serves DNS, such as 127.0.0.1:7072")
+	o.cfg.Register(f, "zk-listen")
+	f.Lookup("zk-listen").Usage = "address of the first member for ZooKeeper's clients (default: " + devZooKeeper + " without --listen)"
 	o.cfg.Register(f, "allow-host", "allow-origin", "insecure")
 	f.StringVar(&o.logLevel, "log-level", "warn", "debug, info, warn or error")
 	c.MarkFlagsMutuallyExclusive("data-dir", "memory")
@@ -148,6 +157,32 @@ func (o *devOptions) specs() ([]server.Member, error) {
 	return specs, nil
 }
 
+const devZooKeeper = "127.0.0.1:2181"
+
+// listenZooKeeper opens the ZooKeeper ports. A real ZooKeeper often has the default one, which must not keep coord from starting.
+func (o *devOptions) listenZooKeeper(s *server.Config, flags *pflag.FlagSet) error {
+	given := o.cfg.ZooKeeper.Listen
+	if given == "" && flags.Changed("listen") {
+		return nil
+	}
+	host, first, _ := net.SplitHostPort(cmp.Or(given, devZooKeeper))
+	port, _ := strconv.Atoi(first) // the option has checked it
+	for i := range s.Members {
+		addr := net.JoinHostPort(host, strconv.Itoa(port+i))
+		ln, err := net.Listen("tcp", addr)
+		switch {
+		case err == nil:
+			s.Members[i].ZooKeeper, o.zk = ln, append(o.zk, addr)
+		case given != "":
+			return fmt.Errorf("couldn't listen for ZooKeeper's clients: %w", err)
+		default:
+			s.Log.Warn("the ZooKeeper port is off; choose another address with --zk-listen", "error", err)
+			return nil
+		}
+	}
+	return nil
+}
+
 // otherSize describes the data directory if it belongs to a cluster of another size, or returns "".
 func (o *devOptions) otherSize() string {
 	if o.memory {
@@ -176,6 +211,9 @@ func (o *devOptions) welcome(io command.Stdio) {
 	data := o.dataDir
 	if o.memory {
 		data = "in memory, lost when the service stops"
+	}
+	if len(o.zk) > 0 {
+		data += "\n  zk       " + strings.Join(o.zk, ",") + " for ZooKeeper's clients"
 	}
 	if o.dns != "" {
 		data += "\n  DNS      " + o.dns + " for the names below service.coord"

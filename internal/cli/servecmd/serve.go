@@ -81,6 +81,8 @@ func explain(err error) error {
 		}
 	case errors.As(err, &file) && file.Option == "tls-dir":
 		return command.TLSFilesError(command.ExitOther, err) // not ExitUsage: a restart may succeed, after a renewal or once the clock is set
+	case file != nil && strings.HasPrefix(file.Option, "zk-"):
+		return &command.Error{Code: command.ExitOther, Err: err, Why: "repair the file that " + file.Option + " names"}
 	case file != nil:
 		return &command.Error{
 			Code: command.ExitOther, Err: err, Why: file.Option + " must be in an existing directory that this user can write to",

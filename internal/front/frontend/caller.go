@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"net"
 	"net/netip"
+	"strings"
 	"unique"
 
 	"github.com/coord-kv/coord/op"
@@ -58,7 +59,12 @@ func AddrOf(addr net.Addr) netip.Addr {
 
 // Login returns the identities that a user name and password prove.
 func (f *Frontend) Login(user, password string) []op.Identity {
-	id := Digest(user, password)
+	return f.LoginText(user + ":" + password)
+}
+
+// LoginText is Login for the text that a ZooKeeper client sends, which needn't have a colon.
+func (f *Frontend) LoginText(text string) []op.Identity {
+	id := digestOf(text)
 	all := []op.Identity{{Scheme: "digest", ID: id}}
 	if f.super != "" && subtle.ConstantTimeCompare([]byte(id), []byte(f.super)) == 1 {
 		all = append(all, op.Identity{Scheme: "super"})
@@ -67,7 +73,10 @@ func (f *Frontend) Login(user, password string) []op.Identity {
 }
 
 // Digest returns the id of ZooKeeper's digest scheme. Access control lists contain it, so it has to be SHA-1 as in ZooKeeper.
-func Digest(user, password string) string {
-	sum := sha1.Sum([]byte(user + ":" + password))
+func Digest(user, password string) string { return digestOf(user + ":" + password) }
+
+func digestOf(text string) string {
+	user, _, _ := strings.Cut(text, ":")
+	sum := sha1.Sum([]byte(text))
 	return user + ":" + base64.StdEncoding.EncodeToString(sum[:])
 }

@@ -13,12 +13,12 @@ type Limits struct {
 	Watches           int   // long polls, event streams, and requests that wait for a lock
 	BodyBytes         int64 // bodies of requests, and messages, in memory; at most a sixteenth of the memory for all clients
 	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
-	Subscriptions     int   // watches on WebSocket connections
-	PipelinedRequests int   // requests in progress on WebSocket connections; beyond that, a connection has one at a time. As many leases may wait for renewal
+	Subscriptions     int   // watches on WebSocket and ZooKeeper connections
+	PipelinedRequests int   // requests in progress on those connections; beyond that, a connection has one at a time. As many leases may wait for renewal
 
 	ConnsPerIP   int // connections of one client even if more are free; 0: no such limit
 	ConnRate     int // new connections of one client each second while others are connected; the rest waits
-	ConnRequests int // requests in progress on one WebSocket connection
+	ConnRequests int // requests in progress on one WebSocket or ZooKeeper connection
 	ConnWatches  int // watches of one WebSocket connection
 
 	HeaderBytes    int           // of one request

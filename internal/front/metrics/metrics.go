@@ -80,6 +80,7 @@ type Transport string
 const (
 	HTTP      Transport = "http"
 	WebSocket Transport = "ws"
+	ZooKeeper Transport = "zk"
 )
 
 // New returns metrics in a new registry.
@@ -304,6 +305,11 @@ func (m *Metrics) WatchBegan(scope watch.Scope) (ended func()) {
 	g := m.watches.WithLabelValues(scope.String())
 	g.Inc()
 	return g.Dec
+}
+
+// AddWatches changes the number of active watches.
+func (m *Metrics) AddWatches(scope watch.Scope, n int) {
+	m.watches.WithLabelValues(scope.String()).Add(float64(n))
 }
 
 // WatchResumed counts a watch that continues from a position. err is why it can't, current says that nothing has happened

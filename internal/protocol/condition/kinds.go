@@ -152,6 +152,10 @@ var (
 	Option = define(Kind{
 		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change the options, and restart the member",
 	})
+	ZooKeeperPortClosed = define(Kind{
+		Name: "zookeeper-port", Severity: Warning, Quiet: 2 * time.Second, Problem: "the ZooKeeper port refuses all clients until the state is upgraded",
+		Repair: "run this release on all members, and end the upgrade: coord upgrade",
+	})
 	NoAdminSocket = define(Kind{
 		Name: "admin-socket", Severity: Note, Problem: "there is no administration socket", Repair: "repair the cause, and restart the member",
 	})

@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/front/zk"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/watch"
 )
@@ -48,6 +49,8 @@ type Config struct {
 	Insecure    bool
 
 	FastHTTP bool
+
+	ZooKeeper ZooKeeper
 
 	AllowHosts   []string
 	AllowOrigins []string
@@ -90,6 +93,7 @@ func New() *Config {
 		SegmentBytes:     storage.DefaultSegmentBytes,
 		History:          watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
 		Limits:           api.DefaultLimits(),
+		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need"},
 		origins:          map[string]string{},
 	}
 }
@@ -119,6 +123,7 @@ func (c *Config) Options() []Option {
 		group("The member", c.memberOptions()),
 		group("TLS", c.tlsOptions()),
 		group("Access", c.accessOptions()),
+		group("The ZooKeeper port", c.zooKeeperOptions()),
 		group("Time", c.timeOptions()),
 		group("Disk and history", c.diskOptions()),
 		group("Backups", c.backupOptions()),

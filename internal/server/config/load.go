@@ -137,6 +137,7 @@ func (c *Config) check() error {
 	}
 	c.checkTLS(add)
 	c.checkBackups(add)
+	c.checkZooKeeper(add)
 	if ticks := c.ElectionTimeout / c.Tick; c.ElectionTimeout%c.Tick != 0 || ticks < 5 || ticks > 100 {
 		add("election-timeout", "%s must be 5 to 100 times the tick, %s (%s)", showDuration(c.ElectionTimeout),
 			showDuration(c.Tick), c.origin("tick"))
@@ -163,6 +164,7 @@ func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	c.warnOfPlainPorts(warn)
 	c.warnOfBackups(warn)
+	c.warnOfZooKeeper(warn)
 	if least := 8 * c.ElectionTimeout; least > minSession {
 		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", showDuration(least))
 	}

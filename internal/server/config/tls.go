@@ -4,7 +4,7 @@ import "strings"
 
 func (c *Config) tlsOptions() []Option {
 	return []Option{
-		option("tls-dir", "directory with ca.crt, tls.crt and tls.key, for TLS on both ports; reloaded every minute and on SIGHUP "+
+		option("tls-dir", "directory with ca.crt, tls.crt and tls.key, for TLS with clients and members; reloaded every minute and on SIGHUP "+
 			"(default: no TLS)", path{&c.TLSDir}),
 		option("tls-peers", "whether a member with tls-dir requires TLS of other members; use optional only while a cluster switches to TLS",
 			choice{&c.TLSPeers, []string{"required", "optional"}}),
@@ -20,7 +20,7 @@ func (c *Config) PlainPeers() bool { return c.TLSDir == "" || c.TLSPeers == "opt
 // examines a file alone, while tls-dir may come from a flag.
 func (c *Config) needTLSDir() error {
 	e := &Error{}
-	for _, option := range []string{"tls-peers", "plain-listen"} {
+	for _, option := range []string{"tls-peers", "plain-listen", "zk-tls-listen"} {
 		if where := c.origins[option]; where != "" && c.TLSDir == "" {
 			e.Mistakes = append(e.Mistakes, Mistake{where, "this option requires tls-dir"})
 		}

@@ -1,0 +1,123 @@
+package zk
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/certid"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+// maxLogins is how many digest and SASL identities a connection may have, because each of its log entries carries them.
+const maxLogins = 16
+
+// auth adds the identities that a client's credentials prove.
+func (c *conn) auth(q request, r *jute.Reader) bool {
+	r.Int() // unused
+	scheme, text := r.String(), strings.ToValidUTF8(r.String(), "\uFFFD")
+	if r.Err() != nil {
+		return false
+	}
+	who, err := *c.who, error(nil)
+	switch {
+	case scheme == "digest":
+		err = c.login(&who, text)
+	case scheme == "ip", scheme == certid.Scheme && hasScheme(who.Auth, scheme): // the connection has proven these
+	default:
+		err = op.Errorf(op.Unauthenticated, "the scheme must be digest")
+	}
+	return c.become(q, &who, err) && c.answerAuth(q, nil)
+}
+
+// login takes a token, or the name and password of a digest identity. A token never becomes such an identity, whose name is
+// stored in the log and in ACLs.
+func (c *conn) login(who *access.Caller, text string) error {
+	name, _, _ := strings.Cut(text, ":")
+	switch user, secret := access.Split(strings.TrimSpace(text)); {
+	case spec.IsToken(secret):
+		return c.s.Guard.Login(context.Background(), who, user, secret)
+	case spec.HideTokens(name) != name:
+		return op.Errorf(op.Unauthenticated, "the user name is a token; send the token as the password")
+	}
+	who.Auth = slices.Concat(who.Auth, c.s.pools.LoginText(text))
+	return nil
+}
+
+// become makes who the caller, unless there is an error. Clients give up for good after AuthFailed, so other errors, such as a
+// missing leader, close the connection without a reply.
+func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
+	if err == nil {
+		who.Auth, err = checkIdentities(who.Auth)
+	}
+	if e, _ := errors.AsType[*op.Error](err); e != nil && e.Code == op.Unauthenticated {
+		c.s.Metrics.AuthFailed("bad_credentials")
+		c.warn("the authentication of a ZooKeeper client failed", "error", e.Detail)
+		c.done(q, q.opcode.String(), e)
+		return c.refuse(q, 0, jute.AuthFailed)
+	}
+	if err != nil {
+		return false
+	}
+	c.s.Guard.Unfollow(c.who)
+	c.who = who
+	c.s.Guard.Follow(who, func(*op.Error) {
+		// With its password alone, the client of a revoked token could resume the session and keep its locks.
+		if c.close(); hasScheme(who.Auth, "user") {
+			c.s.Member.DoLater(&op.Request{Session: c.id, Auth: who.Auth, Op: &op.CloseSession{Session: c.id, Killed: true}}, func(*op.Result) {})
+		}
+	})
+	return true
+}
+
+// checkIdentities returns the identities without repetitions, or an error if they are too many or too long.
+func checkIdentities(all []op.Identity) (distinct []op.Identity, _ error) {
+	logins := 0
+	for _, id := range all {
+		if slices.Contains(distinct, id) {
+			continue
+		}
+		if distinct = append(distinct, id); id.Scheme != "digest" && id.Scheme != saslScheme {
+			continue
+		}
+		if logins++; logins > maxLogins || len(id.ID) > op.MaxLabel {
+			return nil, op.Errorf(op.Unauthenticated, "a connection may have %d identities of %d bytes each", maxLogins, op.MaxLabel)
+		}
+	}
+	return distinct, nil
+}
+
+// answerAuth appends the reply to auth or SASL. It has no zxid, so it needn't wait for notifications.
+func (c *conn) answerAuth(q request, body []byte) bool {
+	if !c.poll(func() bool { return c.hasRoom(0) }) {
+		return false
+	}
+	c.endFrame(append(c.beginReply(q.xid, 0, jute.OK), body...))
+	c.done(q, q.opcode.String(), nil)
+	return true
+}
+
+func hasScheme(auth []op.Identity, scheme string) bool {
+	return slices.ContainsFunc(auth, func(id op.Identity) bool { return id.Scheme == scheme })
+}
+
+// authenticated reports whether an operator has given out one of the identities.
+func authenticated(auth []op.Identity) bool {
+	return slices.ContainsFunc(auth, op.Identity.Issued) || hasScheme(auth, saslScheme)
+}
+
+// appendIdentities appends the reply to whoAmI.
+func appendIdentities(b []byte, auth []op.Identity) []byte {
+	b = jute.AppendInt(b, len(auth))
+	for _, id := range auth {
+		if id.Scheme == "digest" {
+			id.ID, _, _ = strings.Cut(id.ID, ":")
+		}
+		b = jute.AppendString(jute.AppendString(b, id.Scheme), id.ID)
+	}
+	return b
+}

@@ -1,0 +1,92 @@
+package zk
+
+import (
+	"crypto/md5"
+	"crypto/rand"
+	"crypto/subtle"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+const (
+	saslScheme = "sasl"
+	saslRealm  = "zk-sasl-md5"
+	// maxSASLResponse is the limit of RFC 2831.
+	maxSASLResponse = 4096
+)
+
+// sasl takes one of the two steps of DIGEST-MD5 (RFC 2831), without protection of the later frames, like ZooKeeper.
+func (c *conn) sasl(q request, r *jute.Reader) bool {
+	token, nonce, who := r.String(), c.saslNonce, *c.who
+	c.saslNonce = ""
+	switch {
+	case r.Err() != nil:
+		return false
+	case nonce == "" && token != "":
+		return c.become(q, nil, op.Errorf(op.Unauthenticated, "the only SASL mechanism is DIGEST-MD5; Kerberos isn't supported"))
+	case c.s.Password == nil:
+		return c.become(q, nil, op.Errorf(op.Unauthenticated, "the client uses SASL, but the option zk-sasl-users isn't set"))
+	case nonce == "":
+		c.saslNonce = rand.Text()
+		challenge := fmt.Sprintf(`realm="%s",nonce="%s",qop="auth",charset=utf-8,algorithm=md5-sess`, saslRealm, c.saslNonce)
+		return c.answerAuth(q, jute.AppendString(nil, challenge))
+	}
+	name, proof, err := verifyDigest(token, nonce, c.s.Password)
+	who.Auth = append(slices.Clip(who.Auth), op.Identity{Scheme: saslScheme, ID: name})
+	return c.become(q, &who, err) && c.answerAuth(q, jute.AppendString(nil, "rspauth="+proof))
+}
+
+var (
+	directive = regexp.MustCompile(`([\w-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^",\s]*))`)
+	escape    = regexp.MustCompile(`\\(.)`)
+)
+
+// verifyDigest checks the response to a challenge. It returns the user, and the proof that the server has the password too.
+func verifyDigest(response, nonce string, passwordOf func(string) (string, bool)) (name, proof string, err error) {
+	d := map[string]string{"qop": "auth"}
+	for _, m := range directive.FindAllStringSubmatch(response[:min(len(response), maxSASLResponse)], -1) {
+		d[strings.ToLower(m[1])] = escape.ReplaceAllString(m[2], "$1") + m[3]
+	}
+	name = d["username"]
+	authzid, hasAuthzid := d["authzid"]
+	if d["nonce"] != nonce || d["qop"] != "auth" || hasAuthzid && authzid != name {
+		return "", "", op.Errorf(op.Unauthenticated, "the SASL response doesn't fit the challenge")
+	}
+	password, known := passwordOf(name)
+	// The RFC wants ISO 8859-1 where that is possible. Some clients always use UTF-8.
+	for _, encode := range []func(string) string{latin1, strings.Clone} {
+		secret := md5.Sum([]byte(encode(name) + ":" + d["realm"] + ":" + encode(password)))
+		a1 := string(secret[:]) + ":" + nonce + ":" + d["cnonce"]
+		if hasAuthzid {
+			a1 += ":" + authzid
+		}
+		digest := func(method string) string {
+			return md5Hex(md5Hex(a1), nonce, d["nc"], d["cnonce"], "auth", md5Hex(method, d["digest-uri"]))
+		}
+		if subtle.ConstantTimeCompare([]byte(digest("AUTHENTICATE")), []byte(d["response"])) == 1 && known {
+			return name, digest(""), nil
+		}
+	}
+	return "", "", op.Errorf(op.Unauthenticated, "the SASL user %.64q isn't in zk-sasl-users, or has another password", name)
+}
+
+func md5Hex(parts ...string) string {
+	return fmt.Sprintf("%x", md5.Sum([]byte(strings.Join(parts, ":"))))
+}
+
+// latin1 returns s in ISO 8859-1, or unchanged if that lacks one of its characters.
+func latin1(s string) string {
+	var b []byte
+	for _, r := range s {
+		if r > 0xff {
+			return s
+		}
+		b = append(b, byte(r))
+	}
+	return string(b)
+}

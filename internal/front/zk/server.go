@@ -1,0 +1,226 @@
+package zk
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/op"
+)
+
+// Member is what the port needs of a member.
+type Member interface {
+	frontend.Backend
+	// KeepAliveHeard is KeepAliveLater for a sign of life that arrived some time ago.
+	KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
+	Status() op.Status
+}
+
+// Options are those of the port that an operator sets.
+type Options struct {
+	MaxFrame    int           // bytes of one request
+	SessionMax  time.Duration // longest session timeout
+	Words       []string      // four-letter words beyond the default ones; "*" for all
+	RequireAuth bool          // serve only clients with a token, a certificate or a SASL name
+}
+
+// DefaultOptions returns ZooKeeper's defaults.
+func DefaultOptions() Options { return Options{MaxFrame: 0xfffff, SessionMax: 40 * time.Second} }
+
+// Config configures a Server. All fields are required, except Password and Settings.
+type Config struct {
+	Options
+	Member     Member
+	Guard      *access.Guard
+	Metrics    *metrics.Metrics
+	Limits     frontend.Limits
+	Log        *slog.Logger
+	Conditions *condition.List
+	Name       string // of the member
+	Version    string // of the program
+
+	Password func(name string) (string, bool) // of a SASL user
+	Settings Settings
+}
+
+// Server is the ZooKeeper port of one member.
+type Server struct {
+	Config
+	pools   *frontend.Frontend
+	watches watches
+	started time.Time
+	leads   atomic.Bool // up to a second old; only for metrics
+	readers sync.WaitGroup
+
+	mu       sync.Mutex
+	open     int    // connections, also those without a session
+	accepted uint64 // connections since the start
+	sessions map[op.SessionID]*conn
+	past     traffic              // that no connection has any more
+	warned   map[string]time.Time // when each message was last logged
+}
+
+// New returns a server. It needs a call of Run, and one of Serve for each listener.
+func New(c Config) *Server {
+	s := &Server{Config: c, pools: c.Guard.Frontend(), started: time.Now(), sessions: map[op.SessionID]*conn{}, warned: map[string]time.Time{}}
+	s.watches.init(s)
+	s.Metrics.Connections(metrics.ZooKeeper, 0)
+	return s
+}
+
+// now returns the monotonic time.
+func (s *Server) now() time.Duration { return time.Since(s.started) }
+
+// Serve serves the clients of a listener until ctx ends and they are gone. secure is nil without TLS.
+func (s *Server) Serve(ctx context.Context, ln net.Listener, secure *tls.Config) {
+	defer s.readers.Wait()
+	defer context.AfterFunc(ctx, func() { ln.Close() })()
+	counted := &frontend.Listener{
+		Listener: ln, Conns: s.pools.Conns, WriteTimeout: s.Limits.WriteTimeout,
+		Count: func(by int) { s.count(by, secure != nil) },
+	}
+	for {
+		raw, err := counted.Accept()
+		switch {
+		case err == nil:
+			c := s.newConn(raw.(*frontend.Conn), secure)
+			s.readers.Go(func() { c.serve(ctx) })
+		case ctx.Err() != nil || errors.Is(err, net.ErrClosed):
+			return
+		default:
+			s.warn("couldn't accept a ZooKeeper client", "error", err)
+		}
+	}
+}
+
+func (s *Server) count(by int, secure bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open += by
+	s.Metrics.Connections(metrics.ZooKeeper, s.open)
+	s.Metrics.AddConnections(secure, by)
+}
+
+// sweepInterval is the precision of all timeouts.
+const sweepInterval = 100 * time.Millisecond
+
+// Run delivers events and checks timeouts until ctx ends, which must be after Serve has returned.
+func (s *Server) Run(ctx context.Context) {
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() { s.watches.follow(ctx) })
+	others.Go(func() { every(ctx, time.Second, s.report) }) // not in the sweep, because Status waits for a stalled disk
+	every(ctx, sweepInterval, s.sweep)
+}
+
+func every(ctx context.Context, d time.Duration, f func()) {
+	for tick := time.Tick(d); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			f()
+		}
+	}
+}
+
+// sweep checks all sessions' connections. A member that can't serve current data sends its clients to the others.
+func (s *Server) sweep() {
+	serving, now := s.serving(), s.now()
+	for _, c := range s.connected() {
+		switch {
+		case !serving || c.overdue(now):
+			c.close()
+		case s.pools.IsDraining():
+			c.leave()
+			fallthrough
+		default:
+			c.keepAlive(now)
+		}
+	}
+}
+
+func (s *Server) serving() bool {
+	stale, _ := s.pools.Stale()
+	return stale == nil && s.view() != nil
+}
+
+// view returns the member's newest state, or nil if it serves none.
+func (s *Server) view() *fsm.View {
+	v, _, _, _ := s.Member.ViewNow(op.ReadOptions{Level: op.Sequential})
+	return v
+}
+
+// report updates the conditions and metrics.
+func (s *Server) report() {
+	if v := s.view(); v != nil {
+		s.Conditions.Set(condition.ZooKeeperPortClosed, "", checkLevel(v))
+	}
+	s.watches.report()
+	s.leads.Store(s.Member.Status().Role == "leader")
+}
+
+func checkLevel(v *fsm.View) error {
+	if v.Level() >= fsm.ZooKeeperLevel {
+		return nil
+	}
+	return fmt.Errorf("the state has version %d, and the port needs version %d", v.Level(), fsm.ZooKeeperLevel)
+}
+
+// connected returns the connections with a session.
+func (s *Server) connected() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.AppendSeq(make([]*conn, 0, len(s.sessions)), maps.Values(s.sessions))
+}
+
+// add makes c the connection of its session, and closes the earlier one.
+func (s *Server) add(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if old := s.sessions[c.id]; old != nil && old.epoch > c.epoch {
+		c.close()
+		return
+	} else if old != nil {
+		old.close()
+	}
+	s.sessions[c.id] = c
+}
+
+func (s *Server) remove(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sessions[c.id] == c {
+		delete(s.sessions, c.id)
+	}
+	s.past.add(c.takeTraffic())
+}
+
+// warnInterval is the time between two equal messages in the log.
+const warnInterval = 10 * time.Second
+
+// warn logs a problem that the protocol can't report. Clients retry at once, so most calls write nothing.
+func (s *Server) warn(message string, attrs ...any) {
+	s.mu.Lock()
+	due := time.Since(s.warned[message]) >= warnInterval
+	if due {
+		s.warned[message] = time.Now()
+	}
+	s.mu.Unlock()
+	if due {
+		s.Log.Warn(message, attrs...)
+	}
+}

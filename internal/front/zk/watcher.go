@@ -1,0 +1,258 @@
+package zk
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+// watcher has the watches and notifications of a connection. A notification moves from fresh to waiting to sending.
+type watcher struct {
+	watching atomic.Bool // it may have watches; false only after their notifications are waiting
+	noted    atomic.Bool // waiting isn't empty
+
+	// These are guarded by watches.mu.
+	paths map[string]struct{}
+	share claim // of Watches
+	fresh []*note
+
+	waiting notes // guarded by conn.mu
+	sending notes // only the owner uses it
+}
+
+// note is a notification. Connections share it.
+type note struct {
+	zxid   op.Zxid
+	path   string
+	acl    []op.ACL // the client needs the right to read; nil for all clients
+	event  jute.EventType
+	cause  op.EventType
+	missed bool // it happened before the connection began, at an unknown zxid
+}
+
+type notes struct {
+	list    []*note
+	bytes   int   // when encoded
+	counted claim // of Answers
+}
+
+const (
+	noteBytes = 32 // of a notification's frame without its path
+	// maxNoteBytes is how far a client may be behind.
+	maxNoteBytes = 8 << 20
+	// uncountedNotes is how many notifications may wait without counting in the pool Answers: more than one request can cause.
+	uncountedNotes = 20_000
+)
+
+// takeFresh makes the fresh notifications wait for the owner. The caller holds watches.mu.
+func (c *conn) takeFresh() {
+	const pointerBytes = 8
+	c.mu.Lock()
+	w, fits := &c.waiting, true
+	if !c.closed {
+		for _, n := range c.fresh {
+			w.bytes += noteBytes + len(n.path)
+		}
+		w.list = append(w.list, c.fresh...)
+		more := int64(len(w.list)-uncountedNotes)*pointerBytes - w.counted.n
+		fits = w.bytes <= maxNoteBytes && w.counted.grow(c.s.pools.Answers, c.raw.Client, max(more, 0))
+		c.noted.Store(true)
+	}
+	c.mu.Unlock()
+	c.fresh = nil
+	c.watching.Store(len(c.paths) > 0)
+	if !fits {
+		c.s.Metrics.SlowConsumer()
+		c.warn("closing the connection of a ZooKeeper client that doesn't read its notifications")
+		c.close()
+	}
+	c.wake()
+}
+
+func (c *conn) hasNotes() bool { return len(c.sending.list) > 0 || c.noted.Load() }
+
+// nextNotes replaces the notifications that are sent by those that are waiting.
+func (c *conn) nextNotes() {
+	c.sending.counted.release(c.s.pools.Answers)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sending, c.waiting = c.waiting, notes{}
+	c.noted.Store(false)
+}
+
+func (c *conn) dropNotes() {
+	c.nextNotes()
+	c.nextNotes()
+}
+
+// catchUp makes sure that the changes up to a zxid, which the member has applied, have become notifications.
+func (c *conn) catchUp(zxid op.Zxid) (ok bool) {
+	if !c.watching.Load() || c.out.caughtUp >= zxid {
+		return true
+	}
+	v := c.view()
+	if v == nil {
+		c.close()
+		return false
+	}
+	c.out.caughtUp = v.Zxid()
+	return true
+}
+
+// notify appends the notifications up to a zxid. It returns false if there isn't room for all of them.
+func (c *conn) notify(upTo op.Zxid) bool {
+	var last op.Zxid
+	for c.hasNotes() {
+		if len(c.sending.list) == 0 {
+			c.nextNotes()
+		}
+		n := c.sending.list[0]
+		if n.zxid > upTo {
+			break
+		}
+		if !c.hasRoom(0) {
+			return false
+		}
+		if c.mayRead(n) {
+			c.appendNote(n)
+			if !n.missed {
+				last = n.zxid
+			}
+		}
+		if c.sending.list = c.sending.list[1:]; len(c.sending.list) == 0 {
+			c.sending.counted.release(c.s.pools.Answers)
+			c.sending.list = nil
+		}
+	}
+	c.s.Metrics.Delivered(last, 0)
+	return true
+}
+
+// mayRead checks a notification with the identities that the client has now.
+func (c *conn) mayRead(n *note) bool {
+	a, auth := c.s.Guard.Current(), c.who.Auth
+	return op.Permits(n.acl, auth, op.Read) && a.Allows(n.path, auth, op.Read) || a.Administers(auth)
+}
+
+func (c *conn) appendNote(n *note) {
+	zxid := n.zxid
+	if n.missed {
+		zxid = noZxid
+	}
+	b := c.beginReply(jute.XidNotification, zxid, jute.OK)
+	c.endFrame(jute.AppendString(jute.AppendInt(jute.AppendInt(b, n.event), jute.SyncConnected), n.path))
+	c.s.Metrics.EventSent(n.cause)
+}
+
+// watch calls add, which adds watches and reports whether the client's share allows them. It returns the view that add got, or
+// nil if the connection must end: the protocol has no error for a refused watch, and waiting frees none.
+func (c *conn) watch(add func(*fsm.View) bool) *fsm.View {
+	allowed := true
+	v := c.s.watches.with(func(v *fsm.View) { allowed = add(v) })
+	if !allowed {
+		c.s.Metrics.Rejected("overload")
+		c.warn("closing the connection of a ZooKeeper client with too many watches (option zk-max-watches)")
+		return nil
+	}
+	return v
+}
+
+func (c *conn) addWatch(q request, r *jute.Reader) bool {
+	path, mode := path(r), r.Int()
+	if r.Err() != nil || mode < 0 || mode > 1 {
+		return c.answer(q, c.view(), errMalformed, nil)
+	}
+	v := c.watch(func(*fsm.View) bool { return c.s.watches.add(c, path, persistentWatch<<mode) })
+	return c.answer(q, v, nil, jute.AppendInt(nil, jute.OK))
+}
+
+// watcherTypes has the watches for each number in checkWatches and removeWatches.
+var watcherTypes = map[int32]kinds{1: childWatch, 2: dataWatch, 3: allKinds, 4: persistentWatch, 5: recursiveWatch}
+
+// findWatch answers checkWatches and removeWatches.
+func (c *conn) findWatch(q request, r *jute.Reader) bool {
+	path, wanted := path(r), watcherTypes[r.Int()]
+	if r.Err() != nil || wanted == 0 {
+		return c.answer(q, c.view(), errMalformed, nil)
+	}
+	t, err := &c.s.watches, errNoWatcher
+	v := t.with(func(*fsm.View) {
+		has := t.paths[path][c]
+		if has&wanted == 0 {
+			return
+		}
+		if err = nil; q.opcode == jute.OpRemoveWatches {
+			t.set(c, path, has, has&^wanted)
+			c.watching.Store(len(c.paths) > 0)
+		}
+	})
+	return c.answer(q, v, err, nil)
+}
+
+// The lists of setWatches, in their order.
+const (
+	onData = iota
+	onExists
+	onChildren
+	onPersistent
+	onRecursive
+)
+
+var kindOfList = [...]kinds{dataWatch, dataWatch, childWatch, persistentWatch, recursiveWatch}
+
+// setWatches sets the watches of an earlier connection again. One-shot watches whose node has changed since fire at once.
+//
+// Persistent watches don't replay what they have missed, as in ZooKeeper. A client's zxid moves only with replies, so one that
+// only listens would get all events since its last request again.
+func (c *conn) setWatches(q request, r *jute.Reader) bool {
+	since := op.Zxid(max(r.Long(), 0))
+	lists := [][]string{r.Strings(), r.Strings(), r.Strings()}
+	if q.opcode == jute.OpSetWatches2 {
+		lists = append(lists, r.Strings(), r.Strings())
+	}
+	if r.Err() != nil {
+		return c.answer(q, c.view(), errMalformed, nil)
+	}
+	for list, paths := range lists {
+		for batch := range slices.Chunk(paths, watchBatch) {
+			if c.watch(func(v *fsm.View) bool { return c.restore(v, list, batch, since) }) == nil {
+				return false
+			}
+		}
+	}
+	return c.answer(q, c.view(), nil, nil)
+}
+
+func (c *conn) restore(v *fsm.View, list int, paths []string, since op.Zxid) (allowed bool) {
+	for _, path := range paths {
+		n := note{zxid: v.Zxid(), path: path, missed: true}
+		if list < onPersistent && v.Access().Allows(path, c.who.Auth, op.Read) {
+			n.event, n.cause = missed(list, v.Read(&op.Exists{Path: path}, asSuper).Stat, since)
+		}
+		if n.event != 0 {
+			c.s.watches.push(c, new(n))
+		} else if !c.s.watches.add(c, path, kindOfList[list]) {
+			return false
+		}
+	}
+	return true
+}
+
+// missed returns the event that a watch has missed since a zxid, or 0. stat is nil if there is no node.
+func missed(list int, stat *op.Stat, since op.Zxid) (jute.EventType, op.EventType) {
+	switch {
+	case list == onExists && stat != nil:
+		return jute.NodeCreated, op.Created
+	case list == onExists:
+	case stat == nil:
+		return jute.NodeDeleted, op.Deleted
+	case list == onData && stat.Mzxid > since:
+		return jute.NodeDataChanged, op.Changed
+	case list == onChildren && stat.Pzxid > since:
+		return jute.NodeChildrenChanged, op.Changed
+	}
+	return 0, 0
+}

@@ -1,0 +1,343 @@
+package zk
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// kinds is a set of watches that one connection has on one path.
+type kinds uint8
+
+const (
+	dataWatch kinds = 1 << iota
+	childWatch
+	persistentWatch
+	recursiveWatch
+
+	oneShot  = dataWatch | childWatch
+	allKinds = oneShot | persistentWatch | recursiveWatch
+)
+
+// scopes has the label of each kind in the metrics.
+var scopes = [...]watch.Scope{watch.Exact, watch.Children, watch.Children, watch.Subtree}
+
+// watches has the watches of all connections, and one stream of all events.
+//
+// A stream for each watch would lose the order within a transaction, and check the child's ACL where ZooKeeper checks the
+// parent's. A stream for each connection would wake all of them at every write.
+//
+// A connection with watches reads from view, whose events have all become notifications. So a watch misses no change after its
+// read, and no reply is ahead of a notification.
+type watches struct {
+	s     *Server
+	ready chan struct{} // the stream may have events
+
+	mu       sync.Mutex
+	paths    map[string]map[*conn]kinds
+	counts   [len(scopes)]int // by kind
+	reported [len(scopes)]int
+
+	stream   *watch.Stream // nil while there have been no watches for some time, so that writes cost the port nothing
+	view     *fsm.View
+	position op.Zxid    // of the stream
+	ahead    []op.Event // taken from the stream, but not in view: events are published before their view
+	notified []*conn    // those with fresh notifications
+}
+
+const (
+	// maxBehind limits the events of one advance, and so the time for which it holds the lock.
+	maxBehind = 500_000
+	// watchBatch is how many watches are added or removed while the lock is held.
+	watchBatch = 1000
+	eventBatch = 4096
+)
+
+var (
+	asSuper       = []op.Identity{op.Super}
+	errBehind     = errors.New("too many events at once")
+	errNotServing = errors.New("the member doesn't serve")
+)
+
+func (t *watches) init(s *Server) {
+	t.s, t.ready, t.paths = s, make(chan struct{}, 1), map[string]map[*conn]kinds{}
+}
+
+// follow turns events into notifications until ctx ends.
+func (t *watches) follow(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.closeStream()
+			return
+		case <-t.ready:
+		}
+		if zxid := t.poll(); zxid != 0 {
+			t.s.Member.ViewLater(op.ReadOptions{Level: op.Sequential, MinZxid: zxid}, func(*fsm.View, op.ReadInfo, error) { t.signal() })
+			t.s.Member.Drive()
+		}
+	}
+}
+
+func (t *watches) signal() {
+	select {
+	case t.ready <- struct{}{}:
+	default:
+	}
+}
+
+// poll advances, and returns the zxid of an event that is still waiting for its view, or 0.
+func (t *watches) poll() op.Zxid {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.stream == nil {
+		return 0
+	}
+	err := t.take() // even without a new view: only a stream that is read signals again
+	if err == nil {
+		err = t.advance()
+	}
+	if err != nil {
+		t.fail(err)
+	}
+	if len(t.ahead) == 0 {
+		return 0
+	}
+	return t.ahead[0].Zxid
+}
+
+// with calls f with the newest view, while no event is delivered. It returns the view, or nil if there is none.
+func (t *watches) with(f func(*fsm.View)) *fsm.View {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.advance(); err != nil {
+		t.fail(err)
+		return nil
+	}
+	f(t.view)
+	t.deliver()
+	return t.view
+}
+
+// advance moves to the member's view.
+func (t *watches) advance() (err error) {
+	v := t.s.view()
+	if v == nil {
+		return errNotServing
+	}
+	if t.stream == nil {
+		if t.stream, err = t.s.Member.Watch(watch.Filter{Path: op.Root, Scope: watch.Subtree, Auth: asSuper}, v.Zxid()); err != nil {
+			return err
+		}
+		t.position = v.Zxid()
+		t.stream.OnReady(t.signal)
+	}
+	var acls map[string][]op.ACL
+	for total := 0; ; {
+		n := 0
+		for ; n < len(t.ahead) && t.ahead[n].Zxid <= v.Zxid(); n++ {
+			t.dispatch(&t.ahead[n], &acls)
+		}
+		t.ahead = t.ahead[n:]
+		if t.deliver(); t.position >= v.Zxid() {
+			t.view = v
+			return nil
+		}
+		if total += n; total > maxBehind {
+			return errBehind
+		}
+		if err := t.take(); err != nil {
+			return err
+		}
+	}
+}
+
+func (t *watches) take() error {
+	events, position, err := t.stream.Take(eventBatch)
+	if len(t.ahead) > 0 {
+		events = append(t.ahead, events...)
+	}
+	t.ahead, t.position = events, position
+	return err
+}
+
+// fail closes the connections that would miss events. Their clients connect again, and ask what has changed.
+func (t *watches) fail(err error) {
+	if len(t.paths) > 0 && err != errNotServing {
+		t.s.warn("closing the ZooKeeper connections with watches, because their events aren't available", "error", err)
+	}
+	for _, conns := range t.paths {
+		for c := range conns {
+			c.close()
+		}
+	}
+	t.closeStream()
+}
+
+func (t *watches) closeStream() {
+	if t.stream != nil {
+		t.stream.Close()
+	}
+	t.stream, t.view, t.ahead = nil, nil, nil
+}
+
+// dispatch triggers the watches of an event. acls has the ACLs of watched nodes that have changed since view: an event doesn't
+// have its parent's ACL, and the next view may not have the parent.
+func (t *watches) dispatch(ev *op.Event, acls *map[string][]op.ACL) {
+	n := note{zxid: ev.Zxid, path: ev.Path, acl: ev.ACL.List, cause: ev.Type}
+	if t.paths[ev.Path] != nil && (ev.Type == op.Created || ev.Type == op.ACLChanged) {
+		if *acls == nil {
+			*acls = map[string][]op.ACL{}
+		}
+		(*acls)[ev.Path] = n.acl
+	}
+	on := dataWatch | persistentWatch | recursiveWatch
+	switch ev.Type {
+	case op.Created:
+		n.event = jute.NodeCreated
+	case op.Changed:
+		n.event = jute.NodeDataChanged
+	case op.Deleted:
+		n.event, on = jute.NodeDeleted, allKinds
+	default:
+		return
+	}
+	shared, parent := t.trigger(ev.Path, on, &n, nil), op.Parent(ev.Path)
+	for dir := parent; dir != "" && t.counts[len(scopes)-1] > 0; dir = op.Parent(dir) {
+		shared = t.trigger(dir, recursiveWatch, &n, shared)
+	}
+	if ev.Type == op.Changed || t.paths[parent] == nil {
+		return
+	}
+	acl, changed := (*acls)[parent]
+	if !changed && t.view != nil {
+		acl = t.view.Read(&op.GetACL{Path: parent}, asSuper).ACL
+	}
+	n.event, n.path, n.acl = jute.NodeChildrenChanged, parent, acl
+	t.trigger(parent, childWatch|persistentWatch, &n, nil)
+}
+
+// trigger notifies the connections with one of these watches on a path. They share one copy of n, which it returns for the next
+// call. A connection gets that copy only once.
+func (t *watches) trigger(path string, on kinds, n, shared *note) *note {
+	for c, has := range t.paths[path] {
+		if has&on == 0 {
+			continue
+		}
+		if shared == nil {
+			shared = new(*n)
+		}
+		if len(c.fresh) == 0 || c.fresh[len(c.fresh)-1] != shared {
+			t.push(c, shared)
+		}
+		if used := has & on & oneShot; used != 0 {
+			t.set(c, path, has, has&^used)
+		}
+	}
+	return shared
+}
+
+func (t *watches) push(c *conn, n *note) {
+	if len(c.fresh) == 0 {
+		t.notified = append(t.notified, c)
+	}
+	c.fresh = append(c.fresh, n)
+}
+
+// deliver hands the fresh notifications to their connections.
+func (t *watches) deliver() {
+	for _, c := range t.notified {
+		c.takeFresh()
+	}
+	clear(t.notified)
+	t.notified = t.notified[:0]
+}
+
+// cost returns what a watched path counts in the pool Watches.
+func cost(path string) int64 { return 1 + int64(len(path))/256 }
+
+// add adds watches. It returns false if the client's share is used up. Only the owner calls it, within with.
+func (t *watches) add(c *conn, path string, more kinds) bool {
+	if more == 0 || len(path) > op.MaxPathBytes { // no such node can exist
+		return true
+	}
+	has := t.paths[path][c]
+	if has == 0 {
+		if !c.share.grow(t.s.pools.Watches, c.who.Client, cost(path)) {
+			return false
+		}
+		if t.paths[path] == nil {
+			t.paths[path] = map[*conn]kinds{}
+		}
+		if c.paths == nil {
+			c.paths = map[string]struct{}{}
+		}
+		c.paths[path] = struct{}{}
+		c.watching.Store(true)
+	}
+	t.set(c, path, has, has|more)
+	return true
+}
+
+// set replaces the watches of a connection on a path.
+func (t *watches) set(c *conn, path string, old, now kinds) {
+	for i := range t.counts {
+		t.counts[i] += int(now>>i&1) - int(old>>i&1)
+	}
+	conns := t.paths[path]
+	if now != 0 {
+		conns[c] = now
+		return
+	}
+	if delete(conns, c); len(conns) == 0 {
+		delete(t.paths, path)
+	}
+	delete(c.paths, path)
+	c.share.shrink(t.s.pools.Watches, cost(path))
+}
+
+// removeAll removes the watches and notifications of a closed connection.
+func (t *watches) removeAll(c *conn) {
+	if c.watching.Load() {
+		t.mu.Lock()
+		n := 0
+		for path := range c.paths {
+			t.set(c, path, t.paths[path][c], 0)
+			if n++; n%watchBatch == 0 {
+				t.mu.Unlock() // others get their turn
+				t.mu.Lock()
+			}
+		}
+		t.mu.Unlock()
+	}
+	c.dropNotes()
+}
+
+// report updates the metrics, and closes a stream that no watch needs.
+func (t *watches) report() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i, n := range t.counts {
+		t.s.Metrics.AddWatches(scopes[i], n-t.reported[i])
+	}
+	if t.reported = t.counts; len(t.paths) == 0 {
+		t.closeStream()
+	}
+}
+
+// count returns the number of watches.
+func (t *watches) count() (total int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, n := range t.counts {
+		total += n
+	}
+	return total
+}

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/front/zk"
+)
+
+// ZooKeeper has the options of the ZooKeeper port.
+type ZooKeeper struct {
+	zk.Options
+	Listen     string // empty if the port is off
+	TLSListen  string // empty if the port with TLS is off
+	ClientAuth string // need or want
+	ClientCA   string // may be empty
+	SASLUsers  string // may be empty
+}
+
+func (c *Config) zooKeeperOptions() []Option {
+	z := &c.ZooKeeper
+	return []Option{
+		option("zk-listen", "address for ZooKeeper's clients, such as :2181 (default: none)", address{&z.Listen}),
+		option("zk-tls-listen", "address for ZooKeeper's clients with TLS, such as :2281; needs tls-dir (default: none)", address{&z.TLSListen}),
+		option("zk-tls-client-auth", "whether zk-tls-listen requires a client certificate (need), or only checks one (want)",
+			choice{&z.ClientAuth, []string{"need", "want"}}),
+		option("zk-client-ca", "PEM file with further CAs of client certificates, only for zk-tls-listen; reloaded on SIGHUP", path{&z.ClientCA}),
+		option("zk-sasl-users", "YAML, JSON or .env file with the names and passwords for SASL DIGEST-MD5; reloaded on SIGHUP", path{&z.SASLUsers}),
+		option("zk-require-auth", "serve only ZooKeeper clients that have a token, a certificate or a SASL name", boolean{&z.RequireAuth}),
+		option("zk-words", "four-letter words to allow beyond the default ones, separated by commas; * for all", list{&z.Words, checkWord}),
+		option("zk-session-max", "longest session timeout of a ZooKeeper client", duration{&z.SessionMax, second, 24 * hour}),
+		option("zk-max-frame", "maximum size of a ZooKeeper client's request; the limits data_bytes and request_bytes apply too",
+			size[int]{&z.MaxFrame, 1 << 10, 6 << 20}),
+		option("zk-max-watches", "maximum number of watches of one client, on ZooKeeper and WebSocket connections",
+			number{&c.Limits.Subscriptions, 1, 100_000_000}),
+	}
+}
+
+func checkWord(s string) error {
+	if s != "*" && !slices.Contains(zk.Words(), s) {
+		return fmt.Errorf("has %q: use * or some of %s", short(s), strings.Join(zk.Words(), ", "))
+	}
+	return nil
+}
+
+func (c *Config) checkZooKeeper(add func(option, format string, args ...any)) {
+	taken := map[string]string{c.Listen: "listen", c.PeerListen: "peer-listen", c.PlainListen: "plain-listen"}
+	for _, o := range [][2]string{{"zk-listen", c.ZooKeeper.Listen}, {"zk-tls-listen", c.ZooKeeper.TLSListen}} {
+		name, addr := o[0], o[1]
+		if addr != "" && taken[addr] != "" {
+			add(name, "%s is also the address of %s; use another one", addr, taken[addr])
+		}
+		taken[addr] = name
+	}
+}
+
+func (c *Config) warnOfZooKeeper(warn func(format string, args ...any)) {
+	z := &c.ZooKeeper
+	if z.Listen != "" && exposed(z.Listen) && !c.Insecure {
+		warn("ZooKeeper's clients connect to %s without encryption: use zk-tls-listen instead, or set insecure if you trust the network", z.Listen)
+	}
+	if z.TLSListen == "" && c.origins["zk-client-ca"]+c.origins["zk-tls-client-auth"] != "" {
+		warn("zk-client-ca and zk-tls-client-auth have no effect without zk-tls-listen")
+	}
+}
