@@ -20,8 +20,15 @@ const greedyConns = 3000
 
 // greedy measures one client alone, while another one opens connections, polls, sessions and large bodies as fast as it can,
 // and while that one holds them.
-func (b *bench) greedy() error {
-	s, err := b.start("coord", 1)
+func (b *bench) greedy() (err error) {
+	for _, name := range b.among("") {
+		err = errors.Join(err, b.besideGreedy(name))
+	}
+	return err
+}
+
+func (b *bench) besideGreedy(name string) error {
+	s, err := b.start(name, 1)
 	if err != nil {
 		return err
 	}
@@ -29,23 +36,29 @@ func (b *bench) greedy() error {
 	if err := b.warm(s, oneWriter); err != nil {
 		return err
 	}
-	measure := func(when string) {
-		r := s.drive(oneWriter, b.took)
-		b.report.add("p99 of set 1x1, "+when, "ms", "coord", millis(r.quantile(.99)))
-		err = errors.Join(err, r.err())
-	}
-	measure("alone")
 	self, _ := os.Executable()
 	other := exec.Command("nice", "-n19", self, "-child", "greedy", "-listen", s.system.(*service).addr) // in place of another machine
 	opened, _ := other.StdoutPipe()
-	if err := other.Start(); err != nil {
+	long := 4 * b.took // as long as a member takes to admit the greedy client's connections
+	add := func(when string, r result) {
+		if err = errors.Join(err, r.err()); r.ops > 0 {
+			b.report.add("p99 of set 1x1, "+when, "ms", name, millis(r.quantile(.99)))
+		}
+	}
+	add("alone", s.drive(oneWriter, long))
+	add("while a greedy client connects", s.connect(oneWriter, func(load func(time.Duration) result) result {
+		if err := other.Start(); err != nil {
+			return result{errors: 1, example: err}
+		}
+		return load(long)
+	}))
+	if other.Process == nil {
 		return err
 	}
 	defer other.Wait()
 	defer other.Process.Kill()
-	measure("while a greedy client connects")
 	opened.Read(make([]byte, 1))
-	measure("while it holds all it got")
+	add("while it holds all it got", s.drive(oneWriter, long))
 	return err
 }
 

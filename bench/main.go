@@ -47,7 +47,9 @@ var experiments = []struct {
 	run func(*bench) error
 }{
 	{"idle sessions and leases", (*bench).idleSessions},
+	{"garbage", (*bench).garbage},
 	{"a million nodes", (*bench).manyNodes},
+	{hugeID, (*bench).hugeTree},
 	{"leader killed", (*bench).failover},
 	{"leader stopped", (*bench).handover},
 	{"many leases and watches", (*bench).growth},
@@ -60,7 +62,7 @@ func main() {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
 	flag.StringVar(&b.systems, "systems", "", "which systems, of "+allSystems+","+secured+",coord-old,coord-tmpfs (default: all but the last two)")
-	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all)")
+	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all but "+hugeID+")")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 600*time.Millisecond, "duration of each window")
 	flag.IntVar(&b.repeats, "repeats", 5, "number of windows, of which the median counts")
@@ -68,7 +70,7 @@ func main() {
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
 	flag.IntVar(&b.failures, "failures", 7, "how often the leader is killed, and stopped")
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
-	flag.BoolVar(&b.write, "write", false, "write the figures into docs/performance.md, its plot and README.md")
+	flag.BoolVar(&b.write, "write", false, "write the figures into the docs, the plot and README.md; other measurements keep theirs")
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
 	childOf := flag.String("child", "", "run as echo, net/http or greedy; used by this program itself")
 	listen := flag.String("listen", "", "address of the server, for -child")
@@ -80,12 +82,7 @@ func main() {
 	case *childOf != "":
 		err = child(*childOf, *listen)
 	case *list:
-		for _, w := range workloads {
-			fmt.Println(w.id)
-		}
-		for _, e := range experiments {
-			fmt.Println(e.id)
-		}
+		fmt.Println(strings.Join(ids(), "\n"))
 	default:
 		err = b.run()
 	}
@@ -96,7 +93,7 @@ func main() {
 }
 
 func (b *bench) wants(id string) bool {
-	return b.only == "" || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
+	return b.only == "" && id != hugeID || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
 		return part != "" && strings.Contains(id+"$", part)
 	})
 }
@@ -122,7 +119,7 @@ func (b *bench) steps() (all []func(*bench) error) {
 	}
 	for _, e := range experiments {
 		if b.wants(e.id) {
-			all = append(all, e.run)
+			all = append(all, func(b *bench) error { b.report.part = e.id; return e.run(b) })
 		}
 	}
 	return all
@@ -134,8 +131,8 @@ func (b *bench) run() error {
 	switch {
 	case len(steps) == 0:
 		return fmt.Errorf("there is no measurement %q; see -list", b.only)
-	case b.write && b.only+b.systems != "":
-		return errors.New("-write needs all measurements; leave out -only and -systems")
+	case b.write && b.systems != "":
+		return errors.New("-write needs all systems, because the figures of a row must come from one run; leave out -systems")
 	case min(b.repeats, b.sessions, b.failures) < 1 || b.nodes <= keys || b.took <= 0:
 		return fmt.Errorf("-time, -repeats, -sessions and -failures must be above 0, and -nodes above %d", keys)
 	}
@@ -164,6 +161,9 @@ func (b *bench) run() error {
 		return err
 	}
 	b.report.machine = describeMachine(dir, syncs)
+	if old, err := b.report.published(b.root); b.write && (err != nil || old == nil && b.only != "") {
+		return cmp.Or(err, fmt.Errorf("%s has no figures of this machine; run -write without -only first", figuresFile))
+	}
 	return b.measure(steps)
 }
 

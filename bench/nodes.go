@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,38 +16,97 @@ import (
 // restTime is the time without load before memory is measured again.
 const restTime = 20 * time.Second
 
-// manyNodes measures memory, restart, growth and latency with a large tree.
+// manyNodes measures memory, restart, growth and latency with a large tree. ZooKeeper comes before coord, which needs its rate.
 func (b *bench) manyNodes() error {
 	names := b.among("zookeeper,etcd")
-	if i := slices.Index(names, "zookeeper"); i > 0 {
-		names[0], names[i] = names[i], names[0]
-	}
-	common := 0.0 // half of ZooKeeper's peak load
+	slices.SortStableFunc(names, func(x, y string) int { return strings.Count(x, "coord") - strings.Count(y, "coord") })
+	var servers []*server
+	var resting sync.WaitGroup // a server rests while the next one is filled, which isn't timed
+	atRest := make([]int, len(names))
 	for _, name := range names {
-		if err := b.largeTree(name, &common); err != nil {
-			b.report.fail(fmt.Errorf("large tree of %s: %w", name, err))
+		s, err := b.filled(name, b.nodes)
+		if err != nil {
+			b.report.fail(err)
+			continue
 		}
+		b.addOfTree(b.nodes, s, "memory, just written", "MiB", float64(s.resident()>>20))
+		i := len(servers)
+		servers = append(servers, s)
+		resting.Go(func() {
+			time.Sleep(restTime)
+			atRest[i] = s.resident()
+		})
+	}
+	resting.Wait()
+	common := 0.0 // half of ZooKeeper's peak load
+	for i, s := range servers {
+		b.addOfTree(b.nodes, s, "memory at rest", "MiB", float64(atRest[i]>>20))
+		if err := b.largeTree(s, &common); err != nil {
+			b.report.fail(fmt.Errorf("large tree of %s: %w", s.name(), err))
+		}
+		b.stop(s)
 	}
 	return nil
 }
 
-func (b *bench) largeTree(name string, common *float64) error {
+// filled starts a server, and creates its nodes.
+func (b *bench) filled(name string, nodes int) (*server, error) {
 	s, err := b.start(name, 1)
+	if err != nil {
+		return nil, err
+	}
+	if r := s.drive(workload{op: opFill, conns: 64, window: 16, nodes: nodes}, time.Hour); r.errors > 0 {
+		b.stop(s)
+		return nil, fmt.Errorf("couldn't fill %s: %w", name, r.err())
+	}
+	return s, nil
+}
+
+func (b *bench) addOfTree(nodes int, s *server, what, unit string, value float64) {
+	b.report.add(number(float64(nodes))+" nodes: "+what, unit, s.name(), value)
+}
+
+const hugeID = "ten times the nodes"
+
+// hugeTree measures the slowest sets during a checkpoint of a tree that needs about 6 GiB.
+func (b *bench) hugeTree() (err error) {
+	for _, name := range b.among("") {
+		err = errors.Join(err, b.hugeTreeOf(name))
+	}
+	return err
+}
+
+func (b *bench) hugeTreeOf(name string) error {
+	w := workload{op: opSet, conns: 64, window: 16, nodes: 10 * b.nodes}
+	s, err := b.filled(name, w.nodes)
 	if err != nil {
 		return err
 	}
 	defer b.stop(s)
-	add := func(what, unit string, value float64) {
-		b.report.add(number(float64(b.nodes))+" nodes: "+what, unit, name, value)
+	b.addOfTree(w.nodes, s, "memory, just written", "MiB", float64(s.resident()>>20))
+	x, peak := s.system.(*service), s.drive(w, 15*b.took)
+	if peak.errors > 0 {
+		return peak.err()
 	}
-	w := workload{op: opFill, conns: 64, window: 16, nodes: b.nodes}
-	if r := s.drive(w, time.Hour); r.errors > 0 {
-		return r.err()
+	b.addOfTree(w.nodes, s, "sets", perSecond, peak.rate())
+	for start := time.Now(); !x.writesCheckpoint() && time.Since(start) < 5*time.Minute; {
+		if r := s.drive(w, b.took); r.errors > 0 {
+			return r.err()
+		}
 	}
-	add("memory, just written", "MiB", float64(s.resident()>>20))
-	time.Sleep(restTime)
-	add("memory at rest", "MiB", float64(s.resident()>>20))
+	quiet, during := openLoop(x, w, peak.rate()/2, 100*b.took, x.writesCheckpoint) // long enough for a garbage collection
+	if during.ops == 0 {
+		return errors.Join(quiet.err(), errors.New("the huge tree had no checkpoint during the load"))
+	}
+	b.addOfTree(w.nodes, s, "p99 at half that rate, during a checkpoint", "ms", millis(during.quantile(.99)))
+	return quiet.err()
+}
 
+const ownHalf = "p99 at half that rate"
+
+func (b *bench) largeTree(s *server, common *float64) (err error) {
+	add := func(what, unit string, value float64) { b.addOfTree(b.nodes, s, what, unit, value) }
+	w := workload{op: opSet, conns: 64, window: 16, nodes: b.nodes}
 	s.kill(0)
 	start, reader := time.Now(), retrying{to: s.system}
 	defer reader.close()
@@ -54,14 +114,13 @@ func (b *bench) largeTree(name string, common *float64) error {
 		return err
 	}
 	add("restart after kill -9", "s", time.Since(start).Seconds())
-	if name == "etcd" {
+	if s.name() == "etcd" {
 		return nil
 	}
 
 	if err := errors.Join(b.profileRestart(s), reader.do(opGet, 0)); err != nil {
 		return err
 	}
-	w.op = opSet
 	long := 15 * b.took // for a p99, which needs several garbage collections
 	x, isCoord := s.system.(*service)
 	var peak, small float64
@@ -91,13 +150,19 @@ func (b *bench) largeTree(name string, common *float64) error {
 			add("p99 at half that rate, no checkpoint", "ms", millis(quiet.quantile(.99)))
 			add("p99 at half that rate, during a checkpoint", "ms", millis(during.quantile(.99)))
 		}
+		quiet.add(during)
+		add(ownHalf, "ms", millis(quiet.quantile(.99)))
 	} else {
 		*common = peak / 2
 	}
+	add("memory under sets", "MiB", float64(s.resident()>>20))
 	if *common == 0 {
 		return nil
 	}
 	r, _ := openLoop(s.system.(dialer), w, *common, long, func() bool { return false })
+	if !isCoord {
+		add(ownHalf, "ms", millis(r.quantile(.99)))
+	}
 	add("p99 at half of ZooKeeper's rate", "ms", millis(r.quantile(.99)))
 	return r.err()
 }

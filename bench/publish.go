@@ -16,6 +16,7 @@ func (r *report) files(root string) (map[string][]byte, error) {
 	results := func(out io.Writer) { r.print(out, true, allSystems) }
 	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
 	for name, blocks := range map[string][]func(io.Writer){
+		"docs/sizing.md":      {r.writeNodeMemory},
 		"README.md":           {r.writeHeadline},
 		"docs/performance.md": {results, r.writeCPU, r.writeSecurity},
 	} {
@@ -43,7 +44,11 @@ func (r *report) files(root string) (map[string][]byte, error) {
 
 // publish writes the figures into the documents under root.
 func (r *report) publish(root string) error {
-	files, err := r.files(root)
+	merged, err := r.merge(root)
+	if err != nil {
+		return err
+	}
+	files, err := merged.files(root)
 	if err != nil {
 		return err
 	}
@@ -107,6 +112,18 @@ func list(items []string) string {
 		return items[0]
 	}
 	return strings.Join(items[:last], ", ") + " and " + items[last]
+}
+
+// writeNodeMemory writes the resident memory of coord's large tree, for each node.
+func (r *report) writeNodeMemory(out io.Writer) {
+	t := newTable(true, "bytes for each of a million nodes with 100 bytes", "")
+	t.out = out
+	for _, what := range []string{"memory at rest", "memory, just written", "memory under sets"} {
+		if mib, ok := r.row("1,000,000 nodes: " + what).values["coord"]; ok {
+			t.row(what, number(mib*(1<<20)/1e6))
+		}
+	}
+	t.flush()
 }
 
 // writeCPU writes the CPU time that a server takes for an operation.

@@ -18,6 +18,11 @@ func newRoot(t *testing.T) string {
 	); err != nil {
 		t.Fatal(err)
 	}
+	if err := errors.Join(os.Mkdir(filepath.Join(root, "bench"), 0o700),
+		os.WriteFile(filepath.Join(root, "docs/sizing.md"), []byte(beginMark+"outdated"+endMark), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
 	return root
 }
 
@@ -38,9 +43,11 @@ func TestPublish(t *testing.T) {
 	for system, v := range map[string]float64{"coord": 30_049, "coord-tls": 15_000, "etcd": 10_000, "zookeeper": 20_000, "echo": 90_000} {
 		r.add("set 64x1", perSecond, system, v).micros[system] = 300_000 / v
 	}
+	r.part = "leader killed"
 	for system, v := range map[string]float64{"coord": 30, "etcd": 10, "zookeeper": 20} {
 		r.add(medianGap, "ms", system, v)
 	}
+	r.part = greedyID
 	r.add("this & that", "ms", "coord", 10)
 	r.add("this & that", "ms", "etcd", 11)
 	r.add("no peer", "ms", "coord", 1)
@@ -67,6 +74,32 @@ func TestPublish(t *testing.T) {
 	const want = "set 64x1|1.5 × ZooKeeper|leader killed: median gap|0.33 × etcd|this & that|1.10 × etcd"
 	if err := xml.Unmarshal(svg, &plot); err != nil || !strings.HasSuffix(strings.Join(plot.Texts, "|"), want) {
 		t.Errorf("%v in\n%s", err, svg)
+	}
+}
+
+// A later run replaces its measurements as a whole, and keeps the others in their order, unless they come from other hardware.
+func TestPublishInParts(t *testing.T) {
+	root := newRoot(t)
+	run := func(machine, part string, rows map[string]float64) string {
+		r := report{machine: machine, part: part}
+		for what, v := range rows {
+			r.add(what, "MiB", "coord", v)
+		}
+		if err := r.publish(root); err != nil {
+			t.Fatal(err)
+		}
+		return string(contains(t, root, "docs/performance.md"))
+	}
+	const rest = "1,000,000 nodes: memory at rest"
+	run("A with 1 sync", "a million nodes", map[string]float64{rest: 1, "given up": 2})
+	run("A with 2 syncs", "a million nodes", map[string]float64{rest: 300})
+	page := run("A with 3 syncs", "", map[string]float64{"set 64x1": 4})
+	if !strings.Contains(page, "| set 64x1 | MiB | 4 |  |  |\n| "+rest+" | MiB | 300 |") || strings.Contains(page, "given up") {
+		t.Error(page)
+	}
+	contains(t, root, "docs/sizing.md", "| memory at rest | 315 |")
+	if page := run("B with 3 syncs", "", map[string]float64{"set 64x1": 5}); strings.Contains(page, rest) {
+		t.Error(page)
 	}
 }
 

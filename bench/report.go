@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -16,12 +17,14 @@ type report struct {
 	rows     []*row
 	costs    []cost
 	failures []string
+	part     string // id of the experiment that is running; "" during workloads, which have one row each
 }
 
 type row struct {
 	what, unit string
 	values     map[string]float64 // by system
 	micros     map[string]float64 // the server's CPU time for an operation, or for the event of one watch
+	part       string             // id of its workload or experiment
 }
 
 // perSecond is the only unit of which more is better.
@@ -30,7 +33,7 @@ const perSecond = "1/s"
 func (r *report) add(what, unit, system string, value float64) *row {
 	x := r.row(what)
 	if x.what == "" {
-		x = &row{what, unit, map[string]float64{}, map[string]float64{}}
+		x = &row{what, unit, map[string]float64{}, map[string]float64{}, cmp.Or(r.part, what)}
 		r.rows = append(r.rows, x)
 	}
 	x.values[system] = value

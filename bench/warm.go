@@ -10,12 +10,14 @@ const (
 	rise       = 1.05 // a smaller gain is noise
 	minSteady  = 6    // windows without a rise
 	maxWindows = 80
+	goWindows  = 3 // for a program that is compiled before it runs
 )
 
-// warmUp calls load with short windows until its rate has stopped rising, or it fails. It returns the last window.
+// warmUp calls load with short windows until its rate has stopped rising, or it fails. Only Java
+// needs more than a few. It returns the last window.
 func (b *bench) warmUp(name string, load func(time.Duration) result) (last result) {
 	var rates []float64
-	for last.errors == 0 && !steady(rates) {
+	for last.errors == 0 && !steady(rates) && (name == "zookeeper" || len(rates) < goWindows) {
 		if len(rates) == maxWindows {
 			fmt.Fprintf(os.Stderr, "bench: the warm-up of %s ends at its limit, with the rates %.0f\n", name, rates)
 			break

@@ -23,7 +23,7 @@ func TestWarmUp(t *testing.T) {
 		{"small gains without end", func(n float64) float64 { return 1000 * math.Pow(1.02, n) }, maxWindows},
 	} {
 		windows := 0
-		last := new(bench).warmUp(c.name, func(time.Duration) result {
+		last := new(bench).warmUp("zookeeper", func(time.Duration) result {
 			windows++
 			return result{ops: int(c.rate(float64(windows))), took: time.Second}
 		})
@@ -37,5 +37,16 @@ func TestWarmUpReportsErrors(t *testing.T) {
 	last := new(bench).warmUp("broken", func(time.Duration) result { return result{errors: 1, example: io.EOF} })
 	if err := last.err(); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want the error of the load", err)
+	}
+}
+
+func TestShortWarmUpWithoutJava(t *testing.T) {
+	windows := 0
+	new(bench).warmUp("etcd", func(time.Duration) result {
+		windows++
+		return result{ops: 1 << windows, took: time.Second}
+	})
+	if windows != goWindows {
+		t.Errorf("%d windows", windows)
 	}
 }

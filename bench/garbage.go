@@ -1,0 +1,54 @@
+package main
+
+import (
+	"errors"
+	"strconv"
+	"time"
+)
+
+// garbage measures what a member allocates for a request, from socket to socket.
+func (b *bench) garbage() (err error) {
+	for _, name := range b.among("") {
+		err = errors.Join(err, b.garbageOf(name))
+	}
+	return err
+}
+
+func (b *bench) garbageOf(name string) error {
+	s, err := b.start(name, 1)
+	if err != nil {
+		return err
+	}
+	defer b.stop(s)
+	for _, w := range []workload{{id: "read 64x16", op: opGet}, {id: "set 64x16", op: opSet}} {
+		w.conns, w.window, w.nodes = 64, 16, keys
+		if err := b.warm(s, w); err != nil {
+			return err
+		}
+		var counts [3]float64 // the first two show what asking allocates
+		var errs [3]error
+		r := s.connect(w, func(load func(time.Duration) result) (r result) {
+			for i := range counts {
+				if i == 2 {
+					r = load(4 * b.took)
+				}
+				counts[i], errs[i] = s.system.(*service).allocated()
+			}
+			return r
+		})
+		if err := errors.Join(r.err(), errors.Join(errs[:]...)); err != nil {
+			return err
+		}
+		b.report.add(w.id+": garbage of each", "bytes", name, (counts[2]-counts[1]-(counts[1]-counts[0]))/float64(max(r.ops, 1)))
+	}
+	return nil
+}
+
+// allocated returns the bytes that the member has allocated since its start.
+func (s *service) allocated() (float64, error) {
+	text, err := s.download("allocs?debug=1")
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseFloat(find(text, `# TotalAlloc = (\d+)`), 64)
+}
