@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
@@ -158,7 +159,7 @@ func (c *call) data() []byte {
 func (c *call) newCreate(path string, in *spec.Creation) *op.Create {
 	o := &op.Create{Path: path, Data: c.data(), Parents: in.Parents}
 	for _, s := range in.ACL {
-		entry, ok := bind.ParseACLEntry(s)
+		entry, ok := acltext.Split(s)
 		if !ok {
 			c.q.Faults.Add("acl", "must be scheme:id:perms, such as world:anyone:r or ip:10.0.0.0/8:cdrwa")
 		}

@@ -14,6 +14,7 @@ func (s *Server) newRoutes() []route {
 		custom(spec.ReadSubtree, "read", (*call).readSubtree),
 		custom(spec.ReadACL, "read", (*call).readACL),
 		withState(spec.ReadQuota, "read", (*call).reading, handler.ReadQuota),
+		exportRoute(),
 		custom(spec.PutNode, "put", (*call).putNode),
 		custom(spec.PutACL, "put", (*call).putACL),
 		custom(spec.PutQuota, "put", (*call).putQuota),

@@ -12,8 +12,13 @@ import (
 // Backup starts the download of a backup with all acknowledged writes. The client must be an administrator. ctx limits
 // only the wait for a member that answers; Close ends the download, also during a Read.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
+	return c.Download(ctx, &Request{Method: spec.TakeBackup.Method, Path: spec.TakeBackup.Path})
+}
+
+// Download is like Do for an answer of any length, such as that of spec.ExportSubtree: it returns the body unread. ctx
+// limits only the wait for a member that answers; Close ends the download, also during a Read.
+func (c *Client) Download(ctx context.Context, r *Request) (io.ReadCloser, error) {
 	var body io.ReadCloser
-	r := &Request{Method: spec.TakeBackup.Method, Path: spec.TakeBackup.Path}
 	_, err := c.failOver(ctx, r, 0, func(ctx context.Context, e endpoint.Endpoint, r *Request) (_ *Answer, err error) {
 		body, err = c.cfg.download(ctx, e, r)
 		return nil, err

@@ -1,8 +1,7 @@
 package spec
 
 import (
-	"strings"
-
+	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -33,13 +32,4 @@ func (a ACL) Entries() []op.ACL {
 type Perms string
 
 // Parse returns the permissions, and whether all letters are valid.
-func (s Perms) Parse() (p op.Perm, ok bool) {
-	for _, c := range s {
-		i := strings.IndexRune("cdrwa", c)
-		if i < 0 {
-			return 0, false
-		}
-		p |= [...]op.Perm{op.Make, op.Remove, op.Read, op.Write, op.Admin}[i]
-	}
-	return p, true
-}
+func (s Perms) Parse() (p op.Perm, ok bool) { return acltext.Perms(string(s)) }

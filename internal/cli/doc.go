@@ -3,7 +3,7 @@
 //
 // The commands are in four packages, none of which imports another:
 //
-//	nodecmd     nodes, transactions, watches, sessions and quotas
+//	nodecmd     nodes, transactions, watches, sessions, ACLs, quotas, export and import
 //	recipecmd   locks, elections, queues and the other recipes
 //	admincmd    status, members, accounts, backups, certificates, diagnosis and benchmarks
 //	servecmd    serve, dev, lab and check-config; internal/server does their work

@@ -14,12 +14,12 @@ import (
 
 // rootGroups has the commands of the root, in the order of the help.
 var rootGroups = []struct{ title, names string }{
-	{"Nodes", "get set create rm ls tree stat watch txn"},
+	{"Nodes", "get set create rm ls tree stat watch txn export import"},
 	{"Run a program", "lock elect once barrier"},
 	{"Coordinate", "locks elections queues barriers latches counters groups services config sessions leases"},
 	{"Run members", "dev serve check-config tls restore lab"},
 	{"Operate", "status check doctor members backup upgrade limits quotas bench debug"},
-	{"Access", "accounts rules whoami"},
+	{"Access", "accounts rules acls whoami"},
 	{"This tool", "contexts completion version help"},
 	{"Topics of coord help", "exit-codes"},
 }

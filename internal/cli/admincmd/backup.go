@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
@@ -116,18 +118,17 @@ func backupSummary(i backup.Info) string {
 	return fmt.Sprintf("%s%s, zxid %d, %s", phrase.Plural(int(i.Nodes), "node"), when, i.Zxid, size)
 }
 
-func downloadBackup(ctx context.Context, a *command.Invocation, w io.Writer) (backup.Info, error) {
-	asking, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	a.Progress("waiting for the backup")
-	body, err := a.Client.Backup(asking)
-	if err != nil {
-		return backup.Info{}, notBackedUp(err)
+func downloadBackup(ctx context.Context, a *command.Invocation, w io.Writer) (info backup.Info, err error) {
+	r, began := &coord.Request{Method: spec.TakeBackup.Method, Path: spec.TakeBackup.Path}, false
+	err = a.Download(ctx, r, "the backup", func(body io.Reader) (err error) {
+		began = true
+		info, err = backup.Check(io.TeeReader(body, w), "the download")
+		return err
+	})
+	if err != nil && !began {
+		err = notBackedUp(err)
 	}
-	defer body.Close()
-	defer context.AfterFunc(ctx, func() { body.Close() })()
-	download := a.ProgressReader(timedReader{body, a.Timeout}, "downloading the backup", 0)
-	return backup.Check(io.TeeReader(download, w), "the download")
+	return info, err
 }
 
 func notBackedUp(err error) error {
@@ -136,27 +137,6 @@ func notBackedUp(err error) error {
 		out.Next = "set COORD_TOKEN to an administrator's token, or on a member's machine use --endpoints unix:DATA-DIR/admin.sock"
 	}
 	return out
-}
-
-// timedReader ends a download if one Read takes too long. The time that a slow consumer takes doesn't count.
-type timedReader struct {
-	body  io.ReadCloser
-	limit time.Duration
-}
-
-func (r timedReader) Read(p []byte) (int, error) {
-	timer := time.AfterFunc(r.limit, func() { r.body.Close() })
-	n, err := r.body.Read(p)
-	if !timer.Stop() {
-		err = fmt.Errorf("the member sent nothing for %s (--timeout)", r.limit)
-	}
-	if err != nil && err != io.EOF {
-		err = &command.Error{
-			Code: command.ExitUnavailable, Err: errors.New("the download of the backup broke off"), Why: err.Error(),
-			Next: "try again",
-		}
-	}
-	return n, err
 }
 
 func backUpDir(a *command.Invocation, dir string, w io.Writer) (backup.Info, error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -97,11 +98,24 @@ func loadBackup(g *command.Globals, c *cobra.Command, file string) (*fsm.Machine
 	}
 	defer f.Close()
 	defer context.AfterFunc(c.Context(), func() { f.Close() })()
-	var size int64
-	if info, err := f.Stat(); err == nil {
-		size = info.Size()
+	info, err := f.Stat()
+	if err == nil && info.IsDir() {
+		err = notAFile(f)
 	}
-	return backup.Load(g.ProgressReader(f, doing, size), file)
+	if err != nil {
+		return nil, backup.Info{}, err
+	}
+	return backup.Load(g.ProgressReader(f, doing, info.Size()), file)
+}
+
+// notAFile returns the error for a directory. It names the backups there, because the container image has no ls.
+func notAFile(dir *os.File) error {
+	names, _ := dir.Readdirnames(0)
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".backup") })
+	if slices.Sort(names); len(names) == 0 {
+		return fmt.Errorf("%s is a directory without backups", dir.Name())
+	}
+	return fmt.Errorf("%s is a directory; name one of its backups: %s", dir.Name(), strings.Join(names, " "))
 }
 
 func newBackupVerify(g *command.Globals) *cobra.Command {

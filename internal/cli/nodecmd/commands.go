@@ -1,4 +1,5 @@
-// Package nodecmd has the commands that read, write and watch nodes, and those for sessions, leases and quotas.
+// Package nodecmd has the commands that read, write and watch nodes, export and import subtrees, and those for sessions,
+// leases, ACLs and quotas.
 package nodecmd
 
 import (
@@ -11,6 +12,6 @@ import (
 func Commands(g *command.Globals) []*cobra.Command {
 	return []*cobra.Command{
 		newGet(g), newSet(g), newCreate(g), newRm(g), newLs(g), newTree(g), newStat(g), newWatch(g), newTxn(g),
-		newSession(g), newLease(g), newQuotas(g),
+		newSession(g), newLease(g), newQuotas(g), newACLs(g), newExport(g), newImport(g),
 	}
 }

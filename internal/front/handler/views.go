@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -54,6 +55,14 @@ func nodesOf(v *fsm.View, path string, limit int32) int {
 	}
 	below, _ := v.Usage(path)
 	return min(n, int(below.Nodes))
+}
+
+// SubtreeSource reads the subtree at path from v, with the identities of a caller.
+func SubtreeSource(v *fsm.View, path string, auth []op.Identity) treefile.Source {
+	return treefile.FromState(path, func(o op.Op) op.Result { return v.Read(o, auth) }, func(path string) op.Quota {
+		u, _ := v.Usage(path)
+		return u.Quota
+	})
 }
 
 // HexID formats the ID of a cluster or member; "" for 0.

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -125,7 +127,7 @@ func explain(err error, lines []int) error {
 	case slices.Contains([]op.Code{op.BadVersion, op.NodeExists, op.NoNode, op.NotEmpty, op.ChildrenOfEphemeral}, e.Code):
 		return fmt.Errorf("%s: %w (%w)", e.Path, ErrConflict, err)
 	case int(e.Index) < len(lines) && lines[e.Index] > 0:
-		return fmt.Errorf("line %d: %w", lines[e.Index], err)
+		return fmt.Errorf("line %d: %s (%w)", lines[e.Index], strings.ToLower(errcode.Of(e.Code).Title), err)
 	}
 	return err
 }

@@ -314,7 +314,7 @@ func (v size[T]) String() string {
 func (v size[T]) Type() string   { return "size" }
 func (v size[T]) bounds() string { return showSize(v.lo) + " to " + showSize(v.hi) }
 func (v size[T]) Set(s string) error {
-	n, err := parseSize(s)
+	n, err := ParseSize(s)
 	if err != nil {
 		return err
 	}
@@ -327,7 +327,8 @@ func (v size[T]) Set(s string) error {
 
 var units = [...]string{"B", "KiB", "MiB", "GiB", "TiB"}
 
-func parseSize(s string) (int64, error) {
+// ParseSize reads a number of bytes with a unit, such as 64MiB.
+func ParseSize(s string) (int64, error) {
 	digits := strings.TrimRight(s, "BKMGTi")
 	at := slices.Index(units[:], s[len(digits):])
 	n, err := strconv.ParseInt(digits, 10, 64)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -32,7 +33,7 @@ func FuzzHeaders(f *testing.F) {
 		if wait, ok := PreferredWait([]string{s}); ok && wait < 0 {
 			t.Errorf("%q waits %s", s, wait)
 		}
-		if a, ok := ParseACLEntry(s); ok && (strings.Contains(a.Scheme, ":") || a.Perms&^op.AllPerm != 0) {
+		if a, ok := acltext.Split(s); ok && (strings.Contains(a.Scheme, ":") || a.Perms&^op.AllPerm != 0) {
 			t.Errorf("%q is %+v", s, a)
 		}
 		if hash, ok := HashSecret(s); ok && hash == (op.Hash{}) {

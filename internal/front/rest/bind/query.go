@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
@@ -208,17 +207,6 @@ func (q *Query) Patience(name string) *time.Duration {
 		q.Faults.Add(name, `must be a duration from "0s" to %q`, q.MaxWait)
 	}
 	return &d
-}
-
-// ParseACLEntry reads scheme:id:perms.
-func ParseACLEntry(s string) (op.ACL, bool) {
-	scheme, rest, ok := strings.Cut(s, ":")
-	at := strings.LastIndexByte(rest, ':')
-	if !ok || at < 0 {
-		return op.ACL{}, false
-	}
-	perms, ok := spec.Perms(rest[at+1:]).Parse()
-	return op.ACL{Perms: perms, Scheme: scheme, ID: rest[:at]}, ok
 }
 
 // None refuses parameters that contradict the request, even if they have been read.

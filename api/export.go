@@ -1,0 +1,54 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/op"
+)
+
+func exportRoute() route {
+	rt := custom(spec.ExportSubtree, "read", (*call).export)
+	rt.lasts = true
+	return rt
+}
+
+// export streams a subtree from one state. It walks the subtree twice, because a refusal must come before the status.
+func (c *call) export(in *spec.Export) error {
+	v, err := c.view()
+	if err != nil {
+		return err
+	}
+	size, _ := v.Usage(in.Path)
+	taken, err := c.s.frontend.TakeAnswer(c.who.Client, int(min(size.Bytes+size.Nodes*statBytes, 2*fsm.PageBytes)))
+	if err != nil {
+		return err
+	}
+	defer c.s.frontend.Answers.Give(c.who.Client, taken)
+	pages := handler.SubtreeSource(v, in.Path, c.who.Auth)
+	src := func(after string) (page []treefile.Node, more bool, err error) {
+		c.s.frontend.CatchUp(int(size.Nodes), func() { page, more, err = pages(after) })
+		return page, more, cmp.Or(err, context.Cause(c.r.Context()))
+	}
+	if err := treefile.Check(src); err != nil {
+		return err
+	}
+	format := treefile.Format(cmp.Or(in.Format, "json"))
+	h := c.w.Header()
+	h["Content-Type"], h["Content-Disposition"] = []string{"application/" + string(format)}, attachment
+	if c.replied = true; c.r.Method == http.MethodHead {
+		return nil
+	}
+	start := c.s.now()
+	err = treefile.Write(download{c}, in.Path, src, format)
+	c.waited = c.s.now().Sub(start)
+	if err != nil {
+		return op.Errorf(op.Timeout, "the client didn't receive the whole file: %s", err)
+	}
+	return nil
+}

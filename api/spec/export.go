@@ -1,0 +1,23 @@
+package spec
+
+// ExportSubtree downloads a subtree as a file.
+var ExportSubtree = newRoute[Export, None](Info{
+	Method: "GET", Path: "/v1/export/{path}", ID: "exportSubtree", Group: "nodes", Headers: Reading,
+	Summary: "Download a subtree as a file",
+	Detail: "The file has the data, access control lists and quotas of one state, without ephemeral nodes. `coord import` applies it. " +
+		"If the caller may not read all of the subtree, the error is `denied`.",
+	Answer: "The file, as a stream.", Formats: []string{"application/json", "application/yaml"},
+})
+
+// Export has the parameters of ExportSubtree.
+type Export struct {
+	NodePath
+	Format string `json:"format" enum:"json,yaml" doc:"json (the default) or yaml"`
+}
+
+// Check reports an unknown format.
+func (e *Export) Check(fault func(name, reason string)) {
+	if e.Format != "" && e.Format != "json" && e.Format != "yaml" {
+		fault("format", "must be json or yaml")
+	}
+}

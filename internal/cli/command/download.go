@@ -1,0 +1,45 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
+)
+
+// Download sends a request whose answer may have any length, and passes the body to read. what is for messages, such as
+// "the backup". --timeout limits each wait for the member, but not the time that read takes. The error is that of
+// the request, or that of read.
+func (a *Invocation) Download(ctx context.Context, r *coord.Request, what string, read func(io.Reader) error) error {
+	asking, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	a.Progress("waiting for %s", what)
+	body, err := a.Client.Download(asking, r)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	defer context.AfterFunc(ctx, func() { body.Close() })()
+	return read(a.ProgressReader(timedReader{body, a.Timeout, what}, "downloading "+what, 0))
+}
+
+// timedReader ends a download if one Read takes too long.
+type timedReader struct {
+	body  io.ReadCloser
+	limit time.Duration
+	what  string
+}
+
+func (r timedReader) Read(p []byte) (int, error) {
+	timer := time.AfterFunc(r.limit, func() { r.body.Close() })
+	n, err := r.body.Read(p)
+	if !timer.Stop() {
+		err = fmt.Errorf("the member sent nothing for %s (--timeout)", r.limit)
+	}
+	if err != nil && err != io.EOF {
+		err = &Error{Code: ExitUnavailable, Err: fmt.Errorf("the download of %s broke off", r.what), Why: err.Error(), Next: "try again"}
+	}
+	return n, err
+}

@@ -1,0 +1,77 @@
+package nodecmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/url"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/cli/command"
+)
+
+func newExport(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "export PATH [FILE]",
+		Short: "Write a subtree as a YAML or JSON file",
+		Long: `Write a node and everything below it to FILE, or to standard output. The file has the data, access control lists and
+quotas of one state, and nothing that changes by itself, so it suits git. Ephemeral nodes are left out. coord import
+applies the file; docs/export.md describes it.
+
+The format is YAML, or JSON with -o json or if FILE ends in .json. FILE is replaced only when the export is complete.
+
+Exit code 3: the node doesn't exist. 6: you may not read all of the subtree.`,
+		Example:           "  coord export /app\n  coord export /app app.yaml\n  coord export /app -o json > app.json",
+		Args:              command.PathArgs(1),
+		Annotations:       map[string]string{command.OutputsAnnotation: "yaml"},
+		ValidArgsFunction: pathThenFile(g),
+		RunE:              g.AsksForever(export),
+	})
+}
+
+// pathThenFile completes the path of a node, and then the name of a file.
+func pathThenFile(g *command.Globals) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		return g.CompletePath(c, args, typed)
+	}
+}
+
+func export(ctx context.Context, a *command.Invocation, args []string) error {
+	file, err := userfile.Path(append(args, "-")[1])
+	if err != nil || file == "" {
+		return command.UsageError(a.Cmd, errors.Join(errors.New("the name of the file isn't valid"), err))
+	}
+	format := "yaml"
+	if a.Output == "json" || a.Output != "yaml" && strings.EqualFold(filepath.Ext(file), ".json") {
+		format = "json"
+	}
+	r := &coord.Request{
+		Method: spec.ExportSubtree.Method, Path: spec.ExportSubtree.URL(args[0]), Query: url.Values{"format": {format}}, Header: a.ReadHeader(),
+	}
+	var text []byte // a part of a YAML file would look complete, so nothing is written before the end
+	err = a.Download(ctx, r, args[0], func(body io.Reader) (err error) {
+		text, err = io.ReadAll(body)
+		return err
+	})
+	switch {
+	case err != nil:
+		return command.Failed(err, "export %s", args[0])
+	case file == "-":
+		a.Out.Write(text)
+		return nil
+	}
+	if err := command.ReplaceFiles(map[string][]byte{file: text}); err != nil {
+		return &command.Error{Code: command.ExitOther, Err: err, Next: "name another file"}
+	}
+	a.Note("%s is exported to %s", args[0], file)
+	return nil
+}

@@ -1,0 +1,261 @@
+package nodecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/op"
+)
+
+// importFlags are the flags of coord import.
+type importFlags struct{ dryRun, prune, yes bool }
+
+func newImport(g *command.Globals) *cobra.Command {
+	o := &importFlags{}
+	c := &cobra.Command{
+		Use:   "import PATH FILE|-",
+		Short: "Show how a subtree differs from a YAML or JSON file, and apply the file",
+		Long: `Show how a subtree differs from a file as coord export writes it, and apply the file. "-" is standard input. At a
+terminal, the command asks for confirmation unless you add -y.
+
+What the file doesn't mention stays as it is. With --prune, such nodes are deleted, and such data, access control lists
+and quotas are reset. Ephemeral nodes always stay.
+
+The changes are one transaction. Above the limits of one (by default 4,096 operations or 3.5 MiB), they are applied in
+steps, and the command prints a note: others can see the file partly applied. If it fails then, run it again.
+
+Exit code 2: the file is wrong, and nothing was changed. 4: another client has changed a node since it was compared.`,
+		Example: "  coord import /app app.yaml --dry-run\n  coord import /app app.yaml --prune -y\n  coord export /app | coord import /copy -",
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return command.UsageError(c, errors.New(`expected the path of a node and a file; "-" is standard input`))
+			}
+			return command.PathArgs(1)(c, args)
+		},
+		ValidArgsFunction: pathThenFile(g),
+		RunE:              g.AsksForever(o.run),
+	}
+	c.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only show the difference")
+	c.Flags().BoolVar(&o.prune, "prune", false, "delete or reset what the file doesn't mention")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "don't ask for confirmation")
+	return g.WithFlags(c)
+}
+
+func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
+	root := args[0]
+	plan, err := o.plan(ctx, a, root, args[1])
+	if err != nil {
+		return err
+	}
+	if err := showPlan(a, plan); err != nil {
+		return err
+	}
+	steps, changes := plan.Steps(), phrase.Plural(len(plan.Changes), "change")
+	if len(steps) > 1 {
+		a.Note("this is too large for one transaction: it takes %d, and others can see it partly applied", len(steps))
+	}
+	switch {
+	case len(steps) == 0:
+		a.Note("nothing to change")
+		return nil
+	case o.dryRun:
+		a.Note("%s; none was applied (--dry-run)", changes)
+		return nil
+	case !o.yes && !command.Confirm(a.IO, fmt.Sprintf("Apply %s to %s?", changes, root)):
+		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the answer was not yes"}
+	}
+	for i, s := range steps {
+		a.Progress("importing %s: transaction %d of %d", root, i+1, len(steps))
+		err := s.Apply(func(txn op.Op) error {
+			return within(ctx, a.Timeout, func(ctx context.Context) error {
+				_, err := a.Client.Conn().Do(ctx, txn)
+				return err
+			})
+		})
+		if err != nil {
+			return notImported(a, root, err, i, len(steps))
+		}
+	}
+	a.Note("%s applied to %s", changes, root)
+	return nil
+}
+
+// plan reads the file and the subtree.
+func (o *importFlags) plan(ctx context.Context, a *command.Invocation, root, name string) (*treefile.Plan, error) {
+	name, err := userfile.Path(name)
+	if err != nil {
+		return nil, command.UsageError(a.Cmd, err)
+	}
+	raw, err := a.File(name, treefile.MaxBytes)
+	if err != nil {
+		return nil, err
+	}
+	if name == "-" {
+		name = "standard input"
+	}
+	wrong := func(err error) error {
+		return &command.Error{
+			Code: command.ExitUsage, Err: fmt.Errorf("%s: %w", name, err), Why: "nothing was changed",
+			Next: "correct the file; docs/export.md describes the format",
+		}
+	}
+	a.Progress("reading %s", name)
+	file, err := treefile.Parse(name, raw)
+	if err != nil {
+		return nil, wrong(err)
+	}
+	a.Progress("reading %s", root)
+	r := &subtreeReader{a: a, root: root}
+	var plan *treefile.Plan
+	if err = within(ctx, a.Timeout, r.readSettings); err == nil {
+		plan, err = file.Plan(root, r.source(ctx), r.limits, o.prune)
+	}
+	if _, ok := errors.AsType[*userfile.Error](err); ok {
+		return nil, wrong(err)
+	}
+	if err != nil {
+		return nil, command.Failed(err, "read %s", root)
+	}
+	return plan, nil
+}
+
+// notImported returns the error for a step that failed after others were done.
+func notImported(a *command.Invocation, root string, err error, done, steps int) error {
+	out, _ := errors.AsType[*command.Error](command.Failed(err, "import %s", root))
+	e, _ := errors.AsType[*op.Error](err)
+	unknown, conflict := e == nil || e.Outcome == op.Unknown, errors.Is(err, treefile.ErrConflict)
+	switch {
+	case done > 0:
+		a.Note("%d of %d transactions were applied before this", done, steps)
+	case !unknown:
+		out.Why += "; nothing was changed"
+	}
+	if conflict {
+		out.Code = command.ExitConflict
+	}
+	if conflict || unknown {
+		out.Next = "run the command again: it shows what still differs"
+	}
+	return out
+}
+
+// showPlan prints the difference.
+func showPlan(a *command.Invocation, plan *treefile.Plan) error {
+	type change struct {
+		Path    string   `json:"path"`
+		Verb    string   `json:"change"`
+		Details []string `json:"details,omitempty"`
+	}
+	changes := []change{}
+	for _, c := range plan.Changes {
+		changes = append(changes, change{c.Path, c.Verb(), c.Details()})
+	}
+	if a.Output == "json" {
+		a.Out.Encode(map[string]any{"changes": changes})
+		changes = nil
+	}
+	marks := map[string]string{
+		"create": a.Out.Color(command.Good, "+"), "change": a.Out.Color(command.Poor, "~"), "delete": a.Out.Color(command.Bad, "-"),
+	}
+	for _, c := range changes {
+		switch {
+		case a.Output == "raw":
+			a.Out.Line("%s", c.Path)
+		case len(c.Details) == 1:
+			a.Out.Line("%s %s  %s", marks[c.Verb], c.Path, c.Details[0])
+		default:
+			a.Out.Line("%s %s", marks[c.Verb], c.Path)
+			for _, line := range c.Details {
+				a.Out.Line("    %s", line)
+			}
+		}
+	}
+	if err := a.Out.Writer.Flush(); err != nil {
+		return &command.Error{Code: command.ExitOther, Err: errors.New("couldn't write to standard output"), Why: err.Error() + "; nothing was changed"}
+	}
+	for _, note := range plan.Notes {
+		a.Note("%s", note)
+	}
+	if plan.Extra > 0 {
+		a.Note("the file lacks %s, which only --prune deletes", phrase.Plural(plan.Extra, "node"))
+	}
+	return nil
+}
+
+// subtreeReader reads the subtree that a file is compared with. Unlike an export, it has versions and ephemeral nodes. Its
+// pages needn't be from one state, because each change of an import checks the version of its node.
+type subtreeReader struct {
+	a      *command.Invocation
+	root   string
+	limits op.Limits
+	quotas map[string]op.Quota
+	nodes  int
+}
+
+func (r *subtreeReader) readSettings(ctx context.Context) error {
+	l, _, err := coord.Ask(ctx, r.a.Client, spec.ShowLimits, &spec.None{})
+	if err != nil {
+		return err
+	}
+	r.limits = op.DefaultLimits().Merge(op.Limits{
+		DataBytes: l.DataBytes, RequestBytes: l.RequestBytes, TxnOps: l.TxnOps, ChangedNodes: l.ChangedNodes, EventBytes: l.EventBytes,
+		ACLEntries: l.ACLEntries,
+	})
+	list, _, err := coord.Ask(ctx, r.a.Client, spec.ListQuotas, &spec.None{})
+	if err != nil {
+		return err
+	}
+	r.quotas = map[string]op.Quota{}
+	for _, q := range list.Quotas {
+		r.quotas[q.Path] = op.Quota(q.Quota)
+	}
+	return nil
+}
+
+func (r *subtreeReader) source(ctx context.Context) treefile.Source {
+	return func(after string) ([]treefile.Node, bool, error) {
+		res, err := r.read(ctx, &op.Subtree{Path: r.root, After: after, Limit: treefile.PageNodes}, op.Linearizable)
+		if err != nil {
+			return nil, false, err
+		}
+		page := make([]treefile.Node, len(res.Nodes))
+		g, ctx := errgroup.WithContext(ctx)
+		g.SetLimit(64)
+		for i, n := range res.Nodes {
+			page[i] = treefile.Node{Node: n, ACL: op.OpenACL, Quota: r.quotas[n.Path]}
+			if !n.Unreadable() {
+				g.Go(func() error { return r.readACL(ctx, &page[i]) })
+			}
+		}
+		r.nodes += len(page)
+		r.a.Progress("reading %s: %d nodes", r.root, r.nodes)
+		return page, res.More, g.Wait()
+	}
+}
+
+func (r *subtreeReader) readACL(ctx context.Context, n *treefile.Node) error {
+	res, err := r.read(ctx, &op.GetACL{Path: n.Path}, op.Eventual) // the client reads no older state than it has seen
+	if errors.Is(err, coord.ErrNoNode) {
+		return nil // it was just deleted, so a change of it will fail
+	}
+	if err == nil {
+		n.ACL, n.Covers, n.Stat.Aversion = res.ACL, res.More, res.Stat.Aversion
+	}
+	return err
+}
+
+func (r *subtreeReader) read(ctx context.Context, o op.Op, level op.Level) (*op.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
+	defer cancel()
+	return r.a.Client.Conn().Read(ctx, o, op.ReadOptions{Level: level})
+}
