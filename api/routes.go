@@ -76,6 +76,7 @@ func (s *Server) newRoutes() []route {
 		custom(spec.ReceiveItem, "queue_write", (*call).receiveItem),
 		withState(spec.AckItem, "queue_write", (*call).writingOnce, handler.AckItem),
 		withState(spec.ReturnItem, "queue_write", (*call).writingOnce, handler.ReturnItem),
+		withState(spec.FailItem, "queue_write", (*call).writingOnce, handler.FailItem),
 		withState(spec.ListFailedItems, "queue_read", (*call).reading, handler.ListFailedItems),
 		withState(spec.DropFailedItem, "queue_write", (*call).writingOnce, handler.DropFailedItem),
 		withState(spec.ReturnFailedItem, "queue_write", (*call).writingOnce, handler.ReturnFailedItem),

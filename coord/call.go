@@ -147,7 +147,7 @@ func IfVersion(v int32) WriteOption {
 // leads. The state machine checks the token and executes the write in one step, so the token can't become stale in
 // between.
 func Fenced(t Token) AnyWriteOption {
-	return anyWriteOption(func(w *writing) { w.fences = append(w.fences, t.check()) })
+	return anyWriteOption(func(w *writing) { w.fences = append(w.fences, t.Check()) })
 }
 
 // IdempotencyKey identifies a request, so that it takes effect at most once, even if it is sent several times or by

@@ -21,7 +21,10 @@ func (c *Client) Conn() recipe.Conn { return conn{c.tree} }
 
 type conn struct{ t tree }
 
-var _ recipe.Awaiter = conn{}
+var (
+	_ recipe.Awaiter = conn{}
+	_ recipe.Keyer   = conn{}
+)
 
 func (c conn) Session() op.SessionID {
 	c.t.e.mu.Lock()
@@ -34,7 +37,11 @@ func (c conn) Context() context.Context { return c.t.e.life }
 func (c conn) Log() *slog.Logger { return c.t.e.cfg.log }
 
 func (c conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
-	a := c.t.e.do(ctx, &call{o: o})
+	return c.DoOnce(ctx, o, "")
+}
+
+func (c conn) DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, error) {
+	a := c.t.e.do(ctx, &call{o: o, key: key})
 	return a.result, a.err
 }
 

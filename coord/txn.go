@@ -54,7 +54,7 @@ func (x *Txn) CheckAbsent(path string) *Txn {
 
 // Fenced adds the condition that the token isn't stale.
 func (x *Txn) Fenced(t Token) *Txn {
-	x.txn.If = append(x.txn.If, t.check())
+	x.txn.If = append(x.txn.If, t.Check())
 	return x
 }
 

@@ -148,8 +148,9 @@ func ParseToken(text string) (Token, error) {
 	return t, nil
 }
 
-// check returns the operation that makes a transaction fail if the token is stale.
-func (t Token) check() op.Op {
+// Check returns the operation that makes a transaction fail if the token is stale. It is for the recipe packages; programs
+// use Fenced.
+func (t Token) Check() op.Op {
 	if t.Term {
 		return &op.Term{Dir: t.Dir, Token: t.Zxid}
 	}

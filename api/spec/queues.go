@@ -37,7 +37,7 @@ var (
 	ReceiveItem = newRoute[Receive, Received](Info{
 		Method: "POST", Path: "/v1/queues/{id}/receive", ID: "receiveItem", Headers: InSession,
 		Summary: "Receive the first item",
-		Detail: "No other consumer gets the item until it is acknowledged or returned, or the session ends, which returns it. Without " +
+		Detail: "No other consumer gets the item until it is acknowledged or returned, or the session ends. Without " +
 			"`Coord-Session`, a lease is made for the item. It ends after `ttl`, unless it is kept alive at `renew`.",
 		Status: 201, Answer: "The item, and the token of this receipt.",
 		Also: Response{Status: 204, Answer: "There is no item, or none has come in time."},
@@ -50,9 +50,15 @@ var (
 	})
 	ReturnItem = newRoute[Receipt, Settled](Info{
 		Method: "POST", Path: "/v1/queues/{id}/items/{item}/return", ID: "returnItem", Headers: WritingOnce,
-		Summary: "Return an item to its old position",
+		Summary: "Return an item to its old position, at once",
 		Detail:  "An item that was received `max_attempts` times is set aside instead.",
 		Answer:  "Other consumers can receive the item.",
+	})
+	FailItem = newRoute[Failure, Settled](Info{
+		Method: "POST", Path: "/v1/queues/{id}/items/{item}/fail", ID: "failItem", Headers: WritingOnce,
+		Summary: "Return an item after a failed attempt, with a delay",
+		Detail:  "An item that was received `max_attempts` times is set aside instead.",
+		Answer:  "Consumers can receive the item again after the queue's `retry_delay`.",
 	})
 	ListFailedItems = newRoute[PageNamed, FailedItems](Info{
 		Method: "GET", Path: "/v1/queues/{id}/failed", ID: "listFailedItems", Headers: Reading,
@@ -80,9 +86,10 @@ type Queues struct {
 // QueueLimits has the parameters of ConfigureQueue.
 type QueueLimits struct {
 	Named
-	MaxItems    int64 `json:"max_items" min:"1" max:"1000000" default:"10000" doc:"maximum number of items (default: 10000)"`
-	MaxBytes    int64 `json:"max_bytes" min:"1" max:"1073741824" default:"67108864" doc:"maximum size of all items together (default: 64 MiB)"`
-	MaxAttempts int64 `json:"max_attempts" min:"1" max:"1000000" default:"5" doc:"how often an item is received without being acknowledged before it is set aside (default: 5)"`
+	MaxItems    int64  `json:"max_items" min:"1" max:"1000000" default:"10000" doc:"maximum number of items (default: 10000)"`
+	MaxBytes    int64  `json:"max_bytes" min:"1" max:"1073741824" default:"67108864" doc:"maximum size of all items together (default: 64 MiB)"`
+	MaxAttempts int64  `json:"max_attempts" min:"1" max:"1000000" default:"5" doc:"how often an item is received without being acknowledged before it is set aside (default: 5)"`
+	RetryDelay  string `json:"retry_delay" doc:"how long an item waits after its first failed attempt or lost consumer, up to 24h; it doubles with each further one, up to 10m; 0s for no delay (default: 1s)"`
 }
 
 // PageNamed has the parameters of a listing of something that has a name.
@@ -95,7 +102,8 @@ type PageNamed struct {
 type Push struct {
 	Named
 	Data
-	Priority int `json:"priority" min:"0" max:"99" doc:"0 to 99; consumers receive the items with the highest priority first"`
+	Priority int           `json:"priority" min:"0" max:"99" doc:"0 to 99; consumers receive the items with the highest priority first"`
+	Delay    time.Duration `json:"delay" doc:"time until consumers can receive the item, up to 8760h (default: none)"`
 }
 
 // Receive has the parameters of ReceiveItem.
@@ -117,6 +125,12 @@ type Receipt struct {
 	Token op.Zxid `json:"token" required:"true" doc:"token of the receipt"`
 }
 
+// Failure has the parameters of FailItem.
+type Failure struct {
+	Receipt
+	Reason string `json:"reason" doc:"why the attempt has failed; the first 256 bytes are kept"`
+}
+
 // FailedName names an item that was set aside.
 type FailedName struct {
 	Named
@@ -125,22 +139,25 @@ type FailedName struct {
 
 // Queue is the state of a queue.
 type Queue struct {
-	Queue       string  `json:"queue"`
-	Length      int64   `json:"length" doc:"number of items, including received ones"`
-	Received    int64   `json:"received" doc:"number of items that consumers have"`
-	Failed      int64   `json:"failed,omitempty" doc:"number of items that were set aside, which length doesn't include"`
-	MaxItems    int64   `json:"max_items"`
-	MaxBytes    int64   `json:"max_bytes"`
-	MaxAttempts int64   `json:"max_attempts,omitempty" doc:"absent if it is 5"`
-	Next        op.Zxid `json:"next" doc:"send this as since to wait for a change"`
+	Queue       string    `json:"queue"`
+	Length      int64     `json:"length" doc:"number of items, including received ones"`
+	Received    int64     `json:"received" doc:"number of items that consumers have"`
+	Delayed     int64     `json:"delayed,omitempty" doc:"number of items that aren't due yet, which length includes"`
+	Failed      int64     `json:"failed,omitempty" doc:"number of items that were set aside, which length doesn't include"`
+	MaxItems    int64     `json:"max_items"`
+	MaxBytes    int64     `json:"max_bytes"`
+	MaxAttempts int64     `json:"max_attempts,omitempty" doc:"absent if it is 5"`
+	RetryDelay  *Duration `json:"retry_delay,omitempty" doc:"absent if it is 1s"`
+	Next        op.Zxid   `json:"next" doc:"send this as since to wait for a change"`
 }
 
 // QueueConfig has the limits of a queue.
 type QueueConfig struct {
-	Queue       string `json:"queue"`
-	MaxItems    int64  `json:"max_items"`
-	MaxBytes    int64  `json:"max_bytes"`
-	MaxAttempts int64  `json:"max_attempts,omitempty" doc:"absent if it is 5"`
+	Queue       string    `json:"queue"`
+	MaxItems    int64     `json:"max_items"`
+	MaxBytes    int64     `json:"max_bytes"`
+	MaxAttempts int64     `json:"max_attempts,omitempty" doc:"absent if it is 5"`
+	RetryDelay  *Duration `json:"retry_delay,omitempty" doc:"absent if it is 1s"`
 }
 
 // QueueItems is a page of a queue.
@@ -160,6 +177,8 @@ type QueueItem struct {
 	Token   op.Zxid      `json:"token,omitempty" doc:"of the receipt, if a consumer has the item"`
 	Session op.SessionID `json:"session,omitzero"`
 	Since   *op.Time     `json:"since,omitempty"`
+	Due     *op.Time     `json:"due,omitempty" doc:"when its delay ends, if it has one"`
+	Reason  string       `json:"reason,omitempty" doc:"of the failure that has caused the delay"`
 }
 
 // Pushed is a new item.
@@ -205,6 +224,7 @@ type FailedItem struct {
 	Pushed   op.Time `json:"pushed"`
 	Attempts int64   `json:"attempts" doc:"number of receipts"`
 	Since    op.Time `json:"since" doc:"when it was set aside"`
+	Reason   string  `json:"reason,omitempty" doc:"why its last attempt has failed"`
 	Value
 }
 

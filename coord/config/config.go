@@ -156,6 +156,11 @@ func Author(name string) CommitOption { return func(x *appconfig.Change) { x.Aut
 // Comment says why the change is made, with up to 512 bytes.
 func Comment(text string) CommitOption { return func(x *appconfig.Change) { x.Comment = text } }
 
+// Fenced makes the change fail with coord.ErrStaleToken if the token is stale. See coord.Fenced.
+func Fenced(t coord.Token) CommitOption {
+	return func(x *appconfig.Change) { x.Fences = append(x.Fences, t.Check()) }
+}
+
 // IfUnchanged makes the change only if v is still the current version. Otherwise, the error is coord.ErrBadVersion, or
 // coord.ErrNoNode if the configuration was deleted. If v is version 0, there must be no configuration yet; otherwise
 // the error is coord.ErrNodeExists.

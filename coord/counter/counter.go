@@ -55,6 +55,14 @@ func New(via Via, name string) *Counter {
 	return &Counter{via, c, err}
 }
 
+// Fenced returns the same counter, whose changes fail with coord.ErrStaleToken if the token is stale. See coord.Fenced.
+func (c *Counter) Fenced(t coord.Token) *Counter {
+	if c.err != nil {
+		return c
+	}
+	return &Counter{via: c.via, c: c.c.Fenced(t.Check())}
+}
+
 // Get returns the value.
 func (c *Counter) Get(ctx context.Context) (int64, error) {
 	if c.err != nil {

@@ -4,16 +4,18 @@
 //	id, err := jobs.Push(ctx, []byte("resize cat.png"))
 //
 //	err = jobs.Do(ctx, func(ctx context.Context, item *queue.Item) error {
-//		return resize(ctx, item.Data) // nil acknowledges the item, an error returns it
+//		return resize(ctx, item.Data) // nil acknowledges the item, after an error it is retried
 //	})
 //
 // # Guarantees
 //
 //   - Only one consumer at a time has an item. If the consumer returns it, or its session ends before it has
 //     acknowledged the item, the item is available again at its old position. No item is lost.
+//   - After a failed attempt or a lost session, the item is delayed first; see Limits.RetryDelay. The cluster measures
+//     delays, not the clocks of clients.
 //   - An item is acknowledged at most once: Ack fails if the item no longer belongs to the consumer.
 //   - Items are received by priority, highest first, and within a priority in the order in which they were pushed. An
-//     item is skipped only while another consumer has it.
+//     item is skipped only while another consumer has it, or while it is delayed.
 //   - An item that was received Limits.Attempts times without being acknowledged is moved to the failed items, so that
 //     it doesn't delay the others. See Queue.Failed.
 //   - The service enforces the Limits of the queue.
@@ -25,8 +27,8 @@
 // while another consumer receives it. Make the work repeatable, or use a fencing token: the Token of a receipt is
 // higher than those of earlier receipts of the item.
 //
-// The queue is meant for hundreds of jobs per second, not for messages, because each receipt reads the names of all
-// items that consumers have. Each item is a node in the memory of all members. Store large data elsewhere.
+// The queue is meant for hundreds of jobs per second, not for messages, because each receipt reads the stats of all
+// items that consumers have or that are delayed. Each item is a node in the memory of all members. Store large data elsewhere.
 //
 // The same queues are available with curl below /v1/queues, and with the command coord queues.
 package queue
@@ -35,12 +37,14 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"strconv"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -69,8 +73,8 @@ type Queue struct {
 }
 
 // New returns the queue with this name, which is one path segment. Receiving needs a *coord.Session. With a
-// *coord.Client, a push whose answer was lost returns coord.ErrOutcomeUnknown, and may have added the item. An invalid
-// name is reported by the methods.
+// *coord.Client, a push whose answer was lost returns coord.ErrOutcomeUnknown, and may have added the item; see
+// IdempotencyKey. An invalid name is reported by the methods.
 func New(via Via, name string) *Queue {
 	q, err := queue.New(via.Conn(), name)
 	return &Queue{via, q, err}
@@ -79,10 +83,40 @@ func New(via Via, name string) *Queue {
 // PushOption is an option of Push.
 type PushOption func(*pushing)
 
-type pushing struct{ priority int }
+type pushing struct {
+	queue.Pushing
+	key string
+}
 
 // Priority sets the priority of the item, from 0 to MaxPriority.
-func Priority(n int) PushOption { return func(p *pushing) { p.priority = n } }
+func Priority(n int) PushOption { return func(p *pushing) { p.Priority = n } }
+
+// Delay makes the item available only after d, which is at most 365 days. Consumers of releases up to 0.2 may receive
+// it early.
+func Delay(d time.Duration) PushOption { return func(p *pushing) { p.Delay = d } }
+
+// Fenced makes the push fail with coord.ErrStaleToken if the token is stale. See coord.Fenced.
+func Fenced(t coord.Token) PushOption {
+	return func(p *pushing) { p.Fences = append(p.Fences, t.Check()) }
+}
+
+// IdempotencyKey makes it safe to repeat a push: one with the same key, data and options returns the first result, and
+// adds no item. With other data or options, the error has the code key_mismatch. To repeat a push after a restart or in
+// another process, push with a *coord.Client: the key of a *coord.Session belongs to that session. See coord.IdempotencyKey.
+func IdempotencyKey(key string) PushOption { return func(p *pushing) { p.key = key } }
+
+// keyed gives each write of one push its own key, because a push may have to create the queue first. A repetition gets
+// the same results, and so sends the same writes.
+type keyed struct {
+	recipe.Conn
+	key    string
+	writes int
+}
+
+func (k *keyed) Do(ctx context.Context, o op.Op) (*op.Result, error) {
+	k.writes++
+	return k.Conn.(recipe.Keyer).DoOnce(ctx, o, k.key+"/"+strconv.Itoa(k.writes))
+}
 
 // Push adds an item to the queue, and creates the queue if it doesn't exist. It returns the item's id. The error is
 // ErrFull if the queue is full, or coord.ErrTooLarge.
@@ -94,7 +128,11 @@ func (q *Queue) Push(ctx context.Context, data []byte, opts ...PushOption) (id s
 	if q.err != nil {
 		return "", q.err
 	}
-	return q.q.Push(ctx, data, p.priority)
+	to := q.q
+	if p.key != "" {
+		to = to.Over(&keyed{Conn: q.via.Conn(), key: p.key})
+	}
+	return to.PushWith(ctx, data, p.Pushing)
 }
 
 // Item is an item that this session has received. It belongs to the session until it is acknowledged or returned, or
@@ -144,7 +182,7 @@ func (q *Queue) receive(ctx context.Context, how receiving) (*Item, error) {
 }
 
 // Do receives an item, waits if there is none, and calls f. If f returns nil, Do acknowledges the item. If f returns an
-// error or panics, Do returns the item to the queue. f's context ends with ctx, and when the session is lost. Another
+// error or panics, Do calls Fail with the text of the error, or Return if ctx was cancelled. f's context ends with ctx, and when the session is lost. Another
 // consumer may then receive the item, so f should return soon.
 //
 // Do returns f's error. If this consumer has lost the item in the meantime, the error also matches ErrNotHeld or
@@ -156,16 +194,25 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 	}
 	within, cancel := hold.Within(ctx, x.ctx)
 	defer cancel()
-	settle := x.Return
+	failure := errors.New("the consumer panicked")
 	defer func() {
 		if context.Cause(x.ctx) != context.Canceled { // f has neither acknowledged nor returned the item
-			err = errors.Join(err, settle(ctx))
+			err = errors.Join(err, x.finish(ctx, failure))
 		}
 	}()
-	if err = f(within, x); err == nil {
-		settle = x.Ack
+	failure = f(within, x)
+	return failure
+}
+
+// finish ends the receipt according to the result of the work. A consumer that stops is no reason to delay the item.
+func (x *Item) finish(ctx context.Context, failure error) error {
+	switch {
+	case failure == nil:
+		return x.Ack(ctx)
+	case errors.Is(ctx.Err(), context.Canceled):
+		return x.Return(ctx)
 	}
-	return err
+	return x.Fail(ctx, failure.Error())
 }
 
 // Context returns a context that ends when the item is acknowledged or returned, with the cause context.Canceled, and
@@ -177,9 +224,17 @@ func (x *Item) Context() context.Context { return x.ctx }
 // goes on trying, as it does for Return.
 func (x *Item) Ack(ctx context.Context) error { return x.settle(ctx, (*queue.Queue).Ack) }
 
-// Return returns the item to its old position in the queue. If the item has reached Limits.Attempts, it becomes a
-// failed item.
+// Return returns the item to its old position in the queue, at once. If the item has reached Limits.Attempts, it
+// becomes a failed item.
 func (x *Item) Return(ctx context.Context) error { return x.settle(ctx, (*queue.Queue).Return) }
+
+// Fail is like Return, but the item is delayed; see Limits.RetryDelay. The first 256 bytes of the reason are shown with the
+// delayed or failed item, to all who may read the queue.
+func (x *Item) Fail(ctx context.Context, reason string) error {
+	return x.settle(ctx, func(q *queue.Queue, ctx context.Context, id string, claim op.Zxid) error {
+		return q.Fail(ctx, id, claim, reason)
+	})
+}
 
 type settling = func(*queue.Queue, context.Context, string, op.Zxid) error
 
@@ -207,6 +262,8 @@ type Waiting struct {
 	Since    time.Time  // when the consumer received it
 	Token    coord.Zxid // of that receipt
 	Attempts int        // number of receipts
+	Due      time.Time  // when its delay ends, by the leader's wall clock; zero if it has none
+	Reason   string     // of the failure that has caused the delay
 }
 
 const page = 1000
@@ -245,6 +302,9 @@ func waiting(x queue.Item) Waiting {
 	if x.Claim != 0 {
 		w.Session, w.Since = x.Session.String(), x.Claimed.Std()
 	}
+	if x.Due != 0 {
+		w.Due, w.Reason = x.Due.Std(), x.Reason
+	}
 	return w
 }
 
@@ -256,6 +316,7 @@ type Failed struct {
 	Pushed   time.Time
 	Attempts int
 	Since    time.Time // when it failed
+	Reason   string    // of the last attempt; empty after Return
 }
 
 // Failed yields the failed items. If it yields an error, that is the last element.
@@ -278,7 +339,7 @@ func (q *Queue) Failed(ctx context.Context) iter.Seq2[Failed, error] {
 			}
 			for _, x := range list {
 				p.After = x.ID
-				if !yield(Failed{x.ID, x.Data, x.Priority, x.Pushed.Std(), int(x.Attempts), x.Since.Std()}, nil) {
+				if !yield(Failed{x.ID, x.Data, x.Priority, x.Pushed.Std(), int(x.Attempts), x.Since.Std(), x.Reason}, nil) {
 					return
 				}
 			}
@@ -311,14 +372,20 @@ type Limits struct {
 	// Attempts is the number of receipts after which an item that isn't acknowledged becomes a failed item: 1 to
 	// 1,000,000. 0 means the default, 5.
 	Attempts int64
+	// RetryDelay is how long an item waits after its first failed attempt: whole milliseconds up to 24 hours, or
+	// NoRetryDelay. 0 means the default, a second. The delay doubles with each further attempt, up to 10 minutes.
+	RetryDelay time.Duration
 }
+
+// NoRetryDelay as Limits.RetryDelay makes an item available at once after a failure.
+const NoRetryDelay time.Duration = queue.NoRetryDelay
 
 // Configure sets the limits, and creates the queue if it doesn't exist. Items that exceed the new limits stay.
 func (q *Queue) Configure(ctx context.Context, l Limits) error {
 	if q.err != nil {
 		return q.err
 	}
-	return q.q.Configure(ctx, queue.Limits{Items: l.Items, Bytes: l.Bytes, Attempts: l.Attempts})
+	return q.q.Configure(ctx, queue.Limits{Items: l.Items, Bytes: l.Bytes, Attempts: l.Attempts, RetryDelay: l.RetryDelay})
 }
 
 // Info describes a queue.
@@ -327,6 +394,7 @@ type Info struct {
 	Len      int64 // number of items, including those that consumers have
 	Received int64 // number of items that consumers have
 	Failed   int64 // number of failed items, which aren't part of Len
+	Delayed  int64 // number of items that aren't due yet, which are part of Len
 }
 
 // Info returns the limits and the number of items. The error is coord.ErrNoNode if the queue doesn't exist.
@@ -338,7 +406,7 @@ func (q *Queue) Info(ctx context.Context) (Info, error) {
 	if i.Attempts == queue.DefaultAttempts {
 		i.Attempts = 0
 	}
-	return Info{Limits{i.Items, i.Bytes, i.Attempts}, i.Len, i.Claimed, i.Failed}, err
+	return Info{Limits{i.Items, i.Bytes, i.Attempts, i.RetryDelay}, i.Len, i.Claimed, i.Failed, i.Delayed}, err
 }
 
 // Delete deletes the queue with all items. The error is coord.ErrNoNode if the queue doesn't exist, or

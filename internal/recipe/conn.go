@@ -25,6 +25,12 @@ type Conn interface {
 	Context() context.Context
 }
 
+// Keyer is a Conn that can send idempotency keys.
+type Keyer interface {
+	// DoOnce is like Do, but returns the first result if the key was used before.
+	DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, error)
+}
+
 // Awaiter is a Conn that can wait for a change and read in one request.
 type Awaiter interface {
 	// Await executes the read operation o on a state that includes a change after from that matches f, and waits for

@@ -92,8 +92,9 @@ type claimed struct {
 }
 
 // Queues checks that
-//   - an item is claimed only after all items with the same priority before it,
-//   - an item is deleted only with a claim, and once,
+//   - an item is claimed only after all items with the same priority before it, except those pushed with a delay,
+//   - such an item isn't claimed before its delay has ended,
+//   - an item is deleted only with a claim that hasn't become a delay, and once,
 //   - clients are told only about claims in the log, and not after their session was lost,
 //   - every pushed item is in the queue or was acknowledged,
 //   - no client is still waiting at the end while an item is available.
@@ -105,7 +106,12 @@ func Queues(h *History) error {
 			dir, kind := op.Parent(op.Parent(e.Path)), op.Base(op.Parent(e.Path))
 			item := dir + "/items/" + op.Base(e.Path)
 			switch {
-			case kind == "claims" && e.Type == op.Created:
+			case kind == "items" && e.Type == op.Created:
+				ever[item] = ever[item] || ns.notDue(item)
+			case kind == "claims" && e.Type == op.Created && e.Kind != op.TTL:
+				if ns.notDue(item) {
+					return fmt.Errorf("%s was claimed at zxid %d, before it was due", item, e.Zxid)
+				}
 				if before := ns.skippedItem(item, ever); before != "" {
 					return fmt.Errorf("%s was claimed at zxid %d, but %s, which is before it, wasn't", item, e.Zxid, before)
 				}
@@ -113,7 +119,7 @@ func Queues(h *History) error {
 				claims[e.Zxid] = claimed{item, ns.nodes[e.Path].owner, e.Zxid}
 			case kind == "items" && e.Type == op.Deleted:
 				claim := dir + "/claims/" + op.Base(e.Path)
-				if !slices.ContainsFunc(d.Events, func(o op.Event) bool { return o.Path == claim && o.Type == op.Deleted }) {
+				if !slices.ContainsFunc(d.Events, func(o op.Event) bool { return o.Path == claim && o.Type == op.Deleted && o.Kind != op.TTL }) {
 					return fmt.Errorf("%s was deleted at zxid %d, but not claimed", e.Path, e.Zxid)
 				}
 				done[e.Path] = true
@@ -126,6 +132,14 @@ func Queues(h *History) error {
 		}
 	}
 	return cmp.Or(h.receipts(claims, done), ns.stillWaiting(h))
+}
+
+// notDue reports whether the delay that was pushed together with an item is still there.
+func (n *Namespace) notDue(item string) bool {
+	claims := op.Parent(op.Parent(item)) + "/claims"
+	return slices.ContainsFunc(n.nodes[claims].children, func(name string) bool {
+		return n.nodes[op.Join(claims, name)].czxid == n.nodes[item].czxid
+	})
 }
 
 // skippedItem returns an earlier item with the same priority that is available and was never claimed, or "".
@@ -175,7 +189,7 @@ func (n *Namespace) stillWaiting(h *History) error {
 			continue
 		}
 		for _, id := range n.nodes[r.Queue+"/items"].children {
-			if n.missing(r.Queue + "/claims/" + id) {
+			if n.missing(r.Queue+"/claims/"+id) && !n.notDue(r.Queue+"/items/"+id) {
 				return fmt.Errorf("client %d in %v waits, although %s is available in %s", r.Client, r.Session, id, r.Queue)
 			}
 		}

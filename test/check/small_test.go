@@ -47,6 +47,10 @@ func (q *jobs) receives(id string) *Receipt {
 	return r
 }
 
+func (q *jobs) pushesDelayed(id string) {
+	q.write(1, &op.Txn{Then: []op.Op{&op.Create{Path: "/q/items/" + id}, &op.Create{Path: "/q/claims/due-0", Kind: op.TTL, TTL: time.Hour}}})
+}
+
 func TestQueues(t *testing.T) {
 	for why, doctor := range map[string]func(q *jobs){
 		"which isn't in the log":                    func(q *jobs) { q.receipt.Claim++ },
@@ -57,6 +61,11 @@ func TestQueues(t *testing.T) {
 		"but not claimed":                           func(q *jobs) { q.delete("/q/items/99-1") },
 		"and it is in the queue":                    func(q *jobs) { q.receives("99-1").Acked = true },
 		"/q/items/99-1, which is before it, wasn't": func(q *jobs) { q.create("/q/items/99-3", ""); q.receives("99-3") },
+		"before it was due":                         func(q *jobs) { q.pushesDelayed("97-3"); q.receives("97-3") },
+		"98-2 was deleted": func(q *jobs) {
+			q.write(1, &op.Create{Path: "/q/claims/98-2", Kind: op.TTL, TTL: time.Hour})
+			q.write(1, &op.Txn{Then: []op.Op{&op.Delete{Path: "/q/claims/98-2", If: op.Always}, &op.Delete{Path: "/q/items/98-2", If: op.Always}}})
+		},
 		"waits, although 98-2 is available": func(q *jobs) {
 			q.h.Small.Receipts = append(q.h.Small.Receipts, &Receipt{Client: 1, Session: q.session, Queue: "/q"})
 			q.recovered()
@@ -67,10 +76,11 @@ func TestQueues(t *testing.T) {
 		q.rejects(Queues, why)
 	}
 
-	// A returned item may be skipped, and so may one with another priority.
+	// A returned item may be skipped, and so may a delayed one and one with another priority.
 	q := newJobs(t)
 	q.receives("99-1")
 	q.delete("/q/claims/99-1")
+	q.pushesDelayed("99-2")
 	q.create("/q/items/99-3", "")
 	q.receives("99-3")
 	q.accepts()

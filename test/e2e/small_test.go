@@ -21,7 +21,7 @@ func TestQueueConsumerKilled(t *testing.T) {
 	if out, code := next.ends(); out != "one\n" || code != 7 {
 		t.Errorf("next consumer: item %q, exit code %d\n%s", out, code, &next.errs)
 	}
-	if out, code := c.command("queue", "pop", "jobs", "--try", "--", "cat").ends(); out != "one\n" || code != 0 {
+	if out, code := c.command("queue", "pop", "jobs", "--", "cat").ends(); out != "one\n" || code != 0 {
 		t.Errorf("last consumer: item %q, exit code %d", out, code)
 	}
 	c.command("queue", "pop", "jobs", "--try", "--", "cat").says(124, "has no available item")
@@ -40,7 +40,7 @@ func TestItemLost(t *testing.T) {
 		t.Fatalf("not ended: %d %s", code, text)
 	}
 	r.says(123, "was lost while sh ran")
-	if out, code := c.command("queue", "pop", "jobs", "--try").ends(); out != "two\n" || code != 0 {
+	if out, code := c.command("queue", "pop", "jobs").ends(); out != "two\n" || code != 0 {
 		t.Errorf("output %q, exit code %d", out, code)
 	}
 }

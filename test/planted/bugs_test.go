@@ -285,6 +285,15 @@ var bugs = []bug{
 	{"item-for-ever", "an item whose consumers die each time is never set aside", []edit{
 		{"internal/recipe/queue/receive.go", `err != nil || d.Attempts <= d.most`, `err != nil || d.Attempts > 0`},
 	}, "internal/recipe/queue"},
+	{"queue-early", "an item that is pushed while a consumer looks for one is received before it is due", []edit{
+		{"internal/recipe/queue/receive.go", ` && n.Stat.Czxid <= at`, ``},
+	}, "internal/recipe/queue"},
+	{"queue-lost-at-once", "the item of a lost consumer is received again at once", []edit{
+		{"internal/recipe/queue/receive.go", `TTL: c.delay, `, ``},
+	}, "internal/recipe/queue"},
+	{"import-overwrites", "an import overwrites a change that it hasn't shown", []edit{
+		{"internal/protocol/treefile/apply.go", `Data: c.New.Data, If: unchanged`, `Data: c.New.Data, If: op.Always`},
+	}, "internal/protocol/treefile"},
 	{"queue-large-item", "an item that is too large for a transaction to read blocks the queue", []edit{
 		{"internal/recipe/queue/receive.go", `!is(err, op.TooLarge)`, `true`},
 	}, "coord/queue"},

@@ -56,14 +56,18 @@ func (s *conn) waited(err error, codes ...op.Code) bool {
 
 func (s *conn) push() {
 	q := must(queues.New(s, jobs))
-	id, err := q.Push(s.ctx, fmt.Append(nil, s.client.id), s.w.rng.IntN(2))
+	p := queues.Pushing{Priority: s.w.rng.IntN(2)}
+	if s.w.chance(25) {
+		p.Delay = s.w.between(0, 2*time.Second)
+	}
+	id, err := q.PushWith(s.ctx, fmt.Append(nil, s.client.id), p)
 	if s.waited(err) {
 		s.w.count.Pushed++
 		s.w.history.Small.Pushed = append(s.w.history.Small.Pushed, queues.Dir+"/"+jobs+"/items/"+id)
 	}
 }
 
-// receive takes an item from the queue, and acknowledges it, returns it, or crashes.
+// receive takes an item from the queue, and acknowledges it, returns it, fails, or crashes.
 func (s *conn) receive() {
 	q := must(queues.New(s, jobs))
 	r := &check.Receipt{Client: s.client.id, Session: s.id, Queue: queues.Dir + "/" + jobs}
@@ -84,6 +88,9 @@ func (s *conn) receive() {
 	s.w.count.Received++
 	s.sleep(s.w.between(0, 500*time.Millisecond))
 	switch n := s.w.rng.IntN(10); {
+	case n < 1:
+		s.expects(q.Fail(s.ctx, d.ID, d.Claim, "no"), op.NotHolder, op.SessionExpired)
+		return
 	case n < 2:
 		s.expects(q.Return(s.ctx, d.ID, d.Claim), op.NotHolder, op.SessionExpired)
 		return

@@ -55,11 +55,11 @@ func (a *Invocation) Listing(
 	return nil
 }
 
-// withoutIdle removes the columns about failures if there were none.
+// withoutIdle removes the columns about failures and delays if there are none.
 func withoutIdle(rows [][]string) [][]string {
-	for _, head := range []string{"ATTEMPTS", "FAILED"} {
+	for _, head := range []string{"ATTEMPTS", "FAILED", "DELAYED", "DUE", "LAST FAILURE"} {
 		at := slices.Index(rows[0], head)
-		if at < 0 || slices.ContainsFunc(rows[1:], func(row []string) bool { return row[at] != "0" }) {
+		if at < 0 || slices.ContainsFunc(rows[1:], func(row []string) bool { return row[at] != "0" && row[at] != "-" }) {
 			continue
 		}
 		for i := range rows {

@@ -21,7 +21,7 @@ func newQueue(g *command.Globals) *cobra.Command {
 		Use:   "queues",
 		Short: "Distribute work among consumers",
 		Long: `A queue gives each item to one consumer at a time, until it is acknowledged. If a consumer fails or
-dies, its item goes to another one. Items come out by priority, highest first, and within a priority in the
+dies, its item goes to another one after a delay. Items come out by priority, highest first, and within a priority in the
 order in which they were pushed. An item that fails repeatedly is moved to the failed items, so that it
 doesn't delay the others: see coord queues failed.`,
 	})
@@ -37,7 +37,7 @@ func pushItem(g *command.Globals) *cobra.Command {
 		Short: "Add an item to a queue, and print its id",
 		Long: `Add an item to a queue, and print its id. The queue is created if it doesn't exist. "-" reads the item
 from standard input.`,
-		Example: "  coord queues push jobs 'resize cat.png'\n  coord queues push jobs - --priority 9 < job.json",
+		Example: "  coord queues push jobs 'resize cat.png'\n  coord queues push jobs - --priority 9 < job.json\n  coord queues push jobs 'send a reminder' --delay 24h",
 		Args:    aName("queue", 1),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			data, err := a.Data(args)
@@ -77,9 +77,9 @@ func popItem(g *command.Globals) *cobra.Command {
 		Long: `Receive the first item of a queue, and wait if there is none. Without a program, the command prints the
 item and acknowledges it.
 
-With a program, the item is its standard input. If the program ends with 0, the item is acknowledged. Otherwise it is
-returned to its old position, and another consumer can receive it. After 5 attempts (see coord queues limits), it
-becomes a failed item.
+With a program, the item is its standard input. If the program ends with 0, the item is acknowledged. Otherwise it can
+be received again after a delay of 1s, which doubles with each attempt. After 5 attempts, it becomes a failed item.
+coord queues limits changes both numbers.
 ` + fmt.Sprintf(command.WrapperEnv, "the item") + `
   COORD_QUEUE           the name of the queue
   COORD_ITEM            the id of the item
@@ -124,10 +124,15 @@ func (o *popFlags) use(ctx context.Context, a *command.Invocation, s *coord.Sess
 		Ended: func(ctx context.Context, r child.Result) error {
 			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 			defer cancel()
-			if r.Code == 0 && r.Reason == nil {
+			switch {
+			case r.Reason != nil:
+				return x.Fail(limited, fmt.Sprintf("%s was stopped: %v", args[1], r.Reason))
+			case r.Code == 0:
 				return x.Ack(limited)
+			case ctx.Err() != nil: // this command was interrupted, which says nothing about the item
+				return x.Return(limited)
 			}
-			return x.Return(limited)
+			return x.Fail(limited, fmt.Sprintf("%s exited with %d", args[1], r.Code))
 		},
 	}, args[1:])
 }
@@ -178,7 +183,7 @@ func (o *popFlags) notTaken(ctx context.Context, args []string, err error) error
 		return command.ClientFailed(err, "take an item from queue %q", name)
 	}
 	e := &command.Error{
-		Child: true, Code: o.NotGot, Err: fmt.Errorf("queue %q has no available item", name), Why: "it is empty, or other consumers have its items",
+		Child: true, Code: o.NotGot, Err: fmt.Errorf("queue %q has no available item", name), Why: "it is empty, or its items are delayed or with other consumers",
 		Next: command.Proposal("queues show", name),
 	}
 	if o.MaxWait > 0 {
@@ -195,7 +200,7 @@ func listQueues(g *command.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "ls",
 		Short:   "List the queues",
-		Long:    "List the queues, with the number of items, of items that consumers have, and of failed items. -o raw prints names.",
+		Long:    "List the queues, with the number of items, of those that consumers have, are delayed or have failed. -o raw prints names.",
 		Example: "  coord queues ls",
 		Args:    maybeName("queue"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -226,7 +231,7 @@ func showQueue(g *command.Globals) *cobra.Command {
 }
 
 func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error {
-	rows := [][]string{{"QUEUE", "ITEMS", "TAKEN", "FAILED"}}
+	rows := [][]string{{"QUEUE", "ITEMS", "TAKEN", "DELAYED", "FAILED"}}
 	return a.Listing("queues", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := coord.Ask(ctx, a.Client, spec.ListQueues, &p, a.ReadHeader())
 		if err != nil {
@@ -234,7 +239,7 @@ func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error 
 		}
 		var rows [][]string
 		for _, name := range l.Names {
-			row := []string{command.Plain(name), "", "", ""}
+			row := []string{command.Plain(name), "", "", "", ""}
 			if a.Output == "table" {
 				q, _, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.ReadHeader())
 				if errors.Is(err, &op.Error{Code: op.NoNode}) {
@@ -243,7 +248,7 @@ func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error 
 				if err != nil {
 					return nil, "", nil, command.Failed(err, "look at queue %q", name)
 				}
-				row[1], row[2], row[3] = fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Failed)
+				row[1], row[2], row[3], row[4] = fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Delayed), fmt.Sprint(q.Failed)
 			}
 			rows = append(rows, row)
 		}
@@ -252,7 +257,7 @@ func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error 
 }
 
 func printItems(ctx context.Context, a *command.Invocation, name string, p spec.Page) error {
-	rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "ITEM"}}
+	rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "DUE", "LAST FAILURE", "ITEM"}}
 	return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := coord.Ask(ctx, a.Client, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
 		if err != nil {
@@ -260,7 +265,14 @@ func printItems(ctx context.Context, a *command.Invocation, name string, p spec.
 		}
 		var rows [][]string
 		for _, x := range l.Items {
-			rows = append(rows, []string{x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), command.Plain(sessionText(x.Session)), command.Cell(x.Bytes())})
+			due := "-"
+			if x.Due != nil {
+				due = command.Stamp(x.Due.Std())
+			}
+			rows = append(rows, []string{
+				x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), command.Plain(sessionText(x.Session)),
+				due, command.Plain(x.Reason), command.Cell(x.Bytes()),
+			})
 		}
 		return answer.Body, l.Next, rows, nil
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,7 +27,7 @@ ids.`,
 		Example: "  coord queues failed jobs",
 		Args:    aName("queue", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "SET ASIDE", "ITEM"}}
+			rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "SET ASIDE", "LAST FAILURE", "ITEM"}}
 			return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
 				l, answer, err := coord.Ask(ctx, a.Client, spec.ListFailedItems, &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: p}, a.ReadHeader())
 				if err != nil {
@@ -34,7 +35,10 @@ ids.`,
 				}
 				var rows [][]string
 				for _, x := range l.Items {
-					rows = append(rows, []string{x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), command.Stamp(x.Since.Std()), command.Cell(x.Bytes())})
+					rows = append(rows, []string{
+						x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), command.Stamp(x.Since.Std()),
+						command.Plain(x.Reason), command.Cell(x.Bytes()),
+					})
 				}
 				return answer.Body, l.Next, rows, nil
 			})
@@ -110,18 +114,19 @@ func settleFailed(
 
 func queueLimits(g *command.Globals) *cobra.Command {
 	var items, bytes, attempts int64
+	var delay time.Duration
 	c := &cobra.Command{
-		Use:   "limits NAME [--attempts N] [--items N] [--bytes N]",
+		Use:   "limits NAME [--attempts N] [--retry-delay 1s] [--items N] [--bytes N]",
 		Short: "Show or set the limits of a queue",
-		Long: `Show the limits of a queue: the number and total size of its items, and how often an item can be
-received before it becomes a failed item. With flags, set these limits. The queue is created if it doesn't
-exist.`,
-		Example: "  coord queues limits jobs\n  coord queues limits jobs --attempts 20",
+		Long: `Show the limits of a queue: the number and total size of its items, how often an item can be received
+before it becomes a failed item, and how long it waits after a failed attempt. With flags, set these limits. The queue is
+created if it doesn't exist.`,
+		Example: "  coord queues limits jobs\n  coord queues limits jobs --attempts 20 --retry-delay 5s",
 		Args:    aName("queue", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			name := spec.Named{Name: args[0]}
 			q, answer, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: name}, a.ReadHeader())
-			set := items != 0 || bytes != 0 || attempts != 0
+			set := items != 0 || bytes != 0 || attempts != 0 || a.Cmd.Flags().Changed("retry-delay")
 			if set && errors.Is(err, &op.Error{Code: op.NoNode}) {
 				q, err = &spec.Queue{MaxItems: queue.DefaultItems, MaxBytes: queue.DefaultBytes}, nil
 			}
@@ -132,6 +137,9 @@ exist.`,
 				Named: name, MaxItems: cmp.Or(items, q.MaxItems), MaxBytes: cmp.Or(bytes, q.MaxBytes),
 				MaxAttempts: cmp.Or(attempts, q.MaxAttempts, queue.DefaultAttempts),
 			}
+			if in.RetryDelay = command.Span(q.RetryDelay); a.Cmd.Flags().Changed("retry-delay") {
+				in.RetryDelay = delay.String()
+			}
 			if set {
 				if _, answer, err = coord.Ask(ctx, a.Client, spec.ConfigureQueue, &in); err != nil {
 					return command.Failed(err, "set the limits of queue %q", args[0])
@@ -141,12 +149,16 @@ exist.`,
 				a.Out.JSON(answer.Body)
 				return nil
 			}
-			a.Out.Table([][]string{{"items", fmt.Sprint(in.MaxItems)}, {"bytes", fmt.Sprint(in.MaxBytes)}, {"attempts", fmt.Sprint(in.MaxAttempts)}})
+			a.Out.Table([][]string{
+				{"items", fmt.Sprint(in.MaxItems)}, {"bytes", fmt.Sprint(in.MaxBytes)}, {"attempts", fmt.Sprint(in.MaxAttempts)},
+				{"retry-delay", cmp.Or(in.RetryDelay, queue.DefaultRetryDelay.String())},
+			})
 			return nil
 		}),
 	}
 	c.Flags().Int64Var(&items, "items", 0, "maximum number of items (default: 10000)")
 	c.Flags().Int64Var(&bytes, "bytes", 0, "maximum total size of the items in bytes (default: 67108864)")
 	c.Flags().Int64Var(&attempts, "attempts", 0, "number of times that an item is received before it fails (default: 5)")
+	c.Flags().DurationVar(&delay, "retry-delay", 0, "delay after the first failed attempt, which then doubles up to 10m; 0s for none (default: 1s)")
 	return g.WithFlags(c)
 }

@@ -1,9 +1,11 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
@@ -22,6 +24,7 @@ var (
 	PushItem         = on(queue.New, pushItem)
 	AckItem          = on(queue.New, settleItem("acknowledged", (*queue.Queue).Ack))
 	ReturnItem       = on(queue.New, settleItem("returned", (*queue.Queue).Return))
+	FailItem         = on(queue.New, failItem)
 	ListFailedItems  = on(queue.New, listFailed)
 	DropFailedItem   = on(queue.New, moveFailed("dropped", (*queue.Queue).Drop))
 	ReturnFailedItem = on(queue.New, moveFailed("returned", (*queue.Queue).Retry))
@@ -33,8 +36,8 @@ func readQueue(ctx context.Context, x Request, q *queue.Queue, in *spec.PollName
 		return nil, noQueue(err, in.Name)
 	}
 	return &spec.Queue{
-		Queue: in.Name, Length: i.Len, Received: i.Claimed, Failed: i.Failed, MaxItems: i.Items, MaxBytes: i.Bytes,
-		MaxAttempts: unusual(i.Attempts), Next: x.State().Zxid(),
+		Queue: in.Name, Length: i.Len, Received: i.Claimed, Delayed: i.Delayed, Failed: i.Failed, MaxItems: i.Items, MaxBytes: i.Bytes,
+		MaxAttempts: unusual(i.Attempts), RetryDelay: unusualDelay(i.RetryDelay), Next: x.State().Zxid(),
 	}, nil
 }
 
@@ -46,13 +49,30 @@ func unusual(attempts int64) int64 {
 	return attempts
 }
 
+// unusualDelay returns nil for the default retry delay.
+func unusualDelay(d time.Duration) *spec.Duration {
+	if d == 0 || d == queue.DefaultRetryDelay {
+		return nil
+	}
+	return new(spec.Duration(max(d, 0)))
+}
+
 func noQueue(err error, name string) error {
 	return errcode.Explain(err, op.NoNode, "there is no queue %s; the first item that is pushed makes it", name)
 }
 
 func configureQueue(ctx context.Context, _ Request, q *queue.Queue, in *spec.QueueLimits) (*spec.QueueConfig, error) {
-	err := q.Configure(ctx, queue.Limits{Items: in.MaxItems, Bytes: in.MaxBytes, Attempts: in.MaxAttempts})
-	return &spec.QueueConfig{Queue: in.Name, MaxItems: in.MaxItems, MaxBytes: in.MaxBytes, MaxAttempts: unusual(in.MaxAttempts)}, err
+	l := queue.Limits{Items: in.MaxItems, Bytes: in.MaxBytes, Attempts: in.MaxAttempts}
+	if in.RetryDelay != "" {
+		d, err := time.ParseDuration(in.RetryDelay)
+		if err != nil || d < 0 {
+			return nil, op.Errorf(op.BadRequest, "retry_delay must be a duration such as 5s, or 0s for no delay")
+		}
+		l.RetryDelay = cmp.Or(d, queue.NoRetryDelay)
+	}
+	return &spec.QueueConfig{
+		Queue: in.Name, MaxItems: l.Items, MaxBytes: l.Bytes, MaxAttempts: unusual(l.Attempts), RetryDelay: unusualDelay(l.RetryDelay),
+	}, q.Configure(ctx, l)
 }
 
 func listItems(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNamed) (*spec.QueueItems, error) {
@@ -64,6 +84,9 @@ func listItems(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageName
 	for _, i := range list {
 		item := spec.QueueItem{
 			ID: i.ID, Priority: i.Priority, Pushed: i.Pushed, Attempts: i.Attempts, Value: spec.NewValue(i.Data), Token: i.Claim,
+		}
+		if i.Due != 0 {
+			item.Due, item.Reason = &i.Due, i.Reason
 		}
 		if i.Claim != 0 {
 			item.Session, item.Since = i.Session, &i.Claimed
@@ -78,7 +101,7 @@ func listItems(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageName
 }
 
 func pushItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.Push) (*spec.Pushed, error) {
-	id, err := q.Push(ctx, in.Bytes, in.Priority)
+	id, err := q.PushWith(ctx, in.Bytes, queue.Pushing{Priority: in.Priority, Delay: in.Delay})
 	if err != nil {
 		return nil, err
 	}
@@ -126,6 +149,12 @@ func settleItem(
 	}
 }
 
+func failItem(ctx context.Context, x Request, q *queue.Queue, in *spec.Failure) (*spec.Settled, error) {
+	return settleItem("returned", func(q *queue.Queue, ctx context.Context, id string, claim op.Zxid) error {
+		return q.Fail(ctx, id, claim, in.Reason)
+	})(ctx, x, q, &in.Receipt)
+}
+
 func listFailed(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNamed) (*spec.FailedItems, error) {
 	list, more, err := q.Failed(ctx, queue.Page{After: in.After, Limit: int32(in.Limit)}, op.ReadOptions{})
 	if err != nil {
@@ -134,7 +163,7 @@ func listFailed(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNam
 	out := &spec.FailedItems{Queue: in.Name, Items: []spec.FailedItem{}}
 	for _, i := range list {
 		out.Items = append(out.Items, spec.FailedItem{
-			ID: i.ID, Priority: i.Priority, Pushed: i.Pushed, Attempts: i.Attempts, Since: i.Since, Value: spec.NewValue(i.Data),
+			ID: i.ID, Priority: i.Priority, Pushed: i.Pushed, Attempts: i.Attempts, Since: i.Since, Reason: i.Reason, Value: spec.NewValue(i.Data),
 		})
 	}
 	if more && len(list) > 0 {

@@ -22,6 +22,7 @@ type Change struct {
 	Comment string             // for people, up to 512 bytes
 	If      *op.Cond           // condition on the application's node; may be nil
 	Keys    []string           // of a rollback: restore only these keys; nil for all
+	Fences  []op.Op            // checks that must hold
 
 	rolledBack int64
 }
@@ -43,7 +44,10 @@ func (s *Settings) Commit(ctx context.Context, app string, x Change) (Committed,
 	if err := x.check(); err != nil {
 		return Committed{}, err
 	}
-	res, err := attempt.Do(ctx, s.conn, func() ([]op.Op, error) { return s.plan(ctx, op.Join(Dir, app), x) })
+	res, err := attempt.Do(ctx, s.conn, func() ([]op.Op, error) {
+		ops, err := s.plan(ctx, op.Join(Dir, app), x)
+		return slices.Concat(x.Fences, ops), err
+	})
 	if err != nil {
 		return Committed{}, err
 	}

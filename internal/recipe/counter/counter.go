@@ -11,6 +11,7 @@ package counter
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/coord-kv/coord/internal/recipe"
@@ -28,8 +29,9 @@ const Limit = 1<<53 - 1
 
 // Counter is a counter. It can be used by several goroutines.
 type Counter struct {
-	conn recipe.Conn
-	path string
+	conn   recipe.Conn
+	path   string
+	fences []op.Op
 }
 
 // New returns the counter with this name, which is one path segment. It needs no session. The error is bad_path.
@@ -38,6 +40,11 @@ func New(c recipe.Conn, name string) (*Counter, error) {
 		return nil, err
 	}
 	return &Counter{conn: c, path: op.Join(Dir, name)}, nil
+}
+
+// Fenced returns the same counter, whose changes fail unless the check holds.
+func (c *Counter) Fenced(check op.Op) *Counter {
+	return &Counter{c.conn, c.path, append(slices.Clip(c.fences), check)}
 }
 
 // Bounds limit the result of an Add.
@@ -109,12 +116,13 @@ func (c *Counter) change(ctx context.Context, f func(int64) (int64, error)) (Val
 		if err != nil {
 			return nil, attempt.Refuse(err)
 		}
-		return []op.Op{c.put(was, n), &op.Get{Path: c.path}}, nil
+		return append(slices.Clip(c.fences), c.put(was, n), &op.Get{Path: c.path}), nil
 	})
 	if err != nil {
 		return Value{}, err
 	}
-	return c.value(res.Results[1].Data, res.Results[1].Stat, res.Zxid)
+	now := &res.Results[len(c.fences)+1]
+	return c.value(now.Data, now.Stat, res.Zxid)
 }
 
 func (c *Counter) put(was Value, n int64) op.Op {
@@ -127,7 +135,11 @@ func (c *Counter) put(was Value, n int64) op.Op {
 
 // Delete deletes the counter, so that its value is 0. The error is no_node if it doesn't exist.
 func (c *Counter) Delete(ctx context.Context) error {
-	_, err := c.conn.Do(ctx, &op.Delete{Path: c.path, If: op.Always})
+	var o op.Op = &op.Delete{Path: c.path, If: op.Always}
+	if c.fences != nil {
+		o = &op.Txn{If: c.fences, Then: []op.Op{o}}
+	}
+	_, err := c.conn.Do(ctx, o)
 	return err
 }
 

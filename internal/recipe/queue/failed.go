@@ -15,6 +15,7 @@ import (
 type About struct {
 	Attempts int64   `json:"attempts"` // number of receipts
 	Pushed   op.Time `json:"pushed"`
+	Reason   string  `json:"reason,omitempty"` // of the last failure
 }
 
 // Failed is a failed item.
@@ -30,36 +31,12 @@ func (q *Queue) failed() string         { return q.dir + "/failed" }
 func (q *Queue) aside(id string) string { return op.Join(q.failed(), id) }
 func (q *Queue) about(id string) string { return q.aside(id) + "/about" }
 
-// aboutBytes is an upper bound for the size of an encoded About.
-const aboutBytes = 128
+// aboutBytes is an upper bound for the size of an encoded About. JSON may write a byte as six.
+const aboutBytes = 128 + 6*MaxReason
 
 // failedQuota limits the failed items to the same number as the waiting ones. Each has two nodes.
 func (q *Queue) failedQuota(l Limits) op.Op {
 	return &op.SetQuota{Path: q.failed(), Quota: op.Quota{HardCount: 2*l.Items + 1, HardBytes: l.Bytes + aboutBytes*l.Items}}
-}
-
-// aside is an item that has failed.
-type aside struct {
-	data  []byte
-	about About
-}
-
-// exhausted returns the item if it has reached the maximum number of receipts, otherwise nil.
-func (q *Queue) exhausted(ctx context.Context, id string) (*aside, error) {
-	count, err := q.conn.Read(ctx, &op.Exists{Path: q.count(id)}, op.ReadOptions{Level: op.Linearizable})
-	if err != nil || count.Stat == nil {
-		return nil, err
-	}
-	o := op.ReadOptions{Level: op.Eventual, MinZxid: count.Zxid}
-	dir, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, o)
-	if err != nil || attemptsOf(count.Stat) < limitsOf(dir.Data).Attempts {
-		return nil, unless(err, op.NoNode)
-	}
-	item, err := q.conn.Read(ctx, &op.Get{Path: q.item(id)}, o)
-	if err != nil {
-		return nil, unless(err, op.NoNode)
-	}
-	return &aside{item.Data, About{attemptsOf(count.Stat), item.Stat.Ctime}}, nil
 }
 
 func unless(err error, code op.Code) error {
@@ -71,14 +48,14 @@ func unless(err error, code op.Code) error {
 
 // setAside moves an item from the queue to the failed ones. The error is not_holder if the claim has ended, and
 // quota_exceeded if there are too many failed items.
-func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, x *aside) error {
-	about, err := json.Marshal(x.about)
+func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []byte, x About) error {
+	about, err := json.Marshal(x)
 	if err != nil {
 		return err
 	}
 	move := &op.Txn{Then: []op.Op{
 		exactly(q.claim(id), claim), &op.Delete{Path: q.item(id), If: op.Always, Recursive: true}, &op.Delete{Path: q.count(id), If: op.Always},
-		&op.Create{Path: q.aside(id), Data: x.data}, &op.Create{Path: q.about(id), Data: about},
+		&op.Create{Path: q.aside(id), Data: data}, &op.Create{Path: q.about(id), Data: about},
 	}}
 	_, err = q.conn.Do(ctx, move)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode && (e.Path == q.failed() || e.Path == q.aside(id)) {

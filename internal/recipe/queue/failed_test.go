@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -37,8 +39,13 @@ func TestFailedItems(t *testing.T) {
 		"returned": func(_ *recipetest.World, _ *recipetest.Conn, q *queue.Queue, d *queue.Delivery) error {
 			return q.Return(context.Background(), d.ID, d.Claim)
 		},
+		"failed": func(w *recipetest.World, _ *recipetest.Conn, q *queue.Queue, d *queue.Delivery) error {
+			defer w.Pass(time.Minute)
+			return q.Fail(context.Background(), d.ID, d.Claim, strings.Repeat("<", 1000))
+		},
 		"died": func(w *recipetest.World, c *recipetest.Conn, _ *queue.Queue, _ *queue.Delivery) error {
 			w.Expire(c)
+			w.Pass(time.Minute)
 			return nil
 		},
 	} {
@@ -69,7 +76,10 @@ func TestFailedItems(t *testing.T) {
 			}
 			list, _, err := q.Failed(ctx, queue.Page{}, op.ReadOptions{})
 			if err != nil || len(list) != 1 || list[0].ID != bad || string(list[0].Data) != "bad" || list[0].Attempts != 3 || list[0].Pushed == 0 {
-				t.Errorf("set aside: %+v, %v", list, err)
+				t.Fatalf("set aside: %+v, %v", list, err)
+			}
+			if want := map[string]string{"died": queue.Lost, "failed": strings.Repeat("<", 253) + "…"}[name]; list[0].Reason != want {
+				t.Errorf("the reason is %q, want %q", list[0].Reason, want)
 			}
 			if x, err := q.Info(ctx, op.ReadOptions{}); err != nil || x.Failed != 1 || x.Len != 0 {
 				t.Errorf("%+v, %v", x, err)

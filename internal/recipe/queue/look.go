@@ -2,7 +2,6 @@ package queue
 
 import (
 	"context"
-	"iter"
 	"path"
 
 	"github.com/coord-kv/coord/op"
@@ -11,8 +10,9 @@ import (
 // Info describes a queue.
 type Info struct {
 	Limits
-	Len     int64 // number of items, including claimed ones
+	Len     int64 // number of items, including claimed and delayed ones
 	Claimed int64
+	Delayed int64
 	Failed  int64 // number of failed items, which aren't included in Len
 	Zxid    op.Zxid
 }
@@ -36,6 +36,21 @@ func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
 			x.Failed = int64(n.Stat.NumChildren)
 		}
 	}
+	if x.Claimed == 0 {
+		return x, nil
+	}
+	x.Claimed = 0
+	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, op.ReadOptions{Level: op.Eventual, MinZxid: x.Zxid}) {
+		switch {
+		case err != nil:
+			return Info{}, err
+		case n.Stat.Kind == op.TTL:
+			x.Delayed++
+		case n.Path != "":
+			x.Claimed++
+		}
+	}
+	x.Delayed = max(0, min(x.Delayed, x.Len-x.Claimed)) // the delay of an item that was received early remains
 	return x, nil
 }
 
@@ -49,6 +64,8 @@ type Item struct {
 	Claim    op.Zxid      // identifies the current receipt; 0 if the item isn't claimed
 	Session  op.SessionID // the session that has received the item
 	Claimed  op.Time
+	Due      op.Time // when its delay ends; 0 if it has none
+	Reason   string  // of the failure that has caused the delay
 }
 
 // Page selects a part of a list.
@@ -67,55 +84,51 @@ func (q *Queue) Items(ctx context.Context, p Page, o op.ReadOptions) (list []Ite
 		return nil, false, 0, err
 	}
 	at = res.Zxid
-	place := map[string]int{}
+	place, pushed := map[string]int{}, map[op.Zxid]int{}
 	for _, n := range res.Nodes {
 		id := op.Base(n.Path)
-		place[id] = len(list)
+		place[id], pushed[n.Stat.Czxid] = len(list), len(list)
 		list = append(list, Item{ID: id, Data: n.Data, Priority: priorityOf(id), Pushed: n.Stat.Ctime})
 	}
 	if len(list) == 0 {
 		return nil, res.More, at, nil
 	}
 	o = op.ReadOptions{Level: op.Eventual, MinZxid: at}
-	last := list[len(list)-1].ID
-	for n, err := range q.between(ctx, q.claims(), p.After, last, o) {
+	for n, err := range q.children(ctx, op.Children{Path: q.claims(), After: p.After, WithData: true}, o) {
 		if err != nil {
 			return nil, false, 0, err
 		}
 		if i, ok := place[op.Base(n.Path)]; ok {
-			list[i].Claim, list[i].Session, list[i].Claimed = n.Stat.Czxid, n.Stat.EphemeralOwner, n.Stat.Ctime
+			list[i].setClaim(&n.Node)
+		} else if i, ok := pushed[n.Stat.Czxid]; ok && delaysPush(&n.Node) && list[i].Claim == 0 {
+			list[i].Due = dueOf(&n.Stat)
 		}
 	}
-	for n, err := range q.between(ctx, path.Dir(q.count(last)), p.After, last, o) {
+	last := list[len(list)-1].ID
+	for n, err := range q.children(ctx, op.Children{Path: path.Dir(q.count(last)), After: p.After}, o) {
 		if err != nil {
 			return nil, false, 0, err
 		}
-		if i, ok := place[op.Base(n.Path)]; ok {
+		id := op.Base(n.Path)
+		if i, ok := place[id]; ok {
 			list[i].Attempts = attemptsOf(&n.Stat)
+		}
+		if id >= last {
+			break
 		}
 	}
 	return list, res.More, at, nil
 }
 
-// between yields the children of dir after one name and up to another. It yields nothing if dir doesn't exist.
-func (q *Queue) between(ctx context.Context, dir, after, last string, o op.ReadOptions) iter.Seq2[op.Node, error] {
-	return func(yield func(op.Node, error) bool) {
-		for more := true; more && after < last; {
-			res, err := q.conn.Read(ctx, &op.Children{Path: dir, After: after, WithStat: true}, o)
-			if is(err, op.NoNode) {
-				return
-			}
-			if err != nil {
-				yield(op.Node{}, err)
-				return
-			}
-			for _, n := range res.Nodes {
-				if after = op.Base(n.Path); !yield(n, nil) {
-					return
-				}
-			}
-			more = res.More
-		}
+// setClaim adds what the item's node among the claims says.
+func (x *Item) setClaim(n *op.Node) {
+	switch s := &n.Stat; {
+	case s.Kind != op.TTL:
+		x.Claim, x.Session, x.Claimed = s.Czxid, s.EphemeralOwner, s.Ctime
+	case s.Mzxid != s.Czxid: // it has lingered
+		x.Due, x.Reason = dueOf(s), Lost
+	default:
+		x.Due, x.Reason = dueOf(s), shorten(string(n.Data))
 	}
 }
 
@@ -126,7 +139,7 @@ func (q *Queue) Claimant(ctx context.Context, id string, claim op.Zxid, o op.Rea
 	switch {
 	case err != nil:
 		return 0, err
-	case res.Stat == nil || res.Stat.Czxid != claim:
+	case res.Stat == nil || res.Stat.Czxid != claim || res.Stat.Kind == op.TTL:
 		return 0, lostClaim(q.item(id))
 	}
 	return res.Stat.EphemeralOwner, nil

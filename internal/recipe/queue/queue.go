@@ -1,25 +1,27 @@
 // Package queue gives each item to one consumer at a time, until it is acknowledged.
 //
-//	/queues/NAME                    {"max_items": …, "max_bytes": …, "max_attempts": …}
+//	/queues/NAME                    {"max_items": …, "max_bytes": …, "max_attempts": …, "retry_delay_ns": …}
 //	/queues/NAME/items/PP-N         an item; the names sort by priority, then by the order of arrival
-//	/queues/NAME/claims/PP-N        ephemeral: the session that has received the item
+//	/queues/NAME/claims/PP-N        ephemeral: the session that has received the item; TTL: its delay, see delay.go
+//	/queues/NAME/claims/due-N       TTL: the delay of the item that was pushed with it
 //	/queues/NAME/attempts/PP-N      its version is the number of receipts minus 1
 //	/queues/NAME/failed/PP-N        a failed item; the node below it has the number of receipts
 //
 // The first release knows only the first three, and can use the same queue. Its receipts aren't counted.
 //
 // Guarantees: while an item is claimed, no other consumer receives it. The claim ends with the consumer's session, or
-// when the consumer returns the item. The item then has its old position again. Acknowledging deletes the item and the
+// when the consumer returns the item or reports a failure. The item then has its old position again; after a lost
+// session or a failure, it is delayed first. Acknowledging deletes the item and the
 // claim in one transaction, and fails if the claim has ended, so each item is acknowledged at most once. The state
 // machine enforces max_items and max_bytes. Among items with the same priority, the oldest one is received first,
-// unless it was claimed at that moment.
+// unless it was claimed or delayed at that moment.
 //
 // If an item was received max_attempts times without being acknowledged, it is moved to the failed items, so that it
 // doesn't delay the others. This happens when it is returned or would be received again.
 //
 // Limitations: an item can be processed twice. If a consumer's session ends without its knowledge, it may still work on
 // the item while another consumer receives it. Use a fencing token, or make the work repeatable. A receipt reads the
-// names of all claimed items, and only one waiting consumer at a time looks for an item. The queue is meant for
+// stats of all claimed and delayed items, and only one waiting consumer at a time looks for an item. The queue is meant for
 // hundreds of jobs per second, not for messages.
 package queue
 
@@ -30,6 +32,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
@@ -66,6 +69,9 @@ func New(c recipe.Conn, name string) (*Queue, error) {
 	return &Queue{c, op.Join(Dir, name)}, nil
 }
 
+// Over returns the same queue with another connection.
+func (q *Queue) Over(c recipe.Conn) *Queue { return &Queue{c, q.dir} }
+
 func (q *Queue) items() string          { return q.dir + "/items" }
 func (q *Queue) claims() string         { return q.dir + "/claims" }
 func (q *Queue) item(id string) string  { return op.Join(q.items(), id) }
@@ -84,6 +90,9 @@ type Limits struct {
 	Items    int64 `json:"max_items"`              // including claimed ones
 	Bytes    int64 `json:"max_bytes"`              // total size of the data
 	Attempts int64 `json:"max_attempts,omitempty"` // maximum number of receipts of an item; 0 for DefaultAttempts
+
+	// RetryDelay is the delay after the first failed attempt; 0 for DefaultRetryDelay, or NoRetryDelay.
+	RetryDelay time.Duration `json:"retry_delay_ns,omitempty"`
 }
 
 func (l Limits) check() error {
@@ -93,6 +102,9 @@ func (l Limits) check() error {
 	if l.Attempts < 0 || l.Attempts > MostAttempts {
 		return op.Errorf(op.BadRequest, "the maximum number of attempts must be from 1 to %d", MostAttempts)
 	}
+	if l.RetryDelay != NoRetryDelay && (l.RetryDelay < 0 || l.RetryDelay > MostRetryDelay || l.RetryDelay%time.Millisecond != 0) {
+		return op.Errorf(op.BadRequest, "the retry delay must be whole milliseconds, up to %s", MostRetryDelay)
+	}
 	return nil
 }
 
@@ -100,7 +112,7 @@ func (l Limits) check() error {
 func limitsOf(data []byte) Limits {
 	l := Limits{}
 	if json.Unmarshal(data, &l) != nil || l.check() != nil {
-		l = Limits{DefaultItems, DefaultBytes, 0}
+		l = Limits{Items: DefaultItems, Bytes: DefaultBytes}
 	}
 	l.Attempts = cmp.Or(l.Attempts, DefaultAttempts)
 	return l
@@ -176,16 +188,42 @@ func (q *Queue) make(ctx context.Context, l Limits) error {
 // Push adds an item to the queue, and creates the queue if it doesn't exist. It returns the item's id. The error is
 // quota_exceeded if the queue is full, too_large, or sequence_exhausted after ten billion items.
 func (q *Queue) Push(ctx context.Context, data []byte, priority int) (id string, err error) {
-	if priority < 0 || priority > MaxPriority {
-		return "", op.Errorf(op.BadRequest, "the priority must be from 0 to %[2]d (highest), not %[1]d", priority, MaxPriority)
+	return q.PushWith(ctx, data, Pushing{Priority: priority})
+}
+
+// Pushing has the options of a push.
+type Pushing struct {
+	Priority int
+	Delay    time.Duration // until the item can be received; a negative one counts as 0
+	Fences   []op.Op       // checks that must hold
+}
+
+// PushWith is Push with more options.
+func (q *Queue) PushWith(ctx context.Context, data []byte, p Pushing) (id string, err error) {
+	if p.Priority < 0 || p.Priority > MaxPriority {
+		return "", op.Errorf(op.BadRequest, "the priority must be from 0 to %[2]d (highest), not %[1]d", p.Priority, MaxPriority)
 	}
-	prefix := fmt.Sprintf("%02d-", MaxPriority-priority)
+	if p.Delay > MostPushDelay {
+		return "", op.Errorf(op.BadRequest, "the delay must be at most %s, not %s", MostPushDelay, p.Delay)
+	}
+	var o op.Op = &op.Create{Path: q.item(fmt.Sprintf("%02d-", MaxPriority-p.Priority)), Data: data, Sequence: true}
+	ops := append(slices.Clip(p.Fences), o)
+	if p.Delay > 0 {
+		ops = append(ops, &op.Create{Path: q.claim(pushDelay), Sequence: true, Kind: op.TTL, TTL: roundUp(p.Delay)})
+	}
+	if len(ops) > 1 {
+		o = &op.Txn{Then: ops}
+	}
 	err = q.withNodes(ctx, Limits{Items: DefaultItems, Bytes: DefaultBytes}, func() error {
-		res, err := q.conn.Do(ctx, &op.Create{Path: q.item(prefix), Data: data, Sequence: true})
-		if err == nil {
-			id = op.Base(res.Path)
+		res, err := q.conn.Do(ctx, o)
+		if err != nil {
+			return err
 		}
-		return err
+		if len(res.Results) > len(p.Fences) {
+			res = &res.Results[len(p.Fences)]
+		}
+		id = op.Base(res.Path)
+		return nil
 	})
 	return id, q.full(err)
 }
@@ -215,17 +253,36 @@ func (q *Queue) Ack(ctx context.Context, id string, claim op.Zxid) error {
 // Return returns the item to its old position. If it has reached the maximum number of receipts, it becomes a failed
 // item. The error is not_holder if the claim has already ended.
 func (q *Queue) Return(ctx context.Context, id string, claim op.Zxid) error {
+	return q.giveBack(ctx, id, claim, "", false)
+}
+
+// Fail is like Return, but the item is delayed. The reason is kept with the delay, or with the failed item.
+func (q *Queue) Fail(ctx context.Context, id string, claim op.Zxid, reason string) error {
+	return q.giveBack(ctx, id, claim, shorten(reason), true)
+}
+
+func (q *Queue) giveBack(ctx context.Context, id string, claim op.Zxid, reason string, delay bool) error {
 	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
-	if aside, err := q.exhausted(ctx, id); err != nil {
+	attempts, l, at, err := q.standing(ctx, id, op.ReadOptions{Level: op.Linearizable})
+	if err != nil {
 		return err
-	} else if aside != nil {
-		if err = q.setAside(ctx, id, claim, aside); !is(err, op.QuotaExceeded) {
+	}
+	if attempts >= l.Attempts {
+		item, err := q.conn.Read(ctx, &op.Get{Path: q.item(id)}, op.ReadOptions{Level: op.Eventual, MinZxid: at})
+		if err == nil {
+			err = q.setAside(ctx, id, claim, item.Data, About{attempts, item.Stat.Ctime, reason})
+		}
+		if !is(err, op.QuotaExceeded) && !is(err, op.NoNode) {
 			return err
 		}
 	}
-	return q.end(ctx, id, &op.Txn{Then: []op.Op{exactly(q.claim(id), claim)}})
+	ops := []op.Op{exactly(q.claim(id), claim)}
+	if d := l.delayAfter(attempts); delay && d > 0 {
+		ops = append(ops, &op.Create{Path: q.claim(id), Data: []byte(reason), Kind: op.TTL, TTL: d})
+	}
+	return q.end(ctx, id, &op.Txn{Then: ops})
 }
 
 func (q *Queue) end(ctx context.Context, id string, o *op.Txn) error {

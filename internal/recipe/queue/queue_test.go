@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -126,7 +127,8 @@ func TestLostClaim(t *testing.T) {
 }
 
 // TestSeeds kills producers and consumers at random moments, whose sessions expire later. Two live sessions never have
-// the same item, no item is acknowledged twice, and in the end no consumer waits while there is an item.
+// the same item, no item is acknowledged twice or received before it is due, and in the
+// end no consumer waits while there is an item.
 func TestSeeds(t *testing.T) {
 	for seed := *first; seed < *first+*seeds; seed++ {
 		if err := playSeed(seed); err != nil {
@@ -141,6 +143,8 @@ type run struct {
 	w       *recipetest.World
 	acked   map[string]int
 	holder  map[string]*recipetest.Conn
+	now     time.Duration
+	due     [pushed]time.Duration // by the data of the item
 	problem error
 }
 
@@ -154,7 +158,9 @@ func playSeed(seed uint64) error {
 	}
 	r.w.Go(func() {
 		for i := range pushed {
-			id, err := producer.Push(ctx, []byte{byte(i)}, r.w.Rand.IntN(3))
+			p := queue.Pushing{Priority: r.w.Rand.IntN(3), Delay: time.Duration(r.w.Rand.IntN(3)) * time.Second}
+			r.due[i] = r.now + p.Delay
+			id, err := producer.PushWith(ctx, []byte{byte(i)}, p)
 			if err != nil {
 				r.problem = err
 			}
@@ -176,7 +182,16 @@ func playSeed(seed uint64) error {
 		}
 	}
 	r.w.Go(func() { r.consume(ctx, r.w.Open()) }) // a consumer that survives
-	r.w.Run()
+	for r.w.Run(); r.now < time.Minute; r.w.Run() {
+		d := 300*time.Millisecond + r.now.Truncate(time.Second)/4
+		r.now += d
+		r.w.Pass(d)
+	}
+	for range pushed * queue.DefaultAttempts { // until the last delay is over
+		r.now += time.Hour
+		r.w.Pass(time.Hour)
+		r.w.Run()
+	}
 	for _, id := range ids {
 		if r.acked[id] > 1 && r.problem == nil {
 			r.problem = fmt.Errorf("%s was acknowledged %d times", id, r.acked[id])
@@ -198,6 +213,9 @@ func (r *run) consume(ctx context.Context, conn *recipetest.Conn) {
 		if other := r.holder[d.ID]; other != nil && other.Context().Err() == nil && conn.Context().Err() == nil {
 			r.problem = fmt.Errorf("%s is held by two", d.ID)
 		}
+		if r.now < r.due[d.Data[0]] {
+			r.problem = fmt.Errorf("%s was received at %s, but is due at %s", d.ID, r.now, r.due[d.Data[0]])
+		}
 		r.holder[d.ID] = conn
 		if r.w.Chance(2) {
 			r.w.Pause()
@@ -205,6 +223,14 @@ func (r *run) consume(ctx context.Context, conn *recipetest.Conn) {
 		delete(r.holder, d.ID)
 		if r.w.Chance(3) {
 			err = r.unless(q.Return(ctx, d.ID, d.Claim))
+			continue
+		}
+		if r.w.Chance(3) {
+			due := r.now + time.Second<<(d.Attempts-1)
+			if err = q.Fail(ctx, d.ID, d.Claim, "no"); err == nil {
+				r.due[d.Data[0]] = due
+			}
+			err = r.unless(err)
 			continue
 		}
 		ackErr := q.Ack(ctx, d.ID, d.Claim)

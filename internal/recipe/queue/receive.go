@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -32,17 +33,17 @@ type Delivery struct {
 // ErrEmpty is the error of TryReceive if there is no item to receive.
 var ErrEmpty error = &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: "no item is waiting in the queue"}
 
-// TryReceive receives the first unclaimed item. The error is ErrEmpty if there is none, or session_expired. A request
+// TryReceive receives the first available item. The error is ErrEmpty if there is none, or session_expired. A request
 // in progress isn't cancelled when ctx ends: afterwards, the item is either received or available to others.
 func (q *Queue) TryReceive(ctx context.Context) (*Delivery, error) {
 	return q.deliver(ctx, func() (*op.Result, error) {
-		return q.claimWith(ctx, func(claiming func(string) []op.Op) (*op.Result, error) {
+		return q.claimWith(ctx, func(claiming func(candidate) []op.Op) (*op.Result, error) {
 			return attempt.Do(context.WithoutCancel(ctx), q.conn, func() ([]op.Op, error) {
-				id, _, err := q.first(ctx, op.ReadOptions{Level: op.Linearizable})
-				if err == nil && id == "" {
+				c, _, err := q.next(ctx, op.ReadOptions{Level: op.Linearizable})
+				if err == nil && c.id == "" {
 					return nil, attempt.Refuse(ErrEmpty)
 				}
-				return claiming(id), err
+				return claiming(c), err
 			})
 		})
 	})
@@ -80,7 +81,7 @@ func (q *Queue) deliver(ctx context.Context, claim func() (*op.Result, error)) (
 		if err != nil || d.Attempts <= d.most {
 			return d, err
 		}
-		err = q.setAside(context.WithoutCancel(ctx), d.ID, d.Claim, &aside{d.Data, About{d.Attempts - 1, d.Pushed}})
+		err = q.setAside(context.WithoutCancel(ctx), d.ID, d.Claim, d.Data, About{d.Attempts - 1, d.Pushed, Lost})
 		if is(err, op.QuotaExceeded) { // there are too many failed items, so it is delivered once more
 			return d, nil
 		}
@@ -108,13 +109,13 @@ func (q *Queue) awaitFirst(ctx context.Context, p *waitqueue.Place) (*op.Result,
 		return nil, err
 	}
 	for o := (op.ReadOptions{Level: op.Linearizable}); ; {
-		id, at, err := q.first(ctx, o)
+		c, at, err := q.next(ctx, o)
 		if err != nil {
 			return nil, err
 		}
-		if id != "" {
-			res, err := q.claimWith(ctx, func(claiming func(string) []op.Op) (*op.Result, error) {
-				return q.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: append(claiming(id), p.Leaving())})
+		if id := c.id; id != "" {
+			res, err := q.claimWith(ctx, func(claiming func(candidate) []op.Op) (*op.Result, error) {
+				return q.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: append(claiming(c), p.Leaving())})
 			})
 			e, failed := errors.AsType[*op.Error](err)
 			if !failed || !(e.Code == op.NodeExists && e.Path == q.claim(id) || e.Code == op.NoNode && e.Path == q.item(id)) {
@@ -182,10 +183,10 @@ func (q *Queue) frees(events []op.Event) bool {
 // attemptsKept is the time since the last receipt for which the number of receipts is stored.
 const attemptsKept = 30 * 24 * time.Hour
 
-func (q *Queue) claiming(id string) []op.Op {
+func (q *Queue) claiming(c candidate) []op.Op {
 	return []op.Op{
-		&op.Get{Path: q.item(id)}, &op.Create{Path: q.claim(id), Kind: op.Ephemeral, Parents: true},
-		q.counting(id), &op.Get{Path: q.dir},
+		&op.Get{Path: q.item(c.id)}, &op.Create{Path: q.claim(c.id), Kind: op.Ephemeral, TTL: c.delay, Parents: true},
+		q.counting(c.id), &op.Get{Path: q.dir},
 	}
 }
 
@@ -215,14 +216,14 @@ func (q *Queue) Undo(ctx context.Context, d *Delivery) error {
 
 // claimWith calls commit with the operations that claim an item. A transaction may read only Limits.ReadBytes, so a larger
 // item is claimed without its data, which is read afterwards.
-func (q *Queue) claimWith(ctx context.Context, commit func(claiming func(id string) []op.Op) (*op.Result, error)) (*op.Result, error) {
+func (q *Queue) claimWith(ctx context.Context, commit func(claiming func(candidate) []op.Op) (*op.Result, error)) (*op.Result, error) {
 	res, err := commit(q.claiming)
 	if !is(err, op.TooLarge) {
 		return res, err
 	}
-	res, err = commit(func(id string) []op.Op {
-		ops := q.claiming(id)
-		ops[0] = &op.Check{Path: q.item(id), If: op.Always}
+	res, err = commit(func(c candidate) []op.Op {
+		ops := q.claiming(c)
+		ops[0] = &op.Check{Path: q.item(c.id), If: op.Always}
 		return ops
 	})
 	if err != nil {
@@ -269,56 +270,75 @@ func priorityOf(id string) int {
 	return MaxPriority - n
 }
 
-// first returns the first unclaimed item, or "". It reads one more item than there are claims, so at least one of them
-// is unclaimed.
+// candidate is an item that is about to be claimed.
+type candidate struct {
+	id    string
+	delay time.Duration // if the session is lost
+}
+
+// next returns the first available item, whose id is "" if there is none, and the state from which on that can change.
+func (q *Queue) next(ctx context.Context, o op.ReadOptions) (c candidate, at op.Zxid, err error) {
+	if c.id, at, err = q.first(ctx, o); c.id == "" || err != nil {
+		return c, at, err
+	}
+	attempts, l, _, err := q.standing(ctx, c.id, op.ReadOptions{Level: op.Eventual, MinZxid: at})
+	if attempts+1 < l.Attempts { // after the last attempt, the item only has to be set aside
+		c.delay = l.delayAfter(attempts + 1)
+	}
+	return c, at, err
+}
+
+// first returns the first item that is neither claimed nor delayed, or "". It reads one more item than there are claims
+// and delays, so at least one of them is available. It skips items that are newer than the claims that it has read,
+// because their delays are too.
 func (q *Queue) first(ctx context.Context, o op.ReadOptions) (string, op.Zxid, error) {
-	claimed, at := make(map[string]bool), op.Zxid(0)
-	for id, z := range q.names(ctx, q.claims(), 0, o) {
-		if z.err != nil {
-			return "", 0, z.err
+	claimed, delayed, at := map[string]bool{}, map[op.Zxid]bool{}, op.Zxid(0)
+	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, o) {
+		switch at = cmp.Or(at, n.at); {
+		case err != nil:
+			return "", 0, err
+		case delaysPush(&n.Node):
+			delayed[n.Stat.Czxid] = true
+		case n.Path != "":
+			claimed[op.Base(n.Path)] = true
 		}
-		if at == 0 {
-			at = z.zxid
-		}
-		claimed[id] = id != ""
 	}
 	o = op.ReadOptions{Level: op.Eventual, MinZxid: max(at, o.MinZxid)}
-	for id, z := range q.names(ctx, q.items(), len(claimed), o) {
-		if z.err != nil {
-			return "", 0, z.err
+	for n, err := range q.children(ctx, op.Children{Path: q.items(), Limit: int32(len(claimed) + len(delayed) + 1)}, o) {
+		if err != nil {
+			return "", 0, err
 		}
-		if isItem(id) && !claimed[id] {
+		if id := op.Base(n.Path); isItem(id) && !claimed[id] && !delayed[n.Stat.Czxid] && n.Stat.Czxid <= at {
 			return id, at, nil
 		}
 	}
 	return "", at, nil
 }
 
-type reading struct {
-	zxid op.Zxid
-	err  error
+// child is a child of a directory, and the state that it was read from.
+type child struct {
+	op.Node
+	at op.Zxid
 }
 
-// names yields the children of dir. Before each page, it yields "" with the state of the page. It yields nothing if dir
-// doesn't exist. page is the number of names in a page; 0 for as many as possible.
-func (q *Queue) names(ctx context.Context, dir string, page int, o op.ReadOptions) iter.Seq2[string, reading] {
-	return func(yield func(string, reading) bool) {
-		for after := ""; ; {
-			res, err := q.conn.Read(ctx, &op.Children{Path: dir, After: after, Limit: int32(page)}, o)
+// children yields the children that r selects, with their stats. Before each page, it yields a child without a path, also
+// if the directory doesn't exist.
+func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) iter.Seq2[child, error] {
+	return func(yield func(child, error) bool) {
+		for r.WithStat = true; ; {
+			res, err := q.conn.Read(ctx, new(r), o)
 			if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
-				yield("", reading{zxid: e.Zxid})
-				return
+				res, err = &op.Result{Zxid: e.Zxid}, nil
 			}
 			if err != nil {
-				yield("", reading{err: err})
+				yield(child{}, err)
 				return
 			}
-			at := reading{zxid: res.Zxid}
-			if !yield("", at) {
+			if !yield(child{at: res.Zxid}, nil) {
 				return
 			}
 			for _, n := range res.Nodes {
-				if after = op.Base(n.Path); !yield(after, at) {
+				if r.After = op.Base(n.Path); !yield(child{n, res.Zxid}, nil) {
 					return
 				}
 			}

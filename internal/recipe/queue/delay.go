@@ -1,0 +1,82 @@
+package queue
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// A delay is a TTL node among the claims, so the cluster ends it, and no client needs a clock:
+//
+//   - After a failed attempt, it has the item's name, and the reason as its data.
+//   - A claim is a lingering node, which becomes such a delay if its session is lost.
+//   - The name of a new item isn't known in the transaction that pushes it. Its delay is a sequence node with the same
+//     czxid. Releases up to 0.2 don't see that connection, and receive the item early.
+
+// Delays, and their limits.
+const (
+	DefaultRetryDelay = time.Second
+	NoRetryDelay      = -1
+	MostGrowth        = 10 * time.Minute // up to which the delay doubles
+	MostRetryDelay    = 24 * time.Hour
+	MostPushDelay     = 365 * 24 * time.Hour
+)
+
+// pushDelay is the beginning of the name of a new item's delay. It sorts after the names of items.
+const pushDelay = "due-"
+
+func delaysPush(n *op.Node) bool { return strings.HasPrefix(op.Base(n.Path), pushDelay) }
+
+// dueOf returns when a delay ends, by the leader's wall clock. It is for people.
+func dueOf(s *op.Stat) op.Time { return s.Mtime + op.Time(s.TTL.Milliseconds()) }
+
+// delayAfter returns how long an item waits after its attempt with this number has failed.
+func (l Limits) delayAfter(attempts int64) time.Duration {
+	first := cmp.Or(l.RetryDelay, DefaultRetryDelay)
+	d := max(first, 0)
+	for ; attempts > 1 && d > 0 && d < MostGrowth; attempts-- {
+		d *= 2
+	}
+	return min(d, max(first, MostGrowth))
+}
+
+// roundUp rounds a delay up to whole milliseconds, as a time to live needs.
+func roundUp(d time.Duration) time.Duration {
+	return (d + time.Millisecond - 1).Truncate(time.Millisecond)
+}
+
+// MaxReason is the number of bytes that are kept of the reason of a failure.
+const MaxReason = 256
+
+// Lost is the reason if an attempt has ended with the session of its consumer.
+const Lost = "the consumer's session ended"
+
+// shorten returns a reason as one line of UTF-8 with up to MaxReason bytes.
+func shorten(reason string) string {
+	const more = "…"
+	reason = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(reason, "?"), unicode.IsControl), " ")
+	if len(reason) > MaxReason {
+		return strings.ToValidUTF8(reason[:MaxReason-len(more)], "") + more
+	}
+	return reason
+}
+
+// standing reads how often an item was received, and the limits of the queue.
+func (q *Queue) standing(ctx context.Context, id string, o op.ReadOptions) (attempts int64, l Limits, at op.Zxid, err error) {
+	count, err := q.conn.Read(ctx, &op.Exists{Path: q.count(id)}, o)
+	if err != nil {
+		return 0, l, 0, err
+	}
+	if count.Stat != nil {
+		attempts = attemptsOf(count.Stat)
+	}
+	dir, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, op.ReadOptions{Level: op.Eventual, MinZxid: count.Zxid})
+	if err != nil {
+		return attempts, limitsOf(nil), count.Zxid, unless(err, op.NoNode)
+	}
+	return attempts, limitsOf(dir.Data), count.Zxid, nil
+}

@@ -1,0 +1,90 @@
+package queue_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/internal/recipe/recipetest"
+	"github.com/coord-kv/coord/op"
+)
+
+// expectDelay checks that the only item of a queue is shown as delayed, and becomes due after exactly d.
+func expectDelay(t *testing.T, w *recipetest.World, q *queue.Queue, d time.Duration, reason string) {
+	t.Helper()
+	ctx, now := context.Background(), op.ReadOptions{Level: op.Linearizable}
+	w.Pass(d)
+	if _, err := q.TryReceive(ctx); !errors.Is(err, queue.ErrEmpty) {
+		t.Fatalf("before the end of %s: %v", d, err)
+	}
+	if x, err := q.Info(ctx, now); err != nil || x.Len != 1 || x.Delayed != 1 || x.Claimed != 0 {
+		t.Errorf("%+v, %v", x, err)
+	}
+	list, _, _, err := q.Items(ctx, queue.Page{}, now)
+	if err != nil || list[0].Claim != 0 || list[0].Reason != reason || list[0].Due < list[0].Pushed+op.Time(d.Milliseconds()) {
+		t.Errorf("%+v, %v", list, err)
+	}
+	w.Pass(time.Millisecond)
+}
+
+// TestDelays: a delay grows with failures and lost consumers alike, and the old claim is worth nothing during it.
+func TestDelays(t *testing.T) {
+	w, ctx := recipetest.New(1), context.Background()
+	q := open(t, w.Open())
+	if err := q.Configure(ctx, queue.Limits{Items: 1, Bytes: 10, Attempts: 100, RetryDelay: 2 * time.Minute}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := q.PushWith(ctx, nil, queue.Pushing{Delay: time.Hour}); err != nil {
+		t.Fatal(err)
+	}
+	expectDelay(t, w, q, time.Hour, "")
+	for i, minutes := range []time.Duration{2, 4, 8, 10, 10} {
+		c, reason := w.Open(), "no database"
+		d := receive(t, open(t, c))
+		if i%2 == 1 {
+			w.Expire(c)
+			reason = queue.Lost
+		} else if err := q.Fail(ctx, d.ID, d.Claim, "no\ndatabase"); err != nil {
+			t.Fatal(err)
+		}
+		_, asked := q.Claimant(ctx, d.ID, d.Claim, op.ReadOptions{Level: op.Linearizable})
+		for _, err := range []error{asked, q.Ack(ctx, d.ID, d.Claim), q.Return(ctx, d.ID, d.Claim), q.Fail(ctx, d.ID, d.Claim, "")} {
+			if !errors.Is(err, &op.Error{Code: op.NotHolder}) {
+				t.Errorf("attempt %d has ended: %v", d.Attempts, err)
+			}
+		}
+		expectDelay(t, w, q, minutes*time.Minute, reason)
+	}
+}
+
+// TestNoDelay: a delayed item holds up no other, and a queue can turn the retry delay off.
+func TestNoDelay(t *testing.T) {
+	w, ctx := recipetest.New(1), context.Background()
+	q := open(t, w.Open())
+	if err := q.Configure(ctx, queue.Limits{Items: 2, Bytes: 10, RetryDelay: queue.NoRetryDelay}); err != nil {
+		t.Fatal(err)
+	}
+	later, err := q.PushWith(ctx, nil, queue.Pushing{Priority: 9, Delay: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, c := push(t, q, "now"), w.Open()
+	receive(t, open(t, c))
+	w.Expire(c)
+	if err := q.Fail(ctx, id, receive(t, q).Claim, ""); err != nil {
+		t.Fatal(err)
+	}
+	if d := receive(t, q); d.ID != id || d.Attempts != 3 {
+		t.Errorf("%+v", d)
+	}
+
+	old := first220{w.Open()} // takes an item early
+	if err := errors.Join(old.claim(later), old.ack(later)); err != nil {
+		t.Fatal(err)
+	}
+	if x, err := q.Info(ctx, op.ReadOptions{Level: op.Linearizable}); err != nil || x.Len != 1 || x.Claimed != 1 || x.Delayed != 0 {
+		t.Errorf("%+v, %v", x, err)
+	}
+}
