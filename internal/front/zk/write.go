@@ -14,7 +14,9 @@ func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 	var parts []jute.Opcode
 	var failure *op.Error
 	switch q.opcode {
-	case jute.OpCreate, jute.OpCreate2, jute.OpCreateContainer, jute.OpCreateTTL, jute.OpDelete, jute.OpSetData:
+	case jute.OpCreate, jute.OpCreate2, jute.OpCreateContainer, jute.OpCreateTTL:
+		o = decodeCreate(q.opcode, r).operation()
+	case jute.OpDelete, jute.OpSetData:
 		o = decodeChange(q.opcode, r)
 	case jute.OpSetACL:
 		o = &op.SetACL{Path: r.String(), ACL: r.ACL(), Version: r.Int()}
@@ -39,11 +41,9 @@ func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 	return w
 }
 
-// decodeChange decodes an operation that a multi can contain.
+// decodeChange decodes an operation that a multi can contain, other than a create.
 func decodeChange(o jute.Opcode, r *jute.Reader) op.Op {
 	switch o {
-	case jute.OpCreate, jute.OpCreate2, jute.OpCreateContainer, jute.OpCreateTTL:
-		return decodeCreate(o, r)
 	case jute.OpDelete:
 		return &op.Delete{Path: path(r), If: op.Cond{Version: r.Int()}}
 	case jute.OpSetData:
@@ -67,25 +67,54 @@ func path(r *jute.Reader) string {
 // maxTTL is the longest time to live in milliseconds.
 const maxTTL = 1<<40 - 1
 
-// decodeCreate lets none of the client's numbers into the operation unchecked: a log entry that can't be decoded would stop all
-// members. As in ZooKeeper, the opcode decides whether the node is a container.
-func decodeCreate(o jute.Opcode, r *jute.Reader) op.Op {
-	x := &op.Create{Path: path(r), Data: bytes.Clone(r.Buffer()), ACL: r.ACL()}
-	mode, ttl := jute.CreateMode(r.Int()), int64(0)
+// create is a request for a new node.
+type create struct {
+	opcode jute.Opcode
+	node   *op.Create // without its kind
+	mode   jute.CreateMode
+	ttl    int64
+}
+
+func decodeCreate(o jute.Opcode, r *jute.Reader) create {
+	x := create{opcode: o, node: &op.Create{Path: path(r), Data: bytes.Clone(r.Buffer()), ACL: r.ACL()}, mode: jute.CreateMode(r.Int())}
 	if o == jute.OpCreateTTL {
-		ttl = r.Long()
+		x.ttl = r.Long()
 	}
-	x.Sequence = mode == jute.PersistentSequential || mode == jute.EphemeralSequential || mode == jute.PersistentSequentialWithTTL
-	hasTTL := mode >= jute.PersistentWithTTL
+	return x
+}
+
+func (x create) hasTTL() bool {
+	return x.mode == jute.PersistentWithTTL || x.mode == jute.PersistentSequentialWithTTL
+}
+
+// operation lets none of the client's numbers into the operation unchecked: a log entry that can't be decoded would stop all
+// members. As in ZooKeeper, the opcode decides whether the node is a container.
+func (x create) operation() op.Op {
+	n, mode := x.node, x.mode
+	n.Sequence = mode == jute.PersistentSequential || mode == jute.EphemeralSequential || mode == jute.PersistentSequentialWithTTL
 	switch {
-	case mode < 0, mode > jute.PersistentSequentialWithTTL, hasTTL != (o == jute.OpCreateTTL), hasTTL && (ttl < 1 || ttl > maxTTL):
-		x.Kind = op.TTL // without a TTL, which the state machine rejects
-	case hasTTL:
-		x.Kind, x.TTL = op.TTL, time.Duration(ttl)*time.Millisecond
-	case o == jute.OpCreateContainer:
-		x.Kind = op.Container
+	case mode < 0, mode > jute.PersistentSequentialWithTTL, x.hasTTL() != (x.opcode == jute.OpCreateTTL), x.hasTTL() && (x.ttl < 1 || x.ttl > maxTTL):
+		n.Kind = op.TTL // without a TTL, which the state machine rejects
+	case x.hasTTL():
+		n.Kind, n.TTL = op.TTL, time.Duration(x.ttl)*time.Millisecond
+	case x.opcode == jute.OpCreateContainer:
+		n.Kind = op.Container
 	case mode == jute.Ephemeral, mode == jute.EphemeralSequential:
-		x.Kind = op.Ephemeral
+		n.Kind = op.Ephemeral
+	}
+	return n
+}
+
+// decodeCreateInMulti follows other rules of ZooKeeper: the mode overrides the opcode, and a wrong one spoils the whole request.
+func decodeCreateInMulti(o jute.Opcode, r *jute.Reader) create {
+	x := decodeCreate(o, r)
+	switch {
+	case x.mode == jute.Container:
+		x.opcode = jute.OpCreateContainer
+	case o == jute.OpCreateTTL && !x.hasTTL():
+		x.opcode = jute.OpCreate
+	case o != jute.OpCreateTTL && (x.mode < 0 || x.mode > jute.Container):
+		r.Fail()
 	}
 	return x
 }
@@ -93,7 +122,13 @@ func decodeCreate(o jute.Opcode, r *jute.Reader) op.Op {
 func decodeMulti(r *jute.Reader) (txn *op.Txn, parts []jute.Opcode) {
 	txn = new(op.Txn)
 	for o, more := nextInMulti(r); more; o, more = nextInMulti(r) {
-		txn.Then, parts = append(txn.Then, decodeChange(o, r)), append(parts, o)
+		switch o {
+		case jute.OpCreate, jute.OpCreate2, jute.OpCreateContainer, jute.OpCreateTTL:
+			x := decodeCreateInMulti(o, r)
+			txn.Then, parts = append(txn.Then, x.operation()), append(parts, x.opcode)
+		default:
+			txn.Then, parts = append(txn.Then, decodeChange(o, r)), append(parts, o)
+		}
 	}
 	return txn, parts
 }
