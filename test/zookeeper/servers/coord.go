@@ -1,6 +1,7 @@
 package servers
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -60,13 +61,28 @@ func Coord(t testing.TB, o Options) *Cluster {
 			"--listen", m.HTTP, "--peer-listen", m.Peer, "--zk-listen", m.Addr,
 			"--election-timeout", "5s", "--segment-size", "4MiB", "--space-mark", "8MiB",
 		}, o.Flags...)
-		m.ready = func() bool { return m.answers("/readyz") }
+		m.ready = func() bool { return m.answers("/readyz") && !m.hasOldState() }
 		m.leads = func() bool { return m.answers("/readyz?leader") }
 	}
 	if !o.Stopped {
 		c.Start()
 	}
 	return c
+}
+
+// hasOldState reports whether a new cluster has yet to raise its state version. Until then, the port closes connections.
+func (m *Member) hasOldState() bool {
+	client := http.Client{Timeout: askTime}
+	resp, err := client.Get("http://" + m.HTTP + "/v1/cluster")
+	if err != nil {
+		return true
+	}
+	defer resp.Body.Close()
+	var status struct {
+		Level int `json:"state_level"`
+	}
+	json.NewDecoder(resp.Body).Decode(&status)
+	return resp.StatusCode == http.StatusOK && status.Level < 3 // with rules, the cluster isn't new
 }
 
 func (m *Member) answers(path string) bool {
