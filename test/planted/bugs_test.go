@@ -46,6 +46,29 @@ var bugs = []bug{
 		{"internal/cluster/storage/log.go", `w.mark.write(w.seq(), w.synced)`, `w.mark.write(w.seq(), w.off+int64(len(w.buf)))`},
 	}, ""},
 
+	// The ZooKeeper port.
+	{"zk-read-early", "a read doesn't wait for the writes before it", []edit{
+		{"internal/front/zk/conn.go", `return c.await(c.writes.empty) && c.read(q, r)`, `return c.read(q, r)`},
+	}, "internal/front/zk"},
+	{"zk-reply-first", "the reply to a write overtakes its notification", []edit{
+		{"internal/front/zk/queue.go", `!c.catchUp(res.Zxid) || !c.notify(res.Zxid) || `, ``},
+	}, "internal/front/zk"},
+	{"zk-notification-first", "a notification overtakes the reply to an earlier write", []edit{
+		{"internal/front/zk/output.go", `case c.writes.empty():`, `default:`},
+	}, "internal/front/zk"},
+	{"zk-unsequenced", "writes have no sequence numbers", []edit{
+		{"internal/front/zk/queue.go", `c.id, c.epoch, q.next`, `c.id, c.epoch, 0`},
+	}, "internal/front/zk"},
+	{"zk-no-retry", "a write that has overtaken a lost one ends its connection", []edit{
+		{"internal/front/zk/queue.go", `return res.Err.Code == op.OutOfOrder || `, `return `},
+	}, "internal/front/zk"},
+	{"zk-child-acl", "the child's ACL decides who learns that the children have changed", []edit{
+		{"internal/front/zk/watches.go", `jute.NodeChildrenChanged, parent, acl`, `jute.NodeChildrenChanged, parent, append(acl[:0:0], n.acl...)`},
+	}, "internal/front/zk"},
+	{"zk-answers-cut-off", "a member that is cut off goes on answering", []edit{
+		{"internal/front/zk/session.go", `!c.ending && now-c.confirmed >= c.timeout/3`, `now < 0`},
+	}, "internal/front/zk"},
+
 	// Raft and its log.
 	{"ack-early", "a follower acknowledges entries before its log is synced", []edit{
 		{"internal/cluster/replica/core/frames.go", `case raftpb.MsgApp:`, `case raftpb.MsgApp, raftpb.MsgAppResp:`},

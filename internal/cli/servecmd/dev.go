@@ -61,7 +61,7 @@ stays for the next start.`,
 			if err != nil {
 				return command.UsageError(c, err)
 			}
-			if err := o.listenZooKeeper(s, c.Flags()); err != nil {
+			if err := o.listenZooKeeper(s, c.Flags(), devZooKeeper); err != nil {
 				return explain(err)
 			}
 			if o.members == 3 {
@@ -160,12 +160,12 @@ func (o *devOptions) specs() ([]server.Member, error) {
 const devZooKeeper = "127.0.0.1:2181"
 
 // listenZooKeeper opens the ZooKeeper ports. A real ZooKeeper often has the default one, which must not keep coord from starting.
-func (o *devOptions) listenZooKeeper(s *server.Config, flags *pflag.FlagSet) error {
+func (o *devOptions) listenZooKeeper(s *server.Config, flags *pflag.FlagSet, standard string) error {
 	given := o.cfg.ZooKeeper.Listen
 	if given == "" && flags.Changed("listen") {
 		return nil
 	}
-	host, first, _ := net.SplitHostPort(cmp.Or(given, devZooKeeper))
+	host, first, _ := net.SplitHostPort(cmp.Or(given, standard))
 	port, _ := strconv.Atoi(first) // the option has checked it
 	for i := range s.Members {
 		addr := net.JoinHostPort(host, strconv.Itoa(port+i))

@@ -63,7 +63,6 @@ type Server struct {
 	watches watches
 	started time.Time
 	leads   atomic.Bool // up to a second old; only for metrics
-	readers sync.WaitGroup
 
 	mu       sync.Mutex
 	open     int    // connections, also those without a session
@@ -86,7 +85,8 @@ func (s *Server) now() time.Duration { return time.Since(s.started) }
 
 // Serve serves the clients of a listener until ctx ends and they are gone. secure is nil without TLS.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, secure *tls.Config) {
-	defer s.readers.Wait()
+	var readers sync.WaitGroup
+	defer readers.Wait()
 	defer context.AfterFunc(ctx, func() { ln.Close() })()
 	counted := &frontend.Listener{
 		Listener: ln, Conns: s.pools.Conns, WriteTimeout: s.Limits.WriteTimeout,
@@ -97,7 +97,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, secure *tls.Config)
 		switch {
 		case err == nil:
 			c := s.newConn(raw.(*frontend.Conn), secure)
-			s.readers.Go(func() { c.serve(ctx) })
+			readers.Go(func() { c.serve(ctx) })
 		case ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		default:

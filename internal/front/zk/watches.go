@@ -1,6 +1,7 @@
 package zk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -61,6 +62,7 @@ const (
 var (
 	asSuper       = []op.Identity{op.Super}
 	errBehind     = errors.New("too many events at once")
+	errNoHistory  = errors.New("the history ends before the state")
 	errNotServing = errors.New("the member doesn't serve")
 )
 
@@ -79,9 +81,8 @@ func (t *watches) follow(ctx context.Context) {
 			return
 		case <-t.ready:
 		}
-		if zxid := t.poll(); zxid != 0 {
+		if zxid := t.poll(); zxid != 0 { // without Drive: the goroutine that has published the event is driving
 			t.s.Member.ViewLater(op.ReadOptions{Level: op.Sequential, MinZxid: zxid}, func(*fsm.View, op.ReadInfo, error) { t.signal() })
-			t.s.Member.Drive()
 		}
 	}
 }
@@ -153,8 +154,9 @@ func (t *watches) advance() (err error) {
 		if total += n; total > maxBehind {
 			return errBehind
 		}
-		if err := t.take(); err != nil {
-			return err
+		before := t.position
+		if err := t.take(); err != nil || t.position == before {
+			return cmp.Or(err, errNoHistory)
 		}
 	}
 }
@@ -217,7 +219,7 @@ func (t *watches) dispatch(ev *op.Event, acls *map[string][]op.ACL) {
 		return
 	}
 	acl, changed := (*acls)[parent]
-	if !changed && t.view != nil {
+	if !changed {
 		acl = t.view.Read(&op.GetACL{Path: parent}, asSuper).ACL
 	}
 	n.event, n.path, n.acl = jute.NodeChildrenChanged, parent, acl

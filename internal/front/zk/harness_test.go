@@ -1,0 +1,227 @@
+package zk
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/op"
+)
+
+// world is a real member with a ZooKeeper port, in virtual time. Its connections have no buffers.
+type world struct {
+	*testing.T
+	*faulty
+	server *Server
+	dialed chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+// faulty is a member whose answers a test can replace.
+type faulty struct {
+	*member.Member
+	cutOff    atomic.Bool // keep-alives get no answer
+	stale     atomic.Pointer[op.Error]
+	intercept atomic.Pointer[func(r *op.Request, done func(*op.Result)) (taken bool)]
+}
+
+func (f *faulty) DoLater(r *op.Request, done func(*op.Result)) func() bool {
+	if take := f.intercept.Load(); take != nil && (*take)(r, done) {
+		return func() bool { return false }
+	}
+	return f.Member.DoLater(r, done)
+}
+
+func (f *faulty) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error)) {
+	if !f.cutOff.Load() {
+		f.Member.KeepAliveHeard(id, ago, done, timeout)
+	}
+}
+
+func (f *faulty) Stale() (*op.Error, <-chan struct{}) { return f.stale.Load(), nil }
+
+// run runs a test, and checks that the port gives everything back to the pools.
+func run(t *testing.T, adjust func(*Config), test func(w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		log := slog.New(slog.DiscardHandler)
+		m, err := member.Open(member.Config{Name: "n1", Memory: true, Members: []peer.Member{{Name: "n1", Addr: "127.0.0.1:0"}}, Logger: log})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := &world{T: t, faulty: &faulty{Member: m}, dialed: make(chan net.Conn), closed: make(chan struct{})}
+		metrics := api.NewMetrics()
+		c := Config{
+			Options: DefaultOptions(), Member: w.faulty, Metrics: metrics.Metrics, Limits: frontend.Limits(api.DefaultLimits()),
+			Log: log, Conditions: condition.NewList(log), Name: "n1", Version: "v1.2+test",
+		}
+		if adjust != nil {
+			adjust(&c)
+		}
+		c.Guard = api.NewGuard(api.Config{Backend: w.faulty, Metrics: metrics, Limits: api.Limits(c.Limits)})
+		w.server = New(c)
+		life, end := context.WithCancel(context.Background())
+		serving, stop := context.WithCancel(life)
+		var all, port sync.WaitGroup
+		all.Go(func() { m.Run(life) })
+		all.Go(func() { w.server.Run(life) })
+		port.Go(func() { w.server.Serve(serving, w, nil) })
+		defer func() {
+			stop()
+			port.Wait()
+			end()
+			all.Wait()
+			for _, p := range c.Guard.Frontend().Pools() {
+				if used := p.Usage().Used; used != 0 {
+					t.Errorf("%d of the pool %s aren't given back", used, p.Name)
+				}
+			}
+		}()
+		for v := w.server.view(); v == nil || v.Level() < fsm.MaxLevel; v = w.server.view() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		test(w)
+	})
+}
+
+type pipe struct{ net.Conn }
+
+func (pipe) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1234} }
+
+func (w *world) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (w *world) Close() error {
+	w.once.Do(func() { close(w.closed) })
+	return nil
+}
+
+func (w *world) Accept() (net.Conn, error) {
+	select {
+	case c := <-w.dialed:
+		return pipe{c}, nil
+	case <-w.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (w *world) dial() net.Conn {
+	ours, theirs := net.Pipe()
+	w.dialed <- theirs
+	w.T.Cleanup(func() { ours.Close() })
+	return ours
+}
+
+// admin executes an operation as an administrator of another front end.
+func (w *world) admin(o op.Op) *op.Result {
+	w.Helper()
+	res := w.Do(w.Context(), &op.Request{Auth: asSuper, Op: o})
+	if res.Err != nil {
+		w.Fatalf("%s: %v", o.Verb(), res.Err)
+	}
+	return res
+}
+
+func (w *world) word(text string) string {
+	conn := w.dial()
+	go io.WriteString(conn, text)
+	answer, _ := io.ReadAll(conn)
+	return string(answer)
+}
+
+const timeout = 6 * time.Second
+
+type client struct {
+	*zkclient.Conn
+	w *world
+}
+
+func (w *world) try(s zkclient.Session) (*client, error) {
+	c, err := zkclient.Connect(w.dial(), s)
+	return &client{c, w}, err
+}
+
+func (w *world) resume(s zkclient.Session) *client {
+	w.Helper()
+	c, err := w.try(s)
+	if err != nil {
+		w.Fatal("no session: ", err)
+	}
+	return c
+}
+
+func (w *world) connect() *client { return w.resume(zkclient.Session{Timeout: timeout}) }
+
+// call expects a code, and returns the reply and the notifications before it.
+func (c *client) call(want jute.Code, o jute.Opcode, body []byte) (zkclient.Reply, []string) {
+	c.w.Helper()
+	reply, notifications, err := c.Call(o, body)
+	if err != nil || reply.Code != want {
+		c.w.Fatalf("%s: got %d, %v; want %d", o, reply.Code, err, want)
+	}
+	var events []string
+	for _, n := range notifications {
+		events = append(events, describe(n))
+	}
+	return reply, events
+}
+
+func (c *client) next() zkclient.Reply {
+	c.w.Helper()
+	reply, err := c.Receive()
+	if err != nil {
+		c.w.Fatal("no reply: ", err)
+	}
+	return reply
+}
+
+// events returns the notifications of all changes so far.
+func (c *client) events() []string {
+	c.w.Helper()
+	_, events := c.call(jute.OK, jute.OpSync, text("/"))
+	return events
+}
+
+// expectClosed fails unless the server closes the connection at once, without another frame.
+func (c *client) expectClosed() {
+	c.w.Helper()
+	c.SetReadDeadline(time.Now().Add(time.Second / 2))
+	if reply, err := c.Receive(); !errors.Is(err, io.EOF) {
+		c.w.Errorf("the connection isn't closed: %+v, %v", reply, err)
+	}
+}
+
+func describe(n zkclient.Reply) string {
+	event, _ := n.Body.Int(), n.Body.Int()
+	return []string{"", "created ", "deleted ", "changed ", "children "}[event] + n.Body.String()
+}
+
+func text(s string) []byte { return jute.AppendString(nil, s) }
+
+func read(path string, watch bool) []byte { return jute.AppendBool(text(path), watch) }
+
+func create(path string, mode jute.CreateMode) []byte {
+	return jute.AppendInt(jute.AppendACL(jute.AppendBuffer(text(path), nil), op.OpenACL), mode)
+}
+
+func set(path string, data []byte) []byte {
+	return jute.AppendInt(jute.AppendBuffer(text(path), data), -1)
+}
+
+func digest(credentials string) []byte {
+	return jute.AppendString(jute.AppendString(jute.AppendInt(nil, 0), "digest"), credentials)
+}

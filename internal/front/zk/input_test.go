@@ -1,0 +1,142 @@
+package zk
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+func frame(o jute.Opcode, body []byte) []byte {
+	return jute.EndFrame(append(jute.AppendInt(jute.AppendInt(jute.BeginFrame(nil), 1), o), body...), 0)
+}
+
+func multi(o jute.Opcode, bodies ...[]byte) (b []byte) {
+	for _, body := range bodies {
+		b = append(appendMultiHeader(b, o, -1), body...)
+	}
+	return appendMultiEnd(b)
+}
+
+func TestBadFrames(t *testing.T) {
+	run(t, nil, func(w *world) {
+		for _, n := range []int{-1, 0, headerBytes - 1, DefaultOptions().MaxFrame + 1} {
+			c := w.connect()
+			c.Write(jute.AppendInt(nil, n))
+			c.expectClosed()
+		}
+		cut := w.connect()
+		cut.Write(frame(jute.OpSetData, set("/", make([]byte, 100_000)))[:50_000])
+		cut.expectClosedWithin(timeout * 2 / 3)
+
+		c := w.connect()
+		c.call(jute.MarshallingError, jute.OpGetData, text("/"))
+		c.call(jute.MarshallingError, jute.OpCreate, jute.AppendInt(text("/a"), 1<<31-1))
+		c.call(jute.MarshallingError, jute.OpMulti, multi(jute.OpGetData, read("/", false)))
+		c.call(jute.BadArguments, jute.OpCreate, create("/a", 200))
+		c.call(jute.BadArguments, jute.OpCreateTTL, jute.AppendLong(create("/a", jute.Persistent), int64(-1)))
+		c.call(jute.BadArguments, jute.OpCreateTTL, jute.AppendLong(create("/a", jute.PersistentWithTTL), int64(1<<63-1)))
+		c.call(jute.ReconfigDisabled, jute.OpReconfig, nil)
+		c.call(jute.Unimplemented, 500, nil)
+		c.expectClosed()
+		if got := w.word("GET / HTTP/1.1\r\n\r\n"); got != "" {
+			w.Errorf("HTTP gets %q", got)
+		}
+	})
+}
+
+func TestLargeRequestsAndReplies(t *testing.T) {
+	run(t, nil, func(w *world) {
+		c := w.connect()
+		for _, n := range []int{0, minInput, largeFrame - 30, largeFrame, maxInput, 1_000_000} {
+			data := bytes.Repeat([]byte{byte(n)}, n)
+			c.call(jute.OK, jute.OpSetData, set("/", data))
+			if reply, _ := c.call(jute.OK, jute.OpGetData, read("/", false)); !bytes.Equal(reply.Body.Buffer(), data) {
+				w.Errorf("%d bytes come back differently", n)
+			}
+		}
+		var reads, creates [][]byte
+		for i := range 6000 {
+			reads, creates = append(reads, read("/", false)), append(creates, create(fmt.Sprint("/n", i), jute.Persistent))
+		}
+		c.call(jute.BadArguments, jute.OpMultiRead, multi(jute.OpGetData, reads...))
+		c.call(jute.OK, jute.OpMulti, multi(jute.OpCreate, creates...))
+		if reply, _ := c.call(jute.OK, jute.OpGetChildren, read("/", false)); len(reply.Body.Strings()) != 6001 {
+			w.Error("children are missing")
+		}
+	})
+}
+
+// TestClientThatNeverReads: its replies and notifications take bounded memory, and other clients go on.
+func TestClientThatNeverReads(t *testing.T) {
+	run(t, nil, func(w *world) {
+		long := "/" + strings.Repeat("x", 8000)
+		w.admin(&op.Create{Path: long, Data: make([]byte, 1<<20)})
+		greedy, deaf, other := w.connect(), w.connect(), w.connect()
+		for range 100 {
+			greedy.Send(jute.OpGetData, read(long, false))
+		}
+		go greedy.Flush()
+		synctest.Wait()
+		if used := w.server.pools.Answers.Usage().Used; used == 0 || used > 3*maxOutput {
+			w.Errorf("its replies count as %d bytes", used)
+		}
+		deaf.call(jute.OK, jute.OpAddWatch, jute.AppendInt(text(long), 0))
+		for range 3 * maxNoteBytes / len(long) {
+			other.call(jute.OK, jute.OpSetData, set(long, nil))
+		}
+		synctest.Wait()
+		if n := len(w.server.connected()); n != 2 {
+			w.Errorf("%d clients are connected", n)
+		}
+		for range 3 {
+			time.Sleep(timeout / 4)
+			other.call(jute.OK, jute.OpPing, nil)
+		}
+		if n, used := len(w.server.connected()), w.server.pools.Answers.Usage().Used; n != 1 || used != 0 {
+			w.Errorf("in the end, %d clients are connected and hold %d bytes", n, used)
+		}
+	})
+}
+
+func TestTooManyWatches(t *testing.T) {
+	run(t, func(c *Config) { c.Limits.Subscriptions = 3 }, func(w *world) {
+		c := w.connect()
+		for _, path := range []string{"/a", "/b", "/c", "/a"} {
+			c.call(jute.NoNode, jute.OpExists, read(path, true))
+		}
+		c.Send(jute.OpExists, read("/d", true))
+		c.Flush()
+		c.expectClosed()
+	})
+}
+
+// FuzzConnection: whatever a client sends after the handshake, the member goes on serving, and gets its memory back.
+func FuzzConnection(f *testing.F) {
+	f.Add(append(frame(jute.OpCreate2, create("/a", jute.EphemeralSequential)), frame(jute.OpGetChildren2, read("/", true))...))
+	f.Add(append(frame(jute.OpAddWatch, jute.AppendInt(text("/"), 1)), frame(jute.OpMulti, multi(jute.OpCreateContainer, create("/c", jute.Container)))...))
+	f.Add(frame(jute.OpCreateTTL, jute.AppendLong(create("/t", jute.PersistentWithTTL), int64(5))))
+	f.Add(frame(jute.OpSetACL, jute.AppendInt(jute.AppendACL(text("/zookeeper"), op.OpenACL), -1)))
+	f.Add(frame(jute.OpMultiRead, multi(jute.OpGetChildren, read("", true))))
+	f.Add(frame(jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), []string{"a"}), nil), []string{"/"})))
+	f.Add(append(frame(jute.OpAuth, digest("a:b")), frame(jute.OpSASL, text(""))...))
+	f.Add(append(frame(jute.OpPing, nil), frame(jute.OpCloseSession, nil)...))
+	f.Fuzz(func(t *testing.T, input []byte) {
+		run(t, func(c *Config) { c.Password = passwordOf }, func(w *world) {
+			c := w.connect()
+			go io.Copy(io.Discard, c.Conn.Conn)
+			c.Write(input)
+			synctest.Wait()
+			w.connect().call(jute.OK, jute.OpSync, text("/"))
+			raw := w.dial()
+			go io.Copy(io.Discard, raw)
+			raw.Write(input)
+		})
+	})
+}

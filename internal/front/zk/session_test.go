@@ -1,0 +1,156 @@
+package zk
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/op"
+)
+
+func (w *world) alive(c *client) bool { return w.server.view().Alive(c.Session.ID) }
+
+// TestAnyFrameKeepsTheSessionAlive: neither pings nor reads go through the log.
+func TestAnyFrameKeepsTheSessionAlive(t *testing.T) {
+	for o, body := range map[jute.Opcode][]byte{jute.OpPing: nil, jute.OpExists: read("/", false)} {
+		run(t, nil, func(w *world) {
+			c := w.connect()
+			for range 10 {
+				time.Sleep(timeout / 3)
+				c.call(jute.OK, o, body)
+			}
+			time.Sleep(timeout*2/3 - time.Second/2)
+			c.expectClosedWithin(time.Second)
+			if !w.alive(c) {
+				w.Errorf("%s: the session has ended with its connection", o)
+			}
+			if time.Sleep(timeout / 2); w.alive(c) {
+				w.Errorf("%s: the session doesn't expire", o)
+			}
+		})
+	}
+}
+
+func (c *client) expectClosedWithin(d time.Duration) {
+	c.w.Helper()
+	time.Sleep(d)
+	c.expectClosed()
+}
+
+// TestCutOff: a member that gets no more confirmations disconnects a busy client before its session ends. It also falls silent so
+// early that the client would give up in time by itself.
+func TestCutOff(t *testing.T) {
+	for cut := time.Duration(0); cut < timeout/3; cut += timeout / 20 {
+		run(t, nil, func(w *world) {
+			c := w.connect()
+			time.AfterFunc(timeout+cut, func() { w.cutOff.Store(true) })
+			var last time.Time
+			for end := time.Now().Add(3 * timeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+				if _, _, err := c.Call(jute.OpExists, read("/", false)); err != nil {
+					break
+				}
+				last = time.Now()
+			}
+			if time.Sleep(time.Until(last.Add(timeout * 2 / 3))); !w.cutOff.Load() || !w.alive(c) {
+				w.Errorf("cut after %s: the session has ended before the client has given up", cut)
+			}
+		})
+	}
+}
+
+func TestStaleMemberSendsClientsAway(t *testing.T) {
+	run(t, nil, func(w *world) {
+		c := w.connect()
+		w.stale.Store(&op.Error{Code: op.NoQuorum})
+		c.expectClosed()
+		if _, err := w.try(c.Session); !errors.Is(err, io.EOF) {
+			w.Errorf("a stale member answers the handshake: %v", err)
+		}
+		if got := w.word("srvr") + w.word("isro") + w.word("ruok"); got != notServing+"nullimok" {
+			w.Errorf("the words say %q", got)
+		}
+		w.stale.Store(nil)
+		w.resume(c.Session)
+	})
+}
+
+func TestResume(t *testing.T) {
+	run(t, nil, func(w *world) {
+		old := w.resume(zkclient.Session{Timeout: time.Hour})
+		if old.Session.Timeout != DefaultOptions().SessionMax {
+			w.Errorf("the timeout is %s", old.Session.Timeout)
+		}
+		reply, _ := old.call(jute.OK, jute.OpCreate, create("/e", jute.Ephemeral))
+		s := old.Session
+		wrong, ahead := s, s
+		wrong.Password, ahead.LastZxid = make([]byte, jute.PasswordBytes), reply.Zxid+1
+		if _, err := w.try(wrong); !errors.Is(err, zkclient.ErrExpired) {
+			w.Errorf("with a wrong password: %v", err)
+		}
+		if _, err := w.try(ahead); !errors.Is(err, io.EOF) {
+			w.Errorf("with a zxid of the future: %v", err)
+		}
+		if zxid := w.server.view().Zxid(); zxid != reply.Zxid {
+			w.Errorf("the refused handshakes have moved the zxid from %d to %d", reply.Zxid, zxid)
+		}
+
+		s.Timeout, s.LastZxid = time.Millisecond, reply.Zxid
+		c := w.resume(s)
+		if old.expectClosed(); c.Session.Timeout != op.DefaultLimits().SessionMin {
+			w.Errorf("the new timeout is %s", c.Session.Timeout)
+		}
+		c.call(jute.OK, jute.OpExists, read("/e", true))
+		if _, events := c.call(jute.OK, jute.OpCloseSession, nil); len(events) != 1 {
+			w.Errorf("before the reply to closeSession: %q", events)
+		}
+		c.expectClosed()
+		if _, err := w.try(s); !errors.Is(err, zkclient.ErrExpired) {
+			w.Errorf("after the end: %v", err)
+		}
+	})
+}
+
+// TestSessionLeaves: the old connection of a session that has moved to another member, or has ended, takes no write.
+func TestSessionLeaves(t *testing.T) {
+	run(t, nil, func(w *world) {
+		move := func(c *client) *client {
+			w.admin(&op.Attach{Session: c.Session.ID, Secret: jute.HashPassword(c.Session.Password)})
+			return c
+		}
+		for o, body := range map[jute.Opcode][]byte{jute.OpCreate: create("/late", jute.Persistent), jute.OpSync: text("/")} {
+			c := move(w.connect())
+			c.Send(o, body)
+			c.Flush()
+			c.expectClosed()
+		}
+		if w.admin(&op.Exists{Path: "/late"}).Stat != nil {
+			w.Error("a write of the old connection has taken effect")
+		}
+		move(w.connect()).expectClosedWithin(movedDelay)
+		c := w.connect()
+		w.admin(&op.CloseSession{Session: c.Session.ID, Killed: true})
+		c.expectClosed()
+	})
+}
+
+// TestDraining: a member that stops answers the writes that it has taken.
+func TestDraining(t *testing.T) {
+	run(t, nil, func(w *world) {
+		c, release := w.connect(), w.holdNextWrite()
+		c.Send(jute.OpCreate, create("/a", jute.Persistent))
+		c.Flush()
+		w.server.pools.StartDraining()
+		time.Sleep(time.Second / 2)
+		release()
+		if r := c.next(); r.Code != jute.OK {
+			w.Errorf("got %+v", r)
+		}
+		c.expectClosed()
+		if _, err := w.try(c.Session); !errors.Is(err, io.EOF) {
+			w.Errorf("a new connection: %v", err)
+		}
+	})
+}
