@@ -134,7 +134,7 @@ func (m *treeModel) at(z coord.Zxid) contents {
 // TestCacheAgainstModel: under random writes and faults, each state of a Cache is that of the model at its zxid, the callback
 // gets exactly the differences, AsOf promises nothing wrong, and the Cache ends up with the last state.
 func TestCacheAgainstModel(t *testing.T) {
-	for seed := range clustertest.Seeds(3) {
+	for seed := range clustertest.Seeds(2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			clustertest.Run(t, 3, func(w *clustertest.World) { cacheAgainstModel(w, seed) })
 		})

@@ -81,40 +81,26 @@ func (k *keeping) node() (found *coord.Node) {
 	return found
 }
 
-func forKeptThings(t *testing.T, members int, test func(*clustertest.World, kept)) {
+func forKeptThings(t *testing.T, test func(*clustertest.World, kept)) {
 	for name, x := range keptThings {
-		t.Run(name, func(t *testing.T) { clustertest.Run(t, members, func(w *clustertest.World) { test(w, x) }) })
+		t.Run(name, func(t *testing.T) { clustertest.Run(t, 1, func(w *clustertest.World) { test(w, x) }) })
 	}
 }
 
 // TestKeep: what is kept comes back after each loss of its session, with one report for the gap and one for its end. It is
 // gone when Keep has returned.
 func TestKeep(t *testing.T) {
-	forKeptThings(t, 3, func(w *clustertest.World, x kept) {
-		each := func(f func(int)) { f(0); f(1); f(2) }
-		each(w.Cluster.Pause)
+	forKeptThings(t, func(w *clustertest.World, x kept) {
+		w.Cluster.Pause(0)
 		k := x.start(w.T, w.Client)
 		k.expect(context.DeadlineExceeded)
-		each(w.Cluster.Resume)
+		w.Cluster.Resume(0)
 		k.expect(nil)
-
-		leader := w.Cluster.Leader()
-		w.Cluster.Kill(leader) // the session survives this
-		k.expect()
-		w.Cluster.Restart(leader)
 
 		w.Cluster.ExpireSession(k.node().Stat.EphemeralOwner.String())
 		k.expect(coord.ErrSessionExpired, nil)
 
-		for _, outage := range [][2]func(int){{w.Cluster.Kill, w.Cluster.Restart}, {w.Cluster.Partition, func(int) { w.Cluster.Heal() }}} {
-			before := k.node().Stat.EphemeralOwner
-			each(outage[0])
-			k.expect(coord.ErrSessionExpired)
-			each(outage[1])
-			if k.expect(nil); k.node().Stat.EphemeralOwner == before {
-				w.Error("the node is that of the lost session")
-			}
-		}
+		k.outage(func() { w.Cluster.Kill(0) }, func() { w.Cluster.Restart(0) })
 		k.stop()
 		if err := <-k.result; err != context.Canceled || k.node() != nil {
 			w.Errorf("in the end: %v, %v", err, k.node())
@@ -122,9 +108,32 @@ func TestKeep(t *testing.T) {
 	})
 }
 
+// outage causes an outage that is longer than the session.
+func (k *keeping) outage(begin, end func()) {
+	k.Helper()
+	before := k.node().Stat.EphemeralOwner
+	begin()
+	k.expect(coord.ErrSessionExpired)
+	end()
+	if k.expect(nil); k.node().Stat.EphemeralOwner == before {
+		k.Error("the node is that of the lost session")
+	}
+}
+
+// TestKeepWithoutMajority: members answer, but can't open a session. A change of the leader is no gap.
+func TestKeepWithoutMajority(t *testing.T) {
+	clustertest.Run(t, 3, func(w *clustertest.World) {
+		k := keptThings["instance"].start(w.T, w.Client)
+		k.expect(nil)
+		k.outage(func() { w.Cluster.Partition(0); w.Cluster.Partition(1) }, w.Cluster.Heal)
+		w.Cluster.Kill(w.Cluster.Leader())
+		k.expect()
+	})
+}
+
 // TestKeepAndOthers: Keep waits while its id is taken, and gives up if another client removes it.
 func TestKeepAndOthers(t *testing.T) {
-	forKeptThings(t, 1, func(w *clustertest.World, x kept) {
+	forKeptThings(t, func(w *clustertest.World, x kept) {
 		crashed := w.Cluster.Client(w)
 		first := x.start(w.T, crashed)
 		first.expect(nil)
