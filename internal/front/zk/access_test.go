@@ -52,11 +52,11 @@ func TestRules(t *testing.T) {
 		w.rule("/zookeeper", op.Read, "ip", "10.0.0.0/24")
 		stranger, c := w.connect(), w.connect()
 		stranger.call(jute.NoAuth, jute.OpExists, read("/shop/missing", true))
-		stranger.call(jute.NoAuth, jute.OpCreate, create("/shop/x", jute.Persistent))
+		stranger.call(jute.NoAuth, jute.OpCreate, newNode("/shop/x", jute.Persistent))
 		stranger.call(jute.OK, jute.OpAddWatch, jute.AppendInt(text("/"), 1))
 		_, missed := stranger.call(jute.OK, jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), nil), []string{"/shop"}), nil))
 		c.call(jute.OK, jute.OpAuth, digest("shop:"+token))
-		c.call(jute.OK, jute.OpCreate, create("/shop/lock", jute.Ephemeral))
+		c.call(jute.OK, jute.OpCreate, newNode("/shop/lock", jute.Ephemeral))
 		if expectEvents(stranger); missed != nil {
 			w.Errorf("setWatches reveals %q", missed)
 		}
@@ -160,7 +160,7 @@ func TestWords(t *testing.T) {
 	)
 	run(t, func(c *Config) { c.Words = []string{"*"} }, func(w *world) {
 		c := w.resume(zkclient.Session{Timeout: 40 * time.Second}) // without half-closed connections, each word takes a second
-		c.call(jute.OK, jute.OpCreate, create("/e", jute.Ephemeral))
+		c.call(jute.OK, jute.OpCreate, newNode("/e", jute.Ephemeral))
 		c.call(jute.OK, jute.OpExists, read("/e", true))
 		for _, test := range [][2]string{
 			{"srvr\n", `Zookeeper version: ` + version + summary},

@@ -214,7 +214,7 @@ func text(s string) []byte { return jute.AppendString(nil, s) }
 
 func read(path string, watch bool) []byte { return jute.AppendBool(text(path), watch) }
 
-func create(path string, mode jute.CreateMode) []byte {
+func newNode(path string, mode jute.CreateMode) []byte {
 	return jute.AppendInt(jute.AppendACL(jute.AppendBuffer(text(path), nil), op.OpenACL), mode)
 }
 

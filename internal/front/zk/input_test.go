@@ -39,9 +39,9 @@ func TestBadFrames(t *testing.T) {
 		c.call(jute.MarshallingError, jute.OpGetData, text("/"))
 		c.call(jute.MarshallingError, jute.OpCreate, jute.AppendInt(text("/a"), 1<<31-1))
 		c.call(jute.MarshallingError, jute.OpMulti, multi(jute.OpGetData, read("/", false)))
-		c.call(jute.BadArguments, jute.OpCreate, create("/a", 200))
-		c.call(jute.BadArguments, jute.OpCreateTTL, jute.AppendLong(create("/a", jute.Persistent), int64(-1)))
-		c.call(jute.BadArguments, jute.OpCreateTTL, jute.AppendLong(create("/a", jute.PersistentWithTTL), int64(1<<63-1)))
+		c.call(jute.BadArguments, jute.OpCreate, newNode("/a", 200))
+		c.call(jute.BadArguments, jute.OpCreateTTL, jute.AppendLong(newNode("/a", jute.Persistent), int64(-1)))
+		c.call(jute.BadArguments, jute.OpCreateTTL, jute.AppendLong(newNode("/a", jute.PersistentWithTTL), int64(1<<63-1)))
 		c.call(jute.ReconfigDisabled, jute.OpReconfig, nil)
 		c.call(jute.Unimplemented, 500, nil)
 		c.expectClosed()
@@ -63,7 +63,7 @@ func TestLargeRequestsAndReplies(t *testing.T) {
 		}
 		var reads, creates [][]byte
 		for i := range 6000 {
-			reads, creates = append(reads, read("/", false)), append(creates, create(fmt.Sprint("/n", i), jute.Persistent))
+			reads, creates = append(reads, read("/", false)), append(creates, newNode(fmt.Sprint("/n", i), jute.Persistent))
 		}
 		c.call(jute.BadArguments, jute.OpMultiRead, multi(jute.OpGetData, reads...))
 		c.call(jute.OK, jute.OpMulti, multi(jute.OpCreate, creates...))
@@ -119,9 +119,9 @@ func TestTooManyWatches(t *testing.T) {
 
 // FuzzConnection: whatever a client sends after the handshake, the member goes on serving, and gets its memory back.
 func FuzzConnection(f *testing.F) {
-	f.Add(append(frame(jute.OpCreate2, create("/a", jute.EphemeralSequential)), frame(jute.OpGetChildren2, read("/", true))...))
-	f.Add(append(frame(jute.OpAddWatch, jute.AppendInt(text("/"), 1)), frame(jute.OpMulti, multi(jute.OpCreateContainer, create("/c", jute.Container)))...))
-	f.Add(frame(jute.OpCreateTTL, jute.AppendLong(create("/t", jute.PersistentWithTTL), int64(5))))
+	f.Add(append(frame(jute.OpCreate2, newNode("/a", jute.EphemeralSequential)), frame(jute.OpGetChildren2, read("/", true))...))
+	f.Add(append(frame(jute.OpAddWatch, jute.AppendInt(text("/"), 1)), frame(jute.OpMulti, multi(jute.OpCreateContainer, newNode("/c", jute.Container)))...))
+	f.Add(frame(jute.OpCreateTTL, jute.AppendLong(newNode("/t", jute.PersistentWithTTL), int64(5))))
 	f.Add(frame(jute.OpSetACL, jute.AppendInt(jute.AppendACL(text("/zookeeper"), op.OpenACL), -1)))
 	f.Add(frame(jute.OpMultiRead, multi(jute.OpGetChildren, read("", true))))
 	f.Add(frame(jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), []string{"a"}), nil), []string{"/"})))

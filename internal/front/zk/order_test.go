@@ -77,7 +77,7 @@ func checkOrder(c *client, sent map[int32]jute.Opcode) error {
 func TestReadWaitsForWrites(t *testing.T) {
 	run(t, nil, func(w *world) {
 		c := w.connect()
-		c.call(jute.OK, jute.OpCreate, create("/a", jute.Persistent))
+		c.call(jute.OK, jute.OpCreate, newNode("/a", jute.Persistent))
 		release := w.holdNextWrite()
 		c.Send(jute.OpSetData, set("/a", nil))
 		c.Send(jute.OpExists, read("/a", false))
@@ -110,10 +110,10 @@ func (w *world) holdNextWrite() (release func()) {
 func TestOvertakenWrite(t *testing.T) {
 	run(t, nil, func(w *world) {
 		c := w.connect()
-		c.call(jute.OK, jute.OpCreate, create("/q", jute.Persistent))
+		c.call(jute.OK, jute.OpCreate, newNode("/q", jute.Persistent))
 		release := w.holdNextWrite()
 		for range 5 {
-			c.Send(jute.OpCreate, create("/q/", jute.PersistentSequential))
+			c.Send(jute.OpCreate, newNode("/q/", jute.PersistentSequential))
 		}
 		c.Flush()
 		release()
@@ -138,7 +138,7 @@ func TestNotificationWaitsForReply(t *testing.T) {
 			}()
 			return true
 		}))
-		xid := c.Send(jute.OpCreate, create("/first", jute.Persistent))
+		xid := c.Send(jute.OpCreate, newNode("/first", jute.Persistent))
 		c.Flush()
 		answer := <-decided
 		w.admin(&op.Create{Path: "/later"})
@@ -171,7 +171,7 @@ func TestRefusedWrites(t *testing.T) {
 				return ok
 			}))
 			for _, path := range []string{"/a", "/b", "/c"} {
-				c.Send(jute.OpCreate, create(path, jute.Persistent))
+				c.Send(jute.OpCreate, newNode(path, jute.Persistent))
 			}
 			c.Flush()
 			first := c.next()

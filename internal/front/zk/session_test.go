@@ -83,7 +83,7 @@ func TestResume(t *testing.T) {
 		if old.Session.Timeout != DefaultOptions().SessionMax {
 			w.Errorf("the timeout is %s", old.Session.Timeout)
 		}
-		reply, _ := old.call(jute.OK, jute.OpCreate, create("/e", jute.Ephemeral))
+		reply, _ := old.call(jute.OK, jute.OpCreate, newNode("/e", jute.Ephemeral))
 		s := old.Session
 		wrong, ahead := s, s
 		wrong.Password, ahead.LastZxid = make([]byte, jute.PasswordBytes), reply.Zxid+1
@@ -120,7 +120,7 @@ func TestSessionLeaves(t *testing.T) {
 			w.admin(&op.Attach{Session: c.Session.ID, Secret: jute.HashPassword(c.Session.Password)})
 			return c
 		}
-		for o, body := range map[jute.Opcode][]byte{jute.OpCreate: create("/late", jute.Persistent), jute.OpSync: text("/")} {
+		for o, body := range map[jute.Opcode][]byte{jute.OpCreate: newNode("/late", jute.Persistent), jute.OpSync: text("/")} {
 			c := move(w.connect())
 			c.Send(o, body)
 			c.Flush()
@@ -140,7 +140,7 @@ func TestSessionLeaves(t *testing.T) {
 func TestDraining(t *testing.T) {
 	run(t, nil, func(w *world) {
 		c, release := w.connect(), w.holdNextWrite()
-		c.Send(jute.OpCreate, create("/a", jute.Persistent))
+		c.Send(jute.OpCreate, newNode("/a", jute.Persistent))
 		c.Flush()
 		w.server.pools.StartDraining()
 		time.Sleep(time.Second / 2)
