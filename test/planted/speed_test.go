@@ -25,6 +25,12 @@ func init() {
 		{"speed-gc-once", "only the first garbage collection is noticed", []edit{
 			{"internal/server/gcpace/gcpace.go", `wait() // before sending`, `// before sending`},
 		}, "internal/server/gcpace"},
+		{"speed-shared-events", "the history overwrites events that a watch is reading", []edit{
+			{"watch/cursor.go", `h.wanted = true`, ``},
+		}, "watch"},
+		{"speed-alone-waits", "a client that is alone has to wait for its rate of connections", []edit{
+			{"internal/front/frontend/pool.go", `len(p.held) > 1`, `len(p.held) > 0`},
+		}, "internal/front/frontend"},
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
 			{"internal/front/ws/senders.go", "{\n\t\ts.startLocked()", `{`},
 		}, "internal/front/ws"},
