@@ -50,6 +50,8 @@ var experiments = []struct {
 	{"garbage", (*bench).garbage},
 	{"a million nodes", (*bench).manyNodes},
 	{hugeID, (*bench).hugeTree},
+	{"import from ZooKeeper", func(b *bench) error { return b.move(b.nodes) }},
+	{hugeID + " from ZooKeeper", func(b *bench) error { return b.move(10 * b.nodes) }},
 	{"leader killed", (*bench).failover},
 	{"leader stopped", (*bench).handover},
 	{"many leases and watches", (*bench).growth},
@@ -93,7 +95,7 @@ func main() {
 }
 
 func (b *bench) wants(id string) bool {
-	return b.only == "" && id != hugeID || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
+	return b.only == "" && !strings.HasPrefix(id, hugeID) || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
 		return part != "" && strings.Contains(id+"$", part)
 	})
 }

@@ -17,7 +17,7 @@ var rootGroups = []struct{ title, names string }{
 	{"Nodes", "get set create rm ls tree stat watch txn export import"},
 	{"Run a program", "lock elect once barrier"},
 	{"Coordinate", "locks elections queues barriers latches counters groups services config sessions leases"},
-	{"Run members", "dev serve check-config tls restore lab"},
+	{"Run members", "dev serve check-config tls restore zookeeper lab"},
 	{"Operate", "status check doctor members backup upgrade limits quotas bench debug"},
 	{"Access", "accounts rules acls whoami"},
 	{"This tool", "contexts completion version help"},

@@ -8,6 +8,8 @@
 //	peer      streams between members, and the first start of a cluster
 //	member    builds one member from these; it is the Backend of the front ends
 //	backup    writes, schedules, verifies and restores backups
+//	zkmove    imports ZooKeeper's data, and exports a state for ZooKeeper
 //
-// This group may import base, protocol/condition, fsm, session, watch and op. It knows no client protocol, and never imports front.
+// This group may import base, protocol/condition, fsm, session, watch and op. It never imports front, and only zkmove knows a client
+// protocol.
 package cluster

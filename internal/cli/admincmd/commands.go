@@ -1,5 +1,5 @@
 // Package admincmd has the commands of an administrator: those that examine a cluster, change its members, control
-// access, create certificates, and take and restore backups.
+// access, create certificates, take and restore backups, and move from ZooKeeper.
 package admincmd
 
 import (
@@ -13,6 +13,6 @@ func Commands(g *command.Globals) []*cobra.Command {
 	return []*cobra.Command{
 		newStatus(g), newCheck(g), newDoctor(g), newMembers(g), newBackup(g), newUpgrade(g), newLimits(g), newBench(g), newDebug(g),
 		newAccounts(g), newRules(g), newWhoami(g),
-		newTLS(g.IO), newRestore(g),
+		newTLS(g.IO), newRestore(g), newZooKeeper(g),
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/backup"
@@ -32,8 +33,9 @@ func newRestore(g *command.Globals) *cobra.Command {
 member only, as the user and with the options of its "coord serve". The other members start on empty directories, and
 copy the data from the first. The cluster serves once a majority of the list runs.
 
-Stop all members of the old cluster before, and never start them on their old directories again. All sessions end.
-Zxids and fencing tokens continue above those of the old cluster, if this machine's clock is right. See docs/backup.md.`,
+Stop all members of the old cluster before, and never start them on their old directories again. All sessions end,
+unless the backup comes from "coord zookeeper import". Zxids and fencing tokens continue above those of the old cluster,
+if this machine's clock is right. See docs/backup.md.`,
 		Example: `  coord restore coord.backup --config /etc/coord.yaml
   coord restore coord.backup --name n1 --data-dir /var/lib/coord --cluster n1=10.0.0.1:7071,n2=10.0.0.2:7071,n3=10.0.0.3:7071`,
 		Args: backupArgs(0),
@@ -54,6 +56,9 @@ Zxids and fencing tokens continue above those of the old cluster, if this machin
 				return backupError(c, "restore the backup", err)
 			}
 			fmt.Fprintf(io.Out, "restored %s\nzxids continue above %d\n", backupSummary(info), m.Floor())
+			if n := m.Counts().Sessions; n > 0 {
+				fmt.Fprintf(io.Out, "kept %s of ZooKeeper's clients: serve them with --zk-listen at ZooKeeper's addresses\n", phrase.Plural(int(n), "session"))
+			}
 			if m.Access().HasAccounts() {
 				fmt.Fprintln(io.Out, "accounts and rules are those of the backup: tokens that were removed since are valid again")
 			}

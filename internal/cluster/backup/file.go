@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
@@ -46,6 +47,17 @@ func save(fsys vfs.FS, name string, write func(io.Writer) (Info, error)) (Info, 
 		return info, err
 	}
 	return info, fsys.SyncDir(dir)
+}
+
+// Begins reports whether a file begins like a backup.
+func Begins(name string) bool {
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	_, err = storage.NewCheckpointReader(f, name)
+	return err == nil
 }
 
 func checkFile(name string) (Info, error) {

@@ -68,6 +68,9 @@ func (t Target) seats(self uint64) (all []op.Member) {
 
 var epochZero = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
+// ZxidAt returns about the first zxid of a cluster that is restored at this time.
+func ZxidAt(t time.Time) op.Zxid { return op.Zxid(max(0, t.Unix()-epochZero.Unix())) << 32 }
+
 // floor returns the first zxid of the new cluster. Its high 32 bits count seconds, and the low ones are the fraction of
 // the second. No cluster uses 2^32 zxids a second, so the floor is also above the zxids that were used after the backup,
 // or after an earlier restore of it.
@@ -77,7 +80,7 @@ func (t Target) floor(info Info) (op.Zxid, error) {
 			"set the clock, or give --above a zxid that the old cluster never reached",
 			t.Now.UTC().Format(time.RFC3339), info.Time.Format(time.RFC3339))
 	}
-	seconds := op.Zxid(max(0, t.Now.Unix()-epochZero.Unix()))
+	seconds := ZxidAt(t.Now) >> 32
 	if t.Above == 0 && info.Zxid>>32 > seconds+1 && !info.Imported {
 		return 0, fmt.Errorf("the backup's zxid %d is ahead of the clock, so two restores would use the same zxids; "+
 			"give --above a zxid that no cluster with this data has reached", info.Zxid)

@@ -1,0 +1,298 @@
+package admincmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cluster/backup"
+	"github.com/coord-kv/coord/internal/cluster/zkmove"
+)
+
+func newZooKeeper(g *command.Globals) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "zookeeper",
+		Short: "Move data and sessions from ZooKeeper, and back",
+		Long:  "Move data and sessions from ZooKeeper to coord, and back. docs/zookeeper-move.md has the steps.",
+	}
+	c.AddCommand(newImport(g), newExport(g))
+	return command.Parent(c)
+}
+
+// importFlags are the flags of coord zookeeper import.
+type importFlags struct {
+	zkmove.Options
+	logDir, digestFile, tlsDir string
+}
+
+func newImport(g *command.Globals) *cobra.Command {
+	var f importFlags
+	c := &cobra.Command{
+		Use:   "import SOURCE BACKUP",
+		Short: "Write ZooKeeper's data and sessions into a backup for coord restore",
+		Long: `Write ZooKeeper's data into a backup for "coord restore". Every node keeps its data, ACL, stat and sequence counter.
+
+SOURCE is the dataDir of a stopped server, its version-2, or its zoo.cfg. Nodes then keep their kinds, sessions go on, and
+ZooKeeper's own digest proves the result. Use the files of the last leader. The command never writes to them.
+
+SOURCE can also be the addresses of a running ensemble, each HOST:PORT. Nothing may write to it meanwhile. Sessions and
+ephemeral nodes are left out, and containers and TTL nodes become persistent.
+
+--check writes nothing, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data.`,
+		Example: `  coord zookeeper import --check /etc/zookeeper/conf/zoo.cfg
+  coord zookeeper import /var/lib/zookeeper zookeeper.backup
+  coord zookeeper import zk1:2181,zk2:2181 zookeeper.backup --digest-file super.txt`,
+		Args: func(c *cobra.Command, args []string) error {
+			if f.Running && len(args) == 1 {
+				return twoArgs(c, append(args, "none"))
+			}
+			return twoArgs(c, args)
+		},
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			return moveError(a.Cmd, "import ZooKeeper's data", f.run(ctx, a, args))
+		}),
+	}
+	flags := c.Flags()
+	flags.BoolVar(&f.Running, "check", false, "only report; BACKUP may be left out")
+	command.FileVar(flags, &f.logDir, "log-dir", "", "", "ZooKeeper's dataLogDir (default: the one in zoo.cfg, or dataDir)")
+	flags.BoolVar(&f.SnapshotOnly, "snapshot-only", false, "leave out the logs, and with them the latest writes")
+	flags.BoolVar(&f.IgnoreDigest, "ignore-digest", false, "accept a tree that doesn't have ZooKeeper's digest")
+	flags.BoolVar(&f.NoSessions, "no-sessions", false, "leave out sessions and ephemeral nodes")
+	flags.BoolVar(&f.HardQuotas, "hard-quotas", false, "keep hard quotas, as ZooKeeper does with enforceQuota (default: they become soft)")
+	command.FileVar(flags, &f.digestFile, "digest-file", "", "", "file with USER:PASSWORD of the super user of a running ensemble")
+	command.FileVar(flags, &f.tlsDir, "zk-tls-dir", "", "", "directory with ca.crt, and optionally tls.crt and tls.key, for the TLS port of a running ensemble")
+	return g.WithFlags(c)
+}
+
+// twoArgs checks that there are the two arguments of the usage line.
+func twoArgs(c *cobra.Command, args []string) error {
+	for i, name := range strings.Fields(c.Use)[1:] {
+		if i >= len(args) || args[i] == "" {
+			return command.UsageError(c, fmt.Errorf("%s is missing", name))
+		}
+	}
+	return command.NoArgs(c, args[2:])
+}
+
+func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
+	start := time.Now()
+	source, err := f.source(a, args[0])
+	if err != nil {
+		return err
+	}
+	var file string
+	if len(args) > 1 {
+		if file, err = importTarget(source, args[1]); err != nil {
+			return command.UsageError(a.Cmd, err)
+		}
+	}
+	// ZooKeeper's tree and the state are in memory together, and nearly all that is allocated stays.
+	defer debug.SetGCPercent(debug.SetGCPercent(25))
+	f.Progress = a.Progress
+	m, report, err := zkmove.Import(ctx, source, f.Options)
+	if err == nil {
+		a.Progress("writing the backup")
+		write := func(w io.Writer) (backup.Info, error) {
+			return backup.WriteImported(interruptible{ctx, w}, m.View(), time.Now())
+		}
+		if f.Running {
+			_, err = write(io.Discard) // so that the time is that of an import
+		} else {
+			_, err = backup.Save(file, write)
+		}
+	}
+	if report == nil {
+		return err
+	}
+	printMove(a, "read", report, time.Since(start))
+	switch {
+	case err != nil:
+	case f.Running:
+		a.Note("coord can hold this data; nothing was written")
+	default:
+		a.Note("saved %s; next: coord restore %[1]s", command.Pasteable(file))
+	}
+	return err
+}
+
+// interruptible fails once its context has ended.
+type interruptible struct {
+	ctx context.Context
+	w   io.Writer
+}
+
+func (i interruptible) Write(p []byte) (int, error) {
+	if err := i.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return i.w.Write(p)
+}
+
+// source returns the files with this name, or else the ensemble with these addresses.
+func (f *importFlags) source(a *command.Invocation, text string) (zkmove.Source, error) {
+	name, err := userfile.Path(text)
+	if err != nil {
+		return nil, command.UsageError(a.Cmd, err)
+	}
+	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) && !strings.Contains(name, ":") || err == nil {
+		if f.digestFile+f.tlsDir != "" {
+			return nil, command.UsageError(a.Cmd, errors.New("--digest-file and --zk-tls-dir are for a running ensemble, but SOURCE names files"))
+		}
+		return zkmove.Locate(name, f.logDir)
+	}
+	e := zkmove.Ensemble{Timeout: a.Timeout}
+	hosts, chroot, _ := strings.Cut(text, "/")
+	for addr := range strings.SplitSeq(hosts, ",") {
+		addr = strings.TrimSpace(addr)
+		_, port, _ := net.SplitHostPort(addr)
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+			return nil, &zkmove.Error{File: name, Offset: -1, Why: "there is no such file or directory",
+				Next: "name ZooKeeper's dataDir, its version-2 or zoo.cfg, or a running ensemble as HOST:PORT"}
+		}
+		e.Addrs = append(e.Addrs, addr)
+	}
+	switch {
+	case chroot != "":
+		return nil, command.UsageError(a.Cmd, fmt.Errorf("the import copies the whole tree: leave out /%s", chroot))
+	case f.logDir != "" || f.SnapshotOnly || f.IgnoreDigest:
+		return nil, command.UsageError(a.Cmd, errors.New("--log-dir, --snapshot-only and --ignore-digest are for files, but SOURCE names a running ensemble"))
+	case f.tlsDir != "":
+		if e.TLS, err = (certs.ClientFiles{Dir: f.tlsDir}).Config(); err != nil {
+			return nil, command.TLSFilesError(command.ExitUsage, err)
+		}
+	}
+	if f.digestFile != "" {
+		if e.Digest, err = readDigest(f.digestFile); err != nil {
+			return nil, command.UsageError(a.Cmd, fmt.Errorf("--digest-file: %w", err))
+		}
+	}
+	return e, nil
+}
+
+func readDigest(name string) (string, error) {
+	raw, err := userfile.Read(name, 4096)
+	if err != nil {
+		return "", err
+	}
+	text, err := userfile.Text(raw)
+	if text = strings.Trim(text, "\n"); err == nil && (!strings.Contains(text, ":") || strings.Contains(text, "\n")) {
+		err = errors.New("expected one line with USER:PASSWORD")
+	}
+	return text, err
+}
+
+// importTarget returns the name of the backup, unless that could replace a file of ZooKeeper.
+func importTarget(source zkmove.Source, text string) (string, error) {
+	name, err := userfile.Path(text)
+	if err != nil {
+		return "", err
+	}
+	if dirs, ok := source.(zkmove.Dirs); ok && dirs.Contain(name) {
+		return "", fmt.Errorf("%s is among ZooKeeper's files: choose another directory", name)
+	}
+	if info, err := os.Stat(filepath.Dir(name)); name == "-" || err != nil || !info.IsDir() {
+		return "", fmt.Errorf("BACKUP is %s, but must be a file in an existing directory", name)
+	}
+	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > 0 && !backup.Begins(name)) {
+		return "", fmt.Errorf("%s exists, and isn't a backup that could be replaced: choose another name", name)
+	}
+	return name, nil
+}
+
+func newExport(g *command.Globals) *cobra.Command {
+	var force bool
+	c := &cobra.Command{
+		Use:   "export BACKUP DIR",
+		Short: "Write a backup as a snapshot from which ZooKeeper starts",
+		Long: `Write a backup as a snapshot from which ZooKeeper starts. Nodes keep their data, kinds, ACLs, stats and sequence counters,
+and imported sessions go on. "-" is standard input.
+
+DIR is a dataDir, its version-2, or a zoo.cfg. version-2 must be empty or missing, on every server of the ensemble. Run the
+command as ZooKeeper's user. If ZooKeeper can't hold something, the command lists it, and writes nothing without --force.`,
+		Example: `  coord zookeeper export last.backup /var/lib/zookeeper`,
+		Args:    twoArgs,
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			return moveError(a.Cmd, "export the backup", export(ctx, a, args[0], args[1], force))
+		}),
+	}
+	c.Flags().BoolVar(&force, "force", false, "write the snapshot even if ZooKeeper can't hold everything")
+	return g.WithFlags(c)
+}
+
+func export(ctx context.Context, a *command.Invocation, file, dir string, force bool) error {
+	start := time.Now()
+	dir, err := userfile.Path(dir)
+	if err != nil {
+		return command.UsageError(a.Cmd, err)
+	}
+	dirs, err := zkmove.Locate(dir, "")
+	if err != nil {
+		return err
+	}
+	m, _, err := loadBackup(a.Globals, a.Cmd, file)
+	if err != nil {
+		return err
+	}
+	name, report, err := zkmove.Export(ctx, m, dirs, force, a.Progress)
+	if report != nil {
+		printMove(a, "exported", report, time.Since(start))
+	}
+	if err == nil {
+		a.Note("saved %s; next: put it into the empty version-2 of every server, for ZooKeeper's user, and start them", command.Pasteable(name))
+	}
+	return err
+}
+
+// printMove prints the report of an import or export.
+func printMove(a *command.Invocation, did string, r *zkmove.Report, took time.Duration) {
+	defer a.Out.Flush() // before the notes
+	if a.Output == "json" {
+		a.Out.Encode(struct {
+			*zkmove.Report
+			ShortestTimeout float64 `json:"shortest_timeout_seconds,omitempty"`
+			Took            float64 `json:"took_seconds"`
+		}{r, r.ShortestTimeout.Seconds(), took.Seconds()})
+		return
+	}
+	a.Out.Line("%s %s and %s in %s", did, phrase.Plural(r.Nodes, "node"), phrase.Plural(r.Sessions, "session"), took.Round(time.Millisecond))
+	when := ""
+	if !r.Time.IsZero() {
+		when = ", written at " + r.Time.Format(time.DateTime+" MST")
+	}
+	a.Out.Line("last zxid: 0x%x%s", uint64(r.Zxid), when)
+	if r.DigestMatches {
+		a.Out.Line("ZooKeeper's digest of the tree matches")
+	}
+	if r.ShortestTimeout > 0 {
+		a.Out.Line("shortest session timeout: %s", r.ShortestTimeout)
+	}
+	for _, f := range r.Findings {
+		a.Out.Line("%s: %s", f.Kind, command.OneLine(f.Text))
+		for _, item := range f.Items {
+			a.Out.Line("  %s", command.OneLine(item))
+		}
+	}
+}
+
+// moveError is like backupError, with the next step that the error names.
+func moveError(c *cobra.Command, what string, err error) error {
+	out := backupError(c, what, err)
+	if e, ok := errors.AsType[*zkmove.Error](err); ok && c.Context().Err() == nil {
+		out.(*command.Error).Next = e.Next
+	}
+	return out
+}

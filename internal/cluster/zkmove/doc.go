@@ -1,0 +1,8 @@
+// Package zkmove turns ZooKeeper's data into a state of coord, and a state into a snapshot from which ZooKeeper starts.
+//
+// An import reads files (files.go) or a running ensemble (live.go) into a copy of ZooKeeper's tree (tree.go). It then reports what
+// coord can't hold (inspect.go), and builds the state (import.go).
+//
+// Guarantees: an import opens ZooKeeper's files only to read them. No length in a file sizes an allocation before the bytes have
+// arrived. Whatever the files show to be missing or damaged is an error or a warning. The formats are those of ZooKeeper 3.4 to 3.9.
+package zkmove

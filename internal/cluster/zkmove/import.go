@@ -1,0 +1,166 @@
+package zkmove
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+// Source is what an import reads: Dirs or an Ensemble.
+type Source interface{ read(*job) error }
+
+// Options are the options of an import.
+type Options struct {
+	Running      bool // accept that ZooKeeper changes the data meanwhile
+	SnapshotOnly bool // leave out the logs
+	IgnoreDigest bool // accept a tree that doesn't have ZooKeeper's digest
+	NoSessions   bool // leave out sessions and ephemeral nodes
+	HardQuotas   bool // keep hard limits; otherwise all are soft, as in a ZooKeeper without enforceQuota
+
+	Progress Progress
+}
+
+// Progress receives what an import or export is doing. It may be nil.
+type Progress func(format string, args ...any)
+
+// every reports every few thousandth step, and returns an error if ctx has ended then.
+func (p Progress) every(ctx context.Context, step int, format string) error {
+	if step%4096 != 0 {
+		return nil
+	}
+	if p != nil {
+		p(format, step)
+	}
+	return ctx.Err()
+}
+
+// job is one import.
+type job struct {
+	Options
+	*tree
+	ctx        context.Context
+	report     Report
+	changed    func() string // returns a file that has changed since the start, or ""
+	logged     int64         // the highest zxid in the logs
+	lastRecord Error         // where the digest comes from
+}
+
+func (j *job) progress(step int, format string) error { return j.Progress.every(j.ctx, step, format) }
+
+// Import returns ZooKeeper's data as a state. If coord can't hold the data, it returns the report with the error.
+func Import(ctx context.Context, from Source, o Options) (*fsm.Machine, *Report, error) {
+	j := &job{Options: o, ctx: ctx, changed: func() string { return "" }}
+	err := from.read(j)
+	var m *fsm.Machine
+	var report *Report
+	if err == nil {
+		report = &j.report
+		m, err = j.convert()
+	}
+	switch name := j.changed(); {
+	case ctx.Err() != nil:
+		return nil, nil, ctx.Err()
+	case name != "" && !j.Running: // which also explains any other error
+		return nil, nil, &Error{name, -1, "it has changed during the import", "stop ZooKeeper, and keep it from restarting; only --check works while it runs"}
+	}
+	return m, report, err
+}
+
+// convert takes the tree apart, and builds the state.
+func (j *job) convert() (*fsm.Machine, error) {
+	j.addBuiltIn()
+	config := j.find([]byte(configPath))
+	*config = node{
+		data: []byte{}, version: -1, aversion: -1, acl: j.internACL([]op.ACL{{Perms: op.Read, Scheme: "world", ID: "anyone"}}),
+		children: config.children, creates: config.creates, pzxid: config.pzxid,
+	}
+	settings := j.inspect()
+	if !j.report.finish() {
+		return nil, &Error{"", -1, "coord can't hold all of the data", "change or delete in ZooKeeper what the report lists, and import again"}
+	}
+	zxid := op.Zxid(j.zxid) + 1 // at which nodes were left out
+	var sessions []fsm.Session
+	for id, timeout := range j.sessions {
+		zxid = max(zxid, op.Zxid(id)) // the state machine takes a higher id for one that it hasn't opened yet
+		sessions = append(sessions, fsm.Session{
+			ID: op.SessionID(id), Secret: jute.HashPassword(password(id)), Timeout: time.Duration(timeout) * time.Millisecond,
+			Name: "zookeeper (imported)", Metadata: jute.ImportMark(op.Zxid(j.zxid)), Opened: op.Time(time.Now().UnixMilli()),
+		})
+	}
+	j.owned = nil
+	m, err := fsm.Import(zxid, sessions, func(yield func(*fsm.StoredNode) bool) {
+		x, done := new(fsm.StoredNode), 0
+		j.drain(op.Root, j.root, func(path string, n *node) bool {
+			j.describe(x, path, n)
+			done++
+			return j.progress(done, "building the state: %d nodes") == nil && yield(x)
+		})
+	}, new(sync.WaitGroup))
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range settings {
+		if err := m.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: super}}}).Results[0].Err; err != nil {
+			return nil, err
+		}
+	}
+	return m, nil
+}
+
+var super = []op.Identity{op.Super}
+
+// drain visits a subtree in the order of fsm.Import, until visit returns false. It releases the nodes on its way, because the
+// state needs as much memory again.
+func (t *tree) drain(path string, n *node, visit func(string, *node) bool) bool {
+	if !visit(path, n) {
+		return false
+	}
+	type child struct {
+		name string
+		*node
+	}
+	children := make([]child, 0, len(n.children))
+	for name, c := range n.children {
+		children = append(children, child{name, c})
+	}
+	n.children = nil
+	slices.SortFunc(children, func(a, b child) int { return strings.Compare(a.name, b.name) })
+	for i, c := range children {
+		if children[i] = (child{}); !t.drain(op.Join(path, c.name), c.node, visit) {
+			return false
+		}
+	}
+	return true
+}
+
+func (t *tree) describe(x *fsm.StoredNode, path string, n *node) {
+	x.Path, x.Data, x.Creates, x.ACL = path, n.data, uint64(n.creates), t.acls[n.acl]
+	x.Stat = op.Stat{
+		Czxid: op.Zxid(n.czxid), Mzxid: op.Zxid(n.mzxid), Pzxid: op.Zxid(n.pzxid), Ctime: op.Time(n.ctime), Mtime: op.Time(n.mtime),
+		Version: n.version, Aversion: n.aversion, Kind: t.kind(n),
+	}
+	switch x.Stat.Kind {
+	case op.Ephemeral:
+		x.Stat.EphemeralOwner = op.SessionID(n.owner)
+	case op.TTL:
+		x.Stat.TTL = time.Duration(n.owner&ttlBits) * time.Millisecond
+	}
+}
+
+// password returns the password of a ZooKeeper session. ZooKeeper doesn't store it: it is the first 16 bytes of a java.util.Random
+// whose seed is the id with a constant.
+func password(id int64) (b []byte) {
+	const multiplier, increment = 0x5deece66d, 11
+	seed := uint64(id^0xb3415c00) ^ multiplier
+	for len(b) < jute.PasswordBytes {
+		seed = seed*multiplier + increment
+		b = append(b, byte(seed>>16), byte(seed>>24), byte(seed>>32), byte(seed>>40))
+	}
+	return b
+}

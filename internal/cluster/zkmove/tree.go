@@ -1,0 +1,184 @@
+package zkmove
+
+import (
+	"bytes"
+	"hash/crc32"
+	"math"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+// tree is ZooKeeper's state, as it stores it.
+type tree struct {
+	root     *node
+	sessions map[int64]int32    // timeouts in milliseconds, by id
+	owned    map[int64][]string // paths that a session has had; some may be gone, or belong to another one
+	acls     []*op.ACLRef
+	aclIndex map[string]int32 // by encoding
+	zxid     int64            // of the last change that is certainly applied
+	digest   *uint64          // what ZooKeeper has computed at zxid; nil if that is unknown
+}
+
+// node has 96 bytes. Its name is the key in its parent.
+type node struct {
+	data                       []byte
+	children                   map[string]*node
+	czxid, mzxid, pzxid        int64
+	ctime, mtime               int64
+	owner                      int64 // a session, or says that this is a container or TTL node
+	version, creates, aversion int32
+	acl                        int32 // index in tree.acls, or unknownACL
+}
+
+const (
+	openACL    = 0
+	unknownACL = -1
+
+	containerOwner = math.MinInt64
+	ttlOwner       = -1 << 56 // plus the TTL in milliseconds
+	ttlBits        = 1<<40 - 1
+
+	configPath = "/zookeeper/config"
+)
+
+// newTree returns the state of a new ZooKeeper, without the nodes that addBuiltIn adds.
+func newTree() *tree {
+	t := &tree{sessions: map[int64]int32{}, owned: map[int64][]string{}, aclIndex: map[string]int32{}, root: &node{data: []byte{}}}
+	t.internACL(op.OpenACL)
+	return t
+}
+
+// addBuiltIn adds the nodes that every tree has. Older releases of ZooKeeper have fewer.
+func (t *tree) addBuiltIn() {
+	for _, path := range []string{"/zookeeper", "/zookeeper/quota", configPath} {
+		if t.find([]byte(path)) == nil {
+			t.put([]byte(path), &node{data: []byte{}})
+		}
+	}
+}
+
+func (t *tree) internACL(list []op.ACL) int32 {
+	key := jute.AppendACL(make([]byte, 0, 256), list)
+	i, ok := t.aclIndex[string(key)]
+	if !ok {
+		i = int32(len(t.acls))
+		t.acls, t.aclIndex[string(key)] = append(t.acls, &op.ACLRef{List: list}), i
+	}
+	return i
+}
+
+// find returns the node at path, or nil. The root is "" or "/".
+func (t *tree) find(path []byte) *node {
+	n := t.root
+	if len(path) > 1 {
+		for name := range bytes.SplitSeq(path[1:], []byte("/")) {
+			if n = n.children[string(name)]; n == nil {
+				return nil
+			}
+		}
+	}
+	return n
+}
+
+// parent returns the parent of path, or nil, and the name in it.
+func (t *tree) parent(path []byte) (*node, []byte) {
+	slash := bytes.LastIndexByte(path, '/')
+	if slash < 0 {
+		return nil, nil
+	}
+	return t.find(path[:slash]), path[slash+1:]
+}
+
+// put adds a node, or replaces it with all that is below. It returns the parent, or nil if that doesn't exist.
+func (t *tree) put(path []byte, n *node) *node {
+	parent, name := t.parent(path)
+	if parent == nil {
+		return nil
+	}
+	if parent.children == nil {
+		parent.children = map[string]*node{}
+	}
+	parent.children[string(name)] = n
+	if t.kind(n) == op.Ephemeral {
+		t.owned[n.owner] = append(t.owned[n.owner], string(path))
+	}
+	return parent
+}
+
+// remove deletes a node with all that is below. The parent counts the change even if the node is gone already.
+func (t *tree) remove(path []byte, zxid int64) {
+	if parent, name := t.parent(path); parent != nil {
+		delete(parent.children, string(name))
+		parent.pzxid = max(parent.pzxid, zxid)
+	}
+}
+
+// kind looks at the sessions first, because the ids of server 255 can look like a TTL.
+func (t *tree) kind(n *node) op.NodeKind {
+	if n.owner == 0 {
+		return op.Persistent
+	}
+	switch _, isSession := t.sessions[n.owner]; {
+	case isSession:
+	case n.owner == containerOwner:
+		return op.Container
+	case n.owner&^ttlBits == ttlOwner && n.owner != ttlOwner:
+		return op.TTL
+	}
+	return op.Ephemeral
+}
+
+// walk calls visit for a subtree, parents first and siblings in any order. It skips the nodes below one for which visit returns
+// false. The path of the root is empty, and a path is valid during the call.
+func (n *node) walk(path []byte, visit func(path []byte, n *node) bool) {
+	if visit(path, n) {
+		for name, child := range n.children {
+			child.walk(append(append(path, '/'), name...), visit)
+		}
+	}
+}
+
+func pathBuffer() []byte { return make([]byte, 0, op.MaxPathBytes) }
+
+// digestVersion is the version of ZooKeeper's digest that hasDigest computes. Releases since 3.6 write it.
+const digestVersion = 2
+
+// hasDigest reports whether the tree has this digest: the sum of a CRC-32 for each node, over path, data and stat. ZooKeeper
+// encodes the path in the default charset of its JVM, which is ASCII before Java 18 if no locale is set. So three sums count.
+func (t *tree) hasDigest(digest uint64) bool {
+	var sums [3]uint64
+	var stat []byte
+	t.root.walk(pathBuffer(), func(path []byte, n *node) bool {
+		stat = stat[:0]
+		for _, v := range [...]int64{n.czxid, n.mzxid, n.pzxid, n.ctime, n.mtime} {
+			stat = jute.AppendLong(stat, v)
+		}
+		stat = jute.AppendLong(jute.AppendInt(jute.AppendInt(jute.AppendInt(stat, n.version), n.creates), n.aversion), n.owner)
+		var sum uint32
+		for i, highest := range [...]rune{unicode.MaxRune, unicode.MaxLatin1, unicode.MaxASCII} {
+			if i == 0 || utf8.RuneCount(path) < len(path) {
+				sum = crc32.Update(crc32.Update(crc32.ChecksumIEEE(encode(path, highest)), crc32.IEEETable, n.data), crc32.IEEETable, stat)
+			}
+			sums[i] += uint64(sum)
+		}
+		return string(path) != "/zookeeper"
+	})
+	return digest == sums[0] || digest == sums[1] || digest == sums[2]
+}
+
+// encode converts UTF-8 as Java does to a charset with the characters up to highest.
+func encode(text []byte, highest rune) (b []byte) {
+	if highest == unicode.MaxRune {
+		return text
+	}
+	for _, r := range string(text) {
+		if r > highest {
+			r = '?'
+		}
+		b = append(b, byte(r))
+	}
+	return b
+}

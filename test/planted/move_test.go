@@ -1,0 +1,22 @@
+package planted
+
+func init() { bugs = append(bugs, moveBugs...) }
+
+// moveBugs are bugs in the import from ZooKeeper, and in the export.
+var moveBugs = []bug{
+	{"import-gap", "an import goes on after missing records", []edit{
+		{"internal/cluster/zkmove/log.go", `zxid != j.zxid+1 &&`, `zxid <= j.zxid &&`},
+	}, "internal/cluster/zkmove"},
+	{"import-long-record", "a damaged length makes the rest of a log look like a partial record", []edit{
+		{"internal/cluster/zkmove/log.go", `beginsWithBody(b, uint32(sum)) ||`, ``},
+	}, "internal/cluster/zkmove"},
+	{"import-failed-multi", "an import applies the first operations of a failed multi", []edit{
+		{"internal/cluster/zkmove/log.go", `n > 0 && !failed &&`, `n > 0 &&`},
+	}, "internal/cluster/zkmove"},
+	{"import-sessions-end", "the restore of an import ends its sessions", []edit{
+		{"internal/cluster/backup/restore.go", `m.RebaseWithSessions(floor)`, `m.Rebase(floor)`},
+	}, "internal/cluster/backup"},
+	{"export-old-zxid", "ZooKeeper starts from an export below the zxids that clients have seen", []edit{
+		{"internal/cluster/zkmove/export.go", `m.Zxid()>>32 + 1`, `m.Zxid() >> 32`},
+	}, "internal/cluster/zkmove"},
+}
