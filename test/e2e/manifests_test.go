@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +28,8 @@ type manifest struct {
 	DNSNames    []string `yaml:"dnsNames"`
 	IPAddresses []string `yaml:"ipAddresses"`
 	Usages      []string
+
+	Containers []container // of a Pod
 
 	Replicas    int
 	ServiceName string `yaml:"serviceName"`
@@ -107,10 +108,9 @@ func statusOf(client *http.Client, url string) int {
 	return resp.StatusCode
 }
 
-// startPod starts p with the arguments and variables of the StatefulSet and the image. Only addresses and mount points
-// are replaced by those of this machine.
-func (c *cluster) startPod(p *process, set *manifest, tlsVolume string) {
-	pod := set.Template.Spec.Containers[0]
+// podEnv returns the variables of a container and the image, for p. Only addresses and mount points are replaced by those
+// of this machine.
+func (c *cluster) podEnv(p *process, pod container, service, tlsVolume string) (list []string) {
 	_, env := readComposeFile(c.t)
 	for _, v := range pod.Env {
 		if env[v.Name] = v.Value; v.From["fieldRef"]["fieldPath"] == "metadata.name" {
@@ -119,7 +119,7 @@ func (c *cluster) startPod(p *process, set *manifest, tlsVolume string) {
 	}
 	moves := []string{"=:7070", "=" + p.http, "=:7071", "=" + p.peers}
 	for _, q := range c.members {
-		moves = append(moves, q.name+"."+set.ServiceName+":7071", q.peers)
+		moves = append(moves, q.name+"."+service+":7071", q.peers)
 	}
 	for _, m := range pod.Mounts {
 		dir := tlsVolume
@@ -129,11 +129,17 @@ func (c *cluster) startPod(p *process, set *manifest, tlsVolume string) {
 		}
 		moves = append(moves, "="+m["mountPath"], "="+dir)
 	}
-	p.cmd = exec.Command(binary, pod.Args...)
 	for name, value := range env {
-		p.cmd.Env = append(p.cmd.Env, strings.NewReplacer(moves...).Replace(name+"="+value))
+		list = append(list, strings.NewReplacer(moves...).Replace(name+"="+value))
 	}
-	p.cmd.Env, p.cmd.Stderr = append(p.cmd.Env, steady...), p.log
+	return append(list, "COORD_TICK=100ms", "COORD_ELECTION_TIMEOUT=2s", "COORD_HAND_OVER_TIMEOUT=1s") // restarts wait for these
+}
+
+// startPod starts p as a pod of the StatefulSet.
+func (c *cluster) startPod(p *process, set *manifest, tlsVolume string) {
+	pod := set.Template.Spec.Containers[0]
+	p.cmd = exec.Command(binary, pod.Args...)
+	p.cmd.Env, p.cmd.Stderr = c.podEnv(p, pod, set.ServiceName, tlsVolume), p.log
 	orPanic(0, p.cmd.Start())
 	c.t.Cleanup((&cluster{t: c.t, members: []*process{p}}).stop)
 	pollUntil(c.t, "the startup probe of "+p.name, func() bool { return p.passes(pod.Startup) })
@@ -171,6 +177,10 @@ func TestKubernetesManifests(t *testing.T) {
 		t.Error("the backups are on the data volume")
 	}
 
+	if restore := all["Pod/coord-restore"].Containers[0]; *restore.list() != *pod.list() {
+		t.Errorf("restore.yaml has other members: %s", *restore.list())
+	}
+
 	defaults, sleep := config.New(), time.Duration(pod.Lifecycle.PreStop.Sleep.Seconds)*time.Second
 	if stop := sleep + defaults.HandOverTimeout + defaults.Limits.DrainTimeout; sleep == 0 || stop >= time.Duration(set.Template.Spec.Grace)*time.Second {
 		t.Errorf("preStop takes %s, a stop up to %s, and the grace period is %d s", sleep, stop, set.Template.Spec.Grace)
@@ -188,7 +198,8 @@ func TestKubernetesManifests(t *testing.T) {
 	}
 }
 
-// TestKubernetesPods runs the pods of deploy/kubernetes as processes, with their probes and the ServiceMonitor's scrape.
+// TestKubernetesPods runs the pods of deploy/kubernetes as processes, with their probes and the ServiceMonitor's scrape,
+// and follows the steps of docs/kubernetes.md.
 func TestKubernetesPods(t *testing.T) {
 	t.Parallel()
 	all, ca, c := readManifests(t), newCA(t), &cluster{t: t}
@@ -199,27 +210,26 @@ func TestKubernetesPods(t *testing.T) {
 	}
 	set, scrape, volume := all["StatefulSet/coord"], all["ServiceMonitor/coord"].Endpoints[0], issue("coord-members")
 	pod := set.Template.Spec.Containers[0]
-	for i := range set.Replicas {
+	k := &kubectl{cluster: c, all: all, tls: volume, lists: map[string]string{}, files: map[string][]byte{}}
+	for i := range 5 {
 		c.add(t).name = fmt.Sprint("coord-", i)
 	}
 	first := c.members[0]
-	c.startPod(first, set, volume)
+	k.startMember(first)
 	if live, ready := first.passes(pod.Liveness), first.passes(pod.Readiness); !live || ready {
 		t.Fatalf("a pod without a majority: live %v, ready %v", live, ready)
 	}
-	for _, p := range c.members[1:] {
-		c.startPod(p, set, volume)
+	inPod := func(want string, args ...string) {
+		t.Helper()
+		expectOutput(t, 0, want, first.cmd.Env, append([]string{binary}, args...)...)
 	}
-	expectOutput(t, 0, "3 of 3", first.cmd.Env, binary, "status", "--wait", "healthy") // kubectl exec
-	expectOutput(t, 0, "", first.cmd.Env, binary, "upgrade")
-	page := string(orPanic(os.ReadFile("../../docs/kubernetes.md")))
-	for _, m := range regexp.MustCompile(`(?m)-- /coord ((?:accounts|rules) [^>\n]*)`).FindAllStringSubmatch(page, -1) {
-		expectOutput(t, 0, "", first.cmd.Env, append([]string{binary}, strings.Fields(m[1])...)...)
-	}
+	k.runSection(t, "Members")
+	inPod("", "upgrade")
+	k.runSection(t, "Accounts")
 
 	prometheus := clientConfig(issue(scrape.TLS.KeySecret.Name))
 	prometheus.ServerName = scrape.TLS.ServerName
-	for _, p := range c.members {
+	for _, p := range c.members[:set.Replicas] {
 		url := scrape.Scheme + "://" + p.http + scrape.Path
 		pollUntil(t, "the rule at "+p.name, func() bool { return statusOf(httpsClient(clientConfig(ca)), url) == 401 })
 		if code := statusOf(httpsClient(prometheus), url); code != 200 {
@@ -227,6 +237,27 @@ func TestKubernetesPods(t *testing.T) {
 		}
 		pollUntil(t, "the probes of "+p.name, func() bool { return p.passes(pod.Readiness) && p.passes(pod.Liveness) })
 	}
+
+	asShop := func(want string, args ...string) {
+		t.Helper()
+		env := []string{"COORD_ENDPOINTS=https://" + c.members[2].http, "COORD_CACERT=" + ca + "/ca.crt", "COORD_TOKEN=" + strings.TrimSpace(string(k.files["shop.token"]))}
+		expectOutput(t, 0, want, env, append([]string{binary}, args...)...)
+	}
+	asShop("", "set", "/shop", "saved")
+	k.runSection(t, "Backups")
+	asShop("", "set", "/shop", "later")
+	k.runSection(t, "From three to five")
+	inPod("5 voters", "members", "ls")
+	k.runSection(t, "From five to three")
+	inPod("3 voters", "members", "ls")
+	asShop("later", "get", "/shop")
+	old := scheduledBackup(t, first)
+	k.runSection(t, "Restore")
+	inPod("3 voters", "members", "ls")
+	asShop("saved", "get", "/shop")
+	inPod("ok: ", "backup", "verify", old)
+	k.runSection(t, "From a scheduled backup")
+
 	if code := first.terminate(); code != 0 {
 		t.Errorf("exit code %d after SIGTERM", code)
 	}

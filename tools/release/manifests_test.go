@@ -23,6 +23,8 @@ const (
 
 var schemas = map[string]struct{ module, file, pointer string }{
 	"v1 Service":                              {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.Service"},
+	"v1 Pod":                                  {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.Pod"},
+	"v1 PersistentVolumeClaim":                {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.PersistentVolumeClaim"},
 	"apps/v1 StatefulSet":                     {kubernetes, "api/openapi-spec/v3/apis__apps__v1_openapi.json", builtIn + "apps.v1.StatefulSet"},
 	"policy/v1 PodDisruptionBudget":           {kubernetes, "api/openapi-spec/v3/apis__policy__v1_openapi.json", builtIn + "policy.v1.PodDisruptionBudget"},
 	"networking.k8s.io/v1 NetworkPolicy":      {kubernetes, "api/openapi-spec/v3/apis__networking.k8s.io__v1_openapi.json", builtIn + "networking.v1.NetworkPolicy"},

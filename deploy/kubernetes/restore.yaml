@@ -1,0 +1,38 @@
+# A new data volume for coord-0, and a pod in which "coord restore" fills it. Apply this only for a restore; see docs/kubernetes.md.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data-coord-0} # the StatefulSet finds it by this name
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 10Gi}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: coord-restore} # without the label app, so that no Service selects it
+spec:
+  enableServiceLinks: false
+  automountServiceAccountToken: false
+  securityContext:
+    runAsNonRoot: true
+    fsGroup: 65532
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: {type: RuntimeDefault}
+  containers:
+    - name: coord
+      image: registry.example.com/coord:VERSION
+      args: [status, --wait, healthy, --timeout, 24h] # only keeps the pod running: the image has no sleep
+      env:
+        - name: COORD_NAME
+          value: coord-0
+        - name: COORD_CLUSTER # as in members.yaml
+          value: coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071
+      resources:
+        requests: {cpu: 500m, memory: 1Gi}
+        limits: {memory: 1Gi}
+      securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+      volumeMounts:
+        - {name: data, mountPath: /data}
+        - {name: backups, mountPath: /backups}
+  volumes:
+    - {name: data, persistentVolumeClaim: {claimName: data-coord-0}}
+    - {name: backups, persistentVolumeClaim: {claimName: backups-coord-0}}
