@@ -23,7 +23,8 @@ ENV COORD_DATA_DIR=/data/coord
 # The default, loopback, can't be reached from outside the container.
 ENV COORD_LISTEN=:7070
 ENV COORD_PEER_LISTEN=:7071
-EXPOSE 7070 7071
+# The ZooKeeper ports are closed unless COORD_ZK_LISTEN=:2181 or COORD_ZK_TLS_LISTEN=:2281 is set.
+EXPOSE 7070 7071 2181 2281
 STOPSIGNAL SIGTERM
 # The check uses the socket in COORD_DATA_DIR, so it needs no address, certificate or token.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/coord", "check", "--member", "-q"]

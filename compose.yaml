@@ -3,6 +3,8 @@
 #   docker compose up --build --wait
 #   curl localhost:7070/v1/cluster
 #   docker compose down              (--volumes also deletes the data)
+#
+# deploy/compose.zookeeper.yaml adds the ZooKeeper port.
 name: coord
 
 x-cluster: &cluster n1=n1:7071,n2=n2:7071,n3=n3:7071

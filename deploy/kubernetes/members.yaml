@@ -8,14 +8,14 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true # members must find each other to become ready
   selector: {app: coord}
-  ports: [{name: https, port: 7070}, {name: peer, port: 7071}]
+  ports: [{name: https, port: 7070}, {name: peer, port: 7071}, {name: zk, port: 2181}, {name: zk-tls, port: 2281}]
 ---
 apiVersion: v1
 kind: Service
 metadata: {name: coord}
 spec:
   selector: {app: coord}
-  ports: [{name: https, port: 7070}]
+  ports: [{name: https, port: 7070}, {name: zk, port: 2181}, {name: zk-tls, port: 2281}]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -58,7 +58,11 @@ spec:
         - name: coord
           image: registry.example.com/coord:VERSION
           args: [serve]
-          ports: [{name: https, containerPort: 7070}, {name: peer, containerPort: 7071}]
+          ports:
+            - {name: https, containerPort: 7070}
+            - {name: peer, containerPort: 7071}
+            - {name: zk, containerPort: 2181}
+            - {name: zk-tls, containerPort: 2281}
           env:
             - name: COORD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -70,6 +74,9 @@ spec:
               value: "true"
             - name: COORD_BACKUP_DIR
               value: /backups/coord
+            # For ZooKeeper's clients, with TLS or without:
+            # - {name: COORD_ZK_TLS_LISTEN, value: ":2281"}
+            # - {name: COORD_ZK_LISTEN, value: ":2181"}
           startupProbe: # ten minutes to read the data directory
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             periodSeconds: 2

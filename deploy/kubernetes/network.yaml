@@ -1,4 +1,4 @@
-# Only members reach the peer port, and only namespaces with the label coord-client=true reach the client port; see docs/kubernetes.md.
+# Only members reach the peer port, and only namespaces with the label coord-client=true reach the client ports; see docs/kubernetes.md.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: coord}
@@ -9,4 +9,4 @@ spec:
     - from: [{podSelector: {matchLabels: {app: coord}}}]
       ports: [{port: 7070}, {port: 7071}]
     - from: [{namespaceSelector: {matchLabels: {coord-client: "true"}}}]
-      ports: [{port: 7070}]
+      ports: [{port: 7070}, {port: 2181}, {port: 2281}]

@@ -71,6 +71,47 @@ func TestCompose(t *testing.T) {
 	}
 }
 
+// TestZooKeeperPortsOfDeployments: the ports are off in each deployment, and the lines that turn them on name options
+// and ports that the deployment has.
+func TestZooKeeperPortsOfDeployments(t *testing.T) {
+	read := func(file string) string {
+		text, err := os.ReadFile("../../../" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	setting := regexp.MustCompile(`(COORD_ZK_\w+|zk-[a-z-]+)(?:=|: "|, value: ")(:\d+)`)
+	const override = "deploy/compose.zookeeper.yaml"
+	for file, want := range map[string]string{
+		"compose.yaml": " ", override: ":2181 ", "Dockerfile": ":2181 :2281", "deploy/linux/coord.yaml": ":2181 :2281",
+		"deploy/kubernetes/members.yaml": ":2181 :2281",
+	} {
+		env := map[string]string{"COORD_DATA_DIR": "data"}
+		for line := range strings.Lines(read(file)) {
+			for _, m := range setting.FindAllStringSubmatch(line, -1) {
+				env[EnvName(strings.TrimPrefix(m[1], "COORD_"))] = m[2]
+				if file != override && !strings.HasPrefix(strings.TrimSpace(line), "#") {
+					t.Errorf("%s opens the port: %s", file, line)
+				}
+			}
+		}
+		c, flags := New(), pflag.NewFlagSet("serve", pflag.ContinueOnError)
+		c.Register(flags)
+		err := c.Load(flags, func(v string) (string, bool) { s, ok := env[v]; return s, ok }) // TLS lacks its certificates
+		if got := c.ZooKeeper.Listen + " " + c.ZooKeeper.TLSListen; got != want {
+			t.Errorf("%s has the ports %q, want %q: %v", file, got, want, err)
+		}
+	}
+	for _, port := range []string{"2181", "2281"} {
+		for file, want := range map[string]int{"deploy/kubernetes/members.yaml": 3, "deploy/kubernetes/network.yaml": 1} {
+			if n := strings.Count(read(file), "ort: "+port+"}"); n != want {
+				t.Errorf("%s has the port %s %d times, want %d", file, port, n, want)
+			}
+		}
+	}
+}
+
 type compose struct {
 	Services map[string]struct {
 		Command        []string
