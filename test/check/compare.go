@@ -26,10 +26,8 @@ func differ(got, want *op.Result) string {
 	case got.Count != want.Count || got.Else != want.Else || got.More != want.More && want.ACL == nil: // with an ACL, More depends on the state version, which has no zxid
 		return fmt.Sprintf("count %d, else %t, more %t; not %d, %t, %t", got.Count, got.Else, got.More, want.Count, want.Else, want.More)
 	}
-	for _, part := range [][2]any{{got.Stat, want.Stat}, {got.Rank, want.Rank}, {got.Session, want.Session}} {
-		if a, b := show(part[0]), show(part[1]); a != b {
-			return fmt.Sprintf("%s, not %s", a, b)
-		}
+	if d := cmp.Or(differIn("stat", got.Stat, want.Stat), differIn("rank", got.Rank, want.Rank), differIn("session", got.Session, want.Session)); d != "" {
+		return d
 	}
 	return differInParts(got, want)
 }
@@ -77,23 +75,18 @@ func code(r *op.Result) op.Code {
 	return op.OK
 }
 
-// show formats a struct, given as a pointer.
-func show(p any) string {
-	switch x := p.(type) {
-	case *op.Stat:
-		if x != nil {
-			return fmt.Sprintf("stat%+v", *x)
-		}
-	case *op.RankInfo:
-		if x != nil {
-			return fmt.Sprintf("rank%+v", *x)
-		}
-	case *op.SessionInfo:
-		if x != nil {
-			return fmt.Sprintf("session%+v", *x)
-		}
+// differIn describes a difference between two optional parts of results, or returns "".
+func differIn[T comparable](name string, got, want *T) string {
+	if got == want || got != nil && want != nil && *got == *want {
+		return ""
 	}
-	return "nothing"
+	show := func(p *T) string {
+		if p == nil {
+			return "nothing"
+		}
+		return fmt.Sprintf("%s%+v", name, *p)
+	}
+	return show(got) + ", not " + show(want)
 }
 
 func sameEvent(a, b op.Event) bool {

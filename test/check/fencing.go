@@ -50,7 +50,11 @@ func fenceOf(c *Call) (dir string, token op.Zxid) {
 	if !ok || c.Read != nil || !c.Decided() || c.Result.Err != nil || c.Result.Else {
 		return "", 0
 	}
-	for _, o := range x.If {
+	checks := x.If
+	if len(checks) == 0 { // HTTP's header puts them before the write
+		checks = x.Then
+	}
+	for _, o := range checks {
 		switch f := o.(type) {
 		case *op.Holder:
 			if !f.Rule.Shared && f.Rule.Slots <= 1 {

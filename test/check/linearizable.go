@@ -1,6 +1,7 @@
 package check
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -44,11 +45,14 @@ func Linearizable(h *History) error {
 		case porcupine.Illegal:
 			return fmt.Errorf("no order of what was done to %s explains the answers", path)
 		case porcupine.Unknown:
-			return fmt.Errorf("it took too long to find an order of what was done to %s", path)
+			return fmt.Errorf("%w of what was done to %s", ErrSearchTime, path)
 		}
 	}
 	return nil
 }
+
+// ErrSearchTime means that Linearizable has given up, without a verdict.
+var ErrSearchTime = errors.New("it took too long to find an order")
 
 // searchTime is the maximum time for the search on one path.
 const searchTime = 30 * time.Second

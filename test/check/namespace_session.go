@@ -18,6 +18,7 @@ type session struct {
 	nonce     uint64
 	next, low uint64 // sequence numbers: the next one, and the lowest one whose answer is kept
 	answers   map[uint64]op.Result
+	zooKeeper bool // its answers aren't kept
 }
 
 type keyID struct{ principal, key string }
@@ -62,7 +63,10 @@ func (n *Namespace) sequenced(r *op.Request) op.Result {
 	}
 	res := n.decide(r)
 	s.answers[s.next] = res
-	s.next++
+	if s.next++; s.zooKeeper {
+		s.low = s.next
+		clear(s.answers)
+	}
 	return res
 }
 
@@ -97,7 +101,7 @@ func (n *Namespace) open(r *op.Request, x *op.OpenSession) op.Result {
 	}
 	id := op.SessionID(n.zxid)
 	n.sessions[id] = &session{
-		secret: x.Secret, identity: x.Identity, principal: principal(r.Auth), epoch: 1, next: 1, low: 1,
+		secret: x.Secret, identity: x.Identity, principal: principal(r.Auth), epoch: 1, next: 1, low: 1, zooKeeper: x.ZooKeeper,
 		timeout: min(max(x.Timeout, n.limits.SessionMin), n.limits.SessionMax).Milliseconds(), answers: map[uint64]op.Result{},
 	}
 	res.Session = n.info(id)

@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"sort"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -107,10 +108,18 @@ func (t *eventLog) check(w *Watch) error {
 	return nil
 }
 
+// after returns the events that a stream must have.
 func (t *eventLog) after(w *Watch) []op.Event {
 	var match []op.Event
-	for _, e := range t.events {
-		if e.Zxid > w.From && w.covers(e.Path) {
+	end := w.From
+	for _, b := range w.Batches {
+		end = max(end, b.At)
+	}
+	for _, e := range t.events[sort.Search(len(t.events), func(i int) bool { return t.events[i].Zxid > w.From }):] {
+		if e.Zxid > end && !w.Open {
+			break
+		}
+		if w.covers(e.Path) {
 			match = append(match, e)
 		}
 	}
