@@ -343,7 +343,7 @@ func unpackOldData(t *testing.T, r release) string {
 		t.Fatal(err)
 	}
 	dir := testenv.SocketDir(t)
-	if err := unpack(z, dir); err != nil {
+	if err := testenv.Unpack(z, dir); err != nil {
 		t.Fatal(err)
 	}
 	return dir

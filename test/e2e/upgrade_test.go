@@ -1,13 +1,10 @@
 package e2e
 
 import (
-	"archive/tar"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -21,15 +18,15 @@ import (
 
 // release is an earlier release, with what the tests need to know about its formats.
 type release struct {
-	version, commit string
-	stateVersion    int  // the highest one that it supports
-	recordKinds     int  // in a checkpoint, with the digest at its end
-	backups         bool // it can write backups
+	version      string
+	stateVersion int  // the highest one that it supports
+	recordKinds  int  // in a checkpoint, with the digest at its end
+	backups      bool // it can write backups
 }
 
 var releases = []release{
-	{"0.1", "220fabb77605012db006b3c324d0bd2a70e0004d", 1, 9, false},
-	{"0.2", "0415c04ccada59d09f70d8eb98417a48e3a63a35", 2, 12, true},
+	{"0.1", 1, 9, false},
+	{"0.2", 2, 12, true},
 }
 
 // TestUpgrade upgrades a cluster of each release one member at a time while clients write, goes back with one member, and
@@ -83,57 +80,13 @@ func upgradeFrom(t *testing.T, r release) {
 
 // build builds the release, if the checkout has its commit.
 func (r release) build(t *testing.T) string {
-	testenv.NeedPrograms(t, "git")
-	dir := t.TempDir()
-	archive := exec.Command("git", "archive", "--format=tar", r.commit)
-	archive.Dir = "../.."
-	out, err := archive.StdoutPipe()
-	if err != nil {
+	program := filepath.Join(t.TempDir(), "coord-old")
+	if err := testenv.BuildRelease(t.Context(), "../..", r.version, program); errors.Is(err, testenv.ErrNoCommit) {
+		t.Skip(err)
+	} else if err != nil {
 		t.Fatal(err)
 	}
-	if err := archive.Start(); err != nil {
-		t.Fatal(err)
-	}
-	err = unpack(out, dir)
-	if archive.Wait() != nil {
-		t.Skipf("this checkout doesn't have commit %s", r.commit)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	// Optimization would take most of the test's time.
-	build := exec.Command("go", "build", "-gcflags=./...=-N -l", "-buildvcs=false", "-o", filepath.Join(dir, "coord-old"), "./cmd/coord")
-	build.Dir = dir
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("couldn't build release %s: %v\n%s", r.version, err, out)
-	}
-	return filepath.Join(dir, "coord-old")
-}
-
-// unpack writes the files of an archive below dir.
-func unpack(r io.Reader, dir string) error {
-	for archive := tar.NewReader(r); ; {
-		h, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if h.Typeflag != tar.TypeReg {
-			continue
-		}
-		path := filepath.Join(dir, filepath.FromSlash(h.Name))
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return err
-		}
-		content, err := io.ReadAll(archive)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(path, content, h.FileInfo().Mode()); err != nil {
-			return err
-		}
-	}
+	return program
 }
 
 // replace stops a member and starts it with another program.
@@ -198,7 +151,7 @@ func (c *cluster) sameState(version int) {
 		}
 	}
 	for _, p := range c.members {
-		if strings.Contains(p.log.String(), "state differs") {
+		if strings.Contains(p.log.String(), "the state of another member is different") {
 			c.t.Errorf("%s reports a difference between the states", p.name)
 		}
 	}
