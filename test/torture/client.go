@@ -1,0 +1,59 @@
+//go:build linux
+
+package main
+
+import (
+	"time"
+
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
+)
+
+type protocol string
+
+const (
+	httpProtocol protocol = "HTTP"
+	goProtocol   protocol = "Go"
+	zooKeeper    protocol = "ZooKeeper"
+)
+
+func (p protocol) newClient(r *round) client {
+	switch p {
+	case httpProtocol:
+		return newHTTPClient(r)
+	case goProtocol:
+		return newGoClient(r)
+	}
+	return newZooKeeperClient(r)
+}
+
+// callTime is how long a client waits for an answer. It is longer than the members' request-timeout.
+const callTime = 3 * time.Second
+
+// client uses the cluster through one protocol. It has the addresses of all machines.
+type client interface {
+	// do makes a read, or a write if ro is nil. The result is nil if there was no answer. If the protocol's front end
+	// puts a write into the log in another form, do changes o to that.
+	do(o op.Op, ro *op.ReadOptions) (*op.Result, op.ReadInfo)
+	// open opens a session for the later calls. It returns 0 if that fails.
+	open(ttl time.Duration) op.SessionID
+	// keepAlive returns the time before which the session can't expire, or the zero time.
+	keepAlive() time.Time
+	// lock waits for the lock. at is a state in which the client held it, or a later one. If that fails, unlock is nil, and the
+	// session must be closed.
+	lock() (token, at op.Zxid, unlock func() bool)
+	// close closes the connection, and the session unless it is abandoned.
+	close(abandon bool)
+}
+
+// consumer is a client that can receive from the queue.
+type consumer interface {
+	// receive returns no id, but ok, if the queue is empty.
+	receive() (id string, claim op.Zxid, ack func() bool, ok bool)
+}
+
+// watcher is a client whose watches can resume.
+type watcher interface {
+	// changes returns the next events of a subtree. from is the position of the last batch.
+	changes(path string, from op.Zxid) (check.WatchBatch, bool)
+}

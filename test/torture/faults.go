@@ -1,0 +1,437 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/backup"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
+)
+
+// fault is a kind of trouble. inject waits until it has seen the effect, so a fault that doesn't happen fails the run. The round
+// heals what is left.
+type fault struct {
+	name   string
+	needs  need
+	inject func(r *round, victim *machine)
+}
+
+type need int
+
+const (
+	nothing need = iota
+	cachingDisks
+	certificates
+	oldRelease
+)
+
+var faults = []fault{
+	{"kill", nothing, outage(func(_ *round, m *machine) { kill(m) })},
+	{"restart", nothing, outage((*round).stop)},
+	{"pause", nothing, outage(func(_ *round, m *machine) { m.signal(syscall.SIGSTOP) })},
+	{"isolate", nothing, outage((*round).isolate)},
+	{"unplug", nothing, outage(func(r *round, m *machine) { r.isolate(m); m.mute(clientsIP) })},
+	{"one-way", nothing, (*round).oneWay},
+	{"split", nothing, (*round).split},
+	{"power", cachingDisks, outage(func(r *round, m *machine) { r.cutPower(m) })},
+	{"power-all", cachingDisks, func(r *round, _ *machine) { r.cutPower(r.all()...) }},
+	{"kill-all", nothing, func(r *round, _ *machine) { kill(r.all()...) }},
+	{"storm", nothing, (*round).storm},
+	{"full-disk", nothing, (*round).fullDisk},
+	{"snapshot", nothing, (*round).snapshot},
+	{"replace", nothing, (*round).replace},
+	{"move", nothing, (*round).move},
+	{"upgrade", oldRelease, (*round).upgrade},
+	{"backup", nothing, (*round).takeBackup},
+	{"renew", certificates, (*round).renew},
+}
+
+func faultsOf(names string) (chosen []fault, err error) {
+	var known []string
+	for _, f := range faults {
+		known = append(known, f.name)
+	}
+	for _, name := range strings.FieldsFunc(strings.ToLower(names), func(c rune) bool { return c == ',' || c == ' ' }) {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("there is no fault %q; use: %s", name, strings.Join(known, ", "))
+		}
+		if !slices.ContainsFunc(chosen, func(f fault) bool { return f.name == name }) {
+			chosen = append(chosen, faults[slices.Index(known, name)])
+		}
+	}
+	if chosen == nil {
+		return slices.Clone(faults), nil
+	}
+	return chosen, nil
+}
+
+// possible returns why this machine can't have the fault, or nil.
+func (f fault) possible() error {
+	if _, err := os.Stat(oldProgram()); f.needs == oldRelease && err != nil {
+		return skip("git can't find the last release in this checkout")
+	}
+	if f.needs == cachingDisks {
+		return tryDisks()
+	}
+	return nil
+}
+
+var tryDisks = sync.OnceValue(func() (err error) {
+	for n := 1; n <= *voters+1 && err == nil; n++ { // each needs a loop device
+		m := newMachine(n)
+		defer m.destroy()
+		err = m.create(true)
+	}
+	return err
+})
+
+// inject injects a fault, heals it, and waits for the recovery. Every other victim is the leader.
+func (r *round) inject(f fault) {
+	r.linger(time.Second)
+	victim, leads := r.members[r.rng.IntN(len(r.members))], r.rng.IntN(2) == 0
+	leader := victim.status().Leader
+	if i := slices.IndexFunc(r.members, func(m *machine) bool { return m.name == leader }); leads && i >= 0 {
+		victim = r.members[i]
+	}
+	r.Faults = append(r.Faults, injection{Name: f.name, Victims: victim.name, From: r.now().At})
+	if victim.name == leader {
+		r.current().Victims += ", the leader"
+	}
+	f.inject(r, victim)
+	r.heal()
+	r.current().Healed = r.now().At
+	r.settle()
+	r.current().Recovered = r.now().At
+}
+
+func (r *round) current() *injection { return &r.Faults[len(r.Faults)-1] }
+
+// all returns the members, as the victims of the current fault.
+func (r *round) all() []*machine {
+	r.current().Victims = "all members"
+	return r.members
+}
+
+func (r *round) linger(most time.Duration) { time.Sleep(time.Duration(r.rng.Int64N(int64(most)))) }
+
+func (r *round) others(m *machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(r.members), func(o *machine) bool { return o == m })
+}
+
+func (r *round) another(m *machine) *machine { return r.others(m)[r.rng.IntN(len(r.members)-1)] }
+
+// endure calls begin for a fault that leaves a healthy majority. The fault lasts until each client has written again, and a holder
+// of a lock has kept it.
+func (r *round) endure(begin func()) {
+	r.keeper.prepare(r)
+	r.current().From = r.now().At
+	begin()
+	began := time.Now()
+	r.awaitProgress(func(t *task) bool { return t.writes })
+	r.keeper.check(r, began)
+}
+
+// outage returns a fault that takes one member out of the cluster.
+func outage(begin func(*round, *machine)) func(*round, *machine) {
+	return func(r *round, m *machine) {
+		r.endure(func() {
+			begin(r, m)
+			r.awaitSilence(m, r.another(m))
+		})
+	}
+}
+
+func (r *round) awaitSilence(m, observer *machine) {
+	r.await(observer.name+" reports "+m.name+" as down", func() bool {
+		for _, x := range observer.plan().Members {
+			if x.Name == m.name && !x.Up {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// isolate cuts a member off from the others. Clients still reach it.
+func (r *round) isolate(m *machine) {
+	for _, o := range r.others(m) {
+		m.mute(o.ip)
+		o.mute(m.ip)
+	}
+}
+
+// oneWay drops either what a member sends to the others, or what they send to it.
+func (r *round) oneWay(m *machine) {
+	r.endure(func() {
+		var from, to *machine
+		outgoing := r.rng.IntN(2) == 0
+		for _, o := range r.others(m) {
+			if from, to = o, m; outgoing {
+				from, to = m, o
+			}
+			from.mute(to.ip)
+		}
+		r.awaitSilence(from, to)
+	})
+}
+
+// split cuts only the link between two members.
+func (r *round) split(m *machine) {
+	o := r.another(m)
+	r.current().Victims += ", and " + o.name
+	r.endure(func() {
+		m.mute(o.ip)
+		o.mute(m.ip)
+		r.awaitSilence(m, o)
+	})
+}
+
+// cutPower switches off the disks before it kills the members, so that no flush in progress is completed.
+func (r *round) cutPower(machines ...*machine) {
+	r.logs.without(func() {
+		for _, m := range machines {
+			if m.process != nil {
+				m.process.mayEnd.Store(true)
+			}
+			must(m.tell("off"))
+		}
+		kill(machines...)
+		for _, m := range machines {
+			must(m.powerOn())
+		}
+	}, machines...)
+}
+
+// storm overlaps short faults, without regard for the majority.
+func (r *round) storm(*machine) {
+	for range 12 {
+		switch m := r.all()[r.rng.IntN(len(r.members))]; r.rng.IntN(6) {
+		case 0:
+			kill(m)
+		case 1:
+			if m.server != nil {
+				r.cutPower(m)
+			}
+		case 2, 3:
+			r.heal()
+		default:
+			r.disturb(m)
+		}
+		r.linger(600 * time.Millisecond)
+	}
+}
+
+// disturb pauses a member, or cuts some of its links. It doesn't kill: that can truncate a log, and such a member needs to hear from
+// all voters, which a change of the members may prevent.
+func (r *round) disturb(m *machine) {
+	switch r.rng.IntN(3) {
+	case 0:
+		m.signal(syscall.SIGSTOP)
+	case 1:
+		r.isolate(m)
+	default:
+		m.mute(r.another(m).ip)
+	}
+}
+
+// fullDisk takes all space, also the reserve that the member frees.
+func (r *round) fullDisk(m *machine) {
+	f, err := os.Create(m.dir + "/ballast")
+	must(err)
+	done := make(chan struct{})
+	var filler sync.WaitGroup
+	defer func() {
+		close(done)
+		filler.Wait()
+		f.Close()
+		os.Remove(f.Name())
+	}()
+	r.endure(func() {
+		filler.Go(func() {
+			for {
+				fill(f)
+				select {
+				case <-done:
+					return
+				case <-time.After(pollTime):
+				}
+			}
+		})
+		r.await(m.name+" reports its full disk", func() bool {
+			return slices.ContainsFunc(m.status().Conditions, func(c struct{ Name string }) bool { return c.Name == "disk-space" })
+		})
+		r.writeBallast(r.another(m), 3*segmentBytes) // more than its log has room for
+	})
+}
+
+func (r *round) writeBallast(at *machine, bytes int) {
+	value := strings.Repeat("x", 900<<10)
+	for ; bytes > 0; bytes -= len(value) {
+		r.await("a large write succeeds", func() bool {
+			r.logs.pace(int64(len(value)))
+			_, ok := at.request("PUT", "/v1/nodes/ballast", value)
+			return ok
+		})
+	}
+}
+
+// snapshot keeps a member down until the others have deleted the log that it needs.
+func (r *round) snapshot(m *machine) {
+	const received, kept = "received a snapshot", 32 << 20
+	before := r.logged(m, received)
+	kill(m)
+	others := r.others(m)
+	r.writeBallast(others[0], kept+segmentBytes)
+	var beyond uint64
+	r.await(others[0].name+" answers", func() bool { beyond = others[0].status().Applied; return beyond > 0 })
+	for _, o := range others {
+		for written := 0; written < 4*kept && o.status().CheckpointIndex < beyond; written += segmentBytes {
+			r.writeBallast(o, segmentBytes)
+		}
+	}
+	r.start(m)
+	r.await(m.name+" has "+received, func() bool { return r.logged(m, received) > before })
+}
+
+// change asks a member for a change of the members, and disturbs one of them while that is in progress.
+func (r *round) change(at *machine, method, name, body string) {
+	key := fmt.Sprint("change-", r.now().Order)
+	r.await(fmt.Sprintf("%s of member %s is accepted", method, name), func() bool {
+		_, ok := at.request(method, "/v1/cluster/members/"+name, body, "Idempotency-Key", key)
+		return ok
+	})
+	r.linger(200 * time.Millisecond)
+	r.disturb(r.members[r.rng.IntN(len(r.members))])
+	r.linger(2 * time.Second)
+	r.heal()
+}
+
+// replace takes the disk of a member, and replaces the member.
+func (r *round) replace(m *machine) {
+	r.wipe(m)
+	r.start(m)
+	r.change(r.another(m), "PUT", m.name, `{"replace":true}`)
+}
+
+// move adds the spare machine, and removes a member.
+func (r *round) move(m *machine) {
+	const exitRemoved = 65
+	spare := r.machines[slices.IndexFunc(r.machines, func(o *machine) bool { return !slices.Contains(r.members, o) })]
+	r.current().Victims += ", to " + spare.name
+	r.members = append(r.members, spare)
+	r.start(spare)
+	r.change(m, "PUT", spare.name, "{}")
+	r.settle()
+	r.members = r.others(m)
+	m.process.mayEnd.Store(true)
+	r.change(spare, "DELETE", m.name, "")
+	r.awaitExit(m, exitRemoved)
+	r.wipe(m)
+}
+
+// upgrade restarts each member with the current release, and then raises the state version. The ZooKeeper port needs that.
+func (r *round) upgrade(*machine) {
+	for _, m := range r.all() {
+		r.awaitProgress(func(t *task) bool { return t.writes && t.protocol != zooKeeper })
+		r.stop(m)
+		m.program = currentProgram()
+		r.start(m)
+		r.settle()
+	}
+	r.old.Store(false)
+	for _, m := range r.members {
+		r.await("coord upgrade has raised the state version", func() bool {
+			return coordCommand("upgrade", "-e", "unix:"+m.socket()) == nil && m.status().StateLevel == fsm.MaxLevel
+		})
+	}
+}
+
+// renew replaces the keys and certificates of all members while they run.
+func (r *round) renew(*machine) {
+	for _, m := range r.all() {
+		must(os.Remove(filepath.Join(certsDir, m.name, "tls.key")))
+	}
+	must(coordCommand("tls", "init", certsDir))
+	r.endure(func() {
+		for _, m := range r.members {
+			want, err := tls.LoadX509KeyPair(filepath.Join(certsDir, m.name, "tls.crt"), filepath.Join(certsDir, m.name, "tls.key"))
+			must(err)
+			m.signal(syscall.SIGHUP)
+			r.await(m.name+" presents its new certificate", func() bool {
+				conn, err := tls.DialWithDialer(&net.Dialer{Timeout: callTime}, "tcp", m.ip+httpPort, r.tls)
+				if err != nil {
+					return false
+				}
+				defer conn.Close()
+				return conn.ConnectionState().PeerCertificates[0].Equal(want.Leaf)
+			})
+		}
+	})
+}
+
+const backupFile = scratch + "/backup"
+
+// takeBackup takes a backup under load. The round restores it at its end.
+func (r *round) takeBackup(m *machine) {
+	a := r.newActor(goProtocol, nil)
+	c := &check.Call{Client: a.id, Request: &op.Request{Op: &op.Subtree{Path: registersDir}}, Read: new(op.ReadOptions)}
+	r.await(m.name+" sends a backup", func() bool {
+		c.Start = r.now()
+		return coordCommand("backup", backupFile, "-e", "unix:"+m.socket()) == nil
+	})
+	c.End = r.now()
+	f, err := os.Open(backupFile)
+	must(err)
+	defer f.Close()
+	info, err := backup.Check(f, backupFile)
+	must(err)
+	c.Info, r.backup = op.ReadInfo{Zxid: info.Zxid, Staleness: -1}, c
+}
+
+// restore replaces the cluster by one from the backup. What that has in its registers is the result of a linearizable read that
+// lasted as long as taking the backup.
+func (r *round) restore() {
+	if r.violated() {
+		return
+	}
+	r.Faults = append(r.Faults, injection{Name: "restore", From: r.now().At})
+	kill(r.all()...)
+	for _, m := range r.members {
+		must(os.RemoveAll(m.dataDir()))
+	}
+	first := r.members[r.rng.IntN(len(r.members))]
+	if err := coordCommand("restore", backupFile, "--name", first.name, "--data-dir", first.dataDir(), "--cluster", r.list()); err != nil {
+		r.violate("%v", err)
+		return
+	}
+	r.heal()
+	r.current().Healed = r.now().At
+	r.settle()
+	r.current().Recovered = r.now().At
+	client := newGoClient(r)
+	defer client.close(false)
+	var read, wrote *op.Result
+	r.await("the restored cluster serves a client", func() bool {
+		read, _ = client.do(r.backup.Request.Op, r.backup.Read)
+		wrote, _ = client.do(&op.Create{Path: "/restored", Replace: true}, nil)
+		return read != nil && wrote != nil && cmp.Or(read.Err, wrote.Err) == nil
+	})
+	if wrote.Zxid <= r.newest {
+		r.violate("the restored cluster has used zxid %d, but the old one had reached %d", wrote.Zxid, r.newest)
+	}
+	read.Zxid, r.backup.Result = r.backup.Info.Zxid, read
+	r.History.Calls = append(r.History.Calls, r.backup)
+}

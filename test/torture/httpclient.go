@@ -1,0 +1,257 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
+)
+
+// httpClient stays with a machine until a request fails there. It makes one call at a time.
+type httpClient struct {
+	r       *round
+	http    *http.Client
+	at      int // index of the machine
+	ttl     time.Duration
+	session struct {
+		ID     op.SessionID
+		Secret string
+	}
+}
+
+func newHTTPClient(r *round) *httpClient {
+	transport := &http.Transport{TLSClientConfig: r.tls, DisableCompression: true}
+	return &httpClient{r: r, http: &http.Client{Transport: transport, Timeout: callTime}, at: rand.IntN(len(r.machines))}
+}
+
+// send sends a request. header has names and values in turn.
+func send(ctx context.Context, c *http.Client, method, url, body string, header ...string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	for i := 0; i < len(header); i += 2 {
+		req.Header.Set(header[i], header[i+1])
+	}
+	return c.Do(req)
+}
+
+// ask sends a request once, and decodes a successful response into answer. The result has only the zxid and the error.
+func (c *httpClient) ask(answer any, method, path, body string, header ...string) (*op.Result, http.Header) {
+	scheme := "http://"
+	if c.r.tls != nil {
+		scheme = "https://"
+	}
+	resp, err := send(context.Background(), c.http, method, scheme+c.r.machines[c.at].ip+httpPort+path, body, header...)
+	var content []byte
+	if err == nil {
+		content, err = io.ReadAll(resp.Body)
+		resp.Body.Close()
+	}
+	if err != nil || resp.StatusCode >= 500 {
+		c.at = (c.at + 1 + rand.IntN(len(c.r.machines)-1)) % len(c.r.machines)
+	}
+	if err != nil {
+		return nil, nil
+	}
+	res := new(op.Result)
+	res.Zxid.UnmarshalText([]byte(resp.Header.Get("Coord-Zxid")))
+	if resp.StatusCode >= 400 {
+		var p struct{ Code, Outcome string }
+		err = json.Unmarshal(content, &p)
+		code, _ := op.CodeOf(p.Code)
+		res.Err = &op.Error{Code: code, Outcome: map[string]op.Outcome{"decided": op.Decided, "unknown": op.Unknown}[p.Outcome]}
+	} else if answer != nil && len(content) > 0 {
+		err = json.Unmarshal(content, answer)
+	}
+	if err != nil {
+		c.r.violate("%s %s was answered with %s and %q: %v", method, path, resp.Status, content, err)
+		return nil, nil
+	}
+	return res, resp.Header
+}
+
+// works is like ask for a request in the session. It returns nil unless that has succeeded.
+func (c *httpClient) works(answer any, method, path string) *op.Result {
+	if res, _ := c.ask(answer, method, path, "", c.credentials()...); res != nil && res.Err == nil {
+		return res
+	}
+	return nil
+}
+
+func (c *httpClient) credentials() []string {
+	return []string{"Coord-Session", c.session.ID.String(), "Coord-Session-Secret", c.session.Secret}
+}
+
+type nodeAnswer struct {
+	Path string
+	Data *string
+	Stat spec.Stat
+}
+
+func (n *nodeAnswer) stat() *op.Stat {
+	s := &n.Stat
+	stat := &op.Stat{
+		Czxid: s.Czxid, Mzxid: s.Mzxid, Pzxid: s.Pzxid, Ctime: s.Ctime, Mtime: s.Mtime, Version: s.Version, Cversion: s.Cversion,
+		Aversion: s.Aversion, DataLength: int32(s.DataLength), NumChildren: int32(s.NumChildren), Kind: s.Kind,
+	}
+	if s.EphemeralOwner != nil {
+		stat.EphemeralOwner = *s.EphemeralOwner
+	}
+	return stat
+}
+
+func (c *httpClient) do(o op.Op, ro *op.ReadOptions) (res *op.Result, info op.ReadInfo) {
+	var n nodeAnswer
+	switch x := o.(type) {
+	case *op.Get:
+		return c.get(x.Path, ro)
+	case *op.Set:
+		res = c.set(&n, x)
+	case *op.Txn: // a fenced write
+		holder, set := x.If[0].(*op.Holder), x.Then[0].(*op.Set)
+		*x = op.Txn{Then: []op.Op{holder, set}} // as it is in the log
+		res = c.set(&n, set, "Coord-Fencing-Token", fmt.Sprint(lockName, "=", holder.Token))
+		if res != nil && res.Err == nil {
+			res.Results = []op.Result{{Zxid: res.Zxid}, {Zxid: res.Zxid, Stat: n.stat()}}
+		}
+		return res, info
+	case *op.Create:
+		if x.Sequence {
+			res, _ = c.ask(&n, "POST", "/v1/nodes"+op.Parent(x.Path)+"?sequence="+op.Base(x.Path), string(x.Data))
+		} else {
+			res, _ = c.ask(&n, "PUT", "/v1/nodes"+x.Path+"?ephemeral", string(x.Data), append(c.credentials(), "If-None-Match", "*")...)
+		}
+		if res != nil && res.Err == nil {
+			res.Path = n.Path
+		}
+	}
+	if res != nil && res.Err == nil {
+		res.Stat = n.stat()
+	}
+	return res, info
+}
+
+func (c *httpClient) get(path string, ro *op.ReadOptions) (*op.Result, op.ReadInfo) {
+	header := []string{"Coord-Consistency", ro.Level.String()}
+	if ro.Level == op.Bounded {
+		header[1] += ":" + ro.Max.String()
+	}
+	if ro.MinZxid != 0 {
+		header = append(header, "Coord-Min-Zxid", fmt.Sprint(ro.MinZxid))
+	}
+	var n nodeAnswer
+	res, answered := c.ask(&n, "GET", "/v1/nodes"+path, "", header...)
+	if res == nil || res.Err != nil {
+		return res, op.ReadInfo{}
+	}
+	if res.Stat = n.stat(); n.Data != nil {
+		res.Data = []byte(*n.Data)
+	}
+	info := op.ReadInfo{Zxid: res.Zxid, Staleness: -1}
+	if age, err := time.ParseDuration(answered.Get("Coord-Staleness") + "s"); err == nil {
+		info.Staleness = age
+	}
+	return res, info
+}
+
+// set sends some writes with an idempotency key, and repeats those at other members until it has a decision.
+func (c *httpClient) set(n *nodeAnswer, x *op.Set, header ...string) *op.Result {
+	path := fmt.Sprint("/v1/nodes", x.Path, "?version=", x.If.Version)
+	if rand.IntN(2) == 0 {
+		res, _ := c.ask(n, "PUT", path, string(x.Data), header...)
+		return res
+	}
+	for range 4 {
+		res, _ := c.ask(n, "PUT", path, string(x.Data), append(header, "Idempotency-Key", string(x.Data))...)
+		if res != nil && (res.Err == nil || res.Err.Outcome == op.Decided) {
+			return res
+		}
+		if c.r.sleep(200 * time.Millisecond); c.r.ctx.Err() != nil {
+			break
+		}
+	}
+	return nil
+}
+
+func (c *httpClient) open(ttl time.Duration) op.SessionID {
+	c.ttl = ttl
+	c.ask(&c.session, "POST", "/v1/leases", fmt.Sprintf(`{"ttl":"%v"}`, ttl))
+	return c.session.ID
+}
+
+func (c *httpClient) lease(method, action string) bool {
+	res, _ := c.ask(nil, method, "/v1/leases/"+c.session.ID.String()+action, "", "Coord-Session-Secret", c.session.Secret)
+	return res != nil && res.Err == nil
+}
+
+func (c *httpClient) keepAlive() time.Time {
+	for range 2 {
+		if sent := time.Now(); c.lease("PUT", "/keepalive") {
+			return sent.Add(c.ttl)
+		}
+	}
+	return time.Time{}
+}
+
+// lockTime is how long a client waits for the lock. Those before it may abandon their sessions.
+const lockTime = 3 * shortTTL
+
+func (c *httpClient) lock() (token, at op.Zxid, unlock func() bool) {
+	var grant struct{ Token op.Zxid }
+	c.http.Timeout += lockTime
+	res := c.works(&grant, "POST", fmt.Sprint("/v1/locks/", lockName, "?wait=", lockTime))
+	c.http.Timeout -= lockTime
+	if res == nil {
+		return 0, 0, nil
+	}
+	return grant.Token, res.Zxid, func() bool { return c.works(nil, "DELETE", "/v1/locks/"+lockName) != nil }
+}
+
+func (c *httpClient) receive() (id string, claim op.Zxid, ack func() bool, ok bool) {
+	var item struct {
+		ID, Ack string
+		Token   op.Zxid
+	}
+	res, _ := c.ask(&item, "POST", "/v1/queues/"+queueName+"/receive?wait=0s", "", c.credentials()...)
+	if res == nil || res.Err != nil {
+		return "", 0, nil, res != nil && res.Err.Code == op.NoNode
+	}
+	return item.ID, item.Token, func() bool {
+		res, _ := c.ask(nil, "DELETE", item.Ack, "")
+		return res != nil && res.Err == nil
+	}, true
+}
+
+var eventTypes = map[string]op.EventType{"created": op.Created, "changed": op.Changed, "deleted": op.Deleted}
+
+// changes is a long poll. Sometimes it goes to another member without a reason.
+func (c *httpClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bool) {
+	if rand.IntN(20) == 0 {
+		c.at = rand.IntN(len(c.r.machines))
+	}
+	var answer spec.Events
+	res, _ := c.ask(&answer, "GET", fmt.Sprint("/v1/watch", path, "?wait=1s&since=", from), "")
+	for _, e := range answer.Events {
+		b.Events = append(b.Events, op.Event{Zxid: e.Zxid, Type: eventTypes[e.Type], Kind: e.Kind, Path: e.Path, Version: e.Version})
+	}
+	b.At = answer.Next
+	return b, res != nil && res.Err == nil
+}
+
+func (c *httpClient) close(abandon bool) {
+	if c.session.ID != 0 && !abandon && !c.lease("DELETE", "") {
+		c.lease("DELETE", "")
+	}
+	c.http.CloseIdleConnections()
+}

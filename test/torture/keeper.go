@@ -1,0 +1,64 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
+)
+
+// keeper is a Go client with all endpoints and the default timeout. It holds a lock, and must keep that while a majority is healthy.
+type keeper struct {
+	client *goClient
+	held   *lock.Held
+}
+
+const (
+	keeperTTL = op.DefaultSessionTimeout
+	// healthyGap is the longest time without an acknowledged write in a healthy cluster. On a machine that stands still for longer,
+	// a client may lose its session, and is right to.
+	healthyGap = keeperTTL / 6
+)
+
+// prepare makes sure that the keeper has a lock, and a recent keep-alive.
+func (k *keeper) prepare(r *round) {
+	r.await("a client holds a lock", func() bool {
+		if k.held != nil && k.held.Context().Err() == nil {
+			return time.Until(k.client.session.ValidUntil()) > keeperTTL*3/4
+		}
+		k.close()
+		if k.client = newGoClient(r); k.client.open(keeperTTL) != 0 {
+			ctx, cancel := context.WithTimeout(r.ctx, callTime)
+			defer cancel()
+			k.held, _ = lock.New(k.client.session, fmt.Sprint("kept-", k.client.session.ID())).Lock(ctx)
+		}
+		return false
+	})
+	r.note(func(*check.History) { r.longestGap = 0 })
+}
+
+// check waits until a keep-alive that is sent during the fault is confirmed. From then on, the fault could last for ever.
+func (k *keeper) check(r *round, began time.Time) {
+	r.await("a holder has renewed its session or lost it", func() bool {
+		return k.held.Context().Err() != nil || k.client.session.ValidUntil().After(began.Add(keeperTTL))
+	})
+	var gap time.Duration
+	r.note(func(*check.History) { gap = max(r.longestGap, time.Since(r.began)-r.lastWrite) })
+	if lost := context.Cause(k.held.Context()); lost == nil {
+		r.Kept++
+	} else if gap < healthyGap {
+		r.violate("a client with all endpoints has lost its lock, although the cluster never paused for more than %v: %v", gap, lost)
+	}
+}
+
+func (k *keeper) close() {
+	if k.client != nil {
+		k.client.close(false)
+	}
+	*k = keeper{}
+}

@@ -1,0 +1,126 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/cluster/storage"
+)
+
+// collector reads the committed log from the disks of all machines, before the members delete it.
+type collector struct {
+	r      *round
+	unread atomic.Int64 // estimated bytes that clients have written since the last collection
+
+	mu      sync.Mutex
+	disks   map[*machine]*position // nil while a disk must not be used
+	entries []*raftpb.Entry        // by index-1; nil where one is missing
+	buffer  []byte                 // so large that it begins at a page, as direct I/O needs it
+}
+
+type position struct {
+	storage.LogScanner
+	file string // the last one that was scanned
+}
+
+// A member keeps 32 MiB or 20,000 entries of its log. Clients stay far below that between two collections.
+const (
+	maxUnread  = 8 << 20
+	writeBytes = 1 << 10 // the least that a write counts
+)
+
+// pace is called before each write. It blocks the writers while a collection is due.
+func (c *collector) pace(bytes int64) {
+	if c.unread.Add(bytes) > maxUnread {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.unread.Load() > maxUnread {
+			c.collectLocked()
+		}
+	}
+}
+
+// collect returns the highest index so far.
+func (c *collector) collect() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.collectLocked()
+	return uint64(len(c.entries))
+}
+
+// without calls f while the disks of some machines aren't read. Afterwards, they may have other content.
+func (c *collector) without(f func(), machines ...*machine) {
+	before := map[*machine]*position{}
+	c.mu.Lock()
+	c.collectLocked()
+	for _, m := range machines {
+		before[m], c.disks[m] = c.disks[m], nil
+	}
+	c.mu.Unlock()
+	f()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for m, at := range before {
+		if _, err := os.Stat(at.file); err != nil {
+			at = new(position)
+		}
+		c.disks[m] = at
+	}
+}
+
+func (c *collector) collectLocked() {
+	for m, at := range c.disks {
+		if at == nil {
+			continue
+		}
+		files, _ := filepath.Glob(m.dataDir() + "/wal-*.log")
+		for _, name := range files {
+			if name < at.file {
+				continue
+			}
+			if entries, err := at.Scan(name, c.read(name)); err == nil { // otherwise the file was just deleted
+				at.file = name
+				c.add(m, entries)
+			}
+		}
+	}
+	c.unread.Store(0)
+}
+
+// read bypasses the page cache like the member's writes, or it could leave outdated pages there for the member to read.
+func (c *collector) read(name string) []byte {
+	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECT, 0)
+	if err != nil {
+		if f, err = os.Open(name); err != nil {
+			return nil
+		}
+	}
+	defer f.Close()
+	n, _ := io.ReadFull(f, c.buffer)
+	return c.buffer[:n]
+}
+
+func (c *collector) add(m *machine, entries []*raftpb.Entry) {
+	for _, e := range entries {
+		for uint64(len(c.entries)) < e.GetIndex() {
+			c.entries = append(c.entries, nil)
+		}
+		switch known := c.entries[e.GetIndex()-1]; {
+		case known == nil:
+			c.entries[e.GetIndex()-1] = e
+		case known.GetTerm() != e.GetTerm() || !bytes.Equal(known.GetData(), e.GetData()):
+			c.r.violate("%s has committed entry %d in term %d, but another entry of term %d was committed there before",
+				m.name, e.GetIndex(), e.GetTerm(), known.GetTerm())
+			return
+		}
+	}
+}

@@ -1,0 +1,159 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+)
+
+var (
+	duration   = flag.Duration("duration", 0, "run for at least this long (default: until each fault has happened once)")
+	operations = flag.Int("operations", 0, "run until at least this many operations are checked")
+	seed       = flag.Uint64("seed", 0, "chooses the order of the faults, their victims, and which rounds use TLS (default: random)")
+	chosen     = flag.String("faults", "", "faults to inject, separated by commas (default: all)")
+	voters     = flag.Int("members", 3, "number of members: 3 or 5")
+	patience   = flag.Duration("patience", 2*time.Minute, "limit for recovery and for the progress of each client")
+	lying      = flag.Bool("lying-disks", false, "a control: the disks ignore most flushes, so a run with power-all must fail")
+	program    = flag.String("coord", "", "binary to test (default: built from this checkout)")
+	out        = flag.String("out", "out", "directory for the report, the histories and the members' logs")
+	again      = flag.Bool("judge", false, "run nothing, but judge the histories in -out again, and write the report")
+)
+
+func main() {
+	flag.Parse()
+	debug.SetGCPercent(200)
+	code, err := dispatch()
+	if why, ok := errors.AsType[skip](err); ok {
+		fmt.Println("SKIPPED:", why)
+		code = exitSkipped
+	} else if err != nil {
+		fmt.Fprintln(os.Stderr, "torture:", err)
+		code = exitError
+	}
+	os.Exit(code)
+}
+
+// skip is the reason why this machine can't do something.
+type skip string
+
+func (s skip) Error() string { return string(s) }
+
+func dispatch() (int, error) {
+	if dir := os.Getenv(envDisk); dir != "" {
+		return 0, serveDisk(dir)
+	}
+	asked, err := faultsOf(*chosen)
+	switch {
+	case err != nil:
+		return 0, err
+	case flag.NArg() > 0:
+		return 0, fmt.Errorf("unexpected argument %q; -help lists the flags", flag.Arg(0))
+	case *voters != 3 && *voters != 5:
+		return 0, errors.New("-members must be 3 or 5")
+	case *again:
+		return judgeSaved()
+	case os.Getenv(envPrograms) == "":
+		return buildAndIsolate(asked)
+	}
+	return run(asked)
+}
+
+// faultsPerRound keeps the history of a round at some hundred thousand operations.
+const faultsPerRound = 6
+
+// run plays rounds until the goal is reached, or something is violated. It deals the faults like cards, so that each one happens
+// before any is repeated.
+func run(asked []fault) (int, error) {
+	if err := layOutNetwork(); err != nil {
+		return 0, err
+	}
+	if *seed == 0 {
+		*seed = rand.Uint64N(1e6) + 1
+	}
+	var skipped []string
+	asked = slices.DeleteFunc(asked, func(f fault) bool {
+		err := f.possible()
+		if err != nil {
+			skipped = append(skipped, fmt.Sprintf("%s: %v", f.name, err))
+		}
+		return err != nil
+	})
+	if len(asked) == 0 {
+		return 0, skip(strings.Join(skipped, "; "))
+	}
+	for _, dir := range savedRounds() {
+		if err := os.RemoveAll(dir); err != nil {
+			return 0, err
+		}
+	}
+	fmt.Println("seed", *seed)
+	rng, began, all := rand.New(rand.NewPCG(*seed, 0)), time.Now(), new(report)
+	var deck []fault
+	for dealt := 0; ; {
+		enough := func(more int) bool {
+			return dealt >= len(asked) && time.Since(began) >= *duration && all.Operations+more >= *operations
+		}
+		if all.Failed() || enough(0) {
+			return all.conclude(), nil
+		}
+		if len(deck) == 0 {
+			deck = slices.Clone(asked)
+			rng.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+		}
+		hand := deck[:min(faultsPerRound, len(deck))]
+		deck = deck[len(hand):]
+		r := newRound(len(all.Rounds)+1, rng.Uint64())
+		r.Seed, r.Skipped, r.Began = *seed, skipped, time.Since(began)
+		err := r.play(hand, enough)
+		if err == nil {
+			err = r.save(r.dir)
+		}
+		if err == nil {
+			err = all.add(r.record)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("round %d: %w", r.Number, err)
+		}
+		dealt += len(hand)
+	}
+}
+
+func savedRounds() (dirs []string) {
+	entries, _ := os.ReadDir(*out)
+	for _, e := range entries {
+		var n int
+		if _, err := fmt.Sscanf(e.Name(), roundDir, &n); err == nil && e.Name() == fmt.Sprintf(roundDir, n) {
+			dirs = append(dirs, filepath.Join(*out, e.Name()))
+		}
+	}
+	return dirs
+}
+
+func judgeSaved() (int, error) {
+	all := new(report)
+	for _, dir := range savedRounds() {
+		r, err := load(dir)
+		if errors.Is(err, os.ErrNotExist) { // the round was interrupted
+			continue
+		}
+		if err == nil {
+			err = all.add(r)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("%s: %w", dir, err)
+		}
+	}
+	if len(all.Rounds) == 0 {
+		return 0, fmt.Errorf("%s has no history; name the directory of a run with -out", *out)
+	}
+	return all.conclude(), nil
+}

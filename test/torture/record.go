@@ -1,0 +1,77 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"compress/gzip"
+	"encoding/gob"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
+)
+
+// record is what was observed in a round. It has nothing that was concluded, so that it can be judged again.
+type record struct {
+	Number  int
+	Seed    uint64        // of the run
+	Began   time.Duration // since the start of the run; all other times are since the start of the round
+	Setup   string
+	Skipped []string
+
+	History   check.History // complete fills in what follows from the log
+	Protocols []protocol    // by the id of a client
+	Backups   [][]byte      // the final state of each member in History.Finals
+	Faults    []injection
+	Kept      int    // number of faults through which a holder has kept its lock
+	Broken    string // the violation that has ended the round, if any
+}
+
+// injection is a fault that has happened.
+type injection struct {
+	Name, Victims           string
+	From, Healed, Recovered time.Duration // Recovered is 0 if the cluster never has
+}
+
+const (
+	roundDir    = "round-%03d"
+	historyFile = "history.gob.gz"
+)
+
+func init() {
+	for _, o := range []op.Op{&op.Create{}, &op.Set{}, &op.Delete{}, &op.Txn{}, &op.Holder{}, &op.Get{}, &op.Children{}, &op.Subtree{}} {
+		gob.Register(o)
+	}
+}
+
+// save writes the record. Gob makes empty data null, so clients never write empty data.
+func (r *record) save(dir string) error {
+	name := filepath.Join(dir, historyFile)
+	f, err := os.Create(name + ".partial")
+	if err != nil {
+		return err
+	}
+	z, _ := gzip.NewWriterLevel(f, gzip.BestSpeed)
+	if err := errors.Join(gob.NewEncoder(z).Encode(r), z.Close(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), name)
+}
+
+func load(dir string) (*record, error) {
+	f, err := os.Open(filepath.Join(dir, historyFile))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	z, err := gzip.NewReader(bufio.NewReader(f))
+	if err != nil {
+		return nil, err
+	}
+	r := new(record)
+	return r, gob.NewDecoder(z).Decode(r)
+}

@@ -1,0 +1,382 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
+)
+
+// All clients use the same nodes, whatever their protocol.
+const (
+	registersDir = "/registers"
+	registers    = 128
+	leasesDir    = "/leases"
+	lockName     = "contended"
+	lockDir      = "/locks/" + lockName
+	guarded      = "/guarded" // is written only with a token of the lock
+	queueName    = "jobs"
+	queueDir     = "/queues/" + queueName
+)
+
+const (
+	shortTTL = 4 * time.Second // the least that a cluster grants
+	longTTL  = 10 * time.Second
+	// maxCalls is the number of calls after which the clients of a round slow down, to limit the memory on a fast machine.
+	maxCalls = 1_000_000
+)
+
+func register(n int) string { return fmt.Sprintf("%s/%02d", registersDir, n%registers) }
+
+// createNodes creates the nodes, with a call that the checkers see.
+func (r *round) createNodes() {
+	a := r.newActor(goProtocol, newGoClient(r))
+	defer a.close(false)
+	r.await("the queue is created", func() bool {
+		_, ok := r.members[0].request("POST", "/v1/queues/"+queueName+"/items", "first")
+		return ok
+	})
+	r.await("the nodes are created", func() bool {
+		paths, txn := []string{registersDir, leasesDir, "/locks", lockDir, guarded}, new(op.Txn)
+		for n := range registers {
+			paths = append(paths, register(n))
+		}
+		for _, path := range paths {
+			txn.Then = append(txn.Then, &op.Create{Path: path, Data: a.unique()})
+		}
+		return a.call(txn, nil) != nil
+	})
+}
+
+func (r *round) startClients() {
+	for _, p := range []protocol{httpProtocol, goProtocol, zooKeeper} {
+		r.spawn(p, "takes the lock", shortTTL, (*actor).contend)
+		r.spawn(p, "takes the lock", shortTTL, (*actor).contend)
+		r.spawn(p, "uses the queue", shortTTL, (*actor).useQueue)
+		for range 3 {
+			r.spawn(p, "", shortTTL, (*actor).holdLease)
+		}
+	}
+	r.spawn(httpProtocol, "watches", 0, func(a *actor) { a.follow(registersDir) })
+	r.spawn(goProtocol, "watches", 0, func(a *actor) { a.follow(op.Root) })
+	r.spawn(zooKeeper, "watches", longTTL, (*actor).watchOnce)
+	for _, c := range []struct {
+		protocol
+		ttl     time.Duration
+		callers int
+	}{
+		{httpProtocol, 0, 1}, {httpProtocol, 0, 1}, {httpProtocol, 0, 1}, {httpProtocol, 0, 1},
+		{goProtocol, 0, 64}, {goProtocol, longTTL, 48}, {goProtocol, longTTL, 48},
+		{zooKeeper, longTTL, 16}, {zooKeeper, longTTL, 16},
+	} {
+		r.spawn(c.protocol, "writes", c.ttl, func(a *actor) { a.inParallel(c.callers, (*actor).useRegisters) }).writes = true
+	}
+}
+
+// task is a client through all its sessions.
+type task struct {
+	protocol
+	does     string       // "" if it needn't make progress
+	writes   bool         // it must make progress during faults too
+	progress atomic.Int64 // order of the start of its last success
+}
+
+// spawn calls work with one new client after the other. With a ttl, each has a session.
+func (r *round) spawn(p protocol, does string, ttl time.Duration, work func(*actor)) *task {
+	t := &task{protocol: p, does: does}
+	r.tasks = append(r.tasks, t)
+	r.clients.Go(func() {
+		for ; r.ctx.Err() == nil; r.sleep(100 * time.Millisecond) {
+			a := r.newActor(p, p.newClient(r))
+			if a.task = t; ttl > 0 {
+				a.session = a.open(ttl)
+			}
+			if ttl == 0 || a.session != 0 {
+				work(a)
+			}
+			if a.close(a.abandons); a.abandons {
+				r.note(func(h *check.History) {
+					h.Lives = append(h.Lives, check.Life{Session: a.session, Last: r.now(), Timeout: ttl})
+				})
+			}
+		}
+	})
+	return t
+}
+
+// awaitProgress waits until each of some tasks has succeeded in something that it begins now or later.
+func (r *round) awaitProgress(among func(*task) bool) {
+	now := r.now().Order
+	for _, t := range r.tasks {
+		if t.does != "" && among(t) {
+			r.await(fmt.Sprintf("a client of %s %s", t.protocol, t.does), func() bool { return t.progress.Load() > now })
+		}
+	}
+}
+
+// sleep waits for a random time.
+func (r *round) sleep(most time.Duration) {
+	select {
+	case <-time.After(rand.N(most)):
+	case <-r.ctx.Done():
+	}
+}
+
+// actor makes one call at a time, and records it. It is a client for the checkers.
+type actor struct {
+	client
+	r        *round
+	task     *task
+	protocol protocol
+	id       int
+	session  op.SessionID
+	seen     op.Zxid
+	written  int
+	expired  bool // the session has ended
+	abandons bool // it leaves its session to expire
+}
+
+func (r *round) newActor(p protocol, c client) *actor {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Protocols = append(r.Protocols, p)
+	return &actor{client: c, r: r, protocol: p, id: len(r.Protocols) - 1}
+}
+
+// inParallel calls work for n actors that share a's connection.
+func (a *actor) inParallel(n int, work func(*actor)) {
+	var all sync.WaitGroup
+	for range n {
+		b := a.r.newActor(a.protocol, a.client)
+		b.task = a.task
+		all.Go(func() { work(b) })
+	}
+	all.Wait()
+}
+
+func (a *actor) goesOn() bool { return !a.expired && a.r.ctx.Err() == nil }
+
+func (a *actor) succeeded(start check.Moment) { a.task.progress.Store(start.Order) }
+
+// unique returns data that no other write has. It identifies the write in the log.
+func (a *actor) unique() []byte {
+	a.written++
+	return fmt.Appendf(nil, "%d.%d", a.id, a.written)
+}
+
+// call makes a read, or a write if ro is nil. It returns nil unless it has got a decision.
+func (a *actor) call(o op.Op, ro *op.ReadOptions) *op.Result {
+	r := a.r
+	if ro == nil {
+		r.logs.pace(writeBytes)
+	}
+	c := &check.Call{Client: a.id, Request: &op.Request{Op: o}, Read: ro, Start: r.now()}
+	res, info := a.do(o, ro)
+	if res != nil && res.Err != nil {
+		switch res.Err.Code {
+		case op.NoNode, op.NodeExists, op.BadVersion, op.StaleToken:
+			info = unknownAge(res.Zxid, ro)
+		case op.SessionExpired, op.NoSession: // an earlier attempt may have had an effect
+			a.expired, res = true, nil
+		default:
+			if res.Err.Outcome != op.Refused {
+				res = nil
+			}
+		}
+	}
+	if res != nil {
+		c.Result, c.Info, c.End = res, info, r.now()
+	}
+	r.mu.Lock()
+	if ro == nil || c.Decided() {
+		r.History.Calls = append(r.History.Calls, c)
+	}
+	if c.Decided() {
+		a.seen, r.newest = max(a.seen, res.Zxid), max(r.newest, res.Zxid)
+		if r.decided++; ro == nil {
+			r.longestGap, r.lastWrite = max(r.longestGap, c.End.At-r.lastWrite), max(r.lastWrite, c.End.At)
+		}
+	}
+	full := r.decided > maxCalls
+	r.mu.Unlock()
+	if full || !c.Decided() {
+		r.sleep(100 * time.Millisecond)
+	}
+	if !c.Decided() {
+		return nil
+	}
+	return res
+}
+
+// unknownAge describes a read whose answer doesn't have the age of the state. A bounded one still promises its bound.
+func unknownAge(z op.Zxid, ro *op.ReadOptions) op.ReadInfo {
+	if ro != nil && ro.Level == op.Bounded {
+		return op.ReadInfo{Zxid: z, Staleness: ro.Max}
+	}
+	return op.ReadInfo{Zxid: z, Staleness: -1}
+}
+
+// hot returns one of the registers that all clients use at the moment. They change, because the search for a linearization needs
+// memory that grows with the square of the calls on one node.
+func (a *actor) hot() string { return register(int(a.r.order.Load()>>13) + rand.IntN(32)) }
+
+// read reads a register at a random level that the protocol has.
+func (a *actor) read(path string) *op.Result {
+	ro := &op.ReadOptions{Level: op.Level(rand.IntN(4))}
+	if a.protocol == zooKeeper {
+		ro.Level = min(ro.Level, op.Sequential)
+	}
+	switch ro.Level {
+	case op.Sequential:
+		ro.MinZxid = a.seen
+	case op.Bounded:
+		ro.Max = 100 * time.Millisecond
+	}
+	return a.call(&op.Get{Path: path}, ro)
+}
+
+// useRegisters reads registers, and sets some of them, mostly if they still have the version that it has read.
+func (a *actor) useRegisters() {
+	for a.goesOn() {
+		path := a.hot()
+		res := a.read(path)
+		if res == nil || res.Err != nil || rand.IntN(4) > 0 {
+			continue
+		}
+		set, start := &op.Set{Path: path, Data: a.unique(), If: op.Cond{Version: res.Stat.Version}}, a.r.now()
+		if rand.IntN(4) == 0 {
+			set.If = op.Always
+		}
+		if a.call(set, nil) != nil {
+			a.succeeded(start)
+		}
+	}
+}
+
+// renew keeps the session alive, records what that promises, and reports whether it has worked.
+func (a *actor) renew() bool {
+	old, until := a.r.old.Load(), a.keepAlive()
+	if old || until.IsZero() { // after a stall, release 0.2 can end a session a tick early
+		return !until.IsZero()
+	}
+	a.r.note(func(h *check.History) {
+		h.Promises = append(h.Promises, check.Promise{Session: a.session, Told: a.r.now(), Timeout: until.Sub(a.r.began)})
+	})
+	return true
+}
+
+// holdLease creates an ephemeral node, keeps its session alive at irregular times, and then abandons it.
+func (a *actor) holdLease() {
+	if a.r.calm.Load() {
+		<-a.r.ctx.Done()
+		return
+	}
+	a.call(&op.Create{Path: op.Join(leasesDir, a.session.String()), Data: a.unique(), Kind: op.Ephemeral}, nil)
+	for n := rand.IntN(4); a.renew() && n > 0 && !a.r.calm.Load(); n-- {
+		a.r.sleep(shortTTL / 2)
+	}
+	a.abandons = true
+}
+
+// contend takes the lock, and lets another client write with its token: while it holds the lock, and afterwards. Sometimes it
+// abandons the lock.
+func (a *actor) contend() {
+	p := a.protocol
+	if p == zooKeeper { // which has no tokens
+		p = httpProtocol
+	}
+	helper := a.r.newActor(p, p.newClient(a.r))
+	defer helper.close(false)
+	fenced := func(token op.Zxid) {
+		set := &op.Set{Path: guarded, Data: helper.unique(), If: op.Always}
+		helper.call(&op.Txn{If: []op.Op{&op.Holder{Dir: lockDir, Token: token}}, Then: []op.Op{set}}, nil)
+	}
+	for renewed := (time.Time{}); a.goesOn(); a.r.sleep(100 * time.Millisecond) {
+		if time.Since(renewed) > shortTTL/4 {
+			if renewed = time.Now(); !a.renew() {
+				return
+			}
+		}
+		t := &check.Turn{Client: a.id, Dir: lockDir, Session: a.session, Asked: a.r.now()}
+		var unlock func() bool
+		if t.Token, t.Granted, unlock = a.lock(); unlock == nil {
+			return
+		}
+		t.Told = a.r.now()
+		a.r.note(func(h *check.History) { h.Turns = append(h.Turns, t) })
+		a.succeeded(t.Asked)
+		fenced(t.Token)
+		if a.abandons = rand.IntN(300) == 0 && !a.r.calm.Load(); a.abandons || !unlock() {
+			return
+		}
+		if rand.IntN(4) == 0 {
+			a.r.sleep(20 * time.Millisecond)
+			fenced(t.Token)
+		}
+	}
+}
+
+// useQueue pushes items, and receives some if its protocol can. The queue stays short, because the model copies all nodes for each
+// transaction.
+func (a *actor) useQueue() {
+	for ; a.goesOn() && a.renew(); a.r.sleep(50 * time.Millisecond) {
+		start := a.r.now()
+		if a.r.backlog.Load() < 20 {
+			res := a.call(&op.Create{Path: queueDir + "/items/99-", Data: a.unique(), Sequence: true}, nil)
+			if res != nil && res.Err == nil {
+				a.r.backlog.Add(1)
+				a.r.note(func(h *check.History) { h.Small.Pushed = append(h.Small.Pushed, res.Path) })
+				if a.protocol == zooKeeper {
+					a.succeeded(start)
+				}
+			}
+		}
+		if c, ok := a.client.(consumer); ok && !(a.consume(c) && a.consume(c)) {
+			return
+		}
+	}
+}
+
+// consume receives an item if there is one, and acknowledges it. It returns false if the session may still have an item.
+func (a *actor) consume(c consumer) bool {
+	start := a.r.now()
+	id, claim, ack, ok := c.receive()
+	if id == "" {
+		if ok {
+			a.r.backlog.Store(0)
+		}
+		return ok
+	}
+	x := &check.Receipt{Client: a.id, Session: a.session, Queue: queueDir, Item: queueDir + "/items/" + id, Claim: claim, Told: a.r.now(), Over: true}
+	if x.Acked = rand.IntN(100) > 0 && ack(); x.Acked {
+		a.r.backlog.Add(-1)
+		a.succeeded(start)
+	}
+	a.r.note(func(h *check.History) { h.Small.Receipts = append(h.Small.Receipts, x) })
+	return x.Acked
+}
+
+// follow watches a subtree from the first zxid on, through all faults. It makes progress by reaching what clients have seen.
+func (a *actor) follow(path string) {
+	w := &check.Watch{Watcher: a.id, Path: path, Scope: check.Subtree}
+	a.r.note(func(h *check.History) { h.Watches = append(h.Watches, w) })
+	var at, goal op.Zxid
+	for since := a.r.now(); a.goesOn(); {
+		b, ok := a.client.(watcher).changes(path, at)
+		if !ok {
+			a.r.sleep(100 * time.Millisecond)
+			continue
+		}
+		if w.Batches, at = append(w.Batches, b), b.At; at >= goal {
+			a.succeeded(since)
+			since = a.r.now()
+			a.r.note(func(*check.History) { goal = a.r.newest })
+		}
+	}
+}
