@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -112,11 +113,17 @@ func (c *cluster) add(t *testing.T) *process {
 	return p
 }
 
+// handedOut has the results of freeAddr. They look free until their members start.
+var handedOut sync.Map
+
 // freeAddr returns a free loopback address. Its port is below those that the kernel uses for outgoing connections, so
 // none of them can take it while its member is down.
 func freeAddr(t *testing.T) string {
 	for range 1000 {
 		addr := fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000))
+		if _, taken := handedOut.LoadOrStore(addr, true); taken {
+			continue
+		}
 		if ln, err := net.Listen("tcp", addr); err == nil {
 			ln.Close()
 			return addr

@@ -1,0 +1,206 @@
+package e2e
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/op"
+)
+
+func startZooKeeperPorts(t *testing.T) *cluster {
+	env := append(slices.Clone(steady), "COORD_REQUEST_TIMEOUT="+slowest.String())
+	return (&cluster{t: t, env: env, prepare: withZooKeeperPort(t)}).startMembers(t, 3)
+}
+
+// others returns all members but p.
+func (c *cluster) others(p *process) []*process {
+	return slices.DeleteFunc(slices.Clone(c.members), func(q *process) bool { return q == p })
+}
+
+// TestZooKeeperLeaderKilled kills the leader under pipelined writes. No client of the other members loses its connection, a write
+// or a notification, and all of them keep their order.
+func TestZooKeeperLeaderKilled(t *testing.T) {
+	t.Parallel()
+	c := startZooKeeperPorts(t)
+	for round := 0; round < 4 && !t.Failed(); round++ {
+		leader := c.leader()
+		var writers []*pipeliner
+		var watchers []*zkclient.Conn
+		for i, p := range slices.Repeat(c.others(leader), 2) {
+			w := &pipeliner{conn: p.connectZK(t, withoutPings), path: fmt.Sprintf("/w%d-%d", round, i), watches: i < 2}
+			callZK(t, w.conn, jute.OpCreate, zkCreate(w.path, jute.Ephemeral))
+			if writers = append(writers, w); w.watches {
+				callZK(t, w.conn, jute.OpAddWatch, jute.AppendInt(zkPath(w.path), 0))
+			}
+		}
+		for _, p := range c.others(leader) {
+			watchers = append(watchers, p.connectZK(t, withoutPings))
+			callZK(t, watchers[len(watchers)-1], jute.OpAddWatch, jute.AppendInt(zkPath("/"), 1))
+		}
+		writeDuring(t, writers, leader.kill)
+		for _, watcher := range watchers {
+			checkNotifications(t, watcher, writers)
+			watcher.Close()
+		}
+		c.start(leader)
+		c.waitReady(leader)
+	}
+}
+
+// pipeliner changes one node again and again. Each write names the version that the one before leaves.
+type pipeliner struct {
+	conn    *zkclient.Conn
+	path    string
+	watches bool // its own node
+	done    atomic.Int64
+	zxids   []op.Zxid // of its writes
+}
+
+// writeDuring lets the writers work before, during and after a fault.
+func writeDuring(t *testing.T, writers []*pipeliner, fault func()) {
+	var stop atomic.Bool
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop.Store(true)
+	for _, w := range writers {
+		running.Go(func() {
+			if err := w.run(&stop); err != nil {
+				t.Errorf("write %d of %s: %v", len(w.zxids), w.path, err)
+			}
+		})
+	}
+	progress := func() {
+		for _, w := range writers {
+			enough := w.done.Load() + 3*inFlight
+			pollUntil(t, "more writes", func() bool { return w.done.Load() >= enough })
+		}
+	}
+	progress()
+	fault()
+	progress()
+}
+
+const inFlight = 32
+
+func (w *pipeliner) run(stop *atomic.Bool) error {
+	var xids []int32
+	var notified op.Zxid
+	for {
+		for len(xids) < inFlight && !stop.Load() {
+			xids = append(xids, w.conn.Send(jute.OpSetData, zkSet(w.path, len(w.zxids)+len(xids))))
+		}
+		if err := w.conn.Flush(); err != nil || len(xids) == 0 {
+			return err
+		}
+		reply, err := w.conn.Receive()
+		switch {
+		case err != nil:
+			return err
+		case reply.Xid == jute.XidNotification:
+			notified = reply.Zxid
+			continue
+		case reply.Xid != xids[0] || reply.Code != jute.OK:
+			return fmt.Errorf("xid %d with code %d, want xid %d", reply.Xid, reply.Code, xids[0])
+		case w.watches && notified != reply.Zxid:
+			return fmt.Errorf("the last notification before the reply with zxid %d has zxid %d", reply.Zxid, notified)
+		}
+		xids, w.zxids = xids[1:], append(w.zxids, reply.Zxid)
+		w.done.Add(1)
+	}
+}
+
+// checkNotifications checks that a watcher has got one notification for each write, in the order of their zxids.
+func checkNotifications(t *testing.T, watcher *zkclient.Conn, writers []*pipeliner) {
+	_, notifications, err := watcher.Call(jute.OpSync, zkPath("/"))
+	var got, want []op.Zxid
+	for _, n := range notifications {
+		got = append(got, n.Zxid)
+	}
+	for _, w := range writers {
+		want = append(want, w.zxids...)
+	}
+	if slices.Sort(want); err != nil || !slices.Equal(got, want) {
+		t.Errorf("%d notifications don't match %d writes; error: %v", len(got), len(want), err)
+	}
+}
+
+// TestZooKeeperSessionMoves: when its member dies, a session resumes on another one with its nodes. setWatches reports what has
+// changed meanwhile, and sets the other watches again.
+func TestZooKeeperSessionMoves(t *testing.T) {
+	t.Parallel()
+	c := startZooKeeperPorts(t)
+	first := c.leader()
+	rest := c.others(first)
+	client, other := first.connectZK(t, withoutPings), rest[0].connectZK(t, withoutPings)
+	session := client.Session
+	for _, path := range []string{"/changed", "/deleted", "/same", "/parent"} {
+		callZK(t, client, jute.OpCreate, zkCreate(path, jute.Persistent))
+	}
+	reply, _ := callZK(t, client, jute.OpCreate, zkCreate("/mine", jute.Ephemeral))
+	session.LastZxid = reply.Zxid
+
+	first.kill()
+	callZK(t, other, jute.OpSetData, zkSet("/changed", -1))
+	callZK(t, other, jute.OpDelete, jute.AppendInt(zkPath("/deleted"), -1))
+	callZK(t, other, jute.OpCreate, zkCreate("/parent/child", jute.Persistent))
+	callZK(t, other, jute.OpCreate, zkCreate("/new", jute.Persistent))
+
+	client = rest[1].connectZK(t, session)
+	body := jute.AppendLong(nil, session.LastZxid)
+	for _, paths := range [][]string{{"/changed", "/deleted", "/same"}, {"/new", "/later"}, {"/parent"}, nil, {"/parent"}} {
+		body = jute.AppendStrings(body, paths)
+	}
+	expect := func(o jute.Opcode, body []byte, want ...string) {
+		t.Helper()
+		if _, events := callZK(t, client, o, body); !slices.Equal(events, want) {
+			t.Errorf("before the reply to %s: %q, want %q", o, events, want)
+		}
+	}
+	expect(jute.OpSetWatches2, body, zkEvent(jute.NodeDataChanged, "/changed"), zkEvent(jute.NodeDeleted, "/deleted"),
+		zkEvent(jute.NodeCreated, "/new"), zkEvent(jute.NodeChildrenChanged, "/parent"))
+	for _, path := range []string{"/changed", "/same", "/parent/child"} {
+		callZK(t, other, jute.OpSetData, zkSet(path, -1))
+	}
+	callZK(t, other, jute.OpCreate, zkCreate("/later", jute.Persistent))
+	expect(jute.OpSync, zkPath("/"),
+		zkEvent(jute.NodeDataChanged, "/same"), zkEvent(jute.NodeDataChanged, "/parent/child"), zkEvent(jute.NodeCreated, "/later"))
+	if reply, _ := callZK(t, client, jute.OpExists, zkRead("/mine", false)); reply.Body.Stat().EphemeralOwner != session.ID {
+		t.Error("the ephemeral node has another owner")
+	}
+
+	rest[0].connectZK(t, session)
+	if reply, _, err := client.Call(jute.OpSetData, zkSet("/mine", -1)); err == nil {
+		t.Errorf("the connection that the session has left answers a write with code %d", reply.Code)
+	}
+}
+
+// TestZooKeeperPortAfterUpgrade: with the data of the last release without the port, the port serves after coord upgrade.
+func TestZooKeeperPortAfterUpgrade(t *testing.T) {
+	t.Parallel()
+	c := &cluster{t: t, env: steady, prepare: withZooKeeperPort(t)}
+	p := c.add(t)
+	p.dir = unpackOldData(t, releases[1])
+	t.Cleanup(c.stop)
+	c.start(p)
+	c.waitReady(p)
+	if _, err := p.dialZK(t, withoutPings); err == nil || err == zkclient.ErrExpired {
+		t.Errorf("before the upgrade, the handshake ends with the error %v; want a closed connection", err)
+	}
+	pollUntil(t, "a log line about the port that names coord upgrade", func() bool {
+		return regexp.MustCompile(`ZooKeeper port.*coord upgrade`).MatchString(p.log.String())
+	})
+	if out, err := c.upgradeAt(p); err != nil {
+		t.Fatalf("coord upgrade: %v\n%s", err, out)
+	}
+	client := p.connectZK(t, withoutPings)
+	if reply, _ := callZK(t, client, jute.OpGetData, zkRead("/before/a/b", false)); reply.Body.String() != "changed" {
+		t.Error("a node of the old release has other data")
+	}
+	callZK(t, client, jute.OpCreate, zkCreate("/before/a/c", jute.Ephemeral))
+}
