@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
@@ -94,7 +95,7 @@ func Check(r io.Reader, name string) (Info, error) {
 // Load is like Check, but also builds the state and compares its digest.
 func Load(r io.Reader, name string) (m *fsm.Machine, info Info, err error) {
 	info, err = read(r, name, func(content io.Reader) (err error) {
-		m, err = fsm.Restore(content)
+		m, err = fsm.RestoreWith(content, new(sync.WaitGroup))
 		return err
 	})
 	if err != nil {

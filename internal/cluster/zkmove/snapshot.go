@@ -26,7 +26,9 @@ const turnOffSnappy = "remove snapshot.compression.method from ZooKeeper's optio
 type snapshotReader struct {
 	*stream
 	sum     hash.Hash32
-	highest int64 // zxid of which the snapshot has a part
+	nodes   []node // the unused part of a block
+	data    []byte // the same
+	highest int64  // zxid of which the snapshot has a part
 }
 
 // readSnapshot returns the tree in a snapshot whose name has this zxid, and the highest zxid of which it has a part.
@@ -120,7 +122,7 @@ func (s *snapshotReader) node(t *tree, acls map[int64]int32, first bool) bool {
 	if s.err != nil || string(path) == "/" && !first {
 		return false
 	}
-	n := &node{data: bytes.Clone(s.buffer())}
+	n := s.newNode(s.buffer())
 	r := jute.NewReader(s.take(statBytes))
 	var known bool
 	if n.acl, known = acls[r.Long()]; !known { // the table is older than the nodes, and the log has the rest
@@ -137,6 +139,23 @@ func (s *snapshotReader) node(t *tree, acls map[int64]int32, first bool) bool {
 		s.fail(start, "the node %.200q has no parent", string(path))
 	}
 	return s.err == nil
+}
+
+// newNode returns a node with a copy of data.
+func (s *snapshotReader) newNode(data []byte) *node {
+	if len(s.nodes) == 0 {
+		s.nodes = make([]node, blockBytes/128)
+	}
+	n, size := &s.nodes[0], len(data)
+	if s.nodes = s.nodes[1:]; size == 0 || size > blockBytes/64 {
+		n.data = bytes.Clone(data)
+		return n
+	}
+	if len(s.data) < size {
+		s.data = make([]byte, blockBytes)
+	}
+	n.data, s.data = s.data[:copy(s.data, data):size], s.data[size:]
+	return n
 }
 
 func (s *snapshotReader) seal() {

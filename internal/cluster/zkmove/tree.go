@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/crc32"
 	"math"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -18,6 +19,7 @@ type tree struct {
 	owned    map[int64][]string // paths that a session has had; some may be gone, or belong to another one
 	acls     []*op.ACLRef
 	aclIndex map[string]int32 // by encoding
+	names    strings.Builder  // the latest block of names
 	zxid     int64            // of the last change that is certainly applied
 	digest   *uint64          // what ZooKeeper has computed at zxid; nil if that is unknown
 }
@@ -101,11 +103,24 @@ func (t *tree) put(path []byte, n *node) *node {
 	if parent.children == nil {
 		parent.children = map[string]*node{}
 	}
-	parent.children[string(name)] = n
+	parent.children[t.keepName(name)] = n
 	if t.kind(n) == op.Ephemeral {
 		t.owned[n.owner] = append(t.owned[n.owner], string(path))
 	}
 	return parent
+}
+
+// blockBytes is the size of the blocks that hold names, and the nodes and data of a snapshot. With three objects for each node, the
+// garbage collector took more time than all else.
+const blockBytes = 256 << 10
+
+func (t *tree) keepName(name []byte) string {
+	if t.names.Cap()-t.names.Len() < len(name) {
+		t.names.Reset()
+		t.names.Grow(blockBytes)
+	}
+	t.names.Write(name)
+	return t.names.String()[t.names.Len()-len(name):]
 }
 
 // remove deletes a node with all that is below. The parent counts the change even if the node is gone already.
