@@ -226,7 +226,11 @@ func (c *conn) handleNext() bool {
 // refuse answers the last request of the connection with an error. It returns false, for handleNext.
 func (c *conn) refuse(q request, zxid op.Zxid, code jute.Code) bool {
 	if c.await(c.writes.empty) {
-		c.endFrame(c.beginReply(q.xid, zxid, code))
+		b := c.beginReply(q.xid, zxid, code)
+		if q.opcode == jute.OpSASL { // the Java client reads a token even after an error, and without one reconnects for ever
+			b = jute.AppendBuffer(b, nil)
+		}
+		c.endFrame(b)
 	}
 	return false
 }
