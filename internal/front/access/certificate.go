@@ -34,6 +34,11 @@ func (g *Guard) Certify(c *Caller, state *tls.ConnectionState) {
 	c.Auth, c.aliases = slices.Concat(c.Auth, own, aliases), aliases
 }
 
+// Own returns the caller's identities without the aliases of its certificate.
+func (c *Caller) Own() []op.Identity {
+	return slices.DeleteFunc(slices.Clone(c.Auth), func(id op.Identity) bool { return slices.Contains(c.aliases, id) })
+}
+
 // translateACLs prepares the ACLs of an operation for the state machine, which compares texts, and has no concept of aliases.
 func (c *Caller) translateACLs(o op.Op) {
 	switch x := o.(type) {
@@ -56,7 +61,7 @@ func (c *Caller) translate(list []op.ACL) []op.ACL {
 	if list = certid.Translate(list); len(c.aliases) == 0 || len(list) > maxACLEntries {
 		return list
 	}
-	own := slices.DeleteFunc(slices.Clone(c.Auth), func(id op.Identity) bool { return id.ID == "" || slices.Contains(c.aliases, id) })
+	own := slices.DeleteFunc(c.Own(), func(id op.Identity) bool { return id.ID == "" })
 	if resolved, ok := op.ResolveACL(list, own); ok {
 		return resolved
 	}

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/op"
 )
 
 // issue returns the names of a certificate. Each group is NAME=VALUE, or several of these with "|" between them.
@@ -123,4 +125,17 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+// TestJavaText: a text of Java's comes back from its identity. test/zookeeper compares such texts with Java itself.
+func TestJavaText(t *testing.T) {
+	for _, text := range []string{
+		"CN=ann,O=Example", "O=Example,CN=ann", "UID=eve,DC=com", "OU=x+CN=a long name", "DNS:web", "URI:spiffe://a/b",
+		"2.5.4.5=#130137,1.2.840.113549.1.9.1=#1603614062,CN=bob", "2.5.4.12=#0c024472,CN=bob", `CN=\#a\=b\+\"c\"\#,O=\ \ Müller\, Inc.\ `,
+	} {
+		stored := Translate([]op.ACL{{Scheme: Scheme, ID: text}})
+		if got := ForJava(stored)[0].ID; got != text {
+			t.Errorf("%s is stored as %s, and comes back as %s", text, stored[0].ID, got)
+		}
+	}
 }

@@ -117,7 +117,7 @@ func appendIdentities(b []byte, auth []op.Identity) []byte {
 		if id.Scheme == "digest" {
 			id.ID, _, _ = strings.Cut(id.ID, ":")
 		}
-		b = jute.AppendString(jute.AppendString(b, id.Scheme), id.ID)
+		b = jute.AppendString(jute.AppendString(b, id.Scheme), certid.JavaText(id))
 	}
 	return b
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
@@ -25,7 +26,7 @@ func (c *conn) read(q request, r *jute.Reader) bool {
 	case jute.OpGetEphemerals:
 		return c.getEphemerals(q, r)
 	case jute.OpWhoAmI:
-		return c.answer(q, c.view(), nil, appendIdentities(nil, c.who.Auth))
+		return c.answer(q, c.view(), nil, appendIdentities(nil, c.who.Own()))
 	case jute.OpAddWatch:
 		return c.addWatch(q, r)
 	case jute.OpCheckWatches, jute.OpRemoveWatches:
@@ -141,7 +142,7 @@ func (l *lookup) append(b []byte, v *fsm.View) []byte {
 	case jute.OpGetData:
 		b = jute.AppendBuffer(b, l.res.Data)
 	case jute.OpGetACL:
-		b = jute.AppendACL(b, l.res.ACL)
+		b = jute.AppendACL(b, certid.ForJava(l.res.ACL))
 	case jute.OpGetAllChildrenNumber:
 		u, _ := v.Usage(l.node())
 		return jute.AppendInt(b, int32(u.Nodes-1))
