@@ -2,6 +2,9 @@ module github.com/coord-kv/coord/test/zookeeper
 
 go 1.26.0
 
-require github.com/coord-kv/coord v0.0.0
+require (
+	github.com/coord-kv/coord v0.0.0
+	github.com/go-zookeeper/zk v1.0.4
+)
 
 replace github.com/coord-kv/coord => ../..

@@ -1,0 +1,25 @@
+"""Takes and releases kazoo's locks for locks_test.go, which describes the commands. The argument is the connect string."""
+import functools
+import sys
+
+from kazoo.client import KazooClient
+
+client = KazooClient(sys.argv[1], timeout=40)
+client.start(timeout=180)
+
+
+@functools.cache  # a lock creates its directory only once
+def lock_of(recipe, path):
+    if recipe == "election":
+        return client.Election(path).lock
+    return {"mutex": client.Lock, "writer": client.WriteLock, "reader": client.ReadLock}[recipe](path, "python")
+
+
+for line in sys.stdin:
+    verb, *args = line.split()
+    if verb == "release":
+        lock.release()
+        print("released", flush=True)
+    else:
+        lock = lock_of(*args)
+        print("held" if lock.acquire(blocking=verb == "take") else "busy", flush=True)
