@@ -50,10 +50,14 @@ func choosePortLate(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IP, bindAddressNoPort, 1) })
 }
 
+// dialerOf returns the dialer for connection i.
+func dialerOf(i int) *net.Dialer {
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/connsPerAddress))}, Control: choosePortLate}
+}
+
 func (s *service) connect(i int, ttl time.Duration) (*coordConn, error) {
-	net := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i/connsPerAddress))}, Control: choosePortLate}
 	d := websocket.Dialer{
-		Subprotocols: []string{"coord.v1.bin"}, NetDialContext: net.DialContext,
+		Subprotocols: []string{"coord.v1.bin"}, NetDialContext: dialerOf(i).DialContext,
 		TLSClientConfig: s.tls,
 	}
 	ws, _, err := d.DialContext(context.Background(), s.scheme("ws")+s.addr+"/v1/ws", nil)

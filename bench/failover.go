@@ -19,7 +19,7 @@ const medianGap = "leader killed: median gap"
 
 // failover kills the leader again and again, while a client writes at another member.
 func (b *bench) failover() error {
-	for _, name := range b.among(peers) {
+	for _, name := range b.among(peers + ",coord-zk") {
 		l, err := b.endLeaders(name, syscall.SIGKILL, (*server).writerAtFollower)
 		if err != nil {
 			b.report.fail(err)

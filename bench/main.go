@@ -56,6 +56,7 @@ var experiments = []struct {
 	{"leader stopped", (*bench).handover},
 	{"many leases and watches", (*bench).growth},
 	{greedyID, (*bench).greedy},
+	{stormID, (*bench).storm},
 }
 
 func main() {
@@ -63,8 +64,9 @@ func main() {
 	for name, system := range map[string]string{"coord": "coord", "old": "coord-old", "etcd": "etcd"} {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
-	flag.StringVar(&b.systems, "systems", "", "which systems, of "+allSystems+","+secured+",coord-old,coord-tmpfs (default: all but the last two)")
+	flag.StringVar(&b.systems, "systems", "", "which systems, of "+allSystems+","+secured+",coord-zk,coord-old,coord-tmpfs (default: all but the last two)")
 	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all but "+hugeID+")")
+	port := flag.Bool("port", false, "measure only the rows of coord's ZooKeeper port, beside ZooKeeper")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 600*time.Millisecond, "duration of each window")
 	flag.IntVar(&b.repeats, "repeats", 5, "number of windows, of which the median counts")
@@ -76,7 +78,9 @@ func main() {
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
 	childOf := flag.String("child", "", "run as echo, net/http or greedy; used by this program itself")
 	listen := flag.String("listen", "", "address of the server, for -child")
-	flag.Parse()
+	if flag.Parse(); *port {
+		b.selectPort()
+	}
 	var err error
 	switch {
 	case *childOf == "greedy":
@@ -107,7 +111,8 @@ func (b *bench) among(list string) []string {
 		return listed
 	}
 	return slices.DeleteFunc(strings.Split(b.systems, ","), func(name string) bool {
-		return !strings.HasPrefix(name, "coord") && !slices.Contains(listed, name)
+		isVariant := strings.HasPrefix(name, "coord") && name != portSystem
+		return !isVariant && !slices.Contains(listed, name)
 	})
 }
 
@@ -179,7 +184,7 @@ func (b *bench) measure(steps []func(*bench) error) error {
 		}
 		fmt.Fprintf(os.Stderr, "part %d of %d done after %s\n", i+1, len(steps), time.Since(start).Round(time.Second))
 	}
-	b.report.print(os.Stdout, b.markdown, cmp.Or(b.systems, allSystems+","+secured))
+	b.report.print(os.Stdout, b.markdown, cmp.Or(b.systems, allSystems+","+secured+",coord-zk"))
 	b.report.printCosts(os.Stdout, b.markdown)
 	if len(b.report.failures) > 0 {
 		return errors.New("parts of the run failed; see above")

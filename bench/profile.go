@@ -20,7 +20,7 @@ import (
 const profileTime = 6 * time.Second
 
 func (b *bench) wantsProfile(s *server) bool {
-	return s.name() == "coord" && b.profiles != ""
+	return (s.name() == "coord" || s.name() == portSystem) && b.profiles != ""
 }
 
 // profile adds a profile of coord's leader under load to the report.
@@ -55,7 +55,11 @@ func (b *bench) profileRestart(s *server) error {
 }
 
 func (b *bench) takeProfile(s *server, name string, d time.Duration) error {
-	x, own, idle, start := s.system.(*service), ownCPU(), idleCPU(), time.Now()
+	x, _ := s.system.(*service)
+	if port, ok := s.system.(*zkPort); ok {
+		x, name = port.admin, name+", ZooKeeper port"
+	}
+	own, idle, start := ownCPU(), idleCPU(), time.Now()
 	cpu, err := x.download(fmt.Sprint("profile?seconds=", d.Seconds()))
 	if err != nil {
 		return err

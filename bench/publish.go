@@ -18,7 +18,7 @@ func (r *report) files(root string) (map[string][]byte, error) {
 	for name, blocks := range map[string][]func(io.Writer){
 		"docs/sizing.md":      {r.writeNodeMemory},
 		"README.md":           {r.writeHeadline},
-		"docs/performance.md": {results, r.writeCPU, r.writeSecurity},
+		"docs/performance.md": {results, r.writeCPU, r.writeSecurity, r.writePort},
 	} {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)

@@ -14,7 +14,7 @@ func newRoot(t *testing.T) string {
 	root := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(root, "docs/images"), 0o700),
 		os.WriteFile(filepath.Join(root, "README.md"), []byte("before\n"+beginMark+"\n"+endMark+"\nafter\n"), 0o600),
-		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 3)), 0o600),
+		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 4)), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func contains(t *testing.T, root, name string, wanted ...string) []byte {
 // The best peer has the highest rate, or the lowest cost. Limits such as the echo server aren't peers.
 func TestPublish(t *testing.T) {
 	r := report{machine: "A machine.", versions: []string{"etcd 3"}}
-	for system, v := range map[string]float64{"coord": 30_049, "coord-tls": 15_000, "etcd": 10_000, "zookeeper": 20_000, "echo": 90_000} {
+	for system, v := range map[string]float64{"coord": 30_049, "coord-tls": 15_000, portSystem: 25_000, "etcd": 10_000, "zookeeper": 20_000, "echo": 90_000} {
 		r.add("set 64x1", perSecond, system, v).micros[system] = 300_000 / v
 	}
 	r.part = "leader killed"
@@ -63,6 +63,7 @@ func TestPublish(t *testing.T) {
 
 `+endMark+" kept",
 		"| a write | 9.98 | 15 | 30 |",
+		"---|\n| set 64x1 | 1/s | 25,000 | 20,000 | 1.25 × | 30,000 |\n\n"+endMark,
 		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |\n\n"+endMark+" kept")
 	contains(t, root, "README.md", "before\n"+beginMark, "serves 1.5 times ZooKeeper's single writes.", "30 ms, against 10 ms with etcd.",
 		`coord is about level with the best peer in "this & that" (1.10 × etcd), and behind it in "leader killed: median gap" (0.33 × etcd).`+

@@ -88,6 +88,9 @@ func (r *report) print(out io.Writer, markdown bool, systems string) {
 	}
 	t.columns, t.out = append(t.columns, "best peer", "coord's lead"), out
 	for _, x := range r.rows {
+		if !slices.ContainsFunc(measured, func(name string) bool { return cell(x.values, name) != "" }) {
+			continue
+		}
 		cells := []string{x.what, x.unit}
 		for _, name := range measured {
 			cells = append(cells, cell(x.values, name))

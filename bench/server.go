@@ -21,7 +21,7 @@ type server struct {
 	tmpfs   string // directory of the data if it is in memory
 }
 
-// ports are the ports of one member. The second port is for elections in ZooKeeper, and for HTTP in etcd.
+// ports are the ports of one member. The second port is for elections in ZooKeeper, HTTP in etcd, and ZooKeeper's protocol in coord.
 type ports struct{ client, peer, second int }
 
 func freePorts(members int) ([]ports, error) {
@@ -123,7 +123,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 	data := filepath.Join(dir, "data")
 	addr, peer := loopback(all[i].client), loopback(all[i].peer)
 	switch name {
-	case "coord", "coord-old", "coord-tmpfs", "coord-tls", "coord-rules":
+	case "coord", "coord-old", "coord-tmpfs", "coord-tls", "coord-rules", portSystem:
 		s := &service{variant: name, addr: addr, dir: data}
 		cmd := exec.Command(binary, "serve", "--name", memberName(i), "--data-dir", data, "--listen", addr, "--peer-listen", peer,
 			"--cluster", memberList(all, ""), "--log-level", "warn")
@@ -131,6 +131,10 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 			options, err := s.useTLS(binary, dir, memberName(i))
 			cmd.Args = append(cmd.Args, options...)
 			return s, cmd, err
+		}
+		if name == portSystem {
+			cmd.Args = append(cmd.Args, "--zk-listen", loopback(all[i].second), "--zk-session-max", stormTimeout.String())
+			return &zkPort{zookeeper{loopback(all[i].second)}, s}, cmd, nil
 		}
 		return s, cmd, nil
 	case "zookeeper":
@@ -149,7 +153,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		}
 		return &null{addr}, cmd, nil
 	}
-	return nil, nil, fmt.Errorf("unknown system %q; use coord, coord-old, coord-tls, coord-rules, zookeeper or etcd", name)
+	return nil, nil, fmt.Errorf("unknown system %q; use coord, coord-old, coord-tls, coord-rules, coord-zk, zookeeper or etcd", name)
 }
 
 func memberName(i int) string { return fmt.Sprintf("n%d", i+1) }

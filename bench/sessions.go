@@ -36,7 +36,7 @@ type held struct {
 
 // idleSessions measures the cost of an idle session, with and without its own connection. Each gets a new server.
 func (b *bench) idleSessions() (err error) {
-	for _, name := range b.among("zookeeper,coord-tls") {
+	for _, name := range b.among("zookeeper,coord-tls,coord-zk") {
 		err = errors.Join(err, b.idle(name, "idle session", func(s system) (held, error) { return connections(s.(idler), b.sessions) }))
 	}
 	for _, name := range b.among("etcd") {

@@ -9,11 +9,11 @@ import (
 
 // The creates come last, because they leave many nodes behind.
 var workloads = []workload{
-	{"read 64x1", opGet, 64, 1, peers + ",echo," + secured, 1, keys},
-	{"read 64x16", opGet, 64, 16, peers + ",echo," + secured, 1, keys},
-	{"set 64x16", opSet, 64, 16, peers + ",echo," + secured, 1, keys},
-	{"set 64x1", opSet, 64, 1, peers + ",echo," + secured, 1, keys},
-	{"lock+unlock, 16 clients", opLock, 16, 1, peers, 1, keys},
+	{"read 64x1", opGet, 64, 1, peers + ",echo,coord-zk," + secured, 1, keys},
+	{"read 64x16", opGet, 64, 16, peers + ",echo,coord-zk," + secured, 1, keys},
+	{"set 64x16", opSet, 64, 16, peers + ",echo,coord-zk," + secured, 1, keys},
+	{"set 64x1", opSet, 64, 1, peers + ",echo,coord-zk," + secured, 1, keys},
+	{"lock+unlock, 16 clients", opLock, 16, 1, peers + ",coord-zk", 1, keys},
 	{"lock+unlock, 1 client", opLock, 1, 1, peers + ",echo", 1, keys},
 	{"one lock, 32 contenders", opHandover, 32, 1, "zookeeper,etcd", 1, keys},
 	{"event to 1000 connections", opFan, 1000, 1, "zookeeper,etcd,echo", 1, keys},
@@ -25,6 +25,7 @@ var workloads = []workload{
 	{"create 64x16", opCreate, 64, 16, peers, 1, keys},
 	{"3 members: linearizable 64x1", opGetFresh, 64, 1, "etcd,echo", 3, keys},
 	{"3 members: linearizable 64x16", opGetFresh, 64, 16, "etcd,echo", 3, keys},
+	{"3 members: set 64x1", opSet, 64, 1, "zookeeper,coord-zk", 3, keys},
 	{"3 members: lock+unlock", opLock, 1, 1, peers + ",echo", 3, keys},
 }
 

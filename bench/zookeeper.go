@@ -29,13 +29,13 @@ type zkConn struct {
 
 const (
 	zkCreate, zkDelete, zkExists, zkGetData, zkSetData, zkGetChildren = 1, 2, 3, 4, 5, 8
-	zkPing                                                            = 11
+	zkPing, zkCloseSession, zkAddWatch                                = 11, 1<<32 - 11, 106
 )
 
 func (z *zookeeper) dial(i int) (conn, error) { return z.connect(i, 10*time.Second) }
 
 func (z *zookeeper) connect(i int, timeout time.Duration) (*zkConn, error) {
-	nc, err := net.Dial("tcp", z.addr)
+	nc, err := dialerOf(i).Dial("tcp", z.addr)
 	if err != nil {
 		return nil, err
 	}
