@@ -32,6 +32,7 @@ type conn struct {
 	who       *access.Caller
 	saslNonce string  // of the challenge that the client has yet to answer
 	recent    traffic // that isn't in total yet
+	get       op.Get  // of the current read, which would otherwise be allocated
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -114,7 +115,7 @@ func (c *conn) wake() {
 		c.changed.Broadcast()
 	default:
 		c.owned = true
-		go c.release()
+		c.s.senders.add(c)
 	}
 }
 

@@ -41,11 +41,14 @@ type faulty struct {
 	intercept atomic.Pointer[func(r *op.Request, done func(*op.Result)) (taken bool)]
 }
 
-func (f *faulty) DoLater(r *op.Request, done func(*op.Result)) func() bool {
-	if take := f.intercept.Load(); take != nil && (*take)(r, done) {
-		return func() bool { return false }
+func (f *faulty) NewSubmitter(done func(*op.Result)) frontend.Submitter {
+	submit := f.Member.NewSubmitter(done)
+	return func(r op.Request) func() bool {
+		if take := f.intercept.Load(); take != nil && (*take)(&r, done) {
+			return func() bool { return false }
+		}
+		return submit(r)
 	}
-	return f.Member.DoLater(r, done)
 }
 
 func (f *faulty) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error)) {
@@ -86,6 +89,7 @@ func run(t *testing.T, adjust func(*Config), test func(w *world)) {
 			port.Wait()
 			end()
 			all.Wait()
+			synctest.Wait() // for the goroutines that close sockets
 			for _, p := range c.Guard.Frontend().Pools() {
 				if used := p.Usage().Used; used != 0 {
 					t.Errorf("%d of the pool %s aren't given back", used, p.Name)

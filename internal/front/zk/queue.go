@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -36,6 +37,30 @@ type write struct {
 	audit   *access.Write
 	abandon func() bool
 	res     atomic.Pointer[op.Result]
+
+	conn   *conn
+	submit frontend.Submitter // stays when the write is reused
+	set    op.Set             // req.Op of a setData, with memory for small data that stays too
+}
+
+// newWrite returns an empty write.
+func (c *conn) newWrite(q request) *write {
+	w, _ := c.s.spare.Get().(*write)
+	if w == nil {
+		w = new(write)
+		w.submit = frontend.NewSubmitter(c.s.Member, w.decided)
+	}
+	w.conn, w.request = c, q
+	return w
+}
+
+// reuse keeps the memory of an answered write for a later one.
+func (s *Server) reuse(w *write) {
+	data := w.set.Data
+	if *w = (write{submit: w.submit}); cap(data) <= largeFrame {
+		w.set.Data = data
+	}
+	s.spare.Put(w)
 }
 
 // fail gives a write an answer without the state machine. An empty transaction keeps its place, and takes a zxid as in ZooKeeper.
@@ -76,13 +101,17 @@ func (c *conn) hasPlace() bool {
 
 func (c *conn) submit(w *write) {
 	c.out.undriven = true
-	w.abandon = c.s.Member.DoLater(&w.req, func(res *op.Result) {
-		if isRefused(res) {
-			c.writes.refused.Store(true) // before the result, after which the owner may reset it
-		}
-		w.res.Store(res)
-		c.wake()
-	})
+	w.abandon = w.submit(w.req)
+}
+
+// decided takes the result of a write. Once that is stored, the owner may reuse the write.
+func (w *write) decided(res *op.Result) {
+	c := w.conn
+	if isRefused(res) {
+		c.writes.refused.Store(true) // before the result, after which the owner may reset it
+	}
+	w.res.Store(res)
+	c.wake()
 }
 
 func isRefused(res *op.Result) bool { return res.Err != nil && res.Err.Outcome == op.Refused }
@@ -92,6 +121,7 @@ func (c *conn) answerWrites() {
 	q := &c.writes
 	for !q.empty() && c.answerFirst(q.all[q.first]) {
 		c.finish(q.all[q.first])
+		c.s.reuse(q.all[q.first])
 		q.all[q.first] = nil
 		if q.first++; q.first >= len(q.waiting()) {
 			q.all, q.first = slices.Delete(q.all, 0, q.first), 0

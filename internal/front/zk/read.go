@@ -98,7 +98,7 @@ func (c *conn) find(v *fsm.View, l *lookup) {
 	var o op.Op
 	switch l.opcode {
 	case jute.OpGetData:
-		o = &op.Get{Path: l.path}
+		c.get, o = op.Get{Path: l.path}, &c.get
 	case jute.OpGetACL:
 		o = &op.GetACL{Path: l.path}
 	default:
@@ -130,11 +130,25 @@ func (l *lookup) size(v *fsm.View) int {
 		n += fields + len(a.ID)
 	}
 	if l.res.Err == nil && l.lists() {
-		for name := range v.ChildNames(l.node()) {
-			n += lengthBytes + len(name)
-		}
+		n += sizeOfNames(v, l.node())
 	}
 	return n
+}
+
+// The loops over names have functions of their own, because their variables are allocated even if they don't run.
+
+func sizeOfNames(v *fsm.View, dir string) (n int) {
+	for name := range v.ChildNames(dir) {
+		n += lengthBytes + len(name)
+	}
+	return n
+}
+
+func appendNames(b []byte, v *fsm.View, dir string) []byte {
+	for name := range v.ChildNames(dir) {
+		b = jute.AppendString(b, name)
+	}
+	return b
 }
 
 func (l *lookup) append(b []byte, v *fsm.View) []byte {
@@ -147,10 +161,7 @@ func (l *lookup) append(b []byte, v *fsm.View) []byte {
 		u, _ := v.Usage(l.node())
 		return jute.AppendInt(b, int32(u.Nodes-1))
 	case jute.OpGetChildren, jute.OpGetChildren2:
-		b = jute.AppendInt(b, l.res.Stat.NumChildren)
-		for name := range v.ChildNames(l.node()) {
-			b = jute.AppendString(b, name)
-		}
+		b = appendNames(jute.AppendInt(b, l.res.Stat.NumChildren), v, l.node())
 		if l.opcode == jute.OpGetChildren {
 			return b
 		}

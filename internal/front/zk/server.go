@@ -61,6 +61,8 @@ type Server struct {
 	Config
 	pools   *frontend.Frontend
 	watches watches
+	senders senders
+	spare   sync.Pool // of *write
 	started time.Time
 	leads   atomic.Bool // up to a second old; only for metrics
 

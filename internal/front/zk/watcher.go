@@ -15,9 +15,10 @@ type watcher struct {
 	noted    atomic.Bool // waiting isn't empty
 
 	// These are guarded by watches.mu.
-	paths map[string]struct{}
-	share claim // of Watches
-	fresh []*note
+	paths  map[string]struct{}
+	share  claim // of Watches
+	fresh  notes
+	latest *note // of fresh
 
 	waiting notes // guarded by conn.mu
 	sending notes // only the owner uses it
@@ -53,16 +54,17 @@ func (c *conn) takeFresh() {
 	c.mu.Lock()
 	w, fits := &c.waiting, true
 	if !c.closed {
-		for _, n := range c.fresh {
-			w.bytes += noteBytes + len(n.path)
+		if w.bytes += c.fresh.bytes; len(w.list) == 0 {
+			w.list = c.fresh.list
+		} else {
+			w.list = append(w.list, c.fresh.list...)
 		}
-		w.list = append(w.list, c.fresh...)
 		more := int64(len(w.list)-uncountedNotes)*pointerBytes - w.counted.n
 		fits = w.bytes <= maxNoteBytes && w.counted.grow(c.s.pools.Answers, c.raw.Client, max(more, 0))
 		c.noted.Store(true)
 	}
 	c.mu.Unlock()
-	c.fresh = nil
+	c.fresh, c.latest = notes{}, nil
 	c.watching.Store(len(c.paths) > 0)
 	if !fits {
 		c.s.Metrics.SlowConsumer()

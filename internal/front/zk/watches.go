@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/coord-kv/coord/fsm"
@@ -236,7 +237,7 @@ func (t *watches) trigger(path string, on kinds, n, shared *note) *note {
 		if shared == nil {
 			shared = new(*n)
 		}
-		if len(c.fresh) == 0 || c.fresh[len(c.fresh)-1] != shared {
+		if c.latest != shared {
 			t.push(c, shared)
 		}
 		if used := has & on & oneShot; used != 0 {
@@ -247,10 +248,13 @@ func (t *watches) trigger(path string, on kinds, n, shared *note) *note {
 }
 
 func (t *watches) push(c *conn, n *note) {
-	if len(c.fresh) == 0 {
+	f := &c.fresh
+	if len(f.list) == 0 {
 		t.notified = append(t.notified, c)
+	} else if len(f.list) == cap(f.list) {
+		f.list = slices.Grow(f.list, len(f.list)) // append grows long lists in smaller steps
 	}
-	c.fresh = append(c.fresh, n)
+	f.list, f.bytes, c.latest = append(f.list, n), f.bytes+noteBytes+len(n.path), n
 }
 
 // deliver hands the fresh notifications to their connections.

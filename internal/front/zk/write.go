@@ -16,8 +16,9 @@ func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 	switch q.opcode {
 	case jute.OpCreate, jute.OpCreate2, jute.OpCreateContainer, jute.OpCreateTTL:
 		o = decodeCreate(q.opcode, r).operation()
-	case jute.OpDelete, jute.OpSetData:
+	case jute.OpDelete:
 		o = decodeChange(q.opcode, r)
+	case jute.OpSetData: // below, into the write's own memory
 	case jute.OpSetACL:
 		o = &op.SetACL{Path: r.String(), ACL: r.ACL(), Version: r.Int()}
 	case jute.OpMulti:
@@ -30,10 +31,13 @@ func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 	default:
 		return nil
 	}
-	if r.Err() != nil {
+	w := c.newWrite(q)
+	if q.opcode == jute.OpSetData {
+		o = decodeSet(&w.set, r)
+	}
+	if w.parts, w.req.Op = parts, o; r.Err() != nil {
 		failure = errMalformed
 	}
-	w := &write{request: q, parts: parts, req: op.Request{Op: o}}
 	if failure != nil {
 		w.fail(failure)
 	}
@@ -47,12 +51,24 @@ func decodeChange(o jute.Opcode, r *jute.Reader) op.Op {
 	case jute.OpDelete:
 		return &op.Delete{Path: path(r), If: op.Cond{Version: r.Int()}}
 	case jute.OpSetData:
-		return &op.Set{Path: r.String(), Data: bytes.Clone(r.Buffer()), If: op.Cond{Version: r.Int()}}
+		return decodeSet(new(op.Set), r)
 	case jute.OpCheck:
 		return &op.Check{Path: r.String(), If: op.Cond{Version: r.Int()}}
 	}
 	r.Fail()
 	return nil
+}
+
+// decodeSet reuses the memory of x and its data.
+func decodeSet(x *op.Set, r *jute.Reader) op.Op {
+	path, data := r.String(), r.Buffer()
+	if len(data) > 0 {
+		data = append(x.Data[:0], data...)
+	} else {
+		data = bytes.Clone(data) // null isn't empty
+	}
+	*x = op.Set{Path: path, Data: data, If: op.Cond{Version: r.Int()}}
+	return x
 }
 
 // path decodes a path that must not be null.
