@@ -21,8 +21,11 @@ func TestRandom(t *testing.T) {
 			t.Parallel()
 			p := startPair(t, members)
 			g := generator{pair: p, Rand: rand.New(rand.NewPCG(*seed, uint64(members))), codes: map[jute.Code]int{}}
-			for p.sent < *operations && !t.Failed() {
-				g.round()
+			for told := 0; p.sent < *operations && !t.Failed(); {
+				if g.round(); p.sent >= told+100_000 {
+					told = p.sent
+					t.Logf("%d requests", told)
+				}
 			}
 			t.Logf("seed %d: %d requests, %d notifications; replies by code: %v", *seed, p.sent, p.notifications, g.codes)
 			if !t.Failed() && (g.codes[jute.OK] < p.sent/5 || p.notifications < p.sent/50) {
