@@ -54,7 +54,8 @@ func TestShownNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range regexp.MustCompile(`\bcoord((?: [a-z-]+)+)`).FindAllStringSubmatch(string(text), -1) {
+		prose := strings.ReplaceAll(string(text), "kubectl -n coord", "kubectl") // a namespace
+		for _, m := range regexp.MustCompile(`\bcoord((?: [a-z-]+)+)`).FindAllStringSubmatch(prose, -1) {
 			c := root
 			for word := range strings.FieldsSeq(m[1]) {
 				if c = subcommand(c, word); c == nil {

@@ -31,8 +31,8 @@ terminal, the command asks for confirmation unless you add -y.
 What the file doesn't mention stays as it is. With --prune, such nodes are deleted, and such data, access control lists
 and quotas are reset. Ephemeral nodes always stay.
 
-The changes are one transaction. Above the limits of one (by default 4,096 operations or 3.5 MiB), they are applied in
-steps, and the command prints a note: others can see the file partly applied. If it fails then, run it again.
+The changes are one transaction. Above the limits of one (see coord limits), they are applied in steps, and the command
+prints a note: others can see the file partly applied. If it fails then, run it again.
 
 Exit code 2: the file is wrong, and nothing was changed. 4: another client has changed a node since it was compared.`,
 		Example: "  coord import /app app.yaml --dry-run\n  coord import /app app.yaml --prune -y\n  coord export /app | coord import /copy -",
