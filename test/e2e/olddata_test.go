@@ -143,6 +143,11 @@ func checkOldAnswers(t *testing.T, r release, answers map[string]any) {
 	if out, err := c.upgradeAt(p); err != nil {
 		t.Errorf("coord upgrade: %v\n%s", err, out)
 	}
+	const limits = "GET /v1/cluster/limits"
+	raised := maps.Clone(answers[limits].(map[string]any))
+	raised["txn_ops"] = 10_000.0 // the default of state version 3
+	answers = maps.Clone(answers)
+	answers[limits] = raised
 	check()
 }
 

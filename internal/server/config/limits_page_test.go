@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -127,7 +128,9 @@ func clusterLimits(t *testing.T) [][]any {
 		"container_unused": "",
 	}
 	rows := [][]any{{"setting", "default", "limits", "beyond it"}}
-	for field, value := range reflect.ValueOf(op.DefaultLimits()).Fields() {
+	newest := fsm.New()
+	newest.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: fsm.MaxLevel}}}})
+	for field, value := range reflect.ValueOf(newest.Limits()).Fields() {
 		described, _ := reflect.TypeFor[spec.Limits]().FieldByName(field.Name)
 		name, _, _ := strings.Cut(described.Tag.Get("json"), ",")
 		if beyond[name] == nil {
