@@ -111,7 +111,8 @@ func (j *job) replayAll(d Dirs, from start) error {
 	for i := 0; i < len(logs) && err == nil; i++ {
 		err = withFile(logs[i].path, func(r io.Reader) error { return j.replay(logs[i].path, r, from.zxid) })
 		if _, damage := errors.AsType[*Error](err); damage && j.Running && i == len(logs)-1 && j.changed() != "" {
-			err = nil // zeros have become records while they were read
+			j.report.addf(Warning, "%v; the check ends there, and ZooKeeper may have been writing at this place", err)
+			err = nil
 		}
 	}
 	switch _, damage := errors.AsType[*Error](err); {

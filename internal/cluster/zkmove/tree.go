@@ -88,7 +88,7 @@ func (t *tree) find(path []byte) *node {
 // parent returns the parent of path, or nil, and the name in it.
 func (t *tree) parent(path []byte) (*node, []byte) {
 	slash := bytes.LastIndexByte(path, '/')
-	if slash < 0 {
+	if slash < 0 || slash == len(path)-1 || path[0] != '/' {
 		return nil, nil
 	}
 	return t.find(path[:slash]), path[slash+1:]
