@@ -305,6 +305,12 @@ var bugs = []bug{
 	{"break-keeps-closed", "a lock that was broken stays closed for the rest of its minimum hold", []edit{
 		{"internal/recipe/lock/force.go", `if i.MinHoldOf != 0 && h.Path`, `if false && h.Path`},
 	}, "internal/recipe/lock"},
+	{"scheme-follows", "a lock with a scheme takes the names of the first node", []edit{
+		{"internal/recipe/lock/lock.go", `if !ok || l.spec.Scheme != "" ||`, `if !ok ||`},
+	}, "internal/recipe/lock"},
+	{"scheme-downgrade", "a free-looking lock is granted while a writer of Curator still reads", []edit{
+		{"internal/recipe/lock/lock.go", ` && !l.followsDowngrades() {`, ` {`},
+	}, "internal/recipe/lock"},
 	{"item-for-ever", "an item whose consumers die each time is never set aside", []edit{
 		{"internal/recipe/queue/receive.go", `err != nil || d.Attempts <= d.most`, `err != nil || d.Attempts > 0`},
 	}, "internal/recipe/queue"},
