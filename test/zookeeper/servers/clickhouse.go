@@ -13,6 +13,7 @@ import (
 const clickHouseConfig = `<yandex>
   <logger><level>warning</level><console>1</console></logger>
   <listen_host>127.0.0.1</listen_host>
+  <tcp_port>%d</tcp_port>
   <http_port>%s</http_port>
   <interserver_http_host>127.0.0.1</interserver_http_host>
   <interserver_http_port>%s</interserver_http_port>
@@ -38,7 +39,7 @@ func ClickHouse(t testing.TB, connect string) *Cluster {
 		m.HTTP = m.Addr
 		file := filepath.Join(m.Dir, "config.xml")
 		must(t, os.Mkdir(m.Dir, 0o700))
-		must(t, os.WriteFile(file, fmt.Appendf(nil, clickHouseConfig, port(m.HTTP), port(m.Peer), m.Dir, nodes), 0o600))
+		must(t, os.WriteFile(file, fmt.Appendf(nil, clickHouseConfig, FreePort(t), port(m.HTTP), port(m.Peer), m.Dir, nodes), 0o600))
 		m.Args = []string{"/usr/sbin/clickhouse-server", "--config-file", file}
 		m.ready = func() bool { return m.answers("/ping") }
 	}
