@@ -10,7 +10,7 @@ import (
 
 // ElectionName names an election.
 type ElectionName struct {
-	Name string `json:"name" path:"id" required:"true" doc:"the election: one segment below /elections, or the path of its directory with each slash as %2F"`
+	Name string `json:"name" path:"id" required:"true" doc:"the election, one segment below /elections or the path of its directory"`
 }
 
 // Dir returns the name, and the directory of the election. The error is a bad_path.

@@ -8,7 +8,7 @@ import (
 
 // LockName names a lock.
 type LockName struct {
-	Name string `json:"name" path:"id" required:"true" doc:"the lock: one segment below /locks, or the path of its directory with each slash as %2F"`
+	Name string `json:"name" path:"id" required:"true" doc:"the lock, one segment below /locks or the path of its directory"`
 }
 
 // Dir returns the name, and the directory of the lock. The error is a bad_path.

@@ -27,7 +27,7 @@ func init() {
 			{"internal/front/certid/certid.go", `} else if !n.Partial {`, `} else {`},
 		}, "internal/front/certid"},
 		{"auth-aliases", "the ACL entry auth grants its rights to every certificate with the caller's DNS name", []edit{
-			{"internal/front/access/certificate.go", ` || slices.Contains(c.aliases, id)`, ``},
+			{"internal/front/access/certificate.go", `DeleteFunc(c.Own(),`, `DeleteFunc(slices.Clone(c.Auth),`},
 		}, "api"},
 		{"quota-kept-old-version", "a quota keeps an empty directory in state version 2 too", []edit{
 			{"fsm/quota.go", ` && s.level >= keptQuotaLevel`, ``},
