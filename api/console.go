@@ -42,6 +42,9 @@ func (s *Server) addConsole(lab http.Handler) {
 			In: spec.Fields(reflect.TypeFor[view.Query]()),
 		}}, "console", (*call).reading, show.Answer))
 	}
+	add(withState(spec.Route[view.Upload, view.Difference]{Info: &spec.Info{
+		Method: http.MethodPost, Path: console.ImportPath, Status: http.StatusOK, Data: "a file", In: spec.Fields(reflect.TypeFor[view.Upload]()),
+	}}, "console", (*call).importing, view.Import))
 	if lab != nil {
 		rt := uncounted(public(console.LabPath, mount(http.StripPrefix("/ui/lab", lab))))
 		rt.body = rawBody
@@ -54,6 +57,10 @@ func (c *call) consoleRoute() *router.Route {
 	switch path, routes := c.r.URL.Path, c.s.console; {
 	case strings.HasPrefix(path, console.LabPath):
 		return routes[console.LabPath]
+	case path == console.ImportPath:
+		if c.r.Method == http.MethodPost {
+			return routes[path]
+		}
 	case c.r.Method != http.MethodGet && c.r.Method != http.MethodHead:
 	case path == "/" && strings.Contains(c.r.Header.Get("Accept"), "text/html"):
 		c.vary("Accept")
@@ -64,6 +71,15 @@ func (c *call) consoleRoute() *router.Route {
 		return routes[console.PagePath]
 	}
 	return nil
+}
+
+// importing returns a connection for writes, with the newest state.
+func (c *call) importing() (*requestConn, error) {
+	x, err := c.writing()
+	if err == nil {
+		x.state, err = c.viewFor(op.Linearizable)
+	}
+	return x, err
 }
 
 // mount lets h answer a request that has passed the checks.

@@ -291,3 +291,41 @@ func TestConsoleEventTimes(t *testing.T) {
 		t.Error(a.Body)
 	}
 }
+
+// TestConsoleUpload: an upload changes only what the user has seen and may change.
+func TestConsoleUpload(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.Create{Path: "/shop/old", Parents: true}, &op.SetRule{Path: "/shop", ACL: []op.ACL{{Perms: op.Read, Scheme: "user", ID: "eve"}}})
+	c := f.dialConsole()
+	const url, file = "POST /ui/views/import?path=/shop&file=a.yaml&prune", " new: {data: b}"
+	compare := func() string {
+		var d view.Difference
+		json.Unmarshal([]byte(c.want(200, "eve", url+file).Body), &d)
+		if fmt.Sprint(d.Counts) != "map[create:1 delete:1]" {
+			t.Errorf("the difference is %+v", d)
+		}
+		return url + "&apply=" + d.Tag + file
+	}
+	seen := compare()
+	c.want(401, "", seen)
+	c.want(403, "shop", url+file)
+	c.want(403, "eve", seen)
+	c.want(404, "ops", "GET"+seen[len("POST"):])
+	c.want(413, "ops", url+" "+strings.Repeat("#", 1<<20+1))
+	if a := c.want(400, "ops", url+" a: {}\nb: {colour: red}"); !strings.Contains(a.Body, "a.yaml: line 2") {
+		t.Errorf("the error lacks the line: %s", a.Body)
+	}
+	c.want(200, "ops", "PUT /v1/nodes/shop/old changed")
+	if a := c.ask("ops", seen); !strings.Contains(a.Body, "precondition_failed") {
+		t.Errorf("an old comparison is applied: %s", a.Body)
+	}
+	c.want(404, "ops", "GET /v1/nodes/shop/new")
+	c.want(200, "ops", compare())
+	c.want(200, "ops", "GET /v1/nodes/shop/new")
+	c.want(404, "ops", "GET /v1/nodes/shop/old")
+
+	c.want(200, "ops", `PUT /v1/config/app {"values":{"k":"1"}}`)
+	if a := c.want(200, "ops", "POST /ui/views/import?path=/config/app k: {data: b}"); !strings.Contains(a.Body, "without a new version") {
+		t.Errorf("no note about the history: %s", a.Body)
+	}
+}

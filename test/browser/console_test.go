@@ -54,7 +54,7 @@ func TestScreens(t *testing.T) {
 		{"elections", ".details .timeline .current", "scheduler-1"},
 		{"sessions", ".details li", "Holds locknightly-backup"},
 		{"services", ".details li:first-child", "disk full"},
-		{"queues", "[aria-label=Failed]", "resize broken.png"},
+		{"queues", "[aria-label=Failed]", "Last failure: couldn't resize broken.png"},
 		{"config", "ins", "limit = 50"},
 		{"access", "td", "The cluster has no rules."},
 	} {
@@ -108,6 +108,7 @@ func TestRecipeActions(t *testing.T) {
 	p.see(".timeline[aria-label$='scheduler-1, scheduler-3']", "")
 
 	p.visit("queues/thumbnails")
+	p.see("[aria-label=Items] li", "clean the cachedue in ")
 	p.click("button", "Retry…")
 	p.confirm("Retry")
 	p.see("[aria-label=Items]", "broken.png")
@@ -243,6 +244,43 @@ func TestTree(t *testing.T) {
 	p.fill("#search", "ROLL")
 	p.click("[role=option]", "/shop/checkout/rollout")
 	p.see("h1 b", "rollout")
+}
+
+// TestFiles: a subtree is downloaded, and uploaded at another path.
+func TestFiles(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.set("/shop/motd", "<b>open</b>")
+	m.set("/shop/logo", "\xff\x00")
+	m.set("/copy/old", "")
+	p := m.open("tree//shop")
+	eval[bool](p, `HTMLAnchorElement.prototype.click = () => {}; URL.createObjectURL = b => b.text().then(t => window.saved = t); true`)
+	p.click("button", "YAML")
+	p.until("saved.includes('motd')")
+	choose := func(content string) {
+		p.until(`(e => {
+			const chosen = new DataTransfer()
+			chosen.items.add(new File([` + content + `], 'shop.yaml'))
+			e.files = chosen.files
+			return e.dispatchEvent(new Event('input', {bubbles: true}))
+		})(document.querySelector('[type=file]'))`)
+		p.click("button", "Compare")
+	}
+	p.click("[role=treeitem]", "copy")
+	p.see("h1 b", "copy")
+	p.click("button", "Upload…")
+	p.click("[name=prune]", "")
+	choose(quote("a: {}\nb: {colour: red}"))
+	p.see("dialog .finding", "line 2")
+	p.inspect("upload")
+	choose("saved")
+	p.see("dialog ins", "<b>open</b>")
+	p.see("dialog del", "/copy/old")
+	p.inspect("upload-difference")
+	p.fill("dialog input", "copy")
+	p.confirm("Apply")
+	p.gone("[role=treeitem]", "old")
+	m.wantData("/copy/logo", "\xff\x00")
 }
 
 // TestValuesMakeVersions: the tree changes the values of a configuration by commits, and other nodes below /config plainly.
@@ -432,6 +470,13 @@ func testAccess(m *member) {
 	p.see("[role=treeitem]", "jobs")
 	p.gone("[role=treeitem]", "permitted")
 	p.inspect("places")
+	p.visit("events")
+	p.see("p", "You may not watch this path")
+	p.screenshot("places-events")
+	p.click(".places a", "/shop")
+	p.see(".empty", "No event yet")
+	p.visit("tree")
+	p.see("p", "You may not read this node")
 	p.click(".places a", "/teams/blue/jobs")
 	p.click("button", "Create…")
 	p.confirm("Create")

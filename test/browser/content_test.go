@@ -136,7 +136,7 @@ func (m *member) failItem(name, data string) {
 	m.do("PUT", queue+"?max_attempts=1&max_items=20", "")
 	m.do("POST", queue+"/items", data)
 	item := m.do("POST", queue+"/receive", "")
-	m.do("POST", queue+"/items/"+field(item, "id")+"/return?token="+field(item, "token"), "")
+	m.do("POST", queue+"/items/"+field(item, "id")+"/fail?token="+field(item, "token")+"&reason="+url.QueryEscape("couldn't "+data), "")
 }
 
 // createMany creates nodes in one transaction. Each has the fields, in which %d is its number.
@@ -163,6 +163,7 @@ func (m *member) fill() *member {
 	m.failItem("thumbnails", "resize broken.png")
 	m.failItem("thumbnails", "resize huge.png")
 	m.do("POST", "/queues/thumbnails/items", "resize cat.png")
+	m.do("POST", "/queues/thumbnails/items?delay=2h", "clean the cache")
 	m.do("POST", "/queues/mail/items", "welcome ann")
 	m.do("PUT", "/config/shop", `{"values":{"limit":"10","currency":"EUR"},"author":"ann","comment":"First release"}`)
 	m.do("PUT", "/config/shop?merge", `{"values":{"limit":"50","banner":"Sale"},"author":"bob","comment":"More for the holidays"}`)

@@ -21,6 +21,9 @@ func init() {
 		{"console-gone-service", "the console names a lost service to a caller without rights to it", []edit{
 			{"internal/front/console/view/attention.go", ` && x.State().Access().Allows(path, x.Auth(), op.Read)`, ``},
 		}, "api"},
+		{"console-unseen-upload", "an upload applies another difference than the user has seen", []edit{
+			{"internal/front/console/view/upload.go", `in.Apply != out.Tag`, `false`},
+		}, "api"},
 		{"console-foreign-session", "the console shows the session of another account", []edit{
 			{"internal/front/console/view/sessions.go", ` || !handler.MaySee(x.State(), s, x.Auth())`, ``},
 		}, "api"},

@@ -21,6 +21,7 @@ const (
 	PulsePath   = ViewsPath + "pulse"
 	ClusterPath = ViewsPath + "cluster"
 	LoadPath    = ViewsPath + "load"
+	ImportPath  = ViewsPath + "import"
 )
 
 //go:embed ui

@@ -70,7 +70,8 @@ function Confirmation(q) {
   const [values, setValues] = useState({ Name: '', Data: '', Comment: '', retyped: '' })
   const [state, setState] = useState(/** @type {{busy?: boolean, progress?: string, problem?: Problem}} */ ({}))
   const command = typeof q.command === 'function' ? q.command(values) : q.command
-  const onInput = (/** @type {Typing} */ { currentTarget: { name, value } }) => setValues(old => ({ ...old, [name]: value }))
+  const onInput = (/** @type {{target: HTMLInputElement}} */ { target: { name, value, type, checked } }) =>
+    setValues(old => ({ ...old, [name]: type === 'checkbox' && !checked ? '' : value }))
   const visible = (text = '') => text.replace(/[\s\p{Cf}]/gu, '')
 
   async function submit(/** @type {Event} */ e) {
@@ -80,7 +81,7 @@ function Confirmation(q) {
     const report = (progress = '') => (setState({ busy: true, progress }), !!dialog?.open)
     const { data, problem } = await (q.run ? q.run(command, report, values) : send(command))
     setState({ problem })
-    if (problem) return dialog?.open || announce('Failed: ' + problem.detail)
+    if (problem) return dialog?.open || announce((problem.code === 'stopped' ? 'Stopped: ' : 'Failed: ') + problem.detail)
     dialog?.close()
     announce(typeof q.done === 'function' ? q.done(data) : q.done)
     q.onDone?.(data, values)
@@ -88,12 +89,12 @@ function Confirmation(q) {
 
   return html`
     <${Dialog} title=${q.title}>
-      <form onSubmit=${submit} autocomplete="off">
+      <form onSubmit=${submit} onInput=${onInput} autocomplete="off">
         <div class="dim">${q.text}</div>
         ${q.fields?.map(name => html`<label>${name}
-          <${name === 'Data' ? 'textarea' : 'input'} class="input m" name=${name} required=${name === 'Name'} onInput=${onInput} />
+          <${name === 'Data' ? 'textarea' : 'input'} class="input m" name=${name} required=${name === 'Name'} />
         </label>`)}
-        ${q.retype && html`<label>Type <bdi class="m">${q.retype}</bdi> to confirm<input class="input m" name="retyped" onInput=${onInput} /></label>`}
+        ${q.retype && html`<label>Type <bdi class="m">${q.retype}</bdi> to confirm<input class="input m" name="retyped" /></label>`}
         <${Copyable} text=${languages.coord(command)} />
         ${state.problem && html`<div role="alert"><${Failure} problem=${state.problem} /></div>`}
         <div class="tools">

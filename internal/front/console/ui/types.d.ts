@@ -79,6 +79,14 @@ type Stat = {
 type TreeNode = { path: string; data?: string | null; data_base64?: string; stat: Stat }
 type Child = { name: string; children?: number; ephemeral?: boolean; mzxid?: string }
 type Change = { zxid: string; time?: string; type: string; path: string; data?: string }
+type Upload = {
+  tag: string
+  counts: Record<string, number>
+  changes: { verb: 'create' | 'change' | 'delete'; path: string; details?: string[] }[]
+  notes?: string[]
+  extra: number
+  steps: number
+}
 type Identity = { scheme: string; id: string }
 type Grant = Identity & { perms: string }
 type Place = { path: string; perms: string }
@@ -120,7 +128,7 @@ type Instance = {
   since: string
   session?: string
 }
-type Queue = { queue: string; length: number; received: number; failed?: number; max_items: number; max_attempts?: number }
-type Item = { id: string; data: string; priority: number; pushed: string; attempts?: number; session?: string }
+type Queue = { queue: string; length: number; received: number; delayed?: number; failed?: number; max_items: number; max_attempts?: number; retry_delay?: string }
+type Item = { id: string; data: string; priority: number; pushed: string; attempts?: number; session?: string; due?: string; reason?: string }
 type Version = { app: string; version: number; author: string; comment: string; rolled_back_to?: number; time?: string }
 type Difference = { key: string; from: string | null; to: string | null }

@@ -4,7 +4,7 @@ import { Head } from '../dialogs.js'
 import { date, plural, timeOfDay } from '../format.js'
 import { escapePath, follow, view } from '../live.js'
 import { Empty, Failure, Filter, Finding, Missing, Name, PathForm } from '../parts.js'
-import { Places } from '../places.js'
+import { places, Places, waysFrom } from '../places.js'
 import { go, href } from '../route.js'
 import { Table } from '../table.js'
 
@@ -53,6 +53,8 @@ function Stream({ path = '' }) {
   const [filter, setFilter] = useState('')
   const [paused, setPaused] = useState(false)
   const { rows, total, start, next, gap, problem } = useEvents(path, filter, paused)
+  places.use()
+  const above = problem?.status === 403 && waysFrom(path).length > 0
   const shown = paused ? rows.filter(e => `${e.path}\n${e.type}`.toLowerCase().includes(filter.trim().toLowerCase())) : rows
   useCommands(!!next && {
     title: 'Continue from here', url: `/v1/watch${escapePath(path)}?since=${next}`, stream: true, coord: ['watch', path, '-R', '--since', next],
@@ -68,7 +70,7 @@ function Stream({ path = '' }) {
       </span>`}
     </div>
     ${gap && html`<${Finding} kind="warn" title="Some events are missing"><p class="dim">The member’s history no longer had them.</p><//>`}
-    ${problem && html`<${Failure} problem=${problem} />`}
+    ${above ? html`<p class="dim pager">You may not watch this path, but you have rights below it.</p>` : problem && html`<${Failure} problem=${problem} />`}
     ${shown.length ? html`<${Table} label="Events, newest first" columns=${columns} rows=${shown} id=${({ n = 0 }) => String(n)} />`
       : problem ? problem.status === 403 && html`<${Places} screen="events" />`
       : !next ? html`<${Missing} />`

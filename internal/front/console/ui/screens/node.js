@@ -11,6 +11,7 @@ import { go, href } from '../route.js'
 import { send } from '../socket.js'
 import { Grants } from './access.js'
 import { Code, drafts, Editor, maxLines, saving } from './editor.js'
+import { Files, saveFile, upload } from './files.js'
 import { prune } from './prune.js'
 import { commit, committing, isKey, isValue, useApplication } from './values.js'
 
@@ -29,13 +30,6 @@ const deleting = ({ path, stat }) => ({
   coord: ['rm', path, '--if-version', String(stat.version), ...(stat.num_children ? ['-R'] : [])],
   go: golang`err = client.Delete(ctx, ${path}, coord.IfMatch(node)` + (stat.num_children ? ', coord.Recursive())' : ')'),
 })
-
-/** @param {TreeNode} node */
-function download(node) {
-  const url = URL.createObjectURL(new Blob([bytesOf(node)], { type: 'application/octet-stream' }))
-  Object.assign(document.createElement('a'), { href: url, download: node.path.split('/').at(-1) || 'root' }).click()
-  URL.revokeObjectURL(url)
-}
 
 /** Asks for a new node: the one at path, or with child one below it. */
 function create(app = '', path = '', child = false) {
@@ -85,7 +79,7 @@ function Viewer({ node, app, onEdit }) {
   return html`
     <div class="tools">
       ${stat.data_length > 0 && html`<${Choice} label="Show the data as" options=${formats} value=${format} onChange=${choose} />
-        <button class="btn quiet" onClick=${() => download(node)}>Download</button>`}
+        <button class="btn quiet" onClick=${() => saveFile(path, '', bytesOf(node))}>Download</button>`}
       <div class="line right">
         <${Action} id="edit" onClick=${onEdit}>Edit<//>
         ${!stat.ephemeral_owner && html`<${Action} onClick=${() => create(app, path, true)}>New child…<//>`}
@@ -106,6 +100,7 @@ function About({ node: { path, stat } }) {
   }
   return html`<div>
     <${Section} title="Stat"><a href=${href('events', path)}>Watch events</a><//><${Facts} of=${facts} />
+    ${!stat.ephemeral_owner && html`<${Section} title="Subtree as a file" /><${Files} path=${path} />`}
     <${Section} title="ACL"><a href=${href('access', path)}>Check my rights</a><//>${acl && html`<${Grants} acl=${acl} />`}
   </div>`
 }
@@ -120,7 +115,7 @@ function Absent({ path, app, problem }) {
   return html`
     <${Missing} problem=${problem} />
     ${problem?.status === 403 && html`<${Places} />`}
-    ${problem?.status === 404 && html`<div class="tools"><${Action} onClick=${() => create(app, path)}>Create…<//></div>`}`
+    ${problem?.status === 404 && html`<div class="tools"><${Action} onClick=${() => create(app, path)}>Create…<//><${Action} onClick=${() => upload(path)}>Upload…<//></div>`}`
 }
 
 export function NodePane({ path = '' }) {

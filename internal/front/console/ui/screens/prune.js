@@ -1,5 +1,5 @@
 // Deletes a subtree of any size.
-import { count, plural } from '../format.js'
+import { count, plural, sentence } from '../format.js'
 import { nodeURL, sleep } from '../live.js'
 import { send } from '../socket.js'
 
@@ -18,7 +18,7 @@ export async function prune(command, top, total, progress) {
   /** @type {(paths: string[]) => Promise<Problem | undefined>} */
   async function remove(paths) {
     for (;;) {
-      if (!progress(`${count(deleted)} of ${plural(Math.max(total, deleted), 'node')} deleted`)) return { status: 0, code: 'stopped', detail: 'you have stopped the deletion' }
+      if (!progress(`${count(deleted)} of ${plural(Math.max(total, deleted), 'node')} deleted`)) return { status: 0, code: 'stopped', detail: '' }
       const txn = { checks: [{ path: top.path, if_match: top.stat.etag }], ops: paths.map(path => ({ op: 'delete', path, recursive: true })) }
       const { data, problem } = await send({ method: 'POST', url: '/v1/txn', body: JSON.stringify(txn) })
       if (!problem) {
@@ -42,5 +42,5 @@ export async function prune(command, top, total, progress) {
   }
   const problem = await remove([top.path])
   if (!problem) return { status: 200, data: { deleted } }
-  return { status: problem.status, problem: { ...problem, detail: `${plural(deleted, 'node')} deleted, the others remain: ${problem.detail}` } }
+  return { status: problem.status, problem: { ...problem, detail: `${plural(deleted, 'node')} deleted, and the others remain. ${sentence(problem.detail)}` } }
 }

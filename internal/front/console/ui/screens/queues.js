@@ -1,8 +1,8 @@
 import { html } from '../shared/preact.js'
 import { coord, golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
-import { count, plural } from '../format.js'
-import { useLive, view } from '../live.js'
+import { count, date, duration, plural } from '../format.js'
+import { clock, useLive, view } from '../live.js'
 import { Action, Age, Flag, Meter, Missing, Name, Section, SessionLink } from '../parts.js'
 import { DetailsHead, ListScreen } from '../table.js'
 
@@ -24,18 +24,25 @@ const commands = {
   }),
 }
 
+/** @param {{time: string}} props */
+const Due = ({ time }) => html`<span class="tag" title=${date(time)}>due in ${duration(Date.parse(time) - clock.use() + 999)}</span>`
+
 /** @param {{title: string, items: Item[], total: number, actions?: (id: string) => Content}} props */
 const Items = ({ title, items, total, actions }) => html`
   <${Section} title=${title}>${items.length < total && `The first ${items.length} of `}${count(total)}<//>
   <ol class="entries" aria-label=${title}>
     ${items.map(i => html`<li key=${i.id}>
-      <div class="line"><code class="cut" title=${i.data}>${i.data || '(empty)'}</code><span class="right"><${Age} since=${i.pushed} /></span></div>
+      <div class="line"><code class="cut" title=${i.data}>${i.data || '(empty)'}</code>${i.due && html`<${Due} time=${i.due} />`}<span class="right"><${Age} since=${i.pushed} /></span></div>
+      ${i.reason && html`<p class="dim">Last failure: <bdi>${i.reason}</bdi></p>`}
       <div class="line">
         <p class="note">${i.id}${i.priority > 0 && `, priority ${i.priority}`}${i.attempts && `, ${plural(i.attempts, 'attempt')}`}${i.session && ', received by '}<${SessionLink} id=${i.session} /></p>
         ${actions?.(i.id)}
       </div>
     </li>`)}
   </ol>`
+
+/** @param {Queue} queue */
+const retries = ({ retry_delay = '1s' }) => (retry_delay === '0s' ? 'Retries don’t wait.' : `The first retry waits for ${retry_delay}, later ones longer.`)
 
 function Details({ name = '' }) {
   /** @type {Live<{info: Queue, items: Item[], failed: Item[]}>} */
@@ -52,7 +59,7 @@ function Details({ name = '' }) {
   const actions = (id = '') => html`<${Action} kind="right" onClick=${() => retry(id)}>Retry…<//><${Action} kind="danger" onClick=${() => drop(id)}>Drop…<//>`
   return html`
     <${DetailsHead} name=${name}><${Action} onClick=${push}>Push…<//><//>
-    <p class="dim">Up to ${plural(data.info.max_items, 'item')}. An item fails after ${plural(data.info.max_attempts ?? 5, 'attempt')}.</p>
+    <p class="dim">Up to ${plural(data.info.max_items, 'item')}. An item fails after ${plural(data.info.max_attempts ?? 5, 'attempt')}. ${data.info.max_attempts !== 1 && retries(data.info)}</p>
     ${failed && html`<${Items} title="Failed" items=${data.failed} total=${data.info.failed} actions=${actions} />`}
     <${Items} title="Items" items=${data.items} total=${data.info.length} />`
 }
@@ -65,6 +72,7 @@ const list = {
     { title: 'Items', width: 96, class: 'num', cell: q => html`<${Flag} kind=${q.length >= 0.8 * q.max_items && 'warn'}>${count(q.length)}<//>` },
     { title: 'Of its limit', width: 160, class: 'optional', cell: q => html`<div class="line"><${Meter} part=${q.length / q.max_items} /><span class="note span">${count((100 * q.length) / q.max_items)} %</span></div>` },
     { title: 'In progress', width: 96, class: 'num', cell: q => count(q.received) },
+    { title: 'Delayed', width: 76, class: 'num', cell: q => count(q.delayed) },
     { title: 'Failed', width: 84, class: 'num', cell: q => html`<${Flag} kind=${q.failed && 'warn'}>${count(q.failed)}<//>` },
   ],
   empty: { title: 'There is no queue', command: coord('queues', 'push', 'jobs', 'hello') },

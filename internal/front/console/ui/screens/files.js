@@ -1,0 +1,99 @@
+// A subtree as a file, in the format of coord export and coord import.
+import { html, useState } from '../shared/preact.js'
+import { prefix, useCommands } from '../commands.js'
+import { ask } from '../dialogs.js'
+import { count, plural, sentence } from '../format.js'
+import { escapePath } from '../live.js'
+import { Action, Failure } from '../parts.js'
+import { authorization, failure, send } from '../socket.js'
+
+const maxUpload = 1 << 20 // as in view/upload.go
+const exportURL = (path = '', format = '') => `/v1/export${escapePath(path)}?format=${format}`
+const nameOf = (path = '') => path.split('/').at(-1) || 'root'
+
+/** @type {(path: string, extension: string, content: BlobPart) => void} */
+export function saveFile(path, extension, content) {
+  const url = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }))
+  Object.assign(document.createElement('a'), { href: url, download: nameOf(path) + extension }).click()
+  URL.revokeObjectURL(url)
+}
+
+/**
+ * The page's socket carries only whole answers, and an export is a stream of any size.
+ * @type {(path: string, format: string) => Promise<Problem | undefined>}
+ */
+async function download(path, format) {
+  try {
+    const answer = await fetch(prefix + exportURL(path, format), { headers: authorization.value ? { Authorization: authorization.value } : {} })
+    if (!answer.ok) return await answer.json()
+    saveFile(path, '.' + format, await answer.blob())
+  } catch {
+    return failure(0, 'not_connected', 'the download has broken off, and nothing was saved').problem
+  }
+}
+
+/** @type {(path: string, file: File | undefined, prune: boolean, tag?: string) => Command} */
+const importing = (path, file, prune, tag = '') => ({
+  title: 'Upload a subtree', method: 'POST',
+  url: '/ui/views/import?' + new URLSearchParams({ path, file: file?.name ?? '', ...(prune && { prune: 'true' }), ...(tag && { apply: tag }) }),
+  coord: ['import', ...(prune ? ['--prune'] : []), ...(tag ? [] : ['--dry-run']), '--', path, file?.name ?? 'FILE'],
+})
+
+/** @param {{of: Upload}} props */
+function Changes({ of: { counts, changes, notes, extra, steps } }) {
+  const total = Object.values(counts).reduce((sum, n) => sum + n, 0)
+  const lines = { create: ['ins', '+'], change: ['p', '~'], delete: ['del', '−'] }
+  return html`
+    <p>${total ? Object.entries(counts).map(([verb, n]) => `${plural(n, 'node')} to ${verb}`).join(', ') : 'Nothing to change'}.</p>
+    ${total > 0 && html`<div class="diff m" tabindex="0" role="group" aria-label="Differences">
+      ${changes.map(c => html`<${lines[c.verb][0]}>${lines[c.verb][1]} <bdi>${c.path}</bdi>${c.details?.map(line => '\n    ' + line)}<//>`)}
+      ${total > changes.length && html`<p>… and ${count(total - changes.length)} more</p>`}
+    </div>`}
+    ${extra > 0 && html`<p class="note">Not in the file, and kept: ${plural(extra, 'node')}.</p>`}
+    ${steps > 1 && html`<p class="note">This takes ${steps} transactions, so others can see the subtree partly changed.</p>`}
+    ${notes?.map(note => html`<p class="note warn">${sentence(note)}.</p>`)}`
+}
+
+/** Asks for a file, shows what it would change, and asks again. */
+export function upload(path = '') {
+  let [file, body] = [/** @type {File | undefined} */ (undefined), new Uint8Array()]
+  const choose = (/** @type {Typing} */ e) => (file = e.currentTarget.files?.[0])
+  const differs = (/** @type {Upload} */ d) => d.steps > 0 || !!d.notes
+
+  /** @type {(difference: Upload, prune: boolean) => void} */
+  const confirm = (difference, prune) => ask({
+    title: `Apply ${file?.name} to ${path}?`, text: html`<${Changes} of=${difference} />`, retype: difference.counts.delete ? nameOf(path) : undefined,
+    button: 'Apply', done: 'File applied', command: { ...importing(path, file, prune, difference.tag), body },
+  })
+  ask({
+    title: `Upload a file to ${path}`, button: 'Compare', command: v => importing(path, file, !!v.prune),
+    done: d => (differs(d) ? '' : 'Nothing to change'), onDone: (d, v) => differs(d) && confirm(d, !!v.prune),
+    text: html`You see the difference before anything changes.
+      <label class="pager choose">YAML or JSON, as from a download or coord export<input type="file" name="file" required onInput=${choose} /></label>
+      <label class="line pager"><input type="checkbox" name="prune" />Delete or reset what the file doesn’t have</label>`,
+    async run(command) {
+      if (!file || file.size > maxUpload) return failure(413, 'too_large', 'the console uploads files of up to 1 MiB; use coord import')
+      try {
+        body = new Uint8Array(await file.arrayBuffer())
+      } catch {
+        return failure(400, 'bad_request', 'the file has changed or can’t be read; choose it again')
+      }
+      return send({ ...command, body })
+    },
+  })
+}
+
+export function Files({ path = '' }) {
+  const [{ busy, problem }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem}} */ ({}))
+  useCommands({ title: 'Download the subtree', url: exportURL(path, 'yaml'), coord: ['export', path] })
+  async function get(format = '') {
+    setState({ busy: true })
+    setState({ problem: await download(path, format) })
+  }
+  return html`
+    <div class="tools" role="group" aria-label="The subtree as a file">
+      ${['YAML', 'JSON'].map(f => html`<button class="btn" aria-label="Download as ${f}" disabled=${busy} onClick=${() => get(f.toLowerCase())}>↓ ${f}</button>`)}
+      <${Action} onClick=${() => upload(path)}>Upload…<//>
+    </div>
+    <div role="alert">${problem && html`<${Failure} problem=${problem} />`}</div>`
+}

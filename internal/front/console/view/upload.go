@@ -1,0 +1,127 @@
+package view
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
+	"github.com/coord-kv/coord/op"
+)
+
+// The member compares in its own memory, which coord import spares it.
+const (
+	maxUploadBytes = 1 << 20
+	maxUploadNodes = 100_000 // of the subtree before the upload
+	maxShown       = 200     // changes and notes
+)
+
+// comparing lets one upload at a time use that memory.
+var comparing = make(chan struct{}, 1)
+
+// Upload is a file in the format of coord export, for the subtree at Path.
+type Upload struct {
+	Path  string `json:"path"`
+	File  string `json:"file"`  // its name
+	Prune bool   `json:"prune"` // delete what the file lacks
+	Apply string `json:"apply"` // Difference.Tag of a comparison; without it, nothing changes
+	spec.Data
+}
+
+// Difference is what an upload changes.
+type Difference struct {
+	Tag     string         `json:"tag"`
+	Counts  map[string]int `json:"counts"` // by verb
+	Changes []change       `json:"changes"`
+	Notes   []string       `json:"notes,omitempty"`
+	Extra   int            `json:"extra"` // nodes that only pruning would delete
+	Steps   int            `json:"steps"`
+}
+
+type change struct {
+	Verb    string   `json:"verb"`
+	Path    string   `json:"path"`
+	Details []string `json:"details,omitempty"`
+}
+
+// Import compares a file with a subtree. It applies the difference only if that is still the one which the user has seen.
+func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, error) {
+	if err := op.CheckPath(in.Path); err != nil {
+		return nil, err
+	}
+	select {
+	case comparing <- struct{}{}:
+		defer func() { <-comparing }()
+	case <-ctx.Done():
+		return nil, op.Errorf(op.Overloaded, "the member is busy with other uploads")
+	}
+	plan, err := compare(x, in)
+	if err != nil {
+		return nil, err
+	}
+	out, steps := newDifference(x, plan), plan.Steps()
+	if out.Steps = len(steps); in.Apply == "" {
+		return out, nil
+	}
+	if in.Apply != out.Tag {
+		return nil, op.Errorf(op.PreconditionFailed, "the subtree has changed since the comparison; nothing was changed, so upload the file again")
+	}
+	for i, s := range steps {
+		err := s.Apply(func(o op.Op) error { _, err := x.Do(ctx, o); return err })
+		if e, ok := errors.AsType[*op.Error](err); ok && (i > 0 || err != error(e)) { // the API shows only the *op.Error
+			failed := *e
+			if failed.Detail = err.Error(); i > 0 {
+				failed.Detail = fmt.Sprintf("%d of %d steps are applied; then %v", i, len(steps), err)
+			}
+			err = &failed
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
+	v := x.State()
+	switch below, _ := v.Usage(in.Path); {
+	case !v.Access().Allows(in.Path, x.Auth(), op.Read), below.Nodes > 0 && !v.May(in.Path, x.Auth(), op.Read):
+		return nil, &op.Error{Code: op.Denied, Path: in.Path}
+	case len(in.Bytes) > maxUploadBytes, below.Nodes > maxUploadNodes:
+		return nil, op.Errorf(op.TooLarge, "the console uploads files of up to 1 MiB to subtrees of up to 100,000 nodes; use coord import")
+	}
+	var plan *treefile.Plan
+	file, err := treefile.Parse(in.File, in.Bytes)
+	if err == nil {
+		plan, err = file.Plan(in.Path, handler.SubtreeSource(v, in.Path, x.Auth()), v.Limits(), in.Prune)
+	}
+	if _, known := errors.AsType[*op.Error](err); err != nil && !known {
+		err = op.Errorf(op.BadRequest, "%.200s: %v", in.File, err)
+	}
+	return plan, err
+}
+
+func newDifference(x handler.Request, plan *treefile.Plan) *Difference {
+	out := &Difference{Counts: map[string]int{}, Changes: []change{}, Notes: first(plan.Notes, maxShown), Extra: plan.Extra}
+	tag, values := sha256.New(), false
+	for _, c := range plan.Changes {
+		out.Counts[c.Verb()]++
+		fmt.Fprintf(tag, "%s %q\n", c.Verb(), c.Path)
+		if c.Old != nil {
+			fmt.Fprintln(tag, c.Old.Stat.ETag(), c.Old.Stat.Aversion, c.Old.Quota)
+		}
+		if len(out.Changes) < maxShown {
+			out.Changes = append(out.Changes, change{c.Verb(), c.Path, c.Details()})
+		}
+		values = values || strings.HasPrefix(c.Path, appconfig.Dir+"/") && op.Depth(c.Path) == 3 && childCount(x, op.Parent(c.Path)+"/.history") > 0
+	}
+	if out.Tag = fmt.Sprintf("%.16x", tag.Sum(nil)); values {
+		out.Notes = append([]string{"values of a configuration change without a new version; coord config set -f makes one"}, out.Notes...)
+	}
+	return out
+}
