@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
@@ -112,6 +114,44 @@ func TestRate(t *testing.T) {
 	})
 }
 
+// inDebt returns n clients whose account has used up its rate for a long time. Each has sent a write, which waits.
+func (w *world) inDebt(n int) (all []*client) {
+	w.addAccount(1)
+	for i := range n {
+		c := w.connect()
+		if c.call(jute.OK, jute.OpAuth, digest(token)); i == 0 {
+			c.call(jute.OK, jute.OpMulti, multi(jute.OpSetData, slices.Repeat([][]byte{set("/", nil)}, 1000)...))
+		}
+		c.Send(jute.OpSetData, set("/", nil))
+		c.Flush()
+		all = append(all, c)
+	}
+	return all
+}
+
+// TestWaitingDoesNotKeepLocks: while a request waits, the port can't see that its client is gone.
+func TestWaitingDoesNotKeepLocks(t *testing.T) {
+	run(t, nil, func(w *world) {
+		c := w.inDebt(1)[0]
+		c.Close()
+		if time.Sleep(2 * timeout); w.alive(c) {
+			w.Error("the session of a dead client doesn't expire")
+		}
+	})
+}
+
+// TestWaitingCostsLittle: the clients of an account that is above its rate don't keep the member busy.
+func TestWaitingCostsLittle(t *testing.T) {
+	run(t, func(c *Config) { c.Limits.DrainTimeout = time.Millisecond }, func(w *world) {
+		clients := w.inDebt(2 * pollersPerInterval)
+		before := w.lookups.Load()
+		time.Sleep(time.Second / 10)
+		if n := (w.lookups.Load() - before) / int64(len(clients)); n > 25 {
+			w.Errorf("each client's rate was checked %d times", n)
+		}
+	})
+}
+
 func passwordOf(name string) (string, bool) { return "secret", name == "chris" }
 
 // TestVerifyDigest uses the example of RFC 2831.
@@ -162,6 +202,7 @@ func TestWords(t *testing.T) {
 		c := w.resume(zkclient.Session{Timeout: 40 * time.Second}) // without half-closed connections, each word takes a second
 		c.call(jute.OK, jute.OpCreate, newNode("/e", jute.Ephemeral))
 		c.call(jute.OK, jute.OpExists, read("/e", true))
+		synctest.Wait() // a reply is counted after it is sent
 		for _, test := range [][2]string{
 			{"srvr\n", `Zookeeper version: ` + version + summary},
 			{"stat\r\n", `Zookeeper version: ` + version + `Clients:\n /10\.0\.0\.1:1234\[1\]\(queued=0,recved=3,sent=3\)\n\n` + summary},

@@ -147,7 +147,7 @@ func (c *conn) release() {
 
 // await sends what becomes ready until done returns true, or the connection is closed. Only the reader calls it.
 func (c *conn) await(done func() bool) (open bool) {
-	for !done() {
+	for began := time.Duration(c.heard.Load()); !done(); {
 		if c.send(); done() {
 			break
 		}
@@ -161,30 +161,41 @@ func (c *conn) await(done func() bool) (open bool) {
 		if closed {
 			return false
 		}
-		if !blocked { // the delay isn't the client's fault, and its pings can't be read meanwhile
+		// The delay isn't the client's fault, and its pings can't be read meanwhile. Nor can the end of its connection, so a
+		// client that would have given up by now may be dead.
+		if !blocked && c.s.now()-began < c.timeout*2/3 {
 			c.hear()
 		}
 	}
 	return true
 }
 
-// pollInterval is the time between two attempts to get a share of a pool or a rate, which don't signal when there is room.
-const pollInterval = 5 * time.Millisecond
+// pollInterval is the time between two attempts to get a share of a pool or a rate, which don't signal when there is room. It
+// grows with each pollersPerInterval connections that wait, so that all of them together take bounded time.
+const (
+	pollInterval       = 5 * time.Millisecond
+	pollersPerInterval = 50
+)
 
 // poll is await for a condition that changes without a call of wake.
 func (c *conn) poll(try func() bool) (open bool) {
 	var retry *time.Timer
-	return c.await(func() bool {
+	open = c.await(func() bool {
 		switch {
 		case try():
 			return true
 		case retry == nil:
+			c.s.pollers.Add(1)
 			retry = time.AfterFunc(pollInterval, c.wake)
 		default:
-			retry.Reset(pollInterval)
+			retry.Reset(pollInterval * time.Duration(1+c.s.pollers.Load()/pollersPerInterval))
 		}
 		return false
 	})
+	if retry != nil {
+		c.s.pollers.Add(-1)
+	}
+	return open
 }
 
 // request is a frame after the handshake.

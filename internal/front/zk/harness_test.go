@@ -36,7 +36,8 @@ type world struct {
 // faulty is a member whose answers a test can replace.
 type faulty struct {
 	*member.Member
-	cutOff    atomic.Bool // keep-alives get no answer
+	cutOff    atomic.Bool  // keep-alives get no answer
+	lookups   atomic.Int64 // of the accounts and rules
 	stale     atomic.Pointer[op.Error]
 	intercept atomic.Pointer[func(r *op.Request, done func(*op.Result)) (taken bool)]
 }
@@ -55,6 +56,11 @@ func (f *faulty) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(er
 	if !f.cutOff.Load() {
 		f.Member.KeepAliveHeard(id, ago, done, timeout)
 	}
+}
+
+func (f *faulty) Access() *fsm.Access {
+	f.lookups.Add(1)
+	return f.Member.Access()
 }
 
 func (f *faulty) Stale() (*op.Error, <-chan struct{}) { return f.stale.Load(), nil }
@@ -89,6 +95,7 @@ func run(t *testing.T, adjust func(*Config), test func(w *world)) {
 			port.Wait()
 			end()
 			all.Wait()
+			synctest.Wait() // for the goroutines that write to sockets and close them
 			synctest.Wait() // for the goroutines that close sockets
 			for _, p := range c.Guard.Frontend().Pools() {
 				if used := p.Usage().Used; used != 0 {

@@ -64,7 +64,8 @@ type Server struct {
 	senders senders
 	spare   sync.Pool // of *write
 	started time.Time
-	leads   atomic.Bool // up to a second old; only for metrics
+	leads   atomic.Bool  // up to a second old; only for metrics
+	pollers atomic.Int64 // connections that wait in poll
 
 	mu       sync.Mutex
 	open     int    // connections, also those without a session
