@@ -172,8 +172,8 @@ func (s *snapshotReader) trailers(t *tree) {
 		zxid, version := s.long(), s.int()
 		if version < digestVersion {
 			s.buffer()
-		} else if digest := uint64(s.long()); version == digestVersion && zxid == t.zxid && zxid > 0 {
-			t.digest = &digest
+		} else if digest := uint64(s.long()); version == digestVersion && zxid >= max(t.zxid, 1) {
+			t.digest = &digest // a later zxid is that of a record, which replaces the digest unless it changes nothing
 		}
 		s.reaches(zxid)
 		s.seal()

@@ -62,7 +62,7 @@ func randomWrite(r *rand.Rand) request {
 	case 5:
 		return request{jute.OpCheck, jute.AppendInt(text(path), -1)}
 	}
-	return request{jute.OpSetData, set([]string{path, path, path, "/"}[r.IntN(4)], randomData(r))}
+	return request{jute.OpSetData, set(path, randomData(r))}
 }
 
 func randomRequest(r *rand.Rand) request {
@@ -188,8 +188,10 @@ func TestSeeded(t *testing.T) {
 	}
 }
 
-// fill creates enough nodes that many writes overlap each snapshot.
+// fill creates enough nodes that many writes overlap each snapshot. Only this function sets the data of the root: ZooKeeper records
+// wrong digests while such a write is in progress together with a change of the root's children.
 func fill(t *testing.T, c *zkclient.Conn) {
+	call(t, c, jute.OpSetData, set("/", []byte("root")))
 	call(t, c, jute.OpCreate, create("/queue", nil, op.OpenACL, jute.Persistent))
 	var all []request
 	for i := range 2000 {
