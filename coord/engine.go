@@ -150,6 +150,9 @@ func (e *engine) connect() transport {
 				return a.got
 			}
 			a.got.close()
+			if errors.Is(err, ErrDenied) && e.proveOwn() {
+				return nil
+			}
 			err = fmt.Errorf("%s: %w", t.Endpoint, err)
 		}
 		if e.life.Err() != nil {
@@ -283,13 +286,21 @@ func (e *engine) greeting() *frame.Hello {
 		}
 		h.Resume = &frame.Resume{Session: e.session, Secret: e.open.Secret, Nonce: e.nonce}
 	case e.open != nil:
-		open := *e.open
-		h.Open = &open
-		if e.open.Identity != "" {
-			e.open.ProofSecret = e.open.Secret // if the answer is lost, the next attempt replaces the session that may be open
-		}
+		h.Open = new(*e.open)
 	}
 	return h
+}
+
+// proveOwn is called after a denial. An earlier attempt whose answer was lost may have replaced the previous session of the
+// identity already, so further attempts prove the new secret. It reports whether they differ from the denied one.
+func (e *engine) proveOwn() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.open == nil || e.session != 0 || e.open.Identity == "" || slices.Equal(e.open.ProofSecret, e.open.Secret) {
+		return false
+	}
+	e.open.ProofSecret = e.open.Secret
+	return true
 }
 
 const clientName = "coord-go"

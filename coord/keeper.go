@@ -85,11 +85,10 @@ func successors() SessionOption {
 	identity := "keeper " + rand.Text()
 	var secret []byte
 	return sessionOption(func(o *frame.Open) {
-		if o.Identity = cmp.Or(o.Identity, identity); secret == nil {
+		if secret == nil {
 			secret = o.Secret
-		} else {
-			o.Secret, o.ProofSecret = secret, secret
 		}
+		o.Identity, o.Secret = cmp.Or(o.Identity, identity), secret
 	})
 }
 

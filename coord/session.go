@@ -27,6 +27,9 @@ func newSession(ctx context.Context, c *Client, opts []SessionOption) *Session {
 	for _, o := range opts {
 		o.applySession(open)
 	}
+	if open.Identity != "" && len(open.ProofSecret) != len(open.Secret) {
+		open.ProofSecret = open.Secret // if an answer is lost, the next attempt replaces the session that may be open
+	}
 	e := newEngine(ctx, c.cfg, open)
 	return &Session{tree{e}, new(sync.OnceValue(func() <-chan struct{} { return c.sendOff(e) }))}
 }
