@@ -191,14 +191,18 @@ func (c *Cache) follow(s *subscription, loaded bool) error {
 		next    *draft    // nil if all events are in the copy
 		asked   time.Time // when the last check began
 		newest  Zxid      // position of the cluster at that time
+		visible bool      // the caller could read the top node then
 		waiting bool      // the copy hasn't reached newest yet
 	)
 	for c.ctx.Err() == nil {
 		if loaded && !waiting && time.Since(asked) >= cacheCheck {
 			asked = time.Now()
-			newest, waiting = c.check(s)
+			newest, visible, waiting = c.check(s)
 		}
 		if waiting && c.zxid >= newest {
+			if visible != (c.nodes[c.path] != nil) { // the ACL of a recipe above the path has changed, which causes no event here
+				return errReload
+			}
 			c.mu.Lock()
 			c.asOf, waiting = asked, false
 			c.mu.Unlock()
@@ -239,15 +243,20 @@ func (c *Cache) follow(s *subscription, loaded bool) error {
 	return context.Cause(c.ctx)
 }
 
-// check returns the current position of the cluster. It returns false if there is none in time, or if the watch has ended,
-// because the position may then be one of another cluster.
-func (c *Cache) check(s *subscription) (Zxid, bool) {
+// check returns the current position of the cluster, and whether the caller can read the top node there. ok is false if there
+// is no answer in time, or if the watch has ended, because the position may then be one of another cluster.
+func (c *Cache) check(s *subscription) (at Zxid, visible, ok bool) {
 	ctx, cancel := context.WithTimeout(c.ctx, cacheCheck)
 	defer cancel()
-	at, err := c.t.Sync(ctx)
+	res, err := conn{c.t}.Read(ctx, &op.Children{Path: c.path, Limit: 1}, op.ReadOptions{Level: op.Linearizable})
+	if e, refused := errors.AsType[*Error](err); refused && e.Outcome == Decided && (e.Code == op.NoNode || e.Code == op.Denied) {
+		at, ok = e.Zxid, true
+	} else if err == nil {
+		at, visible, ok = res.Zxid, true, true
+	}
 	c.t.e.mu.Lock()
 	defer c.t.e.mu.Unlock()
-	return at, err == nil && s.err == nil
+	return at, visible, ok && s.err == nil
 }
 
 // draft has changes that aren't in the copy yet. An event has no data if its node has changed again, so the changes make a
@@ -290,7 +299,7 @@ func (c *Cache) replace(it item) {
 		nodes[path] = nil
 	}
 	for i := range it.nodes {
-		if n := &it.nodes[i]; n.Stat.Czxid != 0 || n.Path == op.Root { // otherwise the caller may not read it
+		if n := &it.nodes[i]; !n.Unreadable() {
 			nodes[n.Path] = &CachedNode{n.Path, n.Data, n.Stat.Version, n.Stat.Mzxid}
 		}
 	}

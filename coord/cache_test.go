@@ -297,6 +297,25 @@ func TestCacheInOutage(t *testing.T) {
 	})
 }
 
+// TestCacheInRecipe: the ACL of a recipe hides and reveals the nodes below it without an event for them.
+func TestCacheInRecipe(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		const path = "/config/shop/limit"
+		ctx, ann := w.Context(), w.Cluster.Client(w, coord.WithBasicAuth("ann", "pw"))
+		clustertest.Must(ann.Create(ctx, path, nil, coord.Parents()))
+		c := clustertest.Must(w.Client.Cache(ctx, path, nil))
+		defer c.Close()
+		for _, acl := range [][]op.ACL{ownACL, op.OpenACL} {
+			clustertest.Must(ann.Conn().Do(ctx, &op.SetACL{Path: op.Parent(path), ACL: acl, Version: op.AnyVersion}))
+			time.Sleep(15 * time.Second) // virtual
+			open, age := slices.Equal(acl, op.OpenACL), time.Since(c.AsOf())
+			if errors.Is(c.Err(), coord.ErrDenied) == open || (age < 11*time.Second) != open {
+				w.Errorf("with %v, the error is %v, and the age %s", acl, c.Err(), age)
+			}
+		}
+	})
+}
+
 func TestCacheOfReplacedCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, replace := clustertest.Replaceable(t)
