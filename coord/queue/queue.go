@@ -100,9 +100,9 @@ func Fenced(t coord.Token) PushOption {
 	return func(p *pushing) { p.Fences = append(p.Fences, t.Check()) }
 }
 
-// IdempotencyKey makes it safe to repeat a push: one with the same key, data and options returns the first result, and
-// adds no item. With other data or options, the error has the code key_mismatch. To repeat a push after a restart or in
-// another process, push with a *coord.Client: the key of a *coord.Session belongs to that session. See coord.IdempotencyKey.
+// IdempotencyKey makes it safe to repeat a push: one with the same key, data and options returns the first result, even
+// ErrFull, and adds no item. With other data or options, the error has the code key_mismatch. To repeat a push after a restart or
+// in another process, push with a *coord.Client: the key of a *coord.Session belongs to that session. See coord.IdempotencyKey.
 func IdempotencyKey(key string) PushOption { return func(p *pushing) { p.key = key } }
 
 // keyed gives each write of one push its own key, because a push may have to create the queue first. A repetition gets

@@ -35,3 +35,23 @@ func TestConfigRunFiles(t *testing.T) {
 		}
 	}
 }
+
+// TestConfigRunFirstVersion: a template leaves out a node without a port, and --require also applies to the file of --fallback.
+func TestConfigRunFirstVersion(t *testing.T) {
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("tmpl", []byte(`{{range service "web"}}{{.HostPort}};{{end}}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := func(line string) result { return execute(t.Context(), "", strings.Fields(line)...) }
+	run(`set -p /services/web/a {"address":"10.0.0.1","status":"passing"}`)
+	run(`set -p /services/web/b {"address":"10.0.0.2","status":"passing","port":80}`)
+	r := run("config run shop --template tmpl:out --fallback saved -- true")
+	if out, _ := os.ReadFile("out"); r.code != 0 || string(out) != "10.0.0.2:80;" {
+		t.Errorf("the file has %q; exit code %d, %s", out, r.code, r.err)
+	}
+	r = run("config run shop --require --fallback saved --endpoints unix:nobody.sock -- true")
+	if r.code != command.ExitWrapper || !strings.Contains(r.err, "saved has no configuration") {
+		t.Errorf("exit code %d, %s", r.code, r.err)
+	}
+}

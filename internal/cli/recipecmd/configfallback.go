@@ -68,6 +68,9 @@ func (s *configRunner) fallBack(ctx context.Context, why *command.Error) error {
 		return why
 	}
 	x, saved, err := s.load()
+	if err == nil && s.require && unwritten(x) {
+		err = fmt.Errorf("%s has no configuration, which --require forbids", s.fallback)
+	}
 	if err == nil {
 		s.now, err = s.make(ctx, x)
 	}

@@ -65,7 +65,8 @@ func (l *listedServices) list(ctx context.Context, name string, tags []string) (
 		l.used[name] = all
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(x discovery.Instance) bool {
-		return !plainAddress.MatchString(x.Address) || slices.ContainsFunc(tags, func(t string) bool { return !slices.Contains(x.Tags, t) })
+		unusable := !plainAddress.MatchString(x.Address) || x.Port == 0 // nginx would refuse the whole file
+		return unusable || slices.ContainsFunc(tags, func(t string) bool { return !slices.Contains(x.Tags, t) })
 	}), nil
 }
 

@@ -119,7 +119,13 @@ func (o *popFlags) use(ctx context.Context, a *command.Invocation, s *coord.Sess
 	}
 	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
 		What: fmt.Sprintf("item %s of queue %q", x.ID, args[0]), See: command.Proposal("queues show", args[0]),
-		Ctx: x.Context(), Release: x.Return, Stdin: bytes.NewReader(x.Data),
+		Ctx: x.Context(), Stdin: bytes.NewReader(x.Data),
+		Release: func(limited context.Context) error {
+			if ctx.Err() != nil {
+				return x.Return(limited)
+			}
+			return x.Fail(limited, args[1]+" could not be run")
+		},
 		Env: []string{"COORD_QUEUE=" + args[0], "COORD_ITEM=" + x.ID, fmt.Sprintf("COORD_ITEM_TOKEN=%d", x.Token), fmt.Sprintf("COORD_ITEM_ATTEMPTS=%d", x.Attempts)},
 		Ended: func(ctx context.Context, r child.Result) error {
 			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
