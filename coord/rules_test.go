@@ -222,7 +222,7 @@ var rules = []rule{
 		}
 		return err
 	}},
-	{covers: "coord.Ask coord.Client.Do coord.Client.Backup", use: func(ctx context.Context, x *trial) error {
+	{covers: "coord.Ask coord.Client.Do coord.Client.Backup coord.Client.Download", use: func(ctx context.Context, x *trial) error {
 		if _, _, err := coord.Ask(ctx, x.c, spec.WhoAmI, &spec.None{}); err != nil {
 			return err
 		}
@@ -301,6 +301,9 @@ var rules = []rule{
 	{covers: "queue.Queue.Receive", use: receiving((*queue.Queue).Receive, (*queue.Item).Ack)},
 	{covers: "queue.Item.Ack", prepare: pushed, use: receiving((*queue.Queue).Receive, (*queue.Item).Ack), check: unusedReceiptIsUndone},
 	{covers: "queue.Queue.TryReceive queue.Item.Return", prepare: pushed, use: receiving((*queue.Queue).TryReceive, (*queue.Item).Return)},
+	{covers: "queue.Item.Fail", prepare: pushed, use: receiving((*queue.Queue).Receive, func(x *queue.Item, ctx context.Context) error {
+		return x.Fail(ctx, "no database")
+	})},
 	{covers: "queue.Queue.Do", prepare: pushed, check: unusedReceiptIsUndone, use: func(ctx context.Context, x *trial) error {
 		return queue.New(x.s, x.name).Do(ctx, func(ctx context.Context, _ *queue.Item) error { return x.do(ctx) })
 	}},
