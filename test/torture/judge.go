@@ -118,7 +118,9 @@ func (r *record) complete(counts map[string]int) error {
 			}
 		}
 	}
-	h.Roles = append(initial, h.Roles...)
+	if h.Roles = append(initial, h.Roles...); r.Broken != "" {
+		h.Roles = nil // the round has ended without final states to compare them with
+	}
 	for _, c := range writes {
 		if c.Decided() && !slices.ContainsFunc(c.Attempts, func(a check.Attempt) bool { return a.Result != nil }) {
 			c.Attempts = append(c.Attempts, check.Attempt{Result: c.Result}) // which no entry has
