@@ -30,6 +30,9 @@ func (p protocol) newClient(r *round) client {
 // callTime is how long a client waits for an answer. It is longer than the members' request-timeout.
 const callTime = 3 * time.Second
 
+// drift is the part of its timeout on which a client doesn't rely, like the Go client: members count in whole milliseconds.
+const drift = shortTTL / 100
+
 // client uses the cluster through one protocol. It has the addresses of all machines.
 type client interface {
 	// do makes a read, or a write if ro is nil. The result is nil if there was no answer. If the protocol's front end

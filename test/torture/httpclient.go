@@ -198,7 +198,7 @@ func (c *httpClient) lease(method, action string) bool {
 func (c *httpClient) keepAlive() time.Time {
 	for range 2 {
 		if sent := time.Now(); c.lease("PUT", "/keepalive") {
-			return sent.Add(c.ttl)
+			return sent.Add(c.ttl - drift)
 		}
 	}
 	return time.Time{}

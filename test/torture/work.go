@@ -246,7 +246,7 @@ func (a *actor) useRegisters() {
 	for a.goesOn() {
 		path := a.hot()
 		res := a.read(path)
-		if res == nil || res.Err != nil || rand.IntN(4) > 0 {
+		if res == nil || res.Err != nil || rand.IntN(6) > 0 {
 			continue
 		}
 		set, start := &op.Set{Path: path, Data: a.unique(), If: op.Cond{Version: res.Stat.Version}}, a.r.now()
@@ -337,8 +337,10 @@ func (a *actor) useQueue() {
 				}
 			}
 		}
-		if c, ok := a.client.(consumer); ok && !(a.consume(c) && a.consume(c)) {
-			return
+		for range 2 { // also the items of the client that only pushes
+			if c, ok := a.client.(consumer); ok && !a.consume(c) {
+				return
+			}
 		}
 	}
 }

@@ -221,7 +221,7 @@ func (c *zooKeeperClient) keepAlive() time.Time {
 	for range 2 {
 		sent := time.Now()
 		if got, ok := c.request(false, jute.OpPing, nil); ok && got.Code == jute.OK {
-			return sent.Add(c.session.Timeout)
+			return sent.Add(c.session.Timeout - drift)
 		}
 	}
 	return time.Time{}
