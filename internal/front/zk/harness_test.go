@@ -96,7 +96,6 @@ func run(t *testing.T, adjust func(*Config), test func(w *world)) {
 			end()
 			all.Wait()
 			synctest.Wait() // for the goroutines that write to sockets and close them
-			synctest.Wait() // for the goroutines that close sockets
 			for _, p := range c.Guard.Frontend().Pools() {
 				if used := p.Usage().Used; used != 0 {
 					t.Errorf("%d of the pool %s aren't given back", used, p.Name)
