@@ -4,7 +4,7 @@
 //	deadline   limits how long a request waits
 //	memory     finds out how much memory the process may use
 //	phrase     words quantities for messages
-//	socket     reads and writes sockets without waiting
+//	socket     reads and writes sockets without waiting, and watches idle ones
 //	suggest    finds the name that a misspelt one may mean
 //	suspend    measures the time in which the machine sleeps
 //	userfile   reads files that users write, in the encodings that editors and other programs use

@@ -1,7 +1,13 @@
 package e2e
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"sync"
@@ -11,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func startZooKeeperPorts(t *testing.T) *cluster {
@@ -203,4 +210,33 @@ func TestZooKeeperPortAfterUpgrade(t *testing.T) {
 		t.Error("a node of the old release has other data")
 	}
 	callZK(t, client, jute.OpCreate, zkCreate("/before/a/c", jute.Ephemeral))
+}
+
+// TestZooKeeperIdleSessions: idle connections have no goroutine, but get their notifications, and end with the member.
+func TestZooKeeperIdleSessions(t *testing.T) {
+	t.Parallel()
+	testenv.NeedLinux(t, "epoll")
+	p := (&cluster{t: t, env: steady, prepare: withZooKeeperPort(t)}).startMembers(t, 1).members[0]
+	admin := http.Client{Transport: &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+		return net.Dial("unix", filepath.Join(p.dir, "admin.sock"))
+	}}}
+	readers := func() bool {
+		resp := orPanic(admin.Get("http://localhost/debug/pprof/goroutine?debug=1"))
+		defer resp.Body.Close()
+		return bytes.Contains(orPanic(io.ReadAll(resp.Body)), []byte("zk.(*conn).readAll"))
+	}
+	idle, writer := p.connectZK(t, withoutPings), p.connectZK(t, withoutPings)
+	callZK(t, idle, jute.OpGetChildren, zkRead("/", true))
+	if !readers() {
+		t.Error("a busy connection has no reader")
+	}
+	callZK(t, idle, jute.OpPing, nil)
+	pollUntil(t, "the end of the readers", func() bool { return !readers() })
+	callZK(t, writer, jute.OpCreate, zkCreate("/a", jute.Persistent))
+	if n, err := idle.Receive(); err != nil || n.Xid != jute.XidNotification {
+		t.Errorf("xid %d and error %v instead of a notification", n.Xid, err)
+	}
+	if code := p.terminate(); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
 }

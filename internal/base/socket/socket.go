@@ -1,4 +1,4 @@
-// Package socket reads and writes network connections with system calls that don't wait.
+// Package socket reads and writes network connections with system calls that don't wait, and watches idle ones for input.
 package socket
 
 import (
@@ -90,4 +90,10 @@ func (w *Writer) Try(p []byte) []byte {
 	w.raw.Control(w.write)
 	p, w.rest = w.rest, nil
 	return p
+}
+
+// Watcher stands in for the reader of a socket that a Poller watches.
+type Watcher interface {
+	// HasInput must not block, because one goroutine serves all sockets.
+	HasInput()
 }

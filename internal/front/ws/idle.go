@@ -25,7 +25,7 @@ func (c *conn) sleep() bool {
 	c.pause()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asleep = s.maySleepLocked() && s.poller.watch(s)
+	s.asleep = s.maySleepLocked() && s.poller.Watch(s.raw, s)
 	return s.asleep
 }
 
@@ -40,8 +40,8 @@ func (c *conn) pollable() *netConn {
 
 func (s *netConn) maySleepLocked() bool { return !s.closed && s.deadline == nil }
 
-// hasInput is called by the poller, which acts as the reader meanwhile. It doesn't block.
-func (s *netConn) hasInput() {
+// HasInput is called by the poller, which acts as the reader meanwhile. It doesn't block.
+func (s *netConn) HasInput() {
 	s.mu.Lock()
 	asleep := s.asleep
 	s.asleep = false
@@ -70,7 +70,7 @@ func (s *netConn) wake() {
 func (s *netConn) wakeLocked() {
 	if s.asleep {
 		s.asleep = false
-		s.poller.forget(s)
+		s.poller.Forget(s.raw, s)
 		go s.reader.serve()
 	}
 }
@@ -93,7 +93,7 @@ func (s *netConn) SetReadDeadline(t time.Time) error {
 func (s *netConn) Close() error {
 	s.mu.Lock()
 	if s.closed = true; s.poller != nil {
-		s.poller.forget(s)
+		s.poller.Forget(s.raw, s)
 	}
 	if s.deadline != nil {
 		s.deadline.Stop()

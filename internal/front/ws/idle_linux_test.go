@@ -74,7 +74,7 @@ func TestIdleConnectionEnds(t *testing.T) {
 				c.ws.NetConn().(*netConn).wake()
 				t.Fatal("the connection doesn't end")
 			}
-			if n := len(c.ws.NetConn().(*netConn).poller.sockets); n > 0 {
+			if n := c.ws.NetConn().(*netConn).poller.Len(); n > 0 {
 				t.Errorf("the poller still has %d sockets", n)
 			}
 		})
@@ -88,7 +88,7 @@ func TestReaderStaysBeforeHello(t *testing.T) {
 	s := c.ws.NetConn().(*netConn)
 	s.mu.Lock()
 	s.asleep, c.in.greeted = false, false // the test is now the reader
-	s.poller.forget(s)
+	s.poller.Forget(s.raw, s)
 	s.mu.Unlock()
 	if c.sleep() {
 		t.Fatal("the reader ends before hello")

@@ -20,11 +20,11 @@ type netConn struct {
 	reader *conn           // set before the first read
 	raw    syscall.RawConn // nil if the data must be decoded first, as with TLS
 	out    *socket.Writer
-	poller *poller       // nil if the reader must stay while the connection is idle
-	buf    *[]byte       // shared; if raw is nil, the connection's own
-	left   []byte        // the unread part of buf
-	in     *bufio.Reader // through which the WebSocket library reads
-	err    error         // set by receive at the end of the input
+	poller *socket.Poller // nil if the reader must stay while the connection is idle
+	buf    *[]byte        // shared; if raw is nil, the connection's own
+	left   []byte         // the unread part of buf
+	in     *bufio.Reader  // through which the WebSocket library reads
+	err    error          // set by receive at the end of the input
 
 	onReady func(fd uintptr) bool // the method receive, stored to avoid an allocation
 

@@ -4,17 +4,19 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/socket"
 )
 
 // sockets are the open WebSocket connections, which net/http no longer knows.
 type sockets struct {
 	mu     sync.Mutex
 	open   slots
-	poller *poller       // ends with the last connection; may be nil
-	none   chan struct{} // closed when the last open connection has ended
-	closed bool          // new connections are refused
-	ending chan struct{} // closed when the connections should end
-	empty  chan struct{} // closed when all connections have ended after end
+	poller *socket.Poller // ends with the last connection; may be nil
+	none   chan struct{}  // closed when the last open connection has ended
+	closed bool           // new connections are refused
+	ending chan struct{}  // closed when the connections should end
+	empty  chan struct{}  // closed when all connections have ended after end
 }
 
 func newSockets() *sockets {
@@ -36,7 +38,7 @@ func (s *Server) enterSocket(c *conn) bool {
 	}
 	if nc, ok := c.ws.NetConn().(*netConn); ok && nc.raw != nil {
 		if x.poller == nil {
-			x.poller = newPoller()
+			x.poller = socket.NewPoller()
 		}
 		nc.poller = x.poller
 	}
@@ -53,7 +55,7 @@ func (s *sockets) leave(c *conn) {
 	}
 	close(s.none)
 	if s.poller != nil {
-		s.poller.close()
+		s.poller.Close()
 		s.poller = nil
 	}
 	if s.closed {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/socket"
@@ -20,7 +22,10 @@ import (
 type conn struct {
 	s      *Server
 	raw    *frontend.Conn
-	stream net.Conn // raw, or TLS on it
+	stream net.Conn        // raw, or TLS on it
+	socket syscall.RawConn // nil with TLS
+	poller *socket.Poller  // nil if the reader must stay while the connection is idle
+	onEnd  []func()        // for the last reader
 
 	session
 	watcher
@@ -39,6 +44,8 @@ type conn struct {
 	owned   bool // a goroutine is the owner
 	wanted  bool // the reader waits to become the owner
 	woken   bool // there may be something to send
+	asleep  bool // there is no reader
+	leaving bool
 	closed  bool
 	total   traffic
 }
@@ -53,27 +60,37 @@ func (s *Server) newConn(raw *frontend.Conn, secure *tls.Config) *conn {
 	if c.changed.L = &c.mu; secure != nil {
 		c.stream = tls.Server(raw, secure)
 	}
-	c.out.direct = socket.NewWriter(socket.Of(c.stream))
+	c.socket = socket.Of(c.stream)
+	c.out.direct = socket.NewWriter(c.socket)
 	return c
 }
 
-// serve is the reader.
+// serve is the first reader.
 func (c *conn) serve(ctx context.Context) {
-	defer c.cleanUp()
-	// Opening a session may drive the member, which takes a large stack. An idle reader should have a small one.
+	// Opening a session may drive the member, which takes a large stack. A reader that stays should have a small one.
 	greeted := make(chan bool)
 	go func() { greeted <- c.greet(ctx) }()
 	if !<-greeted {
+		c.cleanUp()
 		return
 	}
-	defer c.s.Member.FollowSession(c.id, c.sessionChanged)()
-	defer context.AfterFunc(ctx, func() {
+	stop := context.AfterFunc(ctx, func() {
 		c.leave()
 		time.AfterFunc(c.s.Limits.DrainTimeout, c.close)
-	})()
-	for c.handleNext() {
+	})
+	c.onEnd = append(c.onEnd, c.s.Member.FollowSession(c.id, c.sessionChanged), func() { stop() })
+	c.readAll()
+}
+
+// readAll handles requests until the connection ends or is idle.
+func (c *conn) readAll() {
+	for !c.sleep() {
+		if !c.handleNext() {
+			c.await(func() bool { return c.writes.empty() && c.sent() })
+			c.cleanUp()
+			return
+		}
 	}
-	c.await(func() bool { return c.writes.empty() && c.sent() })
 }
 
 func (c *conn) cleanUp() {
@@ -83,6 +100,9 @@ func (c *conn) cleanUp() {
 	c.s.watches.removeAll(c)
 	c.dropOutput()
 	c.s.remove(c)
+	for _, f := range slices.Backward(c.onEnd) {
+		f()
+	}
 }
 
 // close ends the connection at once. It doesn't block.
@@ -92,12 +112,19 @@ func (c *conn) close() {
 	if !c.closed {
 		c.closed = true
 		c.changed.Broadcast()
+		c.startReaderLocked()
 		go c.raw.Close() // it waits for the reader
 	}
 }
 
 // leave ends the connection when the requests that have arrived are answered.
-func (c *conn) leave() { c.raw.SetReadDeadline(time.Unix(1, 0)) }
+func (c *conn) leave() {
+	c.raw.SetReadDeadline(time.Unix(1, 0))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leaving = true
+	c.startReaderLocked()
+}
 
 // warn logs a problem with this client.
 func (c *conn) warn(message string, attrs ...any) {
@@ -215,6 +242,7 @@ func (c *conn) handleNext() bool {
 	r := jute.NewReader(frame)
 	q := request{xid: r.Int(), opcode: jute.Opcode(r.Int()), start: c.hear()}
 	c.recent.received++
+	c.in.busy = q.opcode != jute.OpPing
 	switch q.opcode {
 	case jute.OpPing:
 		c.ping(q.start)

@@ -11,6 +11,7 @@ type input struct {
 	buf    []byte
 	unread []byte // in buf
 	filled bool   // the last read has filled buf
+	busy   bool   // the last frame was neither a ping nor the handshake
 	synced bool   // a linearizable read has begun since the last byte arrived
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/socket"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
@@ -63,6 +64,7 @@ type Server struct {
 	watches watches
 	senders senders
 	spare   sync.Pool // of *write
+	swept   []*conn   // memory of the sweep
 	started time.Time
 	leads   atomic.Bool  // up to a second old; only for metrics
 	pollers atomic.Int64 // connections that wait in poll
@@ -88,8 +90,13 @@ func (s *Server) now() time.Duration { return time.Since(s.started) }
 
 // Serve serves the clients of a listener until ctx ends and they are gone. secure is nil without TLS.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, secure *tls.Config) {
-	var readers sync.WaitGroup
-	defer readers.Wait()
+	var open sync.WaitGroup
+	var poller *socket.Poller
+	defer func() {
+		if open.Wait(); poller != nil {
+			poller.Close()
+		}
+	}()
 	defer context.AfterFunc(ctx, func() { ln.Close() })()
 	counted := &frontend.Listener{
 		Listener: ln, Conns: s.pools.Conns, WriteTimeout: s.Limits.WriteTimeout,
@@ -100,7 +107,12 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, secure *tls.Config)
 		switch {
 		case err == nil:
 			c := s.newConn(raw.(*frontend.Conn), secure)
-			readers.Go(func() { c.serve(ctx) })
+			if poller == nil && c.socket != nil {
+				poller = socket.NewPoller()
+			}
+			open.Add(1)
+			c.poller, c.onEnd = poller, []func(){open.Done}
+			go c.serve(ctx)
 		case ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		default:
@@ -143,7 +155,9 @@ func every(ctx context.Context, d time.Duration, f func()) {
 // sweep checks all sessions' connections. A member that can't serve current data sends its clients to the others.
 func (s *Server) sweep() {
 	serving, now := s.serving(), s.now()
-	for _, c := range s.connected() {
+	s.swept = s.appendConnected(s.swept[:0])
+	defer clear(s.swept)
+	for _, c := range s.swept {
 		switch {
 		case !serving || c.overdue(now):
 			c.close()
@@ -184,10 +198,12 @@ func checkLevel(v *fsm.View) error {
 }
 
 // connected returns the connections with a session.
-func (s *Server) connected() []*conn {
+func (s *Server) connected() []*conn { return s.appendConnected(nil) }
+
+func (s *Server) appendConnected(list []*conn) []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.AppendSeq(make([]*conn, 0, len(s.sessions)), maps.Values(s.sessions))
+	return slices.AppendSeq(list, maps.Values(s.sessions))
 }
 
 // add makes c the connection of its session, and closes the earlier one.

@@ -1,4 +1,4 @@
-package ws
+package socket
 
 import (
 	"os"
@@ -8,37 +8,37 @@ import (
 	"unsafe"
 )
 
-// poller waits for input on sockets that have no reader. Go's own poller needs a goroutine for each socket, whose stack is half
+// Poller waits for input on sockets that have no reader. Go's own poller needs a goroutine for each socket, whose stack is half
 // of the memory of an idle session.
-type poller struct {
+type Poller struct {
 	file *os.File // an epoll instance, for which Go's poller waits in turn
 	fd   int
 
 	mu      sync.Mutex
-	sockets map[int32]*netConn // by descriptor
+	sockets map[int32]Watcher // by descriptor
 }
 
-// newPoller returns nil if the system provides no poller.
-func newPoller() *poller {
+// NewPoller returns nil if the system provides no poller.
+func NewPoller() *Poller {
 	fd, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil
 	}
 	syscall.SetNonblock(fd, true)
-	p := &poller{file: os.NewFile(uintptr(fd), "epoll"), fd: fd, sockets: map[int32]*netConn{}}
+	p := &Poller{file: os.NewFile(uintptr(fd), "epoll"), fd: fd, sockets: map[int32]Watcher{}}
 	raw, err := p.file.SyscallConn()
 	if err != nil || p.file.SetReadDeadline(time.Time{}) != nil { // only files in Go's poller have deadlines
-		p.close()
+		p.Close()
 		return nil
 	}
 	go raw.Read(p.wakeReady)
 	return p
 }
 
-// close may be called when all sockets are closed.
-func (p *poller) close() { p.file.Close() }
+// Close may be called when all sockets are closed.
+func (p *Poller) Close() { p.file.Close() }
 
-func (p *poller) wakeReady(fd uintptr) (done bool) {
+func (p *Poller) wakeReady(fd uintptr) (done bool) {
 	var events [128]syscall.EpollEvent
 	for {
 		// The call doesn't wait, so it can be raw. syscall.EpollWait would wake Go's monitor thread.
@@ -48,7 +48,7 @@ func (p *poller) wakeReady(fd uintptr) (done bool) {
 			s := p.sockets[e.Fd] // if another socket has the descriptor by now, its reader starts early, which does no harm
 			p.mu.Unlock()
 			if s != nil {
-				s.hasInput()
+				s.HasInput()
 			}
 		}
 		if n == 0 || err != 0 && err != syscall.EINTR {
@@ -57,9 +57,9 @@ func (p *poller) wakeReady(fd uintptr) (done bool) {
 	}
 }
 
-// watch makes the poller call s.hasInput whenever there is input, until forget. It reports whether that is possible.
-func (p *poller) watch(s *netConn) (ok bool) {
-	s.raw.Control(func(fd uintptr) {
+// Watch makes the poller call s.HasInput whenever there is input, until Forget. It reports whether that is possible.
+func (p *Poller) Watch(raw syscall.RawConn, s Watcher) (ok bool) {
+	raw.Control(func(fd uintptr) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if ok = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, int(fd), &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)}) == nil; ok {
@@ -69,9 +69,9 @@ func (p *poller) watch(s *netConn) (ok bool) {
 	return ok
 }
 
-// forget must be called before s is closed.
-func (p *poller) forget(s *netConn) {
-	s.raw.Control(func(fd uintptr) {
+// Forget must be called before the socket is closed.
+func (p *Poller) Forget(raw syscall.RawConn, s Watcher) {
+	raw.Control(func(fd uintptr) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.sockets[int32(fd)] == s {
@@ -79,4 +79,11 @@ func (p *poller) forget(s *netConn) {
 			syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_DEL, int(fd), nil)
 		}
 	})
+}
+
+// Len returns the number of watched sockets.
+func (p *Poller) Len() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.sockets)
 }
