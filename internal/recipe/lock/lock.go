@@ -220,9 +220,13 @@ func (l *Lock) join() (*queuePosition, error) {
 	}
 	scheme := cmp.Or(l.spec.Scheme, l.spec.Mode.defaultScheme(l.spec.Slots))
 	prefix, _ := l.spec.Mode.prefix(scheme, id, l.spec.Slots)
+	record := l.record(0)
+	if l.followsDowngrades() {
+		record = nil // Held takes a first participant with a record for the holder
+	}
 	var leave []op.Op
 	for range 3 {
-		p, err := l.enter(prefix, l.record(0), leave...)
+		p, err := l.enter(prefix, record, leave...)
 		if err != nil {
 			return nil, err
 		}
@@ -310,6 +314,9 @@ func (l *Lock) waitForGrant(ctx context.Context, p *queuePosition, wait bool) er
 
 // undoRecord deletes the history record of a grant that didn't happen.
 func (l *Lock) undoRecord(p *queuePosition) error {
+	if p.record == "" {
+		return nil
+	}
 	var back op.Op = &op.Delete{Path: p.record, If: op.Always}
 	p.record = ""
 	if l.spec.Mode == Slot && !l.first(p) {
