@@ -14,7 +14,6 @@
 //	frontend   who a client is, and its fair share of connections, requests and memory. Its comment lists the steps of a
 //	           front end
 //	access     checks tokens, refuses unknown callers, and limits rates
-//	certid     the identities of a client certificate, and the ways to write them
 //	handler    answers the requests that api/spec describes
 //	liveness   the rules for a session that lives on a connection: keep-alives, pings, and its end
 //	audit      the audit log

@@ -24,8 +24,8 @@ func init() {
 			{"api/auth.go", `!s.UsableBy(c.who.Auth)`, `false`},
 		}, "api"},
 		{"subject-partial", "a text that drops a part of a subject matches in state version 3", []edit{
-			{"internal/front/certid/certid.go", `} else if !n.Partial {`, `} else {`},
-		}, "internal/front/certid"},
+			{"internal/protocol/certid/certid.go", `} else if !n.Partial {`, `} else {`},
+		}, "internal/protocol/certid"},
 		{"auth-aliases", "the ACL entry auth grants its rights to every certificate with the caller's DNS name", []edit{
 			{"internal/front/access/certificate.go", `DeleteFunc(c.Own(),`, `DeleteFunc(slices.Clone(c.Auth),`},
 		}, "api"},

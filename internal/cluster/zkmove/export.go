@@ -14,11 +14,13 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
@@ -102,8 +104,8 @@ func (e *export) inspectNodes() error {
 		if n.ACL.ID != 0 {
 			e.acls[n.ACL.ID] = n.ACL.List
 		}
-		if slices.ContainsFunc(n.ACL.List, func(a op.ACL) bool { return a.Scheme == "user" }) {
-			list(CannotHold, "ACLs that name accounts; these entries match nobody afterwards")
+		if slices.ContainsFunc(n.ACL.List, matchesNobody) {
+			list(CannotHold, "ACLs that name accounts, or certificates by URI or DNS name; these entries match nobody afterwards")
 		}
 		if n.Creates > math.MaxInt32 {
 			list(CannotHold, "sequence counters from 2^31 on; their numbers repeat afterwards")
@@ -125,6 +127,11 @@ func (e *export) inspectNodes() error {
 	return nil
 }
 
+// matchesNobody reports whether no client of ZooKeeper can have the identity of an entry.
+func matchesNobody(a op.ACL) bool {
+	return a.Scheme == "user" || a.Scheme == certid.Scheme && (strings.HasPrefix(a.ID, "URI:") || strings.HasPrefix(a.ID, "DNS:"))
+}
+
 // write writes the snapshot; see snapshot.go. It has no digest, which would depend on the charset of the server that reads it.
 func (e *export) write(w io.Writer) error {
 	sum := adler32.New()
@@ -135,7 +142,7 @@ func (e *export) write(w io.Writer) error {
 	}
 	b = jute.AppendInt(b, len(e.acls))
 	for _, number := range slices.Sorted(maps.Keys(e.acls)) {
-		b = jute.AppendACL(jute.AppendLong(b, number), e.acls[number])
+		b = jute.AppendACL(jute.AppendLong(b, number), certid.ForJava(e.acls[number]))
 	}
 	out.Write(b)
 	done := 0

@@ -69,3 +69,22 @@ func TestExportListsLosses(t *testing.T) {
 		t.Errorf("%v, %+v", err, r)
 	}
 }
+
+// ZooKeeper compares a subject as Java prints it, and coord as its own front ends do.
+func TestCertificatesKeepMatching(t *testing.T) {
+	const java, own = "1.2.840.113549.1.9.1=#1603614062,CN=bob", "emailAddress=a@b,CN=bob"
+	m, _, err := Import(t.Context(), withACL(op.ACL{Perms: op.Read, Scheme: "x509", ID: java}), Options{})
+	if err != nil || !m.May("/x", []op.Identity{{Scheme: "x509", ID: own}}, op.Read) {
+		t.Fatal(err, nodes(m)["/x"])
+	}
+	name, _, err := Export(t.Context(), m, must(Locate(t.TempDir(), "")), false, nil)
+	if err != nil || !strings.Contains(string(must(os.ReadFile(name))), java) {
+		t.Errorf("the export lacks Java's text: %v", err)
+	}
+	for _, id := range []string{"DNS:web", "URI:spiffe://a/b"} {
+		apply(t, m, 0, &op.SetACL{Path: "/x", ACL: []op.ACL{{Perms: op.Read, Scheme: "x509", ID: id}}, Version: op.AnyVersion})
+		if _, r, err := Export(t.Context(), m, must(Locate(t.TempDir(), "")), false, nil); err == nil {
+			t.Errorf("%s isn't listed: %+v", id, r)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
@@ -79,6 +80,9 @@ func (j *job) convert() (*fsm.Machine, error) {
 	*config = node{
 		data: []byte{}, version: -1, aversion: -1, acl: j.internACL([]op.ACL{{Perms: op.Read, Scheme: "world", ID: "anyone"}}),
 		children: config.children, creates: config.creates, pzxid: config.pzxid,
+	}
+	for _, acl := range j.acls {
+		acl.List = certid.Translate(acl.List) // ZooKeeper has subjects as Java prints them
 	}
 	settings := j.inspect()
 	if !j.report.finish() {

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/certid"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/front/certid"
+	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )

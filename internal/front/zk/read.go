@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/certid"
+	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
