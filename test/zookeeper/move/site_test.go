@@ -151,3 +151,15 @@ func (s *site) move(command, to string) {
 		m.WaitReady()
 	}
 }
+
+// With two leaders, the script would move the data of one, and leave the other running.
+func TestScriptNeedsOneLeader(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/zookeeper-move.md")
+	must(t, err)
+	s, dir := &site{t: t, page: string(page)}, t.TempDir()
+	writeFile(t, filepath.Join(dir, "site.sh"), s.block("# site.sh")+"on() { :; }\nsrvr() { echo Mode: leader; }\n")
+	script := writeFile(t, filepath.Join(dir, "move.sh"), s.block("#!/usr/bin/env bash"))
+	if out, err := exec.Command("bash", script, "cut-over").CombinedOutput(); err == nil || !strings.Contains(string(out), "both") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
