@@ -65,8 +65,13 @@ func Redacted(s string) string {
 	return s
 }
 
-// ownPath matches paths that were copied from a request or a browser, and are hardly the prefix of a proxy.
-var ownPath = regexp.MustCompile(`^/(v1|ui)(/|$)|/(v1|ui)/*$`)
+var (
+	// ownPath matches paths that were copied from a request or a browser, also behind a proxy. With the prefix
+	// /coord/v1/nodes/a, a write to /b would go to the node /a/v1/nodes/b.
+	ownPath = regexp.MustCompile(`/(v1|ui)(/|$)`)
+	// mistyped matches what is left of a second URL or a misplaced port, and dot segments, which a proxy may resolve.
+	mistyped = regexp.MustCompile(`//|[:,;]|/\.\.?(/|$)`)
+)
 
 // Parse reads "host", "host:port", "http[s]://host[:port][/prefix]" or "unix:PATH". Without a scheme, secure says whether it is
 // HTTPS.
@@ -93,8 +98,10 @@ func Parse(s string, secure bool) (Endpoint, error) {
 		return Endpoint{}, fmt.Errorf("endpoint %q has the scheme %s; it is http or https", s, u.Scheme)
 	case u.RawQuery != "" || u.Fragment != "" || !schemed && strings.Trim(u.Path, "/") != "":
 		return Endpoint{}, fmt.Errorf("endpoint %q has more than a scheme, a host and a port", s)
+	case mistyped.MatchString(strings.TrimRight(u.Path, "/")):
+		return Endpoint{}, fmt.Errorf("endpoint %q has a path that isn't a prefix such as /coord", s)
 	case ownPath.MatchString(u.Path):
-		return Endpoint{}, fmt.Errorf("endpoint %q has a path of the API or the console; leave it out", s)
+		return Endpoint{}, fmt.Errorf("endpoint %q has a path of the API or the console; leave out /v1 or /ui and what follows", s)
 	}
 	e := Endpoint{Secure: u.Scheme == "https", Host: u.Hostname(), Port: cmp.Or(u.Port(), Default.Port)}
 	e.Prefix = strings.TrimRight(u.EscapedPath(), "/")

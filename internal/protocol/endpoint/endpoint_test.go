@@ -8,6 +8,7 @@ func TestParse(t *testing.T) {
 		" 10.0.0.1:80 ":          "http://10.0.0.1:80",
 		"http://a.example/":      "http://a.example:7070",
 		"https://a.example:7443": "https://a.example:7443",
+		"http://a//":             "http://a:7070",
 		"http://a:80/b c/d/":     "http://a:80/b%20c/d",
 		"http://[::1]:7071":      "http://[::1]:7071",
 	} {
@@ -17,6 +18,7 @@ func TestParse(t *testing.T) {
 	}
 	for _, text := range []string{
 		"", " ", "a b", "ws://a", "http://", "http://:7070", "http://a/v1", "http://a/v1/nodes", "http://a/b/ui/", "10.0.0.0/8",
+		"http://a/b/v1/nodes/c", "http://a//v1/nodes", "http://http://a", "http://a/,http://b/", "http://a/:7070", "http://a/b/..",
 		"http://a?x", "http://a#x", "http://u:p@a", "http://a:0", "a:65536", "\x7f",
 	} {
 		if e, err := Parse(text, false); err == nil {
