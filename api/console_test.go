@@ -324,8 +324,32 @@ func TestConsoleUpload(t *testing.T) {
 	c.want(200, "ops", "GET /v1/nodes/shop/new")
 	c.want(404, "ops", "GET /v1/nodes/shop/old")
 
-	c.want(200, "ops", `PUT /v1/config/app {"values":{"k":"1"}}`)
-	if a := c.want(200, "ops", "POST /ui/views/import?path=/config/app k: {data: b}"); !strings.Contains(a.Body, "without a new version") {
-		t.Errorf("no note about the history: %s", a.Body)
+	// Small files can stand for many nodes, or for long paths.
+	var deep, wide strings.Builder
+	for i := range 500 {
+		fmt.Fprintf(&deep, "n%d%s:\n", i, strings.Repeat("/a", 250))
+	}
+	for i := range 5000 {
+		fmt.Fprintf(&wide, "n%d:\n", i)
+	}
+	c.want(413, "eve", url+" "+deep.String())
+	c.want(413, "eve", "POST /ui/views/import?path=/shop/"+strings.Repeat("a", 8000)+" "+wide.String())
+}
+
+// TestConsoleUploadKeepsHistory: an upload changes neither the values nor the history of a configuration.
+func TestConsoleUploadKeepsHistory(t *testing.T) {
+	c := newFixture(t).dialConsole()
+	c.want(200, "", `PUT /v1/config/app {"values":{"k":"1"}}`)
+	const url = "POST /ui/views/import?path="
+	for _, upload := range []string{
+		"/config/app k: b", "/config/app new: b", "/config/app/k .: b", "/config/app/k below: b", "/config/app .: b",
+		"/config/app .history/9: b", "/config&prune other: b", "/ config/app/k: b",
+	} {
+		if a := c.want(400, "", url+upload); !strings.Contains(a.Body, "coord config set APP -f FILE") {
+			t.Errorf("%s: the error doesn't say what to do: %s", upload, a.Body)
+		}
+	}
+	for _, upload := range []string{"/config/app k: 1", "/config/app k: {acl: 'world:anyone:r'}", "/config topics/orders: b", "/config/copy .history/1: b"} {
+		c.want(200, "", url+upload)
 	}
 }

@@ -62,7 +62,7 @@ func (p *Past) observeServices(v *fsm.View, now op.Time) {
 	}
 	maps.DeleteFunc(p.gone, func(path string, at op.Time) bool { return forgotten(at, now.Std()) || exists(path) })
 	for _, n := range p.services {
-		if n.Stat.Kind == op.Container && !exists(n.Path) && len(p.gone) < maxGone {
+		if n.Stat.Kind == op.Container && !exists(n.Path) && discovery.CheckName(op.Base(n.Path)) == nil && len(p.gone) < maxGone {
 			p.gone[n.Path] = now
 		}
 	}

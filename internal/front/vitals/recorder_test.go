@@ -97,9 +97,9 @@ func TestGoneServices(t *testing.T) {
 			}
 		}
 		create, remove := &op.Create{Path: "/services/web", Kind: op.Container, Parents: true}, &op.Delete{Path: "/services/web", If: op.Always}
-		m.write(t, create, &op.Create{Path: "/services/by-hand"})
+		m.write(t, create, &op.Create{Path: "/services/by-hand"}, &op.Create{Path: "/services/no_service", Kind: op.Container})
 		want(0)
-		m.write(t, remove, &op.Delete{Path: "/services/by-hand", If: op.Always})
+		m.write(t, remove, &op.Delete{Path: "/services/by-hand", If: op.Always}, &op.Delete{Path: "/services/no_service", If: op.Always})
 		want(1)
 		m.write(t, create)
 		want(0)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -47,6 +48,18 @@ func (f *File) Plan(root string, src Source, limits op.Limits, prune bool) (*Pla
 		}
 	}
 	return p, nil
+}
+
+// Size returns the number of the file's nodes below root, with the parents that it leaves out, and the bytes of their paths.
+// The memory of a plan grows with both, and can be a thousand times the size of the file.
+func (f *File) Size(root string) (nodes, pathBytes int) {
+	seen := map[string]bool{top: true}
+	for _, e := range f.entries {
+		for name := e.name; name != "" && !seen[name]; name = name[:max(0, strings.LastIndexByte(name, '/'))] {
+			seen[name], pathBytes = true, pathBytes+len(root)+1+len(name)
+		}
+	}
+	return len(seen) - 1, pathBytes
 }
 
 // byPath returns the entries, and implied ones for root and for the parents that the file leaves out.

@@ -17,8 +17,8 @@ type Info struct {
 	Zxid    op.Zxid
 }
 
-// Info reads the number of items. The error is no_node if the queue doesn't exist.
-func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
+// Lengths is Info at a cost that doesn't grow with the queue. It counts delays as claims.
+func (q *Queue) Lengths(ctx context.Context, o op.ReadOptions) (Info, error) {
 	res, err := q.conn.Read(ctx, &op.Subtree{Path: q.dir, Depth: 1}, o)
 	if err != nil {
 		return Info{}, err
@@ -36,8 +36,14 @@ func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
 			x.Failed = int64(n.Stat.NumChildren)
 		}
 	}
-	if x.Claimed == 0 {
-		return x, nil
+	return x, nil
+}
+
+// Info reads the number of items. The error is no_node if the queue doesn't exist.
+func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
+	x, err := q.Lengths(ctx, o)
+	if err != nil || x.Claimed == 0 {
+		return x, err
 	}
 	x.Claimed = 0
 	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, op.ReadOptions{Level: op.Eventual, MinZxid: x.Zxid}) {

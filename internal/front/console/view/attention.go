@@ -88,15 +88,18 @@ func stuckQueues(ctx context.Context, x handler.Request) (all []concern) {
 	list, _, _ := someNames(x, queue.Dir, &Query{}, maxChecked)
 	left := int64(maxChecked)
 	for _, name := range list {
-		if left -= 1 + childCount(x, op.Join(queue.Dir, name)); left < 0 {
-			break
+		q, err := queue.New(x, name)
+		cost := 1 + childCount(x, op.Join(queue.Dir, name))
+		if err != nil || cost > left { // a ZooKeeper client's queue has its items there, and must not hide the next ones
+			continue
 		}
-		switch q, err := readQueue(ctx, x, name); {
+		left -= cost
+		switch n, err := q.Lengths(ctx, op.ReadOptions{}); {
 		case err != nil:
-		case q.Failed > 0:
-			all = append(all, concern{Name: name, Kind: "failed", Count: q.Failed})
-		case q.Length > 0 && q.Length >= q.MaxItems-q.MaxItems/5:
-			all = append(all, concern{Name: name, Kind: "full", Count: q.Length})
+		case n.Failed > 0:
+			all = append(all, concern{Name: name, Kind: "failed", Count: n.Failed})
+		case n.Len > 0 && n.Len >= n.Items-n.Items/5:
+			all = append(all, concern{Name: name, Kind: "full", Count: n.Len})
 		}
 	}
 	return all

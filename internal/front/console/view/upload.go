@@ -1,10 +1,12 @@
 package view
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -17,8 +19,9 @@ import (
 // The member compares in its own memory, which coord import spares it.
 const (
 	maxUploadBytes = 1 << 20
-	maxUploadNodes = 100_000 // of the subtree before the upload
-	maxShown       = 200     // changes and notes
+	maxUploadNodes = 100_000  // of the file, and of the subtree before the upload
+	maxUploadPaths = 32 << 20 // bytes of the full paths of the file's nodes
+	maxShown       = 200      // changes and notes
 )
 
 // comparing lets one upload at a time use that memory.
@@ -64,7 +67,11 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	if err != nil {
 		return nil, err
 	}
-	out, steps := newDifference(x, plan), plan.Steps()
+	if i := slices.IndexFunc(plan.Changes, func(c treefile.Change) bool { return bypassesHistory(x, &c) }); i >= 0 {
+		return nil, op.Errorf(op.BadRequest, "%.200s belongs to a configuration, and an upload makes no version; nothing was changed. "+
+			"Edit its values here, or use coord config set APP -f FILE", plan.Changes[i].Path)
+	}
+	out, steps := newDifference(plan), plan.Steps()
 	if out.Steps = len(steps); in.Apply == "" {
 		return out, nil
 	}
@@ -98,6 +105,9 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 	var plan *treefile.Plan
 	file, err := treefile.Parse(in.File, in.Bytes)
 	if err == nil {
+		if nodes, paths := file.Size(in.Path); nodes > maxUploadNodes || paths > maxUploadPaths {
+			return nil, op.Errorf(op.TooLarge, "the console uploads up to 100,000 nodes with up to 32 MiB of paths; use coord import")
+		}
 		plan, err = file.Plan(in.Path, handler.SubtreeSource(v, in.Path, x.Auth()), v.Limits(), in.Prune)
 	}
 	if _, known := errors.AsType[*op.Error](err); err != nil && !known {
@@ -106,9 +116,21 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 	return plan, err
 }
 
-func newDifference(x handler.Request, plan *treefile.Plan) *Difference {
+// bypassesHistory reports whether c changes more than an ACL or a quota of an application that has a history. That includes
+// the history itself, and the application's node: an older copy of it would make a version number count twice.
+func bypassesHistory(x handler.Request, c *treefile.Change) bool {
+	below, ok := strings.CutPrefix(c.Path, appconfig.Dir+"/")
+	if !ok || c.Old != nil && c.New != nil && bytes.Equal(c.Old.Data, c.New.Data) {
+		return false
+	}
+	app, _, _ := strings.Cut(below, "/")
+	_, versioned := x.State().Usage(op.Join(appconfig.Dir, app) + "/.history")
+	return versioned
+}
+
+func newDifference(plan *treefile.Plan) *Difference {
 	out := &Difference{Counts: map[string]int{}, Changes: []change{}, Notes: first(plan.Notes, maxShown), Extra: plan.Extra}
-	tag, values := sha256.New(), false
+	tag := sha256.New()
 	for _, c := range plan.Changes {
 		out.Counts[c.Verb()]++
 		fmt.Fprintf(tag, "%s %q\n", c.Verb(), c.Path)
@@ -118,10 +140,7 @@ func newDifference(x handler.Request, plan *treefile.Plan) *Difference {
 		if len(out.Changes) < maxShown {
 			out.Changes = append(out.Changes, change{c.Verb(), c.Path, c.Details()})
 		}
-		values = values || strings.HasPrefix(c.Path, appconfig.Dir+"/") && op.Depth(c.Path) == 3 && childCount(x, op.Parent(c.Path)+"/.history") > 0
 	}
-	if out.Tag = fmt.Sprintf("%.16x", tag.Sum(nil)); values {
-		out.Notes = append([]string{"values of a configuration change without a new version; coord config set -f makes one"}, out.Notes...)
-	}
+	out.Tag = fmt.Sprintf("%.16x", tag.Sum(nil))
 	return out
 }

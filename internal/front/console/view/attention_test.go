@@ -1,0 +1,53 @@
+package view
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"testing"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/op"
+)
+
+// counting is a request that counts the nodes which it reads.
+type counting struct {
+	handler.Request
+	state *fsm.View
+	nodes int
+}
+
+func (c *counting) State() *fsm.View { return c.state }
+
+func (c *counting) Names(dir, after string) (iter.Seq2[string, bool], error) {
+	return c.state.Names(dir, after, nil)
+}
+
+func (c *counting) Read(_ context.Context, o op.Op, _ op.ReadOptions) (*op.Result, error) {
+	res := c.state.Read(o, nil)
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	c.nodes += len(res.Nodes)
+	return &res, nil
+}
+
+// TestStuckQueuesAreCheap: neither claims nor a foreign queue are read, and they hide no failed item.
+func TestStuckQueuesAreCheap(t *testing.T) {
+	paths := []string{"/queues/jobs/failed/a"}
+	for i := range maxChecked {
+		paths = append(paths, fmt.Sprint("/queues/curator/queue-", i), fmt.Sprint("/queues/jobs/claims/", i))
+	}
+	m := fsm.New()
+	for _, path := range paths {
+		if err := m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: path, Parents: true}}}}).Results[0].Err; err != nil {
+			t.Fatal(err)
+		}
+	}
+	x := &counting{state: m.View()}
+	if got := stuckQueues(t.Context(), x); !slices.Equal(got, []concern{{Name: "jobs", Kind: "failed", Count: 1}}) || x.nodes > 10 {
+		t.Errorf("%d nodes were read, to find %+v", x.nodes, got)
+	}
+}
