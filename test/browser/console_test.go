@@ -28,6 +28,18 @@ func (p *page) confirm(button string) {
 	p.gone("dialog", "")
 }
 
+// announces performs an action and waits for its message. That is shown for only a few seconds, which a busy machine can miss.
+func (p *page) announces(text string, action func()) {
+	p.t.Helper()
+	eval[bool](p, `(toast => {
+		const all = window.announced = []
+		new MutationObserver(() => all.push(toast.textContent)).observe(toast, {subtree: true, childList: true, characterData: true})
+		return true
+	})(document.querySelector('.toast'))`)
+	action()
+	p.until("announced.some(text => text.includes(" + quote(text) + "))")
+}
+
 func (p *page) inspect(name string) {
 	p.t.Helper()
 	p.accessible()
@@ -186,8 +198,7 @@ func TestTree(t *testing.T) {
 	p.until(`[...document.querySelectorAll('.conflict mark strong')].map(e => e.textContent).join() === 'mine,9,theirs,10'`)
 	p.inspect("conflict")
 	m.wantData("/shop/motd", "hello\ntheirs is at 10")
-	p.click("button", "Replace version 1")
-	p.see(".toast", "Saved as version 2")
+	p.announces("Saved as version 2", func() { p.click("button", "Replace version 1") })
 	m.wantData("/shop/motd", "hello\nmine is at 9")
 
 	big := strings.Repeat(strings.Repeat("x", 255)+"\n", 4096)[1:]
@@ -237,8 +248,7 @@ func TestTree(t *testing.T) {
 	p.click("button", "Delete…")
 	p.see("dialog", "This deletes 12,252 nodes")
 	p.fill("dialog input", "workers")
-	p.confirm("Delete")
-	p.see(".toast", "12,252 nodes deleted")
+	p.announces("12,252 nodes deleted", func() { p.confirm("Delete") })
 	p.gone("[role=treeitem]", "workers")
 
 	p.fill("#search", "ROLL")
@@ -297,8 +307,7 @@ func TestValuesMakeVersions(t *testing.T) {
 	p.click("button", "Save as a new version")
 	p.see("[aria-label=Theirs]", "15")
 	m.do("PUT", "/config/shop?merge", `{"values":{"currency":"USD"}}`) // another key is no conflict
-	p.click("button", "Replace their value")
-	p.see(".toast", "Saved as version 4 of shop")
+	p.announces("Saved as version 4 of shop", func() { p.click("button", "Replace their value") })
 	p.see(".code", "20")
 	p.click("button", "Delete…")
 	p.fill("dialog [name=retyped]", "limit")
@@ -487,9 +496,17 @@ func testAccess(m *member) {
 	p.click("button", "Edit")
 	p.click("button", "Save")
 	p.see(".finding", "denied")
+	m.do("PUT", "/rules/public", `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`)
 	m.do("DELETE", "/accounts/ann/tokens/a", "")
 	p.see(".user", "Sign in")
 	p.gone(".editor, .code", "")
+
+	// The paths stay if the next user has the same ones.
+	p.visit("access")
+	p.see(".places div:only-child > dt", "/public")
+	signIn("bob:guessed")
+	p.see(".user", "bob")
+	p.see(".places", "/public")
 }
 
 // testOddNames: names stay text on the page, and one argument in the commands, which a shell runs here.

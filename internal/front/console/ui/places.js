@@ -3,7 +3,6 @@ import { html } from './shared/preact.js'
 import { count } from './format.js'
 import { follow, view } from './live.js'
 import { href } from './route.js'
-import { authorization } from './socket.js'
 import { Store } from './store.js'
 
 export const permissions = Object.entries({ r: 'Read', w: 'Write', c: 'Create', d: 'Delete', a: 'Administer' })
@@ -14,7 +13,6 @@ export const inWords = (perms = '') =>
 /** @type {Page<Place>} */
 const none = { rows: [], offset: 0, total: 0, hidden: 0 }
 export const places = new Store(none)
-authorization.listeners.add(() => places.set(none))
 follow(() => view('places', { limit: 200 }), ({ data }) => places.set(data ?? none), 10_000)
 
 /** Returns the name of the child of dir that leads to path; "" if path isn't below dir. */

@@ -24,7 +24,7 @@ export function saveFile(path, extension, content) {
  */
 async function download(path, format) {
   try {
-    const answer = await fetch(prefix + exportURL(path, format), { headers: authorization.value ? { Authorization: authorization.value } : {} })
+    const answer = await fetch(location.origin + prefix + exportURL(path, format), { headers: authorization.value ? { Authorization: authorization.value } : {} })
     if (!answer.ok) return await answer.json()
     saveFile(path, '.' + format, await answer.blob())
   } catch {
