@@ -53,7 +53,7 @@ func hold(t *testing.T, s *coord.Session) {
 	}
 }
 
-// inherit lets another session acquire the same, and waits for it.
+// inherit lets another session acquire the same except the queue's item, and waits for it.
 func inherit(t *testing.T, s *coord.Session) {
 	t.Helper()
 	ctx := t.Context()
@@ -69,9 +69,6 @@ func inherit(t *testing.T, s *coord.Session) {
 	}
 	if err == nil {
 		_, err = once.New(s, "x", time.Hour).Begin(ctx)
-	}
-	if err == nil {
-		_, err = queue.New(s, "x").Receive(ctx)
 	}
 	if err == nil {
 		_, err = s.Create(ctx, "/x", nil, coord.Ephemeral())
@@ -132,5 +129,9 @@ func testBound(t *testing.T, fault string, after time.Duration) {
 	}
 	if took > bound {
 		t.Errorf("it took %s, more than %s", took, bound)
+	}
+	const retryDelay = 2 * time.Second // the first one, which is a TTL node and can end a second late
+	if _, err := queue.New(heir, "x").Receive(t.Context()); err != nil || time.Since(start) > bound+retryDelay {
+		t.Errorf("the item came after %s, more than %s: %v", time.Since(start), bound+retryDelay, err)
 	}
 }
