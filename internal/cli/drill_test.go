@@ -274,7 +274,7 @@ func (d *drill) fill(bytes int) {
 // queue adds clients to the queue of a lock, as ZooKeeper's recipe does.
 func (d *drill) queue(lock string, clients int) {
 	for range clients {
-		d.do(&op.Create{Path: "/locks/" + lock + "/x-lock-", Sequence: true, Parents: true})
+		d.do(&op.Create{Path: "/locks/" + lock + "/x-__WRIT__", Sequence: true, Parents: true})
 	}
 }
 
