@@ -72,7 +72,7 @@ func TestZooKeeperHolders(t *testing.T) {
 type holder struct {
 	path     string
 	answered atomic.Pointer[time.Time] // when it sent the last request that was answered
-	ended    chan error
+	ended    atomic.Bool               // the member has closed the connection
 }
 
 // startHolders starts clients that send only pings, and others that read all the time, and so never send one.
@@ -82,7 +82,7 @@ func startHolders(t *testing.T, p *process) (holders []*holder) {
 	defer turn.Stop()
 	for attempt := 0; len(holders) < holderCount; attempt++ {
 		<-turn.C
-		h := &holder{path: fmt.Sprintf("/held/%d-lock", attempt), ended: make(chan error, 1)}
+		h := &holder{path: fmt.Sprintf("/held/%d-lock", attempt)}
 		h.answered.Store(new(time.Now()))
 		conn := p.connectZK(t, zkclient.Session{Timeout: holderTimeout})
 		if reply, _, err := conn.Call(jute.OpCreate, zkCreate(h.path, jute.Ephemeral)); err != nil {
@@ -103,7 +103,7 @@ func (h *holder) repeat(conn *zkclient.Conn, every time.Duration, o jute.Opcode,
 	for range time.Tick(every) {
 		sent := time.Now()
 		if _, _, err := conn.Call(o, body); err != nil {
-			h.ended <- err
+			h.ended.Store(!errors.Is(err, os.ErrDeadlineExceeded))
 			return
 		}
 		h.answered.Store(&sent)
@@ -132,16 +132,17 @@ func checkHolders(t *testing.T, holders []*holder, healthy, paused *process) {
 	}
 	if paused != nil { // it closes nothing, so its clients leave by their own timeout
 		for _, h := range holders {
-			if len(h.ended) == 0 {
+			if !h.ended.Load() {
 				check(h, h.answered.Load().Add(holderTimeout*2/3))
 			}
 		}
 		paused.cmd.Process.Signal(syscall.SIGCONT)
 	}
 	for _, h := range holders {
-		if err := <-h.ended; errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("the member hasn't closed the connection of %s", h.path)
-		} else if paused == nil {
+		pollUntil(t, "the end of the connection of "+h.path, func() bool {
+			return h.ended.Load() || paused == nil && h.answered.Load().After(free[h])
+		})
+		if paused == nil {
 			check(h, *h.answered.Load())
 		}
 	}
