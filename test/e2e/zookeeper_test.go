@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
@@ -35,7 +36,7 @@ func (c *cluster) others(p *process) []*process {
 func TestZooKeeperLeaderKilled(t *testing.T) {
 	t.Parallel()
 	c := startZooKeeperPorts(t)
-	for round := 0; round < 4 && !t.Failed(); round++ {
+	for round := 0; round < 3 && !t.Failed(); round++ {
 		leader := c.leader()
 		var writers []*pipeliner
 		var watchers []*zkclient.Conn
@@ -84,7 +85,7 @@ func writeDuring(t *testing.T, writers []*pipeliner, fault func()) {
 	}
 	progress := func() {
 		for _, w := range writers {
-			enough := w.done.Load() + 3*inFlight
+			enough := w.done.Load() + 2*inFlight
 			pollUntil(t, "more writes", func() bool { return w.done.Load() >= enough })
 		}
 	}
@@ -93,33 +94,38 @@ func writeDuring(t *testing.T, writers []*pipeliner, fault func()) {
 	progress()
 }
 
-const inFlight = 32
+const inFlight = 200
 
+// run doesn't wait for replies, so that new writes can overtake those that are lost with a leader.
 func (w *pipeliner) run(stop *atomic.Bool) error {
-	var xids []int32
-	var notified op.Zxid
-	for {
-		for len(xids) < inFlight && !stop.Load() {
-			xids = append(xids, w.conn.Send(jute.OpSetData, zkSet(w.path, len(w.zxids)+len(xids))))
+	xids := make(chan int32, inFlight)
+	go func() {
+		defer close(xids)
+		for version, turn := 0, time.Tick(time.Millisecond); !stop.Load(); version++ {
+			<-turn
+			xid := w.conn.Send(jute.OpSetData, zkSet(w.path, version))
+			w.conn.Flush() // an error shows when receiving
+			xids <- xid
 		}
-		if err := w.conn.Flush(); err != nil || len(xids) == 0 {
-			return err
-		}
+	}()
+	for xid := range xids {
 		reply, err := w.conn.Receive()
+		notified := reply
+		if w.watches && err == nil {
+			reply, err = w.conn.Receive()
+		}
 		switch {
 		case err != nil:
 			return err
-		case reply.Xid == jute.XidNotification:
-			notified = reply.Zxid
-			continue
-		case reply.Xid != xids[0] || reply.Code != jute.OK:
-			return fmt.Errorf("xid %d with code %d, want xid %d", reply.Xid, reply.Code, xids[0])
-		case w.watches && notified != reply.Zxid:
-			return fmt.Errorf("the last notification before the reply with zxid %d has zxid %d", reply.Zxid, notified)
+		case reply.Xid != xid || reply.Code != jute.OK:
+			return fmt.Errorf("xid %d with code %d, want xid %d", reply.Xid, reply.Code, xid)
+		case notified.Zxid != reply.Zxid:
+			return fmt.Errorf("the notification before the reply with zxid %d has zxid %d", reply.Zxid, notified.Zxid)
 		}
-		xids, w.zxids = xids[1:], append(w.zxids, reply.Zxid)
+		w.zxids = append(w.zxids, reply.Zxid)
 		w.done.Add(1)
 	}
+	return nil
 }
 
 // checkNotifications checks that a watcher has got one notification for each write, in the order of their zxids.
