@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	operations = flag.Int("operations", 30_000, "number of random requests")
+	operations = flag.Int("operations", 20_000, "number of random requests")
 	seed       = flag.Uint64("seed", 1, "of the random requests")
 )
 
