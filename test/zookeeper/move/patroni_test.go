@@ -14,7 +14,7 @@ import (
 // TestPatroni: the primary stays through both moves, which must each be shorter than Patroni's retry_timeout. That depends on the
 // speed of the machine, so the test has a build tag.
 func TestPatroni(t *testing.T) {
-	s := newSite(t)
+	s := newSite(t, "--election-timeout", "1s") // the default
 	z := s.services["zookeeper"]
 	p := servers.Patroni(t, z.Connect())
 	primary := p.Leader()

@@ -79,7 +79,8 @@ func (c *client) await(prefix string, n int) {
 }
 
 // TestRoundTrip holds a Curator lock and a kazoo lock under load through ZooKeeper, coord and ZooKeeper again, with the script of
-// docs/zookeeper-move.md. With -v, it shows for how long the clients were disconnected.
+// docs/zookeeper-move.md. With -v, it shows for how long the clients were disconnected. The cut-over includes
+// the long election timeout of package servers.
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

@@ -43,7 +43,8 @@ read -r code <&3
 exit "$code"
 `
 
-func newSite(t *testing.T) *site {
+// newSite starts ZooKeeper. flags are further options of coord.
+func newSite(t *testing.T, flags ...string) *site {
 	dir, err := os.MkdirTemp("", "site") // short, for coord's Unix socket
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
@@ -60,7 +61,7 @@ func newSite(t *testing.T) *site {
 	}
 	s.services = map[string]*servers.Cluster{
 		"zookeeper": servers.ZooKeeper(t, servers.Options{Members: 3, Ports: ports, Dirs: dirs("zookeeper"), Config: []string{longSessions, "snapCount=200"}}),
-		"coord":     servers.Coord(t, servers.Options{Members: 3, Ports: ports, Dirs: dirs("coord"), Flags: longSessionFlags, Stopped: true}),
+		"coord":     servers.Coord(t, servers.Options{Members: 3, Ports: ports, Dirs: dirs("coord"), Flags: append(flags, longSessionFlags...), Stopped: true}),
 	}
 	for i, m := range s.services["coord"].Members {
 		s.running[s.services["zookeeper"].Members[i]] = true
