@@ -16,9 +16,9 @@
 //
 // # Goroutines and locks
 //
-// Each connection has a reader, unless it is idle (idle.go). Most of its state belongs to its owner, which is the reader while that has input. While the
-// reader waits for input, a result or a notification makes one of the senders the owner, until nothing is left to send. An owner
-// never waits for the socket (output.go). The port has one goroutine for events, and one for timeouts.
+// Each connection has a reader, unless it is idle (idle.go). Most of its state belongs to its owner, which is the reader while
+// that has input. While the reader waits for input, a result or a notification makes one of the senders the owner, until nothing
+// is left to send. An owner never waits for the socket (output.go). The port has one goroutine for events, and one for timeouts.
 //
 // The lock of the watches and that of the server come before that of a connection. Callbacks of the member take only the last.
 package zk
