@@ -5,12 +5,12 @@
 //
 //	nodecmd     nodes, transactions, watches, sessions, ACLs, quotas, export and import
 //	recipecmd   locks, elections, queues and the other recipes
-//	admincmd    status, members, accounts, backups, certificates, diagnosis and benchmarks
+//	admincmd    status, members, accounts, backups, the move from ZooKeeper, certificates, diagnosis and benchmarks
 //	servecmd    serve, dev, lab and check-config; internal/server does their work
 //
 // They are built from:
 //
-//	command     what all commands share: flags, contexts, the client, output, exit codes, running a program
+//	command     what all commands share: flags, contexts, the client, output, progress, exit codes, running a program
 //	child       runs the program of "coord lock NAME -- CMD" and similar commands under a supervisor
 //	doctor      derives the findings of "coord doctor" from the health and the vitals of the members
 //

@@ -10,6 +10,6 @@
 //	backup    writes, schedules, verifies and restores backups
 //	zkmove    imports ZooKeeper's data, and exports a state for ZooKeeper
 //
-// This group may import base, protocol/condition, fsm, session, watch and op. It never imports front, and only zkmove knows a client
-// protocol.
+// This group may import base, protocol, fsm, session, watch and op. It never imports front, and only zkmove speaks a protocol of
+// clients.
 package cluster

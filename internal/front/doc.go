@@ -18,7 +18,7 @@
 //	liveness   the rules for a session that lives on a connection: keep-alives, pings, and its end
 //	audit      the audit log
 //	metrics    the Prometheus metrics
-//	vitals     the last hour of a member's measurements, and the end of its log
+//	vitals     what the state lacks: the last hour of measurements, the times of events, lost services, the end of the log
 //
 // This group may import api/spec, recipe, protocol, base, fsm, watch and op. It never imports cluster.
 package front
