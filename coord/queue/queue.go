@@ -182,8 +182,8 @@ func (q *Queue) receive(ctx context.Context, how receiving) (*Item, error) {
 }
 
 // Do receives an item, waits if there is none, and calls f. If f returns nil, Do acknowledges the item. If f returns an
-// error or panics, Do calls Fail with the text of the error, or Return if ctx was cancelled. f's context ends with ctx, and when the session is lost. Another
-// consumer may then receive the item, so f should return soon.
+// error or panics, Do calls Fail with the text of the error, or Return if ctx was cancelled. f's context ends with ctx,
+// and when the session is lost. Another consumer may then receive the item, so f should return soon.
 //
 // Do returns f's error. If this consumer has lost the item in the meantime, the error also matches ErrNotHeld or
 // coord.ErrSessionExpired, even if f returned nil, because the item will be processed again.
