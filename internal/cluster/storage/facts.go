@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -152,7 +151,7 @@ func (c ChunkChange) put(set map[string][]byte) (drop []string) {
 	for _, chunk := range c.Add {
 		chunk.Size = len(chunk.Data)
 		set[chunkInfoKey(chunk.Seq)] = chunk.ChunkInfo.encode()
-		set[chunkKey(chunk.Seq)] = bytes.Clone(chunk.Data)
+		set[chunkKey(chunk.Seq)] = chunk.Data
 	}
 	for _, info := range c.Staged {
 		set[chunkInfoKey(info.Seq)] = info.encode()
