@@ -416,7 +416,7 @@ func TestBasicAuth(t *testing.T) {
 func TestDialFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, opts := range [][]coord.Option{
-			{coord.WithEndpoints("http://a b")}, {coord.WithEndpoints("ftp://x")}, {coord.WithEndpoints("http://x/y")},
+			{coord.WithEndpoints("http://a b")}, {coord.WithEndpoints("ftp://x")}, {coord.WithEndpoints("http://x/v1/nodes")},
 		} {
 			if _, err := coord.Dial(t.Context(), opts...); err == nil {
 				t.Error("a bad endpoint was taken")
