@@ -80,8 +80,8 @@ func (e *export) inspectSessions() {
 		}
 	}
 	if opened > 0 {
-		e.addf(Differs, "ZooKeeper doesn't accept the password of %s opened on coord: the clients are told that it has expired, "+
-			"and its ephemeral nodes stay for one timeout", phrase.Plural(opened, "session"))
+		e.addf(Differs, "%s opened on coord will expire, because ZooKeeper accepts only its own passwords; "+
+			"ephemeral nodes stay for one timeout", phrase.Plural(opened, "session"))
 	}
 }
 

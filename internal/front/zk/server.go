@@ -25,7 +25,7 @@ import (
 // Member is what the port needs of a member.
 type Member interface {
 	frontend.Backend
-	// KeepAliveHeard is KeepAliveLater for a sign of life that arrived some time ago.
+	// KeepAliveHeard is KeepAliveLater for a frame that arrived some time ago.
 	KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
 	Status() op.Status
 }

@@ -12,7 +12,7 @@ import (
 // session keeps a client's session alive, and disconnects the client before the session can expire.
 //
 // Let T be the timeout, and c the time of the newest frame whose keep-alive the leader has confirmed. The session lives until
-// c+T. A client takes any frame for a sign of life, and gives up a connection that is silent for 2T/3. Therefore:
+// c+T. A client gives up a connection after 2T/3 without a frame of any kind. Therefore:
 //
 //   - A ping starts a keep-alive, and is answered when that is confirmed. Other frames start one when c is T/6 old.
 //   - Nothing is sent while c is T/3 old. So the client gives up before c+T, even if this member stands still.
@@ -48,7 +48,7 @@ func (c *conn) begin(s *op.SessionInfo, start time.Duration) {
 	c.hear()
 }
 
-// hear records a sign of life, and returns the time.
+// hear records that the client is active, and returns the time.
 func (c *conn) hear() time.Duration {
 	now := c.s.now()
 	c.heard.Store(int64(now))
