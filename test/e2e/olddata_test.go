@@ -242,6 +242,9 @@ var oldQuestions = []string{
 
 // recordOldData runs a release, and stores its data directory, its backup and its answers.
 func recordOldData(t *testing.T, r release) {
+	if err := os.MkdirAll(filepath.Dir(r.backup()), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	c := &cluster{t: t, env: steady, program: r.build(t)}
 	p := c.startMembers(t, 1).members[0]
 	prepareOldState(t, r, p)
