@@ -250,7 +250,8 @@ func (c *cluster) arrive(e envelope) {
 		c.transfer(e)
 		return
 	}
-	if level := c.disks[e.m.To].cfg.MaxLevel; level == 1 && e.m.Kind > FrameSnapshotRequest || level == 2 && e.m.Kind > FrameTransfer {
+	if level := c.disks[e.m.To].cfg.MaxLevel; level == 1 && e.m.Kind > FrameSnapshotRequest || level == 2 && e.m.Kind > FrameTransfer ||
+		level == 3 && e.m.Kind > FrameWall {
 		c.t.Errorf("%d, which speaks state version %d, was sent a frame of kind %d", e.m.To, level, e.m.Kind)
 	}
 	if err := c.cores[e.m.To].Step(e.from, e.m.Kind, e.m.Payload); err != nil {
