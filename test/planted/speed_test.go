@@ -32,7 +32,7 @@ func init() {
 			{"internal/front/frontend/pool.go", `len(p.held) > 1`, `len(p.held) > 0`},
 		}, "internal/front/frontend"},
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
-			{"internal/front/ws/senders.go", "{\n\t\ts.startLocked()", `{`},
+			{"internal/front/frontend/senders.go", "}\n\t\ts.startLocked()", `}`},
 		}, "internal/front/ws"},
 		{"speed-endless-patience", "a request for a contended lock waits for a tick", []edit{
 			{"internal/cluster/replica/inbox.go", `maxPatience, b.signal`, `time.Hour, b.signal`},
