@@ -27,6 +27,9 @@ func Failed(err error, what string, args ...any) error {
 		if e.Code == op.NoNode {
 			out.no = e.Path
 		}
+		if e.Code == op.Denied && e.Path == op.Root { // a ZooKeeper client may have locked the root's ACL
+			out.Next = "see who you are with coord whoami, or on a member's machine use -e unix:DATA_DIR/admin.sock"
+		}
 	}
 	switch {
 	case errors.Is(err, coord.ErrUnreachable), refusesHost(out.Why):
