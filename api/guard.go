@@ -12,12 +12,13 @@ import (
 // NewGuard returns what all front ends of a member share: the pools that limit clients, the check of credentials, and
 // the audit log.
 func NewGuard(c Config) *access.Guard {
+	zooKeeperWatches := c.Limits.Subscriptions // has another default
 	c = c.withDefaults()
 	l := c.Limits
 	pools := frontend.New(frontend.Config{
 		Backend: c.Backend, Conns: l.Conns, ConnsPerIP: l.ConnsPerIP, ConnRate: l.ConnRate, Requests: l.Requests, Polls: l.Watches,
 		Watches: l.Subscriptions, PipelinedRequests: l.PipelinedRequests, BodyBytes: l.BodyBytes, AnswerBytes: l.AnswerBytes,
-		Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: c.Logger, Refused: c.Metrics.Rejected,
+		ZooKeeperWatches: zooKeeperWatches, Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: c.Logger, Refused: c.Metrics.Rejected,
 	})
 	pools.AllowHostsBy(c.AllowsHost)
 	return access.New(access.Config{

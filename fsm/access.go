@@ -59,6 +59,16 @@ func (a *policy) Allows(path string, auth []op.Identity, perm op.Perm) bool {
 	return grants(a.RuleFor(path).ACL, auth, perm) || a.Administers(auth)
 }
 
+// GrantsBelow reports whether the rule of a descendant of path grants the caller anything.
+func (a *policy) GrantsBelow(path string, auth []op.Identity) bool {
+	for at, list := range a.rules.Snapshot().All() {
+		if at != path && op.Within(at, path) && grants(list, auth, op.AllPerm) {
+			return true
+		}
+	}
+	return false
+}
+
 // grants is op.Permits for the list of a rule.
 func grants(list []op.ACL, auth []op.Identity, perm op.Perm) bool {
 	return len(list) > 0 && op.Permits(list, auth, perm)

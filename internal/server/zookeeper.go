@@ -50,7 +50,7 @@ func (p *zooKeeperPort) attach(m zk.Member, spec Member, o *config.Config, c api
 	cfg := zk.Config{
 		Options: p.options.Options, Member: m, Guard: c.Guard, Metrics: c.Metrics.Metrics, Limits: frontend.Limits(c.Limits),
 		Log: c.Logger, Conditions: spec.conditions, Name: c.Name, Version: c.Version,
-		Settings: zk.Settings{Port: portOf(p.plain), SecurePort: portOf(p.secure), DataDir: spec.Dir, Tick: o.Tick},
+		Settings: zk.Settings{Port: portOf(p.plain), SecurePort: portOf(p.secure), DataDir: spec.Dir, Tick: o.Tick, MaxFiles: openFiles()},
 	}
 	if p.options.SASLUsers != "" {
 		cfg.Password = func(name string) (string, bool) {

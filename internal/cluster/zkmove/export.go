@@ -90,7 +90,7 @@ func (e *export) inspectSettings() {
 		e.add(CannotHold, "rules; only ACLs protect their nodes afterwards", fmt.Sprintf("%.200q", rule.Path))
 	}
 	for u := range e.m.Quotas() {
-		if own := e.m.Read(&op.Get{Path: quotaDir + u.Path + limitsName}, super).Data; u.Quota != parseQuota(own, true) && u.Quota != parseQuota(own, false) {
+		if own := e.m.Read(&op.Get{Path: jute.QuotaNode(u.Path)}, super).Data; u.Quota != parseQuota(own, true) && u.Quota != parseQuota(own, false) {
 			e.add(CannotHold, "quotas that were set on coord", fmt.Sprintf("%.200q", u.Path))
 		}
 	}
@@ -110,7 +110,7 @@ func (e *export) inspectNodes() error {
 		if n.Creates > math.MaxInt32 {
 			list(CannotHold, "sequence counters from 2^31 on; their numbers repeat afterwards")
 		}
-		if len(n.Data)+replyBytes > defaultMaxFrame {
+		if len(n.Data)+replyBytes > jute.DefaultMaxFrame {
 			list(Warning, "nodes whose data needs a higher jute.maxbuffer, in ZooKeeper and its clients")
 		}
 		if n.Stat.Kind == op.TTL {

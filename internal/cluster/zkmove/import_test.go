@@ -82,7 +82,7 @@ func nodes(m *fsm.Machine) map[string]string {
 	for n := range m.Nodes() {
 		all[n.Path] = fmt.Sprintf("%#v %+v %d %v", n.Data, n.Stat, n.Creates, n.ACL.List)
 	}
-	delete(all, quotaDir+"/app/zookeeper_stats") // whose data ZooKeeper changes without a record
+	delete(all, jute.QuotaDir+"/app/zookeeper_stats") // whose data ZooKeeper changes without a record
 	return all
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/backup"
+	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -19,9 +20,8 @@ const (
 	// highestServer is the highest myid whose sessions can be imported. It is the first byte of their ids, and the zxids of the new
 	// cluster must fit between those and 2^63.
 	highestServer = 126
-	// The defaults of the ZooKeeper port, which are ZooKeeper's.
+	// defaultSessionMax is that of the ZooKeeper port, and ZooKeeper's.
 	defaultSessionMax = 40 * time.Second
-	defaultMaxFrame   = 0xfffff
 )
 
 // inspection has what a walk through the tree has found.
@@ -68,7 +68,7 @@ func (i *inspection) node(raw []byte, n *node) bool {
 		return false
 	}
 	_, alive := i.sessions[n.owner]
-	switch builtIn := path == op.Root || path == "/zookeeper" || path == quotaDir; {
+	switch builtIn := path == op.Root || path == "/zookeeper" || path == jute.QuotaDir; {
 	case kind == op.Ephemeral && len(n.children) > 0, kind != op.Persistent && builtIn:
 		refuse("nodes with an owner that they can't have")
 	case kind == op.Ephemeral && i.NoSessions:
@@ -97,8 +97,8 @@ func (i *inspection) node(raw []byte, n *node) bool {
 	} else if i.aclUses[n.acl]++; i.aclFaults[n.acl] != "" {
 		refuse("nodes whose ACL has " + i.aclFaults[n.acl])
 	}
-	if rest, ok := strings.CutPrefix(path, quotaDir); ok && strings.HasSuffix(rest, limitsName) && rest[0] == '/' && rest != limitsName {
-		i.quotas = append(i.quotas, &op.SetQuota{Path: strings.TrimSuffix(rest, limitsName), Quota: parseQuota(n.data, i.HardQuotas)})
+	if limited, ok := jute.QuotaPath(path); ok {
+		i.quotas = append(i.quotas, &op.SetQuota{Path: limited, Quota: parseQuota(n.data, i.HardQuotas)})
 	}
 	i.kinds[kind]++
 	i.report.Nodes++
@@ -171,7 +171,7 @@ func (i *inspection) differences() {
 		r.addf(Differs, "after %s, coord deletes %s that never had a child", op.DefaultLimits().ContainerUnused, phrase.Plural(i.unused, "container"))
 	}
 	if len(i.quotas) > 0 {
-		r.addf(Differs, "coord takes over %s, which \"coord quotas\" changes from now on; the nodes below %s have no effect", phrase.Plural(len(i.quotas), "quota"), quotaDir)
+		r.addf(Differs, "coord takes over %s, which \"coord quotas\" changes from now on; the nodes below %s have no effect", phrase.Plural(len(i.quotas), "quota"), jute.QuotaDir)
 		if !i.HardQuotas {
 			r.add(Differs, "hard quotas become soft; if ZooKeeper runs with enforceQuota, give --hard-quotas")
 		}
@@ -184,7 +184,7 @@ func (i *inspection) limits() []op.Op {
 	const mebibyte = 1 << 20
 	l := op.DefaultLimits()
 	var raised op.Limits
-	if i.largest > defaultMaxFrame {
+	if i.largest > jute.DefaultMaxFrame {
 		raised.DataBytes = int64(i.largest+mebibyte-1) / mebibyte * mebibyte
 		raised.RequestBytes = max(l.RequestBytes, raised.DataBytes+mebibyte)
 		i.report.addf(Differs, "nodes have up to %d bytes: data_bytes becomes %d; set --zk-max-frame to your jute.maxbuffer", i.largest, raised.DataBytes)

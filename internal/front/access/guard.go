@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -175,6 +176,33 @@ func (g *Guard) Login(ctx context.Context, c *Caller, user, secret string) error
 		c.Auth = slices.Concat([]op.Identity{{Scheme: "user", ID: account}}, c.Auth)
 	case c.token.Hash != hash:
 		return op.Errorf(op.Unauthenticated, "the credentials have two different tokens")
+	}
+	return nil
+}
+
+// LoginAgain is Login with a token, for a connection that may have one already, and wants to change to a new token of its account.
+// ZooKeeper's clients repeat all their tokens when they reconnect, the Java client the newest first. So the connection keeps the
+// token that was added to the account later, and ignores a second one that isn't valid any more.
+func (g *Guard) LoginAgain(ctx context.Context, c *Caller, user, secret string) error {
+	if c.token == nil {
+		return g.Login(ctx, c, user, secret)
+	}
+	var other Caller
+	err := g.Login(ctx, &other, user, secret)
+	switch {
+	case errors.Is(err, &op.Error{Code: op.Unauthenticated}):
+		return nil
+	case err != nil:
+		return err
+	case other.account() != c.account():
+		return op.Errorf(op.Unauthenticated, "the credentials have tokens of two accounts")
+	}
+	account, _ := g.Current().Account(c.account())
+	place := func(t *op.Token) int {
+		return slices.IndexFunc(account.Tokens, func(u op.Token) bool { return u.Hash == t.Hash })
+	}
+	if place(other.token) > place(c.token) {
+		c.token = other.token
 	}
 	return nil
 }

@@ -19,6 +19,7 @@
 package frontend
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"runtime"
@@ -36,7 +37,8 @@ type Config struct {
 	Conns             int   // connections
 	Requests          int   // requests in progress, and as many whose body hasn't arrived
 	Polls             int   // requests that wait for an event or a lock, and event streams
-	Watches           int   // watches of connections that have many
+	Watches           int   // watches of WebSocket connections
+	ZooKeeperWatches  int   // 0 for as many as the memory allows
 	PipelinedRequests int   // requests in progress on connections that have many, beyond the first of each
 	BodyBytes         int64 // requests in memory; at most a sixteenth of the memory for all clients
 	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
@@ -63,6 +65,9 @@ type Frontend struct {
 	Answers   *Pool // bytes, see TakeAnswer
 	Scrapes   *Pool // requests for metrics
 
+	// ZooKeeperWatches aren't in Watches, because they take a fraction of the memory, and their clients need millions.
+	ZooKeeperWatches *Pool
+
 	member    staleReporter // may be nil
 	super     string
 	hosts     hostList
@@ -76,6 +81,10 @@ const (
 	connBytes    = 32 << 10 // memory of a connection whose request header is arriving
 	usefulBytes  = 64 << 10 // a new client must be able to send a request of this size
 )
+
+// WatchesOf returns how many watches one ZooKeeper client may have on a member with this much memory. A watch takes about 200 bytes,
+// so all clients together can fill a quarter of the memory.
+func WatchesOf(memory int64) int { return int(min(memory/1600, 100_000_000)) }
 
 // New returns a Frontend.
 func New(c Config) *Frontend {
@@ -93,6 +102,9 @@ func New(c Config) *Frontend {
 		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of answers that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
 		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
 
+		ZooKeeperWatches: &Pool{Name: "zk_watches", Unit: "watches of ZooKeeper clients", Option: "zk-max-watches",
+			Total: count(cmp.Or(c.ZooKeeperWatches, max(c.Watches, WatchesOf(memory.Available()))))},
+
 		super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
 		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 	}
@@ -106,7 +118,7 @@ func New(c Config) *Frontend {
 
 // Pools returns all pools, for their metrics.
 func (f *Frontend) Pools() []*Pool {
-	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Watches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes}
+	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Watches, f.ZooKeeperWatches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes}
 }
 
 // LargeAnswer is the size from which an answer is counted. The number of requests limits the memory of smaller ones.

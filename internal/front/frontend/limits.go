@@ -13,7 +13,7 @@ type Limits struct {
 	Watches           int   // long polls, event streams, and requests that wait for a lock
 	BodyBytes         int64 // bodies of requests, and messages, in memory; at most a sixteenth of the memory for all clients
 	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
-	Subscriptions     int   // watches on WebSocket and ZooKeeper connections
+	Subscriptions     int   // watches on WebSocket connections, and as many on ZooKeeper connections; with 0, the memory limits those
 	PipelinedRequests int   // requests in progress on those connections; beyond that, a connection has one at a time. As many leases may wait for renewal
 
 	ConnsPerIP   int // connections of one client even if more are free; 0: no such limit

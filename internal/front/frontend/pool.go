@@ -180,6 +180,9 @@ type Usage struct {
 	Largest int64 // what the client holds that holds most
 	Over    int64 // refusals because of the client's own use
 	Full    int64 // refusals because of the use of others
+
+	Share      int64 // of the client that holds most
+	NearlyFull bool  // that client has 80 % of its share, or all clients have 80 % of the pool
 }
 
 // Usage returns the state of the pool.
@@ -190,5 +193,7 @@ func (p *Pool) Usage() Usage {
 	for _, held := range p.held {
 		u.Largest = max(u.Largest, held)
 	}
+	u.Share = p.shareLocked(u.Largest)
+	u.NearlyFull = 5*u.Largest >= 4*u.Share || 5*u.Used >= 4*p.Total
 	return u
 }

@@ -208,7 +208,7 @@ func TestWords(t *testing.T) {
 			{"stat\r\n", `Zookeeper version: ` + version + `Clients:\n /10\.0\.0\.1:1234\[1\]\(queued=0,recved=3,sent=3\)\n\n` + summary},
 			{"ruok", `imok`},
 			{"isro", `rw`},
-			{"envi", `Environment:\nzookeeper\.version=` + version},
+			{"envi", `Environment:\nzookeeper\.version=` + version + `host\.name=n1\n`},
 			{"mntr", `zk_version\t` + version + `zk_server_state\tstandalone\n(zk_\w+\t[\d.]+\n)+`},
 			{"conf", `(\w+=.*\n)+`},
 			{"cons", ` /10\.0\.0\.1:1234\[1\]\(queued=0,recved=3,sent=3,sid=0x1,.*,to=40000,.*\)\n\n`},

@@ -40,7 +40,7 @@ func (c *conn) login(who *access.Caller, text string) error {
 	name, _, _ := strings.Cut(text, ":")
 	switch user, secret := access.Split(strings.TrimSpace(text)); {
 	case spec.IsToken(secret):
-		return c.s.Guard.Login(context.Background(), who, user, secret)
+		return c.s.Guard.LoginAgain(context.Background(), who, user, secret)
 	case spec.HideTokens(name) != name:
 		return op.Errorf(op.Unauthenticated, "the user name is a token; send the token as the password")
 	}

@@ -32,12 +32,12 @@ func (c *conn) readFrame() (frame []byte, body claim, ok bool) {
 	}
 	bodies := c.s.pools.Bodies
 	n := int(jute.NewReader(c.in.take(lengthBytes)).Int())
-	switch limit := min(int64(c.s.MaxFrame), bodies.Alone()); {
+	switch limit := min(int64(c.s.maxFrame()), bodies.Alone()); {
 	case n < headerBytes:
 		c.warn("a ZooKeeper client sent an invalid frame", "bytes", n)
 		return nil, body, false
 	case int64(n) > limit:
-		c.warn("a request of a ZooKeeper client is larger than zk-max-frame or max-body-memory", "bytes", n, "limit", limit)
+		c.warn("a request of a ZooKeeper client is larger than data_bytes, zk-max-frame or max-body-memory", "bytes", n, "limit", limit)
 		return nil, body, false
 	case n <= largeFrame:
 		ok = c.fill(n)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"os"
 	"regexp"
 	"runtime/debug"
 	"slices"
@@ -16,11 +17,12 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Settings are the options of the member that the word conf shows.
+// Settings are the options of the member that the words conf and mntr show.
 type Settings struct {
 	Port, SecurePort int // 0 for none
 	DataDir          string
 	Tick             time.Duration
+	MaxFiles         int // that the process may open
 }
 
 // exposure says when a four-letter word is allowed without the option zk-words.
@@ -153,7 +155,7 @@ func (r *report) nodes() int64 {
 }
 
 func (r *report) envi(w io.Writer) {
-	fmt.Fprintf(w, "Environment:\nzookeeper.version=%s\n", r.version())
+	fmt.Fprintf(w, "Environment:\nzookeeper.version=%s\nhost.name=%s\n", r.version(), r.Name)
 }
 
 func (r *report) srvr(w io.Writer) {
@@ -171,6 +173,9 @@ func (r *report) summary(w io.Writer) {
 	t, open := r.traffic()
 	fmt.Fprintf(w, "Latency min/avg/max: %d/%.4f/%d\nReceived: %d\nSent: %d\nConnections: %d\nOutstanding: %d\nZxid: 0x%x\nMode: %s\nNode count: %d\n",
 		t.fastest.Milliseconds(), t.average(), t.slowest.Milliseconds(), t.received, t.sent, open, r.status.Pending, uint64(r.state.Zxid()), r.mode(), r.nodes())
+	if r.mode() == "leader" {
+		fmt.Fprintln(w, "Proposal sizes last/min/max: -1/-1/-1") // ZooKeeper's values for "not measured"
+	}
 }
 
 func (r *report) cons(w io.Writer) { r.clients(w, true) }
@@ -206,7 +211,12 @@ func (r *report) mntr(w io.Writer) {
 	put("watch_count", r.watches.count())
 	put("ephemerals_count", counts.Nodes[op.Ephemeral])
 	put("approximate_data_size", counts.DataBytes)
+	if files, err := openFiles(); err == nil { // ZooKeeper has these only on Unix too
+		put("open_file_descriptor_count", files)
+		put("max_file_descriptor_count", r.Settings.MaxFiles)
+	}
 	put("global_sessions", counts.Sessions)
+	put("local_sessions", 0)
 	put("uptime", r.status.Uptime.Milliseconds())
 	if r.mode() != "leader" {
 		return
@@ -222,6 +232,17 @@ func (r *report) mntr(w io.Writer) {
 	put("synced_followers", up[false])
 	put("synced_observers", up[true])
 	put("pending_syncs", 0)
+}
+
+// openFiles returns the number of open files of the process.
+func openFiles() (int, error) {
+	dir, err := os.Open("/dev/fd")
+	if err != nil {
+		return 0, err
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(0)
+	return len(names), err
 }
 
 func (r *report) conf(w io.Writer) {

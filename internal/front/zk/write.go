@@ -15,7 +15,9 @@ func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 	var failure *op.Error
 	switch q.opcode {
 	case jute.OpCreate, jute.OpCreate2, jute.OpCreateContainer, jute.OpCreateTTL:
-		o = decodeCreate(q.opcode, r).operation()
+		x := decodeCreate(q.opcode, r)
+		o = x.operation()
+		failure = createOnTheWay(c.s.Guard.Current(), c.who.Auth, x.node)
 	case jute.OpDelete:
 		o = decodeChange(q.opcode, r)
 	case jute.OpSetData: // below, into the write's own memory
@@ -162,6 +164,7 @@ func (c *conn) reply(w *write, res *op.Result) {
 	case err != nil:
 		c.endFrame(c.beginReply(w.xid, res.Zxid, codeOf(err)))
 	default:
+		c.warnOfQuota(w.req.Op)
 		c.endFrame(appendResult(c.beginReply(w.xid, res.Zxid, jute.OK), w.opcode, res))
 	}
 	if err != nil {

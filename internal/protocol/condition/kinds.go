@@ -156,6 +156,15 @@ var (
 		Name: "zookeeper-port", Severity: Warning, Quiet: 2 * time.Second, Problem: "the ZooKeeper port refuses all clients until the state is upgraded",
 		Repair: "run this release on all members, and end the upgrade: coord upgrade",
 	})
+	WatchesNearlyFull = define(Kind{
+		Name: "watches", Severity: Warning, Problem: "ZooKeeper's clients have 80 % of the watches that they may have (--zk-max-watches)",
+		Repair: "add memory, raise zk-max-watches, or spread the clients over more members",
+	})
+	WatchesRefused = define(Kind{
+		Name: "watches", Severity: Warning, Lasts: 10 * time.Minute,
+		Problem: "a ZooKeeper client was disconnected because it had too many watches (--zk-max-watches), and may have missed changes",
+		Repair:  WatchesNearlyFull.Repair + "; the log names the client",
+	})
 	NoAdminSocket = define(Kind{
 		Name: "admin-socket", Severity: Note, Problem: "there is no administration socket", Repair: "repair the cause, and restart the member",
 	})

@@ -96,6 +96,9 @@ func (r *Reader) Strings() []string {
 	return list
 }
 
+// DefaultMaxFrame is the size of the largest frame that ZooKeeper and its Java client accept, unless jute.maxbuffer is set.
+const DefaultMaxFrame = 0xfffff
+
 // UnknownPerm stands for all bits of an ACL entry that are no permission.
 const UnknownPerm op.Perm = 1 << 7
 

@@ -81,6 +81,8 @@ type Config struct {
 
 // New returns the defaults. DataDir has no default, and Name has one only for a single member.
 func New() *Config {
+	limits := api.DefaultLimits()
+	limits.Subscriptions = 0 // the default depends on the protocol
 	return &Config{
 		Listen: endpoint.Default.Authority(), PeerListen: "127.0.0.1:7071",
 		LogLevel: "info", LogFormat: "text", TLSPeers: "required", Audit: "security", FastHTTP: true, CreateCluster: true,
@@ -92,7 +94,7 @@ func New() *Config {
 		SpaceMark:        256 << 20,
 		SegmentBytes:     storage.DefaultSegmentBytes,
 		History:          watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
-		Limits:           api.DefaultLimits(),
+		Limits:           limits,
 		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need"},
 		origins:          map[string]string{},
 	}

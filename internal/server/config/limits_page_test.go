@@ -65,6 +65,7 @@ func limitTables(t *testing.T) map[string][][]any {
 			option("max-connect-rate", "new connections of one client each second", "[they wait](#new-connections)"),
 			option("max-requests", "requests in progress of one client, and as many whose body hasn't arrived", op.Overloaded),
 			option("max-watches", "long polls, event streams and waiting lock requests of one client", op.Overloaded),
+			option("zk-max-watches", "[watches](#watches) of one client; by default it depends on the memory", "`overloaded`; a ZooKeeper client is disconnected"),
 			option("max-body-memory", "request bodies of one client", op.Overloaded),
 			option("max-answer-memory", "unread responses of 64KiB and more of one client", "`overloaded`; an event stream ends and can be continued"),
 			option("max-header-size", "a request's header", "431"),

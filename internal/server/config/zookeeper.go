@@ -30,9 +30,10 @@ func (c *Config) zooKeeperOptions() []Option {
 		option("zk-require-auth", "serve only ZooKeeper clients that have a token, a certificate or a SASL name", boolean{&z.RequireAuth}),
 		option("zk-words", "four-letter words to allow beyond the default ones, separated by commas; * for all", list{&z.Words, checkWord}),
 		option("zk-session-max", "longest session timeout of a ZooKeeper client", duration{&z.SessionMax, second, 24 * hour}),
-		option("zk-max-frame", "maximum size of a ZooKeeper client's request; the limits data_bytes and request_bytes apply too",
-			size[int]{&z.MaxFrame, 1 << 10, 6 << 20}),
-		option("zk-max-watches", "maximum number of watches of one client, on ZooKeeper and WebSocket connections",
+		option("zk-max-frame", "maximum size of a ZooKeeper client's request (default: the limit data_bytes, and at least what ZooKeeper accepts)",
+			size[int]{&z.MaxFrame, 1 << 10, 16 << 20}),
+		option("zk-max-watches", "maximum number of watches of one client, on ZooKeeper connections (default: one for each 1,600 bytes of memory) "+
+			"and on WebSocket connections (default: 250,000)",
 			number{&c.Limits.Subscriptions, 1, 100_000_000}),
 	}
 }

@@ -1,0 +1,56 @@
+package zk
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+// maxFrame returns the size of the largest request. Without the option zk-max-frame, it rises with the limit data_bytes, which so
+// takes the place of ZooKeeper's jute.maxbuffer on all members at once.
+func (s *Server) maxFrame() int {
+	if s.MaxFrame != 0 {
+		return s.MaxFrame
+	}
+	if v := s.view(); v != nil && v.Limits().DataBytes > jute.DefaultMaxFrame+1 {
+		return int(v.Limits().DataBytes)
+	}
+	return jute.DefaultMaxFrame
+}
+
+// reportWatches updates the conditions of the limit on watches.
+func (s *Server) reportWatches() {
+	u := s.pools.ZooKeeperWatches.Usage()
+	if s.watches.refused.Swap(false) {
+		s.Conditions.Raise(condition.WatchesRefused, "", fmt.Sprintf("one client alone may have %d watches, and all together %d",
+			s.pools.ZooKeeperWatches.Alone(), s.pools.ZooKeeperWatches.Total))
+	}
+	var near error
+	if u.NearlyFull {
+		near = fmt.Errorf("all clients have %d watches of %d, and one has %d of its share of %d", u.Used, s.pools.ZooKeeperWatches.Total, u.Largest, u.Share)
+	}
+	s.Conditions.Set(condition.WatchesNearlyFull, "", near)
+}
+
+// warnOfQuota logs the command that does what a client has tried with ZooKeeper's setquota. That only writes a node, and succeeds.
+func (c *conn) warnOfQuota(o op.Op) {
+	var node string
+	var data []byte
+	switch x := o.(type) {
+	case *op.Create:
+		node, data = x.Path, x.Data
+	case *op.Set:
+		node, data = x.Path, x.Data
+	}
+	path, ok := jute.QuotaPath(node)
+	if !ok {
+		return
+	}
+	q := jute.ParseQuota(data)
+	command := fmt.Sprintf("coord quotas set '%s' --soft-count %d --soft-bytes %d --hard-count %d --hard-bytes %d",
+		strings.ReplaceAll(path, "'", `'\''`), q.SoftCount, q.SoftBytes, q.HardCount, q.HardBytes)
+	c.warn("a ZooKeeper client has changed a quota below /zookeeper/quota, which limits nothing", "repair", command)
+}

@@ -1,0 +1,156 @@
+package zk
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+func (w *world) hasCondition(k *condition.Kind) bool {
+	return slices.ContainsFunc(w.server.Conditions.Current(), func(c condition.Condition) bool { return c.Kind == k })
+}
+
+func TestWatchConditions(t *testing.T) {
+	run(t, func(c *Config) { c.Limits.Subscriptions = 10 }, func(w *world) {
+		c := w.connect()
+		expect := func(when string, near, refused bool) {
+			w.Helper()
+			time.Sleep(1500 * time.Millisecond)
+			if w.hasCondition(condition.WatchesNearlyFull) != near || w.hasCondition(condition.WatchesRefused) != refused {
+				w.Errorf("%s: %v", when, w.server.Conditions.Current())
+			}
+		}
+		for i := range 10 {
+			c.call(jute.NoNode, jute.OpExists, read(fmt.Sprint("/", i), true))
+			if i == 6 || i == 7 {
+				expect(fmt.Sprint(i+1, " watches"), i == 7, false)
+			}
+		}
+		c.Send(jute.OpExists, read("/more", true))
+		c.Flush()
+		c.expectClosed()
+		expect("after the refusal", false, true)
+		time.Sleep(condition.WatchesRefused.Lasts)
+		expect("later", false, false)
+	})
+}
+
+// TestMemoryOfWatches: five million watches of one client fit on a machine with 8 GiB, of which the kernel keeps a part.
+func TestMemoryOfWatches(t *testing.T) {
+	const memory, watches = 7700 << 20, 50_000
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	run(t, nil, func(w *world) {
+		c, before := w.connect(), heap()
+		for first := 0; first < watches; first += 1000 {
+			var paths []string
+			for i := range 1000 {
+				paths = append(paths, fmt.Sprintf("/pinot/CONFIGS/PARTICIPANT/Server_pinot-server-%d_8098", first+i))
+			}
+			c.call(jute.OK, jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), nil), paths), nil))
+		}
+		each, alone := (heap()-before)/watches, int64(frontend.WatchesOf(memory))
+		if w.server.watches.count() != watches || alone < 5_000_000 || 2*alone*each > memory/3 {
+			w.Errorf("%d watches take %d bytes each, and a client may have %d", w.server.watches.count(), each, alone)
+		}
+	})
+}
+
+// TestWatchersOfOnePath: the connection that came first has a place of its own.
+func TestWatchersOfOnePath(t *testing.T) {
+	run(t, nil, func(w *world) {
+		first, second := w.connect(), w.connect()
+		first.call(jute.NoNode, jute.OpExists, read("/a", true))
+		second.call(jute.NoNode, jute.OpExists, read("/a", true))
+		first.call(jute.OK, jute.OpRemoveWatches, jute.AppendInt(text("/a"), 3))
+		second.call(jute.OK, jute.OpAddWatch, jute.AppendInt(text("/a"), 0))
+		second.call(jute.OK, jute.OpRemoveWatches, jute.AppendInt(text("/a"), 3))
+		w.admin(&op.Create{Path: "/a"})
+		expectEvents(first)
+		expectEvents(second)
+	})
+}
+
+func TestAncestorsOfRules(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.rule("/", op.Admin, "x509", "CN=ops")
+		w.rule("/apps/search/solr", op.AllPerm, "ip", "10.0.0.1")
+		w.rule("/other/app", op.AllPerm, "ip", "10.0.0.2")
+		w.admin(&op.Create{Path: "/apps", Data: []byte("secret")})
+		c := w.connect()
+		for _, path := range []string{"/", "/apps", "/apps/search"} {
+			if reply, _ := c.call(jute.OK, jute.OpExists, read(path, false)); reply.Body.Long() != 0 {
+				w.Errorf("exists reveals the czxid of %s", path)
+			}
+			c.call(jute.NoAuth, jute.OpGetData, read(path, false))
+			c.call(jute.NoAuth, jute.OpGetChildren, read(path, false))
+		}
+		for _, path := range []string{"/other", "/app", "/apps/x"} {
+			c.call(jute.NoAuth, jute.OpExists, read(path, false))
+			c.call(jute.NoAuth, jute.OpCreate, newNode(path, jute.Persistent))
+		}
+		c.call(jute.NodeExists, jute.OpCreate, newNode("/apps/search", jute.Persistent))
+		c.call(jute.NoNode, jute.OpExists, read("/apps/search/solr", false))
+		c.call(jute.NoNode, jute.OpCreate, newNode("/apps/search/solr/live", jute.Persistent))
+		c.call(jute.OK, jute.OpCreate, newNode("/apps/search/solr", jute.Persistent))
+		c.call(jute.OK, jute.OpCreate, newNode("/apps/search/solr/live", jute.Persistent))
+
+		c.call(jute.NoNode, jute.OpGetData, read("/keeper/feature_flags", false))
+		w.admin(&op.Create{Path: "/keeper/feature_flags", Parents: true})
+		c.call(jute.NoNode, jute.OpGetData, read("/keeper/feature_flags", false))
+	})
+}
+
+func TestChangeOfToken(t *testing.T) {
+	run(t, nil, func(w *world) {
+		second, foreign := "coord-"+strings.Repeat("b", 43), "coord-"+strings.Repeat("c", 43)
+		w.addAccount(0)
+		w.admin(&op.SetAccount{Name: "other"})
+		w.admin(&op.AddToken{Account: "shop", Token: op.Token{Name: "second", Hash: sha256.Sum256([]byte(second))}})
+		w.admin(&op.AddToken{Account: "other", Token: op.Token{Name: "first", Hash: sha256.Sum256([]byte(foreign))}})
+		login := func(tokens ...string) *client {
+			c := w.connect()
+			for _, token := range tokens {
+				c.call(jute.OK, jute.OpAuth, digest(token))
+			}
+			return c
+		}
+		clients := []*client{login(token, second), login(second, token)}
+		w.admin(&op.RemoveToken{Account: "shop", Name: "first"})
+		time.Sleep(time.Second)
+		for _, c := range append(clients, login(second, token)) {
+			if got := c.identities(); got != "user:shop ip:10.0.0.1 " {
+				w.Errorf("the client is %q", got)
+			}
+		}
+		login(second).call(jute.AuthFailed, jute.OpAuth, digest(foreign))
+		w.admin(&op.RemoveToken{Account: "shop", Name: "second"})
+		clients[0].expectClosed()
+	})
+}
+
+func TestSetQuotaWarns(t *testing.T) {
+	var log bytes.Buffer
+	run(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) }, func(w *world) {
+		w.admin(&op.Create{Path: "/zookeeper/quota/app/zookeeper_limits", Parents: true})
+		w.connect().call(jute.OK, jute.OpSetData, set("/zookeeper/quota/app/zookeeper_limits", []byte("count=-1,bytes=9;countHardLimit=5")))
+	})
+	if want := "coord quotas set '/app' --soft-count 0 --soft-bytes 9 --hard-count 5 --hard-bytes 0"; !strings.Contains(log.String(), want) {
+		t.Errorf("the log is %q", &log)
+	}
+}
