@@ -47,9 +47,13 @@ func (r *Replica) watchForStall(ctx context.Context) {
 			return
 		case <-tick:
 		}
-		now, p := r.opt.Now().Mono, r.pub.Load()
-		if p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds()) {
-			r.setStale(errStalled)
-		}
+		r.checkStall()
+	}
+}
+
+func (r *Replica) checkStall() {
+	now, p := r.opt.Now().Mono, r.pub.Load()
+	if p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds()) {
+		r.setStale(errStalled)
 	}
 }

@@ -1,6 +1,9 @@
 package replica
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Stepper drives a Replica without goroutines or timers. A simulator uses it in place of Run: it decides when things
 // happen, and its clock stands still while a member works. Nothing but the Disk may block.
@@ -27,6 +30,13 @@ func (s Stepper) Pending() bool {
 
 // Tell runs a function at the start of the next Step, in the order of the other inputs.
 func (s Stepper) Tell(f func(*Core)) { s.enqueue(f) }
+
+// CheckStall does what Run does on a timer beside the loop, and returns when to call it again. It may be called while a
+// Step waits for the Disk.
+func (s Stepper) CheckStall() time.Duration {
+	s.checkStall()
+	return stallCheck
+}
 
 // Step runs one iteration of the loop. If it returns an error, the member must stop.
 func (s Stepper) Step(tick bool) error { return s.iterate(tick) }
