@@ -88,11 +88,31 @@ type slowDisk struct {
 	l *process
 }
 
-// write calls f after the latency of the disk. If the process ends until then, f may still have done a part of its work.
-func (d slowDisk) write(sync bool, f func() error) error {
-	l := d.l
-	if err := l.pause(l.m.disk.latency(sync)); err == nil {
-		return f()
+// sync makes the running coroutine wait for the duration of a sync.
+func (l *process) sync() error {
+	for l.m.slow.stalled && l.running != nil {
+		if err := l.pause(l.w.profile.Tick); err != nil {
+			return err
+		}
+	}
+	return l.pause(l.m.slow.sync + l.w.between(l.w.profile.SyncLow, l.w.profile.SyncHigh))
+}
+
+// write calls f, and takes the time for its bytes and for each sync that the store makes. The caller says whether there is
+// one for certain. The wait for that one comes first. If the process ends meanwhile, f may still have done a part of its work.
+func (d slowDisk) write(sync bool, bytes int, f func() error) error {
+	l, paid := d.l, 0
+	err := l.pause(10*time.Microsecond + transferTime(bytes, l.m.slow.diskRate))
+	if err == nil && sync {
+		err, paid = l.sync(), 1
+	}
+	if err == nil {
+		before := l.access.syncs
+		err = f()
+		for n := l.access.syncs - before - paid; n > 0 && err == nil; n-- {
+			err = l.sync()
+		}
+		return err
 	}
 	if l.w.chance(60) {
 		l.access.failAfter(1+l.w.rng.IntN(6), nil)
@@ -106,7 +126,11 @@ func (d slowDisk) write(sync bool, f func() error) error {
 // Append also keeps the entries, which record needs when they are committed.
 func (d slowDisk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error {
 	d.l.notePropose(entries)
-	err := d.write(sync, func() error { return d.Disk.Append(hs, entries, sync) })
+	bytes := 0
+	for _, e := range entries {
+		bytes += len(e.GetData())
+	}
+	err := d.write(sync, bytes, func() error { return d.Disk.Append(hs, entries, sync) })
 	if err == nil {
 		for _, e := range entries {
 			d.l.m.entries[e.GetIndex()] = e
@@ -116,24 +140,24 @@ func (d slowDisk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync boo
 }
 
 // Flush implements replica.Disk.
-func (d slowDisk) Flush() error { return d.write(true, d.Disk.Flush) }
+func (d slowDisk) Flush() error { return d.write(false, 0, d.Disk.Flush) }
 
 // Install implements replica.Disk.
 func (d slowDisk) Install(in *replica.ReceivedSnapshot) error {
 	d.l.batchAt = d.l.w.now
 	d.l.replaced = &replacement{in, d.l.w.wrongStates[in.Machine.Digest()]}
-	err := d.write(true, func() error { return d.Disk.Install(in) })
+	err := d.write(true, 0, func() error { return d.Disk.Install(in) })
 	d.l.installFailed = err != nil
 	return err
 }
 
 // Discard implements replica.Disk.
 func (d slowDisk) Discard(in *replica.ReceivedSnapshot) error {
-	return d.write(false, func() error { return d.Disk.Discard(in) })
+	return d.write(false, 0, func() error { return d.Disk.Discard(in) })
 }
 
 // LogComplete implements replica.Disk.
-func (d slowDisk) LogComplete() error { return d.write(true, d.Disk.LogComplete) }
+func (d slowDisk) LogComplete() error { return d.write(true, 0, d.Disk.LogComplete) }
 
 // WriteCheckpoint implements replica.Disk. Its latency is that of the adapter's Pace.
 func (d slowDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error, error) {

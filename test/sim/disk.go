@@ -2,36 +2,20 @@ package sim
 
 import (
 	"errors"
-	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
-// disk is what remains of a member after its process has ended. It also simulates latency.
+// disk is what remains of a member after its process has ended.
 type disk struct {
 	w        *world
 	fs       *vfs.Mem
 	manifest *storage.MemManifest
-
-	low, high time.Duration // range of the duration of a sync
-	slowUntil time.Duration // until then, syncs take about as long as slow
-	slow      time.Duration
 }
 
 func newDisk(w *world) *disk {
-	return &disk{w: w, fs: vfs.NewMem(), manifest: storage.NewMemManifest(), low: w.profile.SyncLow, high: w.profile.SyncHigh}
-}
-
-// latency returns the duration of the next write.
-func (d *disk) latency(sync bool) time.Duration {
-	switch {
-	case d.w.now < d.slowUntil:
-		return d.w.between(d.slow/2, d.slow)
-	case sync:
-		return d.w.between(d.low, d.high)
-	}
-	return 10 * time.Microsecond
+	return &disk{w: w, fs: vfs.NewMem(), manifest: storage.NewMemManifest()}
 }
 
 var (
@@ -42,16 +26,19 @@ var (
 // diskAccess is how a process uses its disk. It can end the process in the middle of an operation, or make an operation
 // fail.
 type diskAccess struct {
-	d       *disk
-	dead    bool
-	failIn  int   // if counts is set: number of operations until the failure
-	err     error // the error of the last operation; nil ends the process instead
-	counts  bool
-	touched int // number of write operations so far
+	d      *disk
+	dead   bool
+	failIn int   // if counts is set: number of operations until the failure
+	err    error // the error of the last operation; nil ends the process instead
+	counts bool
+	syncs  int // number of syncs so far
 }
 
 // hook is called before each operation on a file.
 func (g *diskAccess) hook(o vfs.Op) vfs.Fault {
+	if o.Kind == vfs.OpSync || o.Kind == vfs.OpSyncDir {
+		g.syncs++
+	}
 	return g.fault(o.Changes())
 }
 
@@ -62,7 +49,6 @@ func (g *diskAccess) fault(changes bool) vfs.Fault {
 	if !changes {
 		return vfs.Fault{}
 	}
-	g.touched++
 	if !g.counts {
 		return vfs.Fault{}
 	}
@@ -94,7 +80,7 @@ func (g *diskAccess) options(segment int64) storage.Options {
 	}
 }
 
-// gripManifest makes commits atomic: if the process ends during a commit, all of it is stored or nothing.
+// faultyManifest makes commits atomic: if the process ends during a commit, all of it is stored or nothing.
 type faultyManifest struct {
 	storage.Manifest
 	g *diskAccess

@@ -46,7 +46,7 @@ func (w *world) injectFaults(t *task) {
 			}
 		case 7:
 			w.count.Stalls++
-			m.disk.slow, m.disk.slowUntil = w.between(20*time.Millisecond, 2*time.Second), w.now+w.between(100*time.Millisecond, 3*time.Second)
+			w.after(w.between(100*time.Millisecond, 3*time.Second), w.slowDown(slowdown{sync: w.between(20*time.Millisecond, 1500*time.Millisecond)}, m))
 		case 8:
 			if m.process != nil {
 				w.count.Pauses++
@@ -100,7 +100,7 @@ func (w *world) healthy() bool {
 	low, high := uint64(math.MaxUint64), uint64(0)
 	for _, m := range w.members {
 		l := m.process
-		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[m.index], true) {
+		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[m.index], true) || m.slow != (slowdown{}) {
 			return false
 		}
 		low, high = min(low, l.core.Applied()), max(high, l.core.Applied())
@@ -136,8 +136,8 @@ func (w *world) stopFaults() {
 	w.ending = true
 	w.profile.FullQueue, w.profile.BreakTransfer, w.profile.CrashAtStart = 0, 0, 0
 	w.net.heal()
+	w.setSlowdown(slowdown{}, w.all)
 	for _, m := range w.members {
-		m.disk.slowUntil = 0
 		m.disk.fs.SetFree(-1)
 		if m.process != nil {
 			m.process.paused, m.process.access.counts = 0, false

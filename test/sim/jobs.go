@@ -29,8 +29,8 @@ func (l *process) transfer(to *member, receiver *process, m replica.Message) err
 		return err
 	}
 	defer s.Close()
-	next := func() error { return l.cross(to, receiver) }
-	if err := next(); err != nil {
+	next := func(bytes int64) error { return l.cross(to, receiver, int(bytes)) }
+	if err := next(0); err != nil {
 		return err
 	}
 	in, err := receiver.disk.Receive(s.Header(m.Payload), s.Size, &arrival{w: l.w, from: s, next: next})
@@ -46,7 +46,7 @@ func (l *process) transfer(to *member, receiver *process, m replica.Message) err
 		}
 	})
 	for !done {
-		if err := next(); err != nil {
+		if err := next(0); err != nil {
 			return err
 		}
 	}
@@ -59,7 +59,7 @@ type arrival struct {
 	from  *adapter.Snapshot
 	off   int64
 	until int64 // number of bytes that have arrived
-	next  func() error
+	next  func(bytes int64) error
 }
 
 func (a *arrival) ResumeAt(offset int64) error {
@@ -75,10 +75,11 @@ func (a *arrival) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	if a.off == a.until {
-		if err := a.next(); err != nil {
+		piece := min(a.from.Size-a.off, a.from.Size/3+1)
+		if err := a.next(piece); err != nil {
 			return 0, err
 		}
-		a.until = min(a.from.Size, a.off+a.from.Size/3+1)
+		a.until += piece
 	}
 	n, err := a.from.ReadAt(p[:min(int64(len(p)), a.until-a.off)], a.off)
 	a.off += int64(n)
@@ -86,12 +87,23 @@ func (a *arrival) Read(p []byte) (int, error) {
 }
 
 // cross waits until the next piece has arrived.
-func (l *process) cross(to *member, receiver *process) error {
-	if err := l.pause(l.w.between(l.w.profile.DelayHigh, 10*l.w.profile.DelayHigh)); err != nil {
+func (l *process) cross(to *member, receiver *process, bytes int) error {
+	r := route{l.m, to}
+	blocked := r.blocks(bytes)
+	wait := l.w.between(l.w.profile.DelayHigh, 10*l.w.profile.DelayHigh) + r.delay() + r.retransmissions(bytes)
+	if blocked {
+		wait, bytes = silence, 0
+	}
+	err := l.pause(wait)
+	for err == nil && bytes > 0 && r.narrow() {
+		part, wait := r.takeTurn(bytes)
+		bytes, err = bytes-part, l.pause(wait)
+	}
+	if err != nil {
 		return err
 	}
 	cut := l.w.net.cut
-	if receiver == nil || receiver.dead || cut[l.m.index][to.index] || cut[to.index][l.m.index] || l.w.chance(l.w.profile.BreakTransfer) {
+	if blocked || receiver == nil || receiver.dead || cut[l.m.index][to.index] || cut[to.index][l.m.index] || l.w.chance(l.w.profile.BreakTransfer) {
 		l.w.count.TransferBreaks++
 		return errBroken
 	}

@@ -12,6 +12,7 @@ import (
 	adapter "github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
 )
@@ -28,6 +29,9 @@ type member struct {
 	gone       bool          // it was removed or has lost its disk, and never starts again
 	distance   time.Duration // additional latency of its frames
 	acceptsCut bool          // it starts with --accept-cut-tail
+
+	slow            slowdown
+	outBusy, inBusy time.Duration // until when the two directions of a narrow link are in use
 
 	drift float64       // relative error of its monotonic clock
 	wall  time.Duration // error of its wall clock
@@ -50,13 +54,18 @@ func (m *member) serving() *process {
 // corrupt changes a node in the state of one member, like a memory error.
 func (l *process) corrupt() {
 	w := l.w
-	if l.m.corrupted || slices.ContainsFunc(w.members, func(m *member) bool { return m.corrupted }) {
+	if l.m.corrupted || w.hasWrongState() {
 		return
 	}
 	w.count.Flips++
 	w.note("%v has a node flipped", l.m)
 	l.m.corrupted = true
 	l.core.Machine().Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: fmt.Sprintf("/flip%d", w.count.Flips)}}}})
+}
+
+// hasWrongState reports whether the state of any member is wrong.
+func (w *world) hasWrongState() bool {
+	return slices.ContainsFunc(w.members, func(m *member) bool { return m.corrupted })
 }
 
 func (m *member) String() string { return fmt.Sprintf("m%d", m.index+1) }
@@ -66,7 +75,7 @@ type process struct {
 	m            *member
 	w            *world
 	dead         bool
-	power        bool // the process ends with a power failure during its next write
+	power        bool // the process has ended with a power failure, or will during its next write
 	logTruncated bool // the end of its log was lost
 	boot         uint64
 	began        time.Duration
@@ -131,6 +140,7 @@ func (m *member) start() {
 	m.w.note("%v starts, boot %d, applied %d", m, l.boot, l.core.Applied())
 	m.w.net.started(m)
 	l.tickLater()
+	l.watchForStall()
 }
 
 // open reads the disk and creates the replica.
@@ -160,7 +170,7 @@ func (l *process) open() error {
 	if err := l.disk.KeepReserve(); err != nil {
 		return err
 	}
-	l.disk.Pace = func(func() adapter.Progress) error { return l.pause(l.m.disk.latency(true)) }
+	l.disk.Pace = func(func() adapter.Progress) error { return l.sync() }
 	return l.makeReplica(begin)
 }
 
@@ -188,8 +198,9 @@ func (l *process) makeReplica(begin replica.Start) error {
 	r, err := replica.NewReplica(replica.Options{
 		Config: replica.Config{
 			Self: l.m.id, Boot: l.boot, LogTruncated: l.logTruncated, Tick: l.w.profile.Tick, ElectionTicks: l.w.profile.ElectionTicks,
-			MaxLevel: l.m.level, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: requestTimeout,
+			MaxLevel: l.m.level, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: l.w.profile.RequestTimeout,
 			Name: func(id uint64) string { return l.w.memberOf(id).name }, Addr: l.w.addresses(), OnMembers: l.membersChanged,
+			Raise: l.raise, Clear: func(*condition.Kind, string) {},
 		},
 		Start: begin, Disk: slowDisk{l.disk, l}, Network: l, Now: l.clock, Logger: slog.New(noting{l}),
 	})
@@ -235,6 +246,9 @@ func (l *process) tickLater() {
 		l.tickLater()
 	})
 }
+
+// watchForStall simulates the timer that makes a member stale while its loop waits for the disk.
+func (l *process) watchForStall() { l.after(l.replica.CheckStall(), l.watchForStall) }
 
 // input calls f at the start of the next iteration.
 func (l *process) input(f func()) {
@@ -361,7 +375,7 @@ func (m *member) end(power bool) {
 	}
 	m.w.note("%v ends", m)
 	m.w.net.ended(m, !power)
-	m.process = nil
+	m.process, l.power = nil, power
 	l.stop()
 	if power || m.w.chance(m.w.profile.PowerLoss) {
 		m.w.count.PowerLosses++
@@ -383,11 +397,16 @@ func (l *process) stop() {
 
 // receive takes a frame from another member.
 func (l *process) receive(from uint64, f *frame) {
-	l.input(func() {
-		if err := l.core.Step(from, f.kind, f.payload); err != nil {
-			l.w.fail("%v refuses a frame of kind %d of member %x, which is sound: %v", l.m, f.kind, from, err)
-		}
-	})
+	l.replica.Receive(from, f.kind, f.payload, true) // true, so that Receive doesn't drive the core
+	l.wake()
+}
+
+// raise writes a condition to the trace. Frames are never damaged, so a member must not refuse one.
+func (l *process) raise(k *condition.Kind, subject, cause string, _ ...any) {
+	l.w.note("%v: %s (%s): %s", l.m, k.Problem, subject, cause)
+	if k == condition.InvalidMessage {
+		l.w.fail("%v refuses a valid frame of %s: %s", l.m, subject, cause)
+	}
 }
 
 func (l *process) streamDown(other *member, class int) {

@@ -25,23 +25,28 @@ const (
 	silence    = 5 * time.Second // a stream without any frame for this time is closed
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = 2 * time.Second
-	maxQueue   = 4096 // frames
+	maxQueue   = 4096     // frames
+	maxQueued  = 32 << 20 // bytes
 )
 
 // stream is the stream of one class from one member to another. It can break and begin again.
 type stream struct {
+	route
 	n            *network
-	from, to     *member
 	class        int
 	incarnation  int
 	open         bool // frames can arrive
 	dialling     bool
-	sending      bool // the sender considers it open
-	receiving    bool // the receiver considers it open
+	sending      bool     // the sender considers it open
+	receiving    bool     // the receiver considers it open
+	waiting      []*frame // haven't left the sender, because the route is narrow or blocks the first one
+	waitingBytes int      // of these frames
+	passed       int      // bytes of these frames that have passed a narrow route
+	transmitting bool     // a part of them is passing
+	blocked      *frame   // the last frame that the route has blocked
 	flight       []*frame
 	last         time.Duration // arrival time of the last frame
 	pumping      bool
-	blockedUntil time.Duration // no frame arrives before
 	backoff      time.Duration
 	delivered    []*frame    // the last frames that arrived since the stream began
 	ends         [2]*process // the processes that have opened it
@@ -53,11 +58,14 @@ type frame struct {
 	payload []byte
 }
 
+// size returns the bytes that a frame takes on a link, with the headers of TCP and IP.
+func (f *frame) size() int { return len(f.payload) + 60 }
+
 // connect adds the streams of the newest member.
 func (n *network) connect(m *member) {
 	n.streams, n.cut = append(n.streams, nil), append(n.cut, nil)
 	add := func(a, b *member) {
-		n.streams[a.index] = append(n.streams[a.index], [2]*stream{{n: n, from: a, to: b, class: urgent}, {n: n, from: a, to: b, class: bulk}})
+		n.streams[a.index] = append(n.streams[a.index], [2]*stream{{n: n, route: route{a, b}, class: urgent}, {n: n, route: route{a, b}, class: bulk}})
 		n.cut[a.index] = append(n.cut[a.index], false)
 	}
 	for _, other := range n.w.all {
@@ -104,7 +112,8 @@ func (s *stream) dial() {
 	}
 	s.dialling = true
 	s.backoff = min(max(minBackoff, 2*s.backoff), maxBackoff)
-	s.n.w.after(s.n.w.between(s.backoff/2, s.backoff), func() {
+	handshake := 4 * s.delay() // a round trip for TCP, and one for the greeting
+	s.n.w.after(s.n.w.between(s.backoff/2, s.backoff)+handshake, func() {
 		s.dialling = false
 		switch {
 		case s.open || s.sending || s.from.process == nil || s.to.gone:
@@ -145,7 +154,7 @@ func (s *stream) duplicate() {
 
 // send takes a frame from the sender. It returns false if the stream is closed or its queue is full.
 func (s *stream) send(kind uint8, payload []byte) bool {
-	if !s.sending || len(s.flight) >= maxQueue || s.n.w.chance(s.n.w.profile.FullQueue) {
+	if !s.sending || len(s.waiting)+len(s.flight) >= maxQueue || s.waitingBytes >= maxQueued || s.n.w.chance(s.n.w.profile.FullQueue) {
 		return false
 	}
 	if s.open {
@@ -155,14 +164,72 @@ func (s *stream) send(kind uint8, payload []byte) bool {
 }
 
 func (s *stream) push(kind uint8, payload []byte) {
+	f := &frame{kind: kind, payload: payload}
+	s.waiting = append(s.waiting, f)
+	s.waitingBytes += f.size()
+	s.transmit()
+}
+
+// transmit puts the waiting frames on their way, as far as the route takes them.
+func (s *stream) transmit() {
+	for len(s.waiting) > 0 && !s.transmitting {
+		switch f := s.waiting[0]; {
+		case s.blocks(f.size()):
+			s.block(f)
+			return
+		case s.narrow() && s.passed < f.size():
+			s.pass()
+		default:
+			s.waiting, s.waitingBytes, s.passed = s.waiting[1:], s.waitingBytes-f.size(), max(0, s.passed-f.size())
+			s.launch(f)
+		}
+	}
+}
+
+// block stops the stream at a frame. Nothing overtakes it, not even a ping, so the stream breaks unless the fault ends.
+func (s *stream) block(f *frame) {
+	if s.blocked != f {
+		s.blocked = f
+		s.n.w.count.BlockedFrames++
+		s.breakIfSilent(func() bool { return len(s.waiting) > 0 && s.waiting[0] == f && s.blocks(f.size()) })
+	}
+}
+
+// pass sends the next part of the waiting frames through a narrow route.
+func (s *stream) pass() {
+	part, wait := s.takeTurn(s.waitingBytes - s.passed)
+	s.transmitting, s.passed = true, s.passed+part
+	s.n.w.after(wait, func() {
+		s.transmitting = false
+		s.transmit()
+	})
+}
+
+// launch decides when a frame arrives. A lost packet also delays all later frames.
+func (s *stream) launch(f *frame) {
 	w := s.n.w
-	delay := w.between(w.profile.DelayLow, w.profile.DelayHigh) + max(s.from.distance, s.to.distance)
+	repeats := s.retransmissions(f.size())
+	if repeats >= silence {
+		s.breakIfSilent(func() bool { return true })
+	}
+	delay := w.between(w.profile.DelayLow, w.profile.DelayHigh) + s.delay() + repeats
 	if s.class == bulk {
-		delay += time.Duration(len(payload)) * 10 * time.Nanosecond
+		delay += time.Duration(len(f.payload)) * 10 * time.Nanosecond
 	}
 	s.last = max(w.now+delay, s.last+time.Microsecond)
-	s.flight = append(s.flight, &frame{s.last, kind, payload})
+	f.at = s.last
+	s.flight = append(s.flight, f)
 	s.deliverArrived()
+}
+
+// breakIfSilent breaks the stream when its ends have waited in vain for a ping and its answer, if the cause still exists.
+func (s *stream) breakIfSilent(still func() bool) {
+	w, incarnation := s.n.w, s.incarnation
+	w.after(w.between(silence*4/5, silence), func() {
+		if s.incarnation == incarnation && still() {
+			s.breakOff(w.between(0, 200*time.Millisecond), w.between(0, 200*time.Millisecond))
+		}
+	})
 }
 
 // deliverArrived delivers the frames that have arrived.
@@ -171,9 +238,9 @@ func (s *stream) deliverArrived() {
 		return
 	}
 	s.pumping = true
-	s.n.w.after(max(s.flight[0].at, s.blockedUntil)-s.n.w.now, func() {
+	s.n.w.after(s.flight[0].at-s.n.w.now, func() {
 		s.pumping = false
-		for len(s.flight) > 0 && s.flight[0].at <= s.n.w.now && s.blockedUntil <= s.n.w.now {
+		for len(s.flight) > 0 && s.flight[0].at <= s.n.w.now {
 			if s.n.cut[s.from.index][s.to.index] {
 				return // continues after heal
 			}
@@ -202,7 +269,7 @@ func (s *stream) breakOff(senderHears, receiverHears time.Duration) {
 		return
 	}
 	w := s.n.w
-	s.open = false
+	s.open, s.waiting, s.waitingBytes, s.passed = false, nil, 0, 0
 	s.flight = s.flight[:w.rng.IntN(len(s.flight)+1)]
 	w.count.StreamBreaks++
 	w.note("stream %v breaks, %d frames are still on their way", s, len(s.flight))
@@ -267,7 +334,7 @@ func (n *network) ended(m *member, closed bool) {
 		}
 		hears := n.w.between(silence/2, silence)
 		if closed && !n.cut[m.index][other.index] {
-			hears = n.w.between(time.Millisecond, 20*time.Millisecond)
+			hears = n.w.between(time.Millisecond, 20*time.Millisecond) + route{m, other}.delay()
 		}
 		n.between(m, other, func(s *stream) {
 			if s.from == m {
@@ -286,14 +353,7 @@ func (n *network) interrupt(a, b *member) {
 	}
 	n.cut[a.index][b.index] = true
 	n.w.note("cut %v->%v", a, b)
-	n.between(a, b, func(s *stream) {
-		incarnation := s.incarnation
-		n.w.after(n.w.between(silence*4/5, silence), func() {
-			if s.incarnation == incarnation && s.cutOff() {
-				s.breakOff(n.w.between(0, 200*time.Millisecond), n.w.between(0, 200*time.Millisecond))
-			}
-		})
-	})
+	n.between(a, b, func(s *stream) { s.breakIfSilent(s.cutOff) })
 }
 
 // heal ends all interruptions.
@@ -302,8 +362,5 @@ func (n *network) heal() {
 		clear(n.cut[i])
 	}
 	n.w.note("network healed")
-	n.all(func(s *stream) {
-		s.blockedUntil = 0
-		s.deliverArrived()
-	})
+	n.all((*stream).deliverArrived)
 }

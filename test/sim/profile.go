@@ -17,6 +17,7 @@ type Profile struct {
 
 	Tick            time.Duration
 	ElectionTicks   int
+	RequestTimeout  time.Duration
 	SegmentBytes    int64
 	CheckpointBytes int          // of log between checkpoints
 	History         watch.Limits // limits of the event history
@@ -35,6 +36,7 @@ type Profile struct {
 	Providers           int           // clients that register instances of a service
 	Configurers         int           // clients that change a configuration
 	Flood               bool          // a client sends many writes without waiting
+	SlowFaults          bool          // disks and links also become slow, and the cluster is overloaded
 	Upgrade             bool          // the members start with state version 1, and are upgraded one by one
 	OneWrongClock       bool          // only the first member's wall clock goes wrong; otherwise that of any member
 
@@ -51,7 +53,8 @@ func NewProfile(seed uint64) Profile {
 	r := rand.New(rand.NewPCG(seed, 0x70726f66))
 	p := Profile{
 		Seed: seed, Members: []int{1, 3, 3, 3, 5}[r.IntN(5)], Clients: 3 + r.IntN(4), Active: 15 * time.Second,
-		Tick: 50 * time.Millisecond, ElectionTicks: 10, SegmentBytes: 16 << 10 << r.IntN(4), CheckpointBytes: 4 << 10 << r.IntN(6),
+		Tick: 50 * time.Millisecond, ElectionTicks: 10, RequestTimeout: requestTimeout,
+		SegmentBytes: 16 << 10 << r.IntN(4), CheckpointBytes: 4 << 10 << r.IntN(6),
 		SyncLow: 100 * time.Microsecond, SyncHigh: time.Duration(1+r.IntN(8)) * time.Millisecond,
 		DelayLow: 100 * time.Microsecond, DelayHigh: time.Duration(1+r.IntN(15)) * time.Millisecond,
 		Duplicates: r.IntN(2) == 0, BreakTransfer: 10, CrashAtStart: 10, PowerLoss: 50,
@@ -75,21 +78,23 @@ func NewProfile(seed uint64) Profile {
 	p.Configurers = []int{0, 0, 2, 4}[r.IntN(4)]
 	p.Flood, p.Upgrade = r.IntN(3) == 0, r.IntN(3) == 0
 	p.OneWrongClock = r.IntN(3) > 0
+	p.SlowFaults = r.IntN(2) == 0
 	return p
 }
 
 // Counters say how often something happened that the simulator should test.
 type Counters struct {
-	Decisions, Leaders, HandOvers, StreamBreaks, Cuts, NotSent, Duplicates            int
-	Ends, PowerLosses, CrashesInWrite, CrashesAtStart, TornTails, DiskErrors          int
-	Checkpoints, Installs, Histories, TransferBreaks, TransferResumes, Stalls, Pauses int
-	Flips, Heals, Attaches                                                            int
-	Retries, Unknown, Promises, Expired, Resumes, HistoryGone, Reads, WatchBatches    int
-	Grants, Terms, GaveUp, Orphaned, Stopped, Fenced, Stale, Broken, Sightings        int
-	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed      int
-	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped               int
-	Delayed, Spared                                                                   int
-	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                   int
+	Decisions, Leaders, HandOvers, StreamBreaks, Cuts, NotSent, Duplicates              int
+	Ends, PowerLosses, CrashesInWrite, CrashesAtStart, TornTails, DiskErrors            int
+	Checkpoints, Installs, Histories, TransferBreaks, TransferResumes, Stalls, Pauses   int
+	Flips, Heals, Attaches                                                              int
+	Retries, Unknown, Promises, Expired, Resumes, HistoryGone, Reads, WatchBatches      int
+	Grants, Terms, GaveUp, Orphaned, Stopped, Fenced, Stale, Broken, Sightings          int
+	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed        int
+	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped                 int
+	Delayed, Spared                                                                     int
+	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                     int
+	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads int
 }
 
 // Add adds the counters of another run.
@@ -111,6 +116,7 @@ func (c *Counters) fields() []*int {
 		&c.Registered, &c.Resolved, &c.Configured, &c.RolledBack, &c.TakenUp, &c.Ran, &c.Skipped,
 		&c.Delayed, &c.Spared,
 		&c.FullDisks, &c.Upgrades, &c.TakeOvers, &c.Superseded, &c.Deadlines, &c.Returned,
+		&c.SlowDisks, &c.StalledDisks, &c.Delays, &c.LostPackets, &c.NarrowLinks, &c.BlockedFrames, &c.Overloads,
 	}
 }
 

@@ -39,17 +39,14 @@ const (
 // crypto/rand, because Raft uses it.
 func Run(p Profile, out io.Writer) Report {
 	w := newWorld(p, out)
-	defer func() {
-		for _, t := range w.tasks {
-			t.stop()
-		}
-		for _, m := range w.members { // their goroutines would keep the world in memory
-			if m.process != nil {
-				m.process.stop()
-			}
-		}
-	}()
-	w.populate()
+	defer w.stop()
+	w.startMembers()
+	w.startOperator()
+	w.startClients()
+	w.spawn(w.injectFaults)
+	if p.SlowFaults {
+		w.spawn(w.injectSlowFaults)
+	}
 	w.run(w.now+p.Active, nil)
 	w.stopFaults()
 	w.recover()
@@ -66,6 +63,18 @@ func Run(p Profile, out io.Writer) Report {
 	return r
 }
 
+// stop ends all goroutines, which would keep the world in memory.
+func (w *world) stop() {
+	for _, t := range w.tasks {
+		t.stop()
+	}
+	for _, m := range w.members {
+		if m.process != nil {
+			m.process.stop()
+		}
+	}
+}
+
 // newMember returns a member with an empty disk that isn't part of the cluster yet.
 func (w *world) newMember(r *rand.Rand) *member {
 	m := &member{w: w, index: len(w.all), id: r.Uint64() | 1, entries: map[uint64]*raftpb.Entry{}, drift: (r.Float64() - 0.5) / 5000}
@@ -75,7 +84,7 @@ func (w *world) newMember(r *rand.Rand) *member {
 	return m
 }
 
-func (w *world) populate() {
+func (w *world) startMembers() {
 	r := rand.New(rand.NewPCG(w.profile.Seed, 1))
 	for range w.profile.Members {
 		m := w.newMember(r)
@@ -91,7 +100,9 @@ func (w *world) populate() {
 	for _, m := range w.members {
 		w.after(w.between(0, 100*time.Millisecond), m.start)
 	}
-	w.startOperator()
+}
+
+func (w *world) startClients() {
 	w.spawn(func(t *task) {
 		c := w.newClient(t, 0)
 		for {
@@ -141,7 +152,6 @@ func (w *world) populate() {
 		w.spawn(func(t *task) { w.newClient(t, 981).bind(one) })
 		w.spawn(func(t *task) { w.newClient(t, 982).bind(two) })
 	}
-	w.spawn(w.injectFaults)
 }
 
 // recover waits until all members have the same state, and then sends a write to each of them.
