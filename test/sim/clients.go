@@ -210,6 +210,9 @@ func (c *client) somePath() string { return fmt.Sprintf("/p%d", c.w.rng.IntN(4))
 func (c *client) someOp() op.Op {
 	c.n++
 	data := fmt.Appendf(nil, "c%d.%d", c.id, c.n)
+	if c.w.chance(3) {
+		data = append(data, make([]byte, packetBytes<<c.w.rng.IntN(4))...)
+	}
 	path := c.somePath()
 	switch c.w.rng.IntN(8) {
 	case 0, 1:

@@ -100,7 +100,7 @@ func (w *world) healthy() bool {
 	low, high := uint64(math.MaxUint64), uint64(0)
 	for _, m := range w.members {
 		l := m.process
-		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[m.index], true) || m.slow != (slowdown{}) {
+		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[m.index], true) || m.slow.losesLargeOut {
 			return false
 		}
 		low, high = min(low, l.core.Applied()), max(high, l.core.Applied())
