@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -15,7 +16,10 @@ import (
 	"github.com/coord-kv/coord/coord"
 )
 
-const medianGap = "leader killed: median gap"
+const (
+	medianGap       = "leader killed: median gap"
+	medianFrozenGap = "leader frozen: median gap"
+)
 
 // failover kills the leader again and again, while a client writes at another member.
 func (b *bench) failover() error {
@@ -30,6 +34,55 @@ func (b *bench) failover() error {
 		if strings.HasPrefix(name, "coord") {
 			b.report.add("leader killed: median time for its process to end", "ms", name, millis(l.exits.quantile(.5)))
 		}
+	}
+	return nil
+}
+
+// frozen stops the leader's process again and again, while a client writes at another member. As with a machine that has lost power,
+// no connection closes. All clusters run at the same time: they mostly wait for timeouts, and ZooKeeper's are long.
+func (b *bench) frozen() error {
+	type run struct {
+		*server
+		row string
+		leaderChanges
+		err error
+	}
+	var runs []*run
+	for _, roundTrip := range []time.Duration{0, 80 * time.Millisecond} {
+		for _, name := range b.among(peers) {
+			r := &run{row: "leader frozen"}
+			if roundTrip == 0 {
+				r.server, r.err = b.start(name, 3)
+			} else {
+				r.row += fmt.Sprintf(", %.0f ms between members", millis(roundTrip))
+				r.server, r.err = b.startDistant(name)
+			}
+			if r.err != nil {
+				return r.err
+			}
+			defer b.stop(r.server)
+			if roundTrip > 0 {
+				r.distance.set(roundTrip)
+			}
+			runs = append(runs, r)
+		}
+	}
+	var all sync.WaitGroup
+	for _, r := range runs {
+		all.Go(func() {
+			for i := 0; i < b.freezes && r.err == nil; i++ {
+				r.err = r.endLeader(syscall.SIGSTOP, (*server).writerAtFollower, &r.leaderChanges)
+			}
+		})
+	}
+	all.Wait()
+	for _, r := range runs {
+		if r.err != nil {
+			b.report.fail(fmt.Errorf("%s, %s: %w", r.name(), r.row, r.err))
+			continue
+		}
+		b.report.add(r.row+": median gap", "ms", r.name(), millis(r.gaps.quantile(.5)))
+		b.report.add(r.row+": worst gap", "ms", r.name(), millis(r.gaps.quantile(1)))
 	}
 	return nil
 }
@@ -57,7 +110,7 @@ type leaderChanges struct {
 type writerFor func(s *server, leader int) (write func() error, stop func(), err error)
 
 func (s *server) writerAtFollower(leader int) (write func() error, stop func(), err error) {
-	r := &retrying{to: s.members[(leader+1+rand.N(2))%3]}
+	r := &retrying{to: s.members[(leader+1+rand.N(2))%3], slack: 2 * s.distance.roundTrip()}
 	return func() error { return r.do(opSet, 0) }, r.close, nil
 }
 
@@ -119,11 +172,15 @@ func (s *server) endLeader(by syscall.Signal, connect writerFor, l *leaderChange
 	if err := write(); err != nil {
 		return err
 	}
+	end, revive := func() error { return s.end(i, by) }, func() error { return s.restart(i) }
+	if by == syscall.SIGSTOP {
+		end, revive = func() error { return s.freeze(i) }, func() error { return s.cmds[i].Process.Signal(syscall.SIGCONT) }
+	}
 	var gap, exit time.Duration
 	ended := make(chan error, 1)
 	time.AfterFunc(100*time.Millisecond+rand.N(100*time.Millisecond), func() {
 		start := time.Now()
-		err := s.end(i, by)
+		err := end()
 		exit = time.Since(start)
 		ended <- err
 	})
@@ -137,19 +194,20 @@ func (s *server) endLeader(by syscall.Signal, connect writerFor, l *leaderChange
 		return err
 	}
 	l.gaps.waits, l.exits.waits = append(l.gaps.waits, gap), append(l.exits.waits, exit)
-	if err := s.restart(i); err != nil {
+	if err := revive(); err != nil {
 		return err
 	}
 	defer time.Sleep(500 * time.Millisecond) // until the members have connected to each other
-	probe := retrying{to: leader}
+	probe := retrying{to: leader, slack: 2 * s.distance.roundTrip()}
 	defer probe.close()
 	return probe.do(opSet, 0)
 }
 
 // retrying is a client that connects again after an error.
 type retrying struct {
-	to system
-	c  conn
+	to    system
+	slack time.Duration // is added to patience, for the way between members
+	c     conn
 }
 
 // patience is the timeout of an attempt. It is short, because etcd doesn't answer a write that it has sent to a dead leader.
@@ -163,7 +221,7 @@ func (r *retrying) do(o operation, i int) (err error) {
 				continue
 			}
 		}
-		late := time.AfterFunc(patience, r.c.close)
+		late := time.AfterFunc(patience+r.slack, r.c.close)
 		err = once(r.c, o, i)
 		if late.Stop(); err == nil {
 			return nil

@@ -29,12 +29,13 @@ const (
 
 // bench is one run.
 type bench struct {
-	systems, only, profiles   string
-	binaries                  map[string]string // by system
-	took                      time.Duration
-	repeats                   int
-	sessions, nodes, failures int
-	markdown, write           bool
+	systems, only, profiles string
+	binaries                map[string]string // by system
+	took                    time.Duration
+	repeats                 int
+	sessions, nodes         int
+	failures, freezes       int
+	markdown, write         bool
 
 	root   string // of the repository
 	dir    string // for the data of all servers
@@ -53,6 +54,7 @@ var experiments = []struct {
 	{"import from ZooKeeper", func(b *bench) error { return b.move(b.nodes) }},
 	{hugeID + " from ZooKeeper", func(b *bench) error { return b.move(10 * b.nodes) }},
 	{"leader killed", (*bench).failover},
+	{"leader frozen", (*bench).frozen},
 	{"leader stopped", (*bench).handover},
 	{"many leases and watches", (*bench).growth},
 	{greedyID, (*bench).greedy},
@@ -73,6 +75,7 @@ func main() {
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
 	flag.IntVar(&b.failures, "failures", 7, "how often the leader is killed, and stopped")
+	flag.IntVar(&b.freezes, "freezes", 20, "how often the leader is frozen")
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
 	flag.BoolVar(&b.write, "write", false, "write the figures into the docs, the plot and README.md; other measurements keep theirs")
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
@@ -140,8 +143,8 @@ func (b *bench) run() error {
 		return fmt.Errorf("there is no measurement %q; see -list", b.only)
 	case b.write && b.systems != "":
 		return errors.New("-write needs all systems, because the figures of a row must come from one run; leave out -systems")
-	case min(b.repeats, b.sessions, b.failures) < 1 || b.nodes <= keys || b.took <= 0:
-		return fmt.Errorf("-time, -repeats, -sessions and -failures must be above 0, and -nodes above %d", keys)
+	case min(b.repeats, b.sessions, b.failures, b.freezes) < 1 || b.nodes <= keys || b.took <= 0:
+		return fmt.Errorf("-time, -repeats, -sessions, -failures and -freezes must be above 0, and -nodes above %d", keys)
 	}
 	if b.write {
 		if _, err := b.report.files(b.root); err != nil { // finds missing marks before the measurements

@@ -39,7 +39,10 @@ func zookeeperCommand(dir string, all []ports, i int) (*exec.Cmd, error) {
 	if len(all) > 1 {
 		program = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 		for n, p := range all {
-			config += fmt.Sprintf("server.%d=127.0.0.1:%d:%d\n", n+1, p.peer, p.second)
+			if n == i {
+				p.host = "127.0.0.1" // it listens on its own entry
+			}
+			config += fmt.Sprintf("server.%d=%s:%d:%d\n", n+1, p.host, p.peer, p.second)
 		}
 	}
 	err := errors.Join(os.WriteFile(file, []byte(config), 0o600), os.Mkdir(data, 0o700),
@@ -59,7 +62,8 @@ func etcdCommand(binary, data string, all []ports, i int) *exec.Cmd {
 	return exec.Command(binary, "--name", memberName(i), "--data-dir", data, "--log-level", "warn",
 		"--listen-client-urls", client, "--advertise-client-urls", client,
 		"--listen-client-http-urls", "http://"+loopback(all[i].second), // on a shared port, etcd warns
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", memberList(all, "http://"),
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", fmt.Sprintf("http://%s:%d", all[i].host, all[i].peer),
+		"--initial-cluster", memberList(all, "http://"),
 		"--auto-compaction-retention", "1h", "--quota-backend-bytes", fmt.Sprint(8<<30))
 }
 

@@ -78,10 +78,12 @@ func (r *report) writeHeadline(out io.Writer) {
 	if len(rates) > 0 {
 		fmt.Fprintf(out, "With 64 clients on %d shared cores, one member serves %s.\n", runtime.NumCPU(), list(rates))
 	}
-	gap := r.row(medianGap)
-	if peer, _ := gap.lead(); peer != "" {
-		fmt.Fprintf(out, "When the leader's process is killed, writes pause for %s ms, against %s ms with %s.\n",
-			number(gap.values["coord"]), number(gap.values[peer]), title(peer))
+	for _, h := range []struct{ what, words string }{{medianGap, "process is killed"}, {medianFrozenGap, "machine freezes"}} {
+		gap := r.row(h.what)
+		if peer, _ := gap.lead(); peer != "" {
+			fmt.Fprintf(out, "When the leader's %s, writes pause for %s ms, against %s ms with %s.\n",
+				h.words, number(gap.values["coord"]), number(gap.values[peer]), title(peer))
+		}
 	}
 	for _, x := range r.rows {
 		peer, factor := x.lead()

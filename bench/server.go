@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -19,14 +20,20 @@ type server struct {
 	cmds    []*exec.Cmd
 	logs    []string
 	tmpfs   string // directory of the data if it is in memory
+
+	distance *distance // between the members; nil if they connect directly
 }
 
 // ports are the ports of one member. The second port is for elections in ZooKeeper, HTTP in etcd, and ZooKeeper's protocol in coord.
-type ports struct{ client, peer, second int }
+type ports struct {
+	client, peer, second int
+	host                 string // at which the other members reach this one
+}
 
 func freePorts(members int) ([]ports, error) {
 	all := make([]ports, members)
 	for i := range all {
+		all[i].host = "127.0.0.1"
 		for _, port := range []*int{&all[i].client, &all[i].peer, &all[i].second} {
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
@@ -45,7 +52,10 @@ const startTime = time.Minute
 
 // start starts the members of a system, and waits until they answer.
 func (b *bench) start(name string, members int) (*server, error) {
-	s := &server{}
+	return b.launch(&server{}, name, members)
+}
+
+func (b *bench) launch(s *server, name string, members int) (*server, error) {
 	if err := s.start(name, cmp.Or(b.binaries[name], b.binaries["coord"]), b.dir, members); err != nil {
 		s.stop()
 		return nil, fmt.Errorf("couldn't start %s: %w", name, err)
@@ -55,6 +65,9 @@ func (b *bench) start(name string, members int) (*server, error) {
 
 func (s *server) start(name, binary, dir string, members int) error {
 	all, err := freePorts(members)
+	if err == nil && s.distance != nil {
+		err = s.distance.insert(all)
+	}
 	if err != nil {
 		return err
 	}
@@ -162,7 +175,7 @@ func memberName(i int) string { return fmt.Sprintf("n%d", i+1) }
 func memberList(all []ports, scheme string) string {
 	var list []string
 	for i, p := range all {
-		list = append(list, memberName(i)+"="+scheme+loopback(p.peer))
+		list = append(list, fmt.Sprintf("%s=%s%s:%d", memberName(i), scheme, p.host, p.peer))
 	}
 	return strings.Join(list, ",")
 }
@@ -178,6 +191,9 @@ func (s *server) stop() {
 		s.kill(i)
 	}
 	os.RemoveAll(s.tmpfs)
+	if s.distance != nil {
+		s.distance.close()
+	}
 }
 
 func (s *server) kill(i int) { s.end(i, os.Kill) }
@@ -191,6 +207,16 @@ func (s *server) end(i int, by os.Signal) error {
 		return err
 	}
 	return nil
+}
+
+// freeze stops a member's process, and returns when it stands still. Its connections stay open.
+func (s *server) freeze(i int) error {
+	p := s.cmds[i].Process
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	_, err := syscall.Wait4(p.Pid, nil, syscall.WUNTRACED, nil)
+	return err
 }
 
 // restart starts a killed member again.
