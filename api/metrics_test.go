@@ -80,6 +80,7 @@ func TestMetricNames(t *testing.T) {
 	f := newFixture(t)
 	exercise(f)
 	f.m.tell(func() { f.m.status.Conditions = []op.MemberCondition{{Name: "backup", Severity: "warning"}} })
+	f.s.metrics.ObserveDroppedLines("member", func() uint64 { return 0 })
 	f.s.metrics.ObserveBackups(func() int64 { return 0 })
 	families, err := f.s.metrics.Registry().Gather()
 	if err != nil {

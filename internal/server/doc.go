@@ -6,12 +6,14 @@
 // certificates and the SASL users, and reopens the audit log.
 //
 // It stops them in this order: the front ends refuse new requests and send their clients to other members; the member
-// hands over its leadership; requests in progress are finished; the member stops.
+// hands over its leadership; requests in progress are finished; the member stops. A member that reaches no majority
+// doesn't wait for the requests.
 //
 // Below it:
 //
 //	config   the table of a member's options, from which flags, variables, file keys and their page are made
 //	gcpace   paces the garbage collector of the process
+//	spool    writes the log in the background, so that no member waits for standard error
 //
 // This group may import api, and all groups except cli and lab.
 package server

@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/dns"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/server/spool"
 )
 
 // Member describes one member of this process.
@@ -120,6 +121,8 @@ func (s *server) open(spec Member) (*running, error) {
 		return nil, fmt.Errorf("couldn't listen for clients: %w", err)
 	}
 	log, metrics := s.logOf(spec), api.NewMetrics()
+	metrics.ObserveDroppedLines("member", func() uint64 { return s.Spool.Dropped(spool.Log) })
+	metrics.ObserveDroppedLines("audit", func() uint64 { return s.Spool.Dropped(spool.Audit) })
 	m, err := member.Open(s.memberConfig(spec, log, metrics))
 	if err != nil {
 		ln.Close()

@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/internal/server/gcpace"
+	"github.com/coord-kv/coord/internal/server/spool"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -25,7 +26,8 @@ type Config struct {
 	Members []Member       // default: the one member that Options describe
 	Version string         // of the program
 	Log     *slog.Logger
-	Audit   io.Writer // gets the audit log, unless Options turn it off or name a file; may be nil
+	Audit   io.Writer    // gets the audit log, unless Options turn it off or name a file; may be nil
+	Spool   *spool.Spool // that Log and Audit write to; may be nil
 
 	Development bool         // see api.Config
 	Lab         http.Handler // may be nil
@@ -112,7 +114,13 @@ func (s *server) run(ctx context.Context) error {
 			g.Go(func() error { r.certs.Run(life); return nil })
 		}
 	}
+	if s.Spool != nil {
+		g.Go(func() error { s.Spool.Watch(life, s.Log, s.conditions()); return nil })
+	}
 	g.Go(func() error { s.reloadOn(life, hangups, running); return nil })
+	if len(running) == 1 { // members of one process keep each other's majority until the end
+		g.Go(func() error { s.stopIfIsolated(ctx, life, running[0], stop); return nil })
+	}
 	g.Go(func() error {
 		defer stop()
 		return s.serveFrontends(ctx, life, running)
@@ -181,6 +189,19 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 	}
 	stopServing()
 	return g.Wait()
+}
+
+// stopIfIsolated stops a member that drains without a majority. Its requests in progress then fail at once. Otherwise they
+// would delay the stop until their timeout, and fail too.
+func (s *server) stopIfIsolated(ctx, life context.Context, r *running, stop func()) {
+	select {
+	case <-ctx.Done():
+	case <-life.Done():
+	}
+	if r.member.AwaitIsolation(life) {
+		s.Log.Info("stopping without waiting for requests, because this member reaches no majority")
+		stop()
+	}
 }
 
 func (s *server) handOver(ctx context.Context, r *running) {

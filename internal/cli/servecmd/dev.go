@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/server/spool"
 )
 
 // devOptions are the flags of `coord dev`.
@@ -69,7 +70,7 @@ stays for the next start.`,
 				defer l.Close()
 				s.Lab = l
 			}
-			return explain(server.Run(c.Context(), *s))
+			return finish(s.Spool, s.Log, explain(server.Run(c.Context(), *s)))
 		},
 	}
 	f := c.Flags()
@@ -115,11 +116,12 @@ func (o *devOptions) server(io command.Stdio) (*server.Config, error) {
 	if _, _, err := net.SplitHostPort(o.dns); o.dns != "" && err != nil {
 		return nil, fmt.Errorf("--dns-listen %q: use host:port, such as 127.0.0.1:7072", o.dns)
 	}
-	log, err := newLogger(io, o.logLevel, "text")
+	lines := spool.New(io.Err)
+	log, err := newLogger(spooled(lines, spool.Log), o.logLevel, "text")
 	if err != nil {
 		return nil, err
 	}
-	s := &server.Config{Options: o.cfg, Version: command.Version(), Log: log, Development: true, Ready: func() { o.welcome(io) }}
+	s := &server.Config{Options: o.cfg, Version: command.Version(), Log: log, Spool: lines, Development: true, Ready: func() { o.welcome(io) }}
 	if s.Members, err = o.specs(); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/vitals"
 	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/server/spool"
 )
 
 func newServe(io command.Stdio) *cobra.Command {
@@ -53,18 +54,33 @@ file. ` + "`coord check-config FILE`" + ` checks a file.`,
 
 func serve(ctx context.Context, io command.Stdio, cfg *config.Config) error {
 	command.SurviveHangup(syscall.SIGPIPE, syscall.SIGHUP)
-	log, err := newLogger(io, cfg.LogLevel, cfg.LogFormat)
+	lines := spool.New(io.Err)
+	log, err := newLogger(spooled(lines, spool.Log), cfg.LogLevel, cfg.LogFormat)
 	if err != nil {
 		return err
 	}
 	log.Info("starting", "version", command.Version(), "member", cfg.Name, "options", strings.Join(cfg.Given(), " "))
-	return explain(server.Run(ctx, server.Config{
-		Options: cfg, Version: command.Version(), Log: log, Audit: io.Messages(),
+	return finish(lines, log, explain(server.Run(ctx, server.Config{
+		Options: cfg, Version: command.Version(), Log: log, Audit: spooled(lines, spool.Audit).Messages(), Spool: lines,
 		Ready: func() {
 			log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
 				"tls", cfg.TLSDir != "")
 		},
-	}))
+	})))
+}
+
+func spooled(s *spool.Spool, from spool.Source) command.Stdio {
+	return command.Stdio{Err: s.Writer(from)}
+}
+
+// finish writes the rest of the log, and then the error. The caller must not print the error: that could block the exit.
+func finish(s *spool.Spool, log *slog.Logger, err error) error {
+	if e, ok := errors.AsType[*command.Error](err); ok {
+		e.Print(spooled(s, spool.Log).Messages())
+		e.Silent = true
+	}
+	s.Flush(log)
+	return err
 }
 
 // explain adds the exit code and the next step to an error.

@@ -1,7 +1,7 @@
 // Package audit writes the audit log: who did what, from where, and with what result, as one line of JSON each.
 //
-// Guarantees: a line has no data of nodes and no secret. Everything that has or may have taken effect is written. Lines
-// about failed requests are limited for each address, so that they can't fill the disk.
+// Guarantees: a line has no data of nodes and no secret. Everything that has or may have taken effect is passed to the writer.
+// Lines about failed requests are limited for each address, so that they can't fill the disk.
 package audit
 
 import (

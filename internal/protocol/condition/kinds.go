@@ -141,6 +141,10 @@ var (
 		Name: "certificate", Severity: Warning, Problem: "the TLS certificate or its CA expires soon, or has expired",
 		Repair: "renew the certificates: coord tls init --help",
 	})
+	LogBlocked = define(Kind{
+		Name: "log", Severity: Warning, Problem: "standard error doesn't take the member's log",
+		Repair: "repair or restart the program that collects the log, or make room for its file",
+	})
 	AuditLog = define(Kind{
 		Name: "audit-log", Severity: Warning, Error: true, Problem: "couldn't write the audit log; its records go to the member's log instead",
 		Repair: "make room for the file of audit-log, and send SIGHUP to the member",
