@@ -8,3 +8,6 @@ const supported = false
 
 func read(uintptr, []byte) (int, error) { return 0, errors.ErrUnsupported }
 func write(uintptr, []byte) int         { return 0 }
+
+// LimitSegments does nothing on this system.
+func LimitSegments(uintptr, int) {}

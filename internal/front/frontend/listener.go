@@ -3,17 +3,20 @@ package frontend
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/socket"
 )
 
 // Listener accepts the connections of clients that may have one more. It closes the others at once instead of leaving them in
 // the kernel's queue: there they would look like a broken network, and slow clients could keep everybody else out.
 //
-// If Conns has a Rate, the connections of a faster client wait here, unread and without a goroutine. Pausing between two accepts
+// If Conns has a Rate, the connections of a faster client wait here, unread, in a line with one goroutine. Pausing between two accepts
 // would delay the other clients too, because the kernel has one queue for all.
 type Listener struct {
 	net.Listener
@@ -29,6 +32,9 @@ type Listener struct {
 	ready chan accepted
 	open  context.Context // ends when the listener is closed
 	close context.CancelFunc
+
+	mu    sync.Mutex
+	lines map[Client]*line // of the clients that have to wait
 }
 
 type accepted struct {
@@ -61,7 +67,7 @@ func (l *Listener) Close() error {
 }
 
 func (l *Listener) startAccepting() {
-	l.ready = make(chan accepted)
+	l.ready, l.lines = make(chan accepted), map[Client]*line{}
 	l.open, l.close = context.WithCancel(context.Background())
 	go func() {
 		defer l.close()
@@ -77,19 +83,54 @@ func (l *Listener) startAccepting() {
 
 // pass gives a to Accept when its client's rate allows that.
 func (l *Listener) pass(a accepted) {
-	if a.err == nil {
-		if wait := l.Conns.delay(a.conn.(*Conn).Client, time.Now()); wait > 0 {
-			stillOpen := context.AfterFunc(l.open, func() { a.conn.Close() })
-			time.AfterFunc(wait, func() {
-				if stillOpen() {
-					l.passNow(a)
-				}
-			})
+	if a.err != nil || !l.enqueue(a.conn.(*Conn)) {
+		l.passNow(a)
+	}
+}
+
+// enqueue puts c into the line of its client, unless c needn't wait.
+func (l *Listener) enqueue(c *Conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q := l.lines[c.Client]
+	if q == nil {
+		wait := l.Conns.delay(c.Client, time.Now())
+		if wait == 0 {
+			return false
+		}
+		q = new(line)
+		l.lines[c.Client] = q
+		go l.serveLine(c.Client, q, wait)
+	}
+	q.waiting = append(q.waiting, c)
+	return true
+}
+
+// serveLine passes one connection in each turn, until the line is empty. After Close, passNow closes them all without a pause.
+func (l *Listener) serveLine(client Client, q *line, wait time.Duration) {
+	for {
+		select {
+		case <-time.After(wait):
+		case <-l.open.Done():
+		}
+		l.mu.Lock()
+		c := q.next(hungUp, l.Conns.Rate)
+		last := q.empty()
+		if last {
+			delete(l.lines, client)
+		} else {
+			wait = l.Conns.delay(client, time.Now())
+		}
+		l.mu.Unlock()
+		l.passNow(accepted{conn: c})
+		if last {
 			return
 		}
 	}
-	l.passNow(a)
 }
+
+// hungUp is a variable for tests, whose connections have no sockets.
+var hungUp = socket.HungUp
 
 func (l *Listener) passNow(a accepted) {
 	select {
@@ -139,6 +180,20 @@ type Conn struct {
 	Client   Client
 	listener *Listener
 	closed   atomic.Bool
+	begun    atomic.Bool // Read has returned data
+}
+
+// tlsHandshake is the first byte of a TLS connection, and of no other protocol that a member serves.
+const tlsHandshake = 0x16
+
+// Read implements [net.Conn]. It hides a TLS handshake whose client has hung up, because that handshake can't be completed. A
+// member that is too busy to answer handshakes in time would otherwise stay busy with the abandoned ones.
+func (c *Conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 && !c.begun.Swap(true) && b[0] == tlsHandshake && hungUp(c) {
+		return 0, io.EOF
+	}
+	return n, err
 }
 
 // Write implements [net.Conn].

@@ -5,9 +5,13 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/socket"
 )
 
 // pipes is a listener whose clients choose their address.
@@ -19,6 +23,7 @@ type pipes struct {
 type pipeFrom struct {
 	net.Conn
 	host byte
+	gone *atomic.Bool // its client has hung up; may be nil
 }
 
 func (p pipeFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, p.host)} }
@@ -36,7 +41,7 @@ func (p pipes) dial(host byte, n int) (last net.Conn) {
 	for range n {
 		var server net.Conn
 		last, server = net.Pipe()
-		p.conns <- pipeFrom{server, host}
+		p.conns <- pipeFrom{Conn: server, host: host}
 	}
 	synctest.Wait()
 	return last
@@ -83,5 +88,58 @@ func TestRate(t *testing.T) {
 		if used := l.Conns.Usage().Used; used != 0 || len(l.Conns.due) != 0 {
 			t.Errorf("%d connections and the rates of %d clients are left", used, len(l.Conns.due))
 		}
+	})
+}
+
+// TestImpatientClients: clients that give up after a second and try again all get in, at about the rate, although a reply takes
+// time. A client that has only closed its own direction gets its reply too.
+func TestImpatientClients(t *testing.T) {
+	hungUp = func(c net.Conn) bool { return c.(*Conn).Conn.(pipeFrom).gone.Load() }
+	defer func() { hungUp = socket.HungUp }()
+	synctest.Test(t, func(t *testing.T) {
+		p := pipes{conns: make(chan net.Conn)}
+		l := &Listener{Listener: p, Conns: newPool(10_000)}
+		l.Conns.Rate = 100
+		defer l.Close()
+		go func() {
+			for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+				time.AfterFunc(100*time.Millisecond, func() { c.Write([]byte{1}) })
+			}
+		}()
+		try := func(host byte, halfClosed bool) bool {
+			client, server := net.Pipe()
+			gone := new(atomic.Bool)
+			gone.Store(halfClosed)
+			p.conns <- pipeFrom{server, host, gone}
+			client.SetDeadline(time.Now().Add(time.Second))
+			_, err := client.Read(make([]byte, 1))
+			gone.Store(true)
+			client.Close()
+			return err == nil
+		}
+		try(2, false)
+		run := func(clients int, halfClosed bool, within time.Duration) {
+			var all sync.WaitGroup
+			var failed atomic.Int32
+			began := time.Now()
+			for i := range clients {
+				all.Go(func() {
+					time.Sleep(time.Duration(i) * time.Millisecond)
+					for !try(1, halfClosed) {
+						if time.Since(began) > within {
+							failed.Add(1)
+							return
+						}
+					}
+				})
+			}
+			all.Wait()
+			if failed.Load() > 0 {
+				t.Errorf("%d of %d clients didn't get in within %v", failed.Load(), clients, within)
+			}
+			time.Sleep(time.Minute)
+		}
+		run(1000, false, 13*time.Second)
+		run(80, true, 0)
 	})
 }

@@ -1,0 +1,19 @@
+package socket
+
+import (
+	"net"
+
+	"golang.org/x/sys/unix"
+)
+
+// HungUp reports whether the other side has closed the connection, even if unread input is left. It may have closed only its
+// own direction, and still wait for a reply. HungUp doesn't wait, and returns false if the system can't tell.
+func HungUp(conn net.Conn) (closed bool) {
+	if raw := Of(conn); raw != nil {
+		raw.Control(func(fd uintptr) {
+			n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
+			closed = err == nil && n > 0
+		})
+	}
+	return closed
+}
