@@ -214,6 +214,7 @@ func TestLevels(t *testing.T) {
 	s, _ = stale(t, op.Linearizable)
 	s.rejects(Zxids, "has zxid 1, but began after")
 	s.rejects(Linearizable, "no order of what was done to /a")
+	s.rejects(Linearizable, s.h.Calls[3].String()+" doesn't fit after ["+s.h.Calls[0].String())
 }
 
 func TestLinearizable(t *testing.T) {

@@ -1,11 +1,13 @@
 package check
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -29,7 +31,7 @@ func Linearizable(h *History) error {
 			continue
 		}
 		for path, list := range steps(c, res) {
-			byPath[path] = append(byPath[path], porcupine.Operation{ClientId: c.Client, Input: list, Call: c.Start.Order, Return: end})
+			byPath[path] = append(byPath[path], porcupine.Operation{ClientId: c.Client, Input: list, Call: c.Start.Order, Return: end, Metadata: c})
 			lingering[path] = lingering[path] || list.lingers()
 			if owner := list.ephemeralOf(); owner != 0 {
 				byPath[path] = append(byPath[path], porcupine.Operation{Input: stepList{{owner: owner}}, Call: c.Start.Order, Return: math.MaxInt64})
@@ -43,12 +45,35 @@ func Linearizable(h *History) error {
 		}
 		switch porcupine.CheckOperationsTimeout(registers, byPath[path], searchTime) {
 		case porcupine.Illegal:
-			return fmt.Errorf("no order of what was done to %s explains the answers", path)
+			return fmt.Errorf("no order of what was done to %s explains the answers%s", path, deadEnd(byPath[path]))
 		case porcupine.Unknown:
 			return fmt.Errorf("%w of what was done to %s", ErrSearchTime, path)
 		}
 	}
 	return nil
+}
+
+// deadEnd names the calls at which the longest order ends: its last ones, and the first to end of those that it lacks.
+func deadEnd(all []porcupine.Operation) string {
+	_, info := porcupine.CheckOperationsVerbose(registers, all, searchTime)
+	var longest []porcupine.Operation
+	for _, order := range info.PartialLinearizationsOperations()[0] {
+		if len(order) > len(longest) {
+			longest = order
+		}
+	}
+	ordered, last := map[any]bool{nil: true}, []string{}
+	for _, o := range longest {
+		if o.Metadata != nil { // otherwise it is the end of a session
+			ordered[o.Metadata], last = true, append(last, fmt.Sprint(o.Metadata))
+		}
+	}
+	rest := slices.DeleteFunc(slices.Clone(all), func(o porcupine.Operation) bool { return ordered[o.Metadata] })
+	if len(rest) == 0 {
+		return ""
+	}
+	stuck := slices.MinFunc(rest, func(a, b porcupine.Operation) int { return cmp.Compare(a.Return, b.Return) })
+	return fmt.Sprintf(": %v doesn't fit after [%s]", stuck.Metadata, strings.Join(last[max(0, len(last)-3):], "; "))
 }
 
 // ErrSearchTime means that Linearizable has given up, without a verdict.
