@@ -65,7 +65,7 @@ func (c *call) showSettings(*spec.None) error {
 }
 
 func (c *call) setLimits(in *spec.Limits) error {
-	o, err := handler.ChangeLimits(handler.StateLimits(c.r.Context(), c.s.backend), in)
+	o, err := handler.ChangeLimits(c.r.Context(), c.s.backend, in)
 	if err != nil {
 		return err
 	}

@@ -209,7 +209,7 @@ func auditDir(t *testing.T, s *state, p treeNode) {
 
 func auditDue(t *testing.T, s *state, p treeNode) {
 	n := p.node
-	reapable := (n.kind == op.Container || n.kind == op.TTL) && n.children() == 0 && !s.keptForQuota(p.path)
+	reapable := (n.kind == op.Container || n.kind == op.TTL) && n.children() == 0 && !s.keptForQuota(p.path) && !s.awaitsChild(n)
 	listed := 0
 	for _, set := range [...]bool{s.due.Has(dueFor(p)), s.calendarDue.Has(dueFor(p)), s.neverUsed.Has(dueFor(p))} {
 		if set {

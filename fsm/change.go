@@ -73,7 +73,7 @@ func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error
 
 // setACL replaces a node's ACL. Order of checks: path, ACL, existence, permission, version.
 func (m *machine) setACL(c *caller, x *op.SetACL) op.Result {
-	if op.CheckPath(x.Path) != nil {
+	if !m.isPath(x.Path) {
 		return fail(op.BadPath, x.Path)
 	}
 	err := m.checkACL(x.ACL, c.auth)

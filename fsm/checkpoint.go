@@ -315,7 +315,7 @@ func (l *loader) ascend(dir string) {
 
 // misplaced returns why a node can't come next in the tree, or "". It removes the ancestors below the node's parent.
 func (l *loader) misplaced(path string, n *node) string {
-	if op.CheckPath(path) != nil {
+	if !l.m.isPath(path) {
 		return "is not a path"
 	}
 	if path == op.Root {

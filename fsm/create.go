@@ -57,7 +57,7 @@ func (m *machine) checkCreate(c *caller, x *op.Create) *op.Error {
 	switch {
 	case x.Kind > op.TTL, x.Kind == op.Ephemeral && c.session == 0, x.Replace && x.Sequence, !validTTL(x):
 		return &op.Error{Code: op.BadRequest}
-	case x.Parents && !validPath(x):
+	case x.Parents && !m.validPath(x):
 		return &op.Error{Code: op.BadPath}
 	}
 	if _, ok := parentOf(x.Path); !ok {
@@ -80,11 +80,11 @@ func validTTL(x *op.Create) bool {
 
 // validPath reports whether the path will be valid. This is checked before the tree only if missing parents are to be
 // created, because otherwise the error about a missing parent comes first.
-func validPath(x *op.Create) bool {
+func (s *state) validPath(x *op.Create) bool {
 	if x.Sequence {
-		return op.CheckPath(x.Path+"0") == nil
+		return s.isPath(x.Path + "0")
 	}
-	return op.CheckPath(x.Path) == nil
+	return s.isPath(x.Path)
 }
 
 func (m *machine) checkData(data []byte) *op.Error {
@@ -171,7 +171,7 @@ func sequenceText(number uint64) string {
 
 // checkNewPath returns an error if the node can't be created at path.
 func (m *machine) checkNewPath(c *caller, x *op.Create, path string, parent treeNode, missing []string) *op.Error {
-	if op.CheckPath(path) != nil {
+	if !m.isPath(path) {
 		return &op.Error{Code: op.BadPath}
 	}
 	if _, ok := m.nodes.Get(path); ok {

@@ -112,6 +112,7 @@ func (d *differ) step() {
 	last := b.Requests[len(b.Requests)-1]
 	d.same(last, "events", eventLines(got.Events), eventLines(wantEvents))
 	d.same(last, "zxid", fmt.Sprint(d.m.Zxid(), d.m.Level(), d.m.Age()), fmt.Sprint(d.model.zxid, d.model.level, d.model.age))
+	d.same(last, "limits", fmt.Sprint(d.m.Limits()), fmt.Sprint(d.model.limits))
 	v := d.m.View()
 	super := []op.Identity{{Scheme: "super"}}
 	d.same(last, "tree", describe(v.Read(&op.Subtree{Path: "/"}, super)), describe(d.model.decided(d.model.subtree(&op.Subtree{Path: "/"}, super))))

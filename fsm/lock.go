@@ -111,7 +111,7 @@ func (s *state) Order(dir string) iter.Seq[SequenceNode] {
 // rank returns the position of the node at path. The result is about the directory, so the caller needs permission to
 // read that.
 func (s *state) rank(path string, auth []op.Identity) op.Result {
-	if op.CheckPath(path) != nil || path == op.Root {
+	if !s.isPath(path) || path == op.Root {
 		return fail(op.BadPath, path)
 	}
 	dir, err := s.node(op.Parent(path), auth, op.Read)

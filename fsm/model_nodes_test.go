@@ -143,7 +143,7 @@ func (m *model) create(r *op.Request, x *op.Create) op.Result {
 		whole += "0"
 	}
 	slash := strings.LastIndex(x.Path, "/")
-	if x.Parents && op.CheckPath(whole) != nil || slash < 0 || strings.Contains(x.Path, "\x00") {
+	if x.Parents && m.badPath(whole) || slash < 0 || strings.Contains(x.Path, "\x00") {
 		return no(op.BadPath, x.Path)
 	}
 	if n := int64(len(x.Data)); n > m.limits.DataBytes {
@@ -187,7 +187,7 @@ func (m *model) create(r *op.Request, x *op.Create) op.Result {
 		digits := strconv.FormatInt(number, 10)
 		path += strings.Repeat("0", 10-len(digits)) + digits
 	}
-	if op.CheckPath(path) != nil {
+	if m.badPath(path) {
 		return no(op.BadPath, path)
 	}
 	if _, ok := m.nodes[path]; ok {
@@ -275,7 +275,7 @@ func (m *model) put(path string, n modelNode, data []byte) *op.Error {
 
 // lookup checks a path and returns its node.
 func (m *model) lookup(path string, auth []op.Identity, perm op.Perm) (modelNode, *op.Error) {
-	if op.CheckPath(path) != nil {
+	if m.badPath(path) {
 		return modelNode{}, &op.Error{Code: op.BadPath, Path: path}
 	}
 	n, ok := m.nodes[path]
@@ -323,7 +323,7 @@ func (m *model) resolve(path string, list []op.ACL, auth []op.Identity) ([]op.AC
 }
 
 func (m *model) setACL(r *op.Request, x *op.SetACL) op.Result {
-	if op.CheckPath(x.Path) != nil {
+	if m.badPath(x.Path) {
 		return no(op.BadPath, x.Path)
 	}
 	acl, bad := m.resolve(x.Path, x.ACL, r.Auth)
@@ -373,7 +373,12 @@ func (m *model) setLimits(r *op.Request, x *op.SetLimits) op.Result {
 		return op.Result{Err: err}
 	}
 	limits := m.limits.Merge(x.Limits)
-	if limits.Check() != nil {
+	if m.level >= 4 {
+		limits = replaceDefaults(m.limits, defaultsFor(m.limits.DataBytes), defaultsFor(limits.DataBytes)).Merge(x.Limits)
+	}
+	large := limits.DataBytes > 4<<20 || limits.RequestBytes > 6<<20 || limits.EventBytes > 1<<20 ||
+		limits.TxnOps > 10_000 || limits.ChangedNodes > 10_000 || limits.Ephemerals > 10_000
+	if limits.Check() != nil || large && m.level < 4 {
 		return no(op.InvalidConfig, "")
 	}
 	m.limits = limits
@@ -456,6 +461,8 @@ func (m *model) isDue(path string) bool {
 		return m.age-n.touched > uint64(n.ttl/time.Millisecond)
 	case n.kind == op.Container && n.creates > 0:
 		return !n.delayed || m.age-n.touched >= 60_000
+	case n.delayed && m.level >= 4:
+		return false
 	}
 	return n.kind == op.Container && m.age-n.touched >= uint64(m.limits.ContainerUnused/time.Millisecond)
 }

@@ -28,7 +28,7 @@ func (m *model) sequenceNodes(dir string) (names []string, shared map[string]boo
 }
 
 func (m *model) rank(path string, auth []op.Identity) op.Result {
-	if op.CheckPath(path) != nil || path == "/" {
+	if m.badPath(path) || path == "/" {
 		return no(op.BadPath, path)
 	}
 	dir := op.Parent(path)
@@ -386,7 +386,7 @@ func (m *model) subtree(x *op.Subtree, auth []op.Identity) op.Result {
 	if _, err := m.readable(top, auth, op.Read); err != nil {
 		return op.Result{Err: err}
 	}
-	if x.After != "" && x.After != top && (op.CheckPath(x.After) != nil || !op.Within(x.After, top)) {
+	if x.After != "" && x.After != top && (m.badPath(x.After) || !op.Within(x.After, top)) {
 		return no(op.BadPath, x.After)
 	}
 	segments := func(p string) []string { return strings.Split(strings.TrimSuffix(p, "/"), "/") }

@@ -84,7 +84,33 @@ func (m *model) raise(level uint32) {
 	if m.level < 3 && level >= 3 && m.limits.TxnOps == 4096 {
 		m.limits.TxnOps = 10_000
 	}
+	if m.level < 4 && level >= 4 {
+		m.limits = replaceDefaults(m.limits, [5]int64{4 << 20, 10_000, 10_000, 10_000, 1 << 20}, defaultsFor(m.limits.DataBytes))
+		if m.limits.ACLEntries == 128 {
+			m.limits.ACLEntries = 1024
+		}
+	}
 	m.level = max(m.level, level)
+}
+
+// defaultsFor returns the defaults of state version 4 that depend on data_bytes, in the order of replaceDefaults.
+func defaultsFor(data int64) [5]int64 {
+	data = max(data, 1<<20)
+	nodes := min(data/16, 262_144)
+	return [5]int64{min(4*data, 17<<20), nodes, nodes, nodes, 2 * data}
+}
+
+func replaceDefaults(l op.Limits, old, now [5]int64) op.Limits {
+	for i, limit := range []*int64{&l.RequestBytes, &l.TxnOps, &l.ChangedNodes, &l.Ephemerals, &l.EventBytes} {
+		if *limit == old[i] {
+			*limit = now[i]
+		}
+	}
+	return l
+}
+
+func (m *model) badPath(path string) bool {
+	return op.CheckPath(path) != nil || m.level < 4 && len(path) > 8192
 }
 
 // copied returns a copy to return to.

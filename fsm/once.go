@@ -92,7 +92,7 @@ func answerBound(o op.Op) int64 {
 		return fields + int64(len(x.Path))
 	case *op.Delete:
 		if x.Recursive {
-			return fields + op.MaxPathBytes // the error can be about any node below
+			return fields + smallPathBytes // the error can be about any node below; if its path doesn't fit, it becomes window_full
 		}
 		return fields + int64(len(x.Path))
 	case *op.SetACL:

@@ -135,6 +135,9 @@ func (g *generator) path() string {
 	if len(g.paths) > 0 && g.one(2) {
 		return pick(g, g.paths...)
 	}
+	if g.one(300) {
+		return "/" + strings.Repeat("a", pick(g, 8191, 8192, op.MaxPathBytes))
+	}
 	if g.one(25) {
 		return pick(g, "", "/", "a", "//", "/a/", "/a//b", "/a/./b", "/a\x00", "/\u0080", "/zookeeper/quota", strings.Repeat("/a", 257))
 	}
@@ -345,7 +348,7 @@ func (g *generator) deadlines() *op.SetDeadlines {
 func (g *generator) limits() *op.SetLimits {
 	l := op.DefaultLimits()
 	l.KeyWindow, l.ContainerUnused = 5*time.Second, time.Second
-	switch g.IntN(14) {
+	switch g.IntN(15) {
 	case 0:
 		l.ChangedNodes = int64(g.IntN(6))
 	case 1:
@@ -372,6 +375,8 @@ func (g *generator) limits() *op.SetLimits {
 		l.ACLEntries = 1
 	case 12:
 		l.TxnOps = -1
+	case 13:
+		l = op.Limits{DataBytes: int64(1+g.IntN(17)) << 20} // the others follow it
 	}
 	return &op.SetLimits{Limits: l}
 }

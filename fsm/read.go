@@ -54,7 +54,7 @@ func (s *state) read(o op.Op, auth []op.Identity) op.Result {
 // existing node needs no check.
 func (s *state) valid(path string, auth []op.Identity, perm op.Perm) (*node, *op.Error) {
 	n, err := s.node(path, auth, perm)
-	if (path == "" || err != nil) && op.CheckPath(path) != nil {
+	if (path == "" || err != nil) && !s.isPath(path) {
 		return nil, &op.Error{Code: op.BadPath}
 	}
 	return n, err
@@ -218,7 +218,7 @@ func (s *state) subtree(x *op.Subtree, auth []op.Identity) op.Result {
 	if err != nil {
 		return op.Result{Err: err}
 	}
-	after, ok := cursor(path, x.After)
+	after, ok := s.cursor(path, x.After)
 	if !ok {
 		return fail(op.BadPath, x.After)
 	}
@@ -233,13 +233,13 @@ func (s *state) subtree(x *op.Subtree, auth []op.Identity) op.Result {
 
 // cursor returns the names on the way from path to after, or nil if the listing starts at path itself. It returns false
 // if after isn't in the subtree.
-func cursor(path, after string) (names []string, ok bool) {
+func (s *state) cursor(path, after string) (names []string, ok bool) {
 	switch {
 	case after == "":
 		return nil, true
 	case after == path:
 		return []string{}, true
-	case op.CheckPath(after) != nil || !op.Within(after, path):
+	case !s.isPath(after) || !op.Within(after, path):
 		return nil, false
 	}
 	return strings.Split(strings.TrimPrefix(after[len(path):], "/"), "/"), true

@@ -43,7 +43,7 @@ func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 // removes it.
 func (m *machine) schedule(path string, n *node) {
 	switch age, neverUsed, ok := n.dueAge(); {
-	case !ok || m.keptForQuota(path):
+	case !ok || m.keptForQuota(path) || m.awaitsChild(n):
 	case neverUsed:
 		m.neverUsed, _ = m.neverUsed.Insert(&m.epoch, due{age, path})
 	case onCalendar(n.kind, path):
@@ -71,7 +71,7 @@ func (s *state) canReap(n *node) bool {
 	if neverUsed {
 		age += s.neverUsedTTL()
 	}
-	return ok && age <= s.clockOf(n.kind, n.Key())
+	return ok && !s.awaitsChild(n) && age <= s.clockOf(n.kind, n.Key())
 }
 
 func (s *state) neverUsedTTL() uint64 { return uint64(s.limits.ContainerUnused.Milliseconds()) }

@@ -9,18 +9,22 @@ import (
 // ZooKeeperLevel is the first state version with sessions of ZooKeeper's clients, and with the ACL entries that they use.
 const ZooKeeperLevel uint32 = 3
 
-const (
-	// containerDelay is how many milliseconds an empty container of a ZooKeeper client stays. ZooKeeper looks for them once a
-	// minute, and recipes such as Curator's LeaderLatch fail if their directory goes with their last node.
-	containerDelay = 60_000
-	// zooKeeperTxnOps replaces the default of Limits.TxnOps. op.DefaultLimits can't change, because old logs start from it.
-	zooKeeperTxnOps = 10_000
-)
+// containerDelay is how many milliseconds an empty container of a ZooKeeper client stays. ZooKeeper looks for them once a
+// minute, and recipes such as Curator's LeaderLatch fail if their directory goes with their last node.
+const containerDelay = 60_000
 
-// raiseLimits adjusts the limits that no operator has changed, when the state reaches ZooKeeperLevel.
-func (m *machine) raiseLimits() {
-	if m.limits.TxnOps == op.DefaultLimits().TxnOps {
-		m.limits.TxnOps = zooKeeperTxnOps
+// awaitsChild reports whether n is a container that stays until it has had a child, as in ZooKeeper. Curator creates the container
+// of its namespace only once, and all later creates would fail without it.
+func (s *state) awaitsChild(n *node) bool {
+	return s.level >= LargeLevel && n.extra().delayed && n.creates() == 0
+}
+
+// unscheduleAwaiting removes such containers from the nodes to reap, after the state version has changed.
+func (m *machine) unscheduleAwaiting() {
+	for _, d := range slices.Collect(m.neverUsed.Ascend(due{})) {
+		if n, _ := m.nodes.Get(d.path); m.awaitsChild(n) {
+			m.unschedule(d.path, n)
+		}
 	}
 }
 

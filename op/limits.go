@@ -5,11 +5,21 @@ import "time"
 // Limits that never change, because encodings or clients depend on them.
 const (
 	MaxDepth     = 256
-	MaxPathBytes = 8192
+	MaxPathBytes = 1<<16 - 1        // every event, log line and stored answer about a node repeats its path
 	HighSequence = 1 << 31 / 10 * 9 // members report higher sequence numbers: ZooKeeper clients store them in 32 bits
 	MaxSequence  = 9_999_999_999    // ten digits: sequence numbers must sort as text
+	MaxTextOps   = 10_000           // operations of a transaction in JSON, where a few bytes can stand for much memory
 	MaxMetadata  = 4096             // bytes of a session's metadata
 	MaxLabel     = 512              // bytes of a session's name, an identity, a principal or an idempotency key
+)
+
+// The highest values of [Limits], on which the sizes of frames and buffers depend.
+const (
+	MaxDataBytes    = 16 << 20
+	MaxRequestBytes = MaxDataBytes + 1<<20
+	MaxEventBytes   = 2 * MaxDataBytes
+	MaxChangedNodes = 1 << 18 // a member does nothing else while it applies a request, and must not miss an election timeout
+	MaxACLEntries   = 1024
 )
 
 // DefaultSessionTimeout is the timeout of a session that doesn't ask for one.
@@ -37,7 +47,7 @@ type Limits struct {
 	ACLEntries      int64         // of one node
 }
 
-// DefaultLimits returns the limits of a new cluster.
+// DefaultLimits returns the limits of state version 1. Later versions raise some of them.
 func DefaultLimits() Limits {
 	return Limits{
 		DataBytes: 1 << 20, RequestBytes: 4 << 20, TxnOps: 4096, ChangedNodes: 10_000, EventBytes: 1 << 20,
@@ -47,14 +57,12 @@ func DefaultLimits() Limits {
 	}
 }
 
-// highestLimits has the highest values that can be set. The limits on one request ensure that applying it takes less than a
-// tick, that it fits into one frame between members (8 MiB), and that the event history has space for many such
-// requests. The others keep a typing error from using up all memory.
+// highestLimits has the highest values that can be set. Those without a constant keep a typing error from using up all memory.
 var highestLimits = Limits{
-	DataBytes: 4 << 20, RequestBytes: 6 << 20, TxnOps: 10_000, ChangedNodes: 10_000, EventBytes: 1 << 20,
-	ReadBytes: 16 << 20, Ephemerals: 10_000, Sessions: 100_000_000, SeqWindow: 65_536,
+	DataBytes: MaxDataBytes, RequestBytes: MaxRequestBytes, TxnOps: MaxChangedNodes, ChangedNodes: MaxChangedNodes, EventBytes: MaxEventBytes,
+	ReadBytes: 16 << 20, Ephemerals: MaxChangedNodes, Sessions: 100_000_000, SeqWindow: 65_536,
 	SessionResults: 64 << 20, AllResults: 16 << 30, PrincipalKeys: 100_000_000, KeyWindow: 30 * 24 * time.Hour,
-	SessionMin: time.Hour, SessionMax: 30 * 24 * time.Hour, ContainerUnused: 30 * 24 * time.Hour, ACLEntries: 1024,
+	SessionMin: time.Hour, SessionMax: 30 * 24 * time.Hour, ContainerUnused: 30 * 24 * time.Hour, ACLEntries: MaxACLEntries,
 }
 
 // lowestRequestBytes is the lowest value of Limits.RequestBytes. With less, a request that raises the limit again would be

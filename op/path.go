@@ -27,7 +27,7 @@ func badPath(p string) string {
 		return "a path begins with /"
 	}
 	if len(p) > MaxPathBytes {
-		return "the path is longer than 8192 bytes"
+		return "the path is longer than 65535 bytes"
 	}
 	depth := 0
 	for seg := range strings.SplitSeq(p[1:], "/") {

@@ -161,7 +161,7 @@ type QuotaWrite struct {
 type NodeDeletion struct {
 	NodePath
 	IfVersion
-	Recursive bool `json:"recursive" doc:"also delete everything below the node, up to 10,000 nodes"`
+	Recursive bool `json:"recursive" doc:"also delete everything below the node, up to the limit changed_nodes"`
 }
 
 // Stat is the metadata of a node.

@@ -322,7 +322,10 @@ func TestLargeRemoval(t *testing.T) {
 	if r := execute(t.Context(), "", "set", "/big/sub", "", "-p"); r.code != 0 {
 		t.Fatalf("%+v", r)
 	}
-	const each, txns = 2500, 5 // 12,500 nodes, and a request may change 10,000
+	if r := execute(t.Context(), "", "limits", "changed_nodes=10000"); r.code != 0 {
+		t.Fatalf("%+v", r)
+	}
+	const each, txns = 2500, 5
 	for n := range txns {
 		dir := []string{"/big", "/big/sub"}[n%2]
 		var ops []string

@@ -37,7 +37,7 @@ func TestAgainstMachine(t *testing.T) {
 }
 
 // untested has the operations that Namespace doesn't implement.
-var untested = map[op.Verb]bool{op.VerbSetACL: true, op.VerbGetACL: true, op.VerbSetDeadlines: true, op.VerbOpenZooKeeperSession: true}
+var untested = map[op.Verb]bool{op.VerbSetACL: true, op.VerbGetACL: true, op.VerbSetDeadlines: true}
 
 func compareMachines(t *testing.T, g *requests, seen map[string]int) {
 	m, ns := fsm.New(), NewNamespace()
@@ -209,7 +209,7 @@ func (g *requests) change(ns *Namespace) op.Op {
 	case 5:
 		return &op.Children{Path: g.path(ns), Limit: int32(g.IntN(3)), WithStat: g.chance(50), WithData: g.chance(50)}
 	case 6:
-		return &op.Rank{Path: g.path(ns), Of: int32(g.IntN(4))}
+		return &op.Rank{Path: g.path(ns), Of: int32(g.IntN(int(fsm.MaxLevel) + 1))}
 	case 7:
 		path := g.path(ns)
 		if op.CheckPath(path) == nil && path != op.Root {
@@ -280,7 +280,9 @@ func (g *requests) sessionOp(ns *Namespace) op.Op {
 		return &op.SetLimits{Limits: limits}
 	}
 	x := &op.OpenSession{Secret: op.Hash{byte(g.IntN(3))}, Timeout: time.Duration(g.IntN(20)) * time.Second}
-	if g.chance(50) {
+	if ns.level >= 3 && g.chance(40) {
+		x.ZooKeeper = true
+	} else if g.chance(50) {
 		x.Identity, x.Proof = string(rune('p'+g.IntN(3))), op.Hash{byte(g.IntN(3))}
 	}
 	return x

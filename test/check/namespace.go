@@ -42,6 +42,7 @@ type node struct {
 	creates             uint64   // number of children ever created
 	children            []string // sorted names; never changed in place
 	numbered, hasQuota  bool
+	ofZooKeeper         bool // a container that a ZooKeeper client has created
 	number              uint64
 }
 
@@ -225,12 +226,16 @@ func (n *Namespace) create(session op.SessionID, x *op.Create) op.Result {
 	}
 	dir := x.Path[:max(slash, 1)]
 	if x.Parents && n.missing(dir) {
-		if op.CheckPath(x.Path+"0") != nil || !x.Sequence && op.CheckPath(x.Path) != nil {
+		if n.badPath(x.Path+"0") || !x.Sequence && n.badPath(x.Path) {
 			return no(op.BadPath)
 		}
 		return n.createWithParents(session, x, dir)
 	}
 	return n.createUnder(session, x, dir)
+}
+
+func (n *Namespace) badPath(path string) bool {
+	return op.CheckPath(path) != nil || n.level < 4 && len(path) > 8192
 }
 
 func (n *Namespace) missing(path string) bool {
@@ -249,7 +254,7 @@ func (n *Namespace) createUnder(session op.SessionID, x *op.Create, dir string) 
 		path = fmt.Sprintf("%s%010d", x.Path, number)
 	}
 	switch {
-	case op.CheckPath(path) != nil:
+	case n.badPath(path):
 		return no(op.BadPath)
 	case !n.missing(path):
 		return no(op.NodeExists)
@@ -258,6 +263,7 @@ func (n *Namespace) createUnder(session op.SessionID, x *op.Create, dir string) 
 	}
 	added := n.born(x.Data, x.Kind)
 	added.ttl, added.numbered, added.number = x.TTL, x.Sequence, number
+	added.ofZooKeeper = x.Kind == op.Container && session != 0 && n.sessions[session].zooKeeper
 	if x.Kind == op.Ephemeral {
 		added.owner = session
 	}
@@ -306,7 +312,7 @@ func (n *Namespace) event(t op.EventType, path string, at node) {
 }
 
 func (n *Namespace) set(x *op.Set) op.Result {
-	if op.CheckPath(x.Path) != nil {
+	if n.badPath(x.Path) {
 		return no(op.BadPath)
 	}
 	at, ok := n.nodes[x.Path]
@@ -337,7 +343,7 @@ func (n *Namespace) changed(path string, at node) {
 // setQuota only notes that there is a quota. Quotas are never reached.
 func (n *Namespace) setQuota(x *op.SetQuota) op.Result {
 	switch q := x.Quota; {
-	case op.CheckPath(x.Path) != nil:
+	case n.badPath(x.Path):
 		return no(op.BadPath)
 	case n.missing(x.Path):
 		return no(op.NoNode)
@@ -391,6 +397,9 @@ func (n *Namespace) remove(path string) int64 {
 	at, _ := slices.BinarySearch(parent.children, op.Base(path))
 	parent.children = slices.Delete(slices.Clone(parent.children), at, at+1)
 	parent.pzxid = n.zxid
+	if parent.ofZooKeeper {
+		parent.touched = n.age
+	}
 	n.nodes[op.Parent(path)] = parent
 	return count
 }

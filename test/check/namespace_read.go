@@ -60,7 +60,7 @@ func (n *Namespace) check(x *op.Check) op.Result {
 	at, ok := n.nodes[x.Path]
 	code := op.OK
 	switch {
-	case op.CheckPath(x.Path) != nil:
+	case n.badPath(x.Path):
 		code = op.BadPath
 	case ok:
 		code = at.meets(x.If)
@@ -173,7 +173,7 @@ func readsOnly(name string) bool {
 func (n *Namespace) rank(path string) op.Result {
 	at, ok := n.nodes[path]
 	switch {
-	case op.CheckPath(path) != nil || path == op.Root:
+	case n.badPath(path) || path == op.Root:
 		return no(op.BadPath)
 	case !ok:
 		return no(op.NoNode)

@@ -61,12 +61,14 @@ func (n *Namespace) sequenced(r *op.Request) op.Result {
 	if int64(s.next-s.low) >= n.limits.SeqWindow {
 		return n.refuse(op.WindowFull, op.Refused)
 	}
+	if s.zooKeeper {
+		s.next++
+		s.low = s.next
+		return n.decide(r)
+	}
 	res := n.decide(r)
 	s.answers[s.next] = res
-	if s.next++; s.zooKeeper {
-		s.low = s.next
-		clear(s.answers)
-	}
+	s.next++
 	return res
 }
 
@@ -230,7 +232,9 @@ func (n *Namespace) lead(o op.Op) op.Result {
 
 func (n *Namespace) setLimits(x *op.SetLimits) op.Result {
 	limits := n.limits.Merge(x.Limits)
-	if limits.Check() != nil {
+	large := limits.DataBytes > 4<<20 || limits.RequestBytes > 6<<20 || limits.EventBytes > 1<<20 ||
+		max(limits.TxnOps, limits.ChangedNodes, limits.Ephemerals) > 10_000
+	if limits.Check() != nil || large && n.level < 4 {
 		return no(op.InvalidConfig)
 	}
 	n.limits = limits
@@ -247,6 +251,10 @@ func (n *Namespace) due(path string) bool {
 		return false
 	case at.kind == op.TTL:
 		return idle > uint64(at.ttl.Milliseconds())
+	case at.ofZooKeeper && at.creates > 0:
+		return idle >= 60_000
+	case at.ofZooKeeper && n.level >= 4:
+		return false
 	case at.kind == op.Container:
 		return at.creates > 0 || idle >= uint64(n.limits.ContainerUnused.Milliseconds())
 	}

@@ -145,7 +145,9 @@ func checkOldAnswers(t *testing.T, r release, answers map[string]any) {
 	}
 	const limits = "GET /v1/cluster/limits"
 	raised := maps.Clone(answers[limits].(map[string]any))
-	raised["txn_ops"] = 10_000.0 // the default of state version 3
+	maps.Copy(raised, map[string]any{ // the defaults of state version 4
+		"txn_ops": 65_536.0, "changed_nodes": 65_536.0, "ephemerals": 65_536.0, "event_bytes": float64(2 << 20), "acl_entries": 1024.0,
+	})
 	answers = maps.Clone(answers)
 	answers[limits] = raised
 	check()

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/coord-kv/coord/op"
 )
 
 // The server's maximum sizes of a node's data and of a transaction. A cluster may have a lower limit for data.
 const (
-	MaxValue = 4 << 20
-	MaxTxn   = 8 << 20
+	MaxValue = op.MaxDataBytes
+	MaxTxn   = 2 * op.MaxRequestBytes
 )
 
 // Data returns the data to store: the argument, standard input for "-", or nothing without an argument.

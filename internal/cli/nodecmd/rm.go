@@ -21,9 +21,9 @@ func newRm(g *command.Globals) *cobra.Command {
 		Short: "Delete a node, or with -R a whole subtree",
 		Long: `Delete a node, or with -R the node and everything below it.
 
-At a terminal, -R asks for confirmation unless you add -y. A subtree of up to 10,000 nodes is deleted in one
-transaction. A larger one is deleted in steps, from the leaves up, and the command prints a note: others can see it
-partly deleted, and if the command is interrupted, the rest stays.
+At a terminal, -R asks for confirmation unless you add -y. A subtree within the limit changed_nodes (65,536)
+is deleted in one transaction. A larger one is deleted in steps, from the leaves up, and the command prints a note:
+others can see it partly deleted, and if the command is interrupted, the rest stays.
 
 Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or the condition isn't met.`,
 		Example: `  coord rm /app/db-url

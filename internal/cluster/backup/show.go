@@ -18,7 +18,7 @@ var super = []op.Identity{op.Super}
 // number. There are several if the subtree exceeds the limits of one. With replace, they set the data of existing nodes.
 func Show(w io.Writer, v *fsm.View, path string, replace bool) (transactions int, err error) {
 	limits := v.Limits()
-	maxOps := min(limits.TxnOps, limits.ChangedNodes/2) // the halves leave room for missing parents
+	maxOps := min(limits.TxnOps, limits.ChangedNodes/2, op.MaxTextOps) // the halves leave room for missing parents
 	maxBytes := min(limits.RequestBytes, limits.EventBytes) / 2
 	var ops []string
 	var size int64

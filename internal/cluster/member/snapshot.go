@@ -33,8 +33,8 @@ const lengthBytes = 4
 const (
 	maxHistoryChunks = 1 << 16
 	maxHistoryBytes  = 512 << 20
-	maxChunkBytes    = 4 << 20 // four times as much as one request can add to a chunk
-	stageBytes       = 4 << 20 // size of the chunks in one commit
+	maxChunkBytes    = op.MaxEventBytes + 4<<20 // one request can add that much to a chunk, and ACLs
+	stageBytes       = 4 << 20                  // size of the chunks in one commit
 )
 
 // Snapshot is a checkpoint with its event history, as bytes to send. Only one goroutine may use it, until Close.

@@ -124,9 +124,9 @@ type Config struct {
 	// RoundTrip is called with each round-trip time measured on an Urgent stream. It may be nil.
 	RoundTrip func(id uint64, d time.Duration)
 
-	MaxFrame         int           // maximum payload in bytes, default 8 MiB; must be the same on all members
+	MaxFrame         int           // maximum payload in bytes, default 18 MiB; must be the same on all members
 	UrgentQueue      QueueLimit    // for each peer, default 1 MiB and 4,096 frames
-	BulkQueue        QueueLimit    // for each peer, default 32 MiB and 4,096 frames
+	BulkQueue        QueueLimit    // for each peer, default 48 MiB and 4,096 frames
 	MaxSnapshot      int64         // maximum size of a transfer, default 64 GiB
 	MaxPending       int           // accepted connections that haven't identified themselves, default 256; above that, the oldest one is closed
 	DialTimeout      time.Duration // default 2 s
@@ -159,9 +159,9 @@ const (
 func (c Config) withDefaults() Config {
 	setDefault(&c.Logger, slog.New(slog.DiscardHandler))
 	setDefault(&c.Conditions, condition.NewList(c.Logger))
-	setDefault(&c.MaxFrame, 8<<20)
+	setDefault(&c.MaxFrame, 18<<20) // for the largest request. Before state version 4, no frame exceeds the 8 MiB of release 0.3
 	setDefault(&c.UrgentQueue, QueueLimit{Bytes: 1 << 20, Frames: 4096})
-	setDefault(&c.BulkQueue, QueueLimit{Bytes: 32 << 20, Frames: 4096})
+	setDefault(&c.BulkQueue, QueueLimit{Bytes: 48 << 20, Frames: 4096})
 	setDefault(&c.MaxSnapshot, 64<<30)
 	setDefault(&c.MaxPending, 256)
 	setDefault(&c.DialTimeout, 2*time.Second)

@@ -768,7 +768,7 @@ func TestSendOfWhatCantBeSentPanics(t *testing.T) {
 	}
 	for name, do := range map[string]func(){
 		"kind": func() { n.Send(2, Bulk, MaxKind+1, nil) },
-		"size": func() { n.Send(2, Bulk, 1, make([]byte, 8<<20+1)) },
+		"size": func() { n.Send(2, Bulk, 1, make([]byte, n.cfg.MaxFrame+1)) },
 	} {
 		func() {
 			defer func() {

@@ -30,7 +30,7 @@ func (s *Store) space() (free, total int64, err error) {
 
 // muchRoom is more than a member appends at once. If the current file has less space, LogRoom also checks the file
 // system, which costs a system call.
-const muchRoom = 16 << 20
+const muchRoom = 18 << 20
 
 // LogRoom returns the size of the entries that the log can still store, even if the file system is full. A sixteenth of
 // a log file is reserved for votes, and for the empty entry with which a leader starts.

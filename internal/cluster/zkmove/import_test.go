@@ -297,6 +297,14 @@ func withACL(entries ...op.ACL) built {
 
 func withNode(path string, n node) built { return func(t *tree) { t.put([]byte(path), &n) } }
 
+func withEphemerals(n int) built {
+	return func(t *tree) {
+		for i := range n {
+			t.put(fmt.Appendf(nil, "/%060000d", i), &node{owner: 5})
+		}
+	}
+}
+
 func TestFindings(t *testing.T) {
 	entry := op.ACL{Perms: op.Read, Scheme: "sasl", ID: "kafka"}
 	for _, c := range []struct {
@@ -304,14 +312,14 @@ func TestFindings(t *testing.T) {
 		kind   Kind
 		text   string
 	}{
-		{withNode("/"+strings.Repeat("x", op.MaxPathBytes), node{}), CannotHold, "longer than 8192 bytes"},
-		{withNode("/x", node{data: make([]byte, 4<<20+1)}), CannotHold, `4 MiB of data ["/x"]`},
-		{withNode("/x", node{data: make([]byte, 4<<20)}), Differs, "data_bytes becomes 4194304"},
+		{withNode("/"+strings.Repeat("x", op.MaxPathBytes), node{}), CannotHold, "longer than 65535 bytes"},
+		{withNode("/x", node{data: make([]byte, 16<<20+1)}), CannotHold, `16 MiB of data ["/x"]`},
+		{withNode("/x", node{data: make([]byte, 16<<20)}), Differs, "data_bytes to 16777216"},
 		{withNode("/x", node{creates: -5}), CannotHold, "overflowed"},
 		{withNode("/x", node{acl: unknownACL}), CannotHold, "neither in the snapshot"},
 		{withNode("/x", node{owner: 6}), Warning, `left out ["/x"]`},
 		{withNode("/x", node{owner: 6, children: map[string]*node{"y": {}}}), CannotHold, "an owner"},
-		{withNode("/x", node{owner: containerOwner}), Differs, "1 container that never had a child"},
+		{withNode("/"+strings.Repeat("x", 9000), node{}), Access, "5 nodes"},
 		{withACL(op.ACL{Perms: op.Read, Scheme: "ldap", ID: "ann"}), CannotHold, "another scheme"},
 		{withACL(op.ACL{Perms: jute.UnknownPerm, Scheme: "world", ID: "anyone"}), CannotHold, "other than cdrwa"},
 		{withACL(slices.Repeat([]op.ACL{entry}, 1025)...), CannotHold, "1,024 entries"},
@@ -321,11 +329,8 @@ func TestFindings(t *testing.T) {
 		{func(t *tree) { t.sessions[127<<56] = 1 }, CannotHold, "--no-sessions"},
 		{func(t *tree) { t.sessions[-1<<56+1] = 1 }, CannotHold, "--no-sessions"},
 		{func(t *tree) { t.sessions[126<<56] = 1 }, Differs, "server 126"},
-		{func(t *tree) {
-			for i := range 10_001 {
-				t.put(fmt.Append(nil, "/e", i), &node{owner: 5})
-			}
-		}, CannotHold, "10,000 ephemeral nodes"},
+		{withEphemerals(40), Differs, "data_bytes to 2097152"},
+		{withEphemerals(600), CannotHold, "32 MiB of their paths"},
 	} {
 		m, r, err := Import(t.Context(), c.source, Options{})
 		if (err != nil) != (c.kind == CannotHold) || !strings.Contains(findings(r, c.kind), c.text) {

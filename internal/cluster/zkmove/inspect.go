@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/internal/protocol/jute"
@@ -29,8 +30,7 @@ type inspection struct {
 	*job
 	kinds     [4]int // nodes of each kind that are imported
 	leftOut   int    // ephemeral nodes
-	unused    int    // containers that never had a child
-	largest   int    // data
+	frame     int64  // the limit data_bytes that the nodes and sessions need
 	aclUses   []int  // nodes, by index of the ACL
 	aclFaults []string
 	quotas    []op.Op
@@ -79,18 +79,14 @@ func (i *inspection) node(raw []byte, n *node) bool {
 		i.remove(raw, i.zxid+1) // so that watches of the parent fire
 		i.report.add(Warning, "ephemeral nodes whose session has ended are left out", fmt.Sprintf("%.200q", path))
 		return false
-	case kind == op.Container && n.creates == 0:
-		i.unused++
 	}
 	if n.creates < 0 {
 		refuse("nodes whose sequence counter has overflowed")
 	}
-	if len(n.data) > i.largest {
-		if fits(op.Limits{DataBytes: int64(len(n.data))}) {
-			i.largest = len(n.data)
-		} else {
-			refuse("nodes with more than 4 MiB of data")
-		}
+	if len(n.data) > op.MaxDataBytes {
+		refuse("nodes with more than 16 MiB of data")
+	} else {
+		i.frame = max(i.frame, int64(len(n.data)))
 	}
 	if n.acl == unknownACL {
 		refuse("nodes whose ACL is neither in the snapshot nor in the logs; set it again")
@@ -105,12 +101,9 @@ func (i *inspection) node(raw []byte, n *node) bool {
 	return true
 }
 
-// fits reports whether the limits of a cluster can be raised to these.
-func fits(l op.Limits) bool { return new(op.DefaultLimits().Merge(l)).Check() == nil }
-
 // aclFault returns what coord can't hold of an ACL, or "".
 func aclFault(list []op.ACL) string {
-	if !fits(op.Limits{ACLEntries: int64(len(list))}) {
+	if len(list) > op.MaxACLEntries {
 		return "more than 1,024 entries"
 	}
 	for _, a := range list {
@@ -140,8 +133,10 @@ func (i *inspection) checkSessions() {
 				nodes, bytes = nodes+1, bytes+int64(len(path))+32 // the size of the event when the session ends
 			}
 		}
-		if nodes > limits.Ephemerals || bytes > limits.EventBytes {
-			r.add(CannotHold, "sessions with more than 10,000 ephemeral nodes, or 1 MiB of their paths"+leaveOut, hex(id))
+		if nodes > op.MaxChangedNodes || bytes > op.MaxEventBytes {
+			r.add(CannotHold, "sessions with more than 262,144 ephemeral nodes, or 32 MiB of their paths"+leaveOut, hex(id))
+		} else {
+			i.frame = max(i.frame, fsm.DataBytesFor(nodes, bytes))
 		}
 		timeout := time.Duration(ms) * time.Millisecond
 		r.ShortestTimeout, longest, highest = min(cmp.Or(r.ShortestTimeout, timeout), timeout), max(longest, timeout), max(highest, id)
@@ -167,9 +162,6 @@ func (i *inspection) differences() {
 	if n := i.kinds[op.TTL]; n > 0 {
 		r.addf(Differs, "the time to live starts again for %s", phrase.Plural(n, "TTL node"))
 	}
-	if i.unused > 0 {
-		r.addf(Differs, "after %s, coord deletes %s that never had a child", op.DefaultLimits().ContainerUnused, phrase.Plural(i.unused, "container"))
-	}
 	if len(i.quotas) > 0 {
 		r.addf(Differs, "coord takes over %s, which \"coord quotas\" changes from now on; the nodes below %s have no effect", phrase.Plural(len(i.quotas), "quota"), jute.QuotaDir)
 		if !i.HardQuotas {
@@ -182,22 +174,13 @@ func (i *inspection) differences() {
 // limits returns a change of the limits if the data exceeds the defaults.
 func (i *inspection) limits() []op.Op {
 	const mebibyte = 1 << 20
-	l := op.DefaultLimits()
-	var raised op.Limits
-	if i.largest > jute.DefaultMaxFrame {
-		raised.DataBytes = int64(i.largest+mebibyte-1) / mebibyte * mebibyte
-		raised.RequestBytes = max(l.RequestBytes, raised.DataBytes+mebibyte)
-		i.report.addf(Differs, "nodes have up to %d bytes: data_bytes becomes %d; set --zk-max-frame to your jute.maxbuffer", i.largest, raised.DataBytes)
-	}
-	for index, acl := range i.acls {
-		if entries := int64(len(acl.List)); i.aclUses[index] > 0 && entries > l.ACLEntries {
-			raised.ACLEntries = max(raised.ACLEntries, entries)
-		}
-	}
-	if raised == (op.Limits{}) {
+	if i.frame <= jute.DefaultMaxFrame {
 		return nil
 	}
-	return []op.Op{&op.SetLimits{Limits: raised}}
+	// The request that writes a node is larger than its data.
+	dataBytes := min((i.frame/mebibyte+1)*mebibyte, op.MaxDataBytes)
+	i.report.addf(Differs, "large nodes or sessions raise data_bytes to %d; if your jute.maxbuffer is higher, set that with \"coord limits\"", dataBytes)
+	return []op.Op{&op.SetLimits{Limits: op.Limits{DataBytes: dataBytes}}}
 }
 
 // access reports who can get in.

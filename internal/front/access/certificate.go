@@ -58,7 +58,7 @@ func (c *Caller) translateACLs(o op.Op) {
 }
 
 func (c *Caller) translate(list []op.ACL) []op.ACL {
-	if list = certid.Translate(list); len(c.aliases) == 0 || len(list) > maxACLEntries {
+	if list = certid.Translate(list); len(c.aliases) == 0 || len(list) > op.MaxACLEntries { // a longer list is refused anyway, and would take quadratic time
 		return list
 	}
 	own := slices.DeleteFunc(c.Own(), func(id op.Identity) bool { return id.ID == "" })
@@ -68,8 +68,6 @@ func (c *Caller) translate(list []op.ACL) []op.ACL {
 	return list // the state machine refuses it
 }
 
-// maxACLEntries is the highest value of the limit on ACLs. Resolving a longer list would take quadratic time.
-const maxACLEntries = 1024
 
 // maxRenamed is the number of certificates that a member remembers for coord doctor.
 const maxRenamed = 1000

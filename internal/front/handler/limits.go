@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -30,13 +31,16 @@ func ShowLimits(_ context.Context, x Request, _ *spec.None) (*spec.Limits, error
 
 // ChangeLimits returns the operation for spec.SetLimits. It checks the limits only to return a better error: the state machine
 // decides.
-func ChangeLimits(current op.Limits, in *spec.Limits) (op.Op, error) {
+func ChangeLimits(ctx context.Context, m Viewer, in *spec.Limits) (op.Op, error) {
 	var x op.Limits
 	if copyLimits(&x, in); x == (op.Limits{}) {
 		return nil, op.Errorf(op.BadRequest, "name the limits to set, such as %s", `{"data_bytes": 2097152}`)
 	}
-	limits := current.Merge(x)
-	if err := limits.Check(); err != nil {
+	v, _, err := m.View(ctx, op.ReadOptions{Level: op.Eventual})
+	if err != nil {
+		return nil, ReadError(err)
+	}
+	if _, err := fsm.ChangeLimits(v.Level(), v.Limits(), x); err != nil {
 		return nil, err
 	}
 	return &op.SetLimits{Limits: x}, nil

@@ -154,3 +154,31 @@ func TestSetQuotaWarns(t *testing.T) {
 		t.Errorf("the log is %q", &log)
 	}
 }
+
+// TestMultiThatFitsTheFrame: whatever its operations, no other limit refuses it. data_bytes raises them all.
+func TestMultiThatFitsTheFrame(t *testing.T) {
+	run(t, nil, func(w *world) {
+		c := w.connect()
+		long := "/" + strings.Repeat("a", 9000)
+		c.call(jute.OK, jute.OpCreate, newNode(long, jute.Persistent))
+		for _, frame := range []int{jute.DefaultMaxFrame, 3 << 20} {
+			for _, part := range []struct {
+				opcode jute.Opcode
+				body   []byte
+			}{
+				{jute.OpCheck, jute.AppendInt(text("/"), -1)}, // the smallest operation
+				{jute.OpSetData, set("/", nil)},               // the smallest one with an event
+				{jute.OpSetData, set(long, nil)},
+				{jute.OpSetData, set("/", make([]byte, frame-100))},
+			} {
+				const header = 9
+				n := (frame - 2*header) / (header + len(part.body))
+				reply, _ := c.call(jute.OK, jute.OpMulti, multi(part.opcode, slices.Repeat([][]byte{part.body}, n)...))
+				if first := jute.Opcode(reply.Body.Int()); first != part.opcode {
+					w.Errorf("%d times %s fail in a frame of %d bytes", n, part.opcode, frame)
+				}
+			}
+			w.admin(&op.SetLimits{Limits: op.Limits{DataBytes: 3 << 20}})
+		}
+	})
+}

@@ -21,7 +21,7 @@ type Step struct {
 // transaction. The data and the ACL of a node always change in the same one.
 func (p *Plan) Steps() (steps []Step) {
 	// The rest is for missing parents, and for the header of the request.
-	room := cost{min(p.limits.TxnOps, p.limits.ChangedNodes-int64(op.Depth(p.root))), p.limits.RequestBytes / 8 * 7, p.limits.EventBytes / 8 * 7}
+	room := cost{min(p.limits.TxnOps, op.MaxTextOps, p.limits.ChangedNodes-int64(op.Depth(p.root))), p.limits.RequestBytes / 8 * 7, p.limits.EventBytes / 8 * 7}
 	var used cost
 	add := func(line int, need cost, ops ...op.Op) {
 		used = cost{used.ops + need.ops, used.bytes + need.bytes, used.events + need.events}

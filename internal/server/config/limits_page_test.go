@@ -104,6 +104,7 @@ func limitTables(t *testing.T) map[string][][]any {
 			{"what", "limit", "beyond it"},
 			{"size of a path", byteCount(op.MaxPathBytes), op.BadPath},
 			{"names in a path", op.MaxDepth, op.BadPath},
+			{"operations in one list of a JSON transaction", op.MaxTextOps, op.BadRequest},
 			{"sequence number", int64(op.MaxSequence), op.SequenceExhausted},
 			{"a session's name or identity", byteCount(op.MaxLabel), op.TooLarge},
 			{"a session's metadata", byteCount(op.MaxMetadata), op.TooLarge},

@@ -22,8 +22,8 @@ const maxJSONDepth = 16
 // Limits of a body, so that neither its decoded form nor the errors in it take many times as much memory.
 const (
 	maxFaults   = 32
-	MaxFields   = 100_000 // of one object
-	MaxElements = 10_000  // of one array: the largest number of operations that a transaction can have
+	MaxFields   = 100_000       // of one object
+	MaxElements = op.MaxTextOps // of one array
 )
 
 // Object is a JSON object that is being read. Each method removes one field. A null field counts as absent.

@@ -56,7 +56,7 @@ async function remove(app, node) {
   }
   /** @type {{nodes: number, bytes: number} | undefined} */
   const usage = stat.num_children ? (await send({ url: eventual(nodeURL(path)) + '&quota' })).data : undefined
-  const steps = usage && usage.nodes > 10_000 && 'That takes several steps, so others can see the subtree partly deleted. '
+  const steps = usage && usage.nodes > 10_000 && 'That can take several steps, so others may see the subtree partly deleted. '
   ask({
     ...question, done: answer => (answer.deleted > 1 ? `${plural(answer.deleted, 'node')} deleted` : 'Node deleted'),
     text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}This can’t be undone.`,

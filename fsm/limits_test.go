@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/op"
+)
+
+func applyOne(m *machine, o op.Op) *op.Error {
+	return m.Apply(&op.Batch{Requests: []*op.Request{{Op: o}}}).Results[0].Err
+}
+
+// Members of release 0.3 must decide alike until the state has version 4.
+func TestLargeLimitsNeedTheirLevel(t *testing.T) {
+	for _, o := range []op.Op{
+		&op.Create{Path: "/" + strings.Repeat("a", 8192)},
+		&op.Create{Path: "/b/" + strings.Repeat("a", op.MaxPathBytes-3), Parents: true},
+		&op.SetLimits{Limits: op.Limits{DataBytes: 4<<20 + 1}},
+		&op.SetLimits{Limits: op.Limits{RequestBytes: 6<<20 + 1}},
+		&op.SetLimits{Limits: op.Limits{EventBytes: 1<<20 + 1}},
+		&op.SetLimits{Limits: op.Limits{Ephemerals: 10_001}},
+	} {
+		m := initial()
+		for _, level := range []uint32{LargeLevel - 1, LargeLevel} {
+			applyOne(m, &op.SetLevel{Level: level})
+			if err := applyOne(m, o); (err == nil) != (level == LargeLevel) {
+				t.Errorf("%s in version %d: %.100v", o.Verb(), level, err)
+			}
+		}
+		audit(t, m)
+	}
+}
+
+func TestLimitsFollowDataBytes(t *testing.T) {
+	m := initial()
+	applyOne(m, &op.SetLimits{Limits: op.Limits{DataBytes: 2 << 20, Ephemerals: 50}})
+	for _, step := range []struct {
+		o                                  op.Op
+		request, nodes, events, ephemerals int64
+	}{
+		{&op.SetLevel{Level: LargeLevel}, 8 << 20, 131_072, 4 << 20, 50},
+		{&op.SetLimits{Limits: op.Limits{DataBytes: 16 << 20}}, 17 << 20, 262_144, 32 << 20, 50},
+		{&op.SetLimits{Limits: op.Limits{DataBytes: 100, EventBytes: 5000}}, 4 << 20, 65_536, 5000, 50},
+	} {
+		err, l := applyOne(m, step.o), m.Limits()
+		if err != nil || l.RequestBytes != step.request || l.TxnOps != step.nodes || l.ChangedNodes != step.nodes ||
+			l.EventBytes != step.events || l.Ephemerals != step.ephemerals {
+			t.Errorf("%+v: %v, %+v", step.o, err, l)
+		}
+	}
+}
