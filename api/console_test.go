@@ -262,6 +262,7 @@ func TestConsoleAttention(t *testing.T) {
 	}
 	c.want(201, "ops", "PUT /v1/nodes/services/expected")
 	c.want(201, "ops", "PUT /v1/nodes/services/foreign/a?parents {}")
+	f.administer(&op.Create{Path: "/services/curator", Kind: op.Container})
 	c.want(201, "ops", "POST /v1/queues/fine/items a")
 	const down = `{"name":"down","kind":"critical","count":1},{"name":"expected","kind":"empty"}],`
 	c.has("ops", "attention", `"queues":{"rows":[],`)
@@ -352,4 +353,17 @@ func TestConsoleUploadKeepsHistory(t *testing.T) {
 	for _, upload := range []string{"/config/app k: 1", "/config/app k: {acl: 'world:anyone:r'}", "/config topics/orders: b", "/config/copy .history/1: b"} {
 		c.want(200, "", url+upload)
 	}
+}
+
+// TestKafkaIsNoApplication: without a chroot, Kafka has its own nodes below /config.
+func TestKafkaIsNoApplication(t *testing.T) {
+	c := newFixture(t).dialConsole()
+	for _, path := range []string{"changes", "topics/orders", "by-hand/key"} {
+		c.want(201, "", "PUT /v1/nodes/config/"+path+"?parents {}")
+	}
+	c.want(200, "", `PUT /v1/config/users {"values":{"k":"v"}}`)
+	if a := c.want(200, "", "GET /v1/config"); !strings.Contains(a.Body, `["by-hand","users"]`) {
+		t.Error(a.Body)
+	}
+	c.has("", "configs", `"total":2`)
 }

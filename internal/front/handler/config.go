@@ -17,8 +17,11 @@ func NewConfigVersion(app string, v appconfig.Version) spec.ConfigVersion {
 }
 
 // ListConfigs answers spec.ListConfigs.
-func ListConfigs(_ context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
+func ListConfigs(ctx context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
 	all, err := readableNames(x, appconfig.Dir, spec.Page{})
+	if err == nil {
+		all.Names, err = appconfig.New(x).WithoutKafka(ctx, all.Names, op.ReadOptions{})
+	}
 	return &spec.Apps{Apps: all.Names, Omitted: all.Omitted}, err
 }
 

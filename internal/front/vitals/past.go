@@ -22,9 +22,9 @@ const (
 // instance. The node of such a service is a container, so it is deleted at once. Past is safe for concurrent use.
 type Past struct {
 	mu       sync.Mutex
-	marks    []mark    // ascending, at most one for each second
-	listed   op.Zxid   // pzxid of discovery.Dir when services was read
-	services []op.Node // its children
+	marks    []mark          // ascending, at most one for each second
+	listed   op.Zxid         // pzxid of discovery.Dir when services was read
+	services map[string]bool // paths of the containers that had an instance
 	gone     map[string]op.Time
 }
 
@@ -61,12 +61,27 @@ func (p *Past) observeServices(v *fsm.View, now op.Time) {
 		p.gone = map[string]op.Time{}
 	}
 	maps.DeleteFunc(p.gone, func(path string, at op.Time) bool { return forgotten(at, now.Std()) || exists(path) })
-	for _, n := range p.services {
-		if n.Stat.Kind == op.Container && !exists(n.Path) && discovery.CheckName(op.Base(n.Path)) == nil && len(p.gone) < maxGone {
-			p.gone[n.Path] = now
+	for path := range p.services {
+		if !exists(path) && len(p.gone) < maxGone {
+			p.gone[path] = now
 		}
 	}
-	p.listed, p.services = dir.Pzxid, v.Read(&op.Children{Path: discovery.Dir, WithStat: true}, super).Nodes
+	known := p.services
+	p.listed, p.services = dir.Pzxid, map[string]bool{}
+	for _, n := range v.Read(&op.Children{Path: discovery.Dir, WithStat: true}, super).Nodes {
+		if n.Stat.Kind == op.Container && discovery.CheckName(op.Base(n.Path)) == nil && (known[n.Path] || hasInstance(v, n.Path)) {
+			p.services[n.Path] = true
+		}
+	}
+}
+
+// hasInstance reports whether the first child of a directory is an instance. Curator keeps its own kind below the same path.
+func hasInstance(v *fsm.View, dir string) bool {
+	for _, n := range v.Read(&op.Children{Path: dir, WithData: true, Limit: 1}, []op.Identity{op.Super}).Nodes {
+		_, ok := discovery.StatusOf(n.Data)
+		return ok
+	}
+	return false
 }
 
 func forgotten(gone op.Time, now time.Time) bool { return now.Sub(gone.Std()) > keepGone }

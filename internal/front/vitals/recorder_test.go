@@ -97,11 +97,16 @@ func TestGoneServices(t *testing.T) {
 			}
 		}
 		create, remove := &op.Create{Path: "/services/web", Kind: op.Container, Parents: true}, &op.Delete{Path: "/services/web", If: op.Always}
-		m.write(t, create, &op.Create{Path: "/services/by-hand"}, &op.Create{Path: "/services/no_service", Kind: op.Container})
+		instance := &op.Create{Path: "/services/web/a", Data: []byte(`{"address":"a","status":"passing"}`)}
+		remove.Recursive = true
+		m.write(t, &op.Create{Path: "/services/curator", Kind: op.Container, Parents: true},
+			&op.Create{Path: "/services/curator/a", Data: []byte(`{"name":"curator","address":"a"}`)})
+		m.write(t, &op.Delete{Path: "/services/curator", If: op.Always, Recursive: true})
+		m.write(t, create, instance, &op.Create{Path: "/services/by-hand"}, &op.Create{Path: "/services/no_service", Kind: op.Container})
 		want(0)
 		m.write(t, remove, &op.Delete{Path: "/services/by-hand", If: op.Always}, &op.Delete{Path: "/services/no_service", If: op.Always})
 		want(1)
-		m.write(t, create)
+		m.write(t, create, instance)
 		want(0)
 		m.write(t, remove)
 		want(1)

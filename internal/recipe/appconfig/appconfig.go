@@ -226,11 +226,34 @@ func (s *Settings) Apps(ctx context.Context, o op.ReadOptions) ([]string, error)
 			all = append(all, op.Base(n.Path))
 		}
 		if !res.More {
-			return all, nil
+			return s.WithoutKafka(ctx, all, op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid})
 		}
 		after = all[len(all)-1]
 		o = op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid}
 	}
+}
+
+// kafkaNames are the children that Kafka creates in Dir if it has no chroot. It always has the first one.
+var kafkaNames = []string{"changes", "brokers", "clients", "ips", "topics", "users"}
+
+// WithoutKafka removes Kafka's nodes from the children of Dir. An application with such a name stays once it has a version.
+func (s *Settings) WithoutKafka(ctx context.Context, names []string, o op.ReadOptions) (_ []string, err error) {
+	if !slices.Contains(names, kafkaNames[0]) {
+		return names, nil
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		if err != nil || !slices.Contains(kafkaNames, name) {
+			return false
+		}
+		var res *op.Result
+		res, err = s.conn.Read(ctx, &op.Exists{Path: op.Join(op.Join(Dir, name), historyName)}, o)
+		if errors.Is(err, &op.Error{Code: op.Denied}) {
+			err = nil
+			return false
+		}
+		return err == nil && res.Stat == nil
+	})
+	return names, err
 }
 
 // History lists the stored versions, latest first.

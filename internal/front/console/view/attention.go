@@ -54,6 +54,7 @@ func (h history) downServices(x handler.Request) (all []concern) {
 	for _, name := range list {
 		switch n, down := criticalOnly(x, op.Join(discovery.Dir, name), &left); {
 		case !down || discovery.CheckName(name) != nil:
+		case n == 0 && isLeftOver(x, op.Join(discovery.Dir, name)):
 		case n == 0:
 			all = append(all, concern{Name: name, Kind: "empty"})
 		default:
@@ -61,6 +62,14 @@ func (h history) downServices(x handler.Request) (all []concern) {
 		}
 	}
 	return all
+}
+
+// isLeftOver reports whether an empty directory is a container that nobody wants to keep. Those of coord's services are deleted at
+// once, but Curator's stay for a minute, or until they have had a child.
+func isLeftOver(x handler.Request, dir string) bool {
+	stat := x.State().Read(&op.Exists{Path: dir}, x.Auth()).Stat
+	usage, _ := x.State().Usage(dir)
+	return stat != nil && stat.Kind == op.Container && usage.Quota == op.Quota{}
 }
 
 // criticalOnly reports whether all children of dir are critical instances, and counts them. For a healthy service, it reads

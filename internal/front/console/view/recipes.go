@@ -84,11 +84,12 @@ func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 
 // configs lists applications with their newest versions.
 func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	list, hidden, err := names(x, appconfig.Dir, q)
+	all, err := handler.ListConfigs(ctx, x, nil)
 	if err != nil {
 		return nil, err
 	}
-	return describe(cut(list, hidden, q), func(app string) (spec.ConfigVersion, error) {
+	list := slices.DeleteFunc(all.Apps, func(app string) bool { return !q.matches(app) })
+	return describe(cut(list, all.Hidden, q), func(app string) (spec.ConfigVersion, error) {
 		history, err := handler.ReadConfigHistory(ctx, x, &spec.AppKey{AppName: spec.AppName{App: app}})
 		if err != nil || len(history.Versions) == 0 {
 			return spec.ConfigVersion{App: app}, err
