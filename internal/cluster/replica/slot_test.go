@@ -36,3 +36,21 @@ func TestSlot(t *testing.T) {
 		}
 	})
 }
+
+// A slot doesn't overwrite a call that the replica still refers to. After a snapshot, that can be one which is answered already and
+// is in the leader's queue again. Here it is one in the inbox.
+func TestSlotKeepsCallInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, stop, _ := startReplica(t, &gatedDisk{})
+		defer stop()
+		var slot Slot
+		var created []string
+		for _, path := range []string{"/first", "/second"} {
+			r.SubmitIn(&slot, *create(path), func(res *op.Result) { created = append(created, res.Path) })
+		}
+		r.Drive()
+		if got := strings.Join(created, " "); got != "/first /second" {
+			t.Errorf("created %q", got)
+		}
+	})
+}
