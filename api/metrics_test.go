@@ -62,6 +62,7 @@ func exercise(f *fixture) {
 	m.SlowConsumer()
 	m.SyncDone(time.Millisecond)
 	m.DNSQueryDone("srv", "noerror")
+	m.ZooKeeperDisconnects("silent", 1)
 	m.ProposalDone(time.Millisecond, op.Decided)
 	m.ReadRound(time.Millisecond)
 	m.CheckpointDone(SnapshotCreate, time.Second, nil)

@@ -47,26 +47,53 @@ var bugs = []bug{
 	}, ""},
 
 	// The ZooKeeper port.
-	{"zk-read-early", "a read doesn't wait for the writes before it", []edit{
-		{"internal/front/zk/conn.go", `return c.await(c.writes.empty) && c.read(q, r)`, `return c.read(q, r)`},
+	{"zk-read-late", "a read sees the writes behind it", []edit{
+		{"internal/front/zk/fence.go", `return !alive || s.NextSeq > f.seq`, `return !alive && s.NextSeq > f.seq`},
+	}, "internal/front/zk"},
+	{"zk-refused-fence", "a read gets the state before a write that was refused", []edit{
+		{"internal/cluster/replica/core/apply.go", `(err == nil || err.Outcome == op.Decided)`, `(err == nil || err.Code != op.OK)`},
+	}, "internal/front/zk"},
+	{"zk-watch-after-close", "the cursor sets a watch for a connection that has ended", []edit{
+		{"internal/front/zk/fence.go", `c.state.Load() == closed`, `false`},
 	}, "internal/front/zk"},
 	{"zk-reply-first", "the reply to a write overtakes its notification", []edit{
-		{"internal/front/zk/queue.go", `!c.catchUp(res.Zxid) || !c.notify(res.Zxid) || `, ``},
+		{"internal/front/zk/submit.go", `!c.catchUp(res.Zxid) || !c.notify(res.Zxid) || `, ``},
 	}, "internal/front/zk"},
 	{"zk-notification-first", "a notification overtakes the reply to an earlier write", []edit{
-		{"internal/front/zk/output.go", `case c.writes.empty():`, `default:`},
+		{"internal/front/zk/conn.go", `c.queue.empty() && c.state.Load() < flushing`, `c.state.Load() < flushing`},
 	}, "internal/front/zk"},
 	{"zk-unsequenced", "writes have no sequence numbers", []edit{
-		{"internal/front/zk/queue.go", `c.id, c.epoch, q.next`, `c.id, c.epoch, 0`},
+		{"internal/front/zk/submit.go", `c.id, c.epoch, q.nextSeq`, `c.id, c.epoch, 0`},
 	}, "internal/front/zk"},
 	{"zk-no-retry", "a write that has overtaken a lost one ends its connection", []edit{
-		{"internal/front/zk/queue.go", `return res.Err.Code == op.OutOfOrder || `, `return `},
+		{"internal/front/zk/submit.go", "case op.OutOfOrder:\n\t\treturn true", "case op.OutOfOrder:\n\t\treturn false"},
+	}, "internal/front/zk"},
+	{"zk-hello-lags", "the handshake reads sequentially", []edit{
+		{"internal/front/zk/handshake.go", `op.Linearizable`, `op.Sequential`},
+	}, "internal/front/zk"},
+	{"zk-sync-early", "a sync doesn't wait for its round", []edit{
+		{"internal/front/zk/read.go", `!r.round.done.Load()`, `false`},
+	}, "internal/front/zk"},
+	{"zk-lost-events", "clients with watches stay connected although their events are lost", []edit{
+		{"internal/front/zk/watches.go", `c.close(why, "error", err)`, `_, _ = c, why`},
+	}, "internal/front/zk"},
+	{"zk-rewatch-rules", "setWatches ignores the rules", []edit{
+		{"internal/front/zk/watcher.go", ` && v.Access().Allows(path, c.who.Auth, op.Read)`, ``},
+	}, "internal/front/zk"},
+	{"zk-write-waits", "a write never times out", []edit{
+		{"internal/front/zk/session.go", `now-c.withoutSince >= c.s.Limits.RequestTimeout`, `false`},
+	}, "internal/front/zk"},
+	{"zk-backlog-lives", "a request keeps its session alive when its turn comes", []edit{
+		{"internal/front/zk/input.go", `if in.full.Load() {`, `if true {`},
+	}, "internal/front/zk"},
+	{"zk-closes-late", "a member that is cut off leaves its clients no time to move", []edit{
+		{"internal/front/zk/session.go", `max(expiry-c.timeout/3, (c.asked+expiry)/2)`, `expiry`},
 	}, "internal/front/zk"},
 	{"zk-child-acl", "the child's ACL decides who learns that the children have changed", []edit{
 		{"internal/front/zk/watches.go", `jute.NodeChildrenChanged, parent, acl`, `jute.NodeChildrenChanged, parent, append(acl[:0:0], n.acl...)`},
 	}, "internal/front/zk"},
 	{"zk-answers-cut-off", "a member that is cut off goes on answering", []edit{
-		{"internal/front/zk/session.go", `!c.ending && now-c.confirmed >= c.timeout/3`, `now < 0`},
+		{"internal/front/zk/session.go", `age >= c.timeout/3 && unconfirmed`, `age < 0 && unconfirmed`},
 	}, "internal/front/zk"},
 
 	// Raft and its log.

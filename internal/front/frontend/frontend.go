@@ -12,7 +12,7 @@
 //     Prepare large amounts of events with [Frontend.CatchUp].
 //  4. When [Frontend.Draining] is closed, end the requests that wait for something, and refuse new ones.
 //  5. While [Frontend.Stale] returns an error, end sessions' connections and whatever follows changes, so that the clients go to
-//     other members. Reads that accept an older state continue.
+//     other members. Reads that accept an older state continue. ZooKeeper's clients stay while their sessions are safe.
 //
 // Front ends that share a Frontend also share its pools, so a client can't get more by using several protocols. [Pool] and
 // [Listener] work without a Frontend too: internal/front/dns has limits of its own.

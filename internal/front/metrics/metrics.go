@@ -35,6 +35,7 @@ type Metrics struct {
 	staleness   *prometheus.HistogramVec
 	connections *prometheus.GaugeVec
 	byTLS       *prometheus.GaugeVec
+	disconnects *prometheus.CounterVec
 
 	watches       *prometheus.GaugeVec
 	watchEvents   *prometheus.CounterVec
@@ -121,6 +122,7 @@ func (m *Metrics) makeRequests() {
 	m.byTLS = m.gauges("client_connections", "Open client connections, by whether they use TLS (yes or no).", "tls")
 	m.AddConnections(false, 0)
 	m.AddConnections(true, 0)
+	m.disconnects = m.counters("zookeeper_disconnects_total", "Connections of the ZooKeeper port that have ended or were refused, by reason.", "reason")
 	m.fenced = m.counter("fencing_rejections_total", "Writes refused because their fencing token was stale.")
 	m.authFailures = preset(m.counters("auth_failures_total", "Authentication and authorization failures.", "reason"),
 		"bad_credentials", "bad_session_secret", "bad_hello", "denied")
@@ -238,6 +240,11 @@ func (m *Metrics) AddConnections(tls bool, n int) {
 		label = "yes"
 	}
 	m.byTLS.WithLabelValues(label).Add(float64(n))
+}
+
+// ZooKeeperDisconnects counts n connections of the ZooKeeper port that have ended. The reason must come from a closed set.
+func (m *Metrics) ZooKeeperDisconnects(reason string, n int) {
+	m.disconnects.WithLabelValues(reason).Add(float64(n))
 }
 
 // ReadDone counts a read that was served from a view.

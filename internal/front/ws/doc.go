@@ -21,7 +21,7 @@
 //     it waits for more input, it drives the member and sends what is ready. At the end, it cleans up.
 //   - The goroutine that drives the member, which may be any goroutine, calls back with results, events and changes of the session.
 //     These callbacks only queue output, and never block.
-//   - The senders (senders.go) send the output that becomes ready while the reader waits. "The sender" of a connection is whoever
+//   - The senders (frontend.Senders) send the output that becomes ready while the reader waits. "The sender" of a connection is whoever
 //     has its turn: the reader or one of the senders. It encodes an answer, or takes the next events of a watch, only after it has
 //     sent the previous ones, so a client that doesn't read causes no memory use.
 //   - The poller (idle.go) stands in for the readers of idle connections, on Linux and without TLS. These have no goroutine.

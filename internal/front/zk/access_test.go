@@ -229,3 +229,17 @@ func TestWords(t *testing.T) {
 		}
 	})
 }
+
+// TestSetWatchesRevealsNothing: a client without the right to read a node can't tell from its watch whether the node exists.
+func TestSetWatchesRevealsNothing(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.admin(&op.Create{Path: "/secret/a", Parents: true})
+		w.rule("/", op.Admin, "x509", "CN=ops")
+		w.rule("/zookeeper", op.Read, "ip", "10.0.0.1")
+		c := w.connect()
+		c.call(jute.OK, jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), nil), []string{"/secret/a", "/secret/b"}), nil))
+		for _, path := range []string{"/secret/a", "/secret/b"} {
+			c.call(jute.OK, jute.OpCheckWatches, jute.AppendInt(text(path), 3))
+		}
+	})
+}

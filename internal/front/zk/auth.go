@@ -17,11 +17,12 @@ import (
 const maxLogins = 16
 
 // auth adds the identities that a client's credentials prove.
-func (c *conn) auth(q request, r *jute.Reader) bool {
+func (c *conn) auth(q request, r *jute.Reader) {
 	r.Int() // unused
 	scheme, text := r.String(), strings.ToValidUTF8(r.String(), "\uFFFD")
 	if r.Err() != nil {
-		return false
+		c.finish(invalidFrame, "request", q.opcode.String())
+		return
 	}
 	who, err := *c.who, error(nil)
 	switch {
@@ -31,11 +32,13 @@ func (c *conn) auth(q request, r *jute.Reader) bool {
 	default:
 		err = op.Errorf(op.Unauthenticated, "the scheme must be digest")
 	}
-	return c.become(q, &who, err) && c.answerAuth(q, nil)
+	if c.become(q, &who, err) {
+		c.answerAuth(q, nil)
+	}
 }
 
 // login takes a token, or the name and password of a digest identity. A token never becomes such an identity, whose name is
-// stored in the log and in ACLs.
+// stored in the log and in ACLs. An unknown token makes the owner wait for the leader.
 func (c *conn) login(who *access.Caller, text string) error {
 	name, _, _ := strings.Cut(text, ":")
 	switch user, secret := access.Split(strings.TrimSpace(text)); {
@@ -56,18 +59,23 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 	}
 	if e, _ := errors.AsType[*op.Error](err); e != nil && e.Code == op.Unauthenticated {
 		c.s.Metrics.AuthFailed("bad_credentials")
-		c.warn("the authentication of a ZooKeeper client failed", "error", e.Detail)
 		c.done(q, q.opcode.String(), e)
-		return c.refuse(q, 0, jute.AuthFailed)
+		c.refuse(q, 0, jute.AuthFailed)
+		c.finish(authFailed, "error", e.Detail)
+		return false
 	}
 	if err != nil {
+		c.finish(notServing, "error", err)
 		return false
 	}
 	c.s.Guard.Unfollow(c.who)
-	c.who = who
-	c.s.Guard.Follow(who, func(*op.Error) {
+	c.mu.Lock()
+	c.who, c.client = who, who.Client
+	c.mu.Unlock()
+	c.s.Guard.Follow(who, func(err *op.Error) {
+		c.close(revoked, "error", err.Error())
 		// With its password alone, the client of a revoked token could resume the session and keep its locks.
-		if c.close(); hasScheme(who.Auth, "user") {
+		if hasScheme(who.Auth, "user") {
 			c.s.Member.DoLater(&op.Request{Session: c.id, Auth: who.Auth, Op: &op.CloseSession{Session: c.id, Killed: true}}, func(*op.Result) {})
 		}
 	})
@@ -92,13 +100,9 @@ func checkIdentities(all []op.Identity) (distinct []op.Identity, _ error) {
 }
 
 // answerAuth appends the reply to auth or SASL. It has no zxid, so it needn't wait for notifications.
-func (c *conn) answerAuth(q request, body []byte) bool {
-	if !c.poll(func() bool { return c.hasRoom(0) }) {
-		return false
-	}
+func (c *conn) answerAuth(q request, body []byte) {
 	c.endFrame(append(c.beginReply(q.xid, 0, jute.OK), body...))
 	c.done(q, q.opcode.String(), nil)
-	return true
 }
 
 func hasScheme(auth []op.Identity, scheme string) bool {

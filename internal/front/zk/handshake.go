@@ -8,10 +8,13 @@ import (
 	"errors"
 	"io"
 	"math"
+	"net"
+	"os"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/socket"
 	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/jute"
@@ -33,169 +36,205 @@ const (
 	minHandshakeTime = 2 * time.Second
 )
 
-// errExpired makes the client give up its session. Applications then drop their locks or exit, so every other failure closes
-// the connection without a reply.
-var errExpired = &op.Error{Code: op.SessionExpired}
+// refusal is why a handshake gets no session.
+type refusal struct {
+	// code is for the metrics. Only op.SessionExpired gets a reply. The client then gives up its session, and applications drop
+	// their locks or exit. After any other failure, it tries another member.
+	code op.Code
+	ending
+}
 
-// greet handles the first frame, or a four-letter word. It reports whether the connection has a session.
-func (c *conn) greet(ctx context.Context) bool {
-	defer context.AfterFunc(ctx, c.close)()
-	h, ok := c.readHello()
-	if !ok {
-		return false
+func refuse(code op.Code, why *reason, attrs ...any) *refusal {
+	return &refusal{code, ending{why, attrs}}
+}
+
+// refusalOf returns the refusal for an error of the member.
+func refusalOf(err error) *refusal {
+	e, ok := errors.AsType[*op.Error](err)
+	switch {
+	case !ok:
+		return refuse(op.Timeout, noSession, "error", err)
+	case e.Code == op.SessionExpired:
+		return refuse(e.Code, sessionEnded)
 	}
+	return refuse(e.Code, noSession, "error", e.Error())
+}
+
+// greet handles the first frame, or a four-letter word. It closes the connection unless that gets a session.
+func (c *conn) greet(ctx context.Context) {
+	defer c.closeOnPanic()
+	defer context.AfterFunc(ctx, func() { c.close(stopping) })()
+	h, end := c.readHello()
+	if end != nil {
+		c.close(end.reason, end.attrs...)
+		return
+	}
+	c.id = h.id // for the log
 	start := c.s.now()
-	ctx, cancel := context.WithTimeout(ctx, max(minHandshakeTime, h.timeout/3))
+	opening, cancel := context.WithTimeout(ctx, max(minHandshakeTime, h.timeout/3))
 	defer cancel()
-	info, err := c.openSession(ctx, &h)
-	code := op.OK
-	if e, ok := errors.AsType[*op.Error](err); ok {
-		code = e.Code
-	} else if err != nil {
-		code = op.Timeout
+	info, no := c.openSession(opening, &h)
+	if no != nil {
+		c.s.Metrics.RequestDone(metrics.ZooKeeper, "hello", no.code, c.s.now()-start)
+		if no.code == op.SessionExpired {
+			h.password = make([]byte, jute.PasswordBytes)
+			c.stream.Write(h.appendReply(nil, &op.SessionInfo{}))
+		}
+		c.close(no.reason, no.attrs...)
+		return
 	}
-	c.s.Metrics.RequestDone(metrics.ZooKeeper, "hello", code, c.s.now()-start)
-	switch code {
-	case op.OK:
-	case op.SessionExpired:
-		h.password = make([]byte, jute.PasswordBytes)
-		c.stream.Write(h.appendReply(nil, &op.SessionInfo{}))
-		return false
-	default:
-		c.s.Log.Debug("a ZooKeeper client got no session", "client", c.raw.RemoteAddr().String(), "error", err)
-		return false
-	}
+	c.s.Metrics.RequestDone(metrics.ZooKeeper, "hello", op.OK, c.s.now()-start)
 	c.begin(info, start)
 	c.recent.received, c.recent.sent = 1, 1
 	c.out.buf = h.appendReply(nil, info)
-	c.s.Guard.Follow(c.who, func(*op.Error) { c.close() })
+	socket.LimitUnsent(c.raw, maxUnsent)
+	c.s.Guard.Follow(c.who, func(err *op.Error) { c.close(revoked, "error", err.Error()) })
 	c.s.add(c)
-	return true
+	stop := context.AfterFunc(ctx, func() {
+		c.leave(stopping)
+		time.AfterFunc(c.s.Limits.DrainTimeout, func() { c.close(stopping) })
+	})
+	c.onEnd = append(c.onEnd, c.s.Member.FollowSession(c.id, c.sessionChanged), func() { stop() })
 }
 
 func (h *hello) appendReply(b []byte, s *op.SessionInfo) []byte {
 	b = jute.AppendInt(jute.AppendInt(jute.BeginFrame(b), 0), int32(s.Timeout))
-	if b = jute.AppendBuffer(jute.AppendLong(b, s.ID), h.password); h.readOnly {
+	b = jute.AppendBuffer(jute.AppendLong(b, s.ID), h.password)
+	if h.readOnly {
 		b = jute.AppendBool(b, false)
 	}
 	return jute.EndFrame(b, 0)
 }
 
-func (c *conn) readHello() (h hello, ok bool) {
+func (c *conn) readHello() (h hello, _ *ending) {
 	c.raw.SetReadDeadline(time.Now().Add(c.s.Limits.HeaderTimeout))
 	if secure, ok := c.stream.(*tls.Conn); ok {
 		if err := secure.Handshake(); err != nil {
-			if !errors.Is(err, io.EOF) { // probes only connect
-				c.warn("the TLS handshake with a ZooKeeper client failed", "error", err)
-			}
-			return h, false
+			return h, endingOfRead(err)
 		}
 		state := secure.ConnectionState()
 		c.s.Guard.Certify(c.who, &state)
 	}
 	head := make([]byte, lengthBytes)
-	if _, err := io.ReadFull(c.stream, head); err != nil || c.answerWord(string(head)) {
-		return h, false
+	if _, err := io.ReadFull(c.stream, head); err != nil {
+		return h, endingOfRead(err)
 	}
-	n := jute.NewReader(head).Int()
+	if c.answerWord(string(head)) {
+		return h, because(probed)
+	}
+	n := frameLength(head)
 	if n < 0 || n > maxHello {
-		c.warn("a client of the ZooKeeper port speaks another protocol, such as HTTP or TLS", "begins", string(head))
-		return h, false
+		return h, because(otherProtocol, "begins", string(head))
 	}
 	frame := make([]byte, n)
 	if _, err := io.ReadFull(c.stream, frame); err != nil {
-		return h, false
+		return h, endingOfRead(err)
 	}
 	c.raw.SetReadDeadline(time.Time{})
 	r := jute.NewReader(frame)
 	r.Int() // the version of the protocol; the reply's 0 declines extensions
 	h = hello{lastZxid: op.Zxid(max(r.Long(), 0)), timeout: time.Duration(r.Int()) * time.Millisecond, id: op.SessionID(r.Long()), password: r.Buffer()}
 	h.timeout, h.readOnly = min(h.timeout, c.s.SessionMax), r.Len() > 0
-	return h, r.Err() == nil
+	if r.Err() != nil {
+		return h, because(invalidFrame, "request", "hello")
+	}
+	return h, nil
+}
+
+// endingOfRead explains an error before the handshake is complete. The checks of load balancers end with a close or a reset.
+func endingOfRead(err error) *ending {
+	network, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return because(noHandshake)
+	case err == io.EOF, err == io.ErrUnexpectedEOF, network != nil && (network.Op == "read" || network.Op == "write"):
+		return because(probed)
+	}
+	return because(tlsFailed, "error", err)
 }
 
 // openSession opens or resumes the session of a client.
-func (c *conn) openSession(ctx context.Context, h *hello) (*op.SessionInfo, error) {
+func (c *conn) openSession(ctx context.Context, h *hello) (*op.SessionInfo, *refusal) {
 	if stale, _ := c.s.pools.Stale(); stale != nil {
-		return nil, stale
+		return nil, refuse(stale.Code, notServing, "error", stale.Error())
 	}
 	if c.s.pools.IsDraining() {
-		return nil, &op.Error{Code: op.Draining}
+		return nil, refuse(op.Draining, stopping)
 	}
+	// A member that lags would take a new session for an expired one, and its client for one of another cluster.
 	v, _, err := c.s.Member.View(ctx, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
-		return nil, err
+		return nil, refusalOf(err)
 	}
-	if err := c.admit(ctx, v, h); err != nil {
-		return nil, err
+	if no := c.admit(ctx, v, h); no != nil {
+		return nil, no
 	}
 	if h.id != 0 {
 		return c.resume(ctx, v, h)
 	}
 	h.password = make([]byte, jute.PasswordBytes)
 	rand.Read(h.password)
-	res := c.s.Guard.Do(ctx, c.who, &op.Request{Op: &op.OpenSession{
+	return c.changeSession(ctx, &op.Request{Op: &op.OpenSession{
 		Secret: jute.HashPassword(h.password), Timeout: h.timeout, Name: "zookeeper " + c.raw.RemoteAddr().String(), ZooKeeper: true,
 	}})
-	if res.Err != nil && res.Err.Code != op.OutcomeUnknown {
-		c.warn("couldn't open a session for a ZooKeeper client", "error", res.Err.Error())
-	}
-	return sessionOf(res)
 }
 
-func sessionOf(res *op.Result) (*op.SessionInfo, error) {
+func (c *conn) changeSession(ctx context.Context, r *op.Request) (*op.SessionInfo, *refusal) {
+	res := c.s.Guard.Do(ctx, c.who, r)
 	if res.Err != nil {
-		return nil, res.Err
+		return nil, refusalOf(res.Err)
 	}
 	return res.Session, nil
 }
 
-// admit returns an error unless the cluster serves this client. A client can send credentials only when it has a session, so
+// admit returns a refusal unless the cluster serves this client. A client can send credentials only when it has a session, so
 // its certificate or its address must do.
-func (c *conn) admit(ctx context.Context, v *fsm.View, h *hello) error {
+func (c *conn) admit(ctx context.Context, v *fsm.View, h *hello) *refusal {
 	if err := checkLevel(v); err != nil {
-		return op.Errorf(op.Unsupported, "%v", err)
+		return refuse(op.Unsupported, noSession, "error", err)
 	}
 	if err := c.s.Guard.Admit(ctx, c.who, spec.ByRules); err != nil {
 		c.s.Metrics.AuthFailed("bad_hello")
 		c.s.Guard.Failed(c.who, audit.Action{Op: "hello"}, &op.Error{Code: op.Unauthenticated})
-		c.warn("the rules admit neither a certificate nor the address of a ZooKeeper client; a rule for an address admits it on all ports",
+		return refuse(op.Unauthenticated, notAdmitted,
 			"repair", "use zk-tls-listen with client certificates, or: coord rules set /zookeeper ip:NETWORK=read")
-		return err
 	}
 	if h.lastZxid > v.Zxid() {
-		c.warn("a ZooKeeper client has seen a higher zxid than this cluster: it comes from another one. Import that one's data, or restart the client",
-			"client_zxid", h.lastZxid, "zxid", v.Zxid())
-		return &op.Error{Code: op.FutureZxid}
+		return refuse(op.FutureZxid, futureZxid, "client_zxid", h.lastZxid, "zxid", v.Zxid())
 	}
 	return nil
 }
 
 // resume attaches a session. It checks the password first, so that a wrong one costs no log entry.
-func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionInfo, error) {
+func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionInfo, *refusal) {
 	s, alive := v.Session(h.id)
 	secret := jute.HashPassword(h.password)
 	if !alive {
-		return nil, errExpired
+		return nil, refuse(op.SessionExpired, sessionEnded)
 	}
 	if subtle.ConstantTimeCompare(secret[:], s.Secret[:]) != 1 {
 		c.s.Metrics.AuthFailed("bad_session_secret")
-		return nil, errExpired
+		return nil, refuse(op.SessionExpired, wrongPassword)
 	}
 	// Old files must not revive a lock that the client has released. The first zxid of an epoch belongs to no write.
 	if last, ok := jute.ImportedAt(s.Metadata); ok && h.lastZxid > last && h.lastZxid < v.Floor() && h.lastZxid&math.MaxUint32 != 0 {
-		c.warn("the import has missed writes that a ZooKeeper client has seen, so its session counts as expired",
-			"client_zxid", h.lastZxid, "imported_zxid", last)
-		return nil, errExpired
+		return nil, refuse(op.SessionExpired, importedTooOld, "client_zxid", h.lastZxid, "imported_zxid", last)
 	}
-	info, err := sessionOf(c.s.Guard.Do(ctx, c.who, &op.Request{Op: &op.Attach{Session: h.id, Secret: secret}}))
+	// A client that has given up this attempt may have resumed its session at another member by now, and would lose that connection.
+	if hasHungUp(c.raw) {
+		return nil, refuse(op.Timeout, abandoned)
+	}
+	info, no := c.changeSession(ctx, &op.Request{Op: &op.Attach{Session: h.id, Secret: secret}})
 	limits := v.Limits()
-	if err != nil || min(max(h.timeout, limits.SessionMin), limits.SessionMax).Milliseconds() == info.Timeout {
-		return info, err
+	if no != nil || min(max(h.timeout, limits.SessionMin), limits.SessionMax).Milliseconds() == info.Timeout {
+		return info, no
 	}
-	changed, err := sessionOf(c.s.Guard.Do(ctx, c.who, &op.Request{Session: h.id, Op: &op.SetTimeout{Session: h.id, Timeout: h.timeout}}))
-	if err == nil {
+	changed, no := c.changeSession(ctx, &op.Request{Session: h.id, Op: &op.SetTimeout{Session: h.id, Timeout: h.timeout}})
+	if no == nil {
 		info.Timeout = changed.Timeout // not its epoch, which may be that of a later connection
 	}
-	return info, err
+	return info, no
 }
+
+// hasHungUp is a variable for tests, whose connections have no sockets.
+var hasHungUp = socket.HungUp

@@ -1,41 +1,50 @@
 package zk
 
-// The stack of a reader is half of the memory of an idle session. So the reader ends after the handshake and after a ping, unless
-// more input has arrived. A new one starts on anything that a waiting reader would have to handle: input, leave or close.
+// The stack of a reader is half of the memory of an idle session. So there is no reader after the handshake and after a ping, until
+// more input arrives.
 
-// sleep leaves the connection to the poller if it is idle. If sleep returns true, the reader must end without using the connection
-// again, because the next reader may have started already.
-func (c *conn) sleep() (asleep bool) {
-	if c.in.busy || len(c.in.unread) > 0 || c.poller == nil || c.socket == nil {
-		return false
+// startReaderLocked starts the reader, or leaves that to the poller.
+func (c *conn) startReaderLocked() {
+	if c.state.Load() == open && !c.sleepLocked() {
+		c.in.reading = true
+		go c.readAll()
 	}
-	c.in.busy = true // the next reader reads
-	c.release()
+}
+
+// sleepLocked leaves the socket to the poller, if that is possible.
+func (c *conn) sleepLocked() bool {
+	c.in.asleep = c.poller != nil && c.socket != nil && c.poller.Watch(c.socket, c)
+	return c.in.asleep
+}
+
+// keepReading reports whether the reader goes on. If not, it must end without using the connection again, because the next reader
+// may have started already.
+func (c *conn) keepReading() bool {
+	if c.state.Load() == open && !c.in.idle {
+		return true
+	}
 	c.mu.Lock()
-	asleep = !c.closed && !c.leaving && c.poller.Watch(c.socket, c)
-	c.asleep = asleep
-	c.mu.Unlock()
-	if !asleep {
-		c.acquire()
-	}
-	return asleep
+	defer c.mu.Unlock()
+	c.in.idle = false
+	c.in.reading = c.state.Load() == open && !c.sleepLocked()
+	c.changed.Broadcast()
+	return c.in.reading
 }
 
 // HasInput implements socket.Watcher.
 func (c *conn) HasInput() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.startReaderLocked()
+	if c.in.asleep {
+		c.forgetSocketLocked()
+		c.in.reading = true
+		go c.readAll()
+	}
 }
 
-func (c *conn) startReaderLocked() {
-	if !c.asleep {
-		return
+func (c *conn) forgetSocketLocked() {
+	if c.in.asleep {
+		c.in.asleep = false
+		c.poller.Forget(c.socket, c)
 	}
-	c.asleep = false
-	c.poller.Forget(c.socket, c)
-	go func() {
-		c.acquire()
-		c.readAll()
-	}()
 }

@@ -1,18 +1,42 @@
 package zk
 
 import (
-	"io"
+	"sync/atomic"
+	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
 )
 
-// input has the bytes that have arrived. Only the reader uses it.
+// input takes frames from the socket to the inbox, where they wait for the owner. The reader reads ahead, so that a ping counts
+// although the requests before it wait for a result, a rate or a slow link.
 type input struct {
-	buf    []byte
-	unread []byte // in buf
-	filled bool   // the last read has filled buf
-	busy   bool   // the last frame was neither a ping nor the handshake
-	synced bool   // a linearizable read has begun since the last byte arrived
+	// Only the reader uses these.
+	buf        []byte
+	unread     []byte // in buf; less than a frame whenever the reader waits for the socket
+	filled     bool   // the last read has filled buf
+	idle       bool   // the last frame was a ping, and nothing has followed
+	askedToEnd bool   // a closeSession has arrived
+
+	// These are guarded by conn.mu.
+	reading bool // there is a reader
+	asleep  bool // the poller will start one
+	inbox   []chunk
+	bytes   int    // of the inbox and current
+	spare   []byte // memory for the next chunk
+
+	full     atomic.Bool  // the reader waits for room in the inbox
+	progress atomic.Int64 // when the last part of an unfinished large frame arrived; 0 if there is none
+
+	// Only the owner uses these.
+	current chunk
+	offset  int // of the next frame in current
+}
+
+// chunk is one large frame, or small frames that have arrived together.
+type chunk struct {
+	frames  []byte // each with its length
+	arrived time.Duration
+	counted claim // of Bodies
 }
 
 const (
@@ -21,72 +45,209 @@ const (
 
 	minInput = 256
 	maxInput = 16 << 10
-	// largeFrame is the size above which a frame has memory of its own, which counts in the pool Bodies.
+	// largeFrame is the size above which a frame has memory of its own, which counts in the pool Bodies until its reply.
 	largeFrame = 4 << 10
+
+	// The reader adds to the inbox until that has maxInbox bytes. Beyond smallInbox, small frames count in Bodies too.
+	smallInbox = 16 << 10
+	maxInbox   = 1 << 20
+	chunkBytes = 64 // the memory of a chunk without its frames
 )
 
-// readFrame returns the next frame, which is valid until the next call, and what the caller must give back to Bodies.
-func (c *conn) readFrame() (frame []byte, body claim, ok bool) {
-	if !c.fill(lengthBytes) {
-		return nil, body, false
-	}
-	bodies := c.s.pools.Bodies
-	n := int(jute.NewReader(c.in.take(lengthBytes)).Int())
-	switch limit := min(int64(c.s.maxFrame()), bodies.Alone()); {
-	case n < headerBytes:
-		c.warn("a ZooKeeper client sent an invalid frame", "bytes", n)
-		return nil, body, false
-	case int64(n) > limit:
-		c.warn("a request of a ZooKeeper client is larger than data_bytes, zk-max-frame or max-body-memory", "bytes", n, "limit", limit)
-		return nil, body, false
-	case n <= largeFrame:
-		ok = c.fill(n)
-		return c.in.take(n), body, ok
-	}
-	if !c.poll(func() bool { return body.n > 0 || body.grow(bodies, c.who.Client, int64(n)) }) {
-		return nil, body, false
-	}
-	frame = make([]byte, n)
-	_, ok = c.receive(frame[copy(frame, c.in.take(n)):], n)
-	return frame, body, ok
+func frameLength(b []byte) int { return int(jute.NewReader(b).Int()) }
+
+func opcodeOf(frame []byte) jute.Opcode {
+	return jute.Opcode(jute.NewReader(frame[lengthBytes+4:]).Int())
 }
 
-// take removes up to n unread bytes.
-func (in *input) take(n int) []byte {
-	b := in.unread[:min(n, len(in.unread))]
-	in.unread = in.unread[len(b):]
-	return b
+// readAll is the reader.
+func (c *conn) readAll() {
+	for c.receive(); c.keepReading(); {
+		c.receive()
+	}
 }
 
-// fill waits until n bytes are unread.
-func (c *conn) fill(n int) bool {
+// receive reads once, and puts the complete frames into the inbox.
+func (c *conn) receive() {
+	defer c.closeOnPanic()
 	in := &c.in
-	if len(in.unread) >= n {
-		return true
-	}
-	if len(in.buf) < n || in.filled && len(in.buf) < maxInput {
-		in.buf = make([]byte, min(max(n, minInput, 4*len(in.buf)), maxInput))
+	if in.buf == nil || in.filled && len(in.buf) < maxInput {
+		in.buf = make([]byte, max(minInput, 4*len(in.buf)))
 	}
 	had := copy(in.buf, in.unread)
-	got, ok := c.receive(in.buf[had:], n-had)
+	got, err := c.stream.Read(in.buf[had:])
 	in.unread, in.filled = in.buf[:had+got], had+got == len(in.buf)
-	return ok
-}
-
-// receive reads at least n bytes, or all of p if that is shorter. The reader isn't the owner meanwhile.
-func (c *conn) receive(p []byte, n int) (got int, ok bool) {
-	c.release()
-	got, err := io.ReadAtLeast(c.stream, p, min(n, len(p)))
-	c.in.synced = false
-	return got, c.acquire() && err == nil
-}
-
-// shrink gives up the buffers of a client that has nothing to do.
-func (c *conn) shrink() {
-	if len(c.in.unread) == 0 && len(c.in.buf) > minInput {
-		c.in = input{}
+	for c.receiveSmall() && c.receiveLarge() {
 	}
-	if len(c.out.buf) == 0 && cap(c.out.buf) > minInput {
-		c.out.buf = nil
+	if in.idle && len(in.buf) > minInput {
+		in.buf, in.unread = nil, nil
+	}
+	if err != nil {
+		c.leave(hungUp, "error", err)
+	}
+}
+
+// receiveSmall takes the complete small frames at the start of the unread bytes. It reports whether the length of another frame follows.
+func (c *conn) receiveSmall() (more bool) {
+	in, limit := &c.in, largeFrame
+	if c.s.MaxFrame != 0 {
+		limit = min(limit, c.s.MaxFrame)
+	}
+	rest, last := in.unread, jute.Opcode(0)
+	for len(rest) >= lengthBytes {
+		n := frameLength(rest)
+		more = n < headerBytes || n > limit
+		if more || len(rest) < lengthBytes+n {
+			break
+		}
+		last, rest = opcodeOf(rest), rest[lengthBytes+n:]
+		in.askedToEnd = in.askedToEnd || last == jute.OpCloseSession
+	}
+	frames := in.unread[:len(in.unread)-len(rest)]
+	in.unread, in.idle = rest, last == jute.OpPing && len(rest) == 0
+	if len(frames) == 0 {
+		return more
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var counted claim
+	if !c.awaitRoomLocked(&counted, len(frames), smallInbox) {
+		return false
+	}
+	if in.bytes > 0 || in.idle {
+		in.spare = nil // it may be much larger than the frames, and would stay
+	}
+	frames, in.spare = append(in.spare, frames...), nil
+	c.putLocked(frames, counted)
+	return more
+}
+
+// receiveLarge takes the frame whose length is unread, and reports whether it has.
+//
+// The frame counts in Bodies before it arrives. If it counted byte by byte, the unfinished frames of many connections could
+// fill their share, and none would be completed. A connection that stalls with its part makes way: see Server.evict.
+func (c *conn) receiveLarge() bool {
+	in := &c.in
+	n := frameLength(in.unread)
+	if n < headerBytes {
+		c.leave(invalidFrame, "bytes", n)
+		return false
+	}
+	if limit := min(int64(c.s.maxFrame()), c.s.pools.Bodies.Alone()); int64(n) > limit {
+		c.leave(frameTooLarge, "bytes", n, "limit", limit)
+		return false
+	}
+	var counted claim
+	c.mu.Lock()
+	hasRoom := c.awaitRoomLocked(&counted, n, 0)
+	c.mu.Unlock()
+	if !hasRoom {
+		return false
+	}
+	frame := make([]byte, lengthBytes+n)
+	have := copy(frame, in.unread)
+	in.unread = in.unread[have:]
+	var err error
+	for have < len(frame) && err == nil {
+		in.progress.Store(int64(c.s.now()))
+		var got int
+		got, err = c.stream.Read(frame[have:])
+		have += got
+	}
+	in.progress.Store(0)
+	if have < len(frame) {
+		counted.release(c.s.pools.Bodies)
+		c.leave(hungUp, "error", err)
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.putLocked(frame, counted)
+	return true
+}
+
+// awaitRoomLocked waits until the inbox takes n more bytes. They count in Bodies if the inbox then has more than uncounted. It
+// returns false if the connection takes no more frames.
+func (c *conn) awaitRoomLocked(counted *claim, n, uncounted int) bool {
+	in := &c.in
+	for c.state.Load() == open {
+		if in.bytes < maxInbox {
+			if in.bytes+n <= uncounted || counted.grow(c.s.pools.Bodies, c.client, int64(n)) {
+				in.full.Store(false)
+				return true
+			}
+			c.retryLaterLocked(noBodyMemory)
+		}
+		if !in.full.Swap(true) {
+			c.wakeLocked() // the output may grow now
+		}
+		c.changed.Wait()
+	}
+	in.full.Store(false)
+	return false
+}
+
+// putLocked adds frames to the inbox, and lets the owner take them. It unlocks mu meanwhile.
+func (c *conn) putLocked(frames []byte, counted claim) {
+	c.in.inbox = append(c.in.inbox, chunk{frames, c.hear(), counted})
+	c.in.bytes += chunkBytes + len(frames)
+	c.workLocked()
+}
+
+// nextFrame returns the first frame of the inbox with its length, or nil. The frame is valid until the call after takeFrame.
+func (c *conn) nextFrame() []byte {
+	in := &c.in
+	if in.offset == len(in.current.frames) {
+		c.nextChunk()
+	}
+	rest := in.current.frames[in.offset:]
+	if len(rest) == 0 {
+		return nil
+	}
+	return rest[:lengthBytes+frameLength(rest)]
+}
+
+// takeFrame removes the frame that nextFrame has returned. The memory and the claim of a large one go to the caller.
+func (c *conn) takeFrame(frame []byte) (body claim) {
+	in := &c.in
+	in.offset += len(frame)
+	if in.full.Load() {
+		c.hear() // this makes room for a frame that has arrived, although the reader adds a whole chunk at a time
+	}
+	if isLarge(frame) {
+		body, in.current.counted = in.current.counted, claim{}
+	}
+	return body
+}
+
+func isLarge(frame []byte) bool { return frameLength(frame) > largeFrame }
+
+func (c *conn) nextChunk() {
+	in := &c.in
+	in.current.counted.release(c.s.pools.Bodies)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if used := in.current.frames; used != nil {
+		in.bytes -= chunkBytes + len(used)
+		if !isLarge(used) {
+			in.spare = used[:0]
+		}
+		c.changed.Broadcast()
+	}
+	in.current, in.offset = chunk{}, 0
+	switch len(in.inbox) {
+	case 0:
+	case 1:
+		in.current, in.inbox[0] = in.inbox[0], chunk{}
+		in.inbox = in.inbox[:0] // keeps the array
+	default:
+		in.current, in.inbox[0] = in.inbox[0], chunk{}
+		in.inbox = in.inbox[1:]
+	}
+}
+
+func (c *conn) dropInput() {
+	for c.nextChunk(); c.in.current.frames != nil; {
+		c.nextChunk()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
@@ -252,10 +253,28 @@ func TestSetWatches(t *testing.T) {
 			body = jute.AppendStrings(body, list)
 		}
 		c := w.connect()
-		if _, got := c.call(jute.OK, jute.OpSetWatches2, body); !slices.Equal(got, []string{"changed /changed", "deleted /deleted", "created /parent/child", "children /parent"}) {
+		reply, got := c.call(jute.OK, jute.OpSetWatches2, body)
+		if reply.Zxid != since {
+			w.Errorf("the reply moves the client's zxid from %d to %d", since, reply.Zxid)
+		}
+		if !slices.Equal(got, []string{"changed /changed", "deleted /deleted", "created /parent/child", "children /parent"}) {
 			w.Errorf("missed events: %q", got)
 		}
 		w.admin(&op.Txn{Then: []op.Op{&op.Create{Path: "/missing"}, &op.Create{Path: "/same/child"}, &op.Set{Path: "/changed", If: op.Always}}})
 		expectEvents(c, "created /missing", "children /same", "changed /changed")
+	})
+}
+
+// TestLostEvents: if the member loses events, the clients with watches must connect again to learn what has changed.
+func TestLostEvents(t *testing.T) {
+	run(t, nil, func(w *world) {
+		watcher, other := w.connect(), w.connect()
+		watcher.call(jute.NoNode, jute.OpExists, read("/a", true))
+		w.server.watches.with(func(*fsm.View) { w.server.watches.stream.Close() })
+		other.call(jute.OK, jute.OpCreate, newNode("/a", jute.Persistent))
+		w.server.watches.signal()
+		watcher.expectClosed()
+		w.expectEnded(stateMissed, 1)
+		other.call(jute.OK, jute.OpExists, read("/a", true))
 	})
 }

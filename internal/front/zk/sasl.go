@@ -21,24 +21,27 @@ const (
 )
 
 // sasl takes one of the two steps of DIGEST-MD5 (RFC 2831), without protection of the later frames, like ZooKeeper.
-func (c *conn) sasl(q request, r *jute.Reader) bool {
+func (c *conn) sasl(q request, r *jute.Reader) {
 	token, nonce, who := r.String(), c.saslNonce, *c.who
 	c.saslNonce = ""
 	switch {
 	case r.Err() != nil:
-		return false
+		c.finish(invalidFrame, "request", q.opcode.String())
 	case nonce == "" && token != "":
-		return c.become(q, nil, op.Errorf(op.Unauthenticated, "the only SASL mechanism is DIGEST-MD5; Kerberos isn't supported"))
+		c.become(q, nil, op.Errorf(op.Unauthenticated, "the only SASL mechanism is DIGEST-MD5; Kerberos isn't supported"))
 	case c.s.Password == nil:
-		return c.become(q, nil, op.Errorf(op.Unauthenticated, "the client uses SASL, but the option zk-sasl-users isn't set"))
+		c.become(q, nil, op.Errorf(op.Unauthenticated, "the client uses SASL, but the option zk-sasl-users isn't set"))
 	case nonce == "":
 		c.saslNonce = rand.Text()
 		challenge := fmt.Sprintf(`realm="%s",nonce="%s",qop="auth",charset=utf-8,algorithm=md5-sess`, saslRealm, c.saslNonce)
-		return c.answerAuth(q, jute.AppendString(nil, challenge))
+		c.answerAuth(q, jute.AppendString(nil, challenge))
+	default:
+		name, proof, err := verifyDigest(token, nonce, c.s.Password)
+		who.Auth = append(slices.Clip(who.Auth), op.Identity{Scheme: saslScheme, ID: name})
+		if c.become(q, &who, err) {
+			c.answerAuth(q, jute.AppendString(nil, "rspauth="+proof))
+		}
 	}
-	name, proof, err := verifyDigest(token, nonce, c.s.Password)
-	who.Auth = append(slices.Clip(who.Auth), op.Identity{Scheme: saslScheme, ID: name})
-	return c.become(q, &who, err) && c.answerAuth(q, jute.AppendString(nil, "rspauth="+proof))
 }
 
 var (

@@ -41,24 +41,24 @@ type word struct {
 	outage string // the answer while the member doesn't serve; "" if that makes no difference
 }
 
-const notServing = "This ZooKeeper instance is not currently serving requests\n"
+const notServingText = "This ZooKeeper instance is not currently serving requests\n"
 
 var words = map[string]word{
 	"ruok": {always, say("imok"), ""},
 	"isro": {always, say("rw"), "null"},
 	"envi": {always, (*report).envi, ""},
-	"srvr": {always, (*report).srvr, notServing},
-	"stat": {withoutRules, (*report).stat, notServing},
-	"mntr": {withoutRules, (*report).mntr, notServing},
-	"conf": {withoutRules, (*report).conf, notServing},
-	"cons": {onRequest, (*report).cons, notServing},
-	"dump": {onRequest, (*report).dump, notServing},
-	"wchs": {onRequest, (*report).wchs, notServing},
-	"wchc": {onRequest, (*report).wchc, notServing},
-	"wchp": {onRequest, (*report).wchp, notServing},
-	"srst": {onRequest, (*report).srst, notServing},
-	"crst": {onRequest, (*report).crst, notServing},
-	"dirs": {onRequest, (*report).dirs, notServing},
+	"srvr": {always, (*report).srvr, notServingText},
+	"stat": {withoutRules, (*report).stat, notServingText},
+	"mntr": {withoutRules, (*report).mntr, notServingText},
+	"conf": {withoutRules, (*report).conf, notServingText},
+	"cons": {onRequest, (*report).cons, notServingText},
+	"dump": {onRequest, (*report).dump, notServingText},
+	"wchs": {onRequest, (*report).wchs, notServingText},
+	"wchc": {onRequest, (*report).wchc, notServingText},
+	"wchp": {onRequest, (*report).wchp, notServingText},
+	"srst": {onRequest, (*report).srst, notServingText},
+	"crst": {onRequest, (*report).crst, notServingText},
+	"dirs": {onRequest, (*report).dirs, notServingText},
 	"gtmk": {onRequest, say("0"), ""},
 	"stmk": {}, "hash": {}, // never allowed
 }

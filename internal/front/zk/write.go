@@ -8,7 +8,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// decodeWrite returns the write of a request, or nil if the request is no write.
+// decodeWrite returns the write of a request of the class anyWrite.
 func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 	var o op.Op
 	var parts []jute.Opcode
@@ -27,17 +27,16 @@ func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 		o, parts = decodeMulti(r)
 	case jute.OpCloseSession:
 		o = &op.CloseSession{Session: c.id}
-		c.expectEnd()
+		c.closing.Store(true)
 	case jute.OpReconfig:
 		failure = errReconfig
-	default:
-		return nil
 	}
 	w := c.newWrite(q)
 	if q.opcode == jute.OpSetData {
 		o = decodeSet(&w.set, r)
 	}
-	if w.parts, w.req.Op = parts, o; r.Err() != nil {
+	w.parts, w.req.Op = parts, o
+	if r.Err() != nil {
 		failure = errMalformed
 	}
 	if failure != nil {
@@ -157,7 +156,6 @@ func (c *conn) reply(w *write, res *op.Result) {
 	if w.failure != nil {
 		err = w.failure
 	}
-	c.out.zxid = res.Zxid
 	switch {
 	case w.opcode == jute.OpMulti && w.failure == nil:
 		c.endFrame(appendMulti(c.beginReply(w.xid, res.Zxid, jute.OK), w.parts, res))
@@ -168,7 +166,7 @@ func (c *conn) reply(w *write, res *op.Result) {
 		c.endFrame(appendResult(c.beginReply(w.xid, res.Zxid, jute.OK), w.opcode, res))
 	}
 	if err != nil {
-		c.explain(err)
+		c.explain(w.request, err)
 	}
 	c.done(w.request, w.verb.String(), err)
 }

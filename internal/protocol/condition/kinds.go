@@ -169,6 +169,14 @@ var (
 		Problem: "a ZooKeeper client was disconnected because it had too many watches (--zk-max-watches), and may have missed changes",
 		Repair:  WatchesNearlyFull.Repair + "; the log names the client",
 	})
+	ZooKeeperLimitStrikes = define(Kind{
+		Name: "zookeeper-limit", Severity: Warning, Lasts: 5 * time.Minute, Problem: "ZooKeeper's clients keep meeting a limit",
+		Repair: "find the clients in the member's log, under reason=NAME, and change them or raise the limit",
+	})
+	ZooKeeperLimitNear = define(Kind{
+		Name: "zookeeper-limit", Severity: Warning, Problem: "clients have 80 % of a limit at which ZooKeeper's clients must wait or are refused",
+		Repair: "raise NAME, or spread the clients over more members",
+	})
 	NoAdminSocket = define(Kind{
 		Name: "admin-socket", Severity: Note, Problem: "there is no administration socket", Repair: "repair the cause, and restart the member",
 	})

@@ -148,6 +148,8 @@ func (s *side) decode(b batch, frames [][]byte) (replies []reply) {
 			} else if r.Zxid != noZxid {
 				notified = r.Zxid
 			}
+		case jute.OpSetWatches.String(), jute.OpSetWatches2.String():
+			due, r.Zxid = due[min(1, len(due)):], 0 // coord repeats the zxid of the request
 		default:
 			if due = due[min(1, len(due)):]; r.Zxid == 0 || r.Zxid == noZxid {
 				break

@@ -1,0 +1,138 @@
+package zk
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+)
+
+// fence is the first write behind reads that wait in the queue. It is submitted at once, and the reads must not see it.
+//
+// The member freezes the state just before a fence, and hands it over before it publishes the fence's events and view. A read at
+// the head of the queue takes the newest view if that doesn't contain the fence, and otherwise the frozen one.
+//
+// A watch must begin at the view of its read. So the frozen view is also a stop for the cursor of the watches, which executes
+// such reads when it gets there. Looking for missed events afterwards would be a second way to deliver them, and comparing two
+// views would miss a node that came and went.
+type fence struct {
+	conn    *conn
+	seq     uint64     // of the write
+	watches []*reading // the reads that add or remove a watch
+	before  atomic.Pointer[fsm.View]
+}
+
+// fenceOff returns the fence for the reads at the end of the queue, or nil if there are none.
+func (c *conn) fenceOff(seq uint64) *fence {
+	all := c.queue.waiting()
+	first := len(all)
+	for first > 0 && all[first-1].read != nil {
+		first--
+	}
+	if first == len(all) {
+		return nil
+	}
+	f := &fence{conn: c, seq: seq}
+	for _, e := range all[first:] {
+		e.read.fence = f
+		if e.read.atCursor {
+			f.watches = append(f.watches, e.read)
+		}
+	}
+	return f
+}
+
+// frozen takes the state before a fence. The member calls it.
+func (w *write) frozen(v *fsm.View) {
+	w.fence.before.Store(v)
+	if len(w.fence.watches) > 0 {
+		w.conn.s.watches.stops.add(w.fence)
+	}
+}
+
+// within reports whether a view may have the effect of the fence, which may be nil.
+func (f *fence) within(v *fsm.View) bool {
+	if f == nil {
+		return false
+	}
+	s, alive := v.Session(f.conn.id)
+	return !alive || s.NextSeq > f.seq
+}
+
+// settle executes the read at the head of the queue, unless the cursor has. It returns why that is impossible, or nil.
+func (c *conn) settle(r *reading) *reason {
+	if r.atCursor {
+		missed := false
+		newest := c.s.watches.with(func(v *fsm.View) {
+			if !r.fence.within(v) {
+				c.execute(r, v)
+			}
+			missed = r.view == nil
+		})
+		switch {
+		case newest == nil:
+			return notServing
+		case missed:
+			return stateMissed
+		}
+		return r.fatal
+	}
+	v := c.view() // before the frozen view, which exists by the time when a view with the fence does
+	if v == nil {
+		return notServing
+	}
+	if r.fence.within(v) {
+		v = r.fence.before.Load()
+	}
+	if v == nil { // a snapshot has brought the fence, or the session has ended or moved before it
+		return stateMissed
+	}
+	c.execute(r, v)
+	return r.fatal
+}
+
+// stop executes the reads with watches at the frozen view. The caller holds watches.mu, and has delivered the events up to there.
+func (f *fence) stop() {
+	c := f.conn
+	defer c.closeOnPanic()
+	if c.state.Load() == closed { // nothing would remove the watches
+		return
+	}
+	for _, r := range f.watches {
+		c.execute(r, f.before.Load())
+	}
+}
+
+// stops has the fences at which the cursor must stop, in the order of the log.
+type stops struct {
+	mu   sync.Mutex // comes after all other locks
+	list []*fence
+}
+
+func (s *stops) add(f *fence) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = append(s.list, f)
+}
+
+// take removes the stops up to a zxid.
+func (s *stops) take(upTo op.Zxid) (taken []*fence) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := 0
+	for n < len(s.list) && s.list[n].before.Load().Zxid() <= upTo {
+		n++
+	}
+	if n > 0 {
+		taken, s.list = s.list[:n], slices.Clone(s.list[n:])
+	}
+	return taken
+}
+
+func (s *stops) empty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.list) == 0
+}

@@ -1,0 +1,159 @@
+package zk
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/op"
+)
+
+func TestReasons(t *testing.T) {
+	for why, cause := range map[*reason]func(*world){
+		probed:        func(w *world) { w.dial().Close() },
+		otherProtocol: func(w *world) { w.word("GET / HTTP/1.1\r\n") },
+		futureZxid:    func(w *world) { w.try(zkclient.Session{LastZxid: 1000}) },
+		sessionEnded:  func(w *world) { w.try(zkclient.Session{ID: 1000}) },
+		wrongPassword: func(w *world) { w.try(zkclient.Session{ID: w.connect().Session.ID}) },
+		sessionMoved:  func(w *world) { w.resume(w.connect().Session) },
+		hungUp:        func(w *world) { w.connect().Close() },
+		sessionClosed: func(w *world) { w.connect().call(jute.OK, jute.OpCloseSession, nil) },
+		invalidFrame:  func(w *world) { w.connect().Write(make([]byte, 4)) },
+		unimplemented: func(w *world) { w.connect().call(jute.Unimplemented, 500, nil) },
+		authFailed:    func(w *world) { w.connect().call(jute.AuthFailed, jute.OpAuth, digest(token)) },
+		tooManyConns:  func(w *world) { _, _, _ = w.connect(), w.connect(), w.dial() },
+		noHandshake: func(w *world) {
+			w.dial()
+			time.Sleep(w.server.Limits.HeaderTimeout)
+		},
+		silent: func(w *world) {
+			c := w.connect()
+			time.Sleep(timeout + time.Second)
+			w.expectLogged(`has expired" .*session=` + c.Session.ID.String() + ` name="zookeeper 10.0.0.1:1234"`)
+		},
+	} {
+		run(t, func(c *Config) { c.Limits.ConnsPerIP = 2 }, func(w *world) {
+			cause(w)
+			w.expectEnded(why, 1)
+		})
+	}
+}
+
+func TestManualHasAllReasons(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/zookeeper.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range reasons {
+		if !strings.Contains(string(page), "`"+r.name+"`") {
+			t.Errorf("docs/zookeeper.md lacks %s", r.name)
+		}
+	}
+}
+
+func TestProbesAreNoTLSErrors(t *testing.T) {
+	for err, want := range map[error]*reason{
+		io.EOF: probed, &net.OpError{Op: "read", Err: syscall.ECONNRESET}: probed,
+		&net.OpError{Op: "remote error", Err: tls.AlertError(42)}: tlsFailed, io.ErrNoProgress: tlsFailed,
+	} {
+		if got := endingOfRead(err); got.reason != want {
+			t.Errorf("%v: %s", err, got.name)
+		}
+	}
+}
+
+// TestPanic: a bug that one request meets ends only its connection.
+func TestPanic(t *testing.T) {
+	run(t, nil, func(w *world) {
+		c, other := w.connect(), w.connect()
+		synctest.Wait()
+		w.panics.Store(true)
+		c.Write(frame(jute.OpExists, read("/", true)))
+		c.expectClosed()
+		w.expectEnded(panicked, 1)
+		other.call(jute.OK, jute.OpExists, read("/", true))
+	})
+}
+
+func TestRefusedRequestsAreExplained(t *testing.T) {
+	run(t, nil, func(w *world) {
+		c := w.connect()
+		c.call(jute.NoNode, jute.OpGetData, read("/missing", false))
+		c.call(jute.BadArguments, jute.OpCreate, newNode("/"+strings.Repeat("a", op.MaxPathBytes), jute.Persistent))
+		c.call(jute.MarshallingError, jute.OpGetData, nil)
+		w.expectLogged(`client=10.0.0.1:1234 session=s-1 reason=bad_path request=create error="bad_path /a{199}\.\.\.: the path is longer`)
+		w.expectLogged(`reason=unknown_field request=get_?[dD]ata error=.*can't be decoded`)
+		if strings.Contains(w.log.String(), "/missing") {
+			w.Error("NoNode is logged")
+		}
+	})
+}
+
+// TestNoiseHidesNothing: the lines of one client and cause are limited, and those of others still appear.
+func TestNoiseHidesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log lines
+		j := journal{log: slog.New(slog.NewTextHandler(&log, nil)), topics: map[[2]string]*topic{}}
+		write := func(reason string, host, session int) (line string) {
+			before := len(log.String())
+			from := origin{&net.TCPAddr{IP: net.IPv4(10, 0, byte(host>>8), byte(host))}, op.SessionID(session)}
+			j.write(slog.LevelWarn, "ended", reason, from, func() []any { return nil })
+			return log.String()[before:]
+		}
+		for i := range 1000 {
+			write("one address", 1, i)
+			write("one session", 1, 1)
+			write("many addresses", i, 0)
+		}
+		if n := strings.Count(log.String(), "\n"); n != maxLogSessions+1+maxLogAddresses {
+			t.Errorf("the noise has %d lines", n)
+		}
+		if write("other", 1, 1) == "" || write("one address", 2, 1) == "" || write("one session", 1, 2) == "" {
+			t.Error("the noise hides another reason, address or session")
+		}
+		time.Sleep(logInterval)
+		if line := write("many addresses", 1, 0); !strings.Contains(line, fmt.Sprint("omitted_lines=", 1000-maxLogAddresses)) {
+			t.Errorf("later: %q", line)
+		}
+	})
+}
+
+func TestLimitConditions(t *testing.T) {
+	run(t, func(c *Config) { c.Limits.ConnsPerIP = 5 }, func(w *world) {
+		expect := func(when string, k *condition.Kind, want bool) {
+			w.Helper()
+			if w.hasCondition(k) != want {
+				w.Errorf("%s: %v", when, w.server.Conditions.Current())
+			}
+		}
+		for i := range minStrikes {
+			for range minStrikes {
+				w.connect().Write(jute.AppendInt(nil, 1<<30))
+				synctest.Wait()
+			}
+			expect(fmt.Sprint("burst ", i+1), condition.ZooKeeperLimitStrikes, i+1 == minStrikes)
+			time.Sleep(strikeGap)
+		}
+		for range 4 {
+			w.resume(zkclient.Session{Timeout: time.Minute})
+		}
+		time.Sleep(nearlyFullTime / 2)
+		expect("a moment with many connections", condition.ZooKeeperLimitNear, false)
+		time.Sleep(nearlyFullTime/2 + 2*time.Second)
+		expect("many connections", condition.ZooKeeperLimitNear, true)
+		time.Sleep(condition.ZooKeeperLimitStrikes.Lasts)
+		expect("later", condition.ZooKeeperLimitStrikes, false)
+		expect("later", condition.ZooKeeperLimitNear, false)
+	})
+}

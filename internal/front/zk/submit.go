@@ -1,0 +1,200 @@
+package zk
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/op"
+)
+
+// write is a request that goes through the log.
+type write struct {
+	request
+	conn    *conn
+	verb    op.Verb
+	parts   []jute.Opcode // of a multi
+	req     op.Request
+	failure *op.Error // if not nil, this is the answer, and req is empty
+	body    claim
+	fence   *fence // nil unless a read waits just before the write
+	audit   *access.Write
+	abandon func() bool
+	res     atomic.Pointer[op.Result]
+
+	// These stay when the write is reused.
+	submit, submitFence frontend.Submitter
+	set                 op.Set // req.Op of a setData, with memory for small data
+}
+
+// newWrite returns an empty write.
+func (c *conn) newWrite(q request) *write {
+	w, _ := c.s.spareWrites.Get().(*write)
+	if w == nil {
+		w = new(write)
+		w.submit = frontend.NewSubmitter(c.s.Member, w.decided)
+	}
+	w.conn, w.request = c, q
+	return w
+}
+
+// reuse keeps the memory of an answered write for a later one.
+func (s *Server) reuse(w *write) {
+	data := w.set.Data
+	*w = write{submit: w.submit, submitFence: w.submitFence}
+	if cap(data) <= largeFrame {
+		w.set.Data = data
+	}
+	s.spareWrites.Put(w)
+}
+
+// fail gives a write an answer without the state machine. An empty transaction keeps its place, and takes a zxid as in ZooKeeper.
+func (w *write) fail(err *op.Error) { w.failure, w.req.Op = err, new(op.Txn) }
+
+// enqueueWrite submits a write, which takes over body.
+func (c *conn) enqueueWrite(w *write, body *claim) {
+	q := &c.queue
+	c.s.Guard.Charge(c.who, access.Writes(w.req.Op))
+	w.req.Session, w.req.Epoch, w.req.Seq = c.id, c.epoch, q.nextSeq
+	q.nextSeq++
+	w.audit = c.s.Guard.Begin(c.who, &w.req)
+	w.fence = c.fenceOff(w.req.Seq)
+	c.submit(w)
+	w.body, *body = *body, claim{}
+	q.all = append(q.all, entry{write: w})
+	c.s.Metrics.RequestBegan(metrics.ZooKeeper)
+}
+
+func (c *conn) submit(w *write) {
+	c.queue.undriven = true
+	c.queue.submitted.Add(1)
+	if w.fence == nil {
+		w.abandon = w.submit(w.req)
+		return
+	}
+	if w.submitFence == nil {
+		w.submitFence = c.s.Member.NewFenceSubmitter(w.frozen, w.decided)
+	}
+	w.abandon = w.submitFence(w.req)
+}
+
+// decided takes the result of a write. Once that is stored, the owner may reuse the write.
+func (w *write) decided(res *op.Result) {
+	c := w.conn
+	if isRefused(res) {
+		c.queue.refused.Store(true) // before the result, after which the owner may reset it
+	}
+	w.res.Store(res)
+	c.queue.decided.Add(1)
+	c.wake()
+}
+
+func isRefused(res *op.Result) bool { return res.Err != nil && res.Err.Outcome == op.Refused }
+
+func (c *conn) answerWrite(w *write) bool {
+	res := w.res.Load()
+	switch {
+	case res == nil:
+		return false
+	case w.canRetry(res):
+		c.retry()
+		return false
+	case res.Err != nil && (res.Err.Outcome != op.Decided || res.Err.Code == op.SessionExpired):
+		c.finish(reasonOfWrite(res.Err), "error", res.Err.Error()) // clients know this as ConnectionLoss
+		return false
+	case !c.catchUp(res.Zxid) || !c.notify(res.Zxid) || !c.hasRoom(0):
+		return false
+	}
+	c.reply(w, res)
+	if w.opcode == jute.OpCloseSession {
+		c.finish(sessionClosed)
+	}
+	c.endWrite(w)
+	c.s.reuse(w)
+	return true
+}
+
+func reasonOfWrite(err *op.Error) *reason {
+	switch err.Code {
+	case op.SessionExpired:
+		return sessionEnded
+	case op.Superseded:
+		return sessionMoved
+	}
+	return writeFailed
+}
+
+// canRetry reports whether a write is submitted again after this result: as it is, as a failure, or without its sequence number.
+func (w *write) canRetry(res *op.Result) bool {
+	if !isRefused(res) {
+		return false
+	}
+	switch res.Err.Code {
+	case op.OutOfOrder:
+		return true
+	case op.NoSpace, op.TooLarge:
+		return w.failure == nil
+	case op.Superseded:
+		return w.opcode == jute.OpCloseSession
+	}
+	return false
+}
+
+// retry submits the refused writes again, unless one is still on its way.
+//
+// The state machine accepts only the next sequence number of a session. At a change of leader, a write can overtake one that was
+// lost with the old leader, and is refused as out_of_order. The connection then admits nothing until all its writes have a
+// result. Without that pause, every further write of a steady writer would be refused once.
+func (c *conn) retry() {
+	var all []*write
+	for _, e := range slices.Backward(c.queue.waiting()) {
+		if e.write == nil {
+			continue
+		}
+		if e.write.res.Load() == nil {
+			return
+		}
+		all = append(all, e.write)
+	}
+	slices.Reverse(all)
+	if i := slices.IndexFunc(all, func(w *write) bool { return !w.canRetry(w.res.Load()) }); i >= 0 {
+		all = all[:i] // the connection ends at that one
+	} else {
+		c.queue.refused.Store(false)
+	}
+	for _, w := range all {
+		switch err := w.res.Swap(nil).Err; err.Code {
+		case op.OutOfOrder:
+		case op.Superseded: // as in ZooKeeper: kazoo and Curator end a session through its old connection
+			w.req.Epoch, w.req.Seq = 0, 0
+		default:
+			w.fail(err)
+		}
+		c.submit(w)
+	}
+}
+
+// endWrite records the result of a write, and gives back what it holds.
+func (c *conn) endWrite(w *write) {
+	res := w.res.Load()
+	if w.audit != nil && w.failure != nil {
+		res = &op.Result{Err: w.failure}
+	}
+	w.audit.End(res)
+	w.body.release(c.s.pools.Bodies)
+	c.s.Metrics.RequestEnded(metrics.ZooKeeper)
+}
+
+// abandonWrite keeps a write of a closed connection from being sent again.
+func (c *conn) abandonWrite(w *write) {
+	err := &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}
+	if w.res.Load() == nil && w.abandon() {
+		err = &op.Error{Code: op.Timeout}
+	}
+	w.res.CompareAndSwap(nil, &op.Result{Err: err})
+	c.endWrite(w)
+	c.done(w.request, w.verb.String(), w.res.Load().Err)
+}
