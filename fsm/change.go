@@ -24,6 +24,9 @@ func (m *machine) set(c *caller, x *op.Set) op.Result {
 	if err != nil {
 		return failed(err, x.Path)
 	}
+	if c.claims(n) {
+		m.setClaim(x.Path, n, c.claim)
+	}
 	return op.Result{Stat: m.resultStat(n)}
 }
 
@@ -140,6 +143,9 @@ func (m *machine) delete(c *caller, x *op.Delete) op.Result {
 		return fail(op.NoNode, x.Path)
 	}
 	err := m.checkCond(x.Path, n, x.If, c.auth)
+	if err == nil && c.claims(n) && n.claim() != c.claim {
+		err = &op.Error{Code: op.Superseded}
+	}
 	if err == nil && !x.Recursive && n.children() > 0 {
 		err = &op.Error{Code: op.NotEmpty}
 	}

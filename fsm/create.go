@@ -207,6 +207,7 @@ func (m *machine) newChild(c *caller, x *op.Create, path string) node {
 	switch x.Kind {
 	case op.Ephemeral:
 		n.mutableExtra().owner, n.mutableExtra().ttl = c.session, uint64(x.TTL/time.Millisecond)
+		n.rare.touched = c.claim
 	case op.Container:
 		n.mutableExtra().touched, n.mutableExtra().delayed = m.age, c.zooKeeper
 	case op.TTL:

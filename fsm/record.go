@@ -39,7 +39,7 @@ func (l *loader) readNode(r *wire.Reader) (path string, n node) {
 	x.aversion = r.Int32()
 	creates, acl := r.Uint(), r.Uint()
 	x.owner, x.ttl, x.touched = op.SessionID(r.Uint()), r.Uint(), r.Uint()
-	if !validExtra(&n, &x) || x.ownACL && acl == 0 || x.delayed && n.kind != op.Container {
+	if !validExtra(&n, &x) || x.ownACL && acl == 0 || x.delayed && n.kind != op.Container || x.owner != 0 && x.touched != 0 && l.m.level < ClaimLevel {
 		r.Fail("impossible node %q", path)
 	}
 	if r.Err() == nil && acl != 0 {
@@ -85,7 +85,7 @@ func validExtra(n *node, x *nodeExtra) bool {
 	case op.Persistent:
 		return x.owner == 0 && x.ttl == 0 && x.touched == 0
 	case op.Ephemeral:
-		return x.owner != 0 && x.ttl <= maxTTL && x.touched == 0
+		return x.owner != 0 && x.ttl <= maxTTL
 	case op.Container:
 		return x.owner == 0 && x.ttl == 0 && x.touched <= maxAge
 	}

@@ -344,6 +344,9 @@ func (m *machine) close(c *caller, x *op.CloseSession) op.Result {
 	if err := m.mayManage(c, x.Session, x.Killed); err != nil {
 		return op.Result{Err: err}
 	}
+	if m.replaced(c) {
+		return fail(op.Superseded, "")
+	}
 	why := ClosedByOwner
 	if x.Killed {
 		why = Killed

@@ -85,7 +85,7 @@ func (e *FormatError) Error() string {
 	return "the log entry was written by a newer version of coord, which this one can't read"
 }
 
-const minRequestBytes = 9
+const minRequestBytes = 8
 
 // Append appends the tag's encoding.
 func (t Tag) Append(b []byte) []byte {
@@ -103,7 +103,14 @@ func (x *Request) AppendBody(b []byte) []byte {
 		b = wire.Uint(b, x.Epoch)
 		b = wire.Uint(b, x.Ack)
 	}
-	b = wire.Bool(b, x.Key != nil)
+	parts := x.parts()
+	b = append(b, parts)
+	if parts&hasEpoch != 0 {
+		b = wire.Uint(b, x.Epoch)
+	}
+	if parts&hasClaim != 0 {
+		b = wire.Uint(b, x.Claim)
+	}
 	if x.Key != nil {
 		b = wire.String(b, x.Key.Principal)
 		b = wire.String(b, x.Key.Key)
@@ -114,6 +121,26 @@ func (x *Request) AppendBody(b []byte) []byte {
 		b = wire.String(wire.String(b, id.Scheme), id.ID)
 	}
 	return appendOp(b, x.Op)
+}
+
+// The optional parts of a request. Releases before state version 4 can decode only the first one.
+const (
+	hasKey   = 1 << iota
+	hasEpoch // without a sequence number
+	hasClaim
+)
+
+func (x *Request) parts() (parts byte) {
+	if x.Key != nil {
+		parts |= hasKey
+	}
+	if x.Seq == 0 && x.Epoch != 0 {
+		parts |= hasEpoch
+	}
+	if x.Claim != 0 {
+		parts |= hasClaim
+	}
+	return parts
 }
 
 // DecodeRequest decodes the encoding that Append writes. The request aliases p.
@@ -130,9 +157,19 @@ func (x *Request) decode(d *decoder) {
 	if x.Seq != 0 {
 		x.Epoch, x.Ack = d.Uint(), d.Uint()
 	}
-	if d.Bool() {
+	parts := d.Byte()
+	if parts&hasEpoch != 0 {
+		x.Epoch = d.Uint()
+	}
+	if parts&hasClaim != 0 {
+		x.Claim = d.Uint()
+	}
+	if parts&hasKey != 0 {
 		x.Key = &Key{Principal: d.String(), Key: d.String()}
 		d.Fixed(x.Key.Hash[:])
+	}
+	if parts != x.parts() {
+		d.Fail("a request with the parts %d", parts)
 	}
 	x.Auth = d.identities()
 	x.Op = decodeOp(d)
@@ -409,6 +446,12 @@ func (x *CloseSession) append(b []byte) []byte {
 	return wire.Bool(wire.Uint(b, uint64(x.Session)), x.Killed)
 }
 func (x *CloseSession) decode(d *decoder) { x.Session, x.Killed = SessionID(d.Uint()), d.Bool() }
+
+func (x *Adopt) append(b []byte) []byte { return wire.String(b, x.Path) }
+func (x *Adopt) decode(d *decoder)      { x.Path = d.String() }
+
+func (*Withdraw) append(b []byte) []byte { return b }
+func (*Withdraw) decode(*decoder)        {}
 
 func (x *Expire) append(b []byte) []byte {
 	b = wire.Uint(b, uint64(len(x.Sessions)))

@@ -56,6 +56,10 @@ var frozen = []struct {
 		"13ac02a09c01"},
 	{&CloseSession{Session: 300, Killed: true},
 		"14ac0201"},
+	{&Adopt{"/a"},
+		"25022f61"},
+	{&Withdraw{},
+		"26"},
 	{&Expire{Sessions: []Expiry{{300, 2, 10 * time.Second}}},
 		"1501ac0202a09c01"},
 	{&Reap{Paths: []string{"/a", "/b"}},
@@ -121,6 +125,7 @@ func TestFrozenOps(t *testing.T) {
 
 func TestFrozenRequestBatchResult(t *testing.T) {
 	compare(t, "request", frozenRequest.Append(nil), frozenRequestHex)
+	compare(t, "request with a claim", (&Request{Session: 1, Epoch: 2, Claim: 3, Op: &Withdraw{}}).AppendBody(nil), "01000602030026")
 	compare(t, "batch", (&Batch{Wall: 1_700_000_000_000, Age: 300, Requests: []*Request{frozenRequest}}).Append(nil), frozenBatchHex)
 	compare(t, "batch with bounds", (&Batch{Wall: 10, Age: 3, Earliest: 8, Latest: 13}).Append(nil), "021403100600")
 	compare(t, "result", frozenResult.Append(nil), frozenResultHex)

@@ -115,6 +115,9 @@ func draw(t *rapid.T, x Op) {
 		*x = value[SetTimeout](t)
 	case *CloseSession:
 		*x = value[CloseSession](t)
+	case *Adopt:
+		*x = value[Adopt](t)
+	case *Withdraw:
 	case *Expire:
 		*x = value[Expire](t)
 	case *Reap:
@@ -157,7 +160,7 @@ func value[V any](t *rapid.T) V {
 func drawRequest(t *rapid.T) *Request {
 	x := &Request{
 		Tag: value[Tag](t), Session: value[SessionID](t), Auth: value[[]Identity](t),
-		Op: anyOp.Draw(t, "op"),
+		Op: anyOp.Draw(t, "op"), Epoch: value[uint64](t), Claim: value[uint64](t),
 	}
 	if rapid.Bool().Draw(t, "sequenced") {
 		x.Seq, x.Epoch, x.Ack = rapid.Uint64Min(1).Draw(t, "seq"), value[uint64](t), value[uint64](t)

@@ -42,6 +42,8 @@ const (
 	VerbTakeSeat
 	VerbInitMembers
 	VerbOpenZooKeeperSession
+	VerbAdopt
+	VerbWithdraw
 	numVerbs
 )
 
@@ -55,7 +57,7 @@ var verbNames = [numVerbs]string{
 	VerbSetAccount: "set_account", VerbRemoveAccount: "remove_account", VerbAddToken: "add_token",
 	VerbRemoveToken: "remove_token", VerbSetRule: "set_rule", VerbRemoveRule: "remove_rule",
 	VerbSetMember: "set_member", VerbRemoveMember: "remove_member", VerbTakeSeat: "take_seat", VerbInitMembers: "init_members",
-	VerbOpenZooKeeperSession: "open_zookeeper_session",
+	VerbOpenZooKeeperSession: "open_zookeeper_session", VerbAdopt: "adopt", VerbWithdraw: "withdraw",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -274,6 +276,13 @@ type CloseSession struct {
 	Killed  bool // by another client, or by a server whose client has disconnected
 }
 
+// Adopt removes the claim from an ephemeral node of the caller's session; see [Request.Claim]. The error is no_node if the session
+// has no such node. It needs state version 4.
+type Adopt struct{ Path string }
+
+// Withdraw deletes the ephemeral nodes of the caller's session that have the claim of the request. It needs state version 4.
+type Withdraw struct{}
+
 // Expiry identifies a session to expire. It has no effect if the session was attached or its timeout was set in the
 // meantime.
 type Expiry struct {
@@ -324,6 +333,8 @@ func (*Lead) Verb() Verb         { return VerbLead }
 func (*Attach) Verb() Verb       { return VerbAttach }
 func (*SetTimeout) Verb() Verb   { return VerbSetTimeout }
 func (*CloseSession) Verb() Verb { return VerbCloseSession }
+func (*Adopt) Verb() Verb        { return VerbAdopt }
+func (*Withdraw) Verb() Verb     { return VerbWithdraw }
 func (*Expire) Verb() Verb       { return VerbExpire }
 func (*Reap) Verb() Verb         { return VerbReap }
 func (*SetLevel) Verb() Verb     { return VerbSetLevel }
@@ -372,6 +383,10 @@ func newOp(v Verb) Op {
 		return new(SetTimeout)
 	case VerbCloseSession:
 		return new(CloseSession)
+	case VerbAdopt:
+		return new(Adopt)
+	case VerbWithdraw:
+		return new(Withdraw)
 	case VerbExpire:
 		return new(Expire)
 	case VerbReap:

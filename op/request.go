@@ -16,12 +16,17 @@ type Key struct {
 type Request struct {
 	Tag     Tag
 	Session SessionID // of the caller; 0 for none
-	Epoch   uint64    // of the attachment that sent the request; only with Seq
+	Epoch   uint64    // of the attachment that sent the request; without Seq, it is optional and needs state version 4
 	Seq     uint64    // sequence number, from 1; 0 for none
 	Ack     uint64    // the lowest sequence number without an answer; lower results are no longer stored
 	Key     *Key
 	Auth    []Identity // identities that the caller has proven; "world" is implied
 	Op      Op
+
+	// Claim identifies a client's request for which a member runs a recipe; 0 for none. It needs state version 4. The ephemeral nodes
+	// of the session that the request creates or sets get the claim. The request fails with superseded if it would delete another
+	// node of the session, or close a session that has only other nodes.
+	Claim uint64
 }
 
 // Batch is the content of one log entry.

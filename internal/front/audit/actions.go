@@ -53,7 +53,7 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		a.Path, recorded = x.Path, s.Writes
 	case *op.Lead:
 		a.Path, recorded = x.Dir, s.Writes
-	case *op.OpenSession, *op.SetTimeout:
+	case *op.OpenSession, *op.SetTimeout, *op.Adopt, *op.Withdraw:
 		recorded = s.Writes
 	case *op.Delete:
 		return s.deletion(session, x)

@@ -1,0 +1,94 @@
+package fsm
+
+import "github.com/coord-kv/coord/op"
+
+// A member runs recipes for its clients, and cleans up after them, possibly long after an outage. Meanwhile the client may have
+// continued at another member. Two checks keep the first member from doing harm:
+//
+//   - A request with an epoch is refused once the session has a newer attachment.
+//   - An ephemeral node records the claim (see op.Request.Claim) that has created it or last set its data. A request with a claim
+//     deletes no other node of its session.
+//
+// The epoch alone isn't enough. HTTP requests have none, and the member must still remove a waiter whose session has moved.
+
+// ClaimLevel is the state version from which on a request may have a claim, or an epoch without a sequence number.
+const ClaimLevel = 4
+
+// claim returns the claim of an ephemeral node, or 0.
+func (n *node) claim() uint64 {
+	if n.kind != op.Ephemeral {
+		return 0
+	}
+	return n.rare.touched
+}
+
+// Claim returns the claim of the ephemeral node at path. It is 0 if the node has none, or doesn't exist.
+func (v *View) Claim(path string) uint64 {
+	if n, ok := v.State.(*state).nodes.Get(path); ok {
+		return n.claim()
+	}
+	return 0
+}
+
+// moved reports whether the session of a request without a sequence number has a newer attachment than the request.
+func (m *machine) moved(r *op.Request) bool {
+	if r.Epoch == 0 {
+		return false
+	}
+	s, ok := m.sessions.Get(r.Session)
+	return ok && s.epoch != r.Epoch
+}
+
+// claims reports whether the claim of the caller applies to n.
+func (c *caller) claims(n *node) bool {
+	return c.claim != 0 && n.kind == op.Ephemeral && n.rare.owner == c.session
+}
+
+// setClaim changes the claim of an ephemeral node. Clients don't see claims, so there is no event.
+func (m *machine) setClaim(path string, old *node, claim uint64) {
+	n := old.clone()
+	n.rare.touched = claim
+	m.swap(path, old, n)
+}
+
+func (m *machine) adopt(c *caller, x *op.Adopt) op.Result {
+	n, ok := m.nodes.Get(x.Path)
+	if !ok || c.session == 0 || n.extra().owner != c.session {
+		return fail(op.NoNode, x.Path)
+	}
+	m.setClaim(x.Path, n, 0)
+	return op.Result{}
+}
+
+// withdraw needs no permission, like the end of the session. For the same reason, it keeps within the limits on one request.
+func (m *machine) withdraw(c *caller) op.Result {
+	if c.session == 0 || c.claim == 0 {
+		return fail(op.BadRequest, "")
+	}
+	claimed, _ := m.claimedBy(c)
+	m.endReason = ClosedByOwner
+	for i := range claimed {
+		m.deleteSubtree(claimed[i : i+1])
+	}
+	return op.Result{Count: int64(len(claimed))}
+}
+
+// claimedBy returns the nodes with the caller's claim, and whether the session has other nodes.
+func (m *machine) claimedBy(c *caller) (claimed []treeNode, others bool) {
+	s, _ := m.sessions.Get(c.session)
+	for path := range s.ephemerals.After("") {
+		if n, _ := m.nodes.Get(path); n.claim() == c.claim {
+			claimed = append(claimed, treeNode{path, n})
+		}
+	}
+	return claimed, s.ephemerals.Len() > len(claimed)
+}
+
+// replaced reports whether the caller's session continues without the caller's claim: it has nodes, but none with that claim.
+func (m *machine) replaced(c *caller) bool {
+	if c.session == 0 || c.claim == 0 {
+		return false
+	}
+	claimed, others := m.claimedBy(c)
+	return others && len(claimed) == 0
+}

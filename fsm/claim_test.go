@@ -1,0 +1,66 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
+
+func TestClaims(t *testing.T) {
+	m := New()
+	do := func(r op.Request, want op.Code) op.Result {
+		t.Helper()
+		res, got := m.Apply(&op.Batch{Requests: []*op.Request{&r}}).Results[0], op.OK
+		if res.Err != nil {
+			got = res.Err.Code
+		}
+		if got != want {
+			t.Fatalf("%s %+v with claim %d: %s, not %s", r.Op.Verb(), r.Op, r.Claim, got, want)
+		}
+		return res
+	}
+	do(op.Request{Op: &op.SetLevel{Level: ClaimLevel}}, op.OK)
+	id := do(op.Request{Op: &op.OpenSession{Secret: op.Hash{1}, Timeout: time.Minute}}, op.OK).Session.ID
+	other := do(op.Request{Op: &op.OpenSession{Timeout: time.Minute}}, op.OK).Session.ID
+	in := func(claim uint64, o op.Op) op.Request { return op.Request{Session: id, Claim: claim, Op: o} }
+	has := func(want ...string) {
+		t.Helper()
+		s, _ := m.View().Session(id)
+		if got := slices.Collect(s.Ephemerals()); !slices.Equal(got, want) {
+			t.Fatalf("the session has %v, not %v", got, want)
+		}
+	}
+	for _, path := range []string{"/adopted", "/deleted", "/left", "/set", "/set-without-claim"} {
+		do(in(2, &op.Create{Path: path, Kind: op.Ephemeral}), op.OK)
+	}
+	do(op.Request{Session: other, Op: &op.Adopt{Path: "/left"}}, op.NoNode)
+	do(op.Request{Session: other, Claim: 4, Op: &op.Set{Path: "/left", If: op.Always}}, op.OK)
+	do(in(0, &op.Adopt{Path: "/adopted"}), op.OK)
+	do(in(4, &op.Set{Path: "/set", If: op.Always}), op.OK)
+	do(in(0, &op.Set{Path: "/set-without-claim", If: op.Always}), op.OK)
+	do(in(2, &op.Delete{Path: "/adopted", If: op.Always}), op.Superseded)
+	do(in(2, &op.Txn{Then: []op.Op{&op.Delete{Path: "/set", If: op.Always}}}), op.Superseded)
+	do(in(2, &op.Delete{Path: "/deleted", If: op.Always}), op.OK)
+
+	var checkpoint bytes.Buffer
+	if _, err := m.View().WriteTo(&checkpoint); err != nil {
+		t.Fatal(err)
+	}
+	m, err := Restore(&checkpoint)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	do(op.Request{Op: &op.Attach{Session: id, Secret: op.Hash{1}, Nonce: 1}}, op.OK)
+	do(op.Request{Session: id, Epoch: 1, Op: &op.Delete{Path: "/left", If: op.Always}}, op.Superseded)
+	do(op.Request{Session: id, Epoch: 2, Op: &op.Check{Path: "/left", If: op.Always}}, op.OK)
+	do(in(0, &op.Withdraw{}), op.BadRequest)
+	do(in(2, &op.Withdraw{}), op.OK)
+	has("/adopted", "/set")
+	do(in(2, &op.CloseSession{Session: id}), op.Superseded)
+	do(in(4, &op.CloseSession{Session: id}), op.OK)
+	do(op.Request{Session: other, Claim: 6, Op: &op.CloseSession{Session: other}}, op.OK)
+}
