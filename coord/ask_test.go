@@ -272,7 +272,7 @@ func TestHungMember(t *testing.T) {
 		defer c.Close()
 		other, _ := endpoint.Parse("other", false)
 		c.cfg.finder.configured = append(c.cfg.finder.configured, other)
-		c.cfg.dial = func(ctx context.Context, to target, alive func()) (transport, error) {
+		c.cfg.dial = func(ctx context.Context, to target, alive func(int)) (transport, error) {
 			if !hung.Swap(true) {
 				<-ctx.Done()
 				return nil, ctx.Err()

@@ -51,6 +51,13 @@ func (f *endpointSet) unknown() bool {
 	return f.last == endpoint.Endpoint{}
 }
 
+// several reports whether more than one endpoint is known.
+func (f *endpointSet) several() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.configured)+len(f.learned) > 1
+}
+
 func (f *endpointSet) answered(e endpoint.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

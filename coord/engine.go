@@ -30,6 +30,8 @@ type engine struct {
 	heard atomic.Int64  // when the member last sent anything, in nanoseconds since born
 	born  time.Time
 
+	arriving atomic.Int64 // bytes received since the last complete message
+
 	open   *frame.Open // request that opens the session; nil for a Client
 	states chan State  // has the latest change until it is received; closed with the engine
 
@@ -39,7 +41,6 @@ type engine struct {
 	link     transport     // nil without a connection
 	joined   chan struct{} // closed at the first connection
 	demand   int           // number of callers that wait for joined
-	probed   time.Time     // when the member was last sent a WebSocket ping
 	pinged   time.Time     // when the session's last keep-alive was sent
 	held     time.Time     // no requests are sent before this time, because one was refused
 	leaving  time.Time     // deadline for leaving a member that has sent Goaway; otherwise zero
@@ -54,6 +55,7 @@ type engine struct {
 	refusedAt time.Time // when members began to refuse the token; zero while they accept it
 
 	whyLeaving error // valid while leaving is set
+	vigil
 
 	// Only for a session.
 	session op.SessionID
@@ -65,10 +67,7 @@ type engine struct {
 }
 
 const (
-	// clientSilence is how long a member may send nothing while a Client waits for it. Then the engine sends a ping, and after
-	// the same time without an answer it closes the connection.
-	clientSilence = 5 * time.Second
-	clientWrite   = 15 * time.Second
+	clientWrite = 15 * time.Second
 	// batchBytes is the size at which a message is full. Its last frame may exceed the limit.
 	batchBytes = 64 << 10
 	dialTime   = 3 * time.Second
@@ -90,8 +89,6 @@ func newEngine(values context.Context, cfg *config, open *frame.Open) *engine {
 	go e.run()
 	return e
 }
-
-func (e *engine) alive() { e.heard.Store(int64(time.Since(e.born))) }
 
 func (e *engine) signal() {
 	select {
@@ -127,13 +124,16 @@ func (e *engine) wanted() bool {
 // connect tries every address once. It returns the first connection that works, or nil. After earlier failures it pauses first.
 func (e *engine) connect() transport {
 	e.mu.Lock()
-	failures, failed := e.failures, e.failed
+	failures, failed, better := e.failures, e.failed, e.better
+	e.better = ""
 	e.mu.Unlock()
 	if failures > 0 && !e.sleep(backoff(failures, e.maxPause(), e.cfg.float)) {
 		return nil
 	}
 	var errs []error
 	all := e.cfg.finder.round(e.life, failed)
+	slices.SortStableFunc(all, func(a, b target) int { return last(b, better) - last(a, better) })
+	took := make([]time.Duration, len(all))
 	limit := dialTime
 	if e.isSession() {
 		limit = min(dialTime, max(e.lease.ttl/6, 500*time.Millisecond))
@@ -141,12 +141,16 @@ func (e *engine) connect() transport {
 	dial := func(ctx context.Context, i int) (transport, error) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		return e.dial(ctx, all[i])
+		began := time.Now()
+		l, err := e.dial(ctx, all[i], e.alive)
+		took[i] = time.Since(began)
+		return l, err
 	}
 	for a := range race(e.life, len(all), hedgeDelay, dial, transport.close) {
 		t, err := all[a.i], a.err
 		if err == nil {
 			if err = e.greet(a.got, t); err == nil {
+				e.beginVigil(all, took[a.i])
 				return a.got
 			}
 			a.got.close()
@@ -230,12 +234,12 @@ func (e *engine) sleep(d time.Duration) bool {
 	}
 }
 
-// dial connects to one address.
-func (e *engine) dial(ctx context.Context, t target) (transport, error) {
+// dial connects to one address. The connection calls alive whenever it has received bytes.
+func (e *engine) dial(ctx context.Context, t target, alive func(bytes int)) (transport, error) {
 	if t.err != nil {
 		return nil, fmt.Errorf("%s: %w", t.Endpoint, t.err)
 	}
-	return e.cfg.dial(dialing.For(ctx, e.sessionName), t, e.alive)
+	return e.cfg.dial(dialing.For(ctx, e.sessionName), t, alive)
 }
 
 func (e *engine) isSession() bool { return e.sessionName() != "" }
@@ -335,14 +339,14 @@ func (e *engine) welcome(l transport) (*frame.Welcome, error) {
 // attach starts to use a connection.
 func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time) {
 	e.cfg.finder.learn(w.Endpoints)
-	e.alive()
+	e.alive(0)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.ended != nil {
 		return
 	}
 	sent = sent.Add(-e.wakeUp())
-	e.link, e.probed, e.leaving, e.held = l, sent, time.Time{}, time.Time{}
+	e.link, e.leaving, e.held = l, time.Time{}, time.Time{}
 	e.cfg.counters.connections.Add(1)
 	e.failed = t.addr // tried last after this connection breaks
 	proven := sent
@@ -385,13 +389,14 @@ func (e *engine) knowCluster(w *frame.Welcome) {
 func (e *engine) serve(l transport) {
 	stop := context.AfterFunc(e.life, l.close)
 	defer stop()
-	quit := make(chan struct{})
-	var writer sync.WaitGroup
-	writer.Go(func() { e.write(l, quit) })
+	ctx, quit := context.WithCancel(e.life)
+	var helpers sync.WaitGroup
+	scout := func() { helpers.Go(func() { e.scout(ctx, l) }) }
+	helpers.Go(func() { e.write(ctx, l, scout) })
 	err := e.read(l)
 	l.close()
-	close(quit)
-	writer.Wait()
+	quit()
+	helpers.Wait()
 	e.detach(err)
 }
 
@@ -402,8 +407,12 @@ func (e *engine) detach(err error) {
 		return
 	}
 	e.failures++
-	if _, told := errors.AsType[*op.Error](err); !told && !e.leaving.IsZero() {
+	switch _, told := errors.AsType[*op.Error](err); {
+	case told:
+	case !e.leaving.IsZero():
 		err = e.whyLeaving
+	case e.quit != nil:
+		err = e.quit
 	}
 	e.lastErr = fmt.Errorf("the connection broke: %w", err)
 	e.p.detached(e.lastErr)
@@ -445,8 +454,6 @@ func (e *engine) stateLocked() State {
 	}
 	return s
 }
-
-var errUnconfirmed = errors.New("the member is connected, but no leader has confirmed the session for a while")
 
 // watchExpiry starts the timer that ends the engine when the session's deadline has passed. The caller holds e.mu.
 func (e *engine) watchExpiry() {

@@ -33,9 +33,10 @@ type service struct {
 	applied []string // paths created, in order
 	session op.SessionID
 	ended   bool
-	down    bool // nobody can connect
-	silent  bool // nothing is answered
-	deaf    bool // keep-alives are lost
+	down    bool   // nobody can connect
+	silent  bool   // nothing is answered
+	deaf    bool   // keep-alives are lost
+	deafAt  string // the same at one address
 	expires time.Time
 	conns   map[*fakeLink]bool
 	watches []*fakeWatch
@@ -43,7 +44,7 @@ type service struct {
 	asleep  atomic.Int64 // for how long the client's machine has slept
 
 	// What goes wrong, in percent of the requests.
-	cutBefore, cutAfter, refuse, unknown, lag int
+	cutBefore, cutAfter, refuse, refuseBye, unknown, lag int
 }
 
 type fakeWatch struct {
@@ -76,14 +77,14 @@ func (s *service) float() float64 {
 
 var errDown = errors.New("connection refused")
 
-func (s *service) dial(_ context.Context, _ target, alive func()) (transport, error) {
+func (s *service) dial(_ context.Context, t target, alive func(int)) (transport, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.down {
 		return nil, errDown
 	}
 	l := &fakeLink{
-		s: s, alive: alive, toServer: make(chan []byte), toClient: make(chan []byte, 1024), gone: make(chan struct{}),
+		s: s, addr: t.addr, alive: alive, toServer: make(chan []byte), toClient: make(chan []byte, 1024), gone: make(chan struct{}),
 	}
 	s.conns[l] = true
 	go l.serve()
@@ -93,7 +94,8 @@ func (s *service) dial(_ context.Context, _ target, alive func()) (transport, er
 // fakeLink is one connection.
 type fakeLink struct {
 	s        *service
-	alive    func()
+	addr     string
+	alive    func(int)
 	toServer chan []byte
 	toClient chan []byte
 	gone     chan struct{}
@@ -123,7 +125,7 @@ func (l *fakeLink) ping(time.Duration) error {
 	l.s.mu.Lock()
 	defer l.s.mu.Unlock()
 	if !l.s.silent {
-		l.alive()
+		l.alive(2)
 	}
 	return nil
 }
@@ -201,11 +203,16 @@ func (s *service) handle(l *fakeLink, f frame.Frame) {
 		s.watches = slices.DeleteFunc(s.watches, func(w *fakeWatch) bool { return w.l == l && w.id == f.Watch })
 		l.send(&frame.Reply{ID: f.ID, Result: &op.Result{}})
 	case *frame.Ping:
-		if !s.deaf {
+		if !s.deaf && l.addr != s.deafAt {
 			s.expires = time.Now().Add(s.ttl)
 			l.send(&frame.Pong{ID: f.ID, TTL: s.ttl})
 		}
 	case *frame.Bye:
+		if s.chance(s.refuseBye) {
+			code := []op.Code{op.NoLeader, op.Overloaded, op.Superseded}[s.rng.IntN(3)]
+			l.send(&frame.Reply{ID: f.ID, Result: &op.Result{Err: op.Errorf(code, "a fault")}})
+			return
+		}
 		if s.chance(5 * s.cutBefore) {
 			l.close()
 			return

@@ -41,7 +41,7 @@ func (e *engine) farewell(ctx context.Context) {
 func (e *engine) sayBye(ctx context.Context, t target) error {
 	ctx, cancel := context.WithTimeout(ctx, helloTime)
 	defer cancel()
-	l, err := e.dial(ctx, t)
+	l, err := e.dial(ctx, t, e.alive)
 	if err != nil {
 		return err
 	}

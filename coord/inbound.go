@@ -18,7 +18,8 @@ func (e *engine) read(l transport) error {
 		if err != nil {
 			return err
 		}
-		e.alive()
+		e.alive(0)
+		e.arriving.Store(0)
 		if err := e.take(message); err != nil {
 			return err
 		}

@@ -38,7 +38,7 @@ type config struct {
 	ownProxy    bool                                  // WithProxy has set proxyFor
 
 	finder  *endpointSet
-	dial    func(ctx context.Context, t target, alive func()) (transport, error)
+	dial    func(ctx context.Context, t target, alive func(bytes int)) (transport, error)
 	http    *http.Client            // for Ask
 	sockets map[string]*http.Client // for Ask at Unix sockets, by path
 	once    bool                    // see WithSingleAttempt

@@ -1,13 +1,14 @@
 package coord
 
 import (
+	"context"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
 )
 
-// write sends messages and pings until the connection breaks.
-func (e *engine) write(l transport, quit chan struct{}) {
+// write sends messages and pings until the connection breaks. It calls scout to have other members tried.
+func (e *engine) write(ctx context.Context, l transport, scout func()) {
 	limit := e.writeLimit()
 	var buf []byte
 	timer := time.NewTimer(0)
@@ -16,7 +17,7 @@ func (e *engine) write(l transport, quit chan struct{}) {
 		if cap(buf) > 16*batchBytes {
 			buf = nil
 		}
-		message, probe, wait := e.outgoing(buf[:0])
+		message, probe, wait := e.outgoing(buf[:0], scout)
 		buf = message
 		if wait < 0 || probe && l.ping(limit) != nil || len(message) > 0 && l.write(message, limit) != nil {
 			l.close()
@@ -29,7 +30,7 @@ func (e *engine) write(l transport, quit chan struct{}) {
 		select {
 		case <-e.wake:
 		case <-timer.C:
-		case <-quit:
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -47,7 +48,7 @@ func (e *engine) writeLimit() time.Duration {
 
 // outgoing returns the next message, whether to send a WebSocket ping, and how long to wait at most if the message is empty.
 // If wait is negative, the connection must be closed.
-func (e *engine) outgoing(b []byte) (message []byte, probe bool, wait time.Duration) {
+func (e *engine) outgoing(b []byte, scout func()) (message []byte, probe bool, wait time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := time.Now()
@@ -60,17 +61,19 @@ func (e *engine) outgoing(b []byte) (message []byte, probe bool, wait time.Durat
 		e.tellPhase()
 	}
 	if e.open != nil || e.p.busy() {
-		silence := e.silence()
-		heard := e.born.Add(time.Duration(e.heard.Load()))
-		due := later(heard, e.probed).Add(silence)
-		if !now.Before(due) {
-			if e.probed.After(heard) {
-				return nil, false, -1
-			}
-			probe, e.probed = true, now
-			due = now.Add(silence)
+		var next time.Time
+		probe, next = e.checkSilence(now)
+		if e.quit != nil {
+			return nil, false, -1
 		}
-		until(due)
+		until(next)
+		due, next := e.checkDoubt(now)
+		if due {
+			scout()
+		}
+		if !next.IsZero() {
+			until(next)
+		}
 	}
 	if !e.leaving.IsZero() {
 		if e.p.idle() || !now.Before(e.leaving) {
@@ -84,20 +87,6 @@ func (e *engine) outgoing(b []byte) (message []byte, probe bool, wait time.Durat
 		return b, probe, wait
 	}
 	return e.p.take(b, batchBytes), probe, wait
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-func (e *engine) silence() time.Duration {
-	if e.open != nil {
-		return min(e.lease.interval(), clientSilence)
-	}
-	return clientSilence
 }
 
 // pingSession appends a keep-alive of the session to b if one is due.

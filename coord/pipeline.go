@@ -52,6 +52,7 @@ type call struct {
 	o           op.Op
 	seq         uint64 // sequence number of an ordered request; 0 before it is sent
 	key         string
+	size        int // of its frame
 	ordered     bool
 	read        *op.ReadOptions // nil for a write
 	maybeLogged bool            // may be in a member's log: it was sent and not refused
@@ -84,6 +85,16 @@ func (p *pipeline) busy() bool {
 
 // idle reports whether no answer is expected on this connection.
 func (p *pipeline) idle() bool { return len(p.calls) == 0 }
+
+// writing returns the size of the unanswered writes on this connection.
+func (p *pipeline) writing() (bytes int) {
+	for _, c := range p.calls {
+		if c.read == nil {
+			bytes += c.size
+		}
+	}
+	return bytes
+}
 
 func (p *pipeline) add(c *call) {
 	if c.ordered = p.session && c.read == nil && c.key == ""; c.ordered {
@@ -177,7 +188,7 @@ func (p *pipeline) send(b []byte, c *call) []byte {
 		c.finish(answer{err: &Error{Code: op.TooLarge, Limit: int64(p.message), Have: int64(have)}})
 		return b[:before]
 	}
-	p.calls[c.id], c.maybeLogged = c, true
+	p.calls[c.id], c.maybeLogged, c.size = c, true, len(b)-before
 	return b
 }
 
@@ -215,6 +226,9 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 	switch {
 	case c.ordered:
 		return p.replyOrdered(c, f)
+	case c == p.bye && err != nil && (transient(err.Code) || err.Outcome == op.Unknown || behind(err.Code)):
+		c.id = 0 // take sends it again; it isn't a write, and must not get into free
+		return again(err)
 	case err != nil && transient(err.Code) && (err.Outcome == op.Refused || c.read != nil):
 		c.id, c.maybeLogged = 0, c.maybeLogged && c.key != "" // an earlier attempt with this key may have taken effect
 		p.free = append(p.free, c)
@@ -267,12 +281,14 @@ func (p *pipeline) settle() verdict {
 	if slices.ContainsFunc(under, func(c *call) bool { return c.refusal == nil }) {
 		return fine
 	}
+	if len(under) > 0 && under[0].seq < p.floor {
+		// It was decided earlier, so it is sent again with the same number, but not on this connection: only detached drops the
+		// abandoned requests, whose data their callers may be changing.
+		return move
+	}
 	p.refused, p.sent = false, 0
 	if len(under) == 0 {
 		return fine
-	}
-	if under[0].seq < p.floor {
-		return move // it was decided earlier, so it is sent again with the same number
 	}
 	first := under[0].refusal
 	p.next = under[0].seq

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -332,4 +333,45 @@ func TestValidUntilIsSafe(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Close sends its request again after a refusal.
+func TestCloseRefused(t *testing.T) {
+	for seed := range uint64(20) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService(seed)
+			s.refuseBye = 70
+			c := s.client()
+			defer c.Close()
+			if err := must(c.Session(t.Context()))(t).Close(t.Context()); err != nil {
+				t.Error(err)
+			}
+			s.set(func() {
+				if !s.ended {
+					t.Error("the session is still open")
+				}
+			})
+		})
+	}
+}
+
+// A session survives a member that answers pings, but confirms no keep-alive.
+func TestSessionLeavesDeafMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(1)
+		c := s.client()
+		defer c.Close()
+		c.cfg.finder.configured = append(c.cfg.finder.configured, must(endpoint.Parse("other", false))(t))
+		ses := must(c.Session(t.Context()))(t)
+		time.Sleep(time.Minute)
+		s.set(func() {
+			for l := range s.conns {
+				s.deafAt = l.addr
+			}
+		})
+		time.Sleep(time.Minute)
+		if state := ses.State(); state.Phase != Connected {
+			t.Errorf("it is %+v", state)
+		}
+	})
 }

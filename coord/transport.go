@@ -35,17 +35,19 @@ type socket struct {
 	buf []byte
 }
 
-// dialWebSocket connects to a member. It calls alive for every WebSocket ping and pong from the member.
-func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (transport, error) {
+// dialWebSocket connects to a member. It calls alive whenever bytes arrive: a large message on a narrow link shows
+// that the member is alive long before it is complete.
+func (c *config) dialWebSocket(ctx context.Context, t target, alive func(bytes int)) (transport, error) {
 	dialed := func() bool { return true }
 	d := websocket.Dialer{
 		Proxy: t.tunnel,
 		NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := c.connect(ctx, t, network, addr)
-			if err == nil {
-				dialed = context.AfterFunc(ctx, func() { conn.Close() }) // the handshake ignores the end of ctx
+			if err != nil {
+				return nil, err
 			}
-			return conn, err
+			dialed = context.AfterFunc(ctx, func() { conn.Close() }) // the handshake ignores the end of ctx
+			return countedConn{conn, alive}, nil
 		},
 		TLSClientConfig: c.tls,
 		Subprotocols:    []string{frame.Subprotocol},
@@ -79,12 +81,22 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func()) (tra
 		ws.Close()
 		return nil, op.Errorf(op.Unsupported, "%s doesn't speak %s", t.Endpoint, frame.Subprotocol)
 	}
-	s := &socket{ws: ws}
 	ws.SetReadLimit(maxMessage)
-	ws.SetPongHandler(func(string) error { alive(); return nil })
-	answer := ws.PingHandler()
-	ws.SetPingHandler(func(text string) error { alive(); return answer(text) })
-	return s, nil
+	return &socket{ws: ws}, nil
+}
+
+// countedConn reports the bytes that it receives.
+type countedConn struct {
+	net.Conn
+	received func(bytes int)
+}
+
+func (c countedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.received(n)
+	}
+	return n, err
 }
 
 func (s *socket) write(message []byte, limit time.Duration) error {

@@ -1,0 +1,168 @@
+package coord
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+// A member whose machine has frozen closes no connection, and looks like a slow one. A short timeout would drop both. So the
+// engine has a long timeout, and leaves earlier only after a comparison: another member completes a whole handshake while this one
+// still hasn't answered a ping. A slow link to all members, or a pause of this process, delays both alike.
+
+const (
+	// clientSilence is how long a member may send nothing while a Client waits for it. Then the engine sends a ping, and after
+	// the same time without an answer it closes the connection.
+	clientSilence = 5 * time.Second
+	// waitingSilence is the time after which the ping is sent if the engine waits for something, and has another member to go to.
+	waitingSilence = 2 * time.Second
+	// pingTime is the least time that a ping may take before the engine tries another member.
+	pingTime = 500 * time.Millisecond
+	// confirmTime is the same for a keep-alive. It outlasts an election.
+	confirmTime = 5 * time.Second
+	// scoutDelay is the time between the attempts at two other addresses, one of which may belong to the same member.
+	scoutDelay = 100 * time.Millisecond
+	// largeTransfer is the number of bytes in transit that can hold up a keep-alive on a narrow link.
+	largeTransfer = 16 << 10
+)
+
+var (
+	errSilent      = errors.New("the member doesn't answer pings")
+	errUnconfirmed = errors.New("the member is connected, but no leader has confirmed the session for a while")
+)
+
+// vigil is what the engine knows about the responsiveness of its member. It is guarded by engine.mu.
+type vigil struct {
+	others   bool          // there are other addresses
+	patience time.Duration // pingTime, or the duration of this connection's handshake if that is longer
+	probed   time.Time     // when the member was last sent a WebSocket ping
+	scouted  time.Time     // when the engine last began to try other members
+	quit     error         // why the engine has closed the connection; may be nil
+	better   string        // address of the member that has answered instead; "" for none
+}
+
+// beginVigil is called for a new connection, with the addresses that were known before, and the duration of its handshake.
+func (e *engine) beginVigil(all []target, handshake time.Duration) {
+	others := e.cfg.finder.several() || slices.ContainsFunc(all, func(t target) bool { return t.addr != all[0].addr })
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.vigil = vigil{others: others, patience: max(pingTime, handshake)}
+}
+
+// alive records that n bytes have arrived from the member.
+func (e *engine) alive(n int) {
+	e.heard.Store(int64(time.Since(e.born)))
+	e.arriving.Add(int64(n))
+}
+
+func (e *engine) lastHeard() time.Time { return e.born.Add(time.Duration(e.heard.Load())) }
+
+// checkSilence reports whether to send a ping, and when to check again. It sets e.quit if the member was silent for too long. The
+// caller holds e.mu.
+func (e *engine) checkSilence(now time.Time) (probe bool, next time.Time) {
+	limit, heard := clientSilence, e.lastHeard()
+	if e.open != nil {
+		limit = min(limit, e.lease.interval())
+	}
+	ask := limit
+	if e.others && e.p.busy() {
+		ask = min(ask, waitingSilence)
+	}
+	if !e.probed.After(heard) {
+		if next = heard.Add(ask); now.Before(next) {
+			return false, next
+		}
+		e.probed = now
+		return true, now.Add(ask)
+	}
+	end := later(e.probed.Add(limit), heard.Add(2*limit))
+	switch {
+	case now.Before(end):
+		return false, earlier(end, now.Add(ask)) // the answer doesn't wake the writer
+	case now.Sub(end) > pingTime: // this process was paused or idle, and the answer may be unread
+		e.probed = now
+		return true, now.Add(ask)
+	}
+	e.quit = errSilent
+	return false, now
+}
+
+// doubt returns a reason to prefer another member, and from when on it applies. The time is zero if there is no reason. The caller
+// holds e.mu.
+func (e *engine) doubt() (from time.Time, why error) {
+	silent := e.probed.After(e.lastHeard())
+	if !e.others || !silent && len(e.lease.pings) == 0 {
+		return from, nil
+	}
+	writing := e.p.writing()
+	// A write can delay the answer to a ping: on a narrow link, or while the member waits for its disk. Leaving could also make
+	// its outcome unknown.
+	if silent && writing == 0 {
+		return e.probed.Add(e.patience), errSilent
+	}
+	if len(e.lease.pings) > 0 && writing+int(e.arriving.Load()) < largeTransfer {
+		return e.lease.pings[0].at.Add(max(confirmTime, 2*e.lease.interval())), errUnconfirmed
+	}
+	return from, nil
+}
+
+// checkDoubt reports whether to try other members, once for each doubt, and when to check again. The time may be zero. The caller
+// holds e.mu.
+func (e *engine) checkDoubt(now time.Time) (scout bool, next time.Time) {
+	from, why := e.doubt()
+	switch {
+	case why == nil || !e.scouted.Before(from):
+		return false, next
+	case now.Before(from):
+		return false, from
+	}
+	e.scouted = now
+	return true, next
+}
+
+// scout closes the connection l if another member answers, and the doubt remains.
+func (e *engine) scout(ctx context.Context, l transport) {
+	e.mu.Lock()
+	at := e.failed
+	e.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	others := slices.DeleteFunc(e.cfg.finder.round(ctx, at), func(t target) bool { return t.addr == at })
+	dial := func(ctx context.Context, i int) (transport, error) { return e.dial(ctx, others[i], func(int) {}) }
+	better := ""
+	for a := range race(ctx, len(others), scoutDelay, dial, transport.close) {
+		if a.err == nil {
+			a.got.close()
+			better = others[a.i].addr
+			break
+		}
+	}
+	if better == "" || pauseFor(ctx, scoutDelay) != nil { // after a pause of this process, both answers arrive together
+		return
+	}
+	e.mu.Lock()
+	from, why := e.doubt()
+	leave := why != nil && !from.After(e.scouted)
+	if leave {
+		e.quit, e.better = why, better
+	}
+	e.mu.Unlock()
+	if leave {
+		l.close()
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
