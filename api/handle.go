@@ -203,17 +203,17 @@ func (c *call) acquire(r *spec.Info, in any, claim func(context.Context, handler
 		wait = c.waitFor(o.Observing(), wait)
 		o.Observing().Wait = &wait
 	}
-	x, err := c.join(dir, p.TTL)
+	x, err := c.join(dir, p.TTL, p.Hold)
 	if err != nil {
 		return err
 	}
 	defer x.close()
 	ctx, cancel := c.within(wait)
 	defer cancel()
-	w := &heldStream{sessionConn: x, dir: dir, hold: p.Hold}
+	w := &heldStream{sessionConn: x, hold: p.Hold}
 	return c.long(func() error {
 		out, h, err := claim(ctx, w, in)
-		if err != nil {
+		if err = x.conclude(err); err != nil {
 			return w.failed(err)
 		}
 		if r.Location {

@@ -16,7 +16,6 @@ import (
 // object per line, and what was granted is held until the connection ends.
 type heldStream struct {
 	*sessionConn
-	dir  string
 	hold bool
 }
 
@@ -72,28 +71,44 @@ func (w *heldStream) Waiting(ahead int) {
 	}
 }
 
-// giveUp ends the session if it was opened for this request. A stale member lets it expire, and doesn't keep the client waiting.
-func (w *heldStream) giveUp() error {
-	if stale, _ := w.c.s.frontend.Stale(); w.secret == "" || stale != nil {
-		return nil
-	}
-	return w.abandon(w.dir)
-}
-
 // leave ends the session of a client that has disconnected, so that the lock delay begins.
 func (w *heldStream) leave() {
-	if err := w.endSession(true); err != nil && !errors.Is(err, &op.Error{Code: op.SessionExpired}) {
-		w.c.s.log.Warn("couldn't end a session, which will expire", "session", w.ID.String(), "error", err)
+	if err := w.endSession(true, w.Claim()); err != nil && err.Outcome != op.Decided {
+		w.cleanUp(err, &op.CloseSession{Session: w.ID, Killed: true})
 	}
+}
+
+// release releases what the connection has held, and closes the session if it was opened for this request.
+func (w *heldStream) release(h *handler.Held) {
+	err := h.Release(context.Background())
+	failed := err != nil && !errors.Is(err, &op.Error{Code: op.NotHolder})
+	switch {
+	case w.Ctx.Err() != nil: // the session has ended
+	case errors.Is(err, &op.Error{Code: op.Superseded}): // another request has taken it over
+	case failed && w.secret == "":
+		w.cleanUp(err, new(op.Withdraw))
+	case failed:
+		w.cleanUp(err, new(op.Withdraw), &op.CloseSession{Session: w.ID})
+	case w.secret != "":
+		if err := w.endSession(false, 0); err != nil && err.Outcome != op.Decided {
+			w.cleanUp(err, &op.CloseSession{Session: w.ID})
+		}
+	}
+}
+
+// cleanUp finishes a release that has failed. Without a claim that isn't safe, because the client has the session's secret.
+func (w *heldStream) cleanUp(why error, ops ...op.Op) {
+	if w.Claim() == 0 {
+		w.c.s.log.Warn("couldn't release what a connection has held; it ends with its session", "session", w.ID.String(), "error", why)
+		return
+	}
+	w.CleanUp(ops...)
 }
 
 // failed handles a request that was granted nothing. If events have been sent, it sends the error as an event too.
 func (w *heldStream) failed(err error) error {
 	if stale, _ := w.c.s.frontend.Stale(); stale != nil && w.secret == "" && errors.Is(err, stale) {
 		err = &op.Error{Code: stale.Code, Outcome: op.Unknown, Detail: stale.Detail + "; the session may still be in the wait queue"}
-	}
-	if left := w.giveUp(); left != nil {
-		w.c.s.log.Warn("couldn't end a session, which will expire", "session", w.ID.String(), "error", left)
 	}
 	if !w.c.replied {
 		return err
@@ -121,10 +136,7 @@ func (w *heldStream) got(name string, form any, h *handler.Held) error {
 		w.leave()
 		return nil
 	}
-	if err := h.Release(context.Background()); err != nil && !errors.Is(err, &op.Error{Code: op.NotHolder}) {
-		w.c.s.log.Debug("couldn't release a lock, which will end with its session", "session", w.ID.String(), "error", err)
-	}
-	w.giveUp()
+	w.release(h)
 	return nil
 }
 

@@ -31,11 +31,19 @@ func (c *call) receiveItem(in *spec.Receive) error {
 	}
 	wait := c.waitFor(&in.Patience, 0)
 	in.Wait = &wait
-	x, err := c.join(op.Join(queue.Dir, in.Name), in.TTL)
+	x, err := c.join(op.Join(queue.Dir, in.Name), in.TTL, false)
 	if err != nil {
 		return err
 	}
-	return awaitAnswer(x, wait, spec.ReceiveItem.Status, handler.ReceiveItem, in)
+	receive := func(ctx context.Context, _ handler.Claimant, in *spec.Receive) (*spec.Received, error) {
+		item, err := handler.ReceiveItem(ctx, x, in)
+		if item == nil {
+			x.conclude(queue.ErrEmpty)
+			return nil, err
+		}
+		return item, x.conclude(nil)
+	}
+	return awaitAnswer(x, wait, spec.ReceiveItem.Status, receive, in)
 }
 
 // awaitAnswer responds with the result of f, which may take as long as wait, and closes x. A result of nil has no body.
@@ -67,7 +75,7 @@ func (c *call) beginOnce(in *spec.Begin) error {
 	if _, err := once.New(nil, in.Name); err != nil {
 		return err
 	}
-	x, err := c.join(op.Join(once.Dir, in.Name), in.TTL)
+	x, err := c.join(op.Join(once.Dir, in.Name), in.TTL, false)
 	if err != nil {
 		return err
 	}
@@ -75,6 +83,7 @@ func (c *call) beginOnce(in *spec.Begin) error {
 	ctx, cancel := c.withTimeout()
 	defer cancel()
 	begun, not, err := handler.BeginOnce(ctx, x, in)
+	err = x.conclude(err)
 	switch {
 	case err != nil:
 		return err

@@ -28,6 +28,7 @@ type requestConn struct {
 	session op.SessionID
 	state   *fsm.View // for reads that it is new enough for; may be nil
 	key     *op.Key
+	claim   uint64 // see op.Request
 	fence   []op.Op
 	writes  int
 	wrote   op.Zxid
@@ -106,7 +107,7 @@ func (x *requestConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	if !o.Verb().InTxn() && o.Verb() != op.VerbTxn {
 		checks = nil // requests about sessions have no conditions
 	}
-	r := &op.Request{Session: x.session, Key: x.nextKey(), Op: handler.Fenced(checks, o)}
+	r := &op.Request{Session: x.session, Key: x.nextKey(), Claim: x.claim, Op: handler.Fenced(checks, o)}
 	res := x.c.submit(ctx, r)
 	x.wrote = max(x.wrote, res.Zxid)
 	if res.Err != nil {

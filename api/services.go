@@ -36,6 +36,7 @@ func (c *call) registerInstance(in *spec.Registration) error {
 	if err != nil {
 		return err
 	}
+	x.claim = handler.NewClaim(c.s.backend) // takes the instance over from a connection that has held it
 	ctx, cancel := c.withTimeout()
 	defer cancel()
 	var made *spec.InstanceLease
@@ -60,19 +61,19 @@ func (c *call) registerInstance(in *spec.Registration) error {
 // holdInstance registers an instance until the connection ends.
 func (c *call) holdInstance(ttl time.Duration, i discovery.Instance, replace bool) error {
 	dir := op.Join(discovery.Dir, i.Service)
-	x, err := c.join(dir, ttl)
+	x, err := c.join(dir, ttl, true)
 	if err != nil {
 		return err
 	}
 	defer x.close()
 	c.releaseMemory()
-	w := &heldStream{sessionConn: x, dir: dir, hold: true}
+	w := &heldStream{sessionConn: x, hold: true}
 	return c.long(func() error {
 		ctx, cancel := c.withTimeout()
 		defer cancel()
 		r := discovery.New(x)
 		i, err := r.Register(ctx, i, replace)
-		if err != nil {
+		if err = x.conclude(err); err != nil {
 			return w.failed(err)
 		}
 		out := handler.NewInstance(i)
@@ -130,6 +131,7 @@ func (x *requestConn) registerUnder(
 	if err != nil {
 		return i, nil, err
 	}
+	keyed := x.key != nil
 	x.session, x.key = res.Session.ID, nil
 	lease := &spec.InstanceLease{ID: x.session, Secret: l.secret, TTL: millis(res.Session.Timeout)}
 	r := discovery.New(x)
@@ -137,8 +139,15 @@ func (x *requestConn) registerUnder(
 	if err == nil && there.Session == lease.ID {
 		return there, lease, nil
 	}
-	if i, err = r.Register(ctx, i, replace); err != nil { // end the lease now; if that fails too, it expires
-		x.c.submit(ctx, &op.Request{Session: lease.ID, Op: &op.CloseSession{Session: lease.ID}})
+	i, err = r.Register(ctx, i, replace)
+	if err != nil {
+		own := x.c.connect(lease.ID, 0)
+		defer own.close()
+		if keyed { // a retry gets the same lease, so it must not end later; if this fails, it expires
+			own.endSession(false, 0)
+		} else {
+			own.closeOwn()
+		}
 	}
 	return i, lease, err
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -113,7 +114,43 @@ func (x *sessionConn) Renew(ctx context.Context) error {
 func ownSession(dir string) []byte { return []byte("coord: for " + dir) }
 
 // join connects to the session of the request. Without one, it opens a lease for dir. All parameters must have been read before.
-func (c *call) join(dir string, ttl time.Duration) (*sessionConn, error) {
+//
+// The connection makes a claim, so the caller must pass the result of its recipe to conclude. hold is as for BeginClaim.
+func (c *call) join(dir string, ttl time.Duration, hold bool) (*sessionConn, error) {
+	x, err := c.sessionFor(dir, ttl)
+	if err == nil {
+		x.BeginClaim(hold)
+	}
+	return x, err
+}
+
+// conclude returns nil if the client gets what a recipe has acquired. Otherwise it removes all that the request has left. err is
+// the error of the recipe.
+func (x *sessionConn) conclude(err error) error {
+	granted := err == nil
+	if granted && x.Connected().Err() == nil {
+		return nil
+	}
+	if x.secret != "" {
+		x.closeOwn()
+	} else {
+		x.Undelivered(granted)
+	}
+	return cmp.Or(err, x.Connected().Err())
+}
+
+// closeOwn closes the session that was opened for this request, now or when the cluster is back. No client may be using it.
+func (x *sessionConn) closeOwn() {
+	if x.Ctx.Err() != nil {
+		return
+	}
+	err := x.endSession(false, 0)
+	if err != nil && err.Outcome != op.Decided {
+		x.CleanUp(&op.CloseSession{Session: x.ID})
+	}
+}
+
+func (c *call) sessionFor(dir string, ttl time.Duration) (*sessionConn, error) {
 	id, err := c.session()
 	if err != nil {
 		return nil, err
@@ -220,18 +257,26 @@ func (x *sessionConn) abandon(dir string) error {
 	if err != nil || string(s.Metadata) != string(ownSession(dir)) {
 		return err
 	}
-	return x.endSession(false)
+	if err := x.endSession(false, x.Claim()); err != nil {
+		return err
+	}
+	return nil
 }
 
-// endSession ends the session. If it is killed and not closed by its owner, nodes with a TTL stay for that time.
-func (x *sessionConn) endSession(killed bool) error {
+// endSession ends the session. If it is killed and not closed by its owner, nodes with a TTL stay for that time. A stale member
+// doesn't try, so that the client needn't wait.
+func (x *sessionConn) endSession(killed bool, claim uint64) *op.Error {
+	if stale, _ := x.c.s.frontend.Stale(); stale != nil {
+		return stale
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(x.c.r.Context()), x.c.s.limits.RequestTimeout)
 	defer cancel()
 	o := &op.CloseSession{Session: x.ID, Killed: killed}
-	if res := x.c.submit(ctx, &op.Request{Session: x.ID, Op: o}); res.Err != nil {
-		return res.Err
+	err := x.c.submit(ctx, &op.Request{Session: x.ID, Claim: claim, Op: o}).Err
+	if err == nil {
+		x.end(handler.ErrSessionEnded)
 	}
-	return nil
+	return err
 }
 
 // owner connects to the session of the request, which is required.

@@ -1,12 +1,15 @@
 package api
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -124,4 +127,47 @@ func TestUnansweredPingEndsConnection(t *testing.T) {
 		}
 		f.m.tell(func() { f.m.lagging = false })
 	})
+}
+
+// A write takes effect, but its member doesn't get the result. The client gets an error, so its session must keep nothing.
+func TestUnknownOutcomeIsWithdrawn(t *testing.T) {
+	for _, request := range []string{
+		"POST /v1/locks/x", "POST /v1/elections/x", "POST /v1/once/x?every=1h", "PUT /v1/groups/x/members/m", "POST /v1/queues/x/receive",
+		"POST /v1/barriers/x/enter?count=2",
+	} {
+		f := newFixture(t)
+		f.administer(&op.SetLevel{Level: fsm.ClaimLevel})
+		f.must("POST", "/v1/queues/x/items", "item")
+		var s struct{ ID, Secret string }
+		json.Unmarshal(f.must("POST", "/v1/leases", `{"ttl":"10m"}`).body, &s)
+		f.m.tell(func() { f.m.silent, f.m.hurried = true, true })
+		method, target, _ := strings.Cut(request, " ")
+		if r := f.send(method, target, "", "Coord-Session: "+s.ID, "Coord-Session-Secret: "+s.Secret); r.code() != "outcome_unknown" {
+			t.Fatalf("%s: %s", request, r.body)
+		}
+		f.m.tell(func() { f.m.silent, f.m.hurried = false, false })
+		f.until(t, "/v1/sessions/"+s.ID, `"ephemerals":0`)
+	}
+}
+
+// The error for a second request says that the session holds the lock, so no member may withdraw it afterwards. A lock that a
+// connection holds still ends with that connection.
+func TestSecondRequestAdopts(t *testing.T) {
+	f := newFixture(t)
+	f.administer(&op.SetLevel{Level: fsm.ClaimLevel})
+	var s struct{ ID, Secret string }
+	json.Unmarshal(f.must("POST", "/v1/leases", `{"ttl":"10m"}`).body, &s)
+	session := []string{"Coord-Session: " + s.ID, "Coord-Session-Secret: " + s.Secret}
+	f.must("POST", "/v1/locks/plain", "", session...)
+	f.follow(t, "/v1/locks/held?hold\n"+strings.Join(session, "\n")).next()
+	for name, adopted := range map[string]bool{"plain": true, "held": false} {
+		if r := f.send("POST", "/v1/locks/"+name, "", session...); !strings.Contains(string(r.body), "already holds") {
+			t.Fatalf("got %s", r.body)
+		}
+		v, _, _ := f.m.View(t.Context(), op.ReadOptions{})
+		node := slices.Collect(v.ChildNames("/locks/" + name))[0]
+		if claim := v.Claim("/locks/" + name + "/" + node); (claim == 0) != adopted {
+			t.Errorf("%s has the claim %d", name, claim)
+		}
+	}
 }

@@ -357,6 +357,27 @@ var bugs = []bug{
 		{"internal/recipe/appconfig/appconfig.go", `list = append(list, Difference{key, &v, nil})`, ``},
 	}, "internal/recipe/appconfig"},
 
+	// What a member does for a client that has left.
+	{"claim-no-epoch", "a member's recipe writes for a session that has moved", []edit{
+		{"internal/front/handler/conn.go", `r.Epoch = c.Epoch`, `r.Epoch = 0`},
+	}, "api"},
+	{"write-no-epoch", "a write without a sequence number takes effect after its session has moved", []edit{
+		{"internal/front/ws/write.go", `req.Epoch = c.session.Epoch()`, `req.Epoch = 0`},
+	}, "api"},
+	{"claim-not-adopted", "a resumed or renewed lock stays in the claim of the member that the client has left", []edit{
+		{"internal/front/handler/claim.go", `_, err = c.Do(ctx, &op.Adopt{Path: path})`, ``},
+	}, "api"},
+	{"claim-deletes-adopted", "a late removal deletes a node that another request has taken over", []edit{
+		{"fsm/change.go", `n.claim() != c.claim`, `false`},
+	}, "fsm"},
+	{"claim-unknown-kept", "a write with an unknown outcome isn't withdrawn", []edit{
+		{"internal/front/handler/claim.go", `e.Outcome != op.Refused`, `e.Outcome == op.Decided`},
+	}, "api"},
+	{"cleanup-once", "a stale member gives up removing a waiter", []edit{
+		{"internal/front/handler/claim.go", `case <-changed:`, `case <-changed:
+			return err`},
+	}, "api"},
+
 	// Versions of the state, and settings for all clients.
 	{"raised-early", "the state gets the version of the new release while a member runs the old one", []edit{
 		{"internal/cluster/replica/core/levels.go", `level = min(level, m.Speaks)`, `level = max(level, m.Speaks)`},

@@ -58,6 +58,7 @@ type Frontend struct {
 	Uploads   *Pool // requests whose body hasn't arrived
 	Requests  *Pool
 	Polls     *Pool
+	Cleanups  *Pool // of what clients have left behind in an outage
 	Watches   *Pool
 	Pipelined *Pool
 	Renewals  *Pool // leases in requests that keep many alive; not Pipelined, which a busy client fills
@@ -95,6 +96,7 @@ func New(c Config) *Frontend {
 		Uploads:   &Pool{Name: "uploads", Unit: "requests with unfinished bodies", Option: "max-requests", Total: count(c.Requests)},
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
 		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},
+		Cleanups:  &Pool{Name: "cleanups", Unit: "unfinished cleanups after requests", Option: "max-watches", Total: count(c.Polls + c.Requests)},
 		Watches:   &Pool{Name: "subscriptions", Unit: "watches on connections", Option: "zk-max-watches", Total: count(c.Watches)},
 		Pipelined: &Pool{Name: "ws_requests", Unit: "pipelined requests", Total: count(c.PipelinedRequests)},
 		Renewals:  &Pool{Name: "lease_keepalives", Unit: "unconfirmed keep-alives of leases", Total: count(c.PipelinedRequests)},
@@ -118,7 +120,7 @@ func New(c Config) *Frontend {
 
 // Pools returns all pools, for their metrics.
 func (f *Frontend) Pools() []*Pool {
-	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Watches, f.ZooKeeperWatches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes}
+	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Cleanups, f.Watches, f.ZooKeeperWatches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes}
 }
 
 // LargeAnswer is the size from which an answer is counted. The number of requests limits the memory of smaller ones.

@@ -15,14 +15,17 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Conn is the [recipe.Conn] of a recipe that this member runs in the session of a client. All fields are required, except ID.
+// Conn is the [recipe.Conn] of a recipe that this member runs in the session of a client. All fields are required, except ID and Epoch.
 type Conn struct {
 	Backend frontend.Backend
 	Guard   *access.Guard
 	Timeout time.Duration // of one read or write
 	Client  Client
 	ID      op.SessionID    // 0 for none
+	Epoch   uint64          // of the attachment of the client's connection; 0 for none
 	Ctx     context.Context // ends with the session, not with the client's connection, so that a recipe can still clean up
+
+	claim claim
 }
 
 // Client is what differs between the front ends that use a Conn.
@@ -43,8 +46,9 @@ type Renewer interface {
 }
 
 var (
-	_ lock.Owner  = (*Conn)(nil)
-	_ lock.Logger = (*Conn)(nil)
+	_ lock.Owner   = (*Conn)(nil)
+	_ lock.Logger  = (*Conn)(nil)
+	_ lock.Adopter = (*Conn)(nil)
 )
 
 // Log returns the log of the member.
@@ -57,10 +61,18 @@ func (c *Conn) Session() op.SessionID { return c.ID }
 func (c *Conn) Context() context.Context { return c.Ctx }
 
 // Do executes o in the name of the session.
-func (c *Conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
+func (c *Conn) Do(ctx context.Context, o op.Op) (_ *op.Result, err error) {
+	defer func() { c.claim.record(o, err) }()
+	if err := c.sentAway(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	res := c.Guard.Do(ctx, c.Client.Caller(), &op.Request{Session: c.ID, Op: o})
+	r := &op.Request{Session: c.ID, Claim: c.claim.id, Op: o}
+	if c.Epoch != 0 && HasClaims(c.Backend) {
+		r.Epoch = c.Epoch
+	}
+	res := c.Guard.Do(ctx, c.Client.Caller(), r)
 	if res.Err != nil {
 		return nil, res.Err
 	}
@@ -87,11 +99,27 @@ func (c *Conn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
 	return slices.Collect(session.EphemeralsIn(dir)), nil
 }
 
-func (c *Conn) view(ctx context.Context, ro op.ReadOptions) (*fsm.View, error) {
+func (c *Conn) view(ctx context.Context, ro op.ReadOptions) (_ *fsm.View, err error) {
+	defer func() { c.claim.record(nil, err) }()
+	if err := c.sentAway(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	v, _, err := c.Backend.View(ctx, ro)
 	return v, ReadError(err)
+}
+
+// sentAway returns an error if the member has become stale during a claim. The client then continues at another member at once,
+// and doesn't wait for a cleanup that can't succeed now.
+func (c *Conn) sentAway() error {
+	if !c.claim.wrote {
+		return nil
+	}
+	if stale, _ := c.Guard.Frontend().Stale(); stale != nil {
+		return stale
+	}
+	return nil
 }
 
 // Watch returns the events after from, as this member applies them.

@@ -65,6 +65,9 @@ func RenewTerm(ctx context.Context, x Session, in *spec.ElectionName) (*spec.Ren
 		return nil, err
 	}
 	t, err := lock.InTerm(ctx, x, in.Name)
+	if err == nil {
+		err = x.Adopt(ctx, t.Path, true)
+	}
 	if err != nil {
 		return nil, err
 	}

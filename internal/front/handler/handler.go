@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -38,6 +39,7 @@ type Lister interface {
 // Claimant is the session of a client that acquires something, or releases it.
 type Claimant interface {
 	recipe.Conn
+	lock.Adopter
 	// Connected returns a context that ends when the client goes away.
 	Connected() context.Context
 	// Waiting tells the client how many participants are before it.

@@ -81,6 +81,9 @@ func RenewLock(ctx context.Context, x Session, in *spec.LockToken) (*spec.Renewe
 		return nil, err
 	}
 	g, err := lock.Held(ctx, x, in.Name, in.Token)
+	if err == nil {
+		err = x.Adopt(ctx, g.Path, true)
+	}
 	if err != nil {
 		return nil, err
 	}

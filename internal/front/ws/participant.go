@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -32,7 +33,19 @@ func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.
 			p.Observing().Wait = &k.wait
 		}
 		k.run = func(ctx context.Context, x *recipeConn, k *recipeRequest) (any, *handler.Held, error) {
-			return f(ctx, &participant{x, k}, in)
+			p := &participant{x.Conn, x, k}
+			if i.Method != http.MethodDelete {
+				p.BeginClaim(false)
+			}
+			form, held, err := f(ctx, p, in)
+			if err == nil && x.wait.Err() == nil {
+				return form, held, nil
+			}
+			withdrawn := p.Undelivered(err == nil)
+			if err == nil && withdrawn { // the last frames of the connection may still reach the client
+				return nil, nil, op.Errorf(op.Draining, "the connection is ending; send the request again on another one")
+			}
+			return form, held, err
 		}
 		return k
 	}
@@ -60,6 +73,7 @@ func directory(o *bind.Object, in named) (name, dir string) {
 
 // participant is the session of a connection, as used by one request.
 type participant struct {
+	handler.Conn // a copy of that in recipeConn, with the claim of the request
 	*recipeConn
 	k *recipeRequest
 }
@@ -76,7 +90,8 @@ func (x *participant) Waiting(ahead int) { x.c.moved(x.k, ahead) }
 // Lease is empty: the connection keeps the session alive.
 func (x *participant) Lease(string) spec.Lease { return spec.Lease{} }
 
-// Resume also removes the session from the wait queue where no request of this connection waits.
+// Resume also removes the session from the wait queue where no request of this connection waits. Those nodes belong to
+// earlier claims, so it acts outside of the request's claim.
 func (x *participant) Resume(hold func(op.Zxid) error) (bool, error) {
 	if !x.resumed {
 		return false, nil
@@ -89,7 +104,11 @@ func (x *participant) Resume(hold func(op.Zxid) error) (bool, error) {
 		if !x.left(&h) {
 			continue
 		}
-		if err := hold(h.Token); !errors.Is(err, &op.Error{Code: op.NotHolder}) {
+		err := hold(h.Token)
+		if err == nil {
+			err = x.recipeConn.Adopt(x.Ctx, h.Path, true)
+		}
+		if !errors.Is(err, &op.Error{Code: op.NotHolder}) {
 			return err == nil, err
 		}
 	}
@@ -97,7 +116,7 @@ func (x *participant) Resume(hold func(op.Zxid) error) (bool, error) {
 		if !x.left(&w) {
 			continue
 		}
-		if err := lock.Withdraw(x, w); err != nil {
+		if err := lock.Withdraw(x.recipeConn, w); err != nil {
 			return false, err
 		}
 	}

@@ -70,7 +70,9 @@ func (c *conn) recipeConn() *recipeConn {
 	x := c.recipes.conn
 	if x == nil {
 		x = &recipeConn{c: c, resumed: c.session.resumed}
-		x.Conn = handler.Conn{Backend: c.s.backend, Guard: c.s.guard, Timeout: c.s.limits.RequestTimeout, Client: x, ID: c.session.ID()}
+		x.Conn = handler.Conn{
+			Backend: c.s.backend, Guard: c.s.guard, Timeout: c.s.limits.RequestTimeout, Client: x, ID: c.session.ID(), Epoch: c.session.Epoch(),
+		}
 		x.Ctx, x.end = context.WithCancelCause(context.Background())
 		x.wait, x.hangUp = context.WithCancel(x.Ctx)
 		c.recipes.conn, c.recipes.open = x, make(map[*recipeRequest]bool)

@@ -37,8 +37,11 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 	c.doLater(r, req)
 }
 
-// doLater submits a write, which is answered when it was decided.
+// doLater submits a write, which is answered when it was decided. It has no effect once the session has moved.
 func (c *conn) doLater(r *request, req op.Request) {
+	if req.Seq == 0 && req.Session != 0 && handler.HasClaims(c.s.backend) {
+		req.Epoch = c.session.Epoch()
+	}
 	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), &req)
 	if r.submit == nil {
 		r.submit = frontend.NewSubmitter(c.s.backend, r.decided)
@@ -90,7 +93,7 @@ func (c *conn) checkWrite(w *frame.Write) error {
 		x.Session = c.session.ID()
 	}
 	switch {
-	case verb.Internal() || verb == op.VerbAttach || isRead(verb):
+	case verb.Internal() || verb == op.VerbAttach || verb == op.VerbAdopt || verb == op.VerbWithdraw || isRead(verb):
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
 	case verb == op.VerbOpenZooKeeperSession:
 		return op.Errorf(op.Unsupported, "%s is only available on the ZooKeeper port", verb)

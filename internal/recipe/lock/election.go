@@ -190,6 +190,12 @@ func (e *Election) refuseReentrance(ctx context.Context, p *queuePosition) error
 	}
 	mine, err := e.mine(ctx, p.rank.First)
 	if err == nil && mine {
+		mine, err = e.stillHolds(ctx, p.rank.First, func() (bool, error) {
+			leader, err := LeaderOf(ctx, e.conn, e.c.Name)
+			return leader.Token != 0 && leader.node == p.rank.First, err
+		})
+	}
+	if err == nil && mine {
 		err = &op.Error{
 			Code: op.LockHeld, Outcome: op.Decided, Path: e.dir,
 			Detail: fmt.Sprintf("this session is already the leader as %q", e.c.ID),

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -343,6 +344,13 @@ func (l *Lock) refuseReentrance(ctx context.Context, p *queuePosition) error {
 		case !l.owns(n), l.spec.Scoped && isScoped(n.Data):
 			p.orphan = orphanOf(name, n)
 		default:
+			holds, err := l.stillHolds(ctx, name, func() (bool, error) {
+				record, err := recordOf(ctx, l.conn, l.dir, n.Stat.Czxid)
+				return record != "" || locknode.Shared(name), err // the record of a reader may have been tidied
+			})
+			if !holds {
+				return err
+			}
 			return &op.Error{
 				Code: op.LockHeld, Outcome: op.Decided, Path: l.dir, Detail: fmt.Sprintf(
 					"this session already holds the lock as %q, and locks aren't reentrant; use another owner to wait for it", l.spec.Owner),

@@ -16,6 +16,30 @@ type Owner interface {
 	Ephemerals(ctx context.Context, dir string) ([]string, error)
 }
 
+// Adopter is the Conn of a member. Its session may have nodes from failed requests, which another member is about to delete.
+type Adopter interface {
+	// Adopt prevents that deletion. Without force, it has no effect on a node that a connection holds. The error is not_holder
+	// if the node doesn't exist any more.
+	Adopt(ctx context.Context, path string, force bool) error
+}
+
+// stillHolds reports whether the first participant, which has the same session and owner, holds the lock and will keep it. If not,
+// it was left by a failed request, and the caller can wait for its deletion. granted looks for the record of a grant.
+func (l *waitQueue) stillHolds(ctx context.Context, name string, granted func() (bool, error)) (bool, error) {
+	a, ok := l.conn.(Adopter)
+	if !ok {
+		return true, nil
+	}
+	if ok, err := granted(); !ok || err != nil {
+		return false, err
+	}
+	err := a.Adopt(ctx, op.Join(l.dir, name), false)
+	if errors.Is(err, &op.Error{Code: op.NotHolder}) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // Own returns the participants of the lock or election in dir that belong to the session of c.
 func Own(ctx context.Context, c recipe.Conn, dir string) (holders, waiters []Participant, err error) {
 	paths, err := ephemerals(ctx, c, dir)

@@ -1,0 +1,301 @@
+package api_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/coord/coordtest"
+)
+
+// Tests with real members, of what a member does for a client before, during and after an outage.
+
+// outage is a cluster in a bubble. bad is a follower, which the test cuts off.
+type outage struct {
+	*testing.T
+	*coordtest.Cluster
+	good, bad int
+	client    *http.Client
+}
+
+func inOutage(t *testing.T, name string, test func(o *outage)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := coordtest.Start(t, 3, coordtest.InMemory())
+			client := &http.Client{Transport: &http.Transport{DialContext: c.Dialer(), DisableKeepAlives: true}}
+			test(&outage{t, c, c.Leader(), (c.Leader() + 1) % 3, client})
+		})
+	})
+}
+
+// reply has the fields of the answers that these tests need. It also identifies a session.
+type reply struct {
+	status          int
+	ID              any
+	Session, Secret string
+	Ephemerals      int
+	OK              *reply
+}
+
+// begin sends a request such as "POST /v1/locks/x BODY", in a session unless that is nil.
+func (o *outage) begin(ctx context.Context, member int, in *reply, request string) (*http.Response, error) {
+	words := append(strings.SplitN(request, " ", 3), "")
+	r, _ := http.NewRequestWithContext(ctx, words[0], o.Endpoints()[member]+words[1], strings.NewReader(words[2]))
+	if in != nil {
+		r.Header.Set("Coord-Session", in.Session)
+		r.Header.Set("Coord-Session-Secret", in.Secret)
+	}
+	return o.client.Do(r)
+}
+
+// want sends a request to the good member.
+func (o *outage) want(status int, in *reply, request string) *reply {
+	o.Helper()
+	resp, err := o.begin(o.Context(), o.good, in, request)
+	if err != nil {
+		o.Fatal(err)
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != status {
+		o.Fatalf("%s: %s, not %d: %s", request, resp.Status, status, body)
+	}
+	r := new(reply)
+	json.Unmarshal(body, r)
+	return r
+}
+
+// stay sends a request to the bad member, and stays connected until hangUp. first has the first line of the answer.
+func (o *outage) stay(in *reply, request string) (first *reply, hangUp func()) {
+	ctx, cancel := context.WithCancel(o.Context())
+	first = new(reply)
+	go func() {
+		resp, err := o.begin(ctx, o.bad, in, request)
+		if err != nil {
+			return
+		}
+		defer resp.Body.Close()
+		body := bufio.NewReader(resp.Body)
+		line, _ := body.ReadBytes('\n')
+		json.Unmarshal(line, first)
+		first.status = resp.StatusCode
+		io.Copy(io.Discard, body)
+	}()
+	o.pass(time.Second)
+	return first, func() { cancel(); synctest.Wait() }
+}
+
+func (o *outage) pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// recover ends the outage, and lets the member clean up.
+func (o *outage) recover() {
+	o.Heal()
+	o.pass(4 * time.Second)
+}
+
+func (o *outage) session() *reply {
+	s := o.want(201, nil, `POST /v1/leases {"ttl":"10m"}`)
+	s.Session = fmt.Sprint(s.ID)
+	return s
+}
+
+func (o *outage) wantNodes(s *reply, want bool) {
+	o.Helper()
+	if n := o.want(200, nil, "GET /v1/sessions/"+s.Session).Ephemerals; n > 0 != want {
+		o.Fatalf("the session has %d nodes", n)
+	}
+}
+
+// socket is a WebSocket with JSON.
+type socket struct {
+	*websocket.Conn
+	replies chan *reply
+}
+
+func (o *outage) dial(member int, session string) (*socket, *reply) {
+	d := websocket.Dialer{NetDialContext: o.Dialer()}
+	conn, _, err := d.Dial("ws"+strings.TrimPrefix(o.Endpoints()[member], "http")+"/v1/ws", nil)
+	if err != nil {
+		o.Fatal(err)
+	}
+	o.Cleanup(func() { conn.Close() })
+	s := &socket{conn, make(chan *reply, 100)}
+	go func() {
+		defer close(s.replies)
+		for r := new(reply); conn.ReadJSON(r) == nil; r = new(reply) {
+			s.replies <- r
+		}
+	}()
+	return s, s.ask(`{"id":1,"op":"hello","session":` + session + `}`).OK
+}
+
+func (o *outage) resume(s *reply) *socket {
+	ws, _ := o.dial(o.good, fmt.Sprintf(`{"resume":%q,"secret":%q}`, s.Session, s.Secret))
+	return ws
+}
+
+func (s *socket) ask(message string) *reply {
+	s.WriteMessage(websocket.TextMessage, []byte(message))
+	return <-s.replies
+}
+
+const (
+	lock      = "POST /v1/locks/x"
+	semaphore = "POST /v1/locks/x?limit=1"
+	election  = "POST /v1/elections/x"
+	instance  = "PUT /v1/services/x/instances/i"
+	address   = ` {"address":"10.0.0.1","port":1}`
+	joinGroup = "PUT /v1/groups/x/members/m"
+)
+
+// A client that hangs up or is sent away during an outage has no nodes afterwards.
+func TestOutageLeavesNothing(t *testing.T) {
+	for name, c := range map[string]struct{ holder, request string }{
+		"lock":          {lock, lock + "?wait=9m"},
+		"semaphore":     {semaphore, semaphore + "&wait=9m"},
+		"election":      {election, election + "?wait=9m"},
+		"barrier":       {"", "POST /v1/barriers/x/enter?count=2&wait=9m"},
+		"queue":         {"", "POST /v1/queues/x/receive?wait=9m"},
+		"held lock":     {"", lock + "?hold"},
+		"held group":    {"", joinGroup + "?hold"},
+		"held instance": {"", instance + "?hold" + address},
+	} {
+		inOutage(t, name, func(o *outage) {
+			if c.holder != "" {
+				o.want(201, o.session(), c.holder)
+			}
+			for _, hangsUp := range []bool{true, false} {
+				s := o.session()
+				_, hangUp := o.stay(s, c.request)
+				o.wantNodes(s, true)
+				o.Partition(o.bad)
+				o.pass(2 * time.Second)
+				if hangsUp {
+					hangUp()
+				}
+				o.pass(12 * time.Second)
+				o.recover()
+				o.wantNodes(s, false)
+			}
+		})
+	}
+}
+
+// The same applies to a session that was opened for the request.
+func TestOutageClosesSession(t *testing.T) {
+	inOutage(t, "holder and waiter", func(o *outage) {
+		o.stay(nil, lock+"?hold&ttl=10m")
+		waiter, _ := o.stay(nil, lock+"?wait=9m&ttl=10m")
+		o.Partition(o.bad)
+		o.pass(7 * time.Second)
+		if waiter.status != 503 {
+			o.Errorf("the waiter wasn't sent away: %+v", waiter)
+		}
+		o.pass(15 * time.Second)
+		o.recover()
+		o.want(201, nil, lock)
+	})
+}
+
+// A client gets at another member what it has waited for or held. The first member doesn't take it back, whether its removal is
+// on its way (a short outage) or still to be sent.
+func TestMovedClientKeepsGrant(t *testing.T) {
+	for _, length := range []time.Duration{0, 12 * time.Second} {
+		for verb, request := range map[string]string{"lock": lock, "campaign": election} {
+			release := strings.Replace(request, "POST", "DELETE", 1)
+			inOutage(t, fmt.Sprint("WebSocket ", verb, " ", length), func(o *outage) {
+				holder, message := o.session(), `{"id":2,"op":"`+verb+`","name":"x"}`
+				o.want(201, holder, request)
+				first, s := o.dial(o.bad, `{"ttl":"10m"}`)
+				first.ask(message)
+				o.Partition(o.bad)
+				first.Close()
+				o.want(200, holder, release)
+				o.pass(length)
+				if r := o.resume(s).ask(message); r.OK == nil {
+					o.Fatalf("got %+v", r)
+				}
+				o.recover()
+				o.want(409, nil, request+"?wait=1s")
+			})
+			inOutage(t, fmt.Sprint("HTTP asks again ", verb, " ", length), func(o *outage) {
+				holder, s := o.session(), o.session()
+				o.want(201, holder, request)
+				_, hangUp := o.stay(s, request+"?wait=9m")
+				o.Partition(o.bad)
+				hangUp()
+				o.want(200, holder, release)
+				o.pass(length)
+				time.AfterFunc(time.Second, o.Heal)
+				o.want(201, s, request+"?wait=1m")
+				o.recover()
+				o.want(409, nil, request+"?wait=1s")
+			})
+			inOutage(t, fmt.Sprint("HTTP renews ", verb, " ", length), func(o *outage) {
+				s, hangUp := o.stay(nil, request+"?hold&ttl=10m")
+				o.Partition(o.bad)
+				hangUp()
+				o.pass(length)
+				o.want(200, s, request+"/renew")
+				o.recover()
+				o.want(200, s, request+"/renew")
+			})
+		}
+		for request, body := range map[string]string{joinGroup: "", instance: address} {
+			inOutage(t, fmt.Sprint(request, " ", length), func(o *outage) {
+				s := o.session()
+				_, hangUp := o.stay(s, request+"?hold"+body)
+				o.Partition(o.bad)
+				hangUp()
+				o.pass(length)
+				o.want(map[string]int{joinGroup: 201, instance: 200}[request], s, request+body)
+				o.recover()
+				o.wantNodes(s, true)
+			})
+		}
+	}
+}
+
+// A write that waits at a member has no effect after the session has moved. A waiter leaves although its session has moved.
+func TestMovedSession(t *testing.T) {
+	inOutage(t, "write", func(o *outage) {
+		first, s := o.dial(o.bad, `{"ttl":"10m"}`)
+		o.Partition(o.bad)
+		first.WriteMessage(websocket.TextMessage, []byte(`{"id":2,"op":"create","path":"/late","kind":"ephemeral"}`))
+		o.resume(s)
+		o.recover()
+		o.wantNodes(s, false)
+	})
+	inOutage(t, "release", func(o *outage) {
+		first, s := o.dial(o.bad, `{"ttl":"10m"}`)
+		first.ask(`{"id":2,"op":"lock","name":"x"}`)
+		o.Partition(o.bad)
+		first.WriteMessage(websocket.TextMessage, []byte(`{"id":3,"op":"unlock","name":"x"}`))
+		if r := o.resume(s).ask(`{"id":2,"op":"lock","name":"x"}`); r.OK == nil {
+			o.Fatalf("got %+v", r)
+		}
+		o.recover()
+		o.wantNodes(s, true)
+	})
+	inOutage(t, "waiter", func(o *outage) {
+		o.want(201, o.session(), lock)
+		first, s := o.dial(o.bad, `{"ttl":"10m"}`)
+		first.ask(`{"id":2,"op":"lock","name":"x"}`)
+		o.wantNodes(s, true)
+		o.resume(s)
+		o.pass(time.Second)
+		o.wantNodes(s, false)
+	})
+}
