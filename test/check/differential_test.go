@@ -37,10 +37,7 @@ func TestAgainstMachine(t *testing.T) {
 }
 
 // untested has the operations that Namespace doesn't implement.
-var untested = map[op.Verb]bool{
-	op.VerbSetACL: true, op.VerbGetACL: true, op.VerbSetDeadlines: true,
-	op.VerbAdopt: true, op.VerbWithdraw: true,
-}
+var untested = map[op.Verb]bool{op.VerbSetACL: true, op.VerbGetACL: true, op.VerbSetDeadlines: true}
 
 func compareMachines(t *testing.T, g *requests, seen map[string]int) {
 	m, ns := fsm.New(), NewNamespace()
@@ -101,7 +98,10 @@ func (g *requests) chance(percent int) bool { return g.IntN(100) < percent }
 func (g *requests) request(ns *Namespace) *op.Request {
 	r := &op.Request{Op: g.op(ns)}
 	if g.chance(60) {
-		r.Session = g.session(ns)
+		r.Session, r.Claim = g.session(ns), g.Uint64N(3)
+	}
+	if g.chance(5) {
+		r.Epoch = g.Uint64N(3)
 	}
 	switch {
 	case g.chance(30) && r.Session != 0:
@@ -164,6 +164,9 @@ func (g *requests) data() []byte { return [][]byte{nil, {}, []byte("x"), []byte(
 func (g *requests) op(ns *Namespace) op.Op {
 	if g.chance(20) {
 		return &op.Txn{If: g.list(g.check, ns, 2), Then: g.list(g.change, ns, 4), Else: g.list(g.change, ns, 1)}
+	}
+	if g.chance(8) {
+		return []op.Op{&op.Adopt{Path: g.path(ns)}, &op.Withdraw{}}[g.IntN(2)]
 	}
 	if g.chance(35) {
 		return g.sessionOp(ns)

@@ -38,6 +38,7 @@ type node struct {
 	kind                op.NodeKind
 	ttl                 time.Duration
 	owner               op.SessionID
+	claim               uint64   // of an ephemeral node
 	touched             uint64   // value of clock when the node was created or, with a time to live, last written
 	creates             uint64   // number of children ever created
 	children            []string // sorted names; never changed in place
@@ -140,11 +141,26 @@ func (n *Namespace) stamp(res op.Result) op.Result {
 func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 	switch x := o.(type) {
 	case *op.Create:
-		return n.create(r.Session, x)
+		res := n.create(r.Session, x)
+		if res.Err == nil && res.Stat.Version == 0 { // not replaced
+			n.claim(r, res.Path, r.Claim)
+		}
+		return res
 	case *op.Set:
-		return n.set(x)
+		res := n.set(x)
+		if res.Err == nil && r.Claim != 0 {
+			n.claim(r, x.Path, r.Claim)
+		}
+		return res
 	case *op.Delete:
+		if at := n.nodes[x.Path]; n.owns(r, x.Path) && r.Claim != 0 && at.claim != r.Claim && at.meets(x.If) == op.OK {
+			return no(op.Superseded)
+		}
 		return n.delete(x)
+	case *op.Adopt:
+		return n.adopt(r, x)
+	case *op.Withdraw:
+		return n.withdraw(r)
 	case *op.Lead:
 		return n.takeTerm(r.Session, x)
 	case *op.Txn:

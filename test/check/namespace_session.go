@@ -35,6 +35,8 @@ func (n *Namespace) admit(r *op.Request) op.Result {
 	switch {
 	case r.Seq != 0:
 		return n.sequenced(r)
+	case r.Epoch != 0 && n.sessions[r.Session] != nil && r.Epoch != n.sessions[r.Session].epoch:
+		return n.refuse(op.Superseded, op.Refused)
 	case r.Key != nil:
 		return n.keyed(r)
 	}
@@ -169,8 +171,58 @@ func (n *Namespace) close(r *op.Request, x *op.CloseSession) op.Result {
 	case r.Session != x.Session && !x.Killed:
 		return no(op.Denied)
 	}
+	if claimed, others := n.claimed(r); r.Claim != 0 && others && len(claimed) == 0 {
+		return no(op.Superseded)
+	}
 	n.end(x.Session, !x.Killed)
 	return op.Result{Count: 1}
+}
+
+// owns reports whether a node belongs to the session of a request.
+func (n *Namespace) owns(r *op.Request, path string) bool {
+	return r.Session != 0 && n.nodes[path].owner == r.Session
+}
+
+// claim sets the claim of a node if it belongs to the session of a request.
+func (n *Namespace) claim(r *op.Request, path string, claim uint64) {
+	if at := n.nodes[path]; n.owns(r, path) {
+		at.claim = claim
+		n.nodes[path] = at
+	}
+}
+
+// claimed returns the sorted nodes of a request's session that have its claim, and whether the session has other nodes.
+func (n *Namespace) claimed(r *op.Request) (paths []string, others bool) {
+	for path, at := range n.nodes {
+		switch {
+		case !n.owns(r, path):
+		case at.claim == r.Claim:
+			paths = append(paths, path)
+		default:
+			others = true
+		}
+	}
+	slices.Sort(paths)
+	return paths, others
+}
+
+func (n *Namespace) adopt(r *op.Request, x *op.Adopt) op.Result {
+	if !n.owns(r, x.Path) {
+		return no(op.NoNode)
+	}
+	n.claim(r, x.Path, 0)
+	return op.Result{}
+}
+
+func (n *Namespace) withdraw(r *op.Request) op.Result {
+	if r.Session == 0 || r.Claim == 0 {
+		return no(op.BadRequest)
+	}
+	paths, _ := n.claimed(r)
+	for _, path := range paths {
+		n.remove(path)
+	}
+	return op.Result{Count: int64(len(paths))}
 }
 
 // end ends a session and deletes its ephemeral nodes, sorted by path. Nodes with a time to live remain, unless the
