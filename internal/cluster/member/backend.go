@@ -52,7 +52,13 @@ func (m *Member) Access() *fsm.Access {
 }
 
 // Stale returns why this member can't serve current data, or nil; see replica.Replica.Stale.
+//
+// A member that has stopped is stale, so that front ends give up the requests that it will never answer. Their sweeps find that;
+// changed isn't closed for it.
 func (m *Member) Stale() (why *op.Error, changed <-chan struct{}) {
+	if m.stopped.Load() {
+		return op.Errorf(op.Draining, "this member is stopping; ask another one"), nil
+	}
 	if r := m.replica.Load(); r != nil {
 		return r.Stale()
 	}

@@ -23,6 +23,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/suspend"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
@@ -89,6 +90,7 @@ type Member struct {
 
 	replica atomic.Pointer[replica.Replica] // nil until the member has a cluster
 	started chan struct{}                   // closed when replica is set
+	stopped atomic.Bool                     // Run has returned
 	intro   atomic.Pointer[peer.PeerInfo]
 	waiting atomic.Pointer[peer.Wait] // what the first start waits for, until the cluster exists
 
@@ -169,6 +171,9 @@ func (m *Member) prepare() (err error) {
 		Conditions:   m.conditions,
 		Dial:         m.cfg.Dial,
 		TLS:          m.cfg.TLS,
+
+		MaxLevel:      cmp.Or(m.cfg.Replica.MaxLevel, fsm.MaxLevel),
+		SlowRoundTrip: cmp.Or(m.cfg.Replica.Tick, replica.DefaultTick) * time.Duration(cmp.Or(m.cfg.Replica.ElectionTicks, replica.DefaultElectionTicks)) / 2,
 
 		RoundTrip:    m.roundTrip,
 		Introduction: m.introduction,
@@ -277,6 +282,7 @@ func (m *Member) Close() error { return m.store.Close() }
 
 // Run runs the member until ctx ends, and then returns nil, or until an error. It closes the data directory.
 func (m *Member) Run(ctx context.Context) (err error) {
+	defer m.stopped.Store(true)
 	defer func() {
 		if err == nil {
 			err = unlessFull(m.rememberPeers())

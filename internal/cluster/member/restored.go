@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -27,15 +28,19 @@ func (m *Member) foundRestored(ctx context.Context) error {
 	if m.recovered.Checkpoint == nil || m.store.LastIndex() != storage.RestoredIndex || len(m.cfg.Members) == 1 {
 		return nil
 	}
+	state, err := loadState(m.store)
+	if err != nil {
+		return fmt.Errorf("couldn't load the restored data: %w", err)
+	}
 	for {
-		founders, waiting, failures := m.network.Founders(ctx, *m.intro.Load(), m.cfg.Members)
+		founders, waiting, failures := m.network.Founders(ctx, *m.intro.Load(), m.cfg.Members, state.Level())
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if founders != nil {
 			m.restoreWaits.Store(nil)
 			m.conditions.Clear(condition.Restored, "")
-			return m.setVoters(founders)
+			return m.setVoters(state, founders)
 		}
 		m.restoreWaits.Store(&waiting)
 		m.conditions.Raise(condition.Restored, "", waiting, "error", failures)
@@ -48,11 +53,7 @@ func (m *Member) foundRestored(ctx context.Context) error {
 
 // setVoters replaces the restored checkpoint by one in which all members of the list vote. The initial configuration
 // that others get when they join still has only this member, so that they can't elect a leader without the data.
-func (m *Member) setVoters(list []peer.Member) error {
-	state, err := loadState(m.store)
-	if err != nil {
-		return fmt.Errorf("couldn't load the restored data: %w", err)
-	}
+func (m *Member) setVoters(state *fsm.Machine, list []peer.Member) error {
 	voters, conf := new(op.InitMembers), new(raftpb.ConfState)
 	for i, p := range list {
 		if p.ID == 0 {

@@ -217,6 +217,22 @@ func (s *rack) expectReason(i int, words ...string) {
 	}
 }
 
+// A member of an older release would refuse the snapshot, so it is no part of the majority until it is upgraded.
+func TestRestoredMemberSkipsOlderReleases(t *testing.T) {
+	inRack(t, 3, func(s *rack) {
+		s.startRestored(0)
+		s.machines[1].cfg.Replica.MaxLevel = fsm.MaxLevel - 1
+		s.startEmpty(1)
+		s.expectWriters("")
+		s.expectReason(0, "n2 runs an older release")
+		s.startEmpty(2)
+		s.expectWriters("n1 n3")
+		s.machines[1].cfg.Replica.MaxLevel = 0
+		s.restart(1)
+		s.expectWriters("n1 n2 n3")
+	})
+}
+
 // A restored member serves with a majority and never without one. The other members join when they start.
 func TestRestoredMemberNeedsAMajority(t *testing.T) {
 	for _, restoredWith := range []int{1, 5} {

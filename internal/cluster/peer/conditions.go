@@ -3,7 +3,12 @@ package peer
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -16,6 +21,13 @@ const olderCopy = "an older copy"
 type handshakeError struct{ error }
 
 func (e handshakeError) Unwrap() error { return e.error }
+
+// isLinkError reports whether a connection ended without an answer. A proxy or a tunnel accepts connections that it can't carry,
+// so that says nothing about the member behind it.
+func isLinkError(err error) bool {
+	return slices.ContainsFunc([]error{io.EOF, io.ErrUnexpectedEOF, os.ErrDeadlineExceeded, syscall.ECONNRESET, syscall.EPIPE},
+		func(link error) bool { return errors.Is(err, link) })
+}
 
 // reportMissing raises the condition that explains why there is no stream.
 func (p *peer) reportMissing(err error) {
@@ -31,7 +43,7 @@ func (p *peer) reportMissing(err error) {
 	case answers:
 		p.missing.Raise(condition.PeerRefuses, name, err.Error())
 	default:
-		p.missing.Raise(condition.PeerUnreachable, name, err.Error())
+		p.missing.Raise(condition.PeerUnreachable, name, fmt.Sprintf("the link from %s to %s fails: %v", p.self.Name, name, err))
 	}
 }
 
@@ -72,7 +84,7 @@ func (p *peer) complete() bool { return int(p.open.Load()) == 2*len(classes) }
 // meetAny returns nil if a member answers at one of the peer's addresses, even with a refusal.
 func (p *peer) meetAny(ctx context.Context) (failures error) {
 	for _, addr := range *p.addrs.Load() {
-		_, err := Meet(ctx, p.dialer(), addr, p.net.cfg.Introduction())
+		_, err := Meet(ctx, p.dialer(smallPackets), addr, p.net.cfg.Introduction())
 		if _, refused := errors.AsType[*RefusedError](err); err == nil || refused || errors.Is(err, ErrRemoved) {
 			return nil
 		}

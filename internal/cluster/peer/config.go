@@ -121,6 +121,12 @@ type Config struct {
 	Dial   Dial
 	TLS    TLS // requires NameOf
 
+	// MaxLevel is the highest state version that this member supports. A restored member asks for it.
+	MaxLevel uint32
+
+	// SlowRoundTrip is the lasting round-trip time from which a link is a condition; 0 for none.
+	SlowRoundTrip time.Duration
+
 	// RoundTrip is called with each round-trip time measured on an Urgent stream. It may be nil.
 	RoundTrip func(id uint64, d time.Duration)
 
@@ -129,11 +135,11 @@ type Config struct {
 	BulkQueue        QueueLimit    // for each peer, default 48 MiB and 4,096 frames
 	MaxSnapshot      int64         // maximum size of a transfer, default 64 GiB
 	MaxPending       int           // accepted connections that haven't identified themselves, default 256; above that, the oldest one is closed
-	DialTimeout      time.Duration // default 2 s
+	DialTimeout      time.Duration // default 2 s; see dialTimeout
 	HandshakeTimeout time.Duration // for the whole handshake, default 5 s
-	WriteTimeout     time.Duration // for each 256 KiB, default 5 s
+	WriteTimeout     time.Duration // for an answer to a ping or a snapshot, default 5 s; data has none, see wire
 	PingInterval     time.Duration // default 1 s
-	SilenceTimeout   time.Duration // a connection without any data for that long is closed, default 5 s, at least 3 pings
+	SilenceTimeout   time.Duration // a connection without any data for that long is closed, default 5 s, at least 3 pings; see wire
 	MinBackoff       time.Duration // shortest pause between attempts to connect, default 50 ms; it doubles each time, with jitter
 	MaxBackoff       time.Duration // default 2 s
 }
@@ -149,7 +155,7 @@ const (
 	maxReason   = 1 << 10   // bytes of the reason for a refusal
 	maxHeader   = 1 << 20   // bytes of a snapshot's header
 	chunkSize   = 256 << 10 // bytes of a snapshot in one frame
-	writeSize   = 256 << 10 // bytes for which one write deadline applies
+	writeSize   = 256 << 10 // bytes that a stream takes from its queue at once
 	bufferSize  = 64 << 10  // of the reader and writer of each connection
 	firstAlloc  = 1 << 20   // maximum that is allocated based on a length alone; enough for a full batch of log entries
 	logInterval = 10 * time.Second

@@ -16,6 +16,8 @@
 //     greeting takes effect before this check.
 //   - If the process of another member ends, its connections close, which is detected at once. A frozen or unreachable
 //     member is detected after Config.SilenceTimeout.
+//   - A stream on which data arrives is never broken, however slow the link is. A link that is slow, or loses large
+//     packets, is a condition. Urgent streams use small packets, and so do the others while large ones are lost.
 //   - Memory use is limited, whatever arrives on the port. Lengths are checked before memory is allocated, and large
 //     frames are allocated as they arrive. The number and lifetime of connections without a completed handshake are
 //     limited.

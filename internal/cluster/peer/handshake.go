@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -14,23 +15,32 @@ import (
 // connect opens a connection to the peer for one role and makes the handshake. The connection is closed when ctx ends,
 // unless stop was called before.
 func (p *peer) connect(ctx context.Context, r role) (conn net.Conn, theirs Identity, stop func() bool, err error) {
-	addrs, first := *p.addrs.Load(), int(p.reached.Load())
+	return p.connectWith(ctx, r, p.packetsFor(r))
+}
+
+func (p *peer) connectWith(ctx context.Context, r role, size packetSize) (conn net.Conn, theirs Identity, stop func() bool, err error) {
+	known, timeout := *p.addrs.Load(), p.dialTimeout(r)
 	var failures []error
-	for i := range addrs {
-		at := (first + i) % len(addrs)
-		if conn, theirs, stop, err = p.connectTo(ctx, addrs[at], r); err == nil {
-			p.reached.Store(int32(at))
+	for _, addr := range p.candidates(known) {
+		conn, theirs, stop, err = p.connectTo(ctx, addr, r, size, timeout)
+		if err == nil {
+			p.attempts[r].Store(0)
+			if last := p.reached.Swap(&addr); !slices.Contains(known, addr) && (last == nil || *last != addr) {
+				p.log.Info("the name of a peer doesn't lead to it; using the address from which it has connected", "address", addr)
+			}
 			return conn, theirs, stop, nil
 		}
-		failures = append(failures, err)
+		if slices.Contains(known, addr) { // the failure of a guess would mislead
+			failures = append(failures, err)
+		}
 	}
 	return nil, Identity{}, nil, cmp.Or(errors.Join(failures...), errors.New("its address is unknown; add it to the cluster list"))
 }
 
-func (p *peer) connectTo(ctx context.Context, addr string, r role) (conn net.Conn, theirs Identity, stop func() bool, err error) {
-	dialing, cancel := context.WithTimeout(ctx, p.net.cfg.DialTimeout)
+func (p *peer) connectTo(ctx context.Context, addr string, r role, size packetSize, timeout time.Duration) (conn net.Conn, theirs Identity, stop func() bool, err error) {
+	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err = p.dialer()(dialing, addr)
+	conn, err = p.dialer(size)(dialing, addr)
 	if err != nil {
 		return nil, Identity{}, nil, fmt.Errorf("couldn't dial %s: %w", addr, err)
 	}
@@ -40,7 +50,11 @@ func (p *peer) connectTo(ctx context.Context, addr string, r role) (conn net.Con
 	if err != nil {
 		stop()
 		conn.Close()
-		return nil, Identity{}, nil, handshakeError{fmt.Errorf("couldn't open the %v stream to %s: %w", r, addr, err)}
+		err = fmt.Errorf("couldn't open the %v stream to %s: %w", r, addr, err)
+		if !isLinkError(err) {
+			err = handshakeError{err}
+		}
+		return nil, Identity{}, nil, err
 	}
 	return conn, theirs, stop, nil
 }
@@ -106,7 +120,7 @@ func (n *Network) admit(ctx context.Context, raw net.Conn) {
 		n.log.Debug("refused a connection on the peer port", "remote", conn.RemoteAddr().String(), "error", err)
 	case err != nil:
 		n.logRefused(raw, err)
-	case p == nil: // a Meet was answered
+	case p == nil: // a question was answered
 	case g.role == roleSnapshot:
 		p.receiveSnapshot(ctx, conn)
 	default:
@@ -114,10 +128,13 @@ func (n *Network) admit(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// acceptHandshake is the acceptor's part of the handshake. It returns no peer for a Meet.
+// acceptHandshake is the acceptor's part of the handshake. It returns no peer for a Meet or the question for the level.
 func (n *Network) acceptHandshake(ctx context.Context, conn net.Conn, o opening) (*peer, hello, error) {
 	if o.version == protocolVersion && o.kind == openMeet {
 		return nil, hello{}, n.answerMeet(ctx, conn, o.body)
+	}
+	if o.version == protocolVersion && o.kind == openLevel {
+		return nil, hello{}, n.answerLevel(conn, string(o.body))
 	}
 	p, g, err := n.identify(conn, o)
 	if err != nil {

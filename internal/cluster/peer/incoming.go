@@ -11,8 +11,11 @@ func (p *peer) receive(conn net.Conn, class Class, boot uint64) {
 	if !p.addStream(s) {
 		return
 	}
+	if class == Urgent {
+		defer p.noteSource(conn)()
+	}
 	p.wake() // the peer has reached us, so we can probably reach it
-	err := p.hand(newAnsweringWire(p.wire(conn), 2*p.net.cfg.PingInterval))
+	err := p.hand(newAnsweringWire(p.wire(conn), p.net.cfg.PingInterval*3/2))
 	close(s.done)
 	p.removeStream(s)
 	p.streamLog.Do(func() { p.log.Info("stream from peer ended", "class", class.String(), "error", err) })

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/socket"
@@ -23,6 +24,10 @@ type outgoing struct {
 
 	writing sync.Mutex  // held while send writes
 	idle    *idleStream // nil while send can't write
+
+	// Times as the Network's age.
+	heard    atomic.Int64 // of the last answer; 0 without a stream
+	answered atomic.Int64 // at which the last answered ping was queued
 
 	// Only run uses these fields.
 	backoff time.Duration
@@ -58,7 +63,7 @@ func (o *outgoing) run(ctx context.Context) {
 }
 
 func (o *outgoing) logMissing(err error) {
-	if o.class != Urgent || time.Since(o.broken) < quietPeriod { // one stream speaks for both
+	if time.Since(o.broken) < quietPeriod || o.class == Bulk && !o.peer.out[Urgent].flows() { // the urgent stream reports that
 		o.peer.log.Debug("no stream to peer", "class", o.class.String(), "error", err)
 		return
 	}
@@ -100,11 +105,12 @@ func (o *outgoing) connectAndServe(ctx context.Context) (time.Duration, error) {
 		conn.Close()
 		return 0, errors.New(o.peer.older(theirs.Boot))
 	}
-	if o.class == Urgent {
-		o.peer.missing.Clear()
-	}
-	stood := time.Now()
+	o.peer.missing.Clear() // if the other stream is still missing, its next attempt says so
+	stood, now := time.Now(), int64(o.peer.net.age())
+	o.answered.Store(now)
+	o.heard.Store(now)
 	err = o.serve(conn)
+	o.heard.Store(0)
 	o.peer.drops.Add(uint64(o.queue.stop()))
 	close(s.done)
 	o.peer.removeStream(s)
@@ -114,6 +120,7 @@ func (o *outgoing) connectAndServe(ctx context.Context) (time.Duration, error) {
 // serve writes queued frames and reads the answers until one of them fails. It returns the first error.
 func (o *outgoing) serve(conn net.Conn) error {
 	w := o.peer.wire(conn)
+	w.stall = 0
 	var silence error
 	ended := make(chan struct{})
 	go func() {
@@ -136,7 +143,8 @@ func (o *outgoing) write(conn *wire, ended <-chan struct{}) error {
 	ping := time.NewTicker(o.peer.net.cfg.PingInterval)
 	defer ping.Stop()
 	var batch []Frame
-	err := o.ping(w)
+	var err error
+	o.queue.push(o.peer.net.ping())
 	var idle *idleStream
 	if raw := socket.Of(conn.Conn); raw != nil {
 		idle = &idleStream{socket.NewWriter(raw), w, conn}
@@ -149,10 +157,9 @@ func (o *outgoing) write(conn *wire, ended <-chan struct{}) error {
 			return nil
 		case <-o.queue.ready:
 			o.setIdle(nil)
-			batch, err = o.drain(w, batch)
+			batch, err = o.drain(w, batch, ping.C)
 		case <-ping.C:
-			o.setIdle(nil)
-			err = o.ping(w)
+			o.queue.push(o.peer.net.ping())
 		}
 	}
 	return err
@@ -190,8 +197,13 @@ func (o *outgoing) send(f Frame) bool {
 }
 
 // drain writes all queued frames and then flushes, so that many small frames need only one system call.
-func (o *outgoing) drain(w *bufio.Writer, batch []Frame) ([]Frame, error) {
+func (o *outgoing) drain(w *bufio.Writer, batch []Frame, ping <-chan time.Time) ([]Frame, error) {
 	for {
+		select {
+		case <-ping: // under constant load, drain never returns
+			o.queue.push(o.peer.net.ping())
+		default:
+		}
 		batch = o.queue.take(batch[:0])
 		if len(batch) == 0 {
 			return batch, w.Flush()
@@ -203,16 +215,6 @@ func (o *outgoing) drain(w *bufio.Writer, batch []Frame) ([]Frame, error) {
 		}
 		o.queue.release(batch)
 	}
-}
-
-// ping sends the time since the start of this process, which the answer repeats. The round-trip time can therefore be
-// computed without storing anything.
-func (o *outgoing) ping(w *bufio.Writer) error {
-	age := binary.BigEndian.AppendUint64(nil, uint64(time.Since(o.peer.net.began)))
-	if err := writeFrame(w, kindPing, age); err != nil {
-		return err
-	}
-	return w.Flush()
 }
 
 // listen reads the answers of the other member. An outgoing stream receives nothing else.
@@ -228,11 +230,13 @@ func (o *outgoing) listen(conn *wire) error {
 		case len(f.Payload) == 8:
 			o.measure(time.Duration(binary.BigEndian.Uint64(f.Payload)))
 		}
+		o.heard.Store(int64(o.peer.net.age()))
 	}
 }
 
 func (o *outgoing) measure(sent time.Duration) {
-	rtt := time.Since(o.peer.net.began) - sent
+	o.answered.Store(int64(sent))
+	rtt := o.peer.net.age() - sent
 	if o.class != Urgent || rtt <= 0 || rtt > time.Hour {
 		return
 	}

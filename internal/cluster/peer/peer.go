@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,9 +24,14 @@ type peer struct {
 	out  [Bulk + 1]*outgoing // by class
 
 	addrs   atomic.Pointer[[]string]
-	reached atomic.Int32    // index of the address that worked last
-	life    context.Context // ends when SetPeers drops the member
+	reached atomic.Pointer[string]     // the address that worked last
+	source  atomic.Pointer[netip.Addr] // of the peer's urgent stream to this member; nil without one
+	life    context.Context            // ends when SetPeers drops the member
 	drop    context.CancelFunc
+
+	attempts       [roleSnapshot + 1]atomic.Uint32 // to connect since the last success, by role
+	losesLarge     atomic.Bool                     // the link loses large packets
+	transferFailed atomic.Bool                     // a snapshot didn't arrive, and the link wasn't tested since
 
 	received  atomic.Uint64
 	sent      atomic.Uint64
@@ -90,6 +96,7 @@ func (p *peer) run(ctx context.Context) {
 	for _, class := range classes {
 		tasks.Go(func() { p.out[class].run(ctx) })
 	}
+	tasks.Go(func() { p.watchLink(ctx) })
 	if p.net.cfg.Introduction != nil {
 		tasks.Go(func() { p.probe(ctx) })
 		p.introduce(ctx)
@@ -107,14 +114,12 @@ func (p *peer) introduce(ctx context.Context) {
 			continue
 		}
 		for _, addr := range *p.addrs.Load() {
-			if _, err := Meet(ctx, p.dialer(), addr, cfg.Introduction()); errors.Is(err, ErrRemoved) {
+			if _, err := Meet(ctx, p.dialer(smallPackets), addr, cfg.Introduction()); errors.Is(err, ErrRemoved) {
 				cfg.Removed()
 			}
 		}
 	}
 }
-
-func (p *peer) dialer() Dial { return p.net.cfg.TLS.dialer(p.net.cfg.Dial, p.net.nameOf(p.id)) }
 
 // wake shortens the pause before the next attempts to connect.
 func (p *peer) wake() {
@@ -190,7 +195,7 @@ func (p *peer) downIfLast() {
 
 func (p *peer) wire(conn net.Conn) *wire {
 	cfg := &p.net.cfg
-	return &wire{Conn: conn, silence: cfg.SilenceTimeout, stall: cfg.WriteTimeout, received: &p.received, sent: &p.sent}
+	return &wire{Conn: conn, silence: cfg.SilenceTimeout, rtt: &p.rtt, stall: cfg.WriteTimeout, received: &p.received, sent: &p.sent}
 }
 
 func (p *peer) stats() PeerStats {

@@ -97,24 +97,33 @@ func Meet(ctx context.Context, dial Dial, addr string, mine PeerInfo) (PeerInfo,
 	if err := mine.validate(); err != nil {
 		return PeerInfo{}, err
 	}
+	body, err := ask(ctx, dial, addr, openMeet, mine.encode())
+	if err != nil {
+		return PeerInfo{}, err
+	}
+	return decodePeerInfo(body)
+}
+
+// ask sends one opening on a new connection, and returns the body of the answer, which has the same type.
+func ask(ctx context.Context, dial Dial, addr string, kind uint8, question []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, meetTimeout)
 	defer cancel()
 	conn, err := dial(ctx, addr)
 	if err != nil {
-		return PeerInfo{}, fmt.Errorf("couldn't dial %s: %w", addr, err)
+		return nil, fmt.Errorf("couldn't dial %s: %w", addr, err)
 	}
 	defer conn.Close()
 	defer closeOn(ctx, conn)()
 	deadline, _ := ctx.Deadline()
 	if err := conn.SetDeadline(deadline); err != nil {
-		return PeerInfo{}, err
+		return nil, err
 	}
-	if err := send(conn, openMeet, mine.encode()); err != nil {
-		return PeerInfo{}, fmt.Errorf("couldn't contact the member at %s: %w", addr, err)
+	if err := send(conn, kind, question); err != nil {
+		return nil, fmt.Errorf("couldn't contact the member at %s: %w", addr, err)
 	}
-	body, err := expect(conn, openMeet)
+	body, err := expect(conn, kind)
 	if err != nil {
-		return PeerInfo{}, fmt.Errorf("couldn't get an answer from %s: %w", addr, err)
+		return nil, fmt.Errorf("couldn't get an answer from %s: %w", addr, err)
 	}
-	return decodePeerInfo(body)
+	return body, nil
 }

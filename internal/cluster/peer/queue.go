@@ -71,7 +71,7 @@ func (q *queue) release(batch []Frame) {
 	clear(batch)
 }
 
-// start opens the empty queue. stop closes it and returns the number of frames that were in it.
+// start opens the empty queue. stop closes it and returns the number of the caller's frames that were in it.
 func (q *queue) start() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -82,6 +82,11 @@ func (q *queue) stop() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	lost := q.count
+	for _, f := range q.frames {
+		if f.Kind == kindPing {
+			lost--
+		}
+	}
 	q.open, q.frames, q.bytes, q.count = false, nil, 0, 0
 	return lost
 }

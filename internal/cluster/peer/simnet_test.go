@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -18,6 +19,14 @@ type simnet struct {
 	frozen    chan struct{} // if not nil, no data moves until it is closed
 	rate      int           // bytes per second in each direction of a connection, 0 for no limit
 	dials     int
+
+	delay  time.Duration // in each direction
+	buffer int           // bytes that a sender can write at once; as in Linux, it then waits until a third is free
+	lose   int           // each lose-th piece is lost, and delays the line until TCP repeats it; 0 for none
+	mtu    bool          // large packets are lost, so that a line stands still at its first one
+
+	source  string        // the IP address that the acceptor sees
+	resolve time.Duration // that each dial takes
 }
 
 func newSimnet() *simnet { return &simnet{listeners: make(map[string]*simListener)} }
@@ -25,6 +34,7 @@ func newSimnet() *simnet { return &simnet{listeners: make(map[string]*simListene
 // line is a connection: two pipes, and goroutines that copy the bytes between them.
 type line struct {
 	addr   string
+	size   packetSize
 	ends   [2]net.Conn
 	once   sync.Once
 	broken chan struct{}
@@ -33,8 +43,13 @@ type line struct {
 func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	s.mu.Lock()
 	s.dials++
-	ln, frozen := s.listeners[addr], s.frozen
+	ln, frozen, source, resolve := s.listeners[addr], s.frozen, s.source, s.resolve
 	s.mu.Unlock()
+	if resolve > 0 {
+		if pause(ctx, resolve); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
 	if frozen != nil {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -44,14 +59,14 @@ func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	here, inner := net.Pipe()
 	other, there := net.Pipe()
-	l := &line{addr: addr, ends: [2]net.Conn{inner, other}, broken: make(chan struct{})}
+	l := &line{addr: addr, size: packetSizeOf(ctx), ends: [2]net.Conn{inner, other}, broken: make(chan struct{})}
 	s.mu.Lock()
 	s.lines = append(s.lines, l)
 	s.mu.Unlock()
 	go s.move(l, 0)
 	go s.move(l, 1)
 	select {
-	case ln.conns <- there:
+	case ln.conns <- sourced{there, source}:
 		return here, nil
 	case <-ln.closed:
 		l.cut()
@@ -59,28 +74,101 @@ func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
+type sourced struct {
+	net.Conn
+	ip string
+}
+
+func (c sourced) RemoteAddr() net.Addr { return simAddr(c.ip + ":40000") }
+
+func (s *simnet) set(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
 // move copies the bytes of one direction until one end closes, and then closes both.
 func (s *simnet) move(l *line, from int) {
 	defer l.cut()
-	buf := make([]byte, 16<<10)
-	for {
+	s.mu.Lock()
+	buf, delay := make([]byte, max(16<<10, s.buffer/3)), s.delay
+	s.mu.Unlock()
+	var to io.Writer = l.ends[1-from]
+	if delay > 0 {
+		late := l.delayed(to, delay)
+		defer late.Close()
+		to = late
+	}
+	for pieces := 0; ; {
 		n, err := l.ends[from].Read(buf)
+		for err == nil && n >= bufferSize && n < len(buf) { // the socket's buffer takes a large write at once
+			l.ends[from].SetReadDeadline(time.Now().Add(time.Nanosecond))
+			more, timeout := l.ends[from].Read(buf[n:])
+			l.ends[from].SetReadDeadline(time.Time{})
+			if n += more; timeout != nil {
+				break
+			}
+		}
 		if err != nil {
 			return
 		}
-		s.mu.Lock()
-		frozen, rate := s.frozen, s.rate
-		s.mu.Unlock()
-		if frozen != nil {
-			l.wait(frozen)
-		}
-		if rate > 0 {
-			l.delay(time.Duration(n) * time.Second / time.Duration(rate))
-		}
-		if _, err := l.ends[1-from].Write(buf[:n]); err != nil {
-			return
+		for piece := range slices.Chunk(buf[:n], 16<<10) {
+			s.mu.Lock()
+			frozen, rate, lose, mtu := s.frozen, s.rate, s.lose, s.mtu
+			s.mu.Unlock()
+			if mtu && l.size == largePackets && len(piece) > 1400 {
+				_, _ = io.Copy(io.Discard, l.ends[from])
+				return
+			}
+			if frozen != nil {
+				l.wait(frozen)
+			}
+			if rate > 0 {
+				l.delay(time.Duration(len(piece)) * time.Second / time.Duration(rate))
+			}
+			if pieces++; lose > 0 && pieces%lose == 0 {
+				l.delay(12 * delay) // twice in a row, with a timeout of two round trips that doubles
+			}
+			if _, err := to.Write(piece); err != nil {
+				return
+			}
 		}
 	}
+}
+
+// delayed returns a writer whose data reaches w later. Its Close waits for that.
+func (l *line) delayed(w io.Writer, by time.Duration) io.WriteCloser {
+	d := &delayedWriter{by: by, line: make(chan packet, 1024), done: make(chan struct{})}
+	go func() {
+		defer close(d.done)
+		for p := range d.line {
+			l.delay(time.Until(p.due))
+			_, _ = w.Write(p.data) // after an error, the other direction cuts the line
+		}
+	}()
+	return d
+}
+
+type delayedWriter struct {
+	by   time.Duration
+	line chan packet
+	done chan struct{}
+}
+
+type packet struct {
+	data []byte
+	due  time.Time
+}
+
+func (d *delayedWriter) Write(p []byte) (int, error) {
+	d.line <- packet{slices.Clone(p), time.Now().Add(d.by)}
+	return len(p), nil
+}
+
+func (d *delayedWriter) Close() error {
+	close(d.line)
+	<-d.done
+	return nil
 }
 
 func (l *line) wait(c <-chan struct{}) {

@@ -25,11 +25,13 @@ func (n *Network) SendSnapshot(ctx context.Context, to uint64, header []byte, si
 	}
 	conn, _, stop, err := p.connect(ctx, roleSnapshot)
 	if err != nil {
+		p.transferFailed.Store(true)
 		return err
 	}
 	defer stop()
 	defer closeOn(p.life, conn)()
 	if err := newSending(p.wire(conn), size, progress).run(header, r); err != nil {
+		p.transferFailed.Store(true)
 		return fmt.Errorf("couldn't send a snapshot to member %s: %w", n.nameOf(to), errors.Join(err, ctx.Err()))
 	}
 	return nil

@@ -444,7 +444,7 @@ func TestWrongAnswersToASnapshot(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			here, there := net.Pipe()
 			var received, sent atomic.Uint64
-			w := &wire{Conn: here, silence: 5 * time.Second, stall: 5 * time.Second, received: &received, sent: &sent}
+			w := &wire{Conn: here, silence: 5 * time.Second, rtt: new(atomic.Int64), stall: 5 * time.Second, received: &received, sent: &sent}
 			go func() { _, _ = io.Copy(io.Discard, there) }()
 			go func() {
 				_, _ = there.Write(row.answer)

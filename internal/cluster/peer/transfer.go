@@ -91,13 +91,15 @@ func (t *Transfer) write(kind uint8, payload []byte) error {
 func (p *peer) receiveSnapshot(ctx context.Context, conn net.Conn) {
 	w := p.wire(conn)
 	t := &Transfer{frames: newFrameReader(w, 8+maxHeader), out: bufio.NewWriterSize(w, 2*maxReason)}
+	stop := t.sendPongs(p.net.cfg.PingInterval)
 	err := t.offer(p.net.cfg.MaxSnapshot)
 	if err == nil {
-		stop := t.sendPongs(p.net.cfg.PingInterval)
 		err = p.handOver(ctx, conn, t)
-		stop()
 	}
-	p.streamLog.Do(func() { p.log.Info("snapshot from peer ended", "size", t.Size, "offset", t.offset, "error", err) })
+	stop()
+	if t.Size != testSize {
+		p.streamLog.Do(func() { p.log.Info("snapshot from peer ended", "size", t.Size, "offset", t.offset, "error", err) })
+	}
 	if t.write(kindVerdict, encodeVerdict(err)) == nil {
 		waitForClose(conn, p.net.cfg.HandshakeTimeout)
 	}

@@ -12,19 +12,24 @@ import (
 	"github.com/coord-kv/coord/internal/base/socket"
 )
 
-// wire is a connection with a time limit for each read and write. It also counts bytes. One goroutine may read while
-// another one writes.
+// wire is a connection with time limits. It also counts bytes. One goroutine may read while another one writes.
+//
+// Only the side that sends short answers limits its writes. How long a write of data takes says nothing about progress: the kernel
+// wakes a writer only when a large part of its buffer is free, which takes long on a narrow link. The sender of data relies on the
+// answers instead, which stop when no data arrives.
 type wire struct {
 	net.Conn
 	in       io.Reader     // of Conn; set by the first Read
 	silence  time.Duration // maximum time without any data
-	stall    time.Duration // maximum time to send writeSize bytes; 0 for no limit
+	rtt      *atomic.Int64 // of the link; TCP repeats a lost packet later if it is long, so it extends silence
+	stall    time.Duration // maximum time for a write; 0 for no limit
 	received *atomic.Uint64
 	sent     *atomic.Uint64
 }
 
 func (w *wire) Read(p []byte) (int, error) {
-	if err := w.SetReadDeadline(time.Now().Add(w.silence)); err != nil {
+	retries := min(4*time.Duration(w.rtt.Load()), w.silence)
+	if err := w.SetReadDeadline(time.Now().Add(w.silence + retries)); err != nil {
 		return 0, err
 	}
 	if w.in == nil {
@@ -35,28 +40,15 @@ func (w *wire) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write sets a new deadline for each piece, because a large frame may take long on a slow connection.
 func (w *wire) Write(p []byte) (int, error) {
-	done := 0
-	for done < len(p) {
-		if err := w.limitWrite(); err != nil {
-			return done, err
-		}
-		n, err := w.Conn.Write(p[done:min(len(p), done+writeSize)])
-		done += n
-		w.sent.Add(uint64(n))
-		if err != nil {
-			return done, err
+	if w.stall > 0 {
+		if err := w.SetWriteDeadline(time.Now().Add(w.stall)); err != nil {
+			return 0, err
 		}
 	}
-	return done, nil
-}
-
-func (w *wire) limitWrite() error {
-	if w.stall == 0 {
-		return nil
-	}
-	return w.SetWriteDeadline(time.Now().Add(w.stall))
+	n, err := w.Conn.Write(p)
+	w.sent.Add(uint64(n))
+	return n, err
 }
 
 // answeringWire is a wire whose reader also sends answers. Besides answering pings, it reports from time to time that
@@ -88,11 +80,6 @@ func (a *answeringWire) pong(token []byte) error {
 		return err
 	}
 	return a.out.Flush()
-}
-
-func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
 }
 
 // tune sets the TCP options for small urgent frames, also under TLS. The kernel's keep-alive supplements the pings: it

@@ -33,7 +33,7 @@ var (
 	})
 	PeerUnreachable = define(Kind{
 		Name: "peer-link", Severity: Warning, Problem: "no stream to peer",
-		Repair: "if NAME runs, compare its peer-listen with the cluster list, and check firewalls and certificates",
+		Repair: "if NAME runs, repair the link to it: check routes, firewalls, certificates, and its peer-listen",
 	})
 	PeerRefuses = define(Kind{
 		Name: "peer-link", Severity: Warning, Problem: "the handshake with a peer fails",
@@ -42,6 +42,18 @@ var (
 	PeerNoReconnect = define(Kind{
 		Name: "peer-link", Severity: Warning, Problem: "new connections to a peer fail, so the next restart would separate the members",
 		Repair: "restart no member; check that ca.crt of each member has the CAs of all certificates, and that a firewall doesn't block NAME",
+	})
+	PeerLosesLarge = define(Kind{
+		Name: "peer-link", Severity: Warning, Problem: "the link to a peer loses large packets",
+		Repair: "lower the MTU of this machine and of NAME to that of the network between them, or let ICMP pass",
+	})
+	PeerBacklog = define(Kind{
+		Name: "slow-link", Severity: Warning, Problem: "the link to a peer is slower than the writes",
+		Repair: "check the bandwidth and packet loss of the link to NAME, and the load of NAME",
+	})
+	PeerDistant = define(Kind{
+		Name: "slow-link", Severity: Note, Problem: "a round trip to a peer takes more than half of the election timeout",
+		Repair: "check the link to NAME; if it is that long by design, raise election-timeout on all members",
 	})
 	PeerPort = define(Kind{
 		Name: "peer-link", Severity: Warning, Error: true, Lasts: 10 * time.Second, Problem: "couldn't accept connections from other members",
