@@ -99,6 +99,8 @@ func (s *server) run(ctx context.Context) error {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	g, life := errgroup.WithContext(life)
+	clients, clientsGone := context.WithCancel(context.WithoutCancel(ctx)) // outlasts a member that stops first
+	defer clientsGone()
 	g.Go(func() error { gcpace.Run(life); return nil })
 	for _, r := range running {
 		g.Go(func() error { return r.member.Run(life) })
@@ -108,7 +110,7 @@ func (s *server) run(ctx context.Context) error {
 		g.Go(func() error { feedWatchdog(life, s.Log, r.member.Ping); return nil })
 		g.Go(func() error { r.next.run(life); return nil })
 		if r.zk != nil {
-			g.Go(func() error { r.zk.Run(life); return nil })
+			g.Go(func() error { r.zk.Run(clients); return nil })
 		}
 		if r.certs != nil {
 			g.Go(func() error { r.certs.Run(life); return nil })
@@ -123,6 +125,7 @@ func (s *server) run(ctx context.Context) error {
 	}
 	g.Go(func() error {
 		defer stop()
+		defer clientsGone()
 		return s.serveFrontends(ctx, life, running)
 	})
 	s.announce()
