@@ -1,7 +1,9 @@
 package member
 
 import (
+	"bytes"
 	"context"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,9 +20,9 @@ func TestPing(t *testing.T) {
 	x := c.nodes[0]
 	var hang atomic.Bool
 	hung, resume := make(chan struct{}), make(chan struct{})
-	x.cfg.Replica.CheckpointBytes = 1 << 30 // so that only the loop uses the disk
 	x.cfg.Disk.FS = vfs.Hooked(x.cfg.Disk.FS, func(o vfs.Op) vfs.Fault {
-		if o.Kind == vfs.OpFree && hang.Swap(false) {
+		// Status and the record of the other members ask for the free space too, outside the loop.
+		if o.Kind == vfs.OpFree && bytes.Contains(debug.Stack(), []byte("replica.(*Replica)")) && hang.Swap(false) {
 			close(hung)
 			<-resume
 		}
