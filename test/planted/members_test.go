@@ -21,7 +21,7 @@ var memberBugs = []bug{
 		{"internal/cluster/replica/core/checkpoints.go", `q.c.applied < q.c.confIndex`, `false`},
 	}, "internal/cluster/replica/core"},
 	{"members-log-dropped", "the log after a snapshot is deleted while the snapshot is sent", []edit{
-		{"internal/cluster/replica/core/checkpoints.go", `min(keep, sent)`, `max(keep, sent)`},
+		{"internal/cluster/replica/core/checkpoints.go", `needs := slices.Collect(maps.Values(q.sending))`, `needs := slices.Collect(maps.Values(q.sending))[:0]`},
 	}, "internal/cluster/replica/core"},
 	{"members-old-commit", "a member starts with a configuration that is two changes old", []edit{
 		{"internal/cluster/storage/recover.go", `return previous`, `return 0 * previous`},

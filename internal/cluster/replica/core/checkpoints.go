@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -21,6 +23,13 @@ const (
 	maxTailBytes       = 32 << 20 // bytes of log before the checkpoint, for members that are a little behind
 	maxTailCount       = 20_000
 	cachedPart         = 64 // applied entries stay in memory up to this fraction of minCheckpointBytes
+)
+
+// Limits of the log that is kept for members that are catching up.
+const (
+	maxCatchUpBytes   = 1 << 30 // besides twice the checkpoint; a snapshot also has up to 512 MiB of event history
+	heldEntryCost     = 256     // is added for each entry, to limit the memory of the log's index
+	checkpointsToFree = 2       // until the files of that log are deleted
 )
 
 // EntryCost is the number of bytes that an entry costs in the log besides its data.
@@ -67,6 +76,8 @@ type checkpoints struct {
 	c          *Core
 	min        int
 	tailMax    int    // bytes of log to keep before a checkpoint
+	catchUpMax int64  // see maxCatchUpBytes
+	surplus    int    // checkpoints until the disk has no log that was kept for catching up
 	since      int    // bytes of log applied since the last checkpoint
 	size       int64  // bytes of the last checkpoint
 	index      uint64 // index of the last checkpoint
@@ -76,7 +87,7 @@ type checkpoints struct {
 	busyConf   *raftpb.ConfState // as of the checkpoint that is being written
 	sending    map[uint64]uint64 // by member: index of the checkpoint that it receives
 	newcomers  []uint64          // members that need a checkpoint, but joined after the last one
-	pause      int               // ticks until another checkpoint is requested for them
+	pause      int               // ticks until another checkpoint is requested
 	next       *Checkpoint
 	installing *ReceivedSnapshot   // the snapshot that is being installed, between Ready and Persisted
 	incoming   []*ReceivedSnapshot // received since the last iteration; Raft accepts at most one of them
@@ -84,7 +95,7 @@ type checkpoints struct {
 
 func (q *checkpoints) init(c *Core, s Start) {
 	q.c, q.min, q.tailMax, q.index = c, minCheckpointBytes, maxTailBytes, s.Index
-	q.conf, q.sending = s.ConfState, map[uint64]uint64{}
+	q.conf, q.sending, q.catchUpMax = s.ConfState, map[uint64]uint64{}, maxCatchUpBytes
 }
 
 // SetCheckpointBytes sets how many bytes of log are between two checkpoints. A quarter of that is kept before a checkpoint.
@@ -121,10 +132,13 @@ func (q *checkpoints) send(m *raftpb.Message, payload []byte) {
 	q.c.out = append(q.c.out, Message{To: to, Kind: FrameSnapshot, Payload: payload, Index: at.GetIndex()})
 }
 
-// tick requests a checkpoint for new members until there is one, and then makes Raft try again.
+// tick requests a checkpoint for new members until there is one, and then makes Raft try again. It also requests one to free the
+// log that was kept for catching up, if the disk fills: without writes, no checkpoint would come.
 func (q *checkpoints) tick() {
 	c := q.c
-	if q.pause = max(0, q.pause-1); len(q.newcomers) == 0 || q.busy {
+	q.pause = max(0, q.pause-1)
+	frees := q.surplus > 0 && !q.roomy()
+	if len(q.newcomers) == 0 && !frees || q.busy {
 		return
 	}
 	last, err := c.log.Snapshot()
@@ -136,10 +150,34 @@ func (q *checkpoints) tick() {
 		}
 		return over
 	})
-	if len(q.newcomers) > 0 && q.pause == 0 && !c.quarantine.halted() {
+	if (len(q.newcomers) > 0 || frees) && q.pause == 0 && !c.quarantine.halted() {
 		q.wanted, q.pause = true, c.cfg.ElectionTicks
-		c.pad()
+		if c.isLeader() {
+			c.pad()
+		}
 	}
+}
+
+// maxProbeBytes is the most data in a message that only looks for the end of a member's log.
+const maxProbeBytes = 16 << 10
+
+// trimProbe removes the entries from a large probe. Raft repeats a probe after every heartbeat until it is answered. On a narrow
+// link, the copies would delay the entries behind them by minutes, overflow the stream, and so cause the next probe.
+//
+// A member without disk space gets the entries: it would accept the empty probe, and then be sent much more in vain.
+func (c *Core) trimProbe(m *raftpb.Message) {
+	size := 0
+	for _, e := range m.GetEntries() {
+		size += len(e.GetData())
+	}
+	if m.GetType() != raftpb.MsgApp || size <= maxProbeBytes || !c.digests.hasSpace(m.GetTo()) {
+		return
+	}
+	c.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id == m.GetTo() && pr.State == tracker.StateProbe {
+			m.Entries = nil
+		}
+	})
 }
 
 // within returns how many bytes of log are between two checkpoints.
@@ -155,6 +193,7 @@ func (q *checkpoints) take() *Checkpoint {
 // damage because of a full disk. In that case the next attempt follows after the usual amount of log.
 func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 	c.checkpoints.busy = false
+	c.checkpoints.surplus = max(0, c.checkpoints.surplus-1)
 	if err != nil {
 		c.cfg.Raise(condition.CheckpointPostponed, "", err.Error())
 		return
@@ -164,13 +203,60 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 		return // a snapshot from the leader has replaced it
 	}
 	c.checkpoints.size, c.checkpoints.index, c.checkpoints.conf = size, index, c.checkpoints.busyConf
-	keep := c.checkpoints.tail(index)
-	for _, sent := range c.checkpoints.sending {
-		keep = min(keep, sent) // otherwise the receiver would need another snapshot right away
+	tail := c.checkpoints.tail(index)
+	keep := c.checkpoints.catchUpFrom(tail)
+	if keep < tail {
+		c.checkpoints.surplus = checkpointsToFree
 	}
 	if keep > 0 {
 		c.log.Compact(keep)
 	}
+}
+
+// catchUpFrom returns the index up to which the log can be deleted, at most tail, so that it continues the log of each member that is
+// catching up. Without that, a member would need the next snapshot as soon as it has read the first, for as long as clients write.
+//
+// If the member's link is faster than the writes, the log grows by less than one snapshot during the transfer, and the member's
+// lag shrinks from then on. A member that exceeds the limit is therefore too slow to catch up in any way.
+func (q *checkpoints) catchUpFrom(tail uint64) uint64 {
+	c := q.c
+	if !q.roomy() {
+		return tail
+	}
+	needs := slices.Collect(maps.Values(q.sending))
+	if c.isLeader() {
+		c.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+			switch {
+			case id == c.cfg.Self || !c.contacts.up(id):
+			case pr.State == tracker.StateProbe: // as after a snapshot, which Match doesn't include yet
+				needs = append(needs, pr.Next-1)
+			case pr.State == tracker.StateReplicate:
+				needs = append(needs, pr.Match)
+			}
+		})
+	}
+	limit := q.catchUpMax + 2*q.size
+	if c.cfg.MaxData > 0 {
+		limit = min(limit, c.cfg.MaxData) // a restart reads the whole log into memory
+	}
+	keep, at, base := tail, tail, c.FirstIndex()-1
+	slices.Sort(needs)
+	for _, need := range slices.Backward(needs) {
+		for ; need >= base && at > need && limit >= 0; at-- {
+			limit -= int64(c.log.Size(at)) + heldEntryCost
+		}
+		if need >= base && limit >= 0 {
+			keep = min(keep, need)
+		}
+	}
+	return keep
+}
+
+// roomy reports whether the disk has space for more log than usual. Log files that a checkpoint gives up are deleted only by the
+// next one, and the log grows meanwhile.
+func (q *checkpoints) roomy() bool {
+	cfg := &q.c.cfg
+	return cfg.MinFreeSpace == 0 || q.c.digests.free-cfg.MinFreeSpace >= (checkpointsToFree+1)*int64(q.within())
 }
 
 // tail returns the index up to which the log can be deleted. Some of the log before the checkpoint is kept, so that a

@@ -59,6 +59,7 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 	case t == raftpb.MsgAppResp && c.repeatsAck(m):
 		return
 	}
+	c.trimProbe(m)
 	payload, err := proto.Marshal(m)
 	if err != nil {
 		panic(fmt.Sprintf("replica: raft made a message that can't be encoded: %v", err))

@@ -68,3 +68,101 @@ func TestTail(t *testing.T) {
 		t.Errorf("with room for any number of them it is cut at %d, want %d", got, want)
 	}
 }
+
+// behind returns a cluster in which member 3 has just installed a snapshot. Its heartbeats arrive, but its entries don't until
+// c.drop is cleared. write adds enough for several checkpoints.
+func behind(t *testing.T) (c *cluster, write func()) {
+	c = &cluster{t: t}
+	c.found(3, Config{CheckpointBytes: 16 << 10, MinFreeSpace: 1 << 20})
+	c.do(1, &op.Create{Path: "/n"})
+	write = func() {
+		for i := range 3 * CheckpointEvery {
+			c.do(1, &op.Set{Path: "/n", Data: make([]byte, 1<<10), If: op.Always})
+			if i%16 == 0 {
+				c.ticks(1)
+			}
+		}
+	}
+	c.kill(3)
+	write()
+	c.drop = func(e envelope) bool {
+		return e.m.To == 3 && e.m.Kind == FrameRaft && !e.m.Urgent && c.disks[3].base.index > 0
+	}
+	delete(c.dead, 3)
+	c.start(3)
+	c.ticks(2 * DefaultElectionTicks)
+	if c.disks[3].base.index == 0 {
+		t.Fatal("it has received no snapshot")
+	}
+	return c, write
+}
+
+func TestLogIsKeptForAMemberThatCatchesUp(t *testing.T) {
+	c, write := behind(t)
+	snapshot := c.disks[3].base.index
+	write()
+	if first := c.cores[1].FirstIndex(); first > snapshot+1 || c.disks[3].base.index != snapshot {
+		t.Fatalf("the leader's log begins at %d, and the snapshot was at %d", first, snapshot)
+	}
+	c.drop = nil
+	c.ticks(4)
+	c.agree()
+	write()
+	if first := c.cores[1].FirstIndex(); first <= snapshot+1 {
+		t.Errorf("the log still begins at %d", first)
+	}
+}
+
+func TestLogForCatchingUpIsBounded(t *testing.T) {
+	for name, limit := range map[string]func(leader *Core){
+		"bytes":  func(leader *Core) { leader.checkpoints.catchUpMax = CheckpointEvery << 9 },
+		"memory": func(leader *Core) { leader.cfg.MaxData = CheckpointEvery << 9 },
+		"disk":   func(leader *Core) { leader.Free(leader.cfg.MinFreeSpace + 1) },
+	} {
+		c, write := behind(t)
+		snapshot := c.disks[3].base.index
+		limit(c.cores[1])
+		write()
+		if first := c.cores[1].FirstIndex(); first <= snapshot+1 {
+			t.Errorf("%s: the log still begins at %d", name, first)
+		}
+	}
+}
+
+// TestFullDiskFreesTheKeptLog: the leader gives the log up although no client writes, and then stops writing checkpoints.
+func TestFullDiskFreesTheKeptLog(t *testing.T) {
+	c, write := behind(t)
+	leader, snapshot := c.cores[1], c.disks[3].base.index
+	write()
+	leader.Free(leader.cfg.MinFreeSpace + 1)
+	c.ticks(4 * DefaultElectionTicks)
+	last := leader.checkpoints.index
+	c.ticks(4 * DefaultElectionTicks)
+	if leader.FirstIndex() <= snapshot+1 || leader.checkpoints.index != last {
+		t.Errorf("the log begins at %d, and checkpoint %d was followed by %d", leader.FirstIndex(), last, leader.checkpoints.index)
+	}
+}
+
+// TestProbesAreSmall: while a probe is on its way, its repetitions don't fill the link.
+func TestProbesAreSmall(t *testing.T) {
+	c := newCluster(t, 3)
+	c.kill(3)
+	c.do(1, &op.Create{Path: "/n", Data: make([]byte, 256<<10)})
+	delete(c.dead, 3)
+	c.start(3)
+	sent := 0
+	c.drop = func(e envelope) bool {
+		late := e.m.To == 3 && !e.m.Urgent
+		if late {
+			sent += len(e.m.Payload)
+		}
+		return late
+	}
+	c.ticks(100)
+	if sent == 0 || sent > 256<<10 {
+		t.Errorf("%d bytes were sent", sent)
+	}
+	c.drop = nil
+	c.ticks(2)
+	c.agree()
+}
