@@ -62,7 +62,7 @@ func (b *bench) frozen() error {
 			}
 			defer b.stop(r.server)
 			if roundTrip > 0 {
-				r.distance.set(roundTrip)
+				r.distance.Set(roundTrip)
 			}
 			runs = append(runs, r)
 		}
@@ -110,7 +110,7 @@ type leaderChanges struct {
 type writerFor func(s *server, leader int) (write func() error, stop func(), err error)
 
 func (s *server) writerAtFollower(leader int) (write func() error, stop func(), err error) {
-	r := &retrying{to: s.members[(leader+1+rand.N(2))%3], slack: 2 * s.distance.roundTrip()}
+	r := &retrying{to: s.members[(leader+1+rand.N(2))%3], slack: 2 * s.distance.RoundTrip()}
 	return func() error { return r.do(opSet, 0) }, r.close, nil
 }
 
@@ -198,7 +198,7 @@ func (s *server) endLeader(by syscall.Signal, connect writerFor, l *leaderChange
 		return err
 	}
 	defer time.Sleep(500 * time.Millisecond) // until the members have connected to each other
-	probe := retrying{to: leader, slack: 2 * s.distance.roundTrip()}
+	probe := retrying{to: leader, slack: 2 * s.distance.RoundTrip()}
 	defer probe.close()
 	return probe.do(opSet, 0)
 }

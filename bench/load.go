@@ -17,6 +17,7 @@ const (
 	opSet                       // write 100 bytes to one of the nodes
 	opGet                       // the cheapest read of the system
 	opGetFresh                  // a linearizable read; ZooKeeper has none
+	opMixed                     // opGet or opSet, by chance; only for ZooKeeper's protocol
 	opLock                      // acquire and release a lock that no other client wants
 	opHandover                  // acquire and release a lock that all clients want
 	opFan                       // change a node with watchers

@@ -58,6 +58,7 @@ var experiments = []struct {
 	{"leader stopped", (*bench).handover},
 	{"many leases and watches", (*bench).growth},
 	{greedyID, (*bench).greedy},
+	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
 }
 

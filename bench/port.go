@@ -26,7 +26,7 @@ func (b *bench) selectPort() {
 	if !b.write { // which needs all systems of a row
 		b.systems = cmp.Or(b.systems, portSystem+",zookeeper")
 	}
-	b.only = cmp.Or(b.only, "read 64x,set 64x,16 clients,idle,leader killed,"+stormID)
+	b.only = cmp.Or(b.only, "read 64x,set 64x,16 clients,idle,leader killed,"+applicationID+","+stormID)
 }
 
 // writePort writes the rows in which the port has taken part.
@@ -46,9 +46,44 @@ func (r *report) writePort(out io.Writer) {
 	t.flush()
 }
 
+const applicationID = "one session with 60 threads"
+
+// application measures a session that many threads share, as in ClickHouse or HBase. Each thread waits for its read or write before
+// it sends the next, so a server that lets a read hold up the writes behind it pays a round trip between its members for each.
+func (b *bench) application() error {
+	var servers []*server
+	for _, name := range b.among("zookeeper," + portSystem) {
+		if name != portSystem && name != "zookeeper" {
+			continue
+		}
+		s, err := b.startDistant(name)
+		if err != nil {
+			return err
+		}
+		defer b.stop(s)
+		servers = append(servers, s)
+	}
+	w := workload{op: opMixed, conns: 1, window: 60, nodes: keys}
+	t := newTable(b.markdown, "workload", "system", "warm-up", "per second", "between", "p50", "p99", "server µs each")
+	defer t.flush()
+	for _, roundTrip := range []time.Duration{0, 20 * time.Millisecond} { // the first also warms Java up for the second
+		w.id = fmt.Sprintf("%s, %.0f ms between members", applicationID, millis(roundTrip))
+		for _, s := range servers {
+			s.distance.Set(roundTrip)
+		}
+		for i, m := range b.inTurn(servers, slices.Repeat([]workload{w}, len(servers))) {
+			if m.err != nil {
+				return fmt.Errorf("%s, %s: %w", w.id, servers[i].name(), m.err)
+			}
+			b.show(t, w, servers[i].name(), m)
+		}
+	}
+	return nil
+}
+
 const (
 	stormID                        = "a session ends below watches"
-	stormEphemerals, stormWatchers = 10_000, 1000
+	stormEphemerals, stormWatchers = 10_000, 2000
 	stormTimeout                   = 10 * time.Minute // the watchers send no pings
 	stormNode                      = "/storm/%05d"
 )

@@ -91,6 +91,9 @@ func (r *report) print(out io.Writer, markdown bool, systems string) {
 		if !slices.ContainsFunc(measured, func(name string) bool { return cell(x.values, name) != "" }) {
 			continue
 		}
+		if cell(x.values, "coord") == "" && cell(x.values, portSystem) != "" && !slices.Contains(measured, portSystem) {
+			continue // only for the table of the port
+		}
 		cells := []string{x.what, x.unit}
 		for _, name := range measured {
 			cells = append(cells, cell(x.values, name))

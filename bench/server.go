@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/coord-kv/coord/test/distance"
 )
 
 // server is one system: its members are processes on loopback, each with a new directory on the same disk.
@@ -21,7 +23,7 @@ type server struct {
 	logs    []string
 	tmpfs   string // directory of the data if it is in memory
 
-	distance *distance // between the members; nil if they connect directly
+	distance *distance.Proxy // between the members; nil if they connect directly
 }
 
 // ports are the ports of one member. The second port is for elections in ZooKeeper, HTTP in etcd, and ZooKeeper's protocol in coord.
@@ -66,7 +68,7 @@ func (b *bench) launch(s *server, name string, members int) (*server, error) {
 func (s *server) start(name, binary, dir string, members int) error {
 	all, err := freePorts(members)
 	if err == nil && s.distance != nil {
-		err = s.distance.insert(all)
+		err = s.insertProxy(all)
 	}
 	if err != nil {
 		return err
@@ -192,7 +194,7 @@ func (s *server) stop() {
 	}
 	os.RemoveAll(s.tmpfs)
 	if s.distance != nil {
-		s.distance.close()
+		s.distance.Close()
 	}
 }
 

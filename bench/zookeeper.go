@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"time"
@@ -107,6 +108,8 @@ func (c *zkConn) send(o operation, i int) error {
 			b = zkBytes(zkBytes(b, []byte(key(i))), newValue())
 			return binary.BigEndian.AppendUint32(b, 0xffffffff)
 		})
+	case opMixed:
+		return c.send([]operation{opGet, opSet}[rand.N(2)], i)
 	case opGet:
 		c.request(zkGetData, func(b []byte) []byte { return append(zkBytes(b, []byte(key(i))), 0) })
 	}

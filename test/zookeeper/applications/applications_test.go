@@ -28,7 +28,7 @@ func service(t *testing.T) *servers.Cluster {
 }
 
 // eventually repeats a statement until its result is the wanted one.
-func eventually(t *testing.T, send func(string) (string, error), statement, want string) {
+func eventually(t testing.TB, send func(string) (string, error), statement, want string) {
 	t.Helper()
 	last := ""
 	servers.Until(t, fmt.Sprintf("%s gives %q", statement, want), func() bool {

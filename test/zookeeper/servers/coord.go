@@ -52,7 +52,7 @@ func Coord(t testing.TB, o Options) *Cluster {
 	c := newCluster(t, o, "coord")
 	var list []string
 	for _, m := range c.Members {
-		list = append(list, m.Name+"="+m.Peer)
+		list = append(list, m.Name+"="+m.reachedAt)
 	}
 	for _, m := range c.Members {
 		m.HTTP = loopback(FreePort(t))

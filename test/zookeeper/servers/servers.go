@@ -10,10 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/distance"
 )
 
 // Slowest is the maximum time for one step on a busy machine. Only a failing test waits that long.
@@ -26,13 +29,15 @@ type Options struct {
 	Dirs    []string // for the data, by member
 	Config  []string // ZooKeeper only: further lines of zoo.cfg, which override the defaults
 	Flags   []string // further options of java, or of coord serve
+	Distant bool     // the members reach each other through Cluster.Distance
 	Stopped bool     // prepare the members, but leave their start to the test
 }
 
 // Cluster is a ZooKeeper ensemble or a coord cluster.
 type Cluster struct {
-	Members []*Member
-	t       testing.TB
+	Members  []*Member
+	Distance distance.Proxy // between the members, with Options.Distant
+	t        testing.TB
 }
 
 // Member is one server. Its methods are for the goroutine of the test.
@@ -45,6 +50,7 @@ type Member struct {
 	Args []string // the command that Start runs; a test may change it
 
 	t            testing.TB
+	reachedAt    string // Peer, or the proxy before it
 	log          string // a file
 	ready, leads func() bool
 	process      *os.Process   // nil after Kill or Stop
@@ -65,8 +71,14 @@ func newCluster(t testing.TB, o Options, prefix string) *Cluster {
 		if o.Dirs != nil {
 			m.Dir = o.Dirs[i]
 		}
+		m.reachedAt = m.Peer
+		if o.Distant {
+			m.reachedAt = loopback(FreePort(t))
+			must(t, c.Distance.Forward(m.reachedAt, m.Peer))
+		}
 		c.Members = append(c.Members, m)
 	}
+	t.Cleanup(c.Distance.Close)
 	t.Cleanup(func() {
 		for _, m := range c.Members {
 			if m.Kill(); t.Failed() {
@@ -117,6 +129,12 @@ func (c *Cluster) Leader() (leader *Member) {
 		return false
 	})
 	return leader
+}
+
+// Follower waits until a member leads, and returns the next one. A single member returns itself.
+func (c *Cluster) Follower() *Member {
+	c.t.Helper()
+	return c.Members[(slices.Index(c.Members, c.Leader())+1)%len(c.Members)]
 }
 
 // Start starts the member unless it runs. It doesn't wait.

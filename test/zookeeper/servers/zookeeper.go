@@ -43,13 +43,14 @@ func ZooKeeper(t testing.TB, o Options) *Cluster {
 	if len(c.Members) > 1 {
 		program = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 		for i, m := range c.Members {
-			ensemble += fmt.Sprintf("server.%d=%s:%d\n", i+1, m.Peer, FreePort(t))
+			ensemble += fmt.Sprintf("server.%d=%s:%d\n", i+1, m.reachedAt, FreePort(t))
 		}
 	}
 	for i, m := range c.Members {
 		_, port, _ := strings.Cut(m.Addr, ":")
 		file := filepath.Join(filepath.Dir(m.log), m.Name+".cfg")
-		config := fmt.Sprintf("%s%sdataDir=%s\nclientPort=%s\n%s\n", zooConfig, ensemble, m.Dir, port, strings.Join(o.Config, "\n"))
+		own := strings.Replace(ensemble, m.reachedAt+":", m.Peer+":", 1) // it listens on its own entry
+		config := fmt.Sprintf("%s%sdataDir=%s\nclientPort=%s\n%s\n", zooConfig, own, m.Dir, port, strings.Join(o.Config, "\n"))
 		must(t, os.WriteFile(file, []byte(config), 0o600))
 		must(t, os.MkdirAll(m.Dir, 0o700))
 		if ensemble != "" {

@@ -1,4 +1,4 @@
-package main
+package distance
 
 import (
 	"io"
@@ -11,8 +11,8 @@ import (
 // TestDelaysOverlap: each byte takes half a round trip, however many are on their way.
 func TestDelaysOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var d distance
-		d.set(80 * time.Millisecond)
+		var d Proxy
+		d.Set(80 * time.Millisecond)
 		sender, src := net.Pipe()
 		dst, receiver := net.Pipe()
 		go d.carry(dst, src)
