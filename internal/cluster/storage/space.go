@@ -25,11 +25,12 @@ func (s *Store) space() (free, total int64, err error) {
 	if free, total, err = s.fs.Free(s.dir); err != nil {
 		return 0, 0, fmt.Errorf("couldn't ask for the free space: %w", err)
 	}
+	s.lastFree.Store(free)
 	return free, total, nil
 }
 
-// muchRoom is more than a member appends at once. If the current file has less space, LogRoom also checks the file
-// system, which costs a system call.
+// muchRoom is the space in the current file above which LogRoom saves a system call: it then takes the free space from the last
+// time that somebody asked.
 const muchRoom = 18 << 20
 
 // LogRoom returns the size of the entries that the log can still store, even if the file system is full. A sixteenth of
@@ -42,11 +43,12 @@ func (s *Store) LogRoom() int64 {
 	}
 	capacity := s.wal.capacity
 	room := s.wal.size - s.wal.off - capacity/16
+	spare := s.lastFree.Load() - manifestSpace
 	if room < muchRoom {
-		// No record continues in the next file, so the rest of this one may stay unused, and up to half of the new ones.
-		room = max(room, (s.spare()-capacity/16)/2)
+		spare = s.spare()
 	}
-	return max(room, 0)
+	// No record continues in the next file, so the rest of this one may stay unused, and up to half of the new ones.
+	return max(room, (spare-capacity/16)/2, 0)
 }
 
 // spare returns how many bytes new files of the log may take, with the reserve. It leaves space for the manifest, without

@@ -90,6 +90,7 @@ type Store struct {
 	logStats LogStats // from before the operation that holds walMu, so that Stats needn't wait for a sync
 
 	reserved  atomic.Int64 // size in bytes
+	lastFree  atomic.Int64 // the latest result of Free
 	cut       int64        // bytes removed by the start
 	receiving atomic.Bool
 }

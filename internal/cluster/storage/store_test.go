@@ -142,6 +142,19 @@ func TestClosedStore(t *testing.T) {
 	}
 }
 
+// The core accepts entries up to LogRoom between two writes. On a disk with space, that must be more than the current file takes.
+func TestLogRoomCountsNewFiles(t *testing.T) {
+	d := newDisk()
+	d.segment = muchRoom + 4<<20
+	d.mem.SetFree(1 << 30)
+	s := newStore(t, d)
+	_, err := s.Free()
+	must(t, err)
+	if room := s.LogRoom(); room < 400<<20 {
+		t.Errorf("the log has room for %d bytes, although 1 GiB is free", room)
+	}
+}
+
 func TestStatsAndObserver(t *testing.T) {
 	var now time.Duration
 	var seen []time.Duration
