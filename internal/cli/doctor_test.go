@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cli/command"
@@ -99,10 +100,37 @@ var doctorDrills = map[string]struct {
 	}},
 	"slow-disk": {3, nil, func(d *drill) {
 		d.nodes[0].syncTime.Store(int64(200 * time.Millisecond))
-		d.write(10)
+		for range 4 {
+			d.write(1)
+			time.Sleep(time.Second)
+		}
 		d.finds(2, "warning [slow-disk] the disk of n1 is slow\ncoord members lead n2\nproblems: 1")
+		time.Sleep(time.Minute)
+		d.finds(2, "warning [slow-disk] n1: the data directory's disk is slow: a sync of the log takes 200ms\nproblems: 1")
+		if d.nodes[0].Status().Role == "leader" {
+			d.Error("the slow member still leads")
+		}
 		d.nodes[0].syncTime.Store(0)
 		time.Sleep(6 * time.Minute)
+	}},
+	"preferred-leaders": {3, nil, func(d *drill) {
+		prefer := func(n *drillNode, names ...string) {
+			n.halt()
+			n.cfg.Replica.PreferredLeaders = names
+			n.front.Settings = []api.Setting{{Name: "preferred-leaders", Value: strings.Join(names, ",")}}
+			d.startAll()
+			time.Sleep(time.Minute)
+		}
+		prefer(d.nodes[0], "n1", "m2")
+		d.finds(2, "warning [preferred-leaders] n1: …no voter has: m2\nwarning [preferred-leaders] …different…: m2,n1 on n1; none on n2, n3")
+		for _, n := range d.nodes {
+			prefer(n, "n1", "n2")
+		}
+		d.shows(d.shell("coord members lead n3"), "n3 leads, but only for about 10 s")
+		time.Sleep(time.Minute)
+		if d.nodes[2].Status().Role == "leader" {
+			d.Error("n3 still leads")
+		}
 	}},
 	"clock": {3, nil, func(d *drill) {
 		time.Sleep(time.Minute)

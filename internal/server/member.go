@@ -198,7 +198,7 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 		JoinOnly: !s.Options.CreateCluster,
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
-			RaiseAfter: s.Options.RaiseLevelAfter, MaxData: s.maxData(),
+			RaiseAfter: s.Options.RaiseLevelAfter, MaxData: s.maxData(), PreferredLeaders: s.Options.PreferredLeaders,
 		},
 		TLS:  peer.TLS{Certs: spec.certs, Optional: s.Options.PlainPeers()},
 		Disk: storage.Options{SegmentBytes: s.Options.SegmentBytes},

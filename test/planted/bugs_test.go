@@ -33,7 +33,7 @@ var bugs = []bug{
 		{"internal/cluster/storage/snapshot.go", `s.fs.SyncDir(s.dir)`, `error(nil)`},
 	}, ""},
 	{"driver-no-sync", "the loop that drives the core never asks the disk to sync", []edit{
-		{"internal/cluster/replica/replica.go", `w.Entries, w.Sync)`, `w.Entries, false)`},
+		{"internal/cluster/replica/write.go", `w.Entries, w.Sync)`, `w.Entries, false)`},
 	}, "internal/cluster/replica/..."},
 	{"log-dropped-early", "a log file is deleted although the checkpoint lacks its last entry", []edit{
 		{"internal/cluster/storage/log.go", `w.files[n].max <= index`, `w.files[n].max-1 <= index`},
@@ -98,17 +98,13 @@ var bugs = []bug{
 
 	// Raft and its log.
 	{"ack-early", "a follower acknowledges entries before its log is synced", []edit{
-		{"internal/cluster/replica/core/frames.go", `case raftpb.MsgApp:`, `case raftpb.MsgApp, raftpb.MsgAppResp:`},
-	}, ""},
-	{"driver-ack-early", "the loop that drives the core answers other members before it writes the log", []edit{
-		{"internal/cluster/replica/replica.go", `if w.HardState != nil || len(w.Entries) > 0 {`, `for _, m := range w.Messages {
-				r.send(m)
-			}
-			w.Messages = nil
-			if w.HardState != nil || len(w.Entries) > 0 {`},
-	}, ""},
+		{"internal/cluster/replica/core/writes.go", `promises && w.next.Sync:`, `promises && w.next.Sync && m.GetTo() == w.c.cfg.Self:`},
+	}, "internal/cluster/replica/core"},
+	{"ack-during-write", "a follower acknowledges entries while their write is still running", []edit{
+		{"internal/cluster/replica/core/writes.go", `case promises && w.running.Sync:`, `case false:`},
+	}, "internal/cluster/replica/core"},
 	{"vote-not-synced", "a vote without entries is sent before it is synced", []edit{
-		{"internal/cluster/replica/core/core.go", `c.ready.MustSync`, `c.ready.MustSync && len(c.ready.Entries) > 0`},
+		{"internal/cluster/replica/core/writes.go", `rd.MustSync`, `rd.MustSync && len(rd.Entries) > 0`},
 	}, "internal/cluster/replica/..."},
 	{"torn-votes", "a member with a truncated log votes like any other", []edit{
 		{"internal/cluster/replica/core/truncatedlog.go", `func (t *truncatedLog) permits(id uint64, end logEnd) bool {`, `func (t *truncatedLog) permits(id uint64, end logEnd) bool {

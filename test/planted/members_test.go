@@ -39,7 +39,7 @@ var memberBugs = []bug{
 		{"internal/cluster/replica/core/members.go", `!m.due || c.applied < c.lastIndex()`, `!m.due || m.lastChange > c.committed`},
 	}, "internal/cluster/replica/core"},
 	{"members-commit-unsynced", "a change is applied before the commit index is durable", []edit{
-		{"internal/cluster/replica/core/core.go", `.HardState, true`, `.HardState, w.Sync`},
+		{"internal/cluster/replica/core/writes.go", `.HardState, true, true`, `.HardState, p.Sync, p.barrier`},
 	}, "internal/cluster/replica/core"},
 	{"members-removed-early", "a member is told to stop before a majority has applied its removal", []edit{
 		{"internal/cluster/replica/core/contacts.go", `2*applied <= len(c.conf.GetVoters())`, `applied < 0`},
@@ -54,10 +54,10 @@ var memberBugs = []bug{
 		{"internal/cluster/replica/core/members.go", ` || !c.contacts.up(x.Replaces)`, ``},
 	}, "internal/cluster/replica/core"},
 	{"members-promote-behind", "a learner is promoted although it is far behind", []edit{
-		{"internal/cluster/replica/core/contacts.go", ` || k.last[id].behind > maxBehind`, ``},
+		{"internal/cluster/replica/core/contacts.go", ` || x.behind > maxBehind`, ``},
 	}, "internal/cluster/replica/core"},
 	{"members-promote-full", "a learner is promoted although its disk is nearly full", []edit{
-		{"internal/cluster/replica/core/contacts.go", `case !k.c.digests.hasSpace(id):`, `case false:`},
+		{"internal/cluster/replica/core/contacts.go", `case !k.c.space.enough(id):`, `case false:`},
 	}, "internal/cluster/replica/core"},
 	{"members-stranger-stale", "the check for an unknown member uses a stale read", []edit{
 		{"internal/cluster/member/admit.go", `Level: op.Linearizable`, `Level: op.Eventual`},

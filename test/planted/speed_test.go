@@ -41,7 +41,7 @@ func init() {
 			{"internal/front/metrics/buffer.go", `f.m.requestBuffer.flush()`, ``},
 		}, "internal/front/metrics"},
 		{"speed-pre-vote-lost", "an early pre-vote is lost, and the election waits for a tick", []edit{
-			{"internal/cluster/replica/core/fastelection.go", `c.stepChecked(m.GetFrom(), m)`, ``},
+			{"internal/cluster/replica/core/election.go", `c.stepChecked(m.GetFrom(), m)`, ``},
 		}, "internal/cluster/replica/core"},
 		{"speed-ack-never-repeated", "a follower doesn't repeat a confirmation that was lost", []edit{
 			{"internal/cluster/replica/core/core.go", `c.ticked, c.lastAck = true, ack{}`, `c.ticked = true`},

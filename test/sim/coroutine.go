@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -66,18 +67,23 @@ func (co *coroutine) pause(d time.Duration) error {
 
 // Go runs a job beside the loop.
 func (l *process) Go(job func() error) {
-	co := l.newCoroutine(job)
+	var co *coroutine
+	co = l.newCoroutine(func() error {
+		defer func() {
+			if !l.dead { // otherwise stop is going through the list
+				l.jobs = slices.DeleteFunc(l.jobs, func(other *coroutine) bool { return other == co })
+			}
+		}()
+		return job()
+	})
 	l.jobs = append(l.jobs, co)
 	l.after(0, co.resume)
 }
 
 // pause makes the running coroutine wait.
 func (l *process) pause(d time.Duration) error {
-	switch l.running {
-	case nil:
+	if l.running == nil {
 		return nil
-	case l.loop:
-		l.record()
 	}
 	return l.running.pause(d)
 }
@@ -123,20 +129,13 @@ func (d slowDisk) write(sync bool, bytes int, f func() error) error {
 	return errDead
 }
 
-// Append also keeps the entries, which record needs when they are committed.
+// Append implements replica.Disk.
 func (d slowDisk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error {
-	d.l.notePropose(entries)
 	bytes := 0
 	for _, e := range entries {
 		bytes += len(e.GetData())
 	}
-	err := d.write(sync, bytes, func() error { return d.Disk.Append(hs, entries, sync) })
-	if err == nil {
-		for _, e := range entries {
-			d.l.m.entries[e.GetIndex()] = e
-		}
-	}
-	return err
+	return d.write(sync, bytes, func() error { return d.Disk.Append(hs, entries, sync) })
 }
 
 // Flush implements replica.Disk.

@@ -140,7 +140,6 @@ func (m *member) start() {
 	m.w.note("%v starts, boot %d, applied %d", m, l.boot, l.core.Applied())
 	m.w.net.started(m)
 	l.tickLater()
-	l.watchForStall()
 }
 
 // open reads the disk and creates the replica.
@@ -207,7 +206,7 @@ func (l *process) makeReplica(begin replica.Start) error {
 	if err != nil {
 		return err
 	}
-	l.replica = r.Stepper(l)
+	l.replica = r.Stepper(l, l.accepted)
 	l.core = l.replica.Core
 	l.noted = begin.Index
 	l.m.corrupted = l.w.wrongStates[begin.Machine.Digest()]
@@ -246,9 +245,6 @@ func (l *process) tickLater() {
 		l.tickLater()
 	})
 }
-
-// watchForStall simulates the timer that makes a member stale while its loop waits for the disk.
-func (l *process) watchForStall() { l.after(l.replica.CheckStall(), l.watchForStall) }
 
 // input calls f at the start of the next iteration.
 func (l *process) input(f func()) {

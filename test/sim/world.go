@@ -60,9 +60,10 @@ type proposed struct {
 	since time.Duration
 }
 
-// notePropose records entries that a member is about to write. The first member to write an entry is its leader.
-func (l *process) notePropose(entries []*raftpb.Entry) {
+// accepted records the entries that a member has added to its log. The first member to have an entry is its leader.
+func (l *process) accepted(entries []*raftpb.Entry) {
 	for _, e := range entries {
+		l.m.entries[e.GetIndex()] = e
 		p := proposal{e.GetTerm(), e.GetIndex()}
 		if l.w.proposed[p].at.Never() {
 			l.w.proposed[p] = proposed{l.w.moment(), l.batchAt}

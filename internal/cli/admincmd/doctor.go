@@ -126,7 +126,7 @@ func askVitals(ctx context.Context, g *command.Globals, of health.Member) (*doct
 	if every, err := time.ParseDuration(values["backup-every"]); err == nil {
 		m.BackupEvery = every
 	}
-	m.DataDir, m.SpaceMark = cfg.DataDir, cfg.SpaceMark
+	m.DataDir, m.SpaceMark, m.PreferredLeaders = cfg.DataDir, cfg.SpaceMark, cfg.PreferredLeaders
 	return m, nil
 }
 

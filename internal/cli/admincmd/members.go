@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -226,9 +227,10 @@ func cancellableChange(g *command.Globals, c *cobra.Command, x memberChange) *co
 
 func leadMember(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
-		Use:     "lead NAME",
-		Short:   "Transfer leadership to a member",
-		Long:    "Transfer leadership to a member. It leads until the next election. Exit code 4: it is down, behind, or a learner.",
+		Use:   "lead NAME",
+		Short: "Transfer leadership to a member",
+		Long: "Transfer leadership to a member. It leads until the next election, unless it is much slower than another member, " +
+			"or preferred-leaders names others. Exit code 4: it is down, behind, or a learner.",
 		Example: "  coord members lead n1",
 		Args:    positional("name"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -237,8 +239,23 @@ func leadMember(g *command.Globals) *cobra.Command {
 			if err != nil {
 				return changeFailed(err, "transfer leadership to", name)
 			}
-			a.Shown(answer.Body, name+" leads")
+			a.Shown(answer.Body, name+" leads"+unlessPreferred(ctx, a.Client, name))
 			return nil
 		}),
 	})
+}
+
+// unlessPreferred warns that a member will hand over again, because preferred-leaders lacks its name. The transfer has succeeded,
+// so a failure to read the option is no error.
+func unlessPreferred(ctx context.Context, c *coord.Client, name string) string {
+	settings, _, err := coord.Ask(ctx, c, spec.ShowSettings, &spec.None{})
+	if err != nil {
+		return ""
+	}
+	for _, s := range settings.Settings {
+		if s.Name == "preferred-leaders" && s.Value != "" && !slices.Contains(strings.Split(s.Value, ","), name) {
+			return ", but only for about 10 s, because preferred-leaders is " + s.Value
+		}
+	}
+	return ""
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/health"
 )
 
 // conditions returns the conditions that the members report, with their names as the checks.
@@ -25,4 +26,10 @@ func conditions(c *Cluster) (all []Finding) {
 		all = append(all, Finding{Check: x.Name, Severity: Severity(x.Severity), Problem: x.String(), Steps: []Step{repair}})
 	}
 	return all
+}
+
+func (c *Cluster) hasCondition(member string, k *condition.Kind) bool {
+	return slices.ContainsFunc(c.Health.Conditions(), func(x health.Condition) bool {
+		return x.Name == k.Name && slices.Contains(x.Members, member)
+	})
 }

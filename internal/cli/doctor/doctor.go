@@ -59,6 +59,8 @@ type Member struct {
 	DataDir         string
 	SpaceMark       int64
 	BackupEvery     time.Duration
+
+	PreferredLeaders []string
 }
 
 // checks are in the order in which findings of one severity are listed: causes before their effects.
@@ -69,7 +71,7 @@ var checks = []struct {
 	{"quorum", quorum}, {"unreachable", unreachable}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
 	{"serving", serving}, {"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"quota", quotas}, {"versions", versions}, {"backup", backups},
-	{"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
+	{"preferred-leaders", preferredLeaders}, {"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
 
 // Checks returns the names of all checks.

@@ -133,12 +133,31 @@ func versions(c *Cluster) []Finding {
 	if len(members) < 2 {
 		return nil
 	}
+	return []Finding{finding(Warning, "the members run different releases: "+byValue(members),
+		step("install the same release everywhere, and restart one member at a time", "systemctl", "restart", "coord"))}
+}
+
+func preferredLeaders(c *Cluster) []Finding {
+	members := map[string][]string{}
+	for _, m := range c.Members {
+		names := slices.Compact(slices.Sorted(slices.Values(m.PreferredLeaders)))
+		value := cmp.Or(strings.Join(names, ","), "none")
+		members[value] = append(members[value], m.Name)
+	}
+	if len(members) < 2 {
+		return nil
+	}
+	return []Finding{finding(Warning, "the members have different preferred-leaders: "+byValue(members),
+		step("set the same names everywhere, and restart one member at a time"))}
+}
+
+// byValue lists values with the members that have them.
+func byValue(members map[string][]string) string {
 	var list []string
 	for _, v := range slices.Sorted(maps.Keys(members)) {
 		list = append(list, v+" on "+strings.Join(members[v], ", "))
 	}
-	return []Finding{finding(Warning, "the members run different releases: "+strings.Join(list, "; "),
-		step("install the same release everywhere, and restart one member at a time", "systemctl", "restart", "coord"))}
+	return strings.Join(list, "; ")
 }
 
 // incomplete lists what wasn't checked, so that it isn't taken for healthy.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 const (
@@ -23,7 +25,7 @@ func slowDisk(c *Cluster) (all []Finding) {
 		}
 	}
 	for _, m := range c.Members {
-		if !slow(m) {
+		if !slow(m) || c.hasCondition(m.Name, condition.SlowDisk) { // this check adds the disks that are slow only at times
 			continue
 		}
 		f := finding(Warning,

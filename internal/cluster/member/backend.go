@@ -97,7 +97,6 @@ func (m *Member) Status() op.Status {
 	var s op.Status
 	if r := m.replica.Load(); r != nil {
 		s = r.Status()
-		s.Plan, _ = r.Plan(context.Background()) // fails only if the replica has stopped
 		m.describe(s.Members)
 		m.applyPlan(&s)
 	} else {

@@ -48,12 +48,7 @@ func (r *Replica) Do(ctx context.Context, req *op.Request) *op.Result {
 	if !r.start(k) {
 		return &op.Result{Err: r.refusal()}
 	}
-	r.Drive()
-	select {
-	case res := <-ch: // if this goroutine has driven the core, the answer is often there already
-		return res
-	default:
-	}
+	r.drive(false)
 	done, late := deadline.Ends(ctx)
 	select {
 	case res := <-ch:
@@ -218,7 +213,7 @@ func (r *Replica) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration,
 	if !r.inbox.put(&core.TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}, urgent) {
 		return 0, r.refusal()
 	}
-	r.Drive()
+	r.drive(false)
 	select {
 	case a := <-ch:
 		return a.left, a.err
@@ -226,22 +221,6 @@ func (r *Replica) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration,
 		return 0, r.notInTime()
 	case <-r.done:
 		return 0, errStopped
-	}
-}
-
-// Status returns the state of this member, and what it knows about the cluster.
-func (r *Replica) Status() op.Status {
-	ch := make(chan op.Status, 1)
-	if !r.enqueue(func(c *Core) { ch <- c.Status() }) {
-		return op.Status{Reason: errStopped.Detail}
-	}
-	select {
-	case s := <-ch:
-		h := r.history.Stats()
-		s.History = op.HistoryStatus{Events: h.Events, Bytes: h.Bytes, Behind: h.Behind}
-		return s
-	case <-r.done:
-		return op.Status{Reason: errStopped.Detail}
 	}
 }
 

@@ -1,12 +1,16 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // driver ensures that one goroutine at a time drives the core.
@@ -18,13 +22,17 @@ import (
 // in large batches. This is called flat combining (Hendler, Incze, Shavit, Tzafrir: Flat Combining and the
 // Synchronization-Parallelism Tradeoff, SPAA 2010).
 //
+// The goroutine of an iteration also does the write that follows from it, but releases the lock for that. The loop runs on
+// two goroutines, so one of them is always free for ticks and inputs, whatever the disk does.
+//
 // The lock is a channel, because tests run in virtual time (testing/synctest). There, time passes while goroutines wait
 // for a channel, but not while they wait for a mutex.
 type driver struct {
-	token   chan struct{} // contains a token, which the driving goroutine takes out
-	running bool          // the loop is running
-	quiet   atomic.Uint32 // iterations since the last one with several inputs
-	err     error         // why the member can't continue
+	token   chan struct{}  // contains a token, which the driving goroutine takes out
+	running bool           // the loop is running
+	quiet   atomic.Uint32  // iterations since the last one with several inputs
+	writing sync.WaitGroup // counts the write in progress
+	err     error          // why the member can't continue
 }
 
 func (d *driver) init() {
@@ -43,6 +51,22 @@ func (d *driver) tryLock() bool {
 		return false
 	}
 }
+
+// lockWithin is like lock, but gives up after some time and returns false.
+func (d *driver) lockWithin(limit time.Duration) bool {
+	if d.tryLock() {
+		return true
+	}
+	select {
+	case <-d.token:
+		return true
+	case <-time.After(limit):
+		return false
+	}
+}
+
+// works reports whether the core may be used. The caller must hold the lock.
+func (d *driver) works() bool { return d.running && d.err == nil }
 
 // gather lets goroutines that are about to make a request join the next iteration. Yielding wakes another thread, which would
 // cost a single client a tenth of its rate. So after some iterations with few inputs, it only yields from time to time, to find
@@ -65,7 +89,12 @@ func (d *driver) count(inputs int) {
 // Drive processes the inbox, unless another goroutine is driving the core. In that case it returns immediately, and the
 // other goroutine or the loop processes the inbox. If no input is due (see urgency), they all wait for a later iteration.
 // The caller must not hold a lock that a callback of a request takes.
-func (r *Replica) Drive() {
+//
+// Drive also does the resulting write if the disk has been quick. So one caller can get stuck when a disk stalls.
+func (r *Replica) Drive() { r.drive(true) }
+
+// drive is Drive. A caller with a deadline leaves the write to the loop.
+func (r *Replica) drive(mayWait bool) {
 	if !r.inbox.isDue() {
 		return
 	}
@@ -73,66 +102,108 @@ func (r *Replica) Drive() {
 	if !r.inbox.isDue() || !r.driver.tryLock() {
 		return
 	}
-	if r.driver.running && r.driver.err == nil {
-		r.driver.err = r.iterateOrCrash(false)
-	}
-	failed := r.driver.err != nil
-	r.driver.unlock()
-	// A goroutine that couldn't take the lock has added its input before it tried, so this check sees that input.
-	if failed || r.inbox.isDue() {
+	r.turn(false, mayWait && r.core.QuickDisk())
+	if r.release() {
 		r.inbox.signal()
 	}
 }
 
-// loop drives the core on every tick, and when no other goroutine does.
-func (r *Replica) loop(ctx context.Context) error {
+// turn runs an iteration, and then a write if there is one and it is allowed. The caller must hold the lock.
+func (r *Replica) turn(tick, mayWrite bool) {
+	defer crash()
+	d := &r.driver
+	if d.works() {
+		d.err = r.iterate(tick)
+	}
+	if !d.works() || !mayWrite || !r.core.HasWrite() {
+		return
+	}
+	w := r.takeWrite()
+	d.writing.Add(1)
+	defer d.writing.Done()
+	if r.release() {
+		r.inbox.signal()
+	}
+	err := r.write(w)
+	d.lock()
+	d.err = cmp.Or(d.err, err)
+	if d.works() {
+		d.err = r.written()
+	}
+}
+
+// release gives up the lock, and reports whether another turn is needed.
+func (r *Replica) release() (more bool) {
+	more = r.driver.err != nil || r.core.HasWrite()
+	r.driver.unlock()
+	// A goroutine that couldn't take the lock has added its input before it tried, so this check sees that input.
+	return r.inbox.isDue() || more
+}
+
+// run drives the core until ctx ends or the member fails, and then waits for the last write.
+func (r *Replica) run(ctx context.Context) error {
 	ticks := r.opt.Ticks
 	if ticks == nil {
 		ticks = time.Tick(r.opt.Config.Tick)
 	}
-	r.setRunning(true)
-	defer r.setRunning(false)
-	for {
+	d := &r.driver
+	d.lock()
+	d.running = true
+	d.unlock()
+
+	loops, ctx := errgroup.WithContext(ctx)
+	for range 2 {
+		loops.Go(func() error { return r.loop(ctx, ticks) })
+	}
+	<-ctx.Done()
+	d.lock()
+	d.running = false
+	d.unlock()
+	err := loops.Wait()
+	d.writing.Wait()
+
+	d.lock()
+	defer d.unlock()
+	if err = cmp.Or(err, d.err); err != nil {
+		return err
+	}
+	return r.write(r.core.LastWrite())
+}
+
+// loop drives the core on every tick, and when no other goroutine does.
+func (r *Replica) loop(ctx context.Context, ticks <-chan time.Time) error {
+	more := false
+	for ctx.Err() == nil {
+		wake := r.inbox.wake
+		if more {
+			wake = atOnce // a signal would wake the other goroutine of the loop, which is slower than going on
+		}
 		tick := false
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-r.inbox.wake:
+		case <-wake:
 		case <-ticks: // the ticker holds at most one tick, so missed ticks aren't made up for
 			tick = true
 		}
-		if err := r.step(tick); err != nil {
+		r.driver.gather()
+		r.driver.lock()
+		r.turn(tick, true)
+		err := r.driver.err
+		more = r.release()
+		if err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
-// setRunning sets whether the loop is running. Without the loop, the core isn't driven.
-func (r *Replica) setRunning(running bool) {
-	r.driver.lock()
-	defer r.driver.unlock()
-	r.driver.running = running
-}
-
-// step runs one iteration, and wakes the loop if new inputs are due after it.
-func (r *Replica) step(tick bool) error {
-	r.driver.gather()
-	r.driver.lock()
-	if r.driver.err == nil {
-		r.driver.err = r.iterateOrCrash(tick)
-	}
-	err := r.driver.err
-	r.driver.unlock()
-	if r.inbox.isDue() {
-		r.inbox.signal()
-	}
-	return err
-}
-
-func (r *Replica) iterateOrCrash(tick bool) error {
-	defer crash()
-	return r.iterate(tick)
-}
+// atOnce is a channel that is always ready.
+var atOnce = func() chan struct{} {
+	ch := make(chan struct{})
+	close(ch)
+	return ch
+}()
 
 // crash ends the process after a panic. The core can't continue, and the driving goroutine may belong to a caller that
 // recovers from panics.

@@ -21,6 +21,7 @@ type inbox struct {
 
 	counts  [numUrgencies]int // of items
 	inRound bool              // a ReadIndex round was in progress at the end of the last iteration
+	held    bool              // all inputs wait for the end of a write
 	timer   *time.Timer       // wakes the loop for patient inputs; nil if none is running
 }
 
@@ -58,7 +59,7 @@ func (b *inbox) putWait(in any) bool {
 }
 
 func (b *inbox) dueLocked() bool {
-	return b.counts[urgent] > 0 || b.counts[afterRound] > 0 && !b.inRound
+	return !b.held && (b.counts[urgent] > 0 || b.counts[afterRound] > 0 && !b.inRound)
 }
 
 // isDue reports whether an input needs an iteration now. If one needs it soon, isDue makes sure that the loop wakes up for it.
@@ -66,17 +67,17 @@ func (b *inbox) isDue() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	due := b.dueLocked()
-	if !due && b.counts[patient] > 0 && b.timer == nil {
+	if !due && !b.held && b.counts[patient] > 0 && b.timer == nil {
 		b.timer = time.AfterFunc(maxPatience, b.signal)
 	}
 	return due
 }
 
-// setInRound is called at the end of an iteration, before the driver calls isDue.
-func (b *inbox) setInRound(in bool) {
+// setCore is called before the driver releases its lock and calls isDue.
+func (b *inbox) setCore(inRound, held bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.inRound = in
+	b.inRound, b.held = inRound, held
 }
 
 // signal wakes the loop.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -27,7 +26,7 @@ type Disk interface {
 	Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error
 	// Entries reads the entries from lo to before hi.
 	Entries(lo, hi uint64) ([]*raftpb.Entry, error)
-	// Flush makes everything durable that was written so far. It is called on every tick without a synced Append.
+	// Flush makes everything durable that was written so far. It is called a tick after the last Append.
 	Flush() error
 	// WriteCheckpoint writes the state and the event history to disk, makes them the current checkpoint, and returns
 	// its size. It runs concurrently with Append. After fatal, the member must stop. err alone means that the old
@@ -43,7 +42,7 @@ type Disk interface {
 	LogComplete() error
 	// Free returns the free bytes of the file system.
 	Free() int64
-	// LogRoom returns how many bytes of entries Append can write, even if the disk becomes full.
+	// LogRoom returns how many bytes of entries Append can write, even if the disk becomes full. It isn't called during Append.
 	LogRoom() int64
 }
 
@@ -103,6 +102,9 @@ type Replica struct {
 	done    chan struct{} // closed when the loop has ended
 	jobs    Jobs
 	jobsCtx context.Context
+
+	status   atomic.Pointer[op.Status] // the latest answer of Status
+	accepted func([]*raftpb.Entry)     // see Stepper; may be nil
 }
 
 // NewReplica returns a replica that starts from opt.Start. Call Run to start it.
@@ -129,6 +131,7 @@ func NewReplica(opt Options) (*Replica, error) {
 	}
 	c.SetClock(opt.Now())
 	r.core, r.opt.Config = c, c.Config()
+	r.status.Store(new(coreStatus(c)))
 	r.opt.Start = Start{} // it would keep the whole recovered log in memory
 	return r, nil
 }
@@ -141,17 +144,22 @@ func (r *Replica) Run(ctx context.Context) error {
 	g.Go(func() error {
 		defer close(r.done)
 		defer r.inbox.close()
-		return r.loop(ctx)
+		return r.run(ctx)
 	})
 	return g.Wait()
 }
 
-// iterate processes all inputs in the inbox, and then all work that results from them.
+// iterate processes all inputs in the inbox, and then all work that results from them, except for writes.
 func (r *Replica) iterate(tick bool) error {
-	inputs := r.inbox.take()
-	r.driver.count(len(inputs))
+	var inputs []any
+	if !r.core.Paused() {
+		inputs = r.inbox.take()
+		r.driver.count(len(inputs))
+	}
 	r.core.SetClock(r.opt.Now()) // after take, so that no input seems to have arrived earlier than it did
-	r.core.LogRoom(r.opt.Disk.LogRoom())
+	if !r.core.Writing() {       // otherwise the call would wait for the write
+		r.core.LogRoom(r.opt.Disk.LogRoom())
+	}
 	for _, in := range inputs {
 		r.input(in)
 	}
@@ -161,29 +169,34 @@ func (r *Replica) iterate(tick bool) error {
 		}
 		r.core.Tick()
 	}
-	appended := false
+	return r.work()
+}
+
+// work does what the core asks for, until it has nothing left.
+func (r *Replica) work() error {
 	for {
 		r.watch.now = time.Time{}
 		w, more := r.core.Ready(r.opt.Now())
 		r.leader.Store(r.core.Leader())
 		if !more {
-			break
+			r.tellInbox()
+			return r.core.Fatal()
 		}
-		if err := r.work(w); err != nil {
-			return err
+		if r.accepted != nil {
+			r.accepted(w.Accepted)
 		}
-		appended = appended || w.Sync
-		r.core.SetClock(r.opt.Now())
-		r.watch.now = time.Time{}
-		r.core.Persisted()
-	}
-	r.inbox.setInRound(r.core.InRound())
-	if tick && !appended {
-		if err := r.opt.Disk.Flush(); err != nil {
-			return fmt.Errorf("couldn't write to the log: %w", err)
+		for _, m := range w.Messages {
+			r.send(m)
+		}
+		if w.Checkpoint != nil {
+			r.jobs.Go(func() error { return r.writeCheckpoint(w.Checkpoint) })
 		}
 	}
-	return r.core.Fatal()
+}
+
+// tellInbox says which inputs are worth an iteration. On a quick disk, they wait for the current write, and then form one batch.
+func (r *Replica) tellInbox() {
+	r.inbox.setCore(r.core.InRound(), r.core.Paused() || r.core.Writing() && r.core.QuickDisk())
 }
 
 // diskSpaceTimer decides when to check the free disk space: on the first tick, on each tick after a write, and
@@ -229,52 +242,6 @@ type frame struct {
 	from    uint64
 	kind    uint8
 	payload []byte
-}
-
-func (r *Replica) work(w core.Work) error {
-	if w.Install != nil {
-		if err := r.opt.Disk.Install(w.Install); err != nil {
-			return fmt.Errorf("couldn't install a snapshot: %w", err)
-		}
-	}
-	for _, in := range w.Discard {
-		if err := r.opt.Disk.Discard(in); err != nil {
-			return fmt.Errorf("couldn't discard a snapshot: %w", err)
-		}
-	}
-	if w.LogComplete {
-		if err := r.opt.Disk.LogComplete(); err != nil {
-			return fmt.Errorf("couldn't record that the log is complete: %w", err)
-		}
-	}
-	for _, m := range w.Early {
-		r.send(m)
-	}
-	if n, ok := r.opt.Network.(queueing); ok && len(w.Early) > 0 && n.Queued() {
-		runtime.Gosched() // let other goroutines send the messages before this one blocks on the disk
-	}
-	if w.HardState != nil || len(w.Entries) > 0 {
-		if err := r.append(w); err != nil {
-			return fmt.Errorf("couldn't write to the log: %w", err)
-		}
-	}
-	for _, m := range w.Messages {
-		r.send(m)
-	}
-	if w.Checkpoint != nil {
-		r.jobs.Go(func() error { return r.writeCheckpoint(w.Checkpoint) })
-	}
-	return nil
-}
-
-func (r *Replica) append(w core.Work) error {
-	r.space.used = true
-	start := time.Now()
-	err := r.opt.Disk.Append(w.HardState, w.Entries, w.Sync)
-	if w.Sync && r.opt.Observe != nil {
-		r.opt.Observe.SyncDone(time.Since(start))
-	}
-	return err
 }
 
 func (r *Replica) send(m Message) {
@@ -415,7 +382,7 @@ func (r *Replica) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.Rea
 	if !r.inbox.put(read, urgencyOfRead(read)) {
 		return nil, op.ReadInfo{}, r.refusal()
 	}
-	r.Drive()
+	r.drive(false)
 	select {
 	case a := <-ch:
 		if r.opt.Observe != nil && o.Level == op.Linearizable && a.err == nil {

@@ -39,7 +39,7 @@ var errStalled = op.Errorf(op.Starting, "this member has stalled, probably becau
 // stallCheck is the interval of watchForStall, and the time that it leaves the core to give a better reason.
 const stallCheck = 500 * time.Millisecond
 
-// watchForStall makes the member stale when the core can't, because its driver is blocked.
+// watchForStall makes the member stale when the core can't, because its driver is blocked, for example in a read of the log.
 func (r *Replica) watchForStall(ctx context.Context) {
 	for tick := time.Tick(stallCheck); ; {
 		select {
@@ -47,13 +47,9 @@ func (r *Replica) watchForStall(ctx context.Context) {
 			return
 		case <-tick:
 		}
-		r.checkStall()
-	}
-}
-
-func (r *Replica) checkStall() {
-	now, p := r.opt.Now().Mono, r.pub.Load()
-	if p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds()) {
-		r.setStale(errStalled)
+		now, p := r.opt.Now().Mono, r.pub.Load()
+		if p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds()) {
+			r.setStale(errStalled)
+		}
 	}
 }

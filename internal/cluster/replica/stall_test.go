@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +35,43 @@ func TestSessionAfterStalledDriver(t *testing.T) {
 		}
 		if lived := time.Since(sent); lived < timeout {
 			t.Errorf("the session was confirmed for %v, and ended after %v", timeout, lived)
+		}
+	})
+}
+
+// While the disk stalls, a request ends at its deadline, reads are answered, and the status names the cause.
+func TestStalledDiskBlocksNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, gate := &gatedDisk{}, make(chan struct{})
+		r, stop, _ := startReplica(t, disk)
+		defer stop()
+		defer close(gate)
+		disk.set(func() { disk.gate = gate })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if res := r.Do(ctx, create("/a")); res.Err == nil || res.Err.Outcome != op.Unknown {
+			t.Errorf("the write ended with %v", res.Err)
+		}
+		if _, _, err := r.View(t.Context(), op.ReadOptions{Level: op.Linearizable}); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(5 * time.Second)
+		if s := r.Status(); s.Ready || !strings.Contains(s.Reason, "disk has stalled") {
+			t.Errorf("ready: %v, reason: %q", s.Ready, s.Reason)
+		}
+	})
+}
+
+// An iteration can be stuck too, in a read of the log.
+func TestStatusOfABlockedDriver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, stop, _ := startReplica(t, &gatedDisk{})
+		defer stop()
+		before := r.Status()
+		r.driver.lock()
+		defer r.driver.unlock()
+		if s := r.Status(); s.Leader != 1 || s.Applied != before.Applied {
+			t.Errorf("the status is %+v, and was %+v", s, before)
 		}
 	})
 }

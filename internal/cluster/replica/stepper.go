@@ -2,7 +2,8 @@ package replica
 
 import (
 	"context"
-	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // Stepper drives a Replica without goroutines or timers. A simulator uses it in place of Run: it decides when things
@@ -10,33 +11,50 @@ import (
 type Stepper struct {
 	*Replica
 	Core *Core // may be changed only in a function passed to Tell
+
+	wrote *bool // the job of a write has ended
 }
 
 // Jobs runs what a replica does beside its loop. If a job returns an error, the member must stop.
 type Jobs interface{ Go(job func() error) }
 
-// Stepper returns a Stepper for a replica on which neither Run nor Drive is called.
-func (r *Replica) Stepper(jobs Jobs) Stepper {
-	r.jobs, r.jobsCtx = jobs, context.Background()
-	return Stepper{r, r.core}
+// Stepper returns a Stepper for a replica on which neither Run nor Drive is called. Each write is a job. accepted is called with
+// the entries that the core adds to its log, before they are sent, written or applied.
+func (r *Replica) Stepper(jobs Jobs, accepted func([]*raftpb.Entry)) Stepper {
+	r.jobs, r.jobsCtx, r.accepted = jobs, context.Background(), accepted
+	return Stepper{r, r.core, new(bool)}
 }
 
-// Pending reports whether inputs need a Step. Patient ones do, because no timer runs for them.
+// Pending reports whether a Step is needed. Patient inputs need one, because no timer runs for them.
 func (s Stepper) Pending() bool {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
-	return s.inbox.dueLocked() || s.inbox.counts[patient] > 0
+	return *s.wrote || s.inbox.dueLocked() || !s.inbox.held && s.inbox.counts[patient] > 0
 }
 
-// Tell runs a function at the start of the next Step, in the order of the other inputs.
+// Tell runs a function at the start of a later Step, in the order of the other inputs.
 func (s Stepper) Tell(f func(*Core)) { s.enqueue(f) }
 
-// CheckStall does what Run does on a timer beside the loop, and returns when to call it again. It may be called while a
-// Step waits for the Disk.
-func (s Stepper) CheckStall() time.Duration {
-	s.checkStall()
-	return stallCheck
-}
-
 // Step runs one iteration of the loop. If it returns an error, the member must stop.
-func (s Stepper) Step(tick bool) error { return s.iterate(tick) }
+func (s Stepper) Step(tick bool) error {
+	if *s.wrote {
+		*s.wrote = false
+		if err := s.written(); err != nil {
+			return err
+		}
+	}
+	if tick || s.Pending() {
+		if err := s.iterate(tick); err != nil {
+			return err
+		}
+	}
+	if s.core.HasWrite() {
+		w := s.takeWrite()
+		s.jobs.Go(func() error {
+			err := s.write(w)
+			*s.wrote = err == nil
+			return err
+		})
+	}
+	return nil
+}

@@ -52,14 +52,14 @@ func TestPatientLockRequest(t *testing.T) {
 func TestReadIsDueAfterRound(t *testing.T) {
 	var b inbox
 	b.init()
-	b.setInRound(true)
+	b.setCore(true, false)
 	if b.put("read", afterRound); b.isDue() {
 		t.Error("a read causes an iteration that can't start a round")
 	}
-	if b.setInRound(false); !b.isDue() {
+	if b.setCore(false, false); !b.isDue() {
 		t.Error("a read that arrived at the end of a round is forgotten")
 	}
-	b.setInRound(true)
+	b.setCore(true, false)
 	if b.putWait("frame"); !b.isDue() || !slices.Equal(b.take(), []any{"read", "frame"}) || b.isDue() {
 		t.Error("a frame doesn't cause one iteration with both inputs")
 	}

@@ -20,6 +20,18 @@ var (
 	})
 )
 
+// The leader.
+var (
+	NoCommit = define(Kind{
+		Name: "no-commit", Severity: Critical, Problem: "this member leads, but no majority stores its entries, so all writes fail",
+		Repair: "check the disks of the other members, and whether large packets reach them (MTU)",
+	})
+	PreferredLeader = define(Kind{
+		Name: "preferred-leaders", Severity: Warning, Problem: "preferred-leaders has a name that no voter has",
+		Repair: "correct the option and restart the member; the names are in: coord members ls",
+	})
+)
+
 // Connections between members. The subject is the other member; for OlderCopy, it may be this one.
 var (
 	FirstStart = define(Kind{
@@ -91,6 +103,10 @@ var (
 	LowSpace = define(Kind{
 		Name: "disk-space", Severity: Warning, Problem: "the data directory's disk has less free space than writes require (--space-mark)",
 		Repair: makeRoom,
+	})
+	SlowDisk = define(Kind{
+		Name: "slow-disk", Severity: Warning, Problem: "the data directory's disk is slow",
+		Repair: "check the disk of that member for errors, throttling and other load; give the data directory a disk of its own",
 	})
 	SmallVolume = define(Kind{
 		Name: "volume", Severity: Warning, Problem: "this member can't take writes", Repair: "use a larger volume, or set a lower --space-mark",

@@ -65,16 +65,17 @@ type Config struct {
 	LogLevel  string
 	LogFormat string
 
-	Tick            time.Duration
-	ElectionTimeout time.Duration
-	HandOverTimeout time.Duration
-	RaiseLevelAfter time.Duration
-	SpaceMark       int64
-	MaxData         int64 // 0 for the default, MaxDataOf
-	SegmentBytes    int64
-	AcceptCutTail   bool
-	History         watch.Limits
-	Limits          api.Limits
+	Tick             time.Duration
+	ElectionTimeout  time.Duration
+	HandOverTimeout  time.Duration
+	RaiseLevelAfter  time.Duration
+	SpaceMark        int64
+	MaxData          int64 // 0 for the default, MaxDataOf
+	PreferredLeaders []string
+	SegmentBytes     int64
+	AcceptCutTail    bool
+	History          watch.Limits
+	Limits           api.Limits
 
 	origins map[string]string // where each option was set, by its name; for messages
 }
@@ -175,6 +176,8 @@ func (c *Config) timeOptions() []Option {
 			duration{&c.Tick, 10 * time.Millisecond, second}),
 		option("election-timeout", "time without a leader before an election, 5 to 100 ticks; must be the same on all members",
 			duration{&c.ElectionTimeout, 50 * time.Millisecond, 10 * second}),
+		option("preferred-leaders", "names of the members that should lead when they can, separated by commas; set the same on all members",
+			list{&c.PreferredLeaders, checkName}),
 		option("hand-over-timeout", "how long a leader that stops waits until another member leads",
 			duration{&c.HandOverTimeout, second / 10, 5 * minute}),
 		option("raise-level-after", "how long all members must have run a new release before the state is upgraded. After that, the "+

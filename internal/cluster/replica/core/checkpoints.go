@@ -32,6 +32,11 @@ const (
 	checkpointsToFree = 2       // until the files of that log are deleted
 )
 
+const (
+	raftSnapshotOK     = raft.SnapshotFinish
+	raftSnapshotFailed = raft.SnapshotFailure
+)
+
 // EntryCost is the number of bytes that an entry costs in the log besides its data.
 const EntryCost = 64
 
@@ -170,7 +175,7 @@ func (c *Core) trimProbe(m *raftpb.Message) {
 	for _, e := range m.GetEntries() {
 		size += len(e.GetData())
 	}
-	if m.GetType() != raftpb.MsgApp || size <= maxProbeBytes || !c.digests.hasSpace(m.GetTo()) {
+	if m.GetType() != raftpb.MsgApp || size <= maxProbeBytes || !c.space.enough(m.GetTo()) {
 		return
 	}
 	c.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -183,8 +188,12 @@ func (c *Core) trimProbe(m *raftpb.Message) {
 // within returns how many bytes of log are between two checkpoints.
 func (q *checkpoints) within() int { return max(q.min, int(q.size/4*3)) }
 
+// take returns the checkpoint to write, once the log has reached it on the disk: a start needs the log to continue from there.
 func (q *checkpoints) take() *Checkpoint {
 	cut := q.next
+	if cut == nil || cut.Index > q.c.writes.durable() {
+		return nil
+	}
 	q.next = nil
 	return cut
 }
@@ -256,7 +265,7 @@ func (q *checkpoints) catchUpFrom(tail uint64) uint64 {
 // next one, and the log grows meanwhile.
 func (q *checkpoints) roomy() bool {
 	cfg := &q.c.cfg
-	return cfg.MinFreeSpace == 0 || q.c.digests.free-cfg.MinFreeSpace >= (checkpointsToFree+1)*int64(q.within())
+	return cfg.MinFreeSpace == 0 || q.c.space.free-cfg.MinFreeSpace >= (checkpointsToFree+1)*int64(q.within())
 }
 
 // tail returns the index up to which the log can be deleted. Some of the log before the checkpoint is kept, so that a
@@ -362,6 +371,7 @@ func (q *checkpoints) installed(s *raftpb.Snapshot) {
 // replaceState replaces the state with a received one.
 func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
 	c.machine, c.applied, c.appliedTerm = in.Machine, index, term
+	c.checkpoints.busy = c.checkpoints.busy && c.checkpoints.next == nil // one that hasn't begun is dropped
 	c.checkpoints.since, c.checkpoints.next, c.checkpoints.index = 0, nil, index
 	c.checkpoints.conf = in.Message.GetSnapshot().GetMetadata().GetConfState()
 	c.digests.reset()

@@ -31,3 +31,18 @@ func TestReportsAtEveryMember(t *testing.T) {
 		}
 	}
 }
+
+// A member that sends but receives nothing can't store entries or vote. A change of the members must not count on it.
+func TestDeafMemberIsDown(t *testing.T) {
+	c := newCluster(t, 3)
+	c.drop = func(e envelope) bool { return e.m.To == 3 }
+	c.ticks(5 * DefaultElectionTicks)
+	if !c.cores[1].contacts.up(2) || c.cores[1].contacts.up(3) {
+		t.Errorf("while 3 receives nothing: %+v", c.cores[1].Plan().Members)
+	}
+	c.drop = nil
+	c.ticks(2)
+	if !c.cores[1].contacts.up(3) {
+		t.Error("3 stays down although it receives frames again")
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -33,6 +32,10 @@ type Config struct {
 	MinFreeSpace  int64         // bytes; with less, a disk counts as nearly full; 0 to disable
 	MaxData       int64         // bytes of state that this member has memory for; 0 for no limit
 	LogTruncated  bool          // the end of the log was lost in a power failure, and this member hasn't caught up since
+
+	// PreferredLeaders has the names of the members that should lead when they can. If it is empty, any voter will do.
+	PreferredLeaders []string
+
 	// RequestTimeout is how long clients wait for the result of Submit; 0 for no limit.
 	RequestTimeout time.Duration
 	MaxLevel       uint32        // highest state version that this member supports; fsm.MaxLevel by default
@@ -145,14 +148,17 @@ type Core struct {
 	snapshotCheck    snapshotCheck
 	truncatedLog     truncatedLog
 	checkpoints      checkpoints
-	fastElection     fastElection
+	election         election
+	handover         handover
+	latency          latency
+	commits          commits
+	space            space
+	writes           writes
 
-	ready        raft.Ready
-	hasReady     bool
-	logRoom      int64  // bytes of entries that the log can take
-	refusedEntry uint64 // index of an entry of the leader for which the log had no space; 0 once it takes entries again
-	noFiles      bool   // the last read of the log returned ErrNoFiles
-	early        []Message
+	ready        raft.Ready // Raft's latest, until its committed entries are applied
+	logRoom      int64      // bytes of entries that the log can take
+	refusedEntry uint64     // index of an entry of the leader for which the log had no space; 0 once it takes entries again
+	noFiles      bool       // the last read of the log returned ErrNoFiles
 	out          []Message
 	lastAck      ack  // of this tick, unless it may be lost
 	ticked       bool // a tick has passed since the last iteration
@@ -190,7 +196,7 @@ func New(cfg Config, start Start) (*Core, error) {
 		committed: start.Index, applied: start.Index, appliedTerm: start.Term, conf: start.ConfState,
 		confIndex: start.Index, logRoom: math.MaxInt64,
 	}
-	if c.checkLevel(start.Index); c.fatal != nil {
+	if !c.checkLevel(start.Index) {
 		return nil, c.fatal
 	}
 	if err := c.loadLog(start); err != nil {
@@ -201,6 +207,9 @@ func New(cfg Config, start Start) (*Core, error) {
 		return nil, fmt.Errorf("couldn't start raft: %w", err)
 	}
 	c.raft = node
+	c.contacts = contacts{c: c, all: map[uint64]*contact{}}
+	c.space = space{c: c, free: UnknownSpace}
+	c.writes = writes{c: c, dirty: true, term: start.HardState.GetTerm(), vote: start.HardState.GetVote()}
 	c.requests.init(c)
 	c.reads.init(c)
 	c.keepalives.init(c, session.NewTracker(cfg.Tick))
@@ -209,14 +218,14 @@ func New(cfg Config, start Start) (*Core, error) {
 	c.memory.init(c)
 	c.membership.c = c
 	c.membership.stored(start.Entries, nil)
-	c.contacts = contacts{c: c, last: map[uint64]contact{}}
 	c.quarantine.c, c.snapshotCheck.c = c, c
 	c.truncatedLog.init(c)
 	c.checkpoints.init(c, start)
 	if cfg.CheckpointBytes > 0 {
 		c.SetCheckpointBytes(cfg.CheckpointBytes)
 	}
-	c.fastElection.c, c.reaper.c, c.wallClocks.c = c, c, c
+	c.election.c, c.handover.c, c.latency.c, c.commits.c = c, c, c, c
+	c.reaper.c, c.wallClocks.c = c, c
 	c.history.SetRules(c.machine.Access())
 	c.pub.View = c.machine.View()
 	c.cfg.Publish(c.pub)
@@ -229,6 +238,10 @@ const (
 	DefaultTick          = 50 * time.Millisecond
 	DefaultElectionTicks = 10
 )
+
+func (c *Core) electionTimeout() time.Duration {
+	return time.Duration(c.cfg.ElectionTicks) * c.cfg.Tick
+}
 
 // Limits of one message, of the entries applied in one iteration, and of the messages in flight to a member.
 const (
@@ -245,7 +258,8 @@ func (c *Core) raftConfig() *raft.Config {
 		MaxSizePerMsg: maxMessageBytes, MaxCommittedSizePerReady: maxApplyBytes,
 		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
-		Logger: raftLogger{c},
+		AsyncStorageWrites: true,
+		Logger:             raftLogger{c},
 	}
 }
 
@@ -283,7 +297,8 @@ var ErrNoFiles = errors.New("no more files can be opened")
 func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 	entries, err := c.cfg.ReadLog(lo, hi)
 	logged := c.noFiles
-	if c.noFiles = errors.Is(err, ErrNoFiles); c.noFiles {
+	c.noFiles = errors.Is(err, ErrNoFiles)
+	if c.noFiles {
 		if !logged {
 			c.cfg.Log(Warn, "couldn't read entries for a member that is behind; trying again", "error", err)
 		}
@@ -296,18 +311,11 @@ func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 	return entries, nil
 }
 
-// Work is what the driver must do for a core, in this order: install the snapshot, send the early messages, append the
-// hard state and the entries, sync them if Sync is set, send the other messages, and call Persisted.
+// Work is what the driver must do for a core at once. What the disk must do comes from TakeWrite.
 type Work struct {
-	Install     *ReceivedSnapshot
-	Early       []Message // entries of a leader, which the other members store at the same time as the leader (Ongaro's thesis, 10.2.1)
-	HardState   *raftpb.HardState
-	Entries     []*raftpb.Entry
-	Sync        bool
-	Messages    []Message
-	Discard     []*ReceivedSnapshot // received snapshots that aren't needed
-	LogComplete bool                // record that this member has caught up after its log was truncated
-	Checkpoint  *Checkpoint         // start writing this checkpoint in the background, then call CheckpointDone
+	Messages   []Message
+	Checkpoint *Checkpoint     // start writing this checkpoint in the background, then call CheckpointDone
+	Accepted   []*raftpb.Entry // new entries of the log, which a later Write contains; only for observers
 }
 
 // SetClock sets the time. Call it before the inputs of an iteration, and again before Persisted, because writing takes
@@ -320,79 +328,53 @@ func (c *Core) SetClock(now Clock) {
 	c.now = now
 }
 
-// Ready processes the inputs as far as possible without I/O. It returns the work that has to be done next, or false if
-// there is none. After a Ready that returned true, Persisted must be called before the next Ready.
+// Ready processes the inputs as far as possible without I/O, and returns the work that has to be done next. Call it until it
+// returns false, before the next input. The package comment explains the order of its steps.
 func (c *Core) Ready(now Clock) (Work, bool) {
 	c.now = now
 	if c.fatal != nil {
 		return Work{}, false
 	}
+	if c.Paused() {
+		c.publish()
+		return Work{}, false
+	}
+	if len(c.ready.CommittedEntries) > 0 || len(c.ready.ReadStates) > 0 {
+		c.applyCommitted()
+		c.settle()
+	}
 	c.noticeLeader()
-	c.fastElection.iterate()
+	c.election.iterate()
 	c.truncatedLog.iterate()
 	c.keepalives.iterate()
 	c.reaper.iterate()
 	c.levels.setInitial()
 	c.membership.iterate()
 	c.requests.iterate()
+	c.handover.iterate()
 	c.reads.iterate()
 	c.ticked = false
 
-	w := Work{Checkpoint: c.checkpoints.take(), LogComplete: c.truncatedLog.completed}
-	c.truncatedLog.completed = false
-	if c.hasReady = c.raft.HasReady(); c.hasReady {
+	c.ready = raft.Ready{}
+	hasReady := c.raft.HasReady()
+	if hasReady {
 		c.ready = c.raft.Ready()
-		w.HardState, w.Entries, w.Sync = c.ready.HardState, c.ready.Entries, c.ready.MustSync
-		c.requests.stored(w.Entries, c.ready.Snapshot)
-		c.membership.stored(w.Entries, c.ready.Snapshot)
-		if slices.ContainsFunc(c.ready.CommittedEntries, isChange) { // a restart must not go back to the old configuration
-			w.HardState, w.Sync = c.raft.BasicStatus().HardState, true
-		}
-		for _, m := range c.ready.Messages {
-			c.sendRaft(m)
-		}
 	}
-	w.Install, w.Discard = c.checkpoints.received(c.ready.Snapshot)
-	w.Sync = w.Sync || w.Install != nil
-	w.Early, c.early = c.early, nil
-	w.Messages, c.out = c.out, nil
-	if c.hasReady || len(w.Early) > 0 || len(w.Messages) > 0 || w.Checkpoint != nil || w.Install != nil || w.Discard != nil || w.LogComplete {
+	c.writes.addSnapshots(c.checkpoints.received(c.ready.Snapshot))
+	if hasReady {
+		c.requests.stored(c.ready.Entries, c.ready.Snapshot)
+		c.membership.stored(c.ready.Entries, c.ready.Snapshot)
+		c.writes.add(c.ready)
+	}
+	w := Work{Messages: c.out, Checkpoint: c.checkpoints.take(), Accepted: c.ready.Entries}
+	c.out = nil
+	if hasReady || len(w.Messages) > 0 || w.Checkpoint != nil {
 		return w, true
 	}
-	c.settle()
+	if !c.Paused() {
+		c.settle()
+	}
 	return w, false
-}
-
-// Persisted says that the work of the last Ready is done. Only now are committed entries applied: some of them may be
-// among the entries that this Ready returned, and after a power failure the state must not be ahead of the log.
-func (c *Core) Persisted() {
-	if c.hasReady {
-		c.hasReady = false
-		rd := c.ready
-		c.ready = raft.Ready{}
-		c.stable(rd)
-		for _, e := range rd.CommittedEntries {
-			c.apply(e)
-		}
-		c.raft.Advance(rd)
-		c.log.Evict(c.applied, c.checkpoints.min/cachedPart)
-		for _, rs := range rd.ReadStates {
-			c.reads.confirmed(rs)
-		}
-	}
-	if c.quarantine.healing != nil && c.checkpoints.installing == c.quarantine.healing {
-		c.checkpoints.installing = nil
-		c.quarantine.healed()
-	}
-	c.settle()
-}
-
-func (c *Core) stable(rd raft.Ready) {
-	if !raft.IsEmptySnap(rd.Snapshot) {
-		c.must(c.log.ApplySnapshot(rd.Snapshot))
-		c.checkpoints.installed(rd.Snapshot)
-	}
-	c.must(c.log.Append(rd.Entries))
 }
 
 func (c *Core) must(err error) {
@@ -401,9 +383,9 @@ func (c *Core) must(err error) {
 	}
 }
 
-// settle publishes the current state, then sends the replies that depend on it. Events are published before the view,
-// so that a client that has seen a zxid can also read the events up to it.
-func (c *Core) settle() {
+// publish makes the current state visible to other goroutines. Events are published before the view, so that a client that
+// has seen a zxid can also read the events up to it.
+func (c *Core) publish() {
 	c.reads.settle()
 	members := c.pub.View.Membership() != c.machine.Membership() || len(c.pub.Removed) != len(c.contacts.removed)
 	stale, until := c.stale(), c.currentUntil()
@@ -418,6 +400,11 @@ func (c *Core) settle() {
 	if members && c.cfg.OnMembers != nil {
 		c.cfg.OnMembers()
 	}
+}
+
+// settle publishes the current state, then sends the replies that depend on it.
+func (c *Core) settle() {
+	c.publish()
 	c.reads.answer()
 	answers := c.answers
 	c.answers = c.spare[:0]
@@ -431,21 +418,28 @@ func (c *Core) settle() {
 // Tick says that a tick has passed. Call it at most once in an iteration, after all inputs that arrived before, and
 // don't make up for missed ticks. Otherwise a stalled disk would expire all sessions at once.
 func (c *Core) Tick() {
+	c.latency.report()
+	if c.Paused() {
+		return
+	}
 	c.ticked, c.lastAck = true, ack{}
-	c.raft.Tick()
+	c.election.tick()
+	c.writes.tick()
 	c.keepalives.tick()
 	c.wallClocks.ask()
 	c.requests.tick()
 	c.reads.tick()
 	c.digests.tick()
+	c.contacts.tick()
+	c.commits.tick()
+	c.latency.tick()
 	c.quarantine.tick()
 	c.snapshotCheck.tick()
 	c.levels.tick()
 	c.memory.tick()
-	c.contacts.tick()
+	c.handover.tick()
 	c.membership.tick()
 	c.checkpoints.tick()
-	c.fastElection.tick()
 }
 
 // Fatal returns why the member must stop, or nil.
@@ -470,6 +464,8 @@ func (c *Core) noticeLeader() {
 		c.changes++
 	}
 	c.cfg.Log(Info, "leader changed", "leader", c.Name(lead), "term", term, "self", lead == c.cfg.Self)
+	c.handover.leaderChanged()
+	c.commits.leaderChanged()
 	c.requests.leaderChanged()
 	c.reads.leaderChanged()
 	c.keepalives.leaderChanged()

@@ -28,8 +28,7 @@ type digests struct {
 	ahead  map[uint64]digestAt // received digests at indexes that this member hasn't reached
 	same   map[uint64]uint64   // by member: the newest index at which its state was the same as here
 	differ map[uint64]uint64   // by member: the first index at which its state was different
-	states map[uint64]MemberState
-	free   int64 // bytes on this member's disk
+	told   digestAt            // the latest result of stored
 }
 
 type digestAt struct {
@@ -38,46 +37,8 @@ type digestAt struct {
 	known  bool
 }
 
-// MemberState is what a member sends to the others on every tick.
-type MemberState struct {
-	Index  uint64
-	Digest fsm.Digest
-	Free   int64  // bytes on its disk
-	Speaks uint32 // highest state version that it supports; 0 if the member is down
-	Level  uint32 // version of its state
-	Halt   StateHealth
-	Term   uint64
-	Leads  bool   // it is the leader of that term
-	End    logEnd // of its log
-}
-
-func (b *MemberState) encode() []byte {
-	payload := wire.Uint(nil, b.Index)
-	payload = wire.Fixed(payload, b.Digest[:])
-	payload = wire.Uint(payload, uint64(max(0, b.Free)))
-	payload = wire.Uint(payload, uint64(b.Speaks))
-	payload = wire.Uint(payload, uint64(b.Level))
-	payload = wire.Uint(payload, uint64(b.Halt))
-	payload = wire.Bool(wire.Uint(payload, b.Term), b.Leads)
-	return wire.Uint(wire.Uint(payload, b.End.term), b.End.index)
-}
-
-func decodeMemberState(payload []byte) (MemberState, error) {
-	r := wire.NewReader(payload)
-	b := MemberState{Index: r.Uint()}
-	r.Fixed(b.Digest[:])
-	b.Free, b.Speaks, b.Level, b.Halt = int64(r.Uint()), uint32(r.Uint()), uint32(r.Uint()), StateHealth(r.Uint())
-	b.Term, b.Leads, b.End = r.Uint(), r.Bool(), logEnd{r.Uint(), r.Uint()}
-	if b.Halt > Quarantined {
-		r.Fail("unknown state health %d", b.Halt)
-	}
-	return b, r.Done()
-}
-
 func (d *digests) init(c *Core) {
 	d.c = c
-	d.states = map[uint64]MemberState{}
-	d.free = UnknownSpace
 	d.reset()
 }
 
@@ -86,6 +47,7 @@ func (d *digests) reset() {
 	d.recent, d.sparse = [recentDigests]digestAt{}, [sparseDigests]digestAt{}
 	d.ahead, d.same, d.differ = map[uint64]digestAt{}, map[uint64]uint64{}, map[uint64]uint64{}
 	d.record(d.c.applied)
+	d.told = d.recent[d.c.applied%recentDigests]
 }
 
 func (d *digests) record(index uint64) {
@@ -106,20 +68,22 @@ func (d *digests) at(index uint64) (fsm.Digest, bool) {
 
 func (d *digests) tick() {
 	c := d.c
-	d.yieldSpace()
 	for _, id := range sortedKeys(d.ahead) {
 		if at := d.ahead[id]; at.index <= c.applied {
 			delete(d.ahead, id)
 			d.compare(id, at.index, at.digest)
 		}
 	}
-	own := d.recent[c.applied%recentDigests]
-	b := MemberState{
-		Index: own.index, Digest: own.digest, Free: d.free,
-		Speaks: c.cfg.MaxLevel, Level: c.machine.Level(), Halt: c.quarantine.health,
-		Term: c.term, Leads: c.isLeader(), End: c.lastEntry(),
+}
+
+// stored returns the digest for the other members: the latest one whose entry is on the disk. They remember its index, and
+// refuse a member that comes back with less.
+func (d *digests) stored() digestAt {
+	index := min(d.c.applied, d.c.writes.durable())
+	if at := d.recent[index%recentDigests]; at.known && at.index == index {
+		d.told = at
 	}
-	c.sendOthers(FrameMemberState, b.encode())
+	return d.told
 }
 
 // forgetFormerVoters drops the comparisons with members that no longer count towards a majority.
@@ -129,30 +93,15 @@ func (d *digests) forgetFormerVoters() {
 	maps.DeleteFunc(d.differ, former)
 }
 
-// sendOthers sends an urgent frame to all other members.
-func (c *Core) sendOthers(kind uint8, payload []byte) {
-	for _, id := range c.contacts.others() {
-		c.send(id, true, kind, payload)
-	}
-}
-
 // receive takes the state of another member. If that member is suspect or quarantined, it gets this member's digest,
 // because it needs to compare them.
-func (d *digests) receive(from uint64, payload []byte) error {
-	b, err := decodeMemberState(payload)
-	if err != nil {
-		return err
-	}
-	d.c.contacts.receive(from, &b)
-	d.states[from] = b
-	d.c.cfg.OnPeerApplied(from, b.Index)
-	d.c.truncatedLog.receive(from, &b)
+func (d *digests) receive(from uint64, b *MemberState) {
 	if b.Halt == Quarantined { // its state is about to be replaced and says nothing about this one
 		delete(d.ahead, from)
 		delete(d.same, from)
 		delete(d.differ, from)
 		d.c.quarantine.judge()
-		return nil
+		return
 	}
 	if b.Halt != Healthy {
 		d.sendDigest(from, b.Index)
@@ -161,17 +110,9 @@ func (d *digests) receive(from uint64, payload []byte) error {
 		if _, waits := d.ahead[from]; !waits { // a newer digest must not replace the waiting one: this member might never reach it
 			d.ahead[from] = digestAt{b.Index, b.Digest, true}
 		}
-		return nil
+		return
 	}
 	d.compare(from, b.Index, b.Digest)
-	return nil
-}
-
-// memberDown says that a member has no connection any more. It may come back with another release.
-func (d *digests) memberDown(id uint64) {
-	b := d.states[id]
-	b.Speaks = 0
-	d.states[id] = b
 }
 
 // sendDigest sends this member's digest at an index, if it remembers that digest and isn't quarantined.

@@ -66,7 +66,7 @@ func (f *forwarder) iterate() {
 		return
 	}
 	c := f.q.c
-	speaks := c.digests.states[c.lead].Speaks
+	speaks := c.contacts.of(c.lead).Speaks
 	now, known := f.clock.estimate(c.now.Mono)
 	timed := speaks >= timedLevel
 	if speaks == 0 || timed && !known {
@@ -169,7 +169,7 @@ func (f *forwarder) received(from uint64, payload []byte, timed bool) error {
 		return err
 	case !c.isLeader() || term != c.term:
 		// The frame is for an earlier term. Its sender will notice the new term and needs no reply.
-	case prev != f.heads[from] || late || f.q.transferTicks > 0 || f.q.queueBytes >= maxQueueBytes:
+	case prev != f.heads[from] || late || c.handover.active() || f.q.queueBytes >= maxQueueBytes:
 		f.reply(from, number)
 	default:
 		f.heads[from] = number
@@ -241,7 +241,8 @@ func (f *forwarder) replyFrame(from uint64, payload []byte) error {
 	})
 	f.q.markUnsent(back)
 	f.wait = true
-	if f.broken = number != f.number; !f.broken {
+	f.broken = number != f.number
+	if !f.broken {
 		f.last = last
 	}
 	return nil

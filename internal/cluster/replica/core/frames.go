@@ -30,6 +30,7 @@ const (
 	FrameTransfer                             // asks the leader to transfer leadership: term, member; needs state version 2
 	FrameWallRequest                          // a leader asks for the wall clock: term, its monotonic clock; needs state version 3
 	FrameWall                                 // the two values of the question, wall clock
+	FrameLatency                              // clock, the receiver's last clock, time since that arrived, sync, cost; needs state version 4
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.
@@ -68,12 +69,8 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 		c.checkpoints.send(m, payload)
 		return
 	}
-	switch m.GetType() {
-	case raftpb.MsgApp: // the term of a leader is durable already: it was before the member asked for votes
-		c.early = append(c.early, Message{To: m.GetTo(), Kind: FrameRaft, Payload: payload})
-	default:
-		c.send(m.GetTo(), m.GetType() != raftpb.MsgAppResp, FrameRaft, payload)
-	}
+	bulk := m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgAppResp
+	c.send(m.GetTo(), !bulk, FrameRaft, payload)
 }
 
 // ack is a follower's confirmation that its log matches the leader's up to an index.
@@ -84,7 +81,8 @@ type ack struct{ to, term, index uint64 }
 // after its next heartbeat.
 func (c *Core) repeatsAck(m *raftpb.Message) bool {
 	previous := c.lastAck
-	if c.lastAck = (ack{m.GetTo(), m.GetTerm(), m.GetIndex()}); m.GetReject() {
+	c.lastAck = ack{m.GetTo(), m.GetTerm(), m.GetIndex()}
+	if m.GetReject() {
 		c.lastAck = ack{}
 	}
 	return c.lastAck == previous && !m.GetReject()
@@ -118,7 +116,9 @@ func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
 	case FrameTimeLeftReply:
 		return c.keepalives.timeLeftReplyFrame(payload)
 	case FrameMemberState:
-		return c.digests.receive(from, payload)
+		return c.contacts.receive(from, payload)
+	case FrameLatency:
+		return c.latency.receive(from, payload)
 	case FrameDigestRequest:
 		return c.digests.digestRequest(from, payload)
 	case FrameDigest:
@@ -128,7 +128,7 @@ func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
 	case FrameUpgrade:
 		return c.levels.upgradeRequest(payload)
 	case FrameTransfer:
-		return c.transferFrame(payload)
+		return c.handover.request(payload)
 	case FrameWallRequest:
 		return c.wallClocks.request(from, payload)
 	case FrameWall:
@@ -160,10 +160,11 @@ func (c *Core) stepChecked(from uint64, m *raftpb.Message) error {
 	if !c.fitsLog(m) {
 		return nil // the leader will send them again
 	}
-	if m.GetType() == raftpb.MsgPreVote && !c.fastElection.preVote(m) || c.reaper.holds(m) {
+	if m.GetType() == raftpb.MsgPreVote && !c.election.preVote(m) || c.reaper.holds(m) {
 		return nil
 	}
 	if c.fatal == nil {
+		c.election.heard(m)
 		c.raft.Step(m) // the errors of Step concern only local messages and proposals
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -32,8 +33,10 @@ type cluster struct {
 	wrong map[uint64]op.Time                       // error of each member's wall clock
 	fact  func(id uint64, l LogLevel, what string) // receives the log; may be nil
 
-	slow    bool              // run delivers nothing
-	slowCut func(*Checkpoint) // receives checkpoints instead of the disk; may be nil
+	syncTime map[uint64]time.Duration // of each disk
+	taken    map[uint64]Write         // the write that each member has begun
+	slow     bool                     // run delivers nothing
+	slowCut  func(*Checkpoint)        // receives checkpoints instead of the disk; may be nil
 }
 
 type envelope struct {
@@ -67,6 +70,7 @@ func newCluster(t *testing.T, n int) *cluster {
 // found starts a cluster with n members. The first one leads.
 func (c *cluster) found(n int, cfg Config) {
 	c.cores, c.disks, c.dead = map[uint64]*Core{}, map[uint64]*memDisk{}, map[uint64]bool{}
+	c.syncTime, c.taken = map[uint64]time.Duration{}, map[uint64]Write{}
 	c.now, c.wrong = Clock{Wall: 1_000_000_000, Mono: 1}, map[uint64]op.Time{}
 	conf := &raftpb.ConfState{}
 	for id := range n {
@@ -94,6 +98,14 @@ func (c *cluster) start(id uint64) {
 			c.fact(id, l, what)
 		}
 	}
+	raised := map[*condition.Kind]bool{}
+	cfg.Raise = func(k *condition.Kind, _, _ string, _ ...any) {
+		if !raised[k] {
+			cfg.Log(Warn, k.Problem)
+		}
+		raised[k] = true
+	}
+	cfg.Clear = func(k *condition.Kind, _ string) { delete(raised, k) }
 	m := d.checkpoint.machine(c.t)
 	hard := proto.Clone(d.hard).(*raftpb.HardState)
 	hard.Commit = new(max(hard.GetCommit(), d.checkpoint.index))
@@ -120,7 +132,7 @@ func (s saved) machine(t *testing.T) *fsm.Machine {
 }
 
 // write does the work of an iteration.
-func (d *memDisk) write(w Work) {
+func (d *memDisk) write(w Write) {
 	if w.Install != nil {
 		d.checkpoint = w.Install.Content.(saved)
 		if !w.Install.Keep {
@@ -137,6 +149,9 @@ func (d *memDisk) write(w Work) {
 }
 
 func (c *cluster) cut(id uint64, cut *Checkpoint) {
+	if d := c.disks[id]; cut.Index > d.base.index+uint64(len(d.entries)) {
+		c.t.Fatalf("%d writes a checkpoint before its log has reached it", id)
+	}
 	var state bytes.Buffer
 	if _, err := cut.View.WriteTo(&state); err != nil {
 		c.t.Fatal(err)
@@ -187,29 +202,68 @@ func (c *cluster) iterate(id uint64) {
 	core := c.cores[id]
 	core.SetClock(c.clock(id))
 	for {
-		w, ok := core.Ready(c.clock(id))
-		if !ok {
+		c.work(id)
+		if core.HasWrite() {
+			c.taken[id] = core.TakeWrite()
+		}
+		if !core.Writing() || core.writes.age() < millis(c.syncTime[id]) {
 			return
 		}
-		for _, m := range w.Early {
-			c.queue = append(c.queue, envelope{id, m})
-		}
+		w := c.taken[id]
 		if h, had := w.HardState, c.disks[id].hard; h != nil && !w.Sync && (h.GetTerm() != had.GetTerm() || h.GetVote() != had.GetVote()) {
-			c.t.Errorf("%d doesn't sync its term and vote before it sends them", id)
+			c.t.Errorf("%d doesn't sync its term and vote", id)
 		}
 		if slices.ContainsFunc(core.ready.CommittedEntries, isChange) && (!w.Sync || w.HardState == nil) {
 			c.t.Errorf("%d doesn't sync its commit index before it applies a change", id)
 		}
 		c.checkVerbs(id, w.Entries)
 		c.disks[id].write(w)
+		core.Persisted()
+	}
+}
+
+// work does all work of a member but its writes.
+func (c *cluster) work(id uint64) {
+	core := c.cores[id]
+	for {
+		conf := core.confIndex
+		w, ok := core.Ready(c.clock(id))
+		if core.confIndex != conf && core.confIndex > c.disks[id].hard.GetCommit() {
+			c.t.Errorf("%d applies a change before its commit index is on the disk", id)
+		}
+		if !ok {
+			return
+		}
 		for _, m := range w.Messages {
+			c.checkDurable(id, m)
 			c.queue = append(c.queue, envelope{id, m})
 		}
-		core.Persisted()
 		if w.Checkpoint != nil && c.slowCut != nil {
 			c.slowCut(w.Checkpoint)
 		} else if w.Checkpoint != nil {
 			c.cut(id, w.Checkpoint)
+		}
+	}
+}
+
+// checkDurable fails the test if a message relies on something that the member would lose in a crash.
+func (c *cluster) checkDurable(id uint64, m Message) {
+	d, msg := c.disks[id], new(raftpb.Message)
+	last := d.base.index + uint64(len(d.entries))
+	switch m.Kind {
+	case FrameMemberState:
+		if b, _ := decodeMemberState(m.Payload); b.Index > last {
+			c.t.Errorf("%d reports entry %d, but its disk ends at %d", id, b.Index, last)
+		}
+	case FrameRaft:
+		if err := proto.Unmarshal(m.Payload, msg); err != nil {
+			c.t.Fatal(err)
+		}
+		if t := msg.GetType(); t != raftpb.MsgPreVote && t != raftpb.MsgPreVoteResp && msg.GetTerm() > d.hard.GetTerm() {
+			c.t.Errorf("%d sends a %v before its term is on the disk", id, t)
+		}
+		if msg.GetType() == raftpb.MsgAppResp && !msg.GetReject() && msg.GetIndex() > last {
+			c.t.Errorf("%d acknowledges entry %d, but its disk ends at %d", id, msg.GetIndex(), last)
 		}
 	}
 }
@@ -253,6 +307,9 @@ func (c *cluster) arrive(e envelope) {
 	if level := c.disks[e.m.To].cfg.MaxLevel; level == 1 && e.m.Kind > FrameSnapshotRequest || level == 2 && e.m.Kind > FrameTransfer ||
 		level == 3 && e.m.Kind > FrameWall {
 		c.t.Errorf("%d, which speaks state version %d, was sent a frame of kind %d", e.m.To, level, e.m.Kind)
+	}
+	if c.cores[e.m.To].Paused() {
+		return // the driver would keep the frame for later
 	}
 	if err := c.cores[e.m.To].Step(e.from, e.m.Kind, e.m.Payload); err != nil {
 		c.t.Errorf("%d refused a frame of %d: %v", e.m.To, e.from, err)

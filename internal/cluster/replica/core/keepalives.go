@@ -46,16 +46,16 @@ type keepalives struct {
 	c       *Core
 	tracker *session.Tracker // used on a leader
 
-	pending map[op.SessionID]pendingKeepAlives // unconfirmed keep-alives
-	waiting int
-	reports map[uint64][]keepAliveAt // the keep-alives in each report, by session
-	next    uint64                   // number of the last report or question
-	asks    map[uint64]*TimeLeft
+	pending map[op.SessionID]pendingKeepAlives // unconfirmed keep-alives; they outlast a change of the leader
+	waiting int                                // the keep-alives in pending that have a callback
+	reports map[uint64][]keepAliveAt           // the keep-alives in each report to this leader, ordered by session
+	next    uint64                             // number of the last report or question
+	asks    map[uint64]*TimeLeft               // unanswered questions, by number
 
-	follows map[op.SessionID][]*Follow
+	follows map[op.SessionID][]*Follow // told of each change of the session, in the order of the log
 
 	deadlines    deadlines
-	pendingRound keepaliveRound // on a leader: for the next ReadIndex round
+	pendingRound keepaliveRound // on a leader: received since the current round began, so only the next one confirms it
 	nextTick     time.Duration  // when the next tick of the tracker is due, by Clock.Mono
 }
 
@@ -147,9 +147,11 @@ func (l *keepalives) iterate() {
 
 // countTick reports whether the tracker may count this tick. Ticks that were held up by a stall follow each other too quickly. The
 // counted ones are never more than one tick ahead of the clock, from any moment on.
+//
+// While the leader's disk hangs, the keep-alives of its own clients may wait behind their writes. Those ticks don't count.
 func (l *keepalives) countTick() bool {
 	now := time.Duration(l.c.now.Mono) * time.Millisecond
-	if now+l.c.cfg.Tick < l.nextTick {
+	if now+l.c.cfg.Tick < l.nextTick || l.c.writes.age() > millis(l.c.electionTimeout()) {
 		return false
 	}
 	l.nextTick = max(l.nextTick, now) + l.c.cfg.Tick
@@ -254,13 +256,6 @@ func (l *keepalives) beginRound() *keepaliveRound {
 	r.began = l.tracker.Now()
 	l.pendingRound = keepaliveRound{}
 	return &r
-}
-
-// abandonRound keeps the confirmations for the next round. Due will return the expired sessions again.
-func (l *keepalives) abandonRound(r *keepaliveRound) {
-	if l.c.leading {
-		l.pendingRound.confirms = append(r.confirms, l.pendingRound.confirms...)
-	}
 }
 
 // endRound sends the confirmations after a ReadIndex round, and proposes the expiry of sessions that were due when the

@@ -36,7 +36,7 @@ func (k *leaderClock) send() {
 		return
 	}
 	for _, id := range k.c.contacts.others() {
-		if k.c.digests.states[id].Speaks >= timedLevel {
+		if k.c.contacts.of(id).Speaks >= timedLevel {
 			k.c.send(id, true, FrameClock, wire.Uint(wire.Uint(nil, k.c.term), k.c.now.Mono))
 		}
 	}

@@ -31,7 +31,7 @@ func (c *Core) speaks(id uint64) uint32 {
 	if id == c.cfg.Self {
 		return c.cfg.MaxLevel
 	}
-	return c.digests.states[id].Speaks
+	return c.contacts.of(id).Speaks
 }
 
 // common returns the highest state version that all members support, 0 if one of them is down.
@@ -148,7 +148,7 @@ func (c *Core) checkLevel(index uint64) bool {
 
 // outdated reports whether the state of another member has a version that this member doesn't support.
 func (c *Core) outdated() bool {
-	for _, b := range c.digests.states {
+	for _, b := range c.contacts.all {
 		if b.Level > c.cfg.MaxLevel {
 			return true
 		}
@@ -163,6 +163,6 @@ func (c *Core) mayLead() bool {
 
 // couldLead reports whether another member could lead, as far as this member knows.
 func (c *Core) couldLead(id uint64) bool {
-	b, heard := c.digests.states[id]
-	return !heard || b.Halt != Quarantined && (b.Speaks == 0 || b.Speaks >= c.machine.Level())
+	b := c.contacts.of(id)
+	return b.Halt != Quarantined && (b.Speaks == 0 || b.Speaks >= c.machine.Level())
 }

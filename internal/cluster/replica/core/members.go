@@ -45,19 +45,20 @@ func (m *membership) holdsProposals() bool { return m.due || m.lastChange > m.c.
 
 func (m *membership) mayAct() bool {
 	c := m.c
-	return c.leading && !c.quarantine.halted() && c.requests.transferTicks == 0 && c.machine.Level() >= fsm.MembersLevel
+	return c.leading && !c.quarantine.halted() && !c.handover.active() && c.machine.Level() >= fsm.MembersLevel
 }
 
 func (m *membership) tick() {
 	c := m.c
-	if m.due = false; !m.mayAct() {
+	m.due = false
+	if !m.mayAct() {
 		return
 	}
 	switch x, _ := m.next(); {
 	case len(c.machine.Membership().Members) == 0:
 		m.proposeInitial()
 	case x.ID == c.cfg.Self:
-		c.transferAway()
+		c.handover.leave()
 	default:
 		m.due = x.ID != 0
 	}
@@ -201,6 +202,11 @@ func (m *membership) removed() bool {
 	return !m.c.isMember(m.c.cfg.Self) && slices.Contains(m.c.machine.Membership().Removed, m.c.cfg.Self)
 }
 
+// changing reports whether a member hasn't got its desired role yet.
+func (m *membership) changing() bool {
+	return slices.ContainsFunc(m.c.machine.Membership().Members, func(x op.Member) bool { return x.Role != x.Target || x.Replaces != 0 })
+}
+
 // joining reports whether this member hasn't got its desired role yet.
 func (m *membership) joining() bool {
 	self := m.c.machine.Membership().ByID(m.c.cfg.Self)
@@ -210,12 +216,8 @@ func (m *membership) joining() bool {
 // Plan returns the members, and what a change of them waits for.
 func (c *Core) Plan() (p op.Plan) {
 	for _, x := range c.membership.list() {
-		free := c.digests.states[x.ID].Free
-		if x.ID == c.cfg.Self {
-			free = c.digests.free
-		}
 		p.Members = append(p.Members, op.MemberProgress{
-			Member: x, Up: c.contacts.up(x.ID), Behind: c.contacts.behind(x.ID), Silent: c.contacts.silent(x.ID), Free: free,
+			Member: x, Up: c.contacts.up(x.ID), Behind: c.contacts.behind(x.ID), Silent: c.contacts.silent(x.ID), Free: c.space.of(x.ID),
 		})
 	}
 	_, p.WaitingFor = c.membership.next()

@@ -294,9 +294,11 @@ func TestLearnerReadsAfterTheOnlyVoterRestarts(t *testing.T) {
 	voter := c.cores[1]
 	for i := 0; i < 10 && voter.raft.BasicStatus().Lead != 1; i++ {
 		voter.Campaign()
-		w, _ := voter.Ready(c.now)
-		c.disks[1].write(w)
-		voter.Persisted()
+		voter.Ready(c.now)
+		if voter.HasWrite() {
+			c.disks[1].write(voter.TakeWrite())
+			voter.Persisted()
+		}
 	}
 	c.arrive(c.queue[0])
 	c.run()

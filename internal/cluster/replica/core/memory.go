@@ -17,11 +17,10 @@ import (
 // client could use it up and stop the writes of all others.
 type memory struct {
 	c      *Core
-	others map[uint64]int64 // Config.MaxData of the other members
-	ticks  int              // until this member sends its value again
-	limit  int64            // the lowest value; 0 for no limit
-	lowest uint64           // the member with the lowest value
-	stage  fullness         // as of the last report
+	ticks  int      // until this member sends its value again
+	limit  int64    // the lowest value; 0 for no limit
+	lowest uint64   // the member with the lowest value
+	stage  fullness // as of the last report
 }
 
 type fullness int
@@ -36,13 +35,14 @@ const (
 const memoryTicks = 20
 
 func (m *memory) init(c *Core) {
-	m.c, m.others = c, map[uint64]int64{}
+	m.c = c
 	m.setLimit()
 }
 
 func (m *memory) tick() {
 	m.setLimit()
-	if m.ticks--; m.ticks < 0 {
+	m.ticks--
+	if m.ticks < 0 {
 		m.ticks = memoryTicks
 		for _, other := range m.c.members() {
 			if !other.Self && other.Speaks >= 2 {
@@ -56,8 +56,8 @@ func (m *memory) tick() {
 // setLimit finds the member with the least memory.
 func (m *memory) setLimit() {
 	m.limit, m.lowest = m.c.cfg.MaxData, m.c.cfg.Self
-	for _, id := range sortedKeys(m.others) {
-		if n := m.others[id]; n > 0 && (m.limit == 0 || n < m.limit) && m.c.speaks(id) != 0 {
+	for _, id := range sortedKeys(m.c.contacts.all) {
+		if n := m.c.contacts.of(id).maxData; n > 0 && (m.limit == 0 || n < m.limit) && m.c.speaks(id) != 0 {
 			m.limit, m.lowest = n, id
 		}
 	}
@@ -69,7 +69,7 @@ func (m *memory) receive(from uint64, payload []byte) error {
 	if err := r.Done(); err != nil {
 		return err
 	}
-	m.others[from] = int64(min(n, 1<<62))
+	m.c.contacts.edit(from).maxData = int64(min(n, 1<<62))
 	return nil
 }
 
@@ -88,7 +88,8 @@ func (m *memory) full() bool { return m.fullness() == full }
 // report warns operators before writes are refused, and when they are.
 func (m *memory) report() {
 	was, is := m.stage, m.fullness()
-	if m.stage = is; is == was {
+	m.stage = is
+	if is == was {
 		return
 	}
 	kinds := [...]*condition.Kind{nearlyFull: condition.MemoryNearlyFull, full: condition.MemoryFull}

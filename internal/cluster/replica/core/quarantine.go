@@ -68,7 +68,7 @@ func (q *quarantine) resume() (held []func()) {
 func (q *quarantine) reason() string {
 	running := 0
 	for _, id := range q.c.conf.GetVoters() {
-		if b, heard := q.c.digests.states[id]; heard && b.Halt == Healthy && b.Speaks != 0 {
+		if b := q.c.contacts.of(id); b.Halt == Healthy && b.Speaks != 0 {
 			running++
 		}
 	}
@@ -121,24 +121,22 @@ func (q *quarantine) requestDigests() {
 	q.c.sendOthers(FrameDigestRequest, wire.Uint(nil, q.c.applied))
 }
 
-// tick makes a quarantined leader hand over leadership, and a quarantined follower fetch the leader's state.
+// tick makes a quarantined follower fetch the leader's state. A quarantined leader hands over first.
 func (q *quarantine) tick() {
 	c := q.c
 	switch {
 	case q.health == Suspect:
 		q.judge() // the voters may have changed
-	case q.health != Quarantined:
-	case !c.isLeader():
+	case q.health == Quarantined && !c.isLeader():
 		q.fetch()
-	case c.requests.transferTicks == 0:
-		c.HandOver()
 	}
 }
 
 // fetch asks the leader for its state, once in each election timeout.
 func (q *quarantine) fetch() {
 	c := q.c
-	if q.ticks++; q.ticks < c.cfg.ElectionTicks || c.lead == 0 || c.checkpoints.busy || q.healing != nil || c.snapshotCheck.busy() {
+	q.ticks++
+	if q.ticks < c.cfg.ElectionTicks || c.lead == 0 || c.checkpoints.busy || q.healing != nil || c.snapshotCheck.busy() {
 		return
 	}
 	q.ticks = 0

@@ -30,7 +30,7 @@ func (r *Read) Abandon() bool {
 // At most one round is in progress. It serves all reads that were waiting when it began. On a leader, it also confirms
 // the keep-alives that arrived before it began, and allows the expiry of sessions that were due then.
 type round struct {
-	id         uint64
+	first      uint64 // the number of its first attempt
 	start      uint64 // Clock.Mono
 	ticks      int    // since the last attempt
 	reads      []*Read
@@ -38,17 +38,17 @@ type round struct {
 }
 
 // reads makes reads wait for ReadIndex rounds. Each attempt has its own number, which is never reused, also not after a
-// restart. So an answer to an earlier attempt isn't taken for that to a later one.
+// restart. So an answer to an earlier round isn't taken for that to a later one.
 type reads struct {
 	c       *Core
-	next    uint64
-	waiting []*Read // for the start of the next round
-	round   *round
+	next    uint64       // the number of the latest attempt
+	waiting []*Read      // arrived after the current round began, so its index may be too old for them
+	round   *round       // nil if none is in progress; it never outlasts its leader
 	asked   []*Read      // reads whose round has finished, until its index is applied
 	fresh   [2]freshness // results of the first and the last round whose index isn't applied yet
 
-	serving  bool
-	freshAt  uint64
+	serving  bool   // the index of a round was applied since the start or the last halt
+	freshAt  uint64 // the start of the latest round whose index is applied
 	provedAt uint64 // like freshAt, but a halt doesn't reset it
 	began    uint64 // Clock.Mono at the start of the last round
 }
@@ -82,7 +82,7 @@ func (q *reads) iterate() {
 	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || len(q.waiting) == 0 && !due && (q.serving || q.fresh[0].start != 0) {
 		return
 	}
-	q.round = &round{start: q.c.now.Mono, reads: q.waiting}
+	q.round = &round{first: q.next + 1, start: q.c.now.Mono, reads: q.waiting}
 	q.waiting, q.began = nil, q.c.now.Mono
 	if q.c.leading {
 		q.round.keepalives = q.c.keepalives.beginRound()
@@ -92,28 +92,27 @@ func (q *reads) iterate() {
 
 func (q *reads) ask() {
 	q.next++
-	q.round.id, q.round.ticks = q.next, 0
+	q.round.ticks = 0
 	q.c.raft.ReadIndex(binary.BigEndian.AppendUint64(nil, q.next))
 }
 
-// tick starts the round again if there is no answer. Raft may drop the question or the answer without an error.
+// tick asks again if there is no answer, because Raft may drop the question or the answer without an error. An answer to
+// an earlier attempt still counts. Otherwise no round would ever end on a slow network.
 func (q *reads) tick() {
 	if q.round == nil {
 		return
 	}
-	if q.round.ticks++; q.round.ticks >= q.c.cfg.ElectionTicks {
-		q.restart()
+	q.round.ticks++
+	if q.round.ticks >= q.c.cfg.ElectionTicks {
+		q.ask()
 	}
 }
 
 // leaderChanged gives up the round, because it would confirm another leader.
 func (q *reads) leaderChanged() {
-	if q.round != nil {
-		q.restart()
+	if q.round == nil {
+		return
 	}
-}
-
-func (q *reads) restart() {
 	live := q.round.reads[:0]
 	for _, r := range q.round.reads {
 		if !r.abandoned.Load() {
@@ -121,15 +120,12 @@ func (q *reads) restart() {
 		}
 	}
 	q.waiting = append(live, q.waiting...)
-	if q.round.keepalives != nil {
-		q.c.keepalives.abandonRound(q.round.keepalives)
-	}
 	q.round, q.began = nil, 0
 }
 
 // confirmed takes Raft's answer to a round.
 func (q *reads) confirmed(rs raft.ReadState) {
-	if q.round == nil || len(rs.RequestCtx) != 8 || binary.BigEndian.Uint64(rs.RequestCtx) != q.round.id {
+	if q.round == nil || len(rs.RequestCtx) != 8 || binary.BigEndian.Uint64(rs.RequestCtx) < q.round.first {
 		return
 	}
 	r := q.round
@@ -140,7 +136,8 @@ func (q *reads) confirmed(rs raft.ReadState) {
 	}
 	q.asked = append(q.asked, r.reads...)
 	// The first result stays until its index is applied. A member that is always behind would never reach the last one.
-	if q.fresh[1] = told; q.fresh[0].start == 0 {
+	q.fresh[1] = told
+	if q.fresh[0].start == 0 {
 		q.fresh[0] = told
 	}
 	if r.keepalives != nil {
@@ -156,7 +153,8 @@ func (q *reads) settle() {
 			return
 		}
 		q.freshAt, q.provedAt, q.serving = first.start, first.start, true
-		if q.fresh[0] = q.fresh[1]; first == q.fresh[1] {
+		q.fresh[0] = q.fresh[1]
+		if first == q.fresh[1] {
 			q.fresh = [2]freshness{}
 		}
 	}

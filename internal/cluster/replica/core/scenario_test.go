@@ -32,6 +32,10 @@ import (
 //	hurry N                           N ticks without any time between them, as after a stall
 //	slow N each=T                     N ticks in which every frame takes T ticks
 //	clock nX DURATION                 sets how far the wall clock of nX is ahead
+//	disk nX... sync=DURATION          sets how long each write of these members takes
+//	busy nX N                         N ticks with a write at nX in each; shows how many of them are done at the end
+//	prefer nX... [names=(N, ...)]     sets the preferred leaders of these members
+//	leader                            shows which member leads
 //	elect nX                          waits until nX leads
 //	leaves nX                         waits until another member than nX leads
 //	handover nX
@@ -114,7 +118,7 @@ func (s *scenario) run(cmd string, args []datadriven.CmdArg) {
 		if len(a.Vals) == 0 {
 			w.plain = append(w.plain, a.Key)
 		} else {
-			w.named[a.Key] = a.Vals[0]
+			w.named[a.Key] = strings.Join(a.Vals, ",")
 		}
 	}
 	if cmd == "cluster" {
@@ -145,6 +149,7 @@ func (s *scenario) run(cmd string, args []datadriven.CmdArg) {
 		"logroom": func(w *words) { s.c.cores[w.member(0)].LogRoom(int64(w.number(1))) },
 		"read":    s.read, "fill": s.fill, "spoil": s.spoil, "space": s.space, "memory": s.memory, "upgrade": s.upgrade,
 		"tree": s.tree, "sessions": s.alive, "status": s.status, "events": s.events, "level": s.level,
+		"disk": s.disk, "busy": s.busy, "prefer": s.prefer, "leader": s.leader,
 		"agree": s.agree, "stale": s.stale,
 	}[cmd]
 	if f == nil {
@@ -234,6 +239,41 @@ func (s *scenario) slow(w *words) {
 		s.c.ticks(1)
 	}
 	s.c.slow, s.c.queue = false, append(slices.Concat(travelling...), s.c.queue...)
+}
+
+func (s *scenario) disk(w *words) {
+	for i := range w.plain {
+		s.c.syncTime[w.member(i)] = w.duration(w.named["sync"])
+	}
+}
+
+func (s *scenario) busy(w *words) {
+	var results []**op.Result
+	for range w.number(1) {
+		results = append(results, s.c.submit(w.member(0), &op.Request{Op: &op.Create{Path: "/busy-", Sequence: true}}))
+		s.c.ticks(1)
+	}
+	done := 0
+	for _, r := range results {
+		if *r != nil && (*r).Err == nil {
+			done++
+		}
+	}
+	s.say("%s: %d of %d writes are done", w.word(0), done, len(results))
+}
+
+func (s *scenario) prefer(w *words) {
+	for i := range w.plain {
+		s.c.cores[w.member(i)].cfg.PreferredLeaders = strings.Split(w.named["names"], ",")
+	}
+}
+
+func (s *scenario) leader(*words) {
+	for _, id := range s.c.ids() {
+		if core := s.c.cores[id]; core.leading {
+			s.say("n%d leads in term %d", id, core.term)
+		}
+	}
 }
 
 // elect waits until a member leads.
@@ -338,7 +378,7 @@ var frameNames = map[uint8]string{
 	FrameForward: "forward", FrameForwardProbe: "probe", FrameForwardAck: "taken", FrameKeepAlives: "report", FrameKeepAlivesConfirmed: "confirm",
 	FrameTimeLeft: "ask", FrameTimeLeftReply: "told", FrameMemberState: "state", FrameSnapshot: "snapshot",
 	FrameDigestRequest: "recall", FrameDigest: "digest", FrameSnapshotRequest: "fetch", FrameClock: "clock", FrameTimed: "forward",
-	FrameWall: "wall",
+	FrameWall: "wall", FrameLatency: "latency",
 }
 
 // kindOf returns the name of a frame, or the type of a Raft message, such as "App" or "Heartbeat".

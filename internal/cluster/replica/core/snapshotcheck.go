@@ -61,7 +61,8 @@ func (v *snapshotCheck) answered(from, index uint64, known bool, digest fsm.Dige
 
 func (v *snapshotCheck) tick() {
 	for _, x := range slices.Clone(v.cases) {
-		if x.ticks++; x.ticks > v.c.cfg.ElectionTicks {
+		x.ticks++
+		if x.ticks > v.c.cfg.ElectionTicks {
 			clear(x.open)
 			v.settle(x)
 		}

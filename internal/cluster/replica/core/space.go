@@ -15,12 +15,17 @@ import (
 // UnknownSpace is the free space of a disk that can't tell it. It never counts as low.
 const UnknownSpace = math.MaxInt64
 
+// space has the rules for disks that are nearly or completely full.
+type space struct {
+	c    *Core
+	free int64 // bytes on this member's disk
+}
+
 // Free sets the free space on this member's disk. The other members are told.
 func (c *Core) Free(bytes int64) {
-	d := &c.digests
-	had := d.hasSpace(c.cfg.Self)
-	d.free = bytes
-	switch has := d.hasSpace(c.cfg.Self); {
+	had := c.space.enough(c.cfg.Self)
+	c.space.free = bytes
+	switch has := c.space.enough(c.cfg.Self); {
 	case had && !has:
 		c.cfg.Raise(condition.LowSpace, "", "less than "+phrase.Mebibytes(c.cfg.MinFreeSpace)+" is free", "free", phrase.Mebibytes(bytes))
 	case !had && has:
@@ -29,8 +34,8 @@ func (c *Core) Free(bytes int64) {
 }
 
 // LogRoom sets how many bytes of entries the log can take. The core accepts no more than that, because Raft can't take
-// back an accepted entry: if it can't be stored, the member has to stop.
-func (c *Core) LogRoom(bytes int64) { c.logRoom = bytes }
+// back an accepted entry: if it can't be stored, the member has to stop. It must not be called while a write runs.
+func (c *Core) LogRoom(bytes int64) { c.logRoom = bytes - c.writes.next.bytes }
 
 // entryOverhead is an upper limit for the bytes that an entry takes in the log besides its data.
 const entryOverhead = 64
@@ -71,59 +76,47 @@ func (c *Core) missing() *op.Error {
 	return op.Errorf(op.Starting, "this member's disk is full, so it misses the latest changes; ask another member")
 }
 
-// lowSpace reports whether writes must be refused, because the leader or half of the voters have less free space than
+// low reports whether writes must be refused, because the leader or half of the voters have less free space than
 // Config.MinFreeSpace. The result must not influence the state machine, because members may get different ones.
-func (d *digests) lowSpace() bool {
-	if d.c.cfg.MinFreeSpace == 0 {
+func (s *space) low() bool {
+	if s.c.cfg.MinFreeSpace == 0 {
 		return false
 	}
-	roomy, voters := 0, d.c.conf.GetVoters()
+	roomy, voters := 0, s.c.conf.GetVoters()
 	for _, id := range voters {
-		if d.hasSpace(id) {
+		if s.enough(id) {
 			roomy++
-		} else if id == d.c.lead {
+		} else if id == s.c.lead {
 			return true
 		}
 	}
 	return roomy <= len(voters)/2
 }
 
-// whyNoSpace names the members whose disks are nearly full, and says what to do.
-func (d *digests) whyNoSpace() string {
+// why names the members whose disks are nearly full, and says what to do.
+func (s *space) why() string {
 	var full []string
-	for _, id := range d.c.conf.GetVoters() {
-		if d.hasSpace(id) {
-			continue
+	for _, id := range s.c.conf.GetVoters() {
+		if !s.enough(id) {
+			full = append(full, fmt.Sprintf("member %s has %s", s.c.Name(id), phrase.Mebibytes(s.of(id))))
 		}
-		free := d.free
-		if id != d.c.cfg.Self {
-			free = d.states[id].Free
-		}
-		full = append(full, fmt.Sprintf("member %s has %s", d.c.Name(id), phrase.Mebibytes(free)))
 	}
 	return fmt.Sprintf("too little free space on the disk of the data directory: %s, and writes require %s (--space-mark): "+
-		"free space there, or delete nodes; writes then continue", strings.Join(full, ", "), phrase.Mebibytes(d.c.cfg.MinFreeSpace))
+		"free space there, or delete nodes; writes then continue", strings.Join(full, ", "), phrase.Mebibytes(s.c.cfg.MinFreeSpace))
 }
 
-// hasSpace reports whether a member has enough free space, as far as this member knows.
-func (d *digests) hasSpace(id uint64) bool {
-	if id == d.c.cfg.Self {
-		return d.free >= d.c.cfg.MinFreeSpace
+// of returns the free space of a member, 0 if it has never reported.
+func (s *space) of(id uint64) int64 {
+	if id == s.c.cfg.Self {
+		return s.free
 	}
-	b, heard := d.states[id]
-	return !heard || b.Free >= d.c.cfg.MinFreeSpace
+	return s.c.contacts.of(id).Free
 }
 
-// yieldSpace transfers leadership if the leader has too little free space and another member has enough.
-func (d *digests) yieldSpace() {
-	c := d.c
-	if c.cfg.MinFreeSpace == 0 || !c.isLeader() || d.hasSpace(c.cfg.Self) || c.requests.transferTicks > 0 {
-		return
-	}
-	if next := c.successor(); next != 0 && d.hasSpace(next) {
-		c.cfg.Log(Warn, "the disk is nearly full: transferring leadership to a member with more space", "free", phrase.Mebibytes(d.free), "peer", c.Name(next))
-		c.HandOver()
-	}
+// enough reports whether a member has enough free space, as far as this member knows.
+func (s *space) enough(id uint64) bool {
+	unknown := id != s.c.cfg.Self && !s.c.contacts.of(id).heard()
+	return unknown || s.c.cfg.MinFreeSpace == 0 || s.of(id) >= s.c.cfg.MinFreeSpace
 }
 
 // sessionsWhileFull is how many more sessions ZooKeeper's clients may open in a full cluster.

@@ -20,7 +20,7 @@ func (c *Core) Status() op.Status {
 		Committed: st.GetCommit(), Applied: c.applied, Last: c.lastIndex(),
 		Zxid: c.machine.Zxid(), Level: c.machine.Level(), CheckpointIndex: c.checkpoints.index, Sessions: int(c.machine.Counts().Sessions), Oldest: c.history.Oldest(), Digest: digest.String(),
 		Pending: len(c.requests.pending), PendingBytes: int64(c.requests.bytes), LeaderChanges: c.changes,
-		ReadOnly: c.digests.lowSpace() || c.memory.full(), MemoryUsed: c.machine.Size(), MemoryLimit: c.memory.limit, Differs: c.quarantine.halted(), Differed: c.quarantine.times,
+		ReadOnly: c.space.low() || c.memory.full(), MemoryUsed: c.machine.Size(), MemoryLimit: c.memory.limit, Differs: c.quarantine.halted(), Differed: c.quarantine.times,
 		SessionsOpened: c.sessionCounts.opened, SessionsClosed: c.sessionCounts.closed, SessionsExpired: c.sessionCounts.expired, SessionsKilled: c.sessionCounts.killed,
 		SessionsTakenOver: c.sessionCounts.takenOver, HighSequences: c.sequenceWarnings.count,
 		Staleness: c.pub.info(op.Eventual, c.now.Mono).Staleness,
@@ -39,6 +39,8 @@ func (c *Core) serves() (bool, string) {
 		return false, c.fatal.Error()
 	case c.membership.removed():
 		return false, "this member was removed from the cluster"
+	case c.writes.stalled():
+		return false, "this member's disk has stalled"
 	case c.lead == 0 && c.truncatedLog.reason() != "":
 		return false, c.truncatedLog.reason()
 	case c.quarantine.halted():
@@ -55,10 +57,12 @@ func (c *Core) serves() (bool, string) {
 		return false, "no leader is known: writes and linearizable reads wait"
 	case c.now.Mono > c.currentUntil():
 		return false, "for " + c.staleLimit().String() + ", the leader hasn't confirmed that this member has the latest changes"
+	case c.commits.stuck():
+		return false, c.commits.reason()
 	case c.memory.full():
 		return true, "writes are refused: " + c.memory.why()
-	case c.digests.lowSpace():
-		return true, "writes are refused: " + c.digests.whyNoSpace()
+	case c.space.low():
+		return true, "writes are refused: " + c.space.why()
 	}
 	return true, ""
 }

@@ -19,7 +19,8 @@ type TimeLeft struct {
 func (l *keepalives) tick() {
 	for _, n := range sortedKeys(l.asks) {
 		a := l.asks[n]
-		if a.ticks++; a.ticks > askTicks {
+		a.ticks++
+		if a.ticks > askTicks {
 			delete(l.asks, n)
 			l.c.answer(func() { a.Done(0, op.Errorf(op.NoLeader, "the leader didn't answer in time")) })
 		}

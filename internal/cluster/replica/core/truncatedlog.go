@@ -20,7 +20,6 @@ type truncatedLog struct {
 	restricted bool
 	ends       map[uint64]logEnd // the last entry of each other voter, as heard since the start
 	goal       logEnd            // the last entry of the current leader when this member first heard from it; zero if it hasn't yet
-	completed  bool              // the disk has to record that the log is complete again
 }
 
 // logEnd is the last entry of a log.
@@ -54,7 +53,7 @@ func (t *truncatedLog) iterate() {
 	if !t.restricted || !t.c.leading && !t.reached() {
 		return
 	}
-	t.restricted, t.completed = false, true
+	t.restricted, t.c.writes.next.LogComplete = false, true
 	t.c.cfg.Clear(condition.TruncatedLog, "")
 }
 

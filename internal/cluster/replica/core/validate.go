@@ -105,15 +105,11 @@ func (c *Core) lastIndex() uint64 {
 
 // checkMatch refuses acknowledgements of entries that this leader doesn't have.
 func (c *Core) checkMatch(m *raftpb.Message) error {
-	if m.GetTerm() == c.term && c.isLeader() && !m.GetReject() && m.GetIndex() > c.lastIndex()+maxUnstable {
+	if m.GetTerm() == c.term && c.isLeader() && !m.GetReject() && m.GetIndex() > c.lastIndex() {
 		return fmt.Errorf("it acknowledges entry %d, but the log ends at %d", m.GetIndex(), c.lastIndex())
 	}
 	return nil
 }
-
-// maxUnstable is how far the log may be ahead of the stored entries when a message is checked. It is 0, because an
-// iteration ends only when all entries are stored.
-const maxUnstable = 0
 
 func (c *Core) checkSnapshot(m *raftpb.Message) error {
 	s := m.GetSnapshot()
