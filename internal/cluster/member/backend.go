@@ -184,7 +184,9 @@ func (m *Member) applyPlan(s *op.Status) {
 			old.Name = fmt.Sprintf("%s (old, %06x)", p.Name, old.ID>>40)
 		}
 		x := &s.Members[i]
-		if x.Name, latest[p.Name] = p.Name, x; m.cfg.Listener != nil {
+		x.Name, latest[p.Name] = p.Name, x
+		x.Up = x.Up && p.Up // a stream in one direction isn't enough
+		if m.cfg.Listener != nil {
 			x.PeerAddr = cmp.Or(p.Addr, x.PeerAddr)
 		}
 	}
