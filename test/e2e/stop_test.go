@@ -5,10 +5,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -48,26 +50,27 @@ func TestBlockedLog(t *testing.T) {
 // TestLastMemberStops: a member without a majority doesn't wait for a write that can't commit.
 func TestLastMemberStops(t *testing.T) {
 	t.Parallel()
-	c := startSteadyCluster(t, 3)
+	c := startZooKeeperPorts(t)
 	last := c.leader()
-	for _, p := range c.members {
-		if p != last {
-			p.terminate()
-		}
+	zk := last.connectZK(t, withoutPings)
+	for _, p := range c.others(last) {
+		p.terminate()
 	}
+	zk.Send(jute.OpCreate, zkCreate("/z", jute.Persistent))
+	zk.Flush()
 	status := make(chan int)
 	go func() {
 		code, _, _ := last.do(context.Background(), "PUT", "/v1/nodes/a", "x", nil)
 		status <- code
 	}()
-	pollUntil(t, "a pending write", func() bool {
+	pollUntil(t, "two pending writes", func() bool {
 		_, body, _ := last.do(t.Context(), "GET", "/metrics", "", nil)
-		return !strings.Contains(body, "\ncoord_raft_proposals_pending 0\n")
+		return regexp.MustCompile(`\ncoord_raft_proposals_pending [2-9]`).MatchString(body)
 	})
 	if code := last.terminate(); code != 0 || <-status == http.StatusCreated {
 		t.Errorf("exit code %d, or the write has succeeded", code)
 	}
-	if !strings.Contains(last.log.String(), "this member reaches no majority") {
-		t.Error("it has waited for the write")
+	if log := last.log.String(); !strings.Contains(log, "reaches no majority") || !strings.Contains(log, "this member is stopping") {
+		t.Error("it has waited for a write")
 	}
 }

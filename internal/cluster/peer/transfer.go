@@ -97,7 +97,7 @@ func (p *peer) receiveSnapshot(ctx context.Context, conn net.Conn) {
 		err = p.handOver(ctx, conn, t)
 	}
 	stop()
-	if t.Size != testSize {
+	if t.Size > 0 { // not for a test of the link; the sender gets all errors
 		p.streamLog.Do(func() { p.log.Info("snapshot from peer ended", "size", t.Size, "offset", t.offset, "error", err) })
 	}
 	if t.write(kindVerdict, encodeVerdict(err)) == nil {

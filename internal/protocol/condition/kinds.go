@@ -57,7 +57,7 @@ var (
 	})
 	PeerLosesLarge = define(Kind{
 		Name: "peer-link", Severity: Warning, Problem: "the link to a peer loses large packets",
-		Repair: "lower the MTU of this machine and of NAME to that of the network between them, or let ICMP pass",
+		Repair: "lower the MTU at both ends of the link to NAME to that of the network between them, or let ICMP pass",
 	})
 	PeerBacklog = define(Kind{
 		Name: "slow-link", Severity: Warning, Problem: "the link to a peer is slower than the writes",
