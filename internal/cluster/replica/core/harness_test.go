@@ -100,7 +100,7 @@ func (c *cluster) start(id uint64) {
 	}
 	raised := map[*condition.Kind]bool{}
 	cfg.Raise = func(k *condition.Kind, _, _ string, _ ...any) {
-		if !raised[k] {
+		if !raised[k] || k.Lasts > 0 {
 			cfg.Log(Warn, k.Problem)
 		}
 		raised[k] = true
