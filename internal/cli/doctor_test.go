@@ -319,7 +319,7 @@ func TestConditions(t *testing.T) {
 				n.cutOff.Store(true)
 			}
 			time.Sleep(time.Minute)
-			d.finds(3, "critical [quorum] …can't connect to each other\nwarning [peer-link] …no stream to peer (n2): couldn't dial n2:7071")
+			d.finds(3, "critical [quorum] …can't connect to each other\nwarning [peer-link] …no stream to peer (n2): the link from …to n2 fails: couldn't dial n2:7071")
 			for _, n := range d.nodes {
 				n.cutOff.Store(false)
 			}

@@ -95,7 +95,7 @@ func (p *peer) carries(ctx context.Context, size packetSize, bytes int) bool {
 	defer stop()
 	err = newSending(p.wire(conn), testSize, nil).run(make([]byte, bytes), nil)
 	refusal, ok := errors.AsType[*RefusedError](err)
-	return ok && strings.Contains(refusal.Reason, fmt.Sprintf("has %d bytes", testSize))
+	return ok && strings.Contains(refusal.Reason, fmt.Sprint(testSize, " bytes")) // all releases have these words
 }
 
 // testSize is the size in the offer of a test.
