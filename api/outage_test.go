@@ -278,6 +278,15 @@ func TestMovedSession(t *testing.T) {
 		o.recover()
 		o.wantNodes(s, false)
 	})
+	inOutage(t, "lock", func(o *outage) {
+		first, s := o.dial(o.bad, `{"ttl":"10m"}`)
+		o.Partition(o.bad)
+		first.WriteMessage(websocket.TextMessage, []byte(`{"id":2,"op":"lock","name":"x"}`))
+		synctest.Wait()
+		o.resume(s)
+		o.recover()
+		o.want(404, nil, "GET /v1/locks/x") // it has no history either
+	})
 	inOutage(t, "release", func(o *outage) {
 		first, s := o.dial(o.bad, `{"ttl":"10m"}`)
 		first.ask(`{"id":2,"op":"lock","name":"x"}`)

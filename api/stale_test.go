@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/gorilla/websocket"
 
@@ -146,7 +147,12 @@ func TestUnknownOutcomeIsWithdrawn(t *testing.T) {
 			t.Fatalf("%s: %s", request, r.body)
 		}
 		f.m.tell(func() { f.m.silent, f.m.hurried = false, false })
-		f.until(t, "/v1/sessions/"+s.ID, `"ephemerals":0`)
+		for f.s.frontend.Cleanups.Usage().Used > 0 {
+			time.Sleep(time.Millisecond)
+		}
+		if r := f.must("GET", "/v1/sessions/"+s.ID, ""); !strings.Contains(string(r.body), `"ephemerals":0`) {
+			t.Errorf("%s has left %s", request, r.body)
+		}
 	}
 }
 
