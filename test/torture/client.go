@@ -3,6 +3,8 @@
 package main
 
 import (
+	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/coord-kv/coord/op"
@@ -14,6 +16,7 @@ type protocol string
 const (
 	httpProtocol protocol = "HTTP"
 	goProtocol   protocol = "Go"
+	webSocket    protocol = "WebSocket"
 	zooKeeper    protocol = "ZooKeeper"
 )
 
@@ -23,8 +26,26 @@ func (p protocol) newClient(r *round) client {
 		return newHTTPClient(r)
 	case goProtocol:
 		return newGoClient(r)
+	case webSocket:
+		return &wsClient{r: r, token: r.someToken()}
 	}
 	return newZooKeeperClient(r)
+}
+
+// someToken returns the token of the account for every other client.
+func (r *round) someToken() string { return []string{"", r.token}[rand.IntN(2)] }
+
+// expect fails the run if a client has got an error that neither its requests nor the faults explain.
+func (r *round) expect(p protocol, e *op.Error) {
+	switch e.Code {
+	case op.NoNode, op.NodeExists, op.BadVersion, op.StaleToken, op.LockHeld, op.NotHolder, op.NoLock:
+	case op.SessionExpired, op.NoSession, op.Superseded:
+	case op.NoLeader, op.NoQuorum, op.Starting, op.Draining, op.Overloaded, op.Timeout, op.OutcomeUnknown:
+	default:
+		if e.Code != op.NoSpace || !r.filled.Load() {
+			r.violate("a client of %s has got an unexpected error: %v", p, e)
+		}
+	}
 }
 
 // callTime is how long a client waits for an answer. It is longer than the members' request-timeout.
@@ -59,4 +80,10 @@ type consumer interface {
 type watcher interface {
 	// changes returns the next events of a subtree. from is the position of the last batch.
 	changes(path string, from op.Zxid) (check.WatchBatch, bool)
+}
+
+// waiter is a client that can give up waiting for a lock, and keep its session.
+type waiter interface {
+	// wait waits for takenLock, until ctx ends or the member sends the client away.
+	wait(ctx context.Context)
 }

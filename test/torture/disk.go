@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	diskBytes = 320 << 20
+	diskBytes = 512 << 20
 	pageBytes = 4 << 10 // a power failure doesn't tear a page: ext4 wouldn't survive that in its superblock
 	flushTime = time.Millisecond
 )
@@ -35,6 +36,9 @@ type cachingDisk struct {
 	durable map[int64]*page // the former content of the pages that were written since the last flush
 	off     bool
 	lying   bool
+
+	slowness atomic.Int64 // least time of a flush
+	delayed  atomic.Int64 // number of flushes that have begun with the current slowness
 }
 
 func (d *cachingDisk) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
@@ -85,7 +89,12 @@ func (d *cachingDisk) Write(_ context.Context, _ fs.FileHandle, p []byte, off in
 }
 
 func (d *cachingDisk) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
+	d.delayed.Add(1)
+	began := time.Now()
 	time.Sleep(flushTime)
+	for time.Since(began) < time.Duration(d.slowness.Load()) { // which may change meanwhile
+		time.Sleep(5 * time.Millisecond)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.off {
@@ -98,8 +107,13 @@ func (d *cachingDisk) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errn
 }
 
 // obey executes a command: "off" loses all cached pages or a random part of them, "on" ends that, and "lie" makes the disk ignore
-// most flushes.
+// most flushes. A duration makes each flush take that long.
 func (d *cachingDisk) obey(command string) {
+	if slowness, err := time.ParseDuration(command); err == nil {
+		d.slowness.Store(int64(slowness))
+		d.delayed.Store(0)
+		return
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lying = d.lying || command == "lie"
@@ -115,8 +129,8 @@ func (d *cachingDisk) obey(command string) {
 	clear(d.durable)
 }
 
-// serveDisk serves the file dir/disk, and answers each command on standard input with a line. It needs a process of its own: one
-// that waits for its own file system can't be killed.
+// serveDisk serves the file dir/disk, and answers each command on standard input with the number of delayed flushes. It needs a
+// process of its own: one that waits for its own file system can't be killed.
 func serveDisk(dir string) error {
 	d, root := &cachingDisk{pages: map[int64]*page{}, durable: map[int64]*page{}}, new(fs.Inode)
 	_, err := fs.Mount(dir, root, &fs.Options{
@@ -127,7 +141,7 @@ func serveDisk(dir string) error {
 	})
 	for in := bufio.NewScanner(os.Stdin); err == nil && in.Scan(); {
 		d.obey(in.Text())
-		fmt.Println()
+		fmt.Println(d.delayed.Load())
 	}
 	return err
 }
@@ -138,6 +152,7 @@ type volume struct {
 	server   *exec.Cmd // nil for tmpfs
 	commands io.Writer
 	answers  io.Reader
+	delayed  int // the last answer
 }
 
 func (v *volume) create(caching bool) (err error) {
@@ -166,14 +181,20 @@ func (v *volume) create(caching bool) (err error) {
 
 func (v *volume) tell(command string) error {
 	fmt.Fprintln(v.commands, command)
-	if _, err := v.answers.Read(make([]byte, 1)); err != nil {
+	if _, err := fmt.Fscanln(v.answers, &v.delayed); err != nil {
 		return fmt.Errorf("couldn't serve a disk through /dev/fuse: %w", err)
 	}
 	return nil
 }
 
+func (v *volume) delayedFlushes() int {
+	must(v.tell("on"))
+	return v.delayed
+}
+
+// mount turns access times off, or connecting to the administration socket would wait for a stalled disk.
 func (v *volume) mount() error {
-	return sh(fmt.Sprintf("mount -n -t ext4 -o loop,errors=remount-ro %[1]s/disk %[1]s", v.dir))
+	return sh(fmt.Sprintf("mount -n -t ext4 -o loop,noatime,errors=remount-ro %[1]s/disk %[1]s", v.dir))
 }
 
 // powerOn mounts the file system again after the disk was off.

@@ -2,11 +2,11 @@
 // docs/internals/testing.md explains how to use it.
 //
 // A run consists of rounds, so that its memory doesn't grow. A round starts a new cluster and its clients (round.go, work.go),
-// injects a few faults (faults.go), and leaves a record: all calls with their results, and the committed log as it appears on the
-// members' disks (logs.go). The record is saved, and then judged (judge.go).
+// injects a few faults (faults.go, slow.go), and leaves a record: all calls with their results, and the committed log as it appears
+// on the members' disks (logs.go). The record is saved, and then judged (judge.go).
 //
 // No verdict on safety depends on the speed of the machine. Where a checker needs the time of an event inside a member, it gets the
-// latest possible one.
+// latest possible one. promises.go explains how the test judges slow faults.
 package main
 
 // The exit codes besides 0.

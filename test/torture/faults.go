@@ -34,11 +34,12 @@ type need int
 const (
 	nothing need = iota
 	cachingDisks
+	badLinks
 	certificates
 	oldRelease
 )
 
-var faults = []fault{
+var faults = append([]fault{
 	{"kill", nothing, outage(func(_ *round, m *machine) { kill(m) })},
 	{"restart", nothing, outage((*round).stop)},
 	{"pause", nothing, outage(func(_ *round, m *machine) { m.signal(syscall.SIGSTOP) })},
@@ -57,7 +58,7 @@ var faults = []fault{
 	{"upgrade", oldRelease, (*round).upgrade},
 	{"backup", nothing, (*round).takeBackup},
 	{"renew", certificates, (*round).renew},
-}
+}, slowFaults...)
 
 func faultsOf(names string) (chosen []fault, err error) {
 	var known []string
@@ -86,6 +87,10 @@ func (f fault) possible() error {
 	if f.needs == cachingDisks {
 		return tryDisks()
 	}
+	if f.needs == badLinks {
+		_, err := theRelay()
+		return err
+	}
 	return nil
 }
 
@@ -98,23 +103,40 @@ var tryDisks = sync.OnceValue(func() (err error) {
 	return err
 })
 
-// inject injects a fault, heals it, and waits for the recovery. Every other victim is the leader.
+// inject injects a fault until it leaves no doubt. Two of three victims are the leader.
 func (r *round) inject(f fault) {
+	leads := r.rng.IntN(3) > 0 && *victims != "follower" || *victims == "leader"
+	for range maxDoubts {
+		r.injectOnce(f, leads)
+		if r.current().Doubt == "" {
+			return
+		}
+	}
+	r.violate("%d times in a row with the fault %s, %s", maxDoubts, f.name, r.current().Doubt)
+}
+
+// injectOnce injects a fault, heals it, and waits for the recovery.
+func (r *round) injectOnce(f fault, leads bool) {
 	r.linger(time.Second)
-	victim, leads := r.members[r.rng.IntN(len(r.members))], r.rng.IntN(2) == 0
-	leader := victim.status().Leader
-	if i := slices.IndexFunc(r.members, func(m *machine) bool { return m.name == leader }); leads && i >= 0 {
-		victim = r.members[i]
+	victim, role := r.awaitLeader(), ", the leader"
+	if !leads {
+		victim, role = r.another(victim), ""
 	}
-	r.Faults = append(r.Faults, injection{Name: f.name, Victims: victim.name, From: r.now().At})
-	if victim.name == leader {
-		r.current().Victims += ", the leader"
-	}
+	r.Faults = append(r.Faults, injection{Name: f.name, Victims: victim.name + role})
+	r.begin()
 	f.inject(r, victim)
 	r.heal()
 	r.current().Healed = r.now().At
 	r.settle()
 	r.current().Recovered = r.now().At
+	r.awaitLeft()
+}
+
+// begin notes that the current fault begins now. A fault that needs preparation calls it again.
+func (r *round) begin() time.Time {
+	r.current().From = r.now().At
+	r.note(func(*check.History) { r.longestGap = 0 })
+	return time.Now()
 }
 
 func (r *round) current() *injection { return &r.Faults[len(r.Faults)-1] }
@@ -137,10 +159,10 @@ func (r *round) another(m *machine) *machine { return r.others(m)[r.rng.IntN(len
 // of a lock has kept it.
 func (r *round) endure(begin func()) {
 	r.keeper.prepare(r)
-	r.current().From = r.now().At
+	r.begin()
 	begin()
 	began := time.Now()
-	r.awaitProgress(func(t *task) bool { return t.writes })
+	r.awaitProgress(writers)
 	r.keeper.check(r, began)
 }
 
@@ -249,6 +271,7 @@ func (r *round) disturb(m *machine) {
 
 // fullDisk takes all space, also the reserve that the member frees.
 func (r *round) fullDisk(m *machine) {
+	r.filled.Store(true)
 	f, err := os.Create(m.dir + "/ballast")
 	must(err)
 	done := make(chan struct{})
@@ -288,8 +311,11 @@ func (r *round) writeBallast(at *machine, bytes int) {
 	}
 }
 
-// snapshot keeps a member down until the others have deleted the log that it needs.
-func (r *round) snapshot(m *machine) {
+func (r *round) snapshot(m *machine) { r.leaveBehind(m, func() {}) }
+
+// leaveBehind keeps a member down until the others have deleted the log that it needs. It calls beforeStart, starts the member, and
+// waits until that has a snapshot.
+func (r *round) leaveBehind(m *machine, beforeStart func()) {
 	const received, kept = "received a snapshot", 32 << 20
 	before := r.logged(m, received)
 	kill(m)
@@ -302,6 +328,7 @@ func (r *round) snapshot(m *machine) {
 			r.writeBallast(o, segmentBytes)
 		}
 	}
+	beforeStart()
 	r.start(m)
 	r.await(m.name+" has "+received, func() bool { return r.logged(m, received) > before })
 }
@@ -351,12 +378,12 @@ func (r *round) upgrade(*machine) {
 		r.start(m)
 		r.settle()
 	}
-	r.old.Store(false)
 	for _, m := range r.members {
 		r.await("coord upgrade has raised the state version", func() bool {
 			return coordCommand("upgrade", "-e", "unix:"+m.socket()) == nil && m.status().StateLevel == fsm.MaxLevel
 		})
 	}
+	r.old.Store(false)
 }
 
 // renew replaces the keys and certificates of all members while they run.

@@ -5,6 +5,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -26,10 +28,14 @@ type goClient struct {
 		Conn() recipe.Conn
 	}
 	events recipe.Events
+	hasty  bool // do cancels most calls early
 }
 
 func newGoClient(r *round) *goClient {
 	options := []coord.Option{coord.WithTLS(r.tls)}
+	if token := r.someToken(); token != "" {
+		options = append(options, coord.WithToken(token))
+	}
 	for _, m := range r.machines {
 		options = append(options, coord.WithEndpoints(m.ip+httpPort))
 	}
@@ -44,8 +50,25 @@ func limited() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), callTime)
 }
 
+// worked reports whether err is nil. It fails the run if err is unexpected.
+func (c *goClient) worked(err error) bool {
+	if e, ok := errors.AsType[*op.Error](err); ok {
+		c.r.expect(goProtocol, e)
+	} else if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, coord.ErrClosed) {
+		c.r.violate("a client of Go has got an unexpected error: %v", err)
+	}
+	return err == nil
+}
+
+// moment returns a time between some microseconds and callTime, so that it can end in any phase of a call.
+func moment() time.Duration { return rand.N(callTime >> rand.IntN(16)) }
+
 func (c *goClient) do(o op.Op, ro *op.ReadOptions) (res *op.Result, info op.ReadInfo) {
-	ctx, cancel := limited()
+	limit := callTime
+	if c.hasty {
+		limit = moment()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	var err error
 	switch get, ok := o.(*op.Get); {
@@ -60,6 +83,7 @@ func (c *goClient) do(o op.Op, ro *op.ReadOptions) (res *op.Result, info op.Read
 			res = &op.Result{Zxid: info.Zxid, Data: n.Data, Stat: &n.Stat}
 		}
 	}
+	c.worked(err)
 	if e, ok := errors.AsType[*op.Error](err); ok {
 		res = &op.Result{Zxid: e.Zxid, Err: e}
 	}
@@ -70,7 +94,7 @@ func (c *goClient) open(ttl time.Duration) op.SessionID {
 	ctx, cancel := limited()
 	defer cancel()
 	s, err := c.client.Session(ctx, coord.TTL(ttl))
-	if err != nil {
+	if !c.worked(err) {
 		return 0
 	}
 	c.session, c.tree = s, s
@@ -84,20 +108,34 @@ func (c *goClient) keepAlive() time.Time {
 	return c.session.ValidUntil()
 }
 
+// lock sometimes begins with an attempt that it cancels. If that left its node behind, all clients would wait for ever.
 func (c *goClient) lock() (token, at op.Zxid, unlock func() bool) {
+	if rand.IntN(4) == 0 {
+		ctx, cancel := context.WithTimeout(c.r.ctx, moment())
+		defer cancel()
+		held, err := lock.New(c.session, lockName, lock.Owner(fmt.Sprint("hasty-", rand.Uint64()))).Lock(ctx)
+		if c.worked(err) && !c.worked(held.Unlock(c.r.ctx)) {
+			return 0, 0, nil
+		}
+	}
 	held, err := lock.New(c.session, lockName).Lock(c.r.ctx)
-	if err != nil {
+	if !c.worked(err) {
 		return 0, 0, nil
 	}
-	return held.Token().Zxid, c.session.Zxid(), func() bool { return held.Unlock(c.r.ctx) == nil }
+	return held.Token().Zxid, c.session.Zxid(), func() bool { return c.worked(held.Unlock(c.r.ctx)) }
+}
+
+func (c *goClient) wait(ctx context.Context) {
+	_, err := lock.New(c.session, takenLock).Lock(ctx)
+	c.worked(err)
 }
 
 func (c *goClient) receive() (id string, claim op.Zxid, ack func() bool, ok bool) {
 	item, err := queue.New(c.session, queueName).TryReceive(c.r.ctx)
-	if err != nil {
-		return "", 0, nil, errors.Is(err, queue.ErrEmpty)
+	if empty := errors.Is(err, queue.ErrEmpty); empty || !c.worked(err) {
+		return "", 0, nil, empty
 	}
-	return item.ID, item.Token, func() bool { return item.Ack(c.r.ctx) == nil }, true
+	return item.ID, item.Token, func() bool { return c.worked(item.Ack(c.r.ctx)) }, true
 }
 
 func (c *goClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bool) {
@@ -108,14 +146,14 @@ func (c *goClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bo
 	if err == nil {
 		b.Events, b.At, err = c.events.Next(c.r.ctx)
 	}
-	return b, err == nil
+	return b, c.worked(err)
 }
 
 func (c *goClient) close(abandon bool) {
 	if c.session != nil && !abandon {
 		ctx, cancel := limited()
 		defer cancel()
-		c.session.Close(ctx)
+		c.worked(c.session.Close(ctx))
 	}
 	c.client.Close()
 }

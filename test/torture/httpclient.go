@@ -22,6 +22,8 @@ type httpClient struct {
 	r       *round
 	http    *http.Client
 	at      int // index of the machine
+	token   string
+	revoked bool // the token was removed
 	ttl     time.Duration
 	session struct {
 		ID     op.SessionID
@@ -31,7 +33,25 @@ type httpClient struct {
 
 func newHTTPClient(r *round) *httpClient {
 	transport := &http.Transport{TLSClientConfig: r.tls, DisableCompression: true}
-	return &httpClient{r: r, http: &http.Client{Transport: transport, Timeout: callTime}, at: rand.IntN(len(r.machines))}
+	return &httpClient{r: r, http: &http.Client{Transport: transport, Timeout: callTime}, at: rand.IntN(len(r.machines)), token: r.someToken()}
+}
+
+func (r *round) url(m *machine) string {
+	if r.tls != nil {
+		return "https://" + m.ip + httpPort
+	}
+	return "http://" + m.ip + httpPort
+}
+
+// problem is an error in JSON.
+type problem struct {
+	Code, Outcome, Detail string
+	Zxid                  op.Zxid
+}
+
+func (p *problem) err() *op.Error {
+	code, _ := op.CodeOf(p.Code)
+	return &op.Error{Code: code, Outcome: map[string]op.Outcome{"decided": op.Decided, "unknown": op.Unknown}[p.Outcome], Detail: p.Detail}
 }
 
 // send sends a request. header has names and values in turn.
@@ -48,11 +68,14 @@ func send(ctx context.Context, c *http.Client, method, url, body string, header 
 
 // ask sends a request once, and decodes a successful response into answer. The result has only the zxid and the error.
 func (c *httpClient) ask(answer any, method, path, body string, header ...string) (*op.Result, http.Header) {
-	scheme := "http://"
-	if c.r.tls != nil {
-		scheme = "https://"
+	return c.askUntil(context.Background(), answer, method, path, body, header...)
+}
+
+func (c *httpClient) askUntil(ctx context.Context, answer any, method, path, body string, header ...string) (*op.Result, http.Header) {
+	if c.token != "" {
+		header = append(header, "Authorization", "Bearer "+c.token)
 	}
-	resp, err := send(context.Background(), c.http, method, scheme+c.r.machines[c.at].ip+httpPort+path, body, header...)
+	resp, err := send(ctx, c.http, method, c.r.url(c.r.machines[c.at])+path, body, header...)
 	var content []byte
 	if err == nil {
 		content, err = io.ReadAll(resp.Body)
@@ -67,16 +90,18 @@ func (c *httpClient) ask(answer any, method, path, body string, header ...string
 	res := new(op.Result)
 	res.Zxid.UnmarshalText([]byte(resp.Header.Get("Coord-Zxid")))
 	if resp.StatusCode >= 400 {
-		var p struct{ Code, Outcome string }
+		var p problem
 		err = json.Unmarshal(content, &p)
-		code, _ := op.CodeOf(p.Code)
-		res.Err = &op.Error{Code: code, Outcome: map[string]op.Outcome{"decided": op.Decided, "unknown": op.Unknown}[p.Outcome]}
+		res.Err = p.err()
 	} else if answer != nil && len(content) > 0 {
 		err = json.Unmarshal(content, answer)
 	}
 	if err != nil {
 		c.r.violate("%s %s was answered with %s and %q: %v", method, path, resp.Status, content, err)
 		return nil, nil
+	}
+	if res.Err != nil && (res.Err.Code != op.Unauthenticated || !c.revoked) {
+		c.r.expect(httpProtocol, res.Err)
 	}
 	return res, resp.Header
 }
@@ -104,6 +129,7 @@ func (n *nodeAnswer) stat() *op.Stat {
 	stat := &op.Stat{
 		Czxid: s.Czxid, Mzxid: s.Mzxid, Pzxid: s.Pzxid, Ctime: s.Ctime, Mtime: s.Mtime, Version: s.Version, Cversion: s.Cversion,
 		Aversion: s.Aversion, DataLength: int32(s.DataLength), NumChildren: int32(s.NumChildren), Kind: s.Kind,
+		TTL: time.Duration(s.TTL),
 	}
 	if s.EphemeralOwner != nil {
 		stat.EphemeralOwner = *s.EphemeralOwner
@@ -127,9 +153,12 @@ func (c *httpClient) do(o op.Op, ro *op.ReadOptions) (res *op.Result, info op.Re
 		}
 		return res, info
 	case *op.Create:
-		if x.Sequence {
+		switch {
+		case x.Sequence:
 			res, _ = c.ask(&n, "POST", "/v1/nodes"+op.Parent(x.Path)+"?sequence="+op.Base(x.Path), string(x.Data))
-		} else {
+		case x.Kind == op.TTL:
+			res, _ = c.ask(&n, "PUT", fmt.Sprint("/v1/nodes", x.Path, "?ttl=", x.TTL), string(x.Data), "If-None-Match", "*")
+		default:
 			res, _ = c.ask(&n, "PUT", "/v1/nodes"+x.Path+"?ephemeral", string(x.Data), append(c.credentials(), "If-None-Match", "*")...)
 		}
 		if res != nil && res.Err == nil {
@@ -142,11 +171,15 @@ func (c *httpClient) do(o op.Op, ro *op.ReadOptions) (res *op.Result, info op.Re
 	return res, info
 }
 
-func (c *httpClient) get(path string, ro *op.ReadOptions) (*op.Result, op.ReadInfo) {
-	header := []string{"Coord-Consistency", ro.Level.String()}
+func consistency(ro *op.ReadOptions) string {
 	if ro.Level == op.Bounded {
-		header[1] += ":" + ro.Max.String()
+		return fmt.Sprint(ro.Level, ":", ro.Max)
 	}
+	return ro.Level.String()
+}
+
+func (c *httpClient) get(path string, ro *op.ReadOptions) (*op.Result, op.ReadInfo) {
+	header := []string{"Coord-Consistency", consistency(ro)}
 	if ro.MinZxid != 0 {
 		header = append(header, "Coord-Min-Zxid", fmt.Sprint(ro.MinZxid))
 	}
@@ -173,7 +206,7 @@ func (c *httpClient) set(n *nodeAnswer, x *op.Set, header ...string) *op.Result 
 		return res
 	}
 	for range 4 {
-		res, _ := c.ask(n, "PUT", path, string(x.Data), append(header, "Idempotency-Key", string(x.Data))...)
+		res, _ := c.ask(n, "PUT", path, string(x.Data), append(header, "Idempotency-Key", fmt.Sprintf("%.32s", x.Data))...)
 		if res != nil && (res.Err == nil || res.Err.Outcome == op.Decided) {
 			return res
 		}
@@ -218,6 +251,12 @@ func (c *httpClient) lock() (token, at op.Zxid, unlock func() bool) {
 	return grant.Token, res.Zxid, func() bool { return c.works(nil, "DELETE", "/v1/locks/"+lockName) != nil }
 }
 
+func (c *httpClient) wait(ctx context.Context) {
+	c.http.Timeout = 0
+	c.askUntil(ctx, nil, "POST", "/v1/locks/"+takenLock+[]string{"?wait=5m", "?hold"}[rand.IntN(2)], "", c.credentials()...)
+	c.http.Timeout = callTime
+}
+
 func (c *httpClient) receive() (id string, claim op.Zxid, ack func() bool, ok bool) {
 	var item struct {
 		ID, Ack string
@@ -235,6 +274,14 @@ func (c *httpClient) receive() (id string, claim op.Zxid, ack func() bool, ok bo
 
 var eventTypes = map[string]op.EventType{"created": op.Created, "changed": op.Changed, "deleted": op.Deleted}
 
+func batchOf(events []spec.Event, at op.Zxid) check.WatchBatch {
+	b := check.WatchBatch{At: at}
+	for _, e := range events {
+		b.Events = append(b.Events, op.Event{Zxid: e.Zxid, Type: eventTypes[e.Type], Kind: e.Kind, Path: e.Path, Version: e.Version})
+	}
+	return b
+}
+
 // changes is a long poll. Sometimes it goes to another member without a reason.
 func (c *httpClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bool) {
 	if rand.IntN(20) == 0 {
@@ -242,11 +289,7 @@ func (c *httpClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok 
 	}
 	var answer spec.Events
 	res, _ := c.ask(&answer, "GET", fmt.Sprint("/v1/watch", path, "?wait=1s&since=", from), "")
-	for _, e := range answer.Events {
-		b.Events = append(b.Events, op.Event{Zxid: e.Zxid, Type: eventTypes[e.Type], Kind: e.Kind, Path: e.Path, Version: e.Version})
-	}
-	b.At = answer.Next
-	return b, res != nil && res.Err == nil
+	return batchOf(answer.Events, answer.Next), res != nil && res.Err == nil
 }
 
 func (c *httpClient) close(abandon bool) {

@@ -63,10 +63,17 @@ func (r *record) judge() (found []violation, counts map[string]int) {
 		if errors.Is(err, check.ErrSearchTime) { // zxids, answers and reads still show linearizability
 			counts["searches for a linearization that were given up"]++
 		} else if err != nil {
-			found = append(found, violation{checkers[i].Name, err.Error(), r.evidence(err.Error())})
+			found = append(found, violation{checkers[i].Name, abridge(err.Error()), r.evidence(err.Error())})
 		}
 	}
 	return found, counts
+}
+
+var filler = regexp.MustCompile(`x{20,}`)
+
+// abridge shortens the large values in a text.
+func abridge(text string) string {
+	return filler.ReplaceAllStringFunc(text, func(all string) string { return fmt.Sprintf("x…(%d bytes)", len(all)) })
 }
 
 // safely turns a panic into an error. The model panics on a log that no correct cluster writes.
@@ -230,6 +237,7 @@ func (r *record) count(counts map[string]int) {
 		}
 	}
 	counts["locks granted"], counts["locks kept through a fault"] = len(h.Turns), r.Kept
+	counts["waiters that gave up"], counts["sessions resumed over WebSocket"] = r.Left, r.Resumed
 	counts["queue items received"], counts["log entries"] = len(h.Small.Receipts), len(h.Log)
 }
 
@@ -282,7 +290,7 @@ func (r *record) nextWrite(path string, after op.Zxid) (next []*check.Call) {
 func (r *record) show(c *check.Call) shownCall {
 	s := shownCall{
 		Client: fmt.Sprintf("%d (%s)", c.Client, r.Protocols[c.Client]), From: fmt.Sprintf("%.6f", c.Start.At.Seconds()),
-		Request: check.Describe(c.Request.Op), Outcome: "unknown",
+		Request: abridge(check.Describe(c.Request.Op)), Outcome: "unknown",
 	}
 	if c.Read != nil {
 		s.Request += ", " + c.Read.Level.String()
@@ -295,7 +303,7 @@ func (r *record) show(c *check.Call) shownCall {
 			s.Outcome += fmt.Sprint(", version ", res.Stat.Version)
 		}
 		if res.Data != nil {
-			s.Outcome += fmt.Sprintf(", data %q", res.Data)
+			s.Outcome += abridge(fmt.Sprintf(", data %q", res.Data))
 		}
 	}
 	return s

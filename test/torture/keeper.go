@@ -9,7 +9,6 @@ import (
 
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/test/check"
 )
 
 // keeper is a Go client with all endpoints and the default timeout. It holds a lock, and must keep that while a majority is healthy.
@@ -39,7 +38,6 @@ func (k *keeper) prepare(r *round) {
 		}
 		return false
 	})
-	r.note(func(*check.History) { r.longestGap = 0 })
 }
 
 // check waits until a keep-alive that is sent during the fault is confirmed. From then on, the fault could last for ever.
@@ -47,12 +45,13 @@ func (k *keeper) check(r *round, began time.Time) {
 	r.await("a holder has renewed its session or lost it", func() bool {
 		return k.held.Context().Err() != nil || k.client.session.ValidUntil().After(began.Add(keeperTTL))
 	})
-	var gap time.Duration
-	r.note(func(*check.History) { gap = max(r.longestGap, time.Since(r.began)-r.lastWrite) })
+	gap := r.pause()
 	if lost := context.Cause(k.held.Context()); lost == nil {
 		r.Kept++
 	} else if gap < healthyGap {
 		r.violate("a client with all endpoints has lost its lock, although the cluster never paused for more than %v: %v", gap, lost)
+	} else {
+		r.doubt("a client with all endpoints has lost its lock, and the cluster paused for %v: %v", gap, lost)
 	}
 }
 

@@ -31,6 +31,7 @@ type machine struct {
 	program string
 	process *process // nil if none was started since the last one was stopped
 	admin   *http.Client
+	stderr  *logPipe
 }
 
 type process struct {
@@ -85,15 +86,13 @@ func (r *round) start(m *machine) {
 	if r.tls != nil {
 		args = append(args, "--tls-dir", filepath.Join(certsDir, m.name))
 	}
-	log, err := os.OpenFile(r.logOf(m), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	must(err)
-	defer log.Close()
 	p := &process{Cmd: exec.Command("nsenter", args...), ended: make(chan struct{})}
-	p.Stdout, p.Stderr = log, log
+	p.Stdout, p.Stderr = m.stderr.in, m.stderr.in
 	must(p.Start())
 	m.process = p
 	go func() {
 		defer close(p.ended)
+		defer r.ended.Add(1)
 		if p.Wait(); !p.mayEnd.Load() {
 			r.violate("%s ended by itself (%v); see %s", m.name, p.ProcessState, r.logOf(m))
 		}
@@ -155,12 +154,13 @@ func (m *machine) configure(args ...string) {
 	must(command(exec.Command("nsenter", append([]string{m.namespace(), "ip"}, args...)...)))
 }
 
-// mute sends the packets for these addresses to a station that doesn't exist. The sender gets no error.
-func (m *machine) mute(ips ...string) {
-	for _, ip := range ips {
-		m.configure("neigh", "replace", ip, "lladdr", "02:00:00:00:99:99", "dev", "eth0", "nud", "permanent")
-	}
+// divert sends the packets for an address to another station.
+func (m *machine) divert(ip string, to net.HardwareAddr) {
+	m.configure("neigh", "replace", ip, "lladdr", to.String(), "dev", "eth0", "nud", "permanent")
 }
+
+// mute loses the packets for an address. The sender gets no error.
+func (m *machine) mute(ip string) { m.divert(ip, absentStation) }
 
 // request sends a request to the administration socket, which no partition affects. It returns the body of a successful response.
 func (m *machine) request(method, path, body string, header ...string) ([]byte, bool) {
@@ -173,10 +173,24 @@ func (m *machine) request(method, path, body string, header ...string) ([]byte, 
 	return answer, err == nil && resp.StatusCode < 300
 }
 
+// get leaves answer as it is if the member doesn't answer.
+func (m *machine) get(path string, answer any) {
+	text, _ := m.request("GET", path, "")
+	json.Unmarshal(text, answer)
+}
+
+// addToken returns a new token of the account, or "".
+func (m *machine) addToken(name string) string {
+	var issued spec.IssuedToken
+	text, _ := m.request("PUT", account+"/tokens/"+name, "")
+	json.Unmarshal(text, &issued)
+	return issued.Token
+}
+
 type status struct {
 	Ready           bool
 	Leader, Digest  string
-	Applied         uint64
+	Term, Applied   uint64
 	Zxid            op.Zxid
 	StateLevel      uint32 `json:"state_level"`
 	CheckpointIndex uint64 `json:"checkpoint_index"`
@@ -185,14 +199,12 @@ type status struct {
 
 // status returns the zero value if the member doesn't answer, and so does plan.
 func (m *machine) status() (s status) {
-	answer, _ := m.request("GET", "/v1/cluster", "")
-	json.Unmarshal(answer, &s)
+	m.get("/v1/cluster", &s)
 	return s
 }
 
 func (m *machine) plan() (p spec.Members) {
-	answer, _ := m.request("GET", "/v1/cluster/members", "")
-	json.Unmarshal(answer, &p)
+	m.get("/v1/cluster/members", &p)
 	return p
 }
 

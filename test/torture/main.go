@@ -20,6 +20,8 @@ var (
 	operations = flag.Int("operations", 0, "run until at least this many operations are checked")
 	seed       = flag.Uint64("seed", 0, "chooses the order of the faults, their victims, and which rounds use TLS (default: random)")
 	chosen     = flag.String("faults", "", "faults to inject, separated by commas (default: all)")
+	sample     = flag.Int("slow", 0, "inject only this many of the slow faults, chosen by the seed (default: all)")
+	victims    = flag.String("victim", "", "the member that faults hit: leader or follower (default: random)")
 	voters     = flag.Int("members", 3, "number of members: 3 or 5")
 	patience   = flag.Duration("patience", 2*time.Minute, "limit for recovery and for the progress of each client")
 	lying      = flag.Bool("lying-disks", false, "a control: the disks ignore most flushes, so a run with power-all must fail")
@@ -59,6 +61,8 @@ func dispatch() (int, error) {
 		return 0, fmt.Errorf("unexpected argument %q; -help lists the flags", flag.Arg(0))
 	case *voters != 3 && *voters != 5:
 		return 0, errors.New("-members must be 3 or 5")
+	case *victims != "" && *victims != "leader" && *victims != "follower":
+		return 0, errors.New("-victim must be leader or follower")
 	case *again:
 		return judgeSaved()
 	case os.Getenv(envPrograms) == "":
@@ -68,16 +72,27 @@ func dispatch() (int, error) {
 }
 
 // faultsPerRound keeps the history of a round at some hundred thousand operations.
-const faultsPerRound = 6
+const faultsPerRound = 7
 
 // run plays rounds until the goal is reached, or something is violated. It deals the faults like cards, so that each one happens
 // before any is repeated.
 func run(asked []fault) (int, error) {
+	crashes, err := os.Create(crashFile())
+	if err == nil {
+		err = debug.SetCrashOutput(crashes, debug.CrashOptions{})
+	}
+	if err != nil {
+		return 0, err
+	}
 	if err := layOutNetwork(); err != nil {
 		return 0, err
 	}
 	if *seed == 0 {
 		*seed = rand.Uint64N(1e6) + 1
+	}
+	rng := rand.New(rand.NewPCG(*seed, 0))
+	if *sample > 0 {
+		asked = withFewSlow(asked, *sample, rng)
 	}
 	var skipped []string
 	asked = slices.DeleteFunc(asked, func(f fault) bool {
@@ -90,20 +105,17 @@ func run(asked []fault) (int, error) {
 	if len(asked) == 0 {
 		return 0, skip(strings.Join(skipped, "; "))
 	}
-	for _, dir := range savedRounds() {
-		if err := os.RemoveAll(dir); err != nil {
+	for _, name := range append(savedRounds(), reportFile()) {
+		if err := os.RemoveAll(name); err != nil {
 			return 0, err
 		}
 	}
 	fmt.Println("seed", *seed)
-	rng, began, all := rand.New(rand.NewPCG(*seed, 0)), time.Now(), new(report)
+	began, all := time.Now(), new(report)
 	var deck []fault
 	for dealt := 0; ; {
 		enough := func(more int) bool {
 			return dealt >= len(asked) && time.Since(began) >= *duration && all.Operations+more >= *operations
-		}
-		if all.Failed() || enough(0) {
-			return all.conclude(), nil
 		}
 		if len(deck) == 0 {
 			deck = slices.Clone(asked)
@@ -114,6 +126,8 @@ func run(asked []fault) (int, error) {
 		r := newRound(len(all.Rounds)+1, rng.Uint64())
 		r.Seed, r.Skipped, r.Began = *seed, skipped, time.Since(began)
 		err := r.play(hand, enough)
+		dealt += len(hand)
+		r.More = !enough(r.count())
 		if err == nil {
 			err = r.save(r.dir)
 		}
@@ -123,8 +137,22 @@ func run(asked []fault) (int, error) {
 		if err != nil {
 			return 0, fmt.Errorf("round %d: %w", r.Number, err)
 		}
-		dealt += len(hand)
+		if all.Failed() || !r.More {
+			return all.conclude(), nil
+		}
 	}
+}
+
+// withFewSlow leaves out all slow faults but n random ones.
+func withFewSlow(asked []fault, n int, rng *rand.Rand) []fault {
+	rng.Shuffle(len(asked), func(i, j int) { asked[i], asked[j] = asked[j], asked[i] })
+	return slices.DeleteFunc(asked, func(f fault) bool {
+		if !slices.ContainsFunc(slowFaults, func(s fault) bool { return s.name == f.name }) {
+			return false
+		}
+		n--
+		return n < 0
+	})
 }
 
 func savedRounds() (dirs []string) {

@@ -22,19 +22,24 @@ type record struct {
 	Began   time.Duration // since the start of the run; all other times are since the start of the round
 	Setup   string
 	Skipped []string
+	More    bool // the run had more rounds to play
 
 	History   check.History // complete fills in what follows from the log
 	Protocols []protocol    // by the id of a client
 	Backups   [][]byte      // the final state of each member in History.Finals
 	Faults    []injection
-	Kept      int    // number of faults through which a holder has kept its lock
-	Broken    string // the violation that has ended the round, if any
+	Longest   map[string]time.Duration // measured times, by their kind
+	Kept      int                      // number of faults through which a holder has kept its lock
+	Left      int                      // number of waiters that have given up, and left the wait queue
+	Resumed   int                      // number of times that a client of WebSocket has resumed its session
+	Broken    string                   // the violation that has ended the round, if any
 }
 
 // injection is a fault that has happened.
 type injection struct {
 	Name, Victims           string
 	From, Healed, Recovered time.Duration // Recovered is 0 if the cluster never has
+	Doubt                   string        // why the fault was repeated, if it was
 }
 
 const (

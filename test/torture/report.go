@@ -22,13 +22,15 @@ import (
 type report struct {
 	Seed       uint64
 	Skipped    []string
+	Unfinished bool // the run goes on, or was interrupted
+	Doubts     []string
 	Operations int
 	Rounds     []*summary
 
-	counts   map[string]int
-	faults   map[string]int
-	length   time.Duration
-	recovery time.Duration // the longest one
+	counts  map[string]int
+	faults  map[string]int
+	longest map[string]time.Duration
+	length  time.Duration
 }
 
 type summary struct {
@@ -50,7 +52,10 @@ func (p *report) add(r *record) error {
 	began := time.Now()
 	violations, counts := r.judge()
 	if p.counts == nil {
-		p.counts, p.faults = map[string]int{}, map[string]int{}
+		p.counts, p.faults, p.longest = map[string]int{}, map[string]int{}, map[string]time.Duration{}
+	}
+	for name, d := range r.Longest {
+		p.longest[name] = max(p.longest[name], d)
 	}
 	for name, n := range counts {
 		p.counts[name] += n
@@ -60,9 +65,13 @@ func (p *report) add(r *record) error {
 		names = append(names, f.Name)
 		if f.Recovered > 0 {
 			p.faults[f.Name]++
-			p.recovery = max(p.recovery, f.Recovered-f.Healed)
+			p.longest["recovery"] = max(p.longest["recovery"], f.Recovered-f.Healed)
+		}
+		if f.Doubt != "" {
+			p.Doubts = append(p.Doubts, fmt.Sprintf("%s in round %d, because %s", f.Name, r.Number, f.Doubt))
 		}
 	}
+	p.Unfinished = r.More
 	p.Seed, p.Skipped, p.Operations, p.length = r.Seed, r.Skipped, p.counts[operationsCount], r.Began+r.History.Recovery.End.At
 	p.Rounds = append(p.Rounds, &summary{r.Number, counts[operationsCount], r.Setup, violations, newChart(r)})
 	fmt.Printf("round %d: %s: %s operations in %.0f s, judged in %.1f s\n", r.Number, strings.Join(names, ", "),
@@ -84,6 +93,8 @@ func (p *report) Verdict() string {
 	switch {
 	case p.Failed():
 		return "FAILED: a guarantee was violated"
+	case p.Unfinished:
+		return "INCOMPLETE: the run hasn't finished; no violation so far"
 	case len(p.Skipped) > 0:
 		return "INCOMPLETE: no violation, but faults were skipped"
 	}
@@ -99,10 +110,11 @@ func (p *report) Figures() []Figure {
 	for _, n := range p.faults {
 		injected += n
 	}
-	return append([]Figure{
-		{"duration", p.length.Round(time.Second).String()}, {"rounds", number(len(p.Rounds))}, {"faults", number(injected)},
-		{"longest recovery", fmt.Sprintf("%.1f s", p.recovery.Seconds())},
-	}, figuresOf(p.counts)...)
+	all := []Figure{{"duration", p.length.Round(time.Second).String()}, {"rounds", number(len(p.Rounds))}, {"faults", number(injected)}}
+	for _, name := range slices.Sorted(maps.Keys(p.longest)) {
+		all = append(all, Figure{"longest " + name, fmt.Sprintf("%.1f s", p.longest[name].Seconds())})
+	}
+	return append(all, figuresOf(p.counts)...)
 }
 
 // Faults returns how often each fault has happened.
@@ -128,6 +140,9 @@ func (p *report) conclude() int {
 	for _, why := range p.Skipped {
 		fmt.Println("SKIPPED", why)
 	}
+	for _, why := range p.Doubts {
+		fmt.Println("REPEATED", why)
+	}
 	for _, s := range p.Rounds {
 		for _, v := range s.Violations {
 			fmt.Printf("VIOLATION in round %d, %s: %s\n", s.Number, v.Checker, v.Text)
@@ -138,7 +153,7 @@ func (p *report) conclude() int {
 	switch {
 	case p.Failed():
 		return exitViolation
-	case len(p.Skipped) > 0:
+	case p.Unfinished || len(p.Skipped) > 0:
 		return exitSkipped
 	}
 	return 0

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -40,22 +41,27 @@ type round struct {
 
 	ctx     context.Context // ends with the clients, and at a violation
 	end     context.CancelFunc
-	calm    atomic.Bool // there will be no more faults
-	old     atomic.Bool // members run the last release
+	calm    atomic.Bool  // there will be no more faults
+	old     atomic.Bool  // members run the last release, or its state version
+	filled  atomic.Bool  // a disk has been full
+	ended   atomic.Int64 // number of members' processes that have ended
+	token   string       // of the clients' account
 	tasks   []*task
 	clients sync.WaitGroup
 	backlog atomic.Int64 // about the length of the queue
 
 	mu sync.Mutex // guards the record and what follows
 	*record
-	newest     op.Zxid // that a client has seen
-	decided    int     // number of calls
+	newest     op.Zxid                   // that a client has seen
+	decided    int                       // number of calls
+	leaving    map[op.SessionID]protocol // waiters that have given up, and may still be in the wait queue
 	lastWrite  time.Duration
 	longestGap time.Duration // between two acknowledged writes
 }
 
 func newRound(number int, seed uint64) *round {
 	r := &round{record: &record{Number: number}, rng: rand.New(rand.NewPCG(seed, 1)), began: time.Now()}
+	r.Longest, r.leaving = map[string]time.Duration{}, map[op.SessionID]protocol{}
 	r.dir = filepath.Join(*out, fmt.Sprintf(roundDir, number))
 	r.ctx, r.end = context.WithCancel(context.Background())
 	r.logs = &collector{r: r, disks: map[*machine]*position{}, buffer: make([]byte, 4*segmentBytes)}
@@ -116,16 +122,30 @@ const pollTime = 50 * time.Millisecond
 
 // await waits for something that liveness promises.
 func (r *round) await(what string, holds func() bool) {
+	r.awaitSuccess(what, func() error {
+		if holds() {
+			return nil
+		}
+		return errNotYet
+	})
+}
+
+var errNotYet = errors.New("not yet")
+
+// awaitSuccess is like await. The violation has the last error.
+func (r *round) awaitSuccess(what string, try func() error) {
 	for limit := time.Now().Add(*patience); ; time.Sleep(pollTime) {
 		late := time.Now().After(limit)
 		if r.violated() {
 			panic(abort{})
 		}
-		if holds() {
+		switch err := try(); {
+		case err == nil:
 			return
-		}
-		if late {
+		case late && err == errNotYet:
 			r.violate("waited %v in vain until %s", *patience, what)
+		case late:
+			r.violate("waited %v in vain until %s: %v", *patience, what, err)
 		}
 	}
 }
@@ -142,6 +162,14 @@ func (r *round) play(hand []fault, enough func(int) bool) error {
 		kill(r.machines...)
 		for _, m := range r.machines {
 			m.destroy()
+			if m.stderr != nil {
+				m.stderr.close()
+			}
+			for text, meaning := range alarms {
+				if r.logged(m, text) > 0 {
+					r.violate("%s %s; see %s", m.name, meaning, r.logOf(m))
+				}
+			}
 		}
 	}()
 	err := attempt(func() {
@@ -155,6 +183,9 @@ func (r *round) play(hand []fault, enough func(int) bool) error {
 		r.recover()
 		r.finish()
 	})
+	if r.violated() {
+		err = errors.Join(err, attempt(r.heal)) // or the clients would wait long for their last answers
+	}
 	r.stopClients()
 	if r.violated() {
 		time.Sleep(2 * time.Second) // an idle member writes its commit index
@@ -166,6 +197,12 @@ func (r *round) play(hand []fault, enough func(int) bool) error {
 	}
 	r.History.Recovery.End = r.now()
 	return err
+}
+
+// alarms are texts in a member's log that fail the run, although the member has gone on.
+var alarms = map[string]string{
+	"panic": "has panicked",
+	"the state of another member is different": "has found that states differ",
 }
 
 func (r *round) count() int {
@@ -203,6 +240,9 @@ func (r *round) found(hand []fault) {
 	caching := with(cachingDisks) >= 0
 	for _, m := range r.machines {
 		must(m.create(caching))
+		var err error
+		m.stderr, err = newLogPipe(r.logOf(m))
+		must(err)
 	}
 	r.heal()
 	r.settle()
@@ -311,11 +351,6 @@ func (r *round) finish() {
 		return true
 	})
 	r.await("a disk shows the last entry as committed", func() bool { return r.logs.collect() >= applied })
-	for _, m := range r.machines {
-		if r.logged(m, "the state of another member is different") > 0 { // the members may have repaired that since
-			r.violate("%s has found that states differ; see %s", m.name, r.logOf(m))
-		}
-	}
 }
 
 // takeLog moves the collected log into the history.

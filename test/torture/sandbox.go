@@ -67,8 +67,15 @@ func buildAndIsolate(asked []fault) (int, error) {
 	} else if !cmd.ProcessState.Exited() {
 		return 0, err
 	}
+	if crash, _ := os.ReadFile(crashFile()); len(crash) > 0 {
+		fmt.Println("FAILED: a client or the test itself has panicked; see above")
+		return exitViolation, nil
+	}
 	return cmd.ProcessState.ExitCode(), nil
 }
+
+// crashFile gets what the run prints if it panics. Nothing can recover a panic in a goroutine of the Go client.
+func crashFile() string { return filepath.Join(os.Getenv(envPrograms), "crash") }
 
 // build builds this checkout, and the last release if it is wanted and the checkout has it.
 func build(ctx context.Context, old bool) error {
@@ -119,7 +126,8 @@ func layOutNetwork() error {
 		m := newMachine(n)
 		script += fmt.Sprintf(`
 			ip netns add %[1]s; ip link add %[1]s type veth peer name eth0 netns %[1]s; ip link set %[1]s master switch up
-			nsenter %[2]s sh -ec 'ip link set lo up; ip addr add %[3]s/24 dev eth0; ip link set eth0 up'`, m.name, m.namespace(), m.ip)
+			nsenter %[2]s sh -ec 'ip link set lo up; ip addr add %[3]s/24 dev eth0; ip link set eth0 address %[4]s up'`,
+			m.name, m.namespace(), m.ip, station(byte(n)))
 	}
 	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
 		return skip("couldn't create the network: " + string(bytes.TrimSpace(out)))

@@ -47,10 +47,11 @@ func TestJudgeSaved(t *testing.T) {
 		checker string
 		page    string
 	}{
-		"correct": {func(*record) {}, 0, "", "PASSED"},
-		"skipped": {func(r *record) { r.Skipped = []string{"power: no FUSE"} }, exitSkipped, "", "Skipped power: no FUSE"},
-		"stuck":   {func(r *record) { r.Broken = "waited in vain" }, exitViolation, "run", "waited in vain"},
-		"lost":    {func(r *record) { r.History.Log = r.History.Log[:1] }, exitViolation, "durable", "<td>zxid 2, version 1"},
+		"correct":    {func(*record) {}, 0, "", "PASSED"},
+		"skipped":    {func(r *record) { r.Skipped = []string{"power: no FUSE"} }, exitSkipped, "", "Skipped power: no FUSE"},
+		"unfinished": {func(r *record) { r.More = true }, exitSkipped, "", "the run hasn&#39;t finished"},
+		"stuck":      {func(r *record) { r.Broken = "waited in vain" }, exitViolation, "run", "waited in vain"},
+		"lost":       {func(r *record) { r.History.Log = r.History.Log[:1] }, exitViolation, "durable", "<td>zxid 2, version 1"},
 		"refused, but done": {func(r *record) {
 			r.History.Calls[2].Result, r.History.Calls[2].End = &op.Result{Err: op.Errorf(op.NoLeader, "")}, check.Moment{Order: 6}
 		}, exitViolation, "once", "no_leader (refused)"},
@@ -79,6 +80,36 @@ func TestJudgeSaved(t *testing.T) {
 				t.Errorf("exit code %d, %v, and the page lacks %q:\n%s", code, err, c.page, page)
 			}
 		})
+	}
+}
+
+// The search for a linearization shows the calls at which it fails, and large values don't flood the page.
+func TestEvidenceOfLinearizable(t *testing.T) {
+	r := story()
+	read := r.History.Calls[3]
+	read.Result.Data = slices.Repeat([]byte{'x'}, 1000)
+	found, _ := r.judge()
+	i := slices.IndexFunc(found, func(v violation) bool { return v.Checker == "linearizable" })
+	if i < 0 {
+		t.Fatalf("linearizable hasn't found it: %+v", found)
+	}
+	if calls := found[i].Calls; len(calls) != 4 || calls[3].Outcome != `zxid 3, version 2, data "x…(1000 bytes)"` {
+		t.Errorf("the evidence is %+v", calls)
+	}
+}
+
+// A narrow link spaces packets, and loses those for which its buffer has no room.
+func TestWire(t *testing.T) {
+	q, now := &quality{delay: time.Hour, mtu: 1000, rate: 1000, buffer: time.Second}, time.Now()
+	var w wire
+	var got []time.Duration
+	for _, size := range []int{1001, 1000, 500, 1} {
+		if due, ok := w.admit(q, size, now); ok {
+			got = append(got, due.Sub(now)-q.delay)
+		}
+	}
+	if want := []time.Duration{time.Second, 1500 * time.Millisecond}; !slices.Equal(got, want) {
+		t.Errorf("packets leave after %v, want %v", got, want)
 	}
 }
 

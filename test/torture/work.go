@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -23,6 +24,9 @@ const (
 	guarded      = "/guarded" // is written only with a token of the lock
 	queueName    = "jobs"
 	queueDir     = "/queues/" + queueName
+	large        = "/large"
+	expiringDir  = "/expiring"
+	account      = "/v1/accounts/clients"
 )
 
 const (
@@ -38,12 +42,17 @@ func register(n int) string { return fmt.Sprintf("%s/%02d", registersDir, n%regi
 func (r *round) createNodes() {
 	a := r.newActor(goProtocol, newGoClient(r))
 	defer a.close(false)
+	r.await("the account is created", func() bool {
+		r.members[0].request("PUT", account, "")
+		r.token = r.members[0].addToken(fmt.Sprint("token-", r.now().Order))
+		return r.token != ""
+	})
 	r.await("the queue is created", func() bool {
 		_, ok := r.members[0].request("POST", "/v1/queues/"+queueName+"/items", "first")
 		return ok
 	})
 	r.await("the nodes are created", func() bool {
-		paths, txn := []string{registersDir, leasesDir, "/locks", lockDir, guarded}, new(op.Txn)
+		paths, txn := []string{registersDir, leasesDir, "/locks", lockDir, guarded, large, expiringDir}, new(op.Txn)
 		for n := range registers {
 			paths = append(paths, register(n))
 		}
@@ -52,17 +61,31 @@ func (r *round) createNodes() {
 		}
 		return a.call(txn, nil) != nil
 	})
+	r.takeLock()
 }
 
 func (r *round) startClients() {
-	for _, p := range []protocol{httpProtocol, goProtocol, zooKeeper} {
+	for _, p := range []protocol{httpProtocol, goProtocol, webSocket, zooKeeper} {
 		r.spawn(p, "takes the lock", shortTTL, (*actor).contend)
 		r.spawn(p, "takes the lock", shortTTL, (*actor).contend)
 		r.spawn(p, "uses the queue", shortTTL, (*actor).useQueue)
 		for range 3 {
 			r.spawn(p, "", shortTTL, (*actor).holdLease)
 		}
+		r.spawn(p, "writes a large value", longTTL, (*actor).writeLarge)
+		if p == zooKeeper {
+			continue
+		}
+		r.spawn(p, "sees a TTL node expire", longTTL, (*actor).letExpire)
+		for range 3 {
+			r.spawn(p, "", endlessTTL, (*actor).giveUp)
+		}
 	}
+	for range 3 {
+		r.spawn(goProtocol, "closes its session", longTTL, (*actor).interrupt)
+	}
+	r.spawn(httpProtocol, "uses a token until it is removed", 0, (*actor).useToken)
+	r.spawn(webSocket, "watches", 0, func(a *actor) { a.follow(registersDir) })
 	r.spawn(httpProtocol, "watches", 0, func(a *actor) { a.follow(registersDir) })
 	r.spawn(goProtocol, "watches", 0, func(a *actor) { a.follow(op.Root) })
 	r.spawn(zooKeeper, "watches", longTTL, (*actor).watchOnce)
@@ -73,7 +96,7 @@ func (r *round) startClients() {
 	}{
 		{httpProtocol, 0, 1}, {httpProtocol, 0, 1}, {httpProtocol, 0, 1}, {httpProtocol, 0, 1},
 		{goProtocol, 0, 64}, {goProtocol, longTTL, 48}, {goProtocol, longTTL, 48},
-		{zooKeeper, longTTL, 16}, {zooKeeper, longTTL, 16},
+		{webSocket, longTTL, 1}, {webSocket, longTTL, 1}, {zooKeeper, longTTL, 16}, {zooKeeper, longTTL, 16},
 	} {
 		r.spawn(c.protocol, "writes", c.ttl, func(a *actor) { a.inParallel(c.callers, (*actor).useRegisters) }).writes = true
 	}
@@ -86,6 +109,8 @@ type task struct {
 	writes   bool         // it must make progress during faults too
 	progress atomic.Int64 // order of the start of its last success
 }
+
+func writers(t *task) bool { return t.writes }
 
 // spawn calls work with one new client after the other. With a ttl, each has a session.
 func (r *round) spawn(p protocol, does string, ttl time.Duration, work func(*actor)) *task {
@@ -174,7 +199,11 @@ func (a *actor) unique() []byte {
 func (a *actor) call(o op.Op, ro *op.ReadOptions) *op.Result {
 	r := a.r
 	if ro == nil {
-		r.logs.pace(writeBytes)
+		size := writeBytes
+		if set, ok := o.(*op.Set); ok {
+			size += len(set.Data)
+		}
+		r.logs.pace(int64(size))
 	}
 	c := &check.Call{Client: a.id, Request: &op.Request{Op: o}, Read: ro, Start: r.now()}
 	res, info := a.do(o, ro)
@@ -259,6 +288,54 @@ func (a *actor) useRegisters() {
 	}
 }
 
+// writeLarge writes and reads values of 2 to 512 KiB. All such clients together write about 200 KB a second.
+func (a *actor) writeLarge() {
+	for ; a.goesOn() && a.renew(); a.r.sleep(4 * time.Second) {
+		data, start := append(a.unique(), bytes.Repeat([]byte{'x'}, 2<<10<<rand.IntN(9))...), a.r.now()
+		if a.call(&op.Set{Path: large, Data: data, If: op.Always}, nil) != nil && a.read(large) != nil {
+			a.succeeded(start)
+		}
+	}
+}
+
+// letExpire creates a TTL node, and reads it until it is gone.
+func (a *actor) letExpire() {
+	const ttl = time.Second
+	data, start := a.unique(), a.r.now()
+	path := op.Join(expiringDir, string(data))
+	res := a.call(&op.Create{Path: path, Data: data, Kind: op.TTL, TTL: ttl}, nil)
+	for res != nil && a.goesOn() && a.renew() {
+		a.r.sleep(ttl / 4)
+		if got, _ := a.do(&op.Get{Path: path}, new(op.ReadOptions)); got != nil && got.Err != nil && got.Err.Code == op.NoNode {
+			if lived := a.r.now().At - start.At; lived < ttl-drift {
+				a.r.violate("%s was gone after %v, although its time to live is %v", path, lived, ttl)
+			}
+			a.succeeded(start)
+			return
+		}
+	}
+}
+
+// useToken adds a token, which each member must accept at once. Then it removes the token, and waits until a member refuses it.
+func (a *actor) useToken() {
+	c, start := a.client.(*httpClient), a.r.now()
+	name := fmt.Sprint("token-", start.Order)
+	admin := func() *machine { return a.r.machines[rand.IntN(len(a.r.machines))] }
+	c.token = admin().addToken(name)
+	if c.token != "" {
+		a.read(a.hot())
+	}
+	c.revoked = true
+	for ; a.goesOn() && c.token != ""; a.r.sleep(time.Second) {
+		admin().request("DELETE", account+"/tokens/"+name, "")
+		if res, _ := c.get(a.hot(), new(op.ReadOptions)); res != nil && res.Err != nil && res.Err.Code == op.Unauthenticated {
+			a.succeeded(start)
+			break
+		}
+	}
+	a.r.sleep(time.Second)
+}
+
 // renew keeps the session alive, records what that promises, and reports whether it has worked.
 func (a *actor) renew() bool {
 	old, until := a.r.old.Load(), a.keepAlive()
@@ -288,14 +365,15 @@ func (a *actor) holdLease() {
 // abandons the lock.
 func (a *actor) contend() {
 	p := a.protocol
-	if p == zooKeeper { // which has no tokens
+	if p != goProtocol { // ZooKeeper has no tokens
 		p = httpProtocol
 	}
 	helper := a.r.newActor(p, p.newClient(a.r))
 	defer helper.close(false)
-	fenced := func(token op.Zxid) {
+	fenced := func(token op.Zxid) (stale bool) {
 		set := &op.Set{Path: guarded, Data: helper.unique(), If: op.Always}
-		helper.call(&op.Txn{If: []op.Op{&op.Holder{Dir: lockDir, Token: token}}, Then: []op.Op{set}}, nil)
+		res := helper.call(&op.Txn{If: []op.Op{&op.Holder{Dir: lockDir, Token: token}}, Then: []op.Op{set}}, nil)
+		return res != nil && res.Err != nil && res.Err.Code == op.StaleToken
 	}
 	for renewed := (time.Time{}); a.goesOn(); a.r.sleep(100 * time.Millisecond) {
 		if time.Since(renewed) > shortTTL/4 {
@@ -311,7 +389,9 @@ func (a *actor) contend() {
 		t.Told = a.r.now()
 		a.r.note(func(h *check.History) { h.Turns = append(h.Turns, t) })
 		a.succeeded(t.Asked)
-		fenced(t.Token)
+		if fenced(t.Token) && a.keepAlive().After(time.Now()) {
+			a.r.violate("a client of %s has lost the lock with token %d, although its session %v is alive", a.protocol, t.Token, a.session)
+		}
 		if a.abandons = rand.IntN(300) == 0 && !a.r.calm.Load(); a.abandons || !unlock() {
 			return
 		}
@@ -325,6 +405,7 @@ func (a *actor) contend() {
 // useQueue pushes items, and receives some if its protocol can. The queue stays short, because the model copies all nodes for each
 // transaction.
 func (a *actor) useQueue() {
+	c, receives := a.client.(consumer)
 	for ; a.goesOn() && a.renew(); a.r.sleep(50 * time.Millisecond) {
 		start := a.r.now()
 		if a.r.backlog.Load() < 20 {
@@ -332,13 +413,13 @@ func (a *actor) useQueue() {
 			if res != nil && res.Err == nil {
 				a.r.backlog.Add(1)
 				a.r.note(func(h *check.History) { h.Small.Pushed = append(h.Small.Pushed, res.Path) })
-				if a.protocol == zooKeeper {
+				if !receives {
 					a.succeeded(start)
 				}
 			}
 		}
-		for range 2 { // also the items of the client that only pushes
-			if c, ok := a.client.(consumer); ok && !a.consume(c) {
+		for range 2 { // also the items of the clients that only push
+			if receives && !a.consume(c) {
 				return
 			}
 		}

@@ -117,6 +117,11 @@ func (c *zooKeeperClient) receive(l *link) {
 			c.r.violate("a ZooKeeper client has got the reply to xid %d instead of %d", got.Xid, p.xid)
 			return
 		}
+		if e, known := zooKeeperErrors[got.Code]; known {
+			c.r.expect(zooKeeper, &e)
+		} else if got.Code != jute.OK {
+			c.r.violate("a client of ZooKeeper has got the unexpected error %d", got.Code)
+		}
 		if got.Xid > 0 && int64(got.Zxid) > int64(c.lastZxid.Load()) {
 			c.lastZxid.Store(uint64(got.Zxid))
 		}
@@ -217,11 +222,12 @@ func (c *zooKeeperClient) open(ttl time.Duration) op.SessionID {
 	return c.session.ID
 }
 
+// keepAlive relies on two thirds of the timeout: after that time without a reply, ZooKeeper's clients give up their connection.
 func (c *zooKeeperClient) keepAlive() time.Time {
 	for range 2 {
 		sent := time.Now()
 		if got, ok := c.request(false, jute.OpPing, nil); ok && got.Code == jute.OK {
-			return sent.Add(c.session.Timeout - drift)
+			return sent.Add(c.session.Timeout*2/3 - drift)
 		}
 	}
 	return time.Time{}
@@ -262,7 +268,8 @@ func (c *zooKeeperClient) lock() (token, at op.Zxid, unlock func() bool) {
 }
 
 // watchOnce sets one watch after the other, and reads until it fires. Each reply before the notification says that the register
-// hasn't changed up to its zxid. The first reply after it must have a newer version.
+// hasn't changed up to its zxid. The first reply after it must have a newer version. If the other clients have moved on to
+// other registers, it changes the register itself.
 func (a *actor) watchOnce() {
 	c := a.client.(*zooKeeperClient)
 	get := func(path string, watch bool) (got reply, version int32, ok bool) {
@@ -285,6 +292,9 @@ func (a *actor) watchOnce() {
 		w := &check.Watch{Watcher: -int(start.Order), Path: path, From: set.Zxid, Batches: []check.WatchBatch{{At: set.Zxid}}}
 		a.r.note(func(h *check.History) { h.Watches = append(h.Watches, w) })
 		for fired := false; !fired && a.goesOn(); a.r.sleep(10 * time.Millisecond) {
+			if a.r.now().At > start.At+time.Second {
+				a.call(&op.Set{Path: path, Data: a.unique(), If: op.Always}, nil)
+			}
 			got, now, ok := get(path, false)
 			switch fired = ok && got.notified > set.notified; {
 			case fired && (now == version || got.notified > set.notified+1):

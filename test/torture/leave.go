@@ -1,0 +1,93 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/check"
+)
+
+// takenLock is held for the whole round. With a lock that changes hands, a client could hang up just as it gets the lock, and nobody
+// would be at fault. Here, a waiter that stays in the queue would get a lock that no client believes it holds.
+const takenLock = "taken"
+
+// endlessTTL keeps the end of a session from cleaning up what a member or the Go client has forgotten.
+const endlessTTL = 24 * time.Hour
+
+func (r *round) takeLock() {
+	r.await("the lock for waiters is taken", func() bool {
+		var l spec.Lock
+		r.members[0].request("POST", fmt.Sprint("/v1/locks/", takenLock, "?ttl=", endlessTTL), "")
+		r.members[0].get("/v1/locks/"+takenLock, &l)
+		return len(l.Holders) > 0
+	})
+}
+
+// giveUp waits for the lock until it loses its patience or is sent away. It keeps its session until it has left the wait queue.
+func (a *actor) giveUp() {
+	r, ended := a.r, a.r.ended.Load()
+	ctx, cancel := context.WithTimeout(r.ctx, rand.N(8*time.Second))
+	defer cancel()
+	a.client.(waiter).wait(ctx)
+	r.note(func(*check.History) { r.leaving[a.session] = a.protocol })
+	defer r.note(func(*check.History) { delete(r.leaving, a.session) })
+	observer := newHTTPClient(r)
+	defer observer.close(false)
+	// The waiters of a member that has ended stay, unless the client runs the recipe itself.
+	for a.goesOn() && (r.ended.Load() == ended || a.protocol == goProtocol) {
+		r.sleep(time.Second)
+		var l spec.Lock
+		res, _ := observer.ask(&l, "GET", "/v1/locks/"+takenLock, "")
+		if res != nil && res.Err == nil && !slices.ContainsFunc(l.Waiters, func(p spec.Participant) bool { return p.Session == a.session }) {
+			r.note(func(*check.History) { r.Left++ })
+			return
+		}
+	}
+}
+
+// awaitLeft waits until the clients that have given up so far have left the wait queue.
+func (r *round) awaitLeft() {
+	var leaving map[op.SessionID]protocol
+	r.note(func(*check.History) { leaving = maps.Clone(r.leaving) })
+	for id, p := range leaving {
+		r.await(fmt.Sprintf("a client of %s that has given up, with session %v, leaves the wait queue of a lock", p, id), func() (left bool) {
+			r.note(func(*check.History) { left = r.leaving[id] == "" })
+			return left
+		})
+	}
+}
+
+// interrupt cancels calls of the Go client at random moments, and closes the session or the client while others are in progress.
+func (a *actor) interrupt() {
+	c, start := a.client.(*goClient), a.r.now()
+	c.hasty = true
+	var closed atomic.Bool
+	var closer sync.WaitGroup
+	closer.Go(func() {
+		defer closed.Store(true)
+		defer c.client.Close()
+		a.r.sleep(2 * time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), longTTL) // a member refuses the request before that
+		defer cancel()
+		if rand.IntN(4) > 0 && c.worked(c.session.Close(ctx)) {
+			a.succeeded(start)
+		}
+	})
+	a.inParallel(2, func(b *actor) {
+		for ; b.goesOn() && !closed.Load(); a.r.sleep(50 * time.Millisecond) {
+			b.call(&op.Set{Path: b.hot(), Data: b.unique(), If: op.Always}, nil)
+			b.read(b.hot())
+		}
+	})
+	closer.Wait()
+}
