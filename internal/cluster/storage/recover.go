@@ -357,6 +357,7 @@ func (s *Store) repair(log *replay, cut TruncatedTail, void bool, useless []stri
 			return err
 		}
 	}
+	s.last.Store(s.wal.last.Index)
 	for _, name := range useless {
 		s.remove(s.path(name))
 	}

@@ -83,6 +83,8 @@ type Store struct {
 	pending  []*Info // complete checkpoints that are neither current nor discarded yet
 	closed   bool
 
+	last atomic.Uint64 // see LastIndex
+
 	walMu sync.Mutex
 	wal   *wal // nil if the member has no cluster yet
 
@@ -133,6 +135,7 @@ func (s *Store) SetCluster(clusterID uint64, cs *pb.ConfState) error {
 	s.walMu.Lock()
 	defer s.walMu.Unlock()
 	s.wal = w
+	s.last.Store(w.last.Index)
 	return nil
 }
 
@@ -223,15 +226,9 @@ func (s *Store) Append(hs *pb.HardState, entries []*pb.Entry, sync bool) error {
 	return s.withLog(func(w *wal) error { return w.append(hs, entries, sync) })
 }
 
-// LastIndex returns the index of the last entry in the log, or that of the checkpoint if no entry follows it.
-func (s *Store) LastIndex() uint64 {
-	s.walMu.Lock()
-	defer s.walMu.Unlock()
-	if s.wal == nil {
-		return 0
-	}
-	return s.wal.last.Index
-}
+// LastIndex returns the index of the last entry in the log, or that of the checkpoint if no entry follows it. It doesn't
+// wait for an Append that is in progress, and doesn't count its entries.
+func (s *Store) LastIndex() uint64 { return s.last.Load() }
 
 // Flush makes all written data durable, including the watermark. Call it in each tick without an Append.
 func (s *Store) Flush() error {
@@ -250,6 +247,7 @@ func (s *Store) withLog(f func(*wal) error) error {
 	s.statsMu.Lock()
 	s.logStats = s.wal.snapshotStats()
 	s.statsMu.Unlock()
+	defer func() { s.last.Store(s.wal.last.Index) }()
 	return f(s.wal)
 }
 
