@@ -158,7 +158,6 @@ func (r *round) awaitFinding(m *machine, cause *regexp.Regexp) {
 		time.Sleep(time.Second)
 		return fmt.Errorf("it says %q", problems)
 	})
-	r.measure("time until coord doctor names the cause", r.now().At-r.current().From)
 }
 
 // operate runs a command with the endpoints of all members, and decodes its output. Its exit code is a verdict, not an error.

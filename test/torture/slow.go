@@ -15,8 +15,8 @@ import (
 // slowFaults leave the members running, but slow or stuck.
 var slowFaults = []fault{
 	{"slow-disk", cachingDisks, ailment{cause: slowDisks(200 * time.Millisecond), deposes: true, finding: aboutDisk}.one},
-	// ext4 flushes twice for a sync that needs its journal, so this is about the promised 200 ms.
-	{"slow-disk-all", cachingDisks, ailment{cause: slowDisks(150 * time.Millisecond), finding: aboutDisk}.all},
+	// ext4 flushes twice for a sync that needs its journal, so this is the promised 200 ms.
+	{"slow-disk-all", cachingDisks, ailment{cause: slowDisks(100 * time.Millisecond), finding: aboutDisk}.all},
 	{"stalled-disk", cachingDisks, stalledDisk.one},
 	{"stalled-disk-all", cachingDisks, stalledDisk.all},
 	{"delay", badLinks, ailment{cause: links(farAway), finding: aboutLink}.one},
@@ -36,7 +36,7 @@ var slowFaults = []fault{
 
 var (
 	stalledDisk = ailment{cause: (*round).stallDisks, stops: true, deposes: true, finding: aboutDisk}
-	wrongMTU    = ailment{cause: links(quality{mtu: 1300}), stops: true, deposes: true, finding: aboutLink}
+	wrongMTU    = ailment{cause: links(quality{mtu: 1300}), stops: true, finding: aboutLink} // a leader may go on with small packets
 
 	farAway = quality{delay: 150 * time.Millisecond}
 	narrow  = quality{rate: 2e6, buffer: 100 * time.Millisecond} // several times what the clients write
@@ -49,7 +49,7 @@ var (
 type ailment struct {
 	// cause makes members sick, waits for the effect, and calls during. The round heals what is left.
 	cause   func(r *round, sick []*machine, during func())
-	stops   bool           // a sick member can't store or replicate the log
+	stops   bool           // the log stands still at a sick member, so the cluster isn't healthy
 	deposes bool           // a sick leader must hand over
 	finding *regexp.Regexp // what coord doctor must say about a sick member; may be nil
 }
