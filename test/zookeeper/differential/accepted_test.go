@@ -51,17 +51,15 @@ func (p *pair) blur(s *side, replies []reply) {
 		sortRuns(replies, func(a, b reply) bool { return a.Kind == notification && b.Kind == notification }, reply.String)
 	}
 
-	// coord's reply to a ping may come before or after others.
-	place := func(r reply) int {
-		if r.Xid == jute.XidPing {
-			return 1
+	// A ping reads nothing, so its reply needn't wait for notifications, and its zxid says nothing. It keeps its place among the
+	// other replies.
+	for i := range replies {
+		if replies[i].Xid == jute.XidPing {
+			replies[i].Zxid = 0
 		}
-		return 0
 	}
-	slices.SortStableFunc(replies, func(a, b reply) int { return place(a) - place(b) })
-	for i := len(replies) - 1; i >= 0 && replies[i].Xid == jute.XidPing; i-- {
-		replies[i].Zxid = 0
-	}
+	unasked := func(r reply) bool { return r.Xid == jute.XidPing || r.Kind == notification }
+	sortRuns(replies, func(a, b reply) bool { return unasked(a) && unasked(b) }, func(r reply) string { return r.Kind })
 }
 
 func isRecent(at op.Time) bool { return time.Since(time.UnixMilli(int64(at))).Abs() < 24*time.Hour }
@@ -73,7 +71,7 @@ func sortRuns[T any](list []T, together func(a, b T) bool, key func(T) string) {
 		for n < len(list) && together(list[0], list[n]) {
 			n++
 		}
-		slices.SortFunc(list[:n], func(a, b T) int { return strings.Compare(key(a), key(b)) })
+		slices.SortStableFunc(list[:n], func(a, b T) int { return strings.Compare(key(a), key(b)) })
 		list = list[n:]
 	}
 }

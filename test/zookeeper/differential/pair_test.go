@@ -17,6 +17,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -50,8 +51,9 @@ type pair struct {
 	sent, notifications, failures int
 }
 
-// startPair starts both servers. With several members of coord, the clients use a follower.
-func startPair(t *testing.T, members int) *pair {
+// startPair starts both servers. With several members of coord, the clients use a follower, and roundTrip is the delay
+// between the members.
+func startPair(t *testing.T, members int, roundTrip time.Duration) *pair {
 	dirs := make([]string, 1+members)
 	for i := range dirs {
 		dirs[i] = memoryDir(t)
@@ -67,13 +69,14 @@ func startPair(t *testing.T, members int) *pair {
 	}).Members[0]
 	zookeeper.Start()
 	cluster := servers.Coord(t, servers.Options{
-		Members: members, Dirs: dirs[1:],
+		Members: members, Distant: roundTrip > 0, Dirs: dirs[1:],
 		Flags: []string{
 			"--zk-session-max", "1h", "--super", digest(superUser), "--audit", "off",
 			"--tick", "100ms", "--election-timeout", "10s", "--request-timeout", servers.Slowest.String(),
 		},
 	})
-	coord := cluster.Members[(slices.Index(cluster.Members, cluster.Leader())+1)%members]
+	coord := cluster.Follower()
+	cluster.Distance.Set(roundTrip)
 	zookeeper.WaitReady()
 	version, _, _ := strings.Cut(zookeeper.Word("srvr"), "-")
 	t.Log(version)

@@ -19,7 +19,7 @@ func TestRandom(t *testing.T) {
 	for name, members := range map[string]int{"alone": 1, "follower": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := startPair(t, members)
+			p := startPair(t, members, 0)
 			g := generator{pair: p, Rand: rand.New(rand.NewPCG(*seed, uint64(members))), codes: map[jute.Code]int{}}
 			for told := 0; p.sent < *operations && !t.Failed(); {
 				if g.round(); p.sent >= told+100_000 {
@@ -160,7 +160,7 @@ func (g *generator) request() request {
 		return addWatch(g.path(), pick(g, persistent, recursive))
 	case n < 99:
 		return numbered(pick(g, jute.OpCheckWatches, jute.OpRemoveWatches), g.path(), 1+g.Int32N(5))
-	case g.rarely(30): // coord answers a ping with a tick of its leader
+	case g.rarely(2):
 		return request{Op: jute.OpPing}
 	}
 	return request{Op: jute.OpWhoAmI}

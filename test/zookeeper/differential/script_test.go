@@ -14,7 +14,7 @@ import (
 // TestScripts runs each script on an empty tree, in which clients 0 and 1 have new sessions.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	p := startPair(t, 1)
+	p := startPair(t, 1, 0)
 	for _, script := range []struct {
 		name string
 		run  func(*pair)
