@@ -55,7 +55,7 @@ func (c *call) mayAdminister() error {
 		return err
 	}
 	if !v.May(op.Root, c.who.Auth, op.Admin) {
-		return op.Errorf(op.Denied, "this requires the permission to administer the root node")
+		return &op.Error{Code: op.Denied, Path: op.Root, Detail: "this requires the permission to administer the root node"}
 	}
 	return nil
 }

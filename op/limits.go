@@ -18,7 +18,7 @@ const (
 	MaxDataBytes    = 16 << 20
 	MaxRequestBytes = MaxDataBytes + 1<<20
 	MaxEventBytes   = 2 * MaxDataBytes
-	MaxChangedNodes = 1 << 18 // a member does nothing else while it applies a request, and must not miss an election timeout
+	MaxChangedNodes = 1 << 18 // a member does nothing else while it applies a request, and this many take about a second
 	MaxACLEntries   = 1024
 )
 

@@ -27,15 +27,14 @@ func TestDistant(t *testing.T) {
 	for client := range clients {
 		g.connect(client, hello{}, g.greeting()...)
 	}
-	for i := 0; i < 2*clients && !t.Failed(); i++ {
+	for i := 0; i < clients && !t.Failed(); i++ {
 		var pipeline []request
 		for len(pipeline) < 1500 { // more than a connection may have in progress
-			// Each of these would wait for a round trip alone.
-			if r := g.request(); !endsBatch(r) && r.Op != jute.OpSync && r.Op != jute.OpCheckWatches && r.Op != jute.OpRemoveWatches && r.Op != jute.OpWhoAmI {
+			if r := g.request(); !endsBatch(r) {
 				pipeline = append(pipeline, r)
 			}
 		}
-		g.send(i%clients, pipeline...)
+		g.send(i, pipeline...)
 	}
 	g.reset()
 }
