@@ -8,6 +8,7 @@ func init() {
 		}, peer},
 		{"link-mtu-untested", "the MTU is blamed for any stream that stands still", []edit{
 			{peer + "/link.go", `case p.carries(ctx, largePackets, testBytes):`, `case p.out[Bulk].flows():`},
+			{peer + "/link.go", `p.reopenIfStill(Bulk)`, ``}, // its new stream would stop the time of the test
 		}, peer},
 		{"link-write-timeout", "a stream breaks because its write takes long, although data arrives", []edit{
 			{peer + "/outgoing.go", `w.stall = 0`, ``},

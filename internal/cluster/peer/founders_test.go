@@ -27,7 +27,9 @@ func TestFoundersCheckAnswers(t *testing.T) {
 				here, there := net.Pipe()
 				go func() {
 					defer there.Close()
-					if _, err := readOpening(there); err == nil {
+					if o, err := readOpening(there); o.kind == openLevel {
+						_ = send(there, openLevel, make([]byte, 8))
+					} else if err == nil {
 						_, _ = there.Write(meeting(row.answer))
 					}
 				}()
@@ -37,7 +39,7 @@ func TestFoundersCheckAnswers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			founders, waiting, err := n.Founders(t.Context(), startedIntroduction(), members)
+			founders, waiting, err := n.Founders(t.Context(), startedIntroduction(), members, 0)
 			if err != nil || (founders != nil) != (row.waiting == "") || !strings.Contains(waiting, row.waiting) {
 				t.Errorf("with %+v: founders %v, waiting %q, error %v; want to wait for %q", row.answer, founders, waiting, err, row.waiting)
 			}
