@@ -205,6 +205,9 @@ func (c *client) writeNodes() {
 	}
 }
 
+// ttlPrefix begins the paths of TTL nodes, which must all be gone at the end of a run.
+const ttlPrefix = "/ttl"
+
 func (c *client) somePath() string { return fmt.Sprintf("/p%d", c.w.rng.IntN(4)) }
 
 func (c *client) someOp() op.Op {
@@ -214,7 +217,7 @@ func (c *client) someOp() op.Op {
 		data = append(data, make([]byte, packetBytes<<c.w.rng.IntN(4))...)
 	}
 	path := c.somePath()
-	switch c.w.rng.IntN(8) {
+	switch c.w.rng.IntN(9) {
 	case 0, 1:
 		return &op.Create{Path: path, Data: data}
 	case 2, 3:
@@ -227,6 +230,9 @@ func (c *client) someOp() op.Op {
 		return &op.Txn{If: []op.Op{&op.Check{Path: path, If: op.Always}}, Then: []op.Op{
 			&op.Set{Path: path, Data: data, If: op.Always}, &op.Create{Path: c.somePath(), Data: data},
 		}}
+	case 7:
+		ttl := time.Duration(1+c.w.rng.IntN(3000)) * time.Millisecond
+		return &op.Create{Path: fmt.Sprint(ttlPrefix, c.w.rng.IntN(20)), Data: data, Kind: op.TTL, TTL: ttl, Replace: c.w.chance(50)}
 	}
 	return &op.Create{Path: "/queue/q-", Data: data, Sequence: true}
 }

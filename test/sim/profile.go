@@ -92,7 +92,7 @@ type Counters struct {
 	Grants, Terms, GaveUp, Orphaned, Stopped, Fenced, Stale, Broken, Sightings          int
 	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed        int
 	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped                 int
-	Delayed, Spared                                                                     int
+	Delayed, Spared, Reaped, Revoked                                                    int
 	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                     int
 	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads int
 }
@@ -114,7 +114,7 @@ func (c *Counters) fields() []*int {
 		&c.Grants, &c.Terms, &c.GaveUp, &c.Orphaned, &c.Stopped, &c.Fenced, &c.Stale, &c.Broken, &c.Sightings,
 		&c.Pushed, &c.Received, &c.Acked, &c.Added, &c.Begun, &c.Ended, &c.Passed, &c.Opened, &c.Joined, &c.Listed,
 		&c.Registered, &c.Resolved, &c.Configured, &c.RolledBack, &c.TakenUp, &c.Ran, &c.Skipped,
-		&c.Delayed, &c.Spared,
+		&c.Delayed, &c.Spared, &c.Reaped, &c.Revoked,
 		&c.FullDisks, &c.Upgrades, &c.TakeOvers, &c.Superseded, &c.Deadlines, &c.Returned,
 		&c.SlowDisks, &c.StalledDisks, &c.Delays, &c.LostPackets, &c.NarrowLinks, &c.BlockedFrames, &c.Overloads,
 	}

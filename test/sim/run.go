@@ -123,6 +123,9 @@ func (w *world) startClients() {
 	if w.profile.Flood {
 		w.spawn(func(t *task) { w.newClient(t, 400).flood() })
 	}
+	if !w.profile.Upgrade {
+		w.spawn(func(t *task) { w.newClient(t, 460).manageAccounts() })
+	}
 	for id := range w.profile.Contenders {
 		w.spawn(func(t *task) { w.newClient(t, 500+id).contend() })
 	}
@@ -209,12 +212,17 @@ func (w *world) finish() {
 			}
 			f.Nodes = append(f.Nodes, res.Nodes...)
 		}
+		for _, n := range f.Nodes {
+			if strings.HasPrefix(n.Path, ttlPrefix) && !h.Recovery.Equal.Never() {
+				w.fail("%v still has the TTL node %s", m, n.Path)
+			}
+		}
 		for s := range s.Sessions(0) {
 			f.Sessions = append(f.Sessions, s.ID)
 		}
 		h.Finals = append(h.Finals, f)
 	}
-	w.countDelays()
+	w.countTTLNodes()
 	for _, e := range h.Log {
 		if b, err := op.DecodeBatch(e.Data); len(e.Data) > 0 && err == nil {
 			for _, r := range b.Requests {
@@ -232,12 +240,14 @@ func (w *world) finish() {
 	}
 }
 
-// countDelays counts lock delays, and locks that the same owner has reclaimed during the delay.
-func (w *world) countDelays() {
+// countTTLNodes counts TTL nodes that have ended, lock delays, and locks that the same owner has reclaimed during the delay.
+func (w *world) countTTLNodes() {
 	for d := range w.history.Replay(check.NewNamespace()) {
 		for _, e := range d.Events {
 			dir, name := path.Split(e.Path)
 			switch {
+			case e.Type == op.Deleted && strings.HasPrefix(e.Path, ttlPrefix):
+				w.count.Reaped++
 			case e.Kind != op.TTL || !strings.HasPrefix(dir, recipe.LocksDir+"/") || !strings.Contains(name, "lock-") && !strings.Contains(name, "__WRIT__"):
 			case e.Type == op.Changed:
 				w.count.Delayed++
