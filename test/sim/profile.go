@@ -32,6 +32,7 @@ type Profile struct {
 	FaultEvery          time.Duration // average time between faults
 	Contenders          int           // clients that acquire locks and are candidates
 	Prize               string        // the only lock or election that they use; "" for all
+	Guests              int           // clients for which a member acquires a lock; none during an upgrade
 	Workers             int           // clients that use the other recipes
 	Providers           int           // clients that register instances of a service
 	Configurers         int           // clients that change a configuration
@@ -79,6 +80,7 @@ func NewProfile(seed uint64) Profile {
 	p.Flood, p.Upgrade = r.IntN(3) == 0, r.IntN(3) == 0
 	p.OneWrongClock = r.IntN(3) > 0
 	p.SlowFaults = r.IntN(2) == 0
+	p.Guests = []int{0, 2, 3}[r.IntN(3)]
 	return p
 }
 
@@ -92,7 +94,7 @@ type Counters struct {
 	Grants, Terms, GaveUp, Orphaned, Stopped, Fenced, Stale, Broken, Sightings          int
 	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed        int
 	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped                 int
-	Delayed, Spared, Reaped, Revoked                                                    int
+	Delayed, Spared, Reaped, Revoked, HangUps, Withdrawn, Adopted                       int
 	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                     int
 	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads int
 }
@@ -114,7 +116,7 @@ func (c *Counters) fields() []*int {
 		&c.Grants, &c.Terms, &c.GaveUp, &c.Orphaned, &c.Stopped, &c.Fenced, &c.Stale, &c.Broken, &c.Sightings,
 		&c.Pushed, &c.Received, &c.Acked, &c.Added, &c.Begun, &c.Ended, &c.Passed, &c.Opened, &c.Joined, &c.Listed,
 		&c.Registered, &c.Resolved, &c.Configured, &c.RolledBack, &c.TakenUp, &c.Ran, &c.Skipped,
-		&c.Delayed, &c.Spared, &c.Reaped, &c.Revoked,
+		&c.Delayed, &c.Spared, &c.Reaped, &c.Revoked, &c.HangUps, &c.Withdrawn, &c.Adopted,
 		&c.FullDisks, &c.Upgrades, &c.TakeOvers, &c.Superseded, &c.Deadlines, &c.Returned,
 		&c.SlowDisks, &c.StalledDisks, &c.Delays, &c.LostPackets, &c.NarrowLinks, &c.BlockedFrames, &c.Overloads,
 	}

@@ -33,6 +33,7 @@ type world struct {
 	history  *check.History
 	count    Counters
 	failed   error // why the run has failed, or nil
+	requests int   // number of hosted requests so far
 	ending   bool  // the active phase is over, so clients should end
 
 	wrongStates map[fsm.Digest]bool // digests of checkpoints with a wrong state
