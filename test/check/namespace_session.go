@@ -231,12 +231,13 @@ func (n *Namespace) end(id op.SessionID, own bool) {
 	delete(n.sessions, id)
 	var all []string
 	goes := map[string]bool{}
-	for _, path := range slices.Sorted(maps.Keys(n.nodes)) {
-		if at := n.nodes[path]; at.owner == id {
+	for path, at := range n.nodes {
+		if at.owner == id {
 			all = append(all, path)
 			goes[path] = own || at.ttl == 0 || at.numbered && n.numberedChildren(op.Parent(path))[0].name != op.Base(path)
 		}
 	}
+	slices.Sort(all)
 	for _, path := range all {
 		if goes[path] {
 			n.remove(path)
