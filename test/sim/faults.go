@@ -61,9 +61,7 @@ func (w *world) injectFaults(t *task) {
 				})
 			}
 		case 10:
-			if l := m.process; l != nil && w.healthy() {
-				l.input(l.corrupt)
-			}
+			w.spawn(m.corruptWhenHealthy)
 		case 11:
 			w.setClock(m)
 			if l := m.process; l != nil && w.chance(30) {
@@ -72,6 +70,16 @@ func (w *world) injectFaults(t *task) {
 			}
 		case 12:
 			w.fill(m)
+		}
+	}
+}
+
+// corruptWhenHealthy gives a member a wrong state, if the cluster is healthy at some time in the next second.
+func (m *member) corruptWhenHealthy(t *task) {
+	for end := m.w.now + time.Second; m.w.now < end && !m.w.ending; t.sleep(100 * time.Millisecond) {
+		if l := m.process; l != nil && m.w.healthy() {
+			l.input(l.corrupt)
+			return
 		}
 	}
 }
