@@ -32,7 +32,7 @@ type Profile struct {
 	FaultEvery          time.Duration // average time between faults
 	Contenders          int           // clients that acquire locks and are candidates
 	Prize               string        // the only lock or election that they use; "" for all
-	Guests              int           // clients for which a member acquires a lock; none during an upgrade
+	Guests              int           // clients for which a member acquires a lock
 	Workers             int           // clients that use the other recipes
 	Providers           int           // clients that register instances of a service
 	Configurers         int           // clients that change a configuration

@@ -123,11 +123,9 @@ func (w *world) startClients() {
 	if w.profile.Flood {
 		w.spawn(func(t *task) { w.newClient(t, 400).flood() })
 	}
-	if !w.profile.Upgrade {
-		w.spawn(func(t *task) { w.newClient(t, 460).manageAccounts() })
-		for id := range w.profile.Guests {
-			w.spawn(func(t *task) { w.newClient(t, 470+id).askMembers() })
-		}
+	w.spawn(func(t *task) { w.newClient(t, 460).manageAccounts() })
+	for id := range w.profile.Guests {
+		w.spawn(func(t *task) { w.newClient(t, 470+id).askMembers() })
 	}
 	for id := range w.profile.Contenders {
 		w.spawn(func(t *task) { w.newClient(t, 500+id).contend() })
