@@ -11,7 +11,9 @@
 //
 // # Limitations
 //
-// A member's loop and jobs take no time except for disk operations, and are interrupted only there. Frames are never
-// damaged. Raft takes its election timeouts from crypto/rand.Reader, so a run replaces that variable: one
-// run at a time in a process, and nothing else in it that needs real randomness.
+// A member's loop and jobs take no time except for disk operations, and are interrupted only there. So an overload is
+// one of disks or links, never of the CPU. The links of clients have no faults. Frames are never damaged.
+//
+// Raft takes its election timeouts from crypto/rand.Reader, so a run replaces that variable: one run
+// at a time in a process, and nothing else in it that needs real randomness.
 package sim

@@ -26,7 +26,7 @@ const (
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = 2 * time.Second
 	maxQueue   = 4096     // frames
-	maxQueued  = 32 << 20 // bytes
+	maxQueued  = 48 << 20 // bytes
 )
 
 // stream is the stream of one class from one member to another. It can break and begin again.
