@@ -187,6 +187,9 @@ func (n noting) Handle(_ context.Context, r slog.Record) error {
 		return true
 	})
 	n.l.w.note("%s", line)
+	if r.Message == "handing over leadership" {
+		n.l.w.count.Yielded++
+	}
 	return nil
 }
 

@@ -199,7 +199,7 @@ func (l *process) makeReplica(begin replica.Start) error {
 			Self: l.m.id, Boot: l.boot, LogTruncated: l.logTruncated, Tick: l.w.profile.Tick, ElectionTicks: l.w.profile.ElectionTicks,
 			MaxLevel: l.m.level, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: l.w.profile.RequestTimeout,
 			Name: func(id uint64) string { return l.w.memberOf(id).name }, Addr: l.w.addresses(), OnMembers: l.membersChanged,
-			Raise: l.raise, Clear: func(*condition.Kind, string) {},
+			PreferredLeaders: l.w.profile.preferredBy(l.m), Raise: l.raise, Clear: func(*condition.Kind, string) {},
 		},
 		Start: begin, Disk: slowDisk{l.disk, l}, Network: l, Now: l.clock, Logger: slog.New(noting{l}),
 	})

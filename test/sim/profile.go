@@ -41,6 +41,8 @@ type Profile struct {
 	Upgrade             bool          // the members start with state version 1, and are upgraded one by one
 	OneWrongClock       bool          // only the first member's wall clock goes wrong; otherwise that of any member
 
+	Preferred [][]string // lists of preferred leaders, which the members get in turn; may be empty
+
 	MinVoters int           // if not 0, an operator changes the members, and keeps at least so many voters
 	Observers int           // learners that join before the clients start
 	Distance  time.Duration // additional latency of frames to and from them
@@ -48,6 +50,14 @@ type Profile struct {
 
 // spaceMark is the free space below which a member's disk counts as nearly full.
 func (p *Profile) spaceMark() int64 { return 8 * p.SegmentBytes }
+
+// preferredBy returns the option preferred-leaders of a member.
+func (p *Profile) preferredBy(m *member) []string {
+	if len(p.Preferred) == 0 {
+		return nil
+	}
+	return p.Preferred[m.index%len(p.Preferred)]
+}
 
 // NewProfile returns the profile of a seed.
 func NewProfile(seed uint64) Profile {
@@ -81,6 +91,9 @@ func NewProfile(seed uint64) Profile {
 	p.OneWrongClock = r.IntN(3) > 0
 	p.SlowFaults = r.IntN(2) == 0
 	p.Guests = []int{0, 2, 3}[r.IntN(3)]
+	for range []int{0, 0, 1, 2}[r.IntN(4)] { // two lists differ as while the option is being changed; m6 is seldom a member
+		p.Preferred = append(p.Preferred, []string{fmt.Sprint("m", 1+r.IntN(p.Members)), fmt.Sprint("m", 1+r.IntN(6))})
+	}
 	return p
 }
 
@@ -94,7 +107,7 @@ type Counters struct {
 	Grants, Terms, GaveUp, Orphaned, Stopped, Fenced, Stale, Broken, Sightings          int
 	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed        int
 	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped                 int
-	Delayed, Spared, Reaped, Revoked, HangUps, Withdrawn, Adopted                       int
+	Delayed, Spared, Reaped, Revoked, HangUps, Withdrawn, Adopted, Yielded              int
 	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                     int
 	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads int
 }
@@ -116,7 +129,7 @@ func (c *Counters) fields() []*int {
 		&c.Grants, &c.Terms, &c.GaveUp, &c.Orphaned, &c.Stopped, &c.Fenced, &c.Stale, &c.Broken, &c.Sightings,
 		&c.Pushed, &c.Received, &c.Acked, &c.Added, &c.Begun, &c.Ended, &c.Passed, &c.Opened, &c.Joined, &c.Listed,
 		&c.Registered, &c.Resolved, &c.Configured, &c.RolledBack, &c.TakenUp, &c.Ran, &c.Skipped,
-		&c.Delayed, &c.Spared, &c.Reaped, &c.Revoked, &c.HangUps, &c.Withdrawn, &c.Adopted,
+		&c.Delayed, &c.Spared, &c.Reaped, &c.Revoked, &c.HangUps, &c.Withdrawn, &c.Adopted, &c.Yielded,
 		&c.FullDisks, &c.Upgrades, &c.TakeOvers, &c.Superseded, &c.Deadlines, &c.Returned,
 		&c.SlowDisks, &c.StalledDisks, &c.Delays, &c.LostPackets, &c.NarrowLinks, &c.BlockedFrames, &c.Overloads,
 	}

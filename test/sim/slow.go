@@ -19,7 +19,7 @@ type slowdown struct {
 	delay    time.Duration // of each packet from or to the member
 	loss     float64       // percentage of these packets that are lost
 	linkRate int           // bytes per second in each direction, for all streams together; 0 for no limit
-	// A wrong MTU: small packets arrive, and large ones never do.
+	// A wrong MTU: small packets arrive, and large ones never do. The smaller packets of package peer don't help here.
 	losesLargeOut, losesLargeIn bool
 }
 

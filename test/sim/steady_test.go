@@ -14,9 +14,9 @@ import (
 //
 //   - The member is stale at one of its sweeps, or has confirmed no keep-alive for half of the timeout.
 //   - A call fails, or has no result after the request timeout.
-//   - The member's process has ended, or its machine has been silent for two pings.
+//   - The member's process has ended, or its machine has been silent for a while.
 //
-// Its own link is always healthy.
+// The real client may also leave when another member answers faster. The own link of a steady client is always healthy.
 type steady struct {
 	*task
 	id    int
@@ -59,6 +59,7 @@ const (
 	sessionTimeout = op.DefaultSessionTimeout
 	pingInterval   = sessionTimeout / 5
 	helloTimeout   = sessionTimeout / 3
+	silentMachine  = 2600 * time.Millisecond
 	sweepInterval  = time.Second
 )
 
@@ -205,7 +206,7 @@ func (s *steady) supervise(t *task) {
 			s.lose("nothing has confirmed it in time")
 		case l == nil:
 		case l.dead:
-			if !l.power || now > s.heard+2*pingInterval {
+			if !l.power || now > s.heard+silentMachine {
 				s.leave("the connection broke")
 			}
 		case n%checksPerSweep == 0 && l.stale() != nil:
