@@ -26,20 +26,23 @@ type namedSlowdown struct {
 	slowdown
 }
 
+// sicknesses are the faults of a single member.
+var sicknesses = []namedSlowdown{
+	{"slow-disk", slowdown{sync: 200 * time.Millisecond}},
+	{"very-slow-disk", slowdown{sync: 700 * time.Millisecond}},
+	{"stalled-disk", slowdown{stalled: true}},
+	{"delay", slowdown{delay: 150 * time.Millisecond}},
+	{"long-delay", slowdown{delay: time.Second}},
+	{"loss", slowdown{loss: 15}},
+	{"narrow-link", slowdown{linkRate: 48 << 10}},
+	{"large-packets", slowdown{losesLargeOut: true, losesLargeIn: true}},
+	{"large-packets-out", slowdown{losesLargeOut: true}},
+}
+
 // After settleTime, a cluster with one sick member works about as well as if that member were off. No client loses its session.
 func TestPromiseOneSickMember(t *testing.T) {
 	const observed = 12 * time.Second // so that a session that is confirmed no more expires before the end
-	for _, fault := range []namedSlowdown{
-		{"slow-disk", slowdown{sync: 200 * time.Millisecond}},
-		{"very-slow-disk", slowdown{sync: 700 * time.Millisecond}},
-		{"stalled-disk", slowdown{stalled: true}},
-		{"delay", slowdown{delay: 150 * time.Millisecond}},
-		{"long-delay", slowdown{delay: time.Second}},
-		{"loss", slowdown{loss: 15}},
-		{"narrow-link", slowdown{linkRate: 48 << 10}},
-		{"large-packets", slowdown{losesLargeOut: true, losesLargeIn: true}},
-		{"large-packets-out", slowdown{losesLargeOut: true}},
-	} {
+	for _, fault := range sicknesses {
 		for _, target := range targets[:2] {
 			eachSeed(t, fault.name+"/"+target, *trials, func(t *testing.T, seed uint64) {
 				x := newSteadyTrial(t, seed)
@@ -63,6 +66,30 @@ func TestPromiseOneSickMember(t *testing.T) {
 				x.forbid(x.lostSessions(), 0)
 			})
 		}
+	}
+}
+
+// A preferred member gets to lead without a failed call. If it falls sick, the preference doesn't bring it back at once.
+// A fault that only large entries show is forgotten after a minute, and then the member gets another chance.
+func TestPromisePreferredLeader(t *testing.T) {
+	for _, fault := range sicknesses {
+		eachSeed(t, fault.name, *trials, func(t *testing.T, seed uint64) {
+			p := quietProfile(seed)
+			p.Preferred = [][]string{{"m2"}}
+			x := newTrial(t, p, steadyClients, steadyPause)
+			preferred := x.members[1]
+			if !x.await(settleTime+time.Second, func() bool { return x.leader() == preferred }) {
+				t.Fatalf("%v doesn't lead", preferred)
+			}
+			x.wait(time.Second)
+			x.forbid(x.moves(), 0)
+			x.slowDown(fault.slowdown, preferred)
+			x.wait(settleTime)
+			settled := x.now
+			x.wait(25 * time.Second) // longer than the pause between two attempts to hand over for a preference
+			x.forbid(x.leaders, settled, preferred)
+			x.forbid(x.lostSessions(), 0)
+		})
 	}
 }
 
@@ -166,7 +193,8 @@ func TestPromiseOverload(t *testing.T) {
 }
 
 // A member that needs a snapshot catches up over a link that is faster than the writes, although the leader writes several
-// checkpoints meanwhile. All sizes and rates are a fiftieth of those of a real cluster with the default for checkpoints.
+// checkpoints meanwhile. Sizes and rates are a fiftieth of those of a real cluster. Raft's window of entries in flight isn't, and holds
+// the whole backlog here; the tests of the core check that the leader keeps a longer one.
 func TestPromiseCatchUp(t *testing.T) {
 	const linkRate, writeRate, value = 200 << 10, 140 << 10, 18 << 10
 	eachSeed(t, "narrow-link", *trials, func(t *testing.T, seed uint64) {
