@@ -76,8 +76,9 @@ func (m *machine) withdraw(c *caller) op.Result {
 // claimedBy returns the nodes with the caller's claim, and whether the session has other nodes.
 func (m *machine) claimedBy(c *caller) (claimed []treeNode, others bool) {
 	s, _ := m.sessions.Get(c.session)
+	claim := c.claim // if the loop captured c, every write would allocate its caller
 	for path := range s.ephemerals.After("") {
-		if n, _ := m.nodes.Get(path); n.claim() == c.claim {
+		if n, _ := m.nodes.Get(path); n.claim() == claim {
 			claimed = append(claimed, treeNode{path, n})
 		}
 	}
