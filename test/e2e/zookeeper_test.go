@@ -31,8 +31,8 @@ func (c *cluster) others(p *process) []*process {
 	return slices.DeleteFunc(slices.Clone(c.members), func(q *process) bool { return q == p })
 }
 
-// TestZooKeeperLeaderKilled kills the leader under pipelined writes. No client of the other members loses its connection, a write
-// or a notification, and all of them keep their order.
+// TestZooKeeperLeaderKilled kills the leader under pipelined writes and reads. No client of the other members loses its connection, a
+// write or a notification, and all of them keep their order.
 func TestZooKeeperLeaderKilled(t *testing.T) {
 	t.Parallel()
 	c := startZooKeeperPorts(t)
@@ -61,7 +61,7 @@ func TestZooKeeperLeaderKilled(t *testing.T) {
 	}
 }
 
-// pipeliner changes one node again and again. Each write names the version that the one before leaves.
+// pipeliner changes one node again and again. Each write names the version that the one before leaves, and a read follows it.
 type pipeliner struct {
 	conn    *zkclient.Conn
 	path    string
@@ -104,6 +104,7 @@ func (w *pipeliner) run(stop *atomic.Bool) error {
 		for version, turn := 0, time.Tick(time.Millisecond); !stop.Load(); version++ {
 			<-turn
 			xid := w.conn.Send(jute.OpSetData, zkSet(w.path, version))
+			w.conn.Send(jute.OpExists, zkRead(w.path, w.watches))
 			w.conn.Flush() // an error shows when receiving
 			xids <- xid
 		}
@@ -123,6 +124,13 @@ func (w *pipeliner) run(stop *atomic.Bool) error {
 			return fmt.Errorf("the notification before the reply with zxid %d has zxid %d", reply.Zxid, notified.Zxid)
 		}
 		w.zxids = append(w.zxids, reply.Zxid)
+		read, err := w.conn.Receive()
+		if err != nil {
+			return err
+		}
+		if stat := read.Body.Stat(); read.Xid != xid+1 || stat.Mzxid != reply.Zxid {
+			return fmt.Errorf("xid %d behind the write with zxid %d shows zxid %d", read.Xid, reply.Zxid, stat.Mzxid)
+		}
 		w.done.Add(1)
 	}
 	return nil
