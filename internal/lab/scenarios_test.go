@@ -242,9 +242,10 @@ func TestStalledScript(t *testing.T) {
 
 // Bounded staleness relies on the member's clock.
 func TestSlowClock(t *testing.T) {
-	for speed, want := range map[float64]string{1: "R1=shut", 0.25: "R1=open linearizable:W1>R1 bounded:W1>R1"} {
+	for speed, want := range map[float64]string{1: "R1=open R2=shut", 0.25: "R1=open R2=open linearizable:W1>R2 bounded:W1>R2"} {
 		testSteps(t, "bounded", want, func(s *script) {
-			s.sleep(bound) // from then on, n3's last ReadIndex round is at most about a second old
+			s.read("B", "n3") // its probe at the linearizable level makes a ReadIndex round
+			s.sleep(bound / 4)
 			s.r.cluster.Set("n3", cluster.Faults{Link: cluster.Cut, Clock: speed})
 			s.must(s.write("A", "n1", "shut"))
 			s.sleep(bound * 5 / 4)
