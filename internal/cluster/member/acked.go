@@ -44,19 +44,24 @@ func (a *ackedIndexes) of(id uint64) uint64 {
 
 // rememberPeers stores what is known about the other members, if it has changed.
 func (m *Member) rememberPeers() error {
+	m.saving <- struct{}{} // not mu, which Status needs while the disk hangs
+	defer func() { <-m.saving }()
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	for id, p := range m.peers {
 		p.Acked = m.acked.of(id)
 		m.peers[id] = p
 	}
-	if maps.Equal(m.peers, m.saved) {
+	peers, same := maps.Clone(m.peers), maps.Equal(m.peers, m.saved)
+	m.mu.Unlock()
+	if same {
 		return nil
 	}
-	if err := m.store.SavePeers(m.peers); err != nil {
+	if err := m.store.SavePeers(peers); err != nil {
 		return err
 	}
-	m.saved = maps.Clone(m.peers)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.saved = peers
 	return nil
 }
 

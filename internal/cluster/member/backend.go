@@ -11,7 +11,6 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
-	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -107,9 +106,9 @@ func (m *Member) Status() op.Status {
 	if c := m.cfg.TLS.Certs; c != nil {
 		s.CertificateExpires = op.Time(c.Expires().UnixMilli())
 	}
-	st := m.store.Stats()
+	st := m.usage.get(m.store)
 	s.LogWritten = st.Log.Written
-	s.LogBytes, s.CheckpointBytes, s.FreeBytes = st.Log.Bytes, st.Checkpoint, free(m.store)
+	s.LogBytes, s.CheckpointBytes, s.FreeBytes = st.Log.Bytes, st.Checkpoint, st.free
 	m.addConditions(&s)
 	return s
 }
@@ -144,15 +143,6 @@ func (m *Member) listed() []op.MemberStatus {
 		all[i].Up = all[i].Self || w != nil && slices.Contains(w.Answered, all[i].Name)
 	}
 	return all
-}
-
-// free returns the free space on the file system in bytes, or 0 if it is unknown.
-func free(s *storage.Store) int64 {
-	n, err := s.Free()
-	if err != nil {
-		return 0
-	}
-	return n
 }
 
 // describe adds names, addresses and the statistics of the streams.

@@ -94,11 +94,14 @@ type Member struct {
 	intro   atomic.Pointer[peer.PeerInfo]
 	waiting atomic.Pointer[peer.Wait] // what the first start waits for, until the cluster exists
 
-	mu     sync.Mutex
-	peers  map[uint64]storage.Peer // all members, by id
-	saved  map[uint64]storage.Peer // as stored on disk
-	told   map[uint64]string       // addresses from introductions
-	copies map[uint64]op.Transfer  // snapshots that are being sent, by receiver
+	mu    sync.Mutex
+	peers map[uint64]storage.Peer // all members, by id
+	saved map[uint64]storage.Peer // as stored on disk
+
+	saving chan struct{} // a lock that orders the writes of peers; in tests, virtual time passes while a goroutine waits for it
+	usage  diskUsage
+	told   map[uint64]string      // addresses from introductions
+	copies map[uint64]op.Transfer // snapshots that are being sent, by receiver
 
 	updating sync.Mutex    // held by updatePeers
 	changed  chan struct{} // has a token if the members may have changed
@@ -124,7 +127,7 @@ type Observer interface {
 func Open(cfg Config) (*Member, error) {
 	m := &Member{
 		cfg: cfg, log: cfg.Logger, uptime: suspend.NewClock(), started: make(chan struct{}),
-		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1),
+		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1), saving: make(chan struct{}, 1),
 	}
 	m.conditions = cmp.Or(cfg.Conditions, condition.NewList(cfg.Logger))
 	m.serving.List, m.changing.List = m.conditions, m.conditions
@@ -205,6 +208,7 @@ func (m *Member) identify() error {
 		m.peers = map[uint64]storage.Peer{}
 	}
 	m.saved = maps.Clone(m.peers)
+	m.usage.read(m.store)
 	for id, p := range m.peers {
 		m.acked.heard(id, p.Acked)
 	}
