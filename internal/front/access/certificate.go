@@ -68,7 +68,6 @@ func (c *Caller) translate(list []op.ACL) []op.ACL {
 	return list // the state machine refuses it
 }
 
-
 // maxRenamed is the number of certificates that a member remembers for coord doctor.
 const maxRenamed = 1000
 
