@@ -47,7 +47,7 @@ func (m *commits) timeEntry() {
 		return
 	}
 	if m.timed > c.committed {
-		allowed := millis(2*c.electionTimeout()) + 3*c.latency.estimate() + uint64(c.log.Size(c.committed+1))/leastRate
+		allowed := millis(c.electionTimeout()) + 3*c.latency.estimate() + uint64(c.log.Size(c.committed+1))/leastRate
 		if wait := c.now.Mono - m.timedAt; wait > allowed {
 			m.late, m.lateAt = max(wait, m.delay()), c.now.Mono
 		}

@@ -158,6 +158,7 @@ type Core struct {
 	ready        raft.Ready // Raft's latest, until its committed entries are applied
 	logRoom      int64      // bytes of entries that the log can take
 	refusedEntry uint64     // index of an entry of the leader for which the log had no space; 0 once it takes entries again
+	logReads     int        // in this iteration
 	noFiles      bool       // the last read of the log returned ErrNoFiles
 	out          []Message
 	lastAck      ack  // of this tick, unless it may be lost
@@ -289,12 +290,22 @@ func (c *Core) loadLog(s Start) error {
 	return nil
 }
 
+// maxLogReads is how many reads from the disk an iteration may make. Raft would fill a member's whole window at once, and on a slow
+// disk the leader would send no heartbeat for seconds.
+const maxLogReads = 2
+
 // ErrNoFiles is the error of Config.ReadLog if the process can't open a file at the moment.
 var ErrNoFiles = errors.New("no more files can be opened")
 
-// readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted. After ErrNoFiles it gets no
-// entries, and asks again after the next heartbeat. Only catchUp can't wait for that.
+// readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted. After ErrNoFiles or too many
+// reads it gets no entries, and asks again after the next acknowledgement or heartbeat. Only catchUp can't wait for that.
 func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
+	if lo <= c.applied { // the entries are for another member
+		c.logReads++
+		if c.logReads > maxLogReads {
+			return nil, nil
+		}
+	}
 	entries, err := c.cfg.ReadLog(lo, hi)
 	logged := c.noFiles
 	c.noFiles = errors.Is(err, ErrNoFiles)
@@ -325,7 +336,7 @@ func (c *Core) SetClock(now Clock) {
 		c.requests.lastBatch = now.Mono // the time since the last batch before the start is unknown
 		c.contacts.started = now.Mono
 	}
-	c.now = now
+	c.now, c.logReads = now, 0
 }
 
 // Ready processes the inputs as far as possible without I/O, and returns the work that has to be done next. Call it until it

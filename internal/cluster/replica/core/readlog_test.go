@@ -46,3 +46,31 @@ func TestLogWithoutFiles(t *testing.T) {
 	c.ticks(3)
 	c.agree()
 }
+
+// A member that is far behind doesn't make the leader read so much in one iteration that its heartbeats are late.
+func TestLogIsReadInSteps(t *testing.T) {
+	c, reads := &cluster{t: t}, 0
+	c.found(3, Config{ReadLog: func(lo, hi uint64) ([]*raftpb.Entry, error) {
+		reads++
+		return slices.Clone(c.disks[1].entries[lo-1 : hi-1]), nil
+	}})
+	c.kill(3)
+	for range 12 {
+		c.do(1, &op.Create{Path: "/a", Replace: true, Data: make([]byte, 900_000)})
+	}
+	delete(c.dead, 3)
+	c.start(3)
+	c.slow = true // one iteration in each tick
+	for range 30 {
+		queue := c.queue
+		c.queue, reads = nil, 0
+		for _, e := range queue {
+			c.deliver(e)
+		}
+		if reads > maxLogReads {
+			t.Fatalf("%d reads in one iteration", reads)
+		}
+		c.ticks(1)
+	}
+	c.agree()
+}
