@@ -79,10 +79,10 @@ func TestWatchersOfOnePath(t *testing.T) {
 		second.call(jute.NoNode, jute.OpExists, read("/a", true))
 		first.call(jute.OK, jute.OpRemoveWatches, jute.AppendInt(text("/a"), 3))
 		second.call(jute.OK, jute.OpAddWatch, jute.AppendInt(text("/a"), 0))
-		second.call(jute.OK, jute.OpRemoveWatches, jute.AppendInt(text("/a"), 3))
 		w.admin(&op.Create{Path: "/a"})
+		w.admin(&op.Delete{Path: "/a", If: op.Always})
 		expectEvents(first)
-		expectEvents(second)
+		expectEvents(second, "created /a", "deleted /a")
 	})
 }
 
