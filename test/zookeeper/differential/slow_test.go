@@ -71,7 +71,7 @@ func TestWhoIsDisconnected(t *testing.T) {
 		stays   bool
 	}{
 		{"pings late", 36 * time.Second, pingsLate, true},
-		{"reads slowly", 30 * time.Second, readsSlowly, true},
+		{"reads slowly", 18 * time.Second, readsSlowly, true},
 		{"writes slowly", 30 * time.Second, writesSlowly, true},
 		{"is silent", 20 * time.Second, isSilent, false},
 		{"sends too much", time.Hour, sendsTooMuch, false},
@@ -132,7 +132,7 @@ func pingsLate(c *zkclient.Conn, addr string) error {
 	return err
 }
 
-// readsSlowly asks for more than it can take within two thirds of its timeout, and pings meanwhile. The replies have the order of
+// readsSlowly asks for more than it can take within its timeout, and pings meanwhile. The replies have the order of
 // the requests, so those to the pings come last.
 func readsSlowly(c *zkclient.Conn, _ string) error {
 	const reads, pause = 400, time.Second
@@ -145,7 +145,7 @@ func readsSlowly(c *zkclient.Conn, _ string) error {
 		due = append(due, c.Send(jute.OpGetData, new(read(jute.OpGetData, node.Path)).appendTo(nil, 0)))
 	}
 	for start := time.Now(); len(due) > 0; due = due[1:] {
-		if time.Since(start) < c.Session.Timeout {
+		if time.Since(start) < 2*c.Session.Timeout {
 			if len(due)%3 == 0 {
 				c.Send(jute.OpPing, nil)
 			}
