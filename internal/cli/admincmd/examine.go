@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,16 +16,33 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// examine asks all endpoints for their report at the same time, and merges the reports. The proof of a quorum takes at
-// most a third of the limit, so that there is time left for slow answers.
+// quickProof is how long the first examination waits for the proof of a quorum. A member whose disk has stalled can't give one,
+// and must not keep the operator waiting.
+const quickProof = 1250 * time.Millisecond
+
+// examine asks all endpoints for their report, and merges the reports. The proof of a quorum takes at most a third of the limit,
+// so that there is time left for slow answers.
 func examine(ctx context.Context, g *command.Globals, limit time.Duration) *health.Report {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	wait := limit / 3
+	r := askAll(ctx, g, min(wait, quickProof), 2*wait)
+	ready := func(m health.Member) bool { return m.Answered() && m.Ready }
+	if r.Status == health.NoQuorum && wait > quickProof && slices.ContainsFunc(r.Members, ready) { // the network may be only slow
+		r = askAll(ctx, g, wait, 2*wait)
+	}
+	return r
+}
+
+// askAll asks all endpoints at the same time. Each one waits for the proof of a quorum, and has limit for its answer.
+func askAll(ctx context.Context, g *command.Globals, wait, limit time.Duration) *health.Report {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	endpoints := g.Endpoints
 	reports, errs := make([]*health.Report, len(endpoints)), make([]error, len(endpoints))
 	var wg sync.WaitGroup
 	for i, e := range endpoints {
-		wg.Go(func() { reports[i], errs[i] = examineEndpoint(ctx, g, e, limit/3) })
+		wg.Go(func() { reports[i], errs[i] = examineEndpoint(ctx, g, e, wait) })
 	}
 	wg.Wait()
 	var answers []*health.Report
@@ -44,11 +62,9 @@ func examine(ctx context.Context, g *command.Globals, limit time.Duration) *heal
 }
 
 func examineEndpoint(ctx context.Context, g *command.Globals, endpoint string, wait time.Duration) (*health.Report, error) {
-	asking, cancel := context.WithTimeout(ctx, 2*wait)
-	defer cancel()
-	r, err := command.AskMember(asking, g, endpoint, spec.ShowHealth, &spec.HealthWait{Wait: wait.Truncate(time.Millisecond)})
+	r, err := command.AskMember(ctx, g, endpoint, spec.ShowHealth, &spec.HealthWait{Wait: wait.Truncate(time.Millisecond)})
 	if errors.Is(err, &op.Error{Code: op.Unsupported}) { // as members of the first release answer
-		r, err = examineOldMember(asking, g, endpoint, wait)
+		r, err = examineOldMember(ctx, g, endpoint, wait)
 	}
 	if err != nil {
 		return nil, err
