@@ -13,6 +13,9 @@ func init() {
 		{"slow-reports-unwritten", "a member reports an entry that a crash would lose, and is then refused as an older copy", []edit{
 			{core + "/digests.go", `min(d.c.applied, d.c.writes.durable())`, `d.c.applied`},
 		}, core},
+		{"slow-entries-after-snapshot", "entries that waited for a slow disk are appended after the snapshot that replaces them", []edit{
+			{core + "/writes.go", `p.Entries, p.bytes = nil, 0`, ``},
+		}, core},
 		{"slow-round-restarts", "the late answer to a ReadIndex round is ignored, so that a slow network makes all followers stale", []edit{
 			{core + "/reads.go", `< q.round.first`, `< q.next`},
 		}, core},

@@ -63,8 +63,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Store is the data directory of a member. Append, Flush and InstallSnapshot may be called only by the goroutine that
-// drives Raft; all other methods by any goroutine. The mutexes must be locked in the order of their declaration.
+// Store is the data directory of a member. Append, Flush and InstallSnapshot may be called only by one goroutine
+// at a time; all other methods by any goroutine. The mutexes must be locked in the order of their declaration.
 type Store struct {
 	fs  vfs.FS
 	dir string

@@ -301,7 +301,7 @@ func (c *Core) SnapshotSent(to uint64, err error) {
 	c.raft.ReportSnapshot(to, status)
 }
 
-// Receive takes a snapshot from the leader that is complete and checked. The Work of a later Ready contains it in
+// Receive takes a snapshot from the leader that is complete and checked. A later Write contains it in
 // Install, or in Discard if it isn't needed or has the wrong state. Then in.Decided is called. If Receive returns an
 // error, the caller must discard the snapshot.
 func (c *Core) Receive(from uint64, in *ReceivedSnapshot) error {

@@ -29,8 +29,8 @@ const (
 	// would give up its office in the middle of a large entry, and its successor would have to begin again.
 	leastRate = 512
 
-	// lateMemory is for how many milliseconds a late commit counts in a member's cost. It keeps leadership from going round
-	// in circles when the links of all members are too narrow, or when the load is too high for any leader.
+	// lateMemory is for how many milliseconds a late commit counts in a member's cost. If the links of all members are too
+	// narrow, or the load is too high for any leader, leadership then goes round once in this time, and not every few seconds.
 	lateMemory = 60_000
 )
 

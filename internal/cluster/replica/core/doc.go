@@ -36,7 +36,7 @@
 //  6. settle publishes the new view, and only then calls the client. So the client can read its own write here.
 //
 // If the leader changes, the follower waits until it has applied an entry of the new term. A call that has no result by then
-// is in no log, and is sent again.
+// can never be committed, and is sent again.
 //
 // # One keep-alive
 //
@@ -51,7 +51,7 @@
 //
 // # The parts
 //
-// Each part is a field of Core, with a file of the same name. The parts reach each other through Core. In reading order:
+// Each part has a file, and those with state have a field of Core, through which the others reach them. In reading order:
 //
 //	core           the settings, Ready and Tick
 //	frames         what members send to each other; validate checks Raft's messages before Raft gets them
@@ -96,8 +96,8 @@
 //
 // # The order in Tick
 //
-// Tick only counts, and sends the frames that are repeated on every tick. What must see all inputs of the iteration, such as
-// the expiry of sessions, waits for Ready, where Core.ticked is set.
+// Tick counts time, acts on timeouts, and sends the frames that are repeated on every tick. The expiry of sessions needs the
+// current leader, so it waits for Ready, where Core.ticked is set.
 //
 //   - contacts comes before latency: the receiver starts to measure a link when it gets the sender's state.
 //   - commits comes before latency and handover, which use its result in this member's cost.

@@ -30,7 +30,7 @@ type election struct {
 	of    int
 	now   bool
 
-	ignored *raftpb.Message // a pre-vote that arrived since the last but one tick, while there was a leader
+	ignored *raftpb.Message // a pre-vote that Raft has ignored because there was a leader; it is kept for one or two ticks
 	old     bool            // a tick has passed since
 }
 
@@ -109,8 +109,8 @@ func (t *election) tick() {
 		t.armed = t.ticks <= timeout
 	}
 	if lead := c.raft.BasicStatus().Lead; lead != 0 && lead != c.cfg.Self {
-		// Raft gets no tick, so it refuses other candidates until giveUp. The additional third makes a follower as patient
-		// as the first of two random timeouts is on average.
+		// Raft gets no tick, so it refuses other candidates until giveUp. With Raft's own timeouts, the first of two followers
+		// would give up after 4/3 of the election timeout on average. A leader gets that long here too.
 		t.silent++
 		if t.silent >= timeout+c.cfg.ElectionTicks/3 {
 			t.giveUp(lead)

@@ -135,6 +135,9 @@ func (s saved) machine(t *testing.T) *fsm.Machine {
 func (d *memDisk) write(w Write) {
 	if w.Install != nil {
 		d.checkpoint = w.Install.Content.(saved)
+		if w.Install.Keep && d.checkpoint.index > d.base.index+uint64(len(d.entries)) {
+			panic("the log on the disk doesn't reach the checkpoint")
+		}
 		if !w.Install.Keep {
 			d.base, d.entries = d.checkpoint, nil
 		}

@@ -32,9 +32,10 @@ type link struct {
 const (
 	latencyLevel = 4 // the state version from which on members understand FrameLatency
 
-	quickSync     = 20   // up to this, input can wait for a write
-	slowSync      = 100  // from this on, a disk is a condition
-	probeInterval = 5000 // between two syncs that show whether the slow disk of an idle member has recovered
+	quickSync     = 20      // up to this, input can wait for a write
+	slowSync      = 100     // from this on, a disk is a condition
+	probeInterval = 5000    // between two syncs that show whether the slow disk of an idle member has recovered
+	never         = 1 << 40 // the longest time in a frame; sums and multiples of it don't overflow
 )
 
 // muchSlower reports whether a cost is so far above another one that it is worth a change of the leader. The constant part
@@ -92,8 +93,8 @@ func (l *latency) answers(id uint64) bool {
 	return !l.exchanges(id) || l.c.now.Mono-l.c.contacts.of(id).link.at <= millis(2*l.c.electionTimeout())
 }
 
-// quorum returns how long it takes until enough other voters have stored an entry of this member; 0 if too few are up.
-func (l *latency) quorum() uint64 {
+// quorum returns how long it takes until enough other voters have stored an entry of this member, and whether enough are up.
+func (l *latency) quorum() (_ uint64, reached bool) {
 	c := l.c
 	times := make([]uint64, 0, op.MaxVoters)
 	for _, id := range c.conf.GetVoters() {
@@ -103,15 +104,18 @@ func (l *latency) quorum() uint64 {
 	}
 	needed := len(c.conf.GetVoters()) / 2
 	if needed == 0 || len(times) < needed {
-		return 0
+		return 0, needed == 0
 	}
 	slices.Sort(times)
-	return times[needed-1]
+	return times[needed-1], true
 }
 
 // estimate returns how long the commit of a small entry takes if this member leads. With three members, the followers can commit
 // without the leader's disk. It counts all the same, because it is needed as soon as one of them fails.
-func (l *latency) estimate() uint64 { return max(l.sync(), l.quorum()) }
+func (l *latency) estimate() uint64 {
+	others, _ := l.quorum()
+	return max(l.sync(), others)
+}
 
 // cost returns the cost of a member, and whether that is known. The estimate misses a link that is narrow or loses large
 // packets, because these frames are small. Only a leader's entries show that.
@@ -133,6 +137,9 @@ func (l *latency) stretch() int {
 func (l *latency) tick() {
 	c := l.c
 	cost, _ := l.cost(c.cfg.Self)
+	if _, reached := l.quorum(); !reached {
+		cost = never // it couldn't even win an election
+	}
 	for _, id := range c.contacts.others() {
 		if x := &c.contacts.of(id).link; l.exchanges(id) && c.contacts.sends(id) {
 			payload := wire.Uint(wire.Uint(wire.Uint(nil, c.now.Mono), x.clock), c.now.Mono-x.at)
@@ -167,14 +174,13 @@ func rough(ms uint64) string {
 }
 
 func (l *latency) receive(from uint64, payload []byte) error {
-	const most = 1 << 40 // so that sums and multiples can't overflow
 	r := wire.NewReader(payload)
 	clock, echo, held, sync, cost := r.Uint(), r.Uint(), r.Uint(), r.Uint(), r.Uint()
 	if err := r.Done(); err != nil {
 		return err
 	}
 	now, x := l.c.now.Mono, &l.c.contacts.edit(from).link
-	x.at, x.clock, x.sync, x.cost = now, clock, min(sync, most), min(cost, most)
+	x.at, x.clock, x.sync, x.cost = now, clock, min(sync, never), min(cost, never)
 	if echo != 0 && echo <= now { // otherwise it is from before this member's start
 		x.roundTrips.add(now - echo - min(held, now-echo))
 	}

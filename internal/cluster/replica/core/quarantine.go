@@ -143,10 +143,10 @@ func (q *quarantine) fetch() {
 	c.send(c.lead, true, FrameSnapshotRequest, wire.Uint(nil, c.FirstIndex()-1))
 }
 
-// reachable reports whether this member's log continues from a snapshot.
+// reachable reports whether this member's log continues from a snapshot, also on the disk.
 func (q *quarantine) reachable(s *raftpb.Snapshot) bool {
 	term, err := q.c.log.Term(s.GetMetadata().GetIndex())
-	return err == nil && term == s.GetMetadata().GetTerm() && s.GetMetadata().GetIndex() <= q.c.committed
+	return err == nil && term == s.GetMetadata().GetTerm() && s.GetMetadata().GetIndex() <= min(q.c.committed, q.c.writes.durable())
 }
 
 // take returns the state that is to be installed in this iteration, or nil.

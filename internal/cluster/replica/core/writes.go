@@ -22,7 +22,7 @@ type Write struct {
 
 // writes gives the driver one Write at a time, and collects the next one meanwhile.
 //
-// The core goes on while a write runs, so that a slow disk delays nothing but acknowledgements. Raft sees a new entry in
+// The core goes on while a write runs, and only acknowledgements wait for it. Raft sees a new entry in
 // its log at once, and may send, commit and apply it. That is safe, because a commit counts only acknowledgements, and
 // these wait for the write, also the leader's own. What outlives the process must not get ahead of the disk, though: see
 // the callers of durable.
@@ -92,6 +92,8 @@ func (w *writes) add(rd raft.Ready) {
 		switch m.GetType() {
 		case raftpb.MsgStorageApply: // see applyCommitted
 		case raftpb.MsgStorageAppend:
+			// Raft expects all responses after the write. It gets MsgStorageAppendResp at once, though: that one only says that
+			// it can read the entries from the log in memory, and lets it hand them out when they are committed.
 			for _, response := range m.GetResponses() {
 				w.route(response, response.GetType() != raftpb.MsgStorageAppendResp)
 			}
@@ -123,11 +125,16 @@ func (w *writes) deliver(m *raftpb.Message) {
 	w.c.sendRaft(m)
 }
 
-// addSnapshots takes the verdict on received snapshots.
+// addSnapshots takes the verdict on received snapshots. It comes before add, whose entries follow the snapshot.
 func (w *writes) addSnapshots(install *ReceivedSnapshot, discard []*ReceivedSnapshot) {
-	if p := &w.next; install != nil || len(discard) > 0 {
-		p.Install, p.Discard, p.barrier = install, discard, true
-		p.Sync = p.Sync || install != nil
+	if install == nil && len(discard) == 0 {
+		return
+	}
+	p := &w.next
+	p.Install, p.Discard, p.barrier = install, discard, true
+	p.Sync = p.Sync || install != nil
+	if install != nil && !install.Keep {
+		p.Entries, p.bytes = nil, 0 // they belong to the log that the snapshot replaces
 	}
 }
 
