@@ -129,6 +129,7 @@ func (w *heldStream) got(name string, form any, h *handler.Held) error {
 	if err == nil {
 		err = h.Lost(w.c.r.Context())
 	}
+	w.EndHold(h)
 	if reason, detail := w.lossReason(cmp.Or(w.c.revoked(), err)); reason != "" {
 		w.sendEvent("lost", lostForm{reason, detail})
 	}

@@ -29,15 +29,16 @@ type member struct {
 	metrics *metrics.Metrics // may be nil
 
 	// Trouble, changed with tell.
-	status   op.Status
-	refuse   *op.Error // answers every Do and every linearizable read
-	silent   bool      // Do takes effect and never answers
-	starting bool      // no state is fresh enough for anybody
-	lagging  bool      // what is applied is not shown: eventual reads see an old state
-	unproven bool      // keep-alives are never confirmed
-	hurried  bool      // what would go on until a request's time is over ends at once, as if it were
-	stale    *op.Error // why it can't serve current data
-	asked    int       // how often the status was asked for
+	status    op.Status
+	refuse    *op.Error // answers every Do and every linearizable read
+	silent    bool      // Do takes effect and never answers
+	silentFor op.Verb   // the same for one verb
+	starting  bool      // no state is fresh enough for anybody
+	lagging   bool      // what is applied is not shown: eventual reads see an old state
+	unproven  bool      // keep-alives are never confirmed
+	hurried   bool      // what would go on until a request's time is over ends at once, as if it were
+	stale     *op.Error // why it can't serve current data
+	asked     int       // how often the status was asked for
 }
 
 // shown is what this member serves reads from.
@@ -136,8 +137,12 @@ func (m *member) Do(ctx context.Context, r *op.Request) *op.Result {
 	if err != nil {
 		panic(err)
 	}
+	news := r.Claim != 0 || r.Seq == 0 && r.Epoch != 0 || r.Op.Verb() == op.VerbAdopt || r.Op.Verb() == op.VerbWithdraw
+	if news && m.machine.Level() < fsm.ClaimLevel {
+		panic("a member of release 0.3 couldn't decode this " + r.Op.Verb().String())
+	}
 	res := m.apply(batch.Requests...)[0]
-	silent, over := m.silent, m.over(ctx)
+	silent, over := m.silent || m.silentFor == r.Op.Verb(), m.over(ctx)
 	m.mu.Unlock()
 	if silent {
 		<-over

@@ -238,9 +238,13 @@ func TestMovedClientKeepsGrant(t *testing.T) {
 				hangUp()
 				o.want(200, holder, release)
 				o.pass(length)
-				time.AfterFunc(time.Second, o.Heal)
-				o.want(201, s, request+"?wait=1m")
+				o.want(409, s, request+"?wait=1m")
 				o.recover()
+				if request == lock { // the answer has said that the session holds it
+					o.want(200, s, lock+"/renew")
+				} else {
+					o.want(201, s, request)
+				}
 				o.want(409, nil, request+"?wait=1s")
 			})
 			inOutage(t, fmt.Sprint("HTTP renews ", verb, " ", length), func(o *outage) {
@@ -307,4 +311,83 @@ func TestMovedSession(t *testing.T) {
 		o.pass(time.Second)
 		o.wantNodes(s, false)
 	})
+}
+
+// What a connection holds ends with it, also if the client has renewed it meanwhile. Only a renewal after the connection has
+// ended takes it over.
+func TestRenewedHold(t *testing.T) {
+	for _, c := range []struct {
+		hold, renew string
+		status      int
+	}{
+		{lock + "?hold", lock + "/renew", 200},
+		{election + "?hold", election + "/renew", 200},
+		{joinGroup + "?hold", joinGroup, 201},
+		{instance + "?hold" + address, instance + address, 200},
+	} {
+		inOutage(t, c.hold, func(o *outage) {
+			for _, f := range []struct {
+				outage    time.Duration // after the hang-up; negative for none
+				takenOver bool
+			}{{-1, false}, {0, false}, {12 * time.Second, false}, {0, true}, {12 * time.Second, true}} {
+				s := o.session()
+				_, hangUp := o.stay(s, c.hold)
+				o.want(c.status, s, c.renew)
+				o.want(c.status, s, c.renew)
+				o.pass(time.Second)
+				if f.outage >= 0 {
+					o.Partition(o.bad)
+				}
+				hangUp()
+				o.pass(max(0, f.outage))
+				if f.takenOver {
+					o.want(c.status, s, c.renew)
+				}
+				o.recover()
+				o.wantNodes(s, f.takenOver)
+				o.want(200, s, "DELETE /v1/sessions/"+s.Session)
+			}
+		})
+	}
+	inOutage(t, "delay", func(o *outage) {
+		s, hangUp := o.stay(nil, lock+"?hold&delay=1s&ttl=10m")
+		o.want(200, s, lock+"/renew")
+		o.pass(time.Second)
+		hangUp()
+		o.want(201, nil, lock+"?wait=5s")
+	})
+	inOutage(t, "second connection", func(o *outage) {
+		s := o.session()
+		_, first := o.stay(s, joinGroup+"?hold")
+		_, second := o.stay(s, joinGroup+"?hold")
+		first()
+		o.wantNodes(s, true)
+		second()
+		o.pass(time.Second)
+		o.wantNodes(s, false)
+	})
+}
+
+// A client doesn't wait behind its own earlier request, whose member may never come back.
+func TestAskAgainWithoutFormerMember(t *testing.T) {
+	for _, request := range []string{lock, election} {
+		inOutage(t, request, func(o *outage) {
+			holder, s := o.session(), o.session()
+			release := strings.Replace(request, "POST", "DELETE", 1)
+			o.want(201, holder, request)
+			o.stay(s, request+"?wait=9m")
+			o.Kill(o.bad)
+			o.want(200, holder, release)
+			began := time.Now()
+			o.want(409, s, request+"?wait=1m")
+			if time.Since(began) >= time.Minute {
+				o.Error("the request has waited")
+			}
+			if request == lock {
+				o.want(200, s, lock+"/renew")
+				o.want(200, s, release)
+				o.want(201, s, lock)
+			}
+		})
+	}
 }

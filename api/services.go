@@ -36,7 +36,7 @@ func (c *call) registerInstance(in *spec.Registration) error {
 	if err != nil {
 		return err
 	}
-	x.claim = handler.NewClaim(c.s.backend) // takes the instance over from a connection that has held it
+	x.claim = handler.NewClaim(c.s.backend) // so that no member withdraws the instance for an earlier request
 	ctx, cancel := c.withTimeout()
 	defer cancel()
 	var made *spec.InstanceLease
@@ -81,6 +81,8 @@ func (c *call) holdInstance(ttl time.Duration, i discovery.Instance, replace boo
 			out.Lease = &spec.InstanceLease{ID: x.ID, Secret: x.secret, TTL: spec.Duration(x.ttl)}
 		}
 		return w.got(spec.RegisterInstance.Event, out, &handler.Held{
+			Path:    op.Join(dir, i.ID),
+			Created: i.Czxid(),
 			Lost:    func(ctx context.Context) error { return r.Lost(ctx, i) },
 			Release: func(ctx context.Context) error { return r.Quit(ctx, i) },
 		})

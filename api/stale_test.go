@@ -177,3 +177,23 @@ func TestSecondRequestAdopts(t *testing.T) {
 		}
 	}
 }
+
+// A client has joined a group, and joins again. The failure of the second request doesn't end the membership.
+func TestFailedRejoinKeepsMember(t *testing.T) {
+	f := newFixture(t)
+	f.administer(&op.SetLevel{Level: fsm.ClaimLevel})
+	var s struct{ ID, Secret string }
+	json.Unmarshal(f.must("POST", "/v1/leases", `{"ttl":"10m"}`).body, &s)
+	session := []string{"Coord-Session: " + s.ID, "Coord-Session-Secret: " + s.Secret}
+	f.must("PUT", "/v1/groups/x/members/m", "", session...)
+	f.m.tell(func() { f.m.silentFor, f.m.hurried = op.VerbSet, true })
+	if r := f.send("PUT", "/v1/groups/x/members/m", "", session...); r.code() != "outcome_unknown" {
+		t.Fatalf("got %s", r.body)
+	}
+	for f.s.frontend.Cleanups.Usage().Used > 0 {
+		time.Sleep(time.Millisecond)
+	}
+	if r := f.must("GET", "/v1/sessions/"+s.ID, ""); !strings.Contains(string(r.body), `"ephemerals":1`) {
+		t.Errorf("the session is %s", r.body)
+	}
+}

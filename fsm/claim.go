@@ -6,7 +6,7 @@ import "github.com/coord-kv/coord/op"
 // continued at another member. Two checks keep the first member from doing harm:
 //
 //   - A request with an epoch is refused once the session has a newer attachment.
-//   - An ephemeral node records the claim (see op.Request.Claim) that has created it or last set its data. A request with a claim
+//   - An ephemeral node records the claim (see op.Request.Claim) that has created, set or adopted it last. A request with a claim
 //     deletes no other node of its session.
 //
 // The epoch alone isn't enough. HTTP requests have none, and the member must still remove a waiter whose session has moved.
@@ -56,7 +56,7 @@ func (m *machine) adopt(c *caller, x *op.Adopt) op.Result {
 	if !ok || c.session == 0 || n.extra().owner != c.session {
 		return fail(op.NoNode, x.Path)
 	}
-	m.setClaim(x.Path, n, 0)
+	m.setClaim(x.Path, n, c.claim)
 	return op.Result{}
 }
 

@@ -276,8 +276,8 @@ type CloseSession struct {
 	Killed  bool // by another client, or by a server whose client has disconnected
 }
 
-// Adopt removes the claim from an ephemeral node of the caller's session; see [Request.Claim]. The error is no_node if the session
-// has no such node. It needs state version 4.
+// Adopt gives an ephemeral node of the caller's session the claim of the request, which may be 0; see [Request.Claim]. The error is
+// no_node if the session has no such node. It needs state version 4.
 type Adopt struct{ Path string }
 
 // Withdraw deletes the ephemeral nodes of the caller's session that have the claim of the request. It needs state version 4.

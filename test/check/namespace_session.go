@@ -210,7 +210,7 @@ func (n *Namespace) adopt(r *op.Request, x *op.Adopt) op.Result {
 	if !n.owns(r, x.Path) {
 		return no(op.NoNode)
 	}
-	n.claim(r, x.Path, 0)
+	n.claim(r, x.Path, r.Claim)
 	return op.Result{}
 }
 

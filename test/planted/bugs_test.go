@@ -360,14 +360,20 @@ var bugs = []bug{
 	{"write-no-epoch", "a write without a sequence number takes effect after its session has moved", []edit{
 		{"internal/front/ws/write.go", `req.Epoch = c.session.Epoch()`, `req.Epoch = 0`},
 	}, "api"},
-	{"claim-not-adopted", "a resumed or renewed lock stays in the claim of the member that the client has left", []edit{
-		{"internal/front/handler/claim.go", `_, err = c.Do(ctx, &op.Adopt{Path: path})`, ``},
+	{"claim-not-adopted", "a resumed lock stays in the claim of the member that the client has left", []edit{
+		{"internal/front/handler/claim.go", `_, err = c.do(ctx, &op.Adopt{Path: path}, 0)`, ``},
+	}, "api"},
+	{"hold-renewed-once", "a late release overrides a renewal after the connection has ended, if there was one before", []edit{
+		{"internal/front/handler/claim.go", `NewClaim(c.Backend)|renewed`, `renewed`},
+	}, "api"},
+	{"hold-detached", "a renewed lock outlives the connection that holds it", []edit{
+		{"api/hold.go", `w.EndHold(h)`, ``},
 	}, "api"},
 	{"claim-deletes-adopted", "a late removal deletes a node that another request has taken over", []edit{
 		{"fsm/change.go", `n.claim() != c.claim`, `false`},
 	}, "fsm"},
 	{"claim-unknown-kept", "a write with an unknown outcome isn't withdrawn", []edit{
-		{"internal/front/handler/claim.go", `e.Outcome != op.Refused`, `e.Outcome == op.Decided`},
+		{"internal/front/handler/claim.go", `ok && e.Outcome != op.Unknown`, `ok`},
 	}, "api"},
 	{"cleanup-once", "a stale member gives up removing a waiter", []edit{
 		{"internal/front/handler/claim.go", `case <-changed:`, `case <-changed:

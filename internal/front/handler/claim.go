@@ -25,8 +25,12 @@ type claim struct {
 	failed bool // the recipe lacks the result of a read or write, and may have left nodes behind
 }
 
-// untilHangUp is set in the claims of what is held until the client's connection ends.
-const untilHangUp = 1
+// The lowest bits of a claim. The others are random.
+const (
+	untilHangUp = 1 << iota // the client's connection holds the node
+	renewed                 // the node was renewed, and a connection may still hold it
+	random                  // the lowest random bit
+)
 
 // HasClaims reports whether requests may have a claim, or an epoch without a sequence number.
 func HasClaims(b frontend.Backend) bool {
@@ -39,7 +43,7 @@ func NewClaim(b frontend.Backend) uint64 {
 	if !HasClaims(b) {
 		return 0
 	}
-	return max(rand.Uint64()&^untilHangUp, 2)
+	return max(rand.Uint64()&^(untilHangUp|renewed), random)
 }
 
 // BeginClaim makes all further writes part of a new claim. From then on, only one goroutine at a time may use c. hold says that
@@ -63,8 +67,11 @@ func (k *claim) record(o op.Op, err error) {
 	if err != nil && (!ok || e.Outcome != op.Decided) {
 		k.failed = true
 	}
-	// A Set changes what the session has had before, such as a registration. Its failure must not remove that.
-	if o != nil && o.Verb() != op.VerbSet && (!ok || e.Outcome != op.Refused) {
+	if o == nil || ok && e.Outcome != op.Unknown {
+		return
+	}
+	// A Set changes what the session has had before, such as a registration. That stays, unless it now ends with a connection.
+	if o.Verb() != op.VerbSet || k.id&untilHangUp != 0 {
 		k.wrote = true
 	}
 }
@@ -80,22 +87,46 @@ func (c *Conn) Undelivered(granted bool) (withdrawn bool) {
 }
 
 // Adopt takes a node of the session out of its claim, so that the member that has made the claim can't delete it any more. Without
-// force, a node that a connection holds stays in its claim. The error is not_holder if the node was deleted first.
+// force, a node that a connection holds stays in its claim. With force, such a node gets a new claim every time; see
+// [Conn.EndHold]. The error is not_holder if the node was deleted first.
 func (c *Conn) Adopt(ctx context.Context, path string, force bool) error {
 	v, err := c.view(ctx, op.ReadOptions{Level: op.Eventual}) // the caller has read the node
 	if err != nil {
 		return err
 	}
-	switch claim := v.Claim(path); {
+	claim := v.Claim(path)
+	switch held := claim&(untilHangUp|renewed) != 0; {
 	case v.Owner(path) != c.ID:
 		err = &op.Error{Code: op.NoNode}
-	case claim != 0 && (force || claim&untilHangUp == 0):
-		_, err = c.Do(ctx, &op.Adopt{Path: path})
+	case held && force:
+		_, err = c.do(ctx, &op.Adopt{Path: path}, NewClaim(c.Backend)|renewed)
+	case !held && claim != 0:
+		_, err = c.do(ctx, &op.Adopt{Path: path}, 0)
 	}
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {
 		return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: op.Parent(path), Detail: "the session no longer holds it"}
 	}
 	return err
+}
+
+// EndHold is called when the connection that holds h ends, before the client can learn of that from this member. From then on, c
+// acts in the claim that the node has now. The release therefore overrides all renewals so far, but no later one, however long an
+// outage delays it. A node that another connection has taken over stays.
+//
+// The state is this member's own. A linearizable read could last until after an outage, and would include later renewals.
+func (c *Conn) EndHold(h *Held) {
+	v, _, err, ok := c.Backend.ViewNow(op.ReadOptions{Level: op.Eventual})
+	if !ok || err != nil || c.claim.id == 0 {
+		return
+	}
+	claim := v.Claim(h.Path)
+	if claim == 0 || claim&untilHangUp != 0 {
+		return
+	}
+	n := v.Read(&op.Exists{Path: h.Path}, c.Client.Caller().Auth)
+	if h.Created == 0 || n.Stat != nil && n.Stat.Czxid == h.Created {
+		c.claim.id = claim
+	}
 }
 
 // cleanUpPause is the time between two attempts of a cleanup while the member isn't stale.

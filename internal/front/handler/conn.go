@@ -61,14 +61,16 @@ func (c *Conn) Session() op.SessionID { return c.ID }
 func (c *Conn) Context() context.Context { return c.Ctx }
 
 // Do executes o in the name of the session.
-func (c *Conn) Do(ctx context.Context, o op.Op) (_ *op.Result, err error) {
+func (c *Conn) Do(ctx context.Context, o op.Op) (*op.Result, error) { return c.do(ctx, o, c.claim.id) }
+
+func (c *Conn) do(ctx context.Context, o op.Op, claim uint64) (_ *op.Result, err error) {
 	defer func() { c.claim.record(o, err) }()
 	if err := c.sentAway(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	r := &op.Request{Session: c.ID, Claim: c.claim.id, Op: o}
+	r := &op.Request{Session: c.ID, Claim: claim, Op: o}
 	if c.Epoch != 0 && HasClaims(c.Backend) {
 		r.Epoch = c.Epoch
 	}

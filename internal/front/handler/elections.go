@@ -31,7 +31,7 @@ func StartCampaign(ctx context.Context, x Claimant, in *spec.Campaign) (*spec.El
 	return &spec.Elected{
 		Election: in.Name, Term: t.Token, Session: lease.Session, Secret: lease.Secret, Candidate: t.ID, ExpiresIn: lease.ExpiresIn,
 		Renew: lease.Renew,
-	}, &Held{Token: t.Token, Lost: t.Lost, Release: t.Resign}, nil
+	}, &Held{Token: t.Token, Path: t.Path, Lost: t.Lost, Release: t.Resign}, nil
 }
 
 // Resign answers spec.Resign.

@@ -42,6 +42,8 @@ func JoinGroup(ctx context.Context, x Claimant, in *spec.Join) (*spec.Joined, *H
 		return nil, nil, err
 	}
 	return &spec.Joined{Group: in.Name, ID: in.Member, Lease: x.Lease("")}, &Held{
+		Path:    op.Join(op.Join(group.Dir, in.Name), m.ID),
+		Created: m.Stat.Czxid,
 		Lost:    func(ctx context.Context) error { return g.Lost(ctx, m) },
 		Release: func(ctx context.Context) error { return g.Quit(ctx, m) },
 	}, nil

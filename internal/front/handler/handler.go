@@ -70,6 +70,8 @@ type Session interface {
 // Held is what a request was granted.
 type Held struct {
 	Token    op.Zxid
+	Path     string                      // of the ephemeral node; "" if it can't be renewed
+	Created  op.Zxid                     // of the node; 0 if no later node can have its path
 	Lost     func(context.Context) error // waits until it is lost, and returns why
 	Release  func(context.Context) error
 	Outlives bool // the end of the client's connection doesn't release it

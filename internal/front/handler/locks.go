@@ -41,7 +41,7 @@ func AcquireLock(ctx context.Context, x Claimant, in *spec.Acquire) (*spec.Grant
 	return &spec.Grant{
 		Lock: in.Name, Token: g.Token, Session: lease.Session, Secret: lease.Secret, Owner: g.Owner, ExpiresIn: lease.ExpiresIn,
 		Renew: lease.Renew,
-	}, &Held{g.Token, g.Lost, g.Release, in.Delay > 0}, nil
+	}, &Held{Token: g.Token, Path: g.Path, Lost: g.Lost, Release: g.Release, Outlives: in.Delay > 0}, nil
 }
 
 // ReleaseLock answers spec.ReleaseLock.

@@ -64,6 +64,9 @@ type Instance struct {
 // Created reports whether Register has created the instance, and not only changed it.
 func (x *Instance) Created() bool { return x.created == x.revision }
 
+// Czxid returns the position at which the node of the instance was created.
+func (x *Instance) Czxid() op.Zxid { return x.created }
+
 // member returns the group member with the fields that identify this instance.
 func (x *Instance) member() group.Member {
 	return group.Member{ID: x.ID, Stat: op.Stat{Czxid: x.created, EphemeralOwner: x.Session}}

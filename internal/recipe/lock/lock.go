@@ -345,6 +345,9 @@ func (l *Lock) refuseReentrance(ctx context.Context, p *queuePosition) error {
 			p.orphan = orphanOf(name, n)
 		default:
 			holds, err := l.stillHolds(ctx, name, func() (bool, error) {
+				if !l.followsDowngrades() && !p.minHold { // nothing else can delay the first participant
+					return true, nil
+				}
 				record, err := recordOf(ctx, l.conn, l.dir, n.Stat.Czxid)
 				return record != "" || locknode.Shared(name), err // the record of a reader may have been tidied
 			})

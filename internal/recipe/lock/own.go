@@ -23,17 +23,27 @@ type Adopter interface {
 	Adopt(ctx context.Context, path string, force bool) error
 }
 
-// stillHolds reports whether the first participant, which has the same session and owner, holds the lock and will keep it. If not,
-// it was left by a failed request, and the caller can wait for its deletion. granted looks for the record of a grant.
+// stillHolds reports whether the first participant, which has the same session and owner, holds the lock and will keep it. It
+// returns false without an error if that participant was just deleted. granted reports whether a renewal would succeed.
+//
+// The caller must not wait behind such a participant: if a failed request has left it, its member may never come back. Nor can the
+// caller delete it, because a concurrent request may be getting its grant.
 func (l *waitQueue) stillHolds(ctx context.Context, name string, granted func() (bool, error)) (bool, error) {
 	a, ok := l.conn.(Adopter)
 	if !ok {
 		return true, nil
 	}
-	if ok, err := granted(); !ok || err != nil {
+	ok, err := granted()
+	if err != nil {
 		return false, err
 	}
-	err := a.Adopt(ctx, op.Join(l.dir, name), false)
+	if !ok {
+		return false, &op.Error{
+			Code: op.LockHeld, Outcome: op.Decided, Path: l.dir,
+			Detail: "an earlier request of this session and owner is first in the wait queue; try again later, or end the session",
+		}
+	}
+	err = a.Adopt(ctx, op.Join(l.dir, name), false)
 	if errors.Is(err, &op.Error{Code: op.NotHolder}) {
 		return false, nil
 	}
