@@ -82,6 +82,8 @@ type checkpoints struct {
 	min        int
 	tailMax    int    // bytes of log to keep before a checkpoint
 	catchUpMax int64  // see maxCatchUpBytes
+	gap        int    // bytes of log applied since the last index at which a checkpoint was possible
+	gapMax     int    // at which the leader makes the next one possible
 	surplus    int    // checkpoints until the disk has no log that was kept for catching up
 	since      int    // bytes of log applied since the last checkpoint
 	size       int64  // bytes of the last checkpoint
@@ -100,7 +102,7 @@ type checkpoints struct {
 
 func (q *checkpoints) init(c *Core, s Start) {
 	q.c, q.min, q.tailMax, q.index = c, minCheckpointBytes, maxTailBytes, s.Index
-	q.conf, q.sending, q.catchUpMax = s.ConfState, map[uint64]uint64{}, maxCatchUpBytes
+	q.conf, q.sending, q.catchUpMax, q.gapMax = s.ConfState, map[uint64]uint64{}, maxCatchUpBytes, minCheckpointBytes
 }
 
 // SetCheckpointBytes sets how many bytes of log are between two checkpoints. A quarter of that is kept before a checkpoint.
@@ -110,6 +112,10 @@ func (c *Core) SetCheckpointBytes(n int) { c.checkpoints.min, c.checkpoints.tail
 // applied counts an entry of n bytes. Checkpoints are made only at indexes whose digest every member remembers.
 func (q *checkpoints) applied(n int) {
 	q.since += n + EntryCost
+	q.gap += n
+	if q.c.applied%CheckpointEvery == 0 {
+		q.gap = 0
+	}
 	if q.busy || q.c.quarantine.halted() || q.c.applied%CheckpointEvery != 0 || !q.wanted && q.since < q.within() {
 		return
 	}
@@ -141,6 +147,10 @@ func (q *checkpoints) send(m *raftpb.Message, payload []byte) {
 // log that was kept for catching up, if the disk fills: without writes, no checkpoint would come.
 func (q *checkpoints) tick() {
 	c := q.c
+	// The largest entries would add 1 GiB before a checkpoint is possible, and a restart reads the whole log into memory.
+	if q.gap >= q.gapMax && c.isLeader() && c.padFrom(c.applied) {
+		q.gap = 0
+	}
 	q.pause = max(0, q.pause-1)
 	frees := q.surplus > 0 && !q.roomy()
 	if len(q.newcomers) == 0 && !frees || q.busy {

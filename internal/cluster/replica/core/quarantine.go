@@ -214,14 +214,21 @@ func (c *Core) sendCheckpoint(to uint64) {
 
 // pad adds empty entries to an idle log until an index is reached at which a checkpoint is possible.
 func (c *Core) pad() {
-	last := c.lastIndex()
-	if c.applied != last || c.membership.holdsProposals() || c.logRoom < CheckpointEvery*entryOverhead {
-		return
+	if c.applied == c.lastIndex() {
+		c.padFrom(c.applied)
 	}
-	for range CheckpointEvery - last%CheckpointEvery {
+}
+
+// padFrom adds as many empty entries as are between an index and the next one at which a checkpoint is possible.
+func (c *Core) padFrom(index uint64) (ok bool) {
+	if c.membership.holdsProposals() || c.logRoom < CheckpointEvery*entryOverhead {
+		return false
+	}
+	for range CheckpointEvery - index%CheckpointEvery {
 		if err := c.raft.Propose(nil); err != nil {
-			return // leadership is being transferred
+			return false // leadership is being transferred
 		}
 		c.logRoom -= entryOverhead
 	}
+	return true
 }

@@ -113,6 +113,26 @@ func TestLogIsKeptForAMemberThatCatchesUp(t *testing.T) {
 	}
 }
 
+// TestLargeEntriesDontDelayCheckpoints: a few of them are enough, although checkpoints are possible only at some indexes.
+func TestLargeEntriesDontDelayCheckpoints(t *testing.T) {
+	const value = 4 << 10
+	c := changing(t, 3)
+	c.cores[1].checkpoints.gapMax = 4 * value
+	for i := range 4 {
+		if c.cores[1].applied >= CheckpointEvery {
+			t.Fatalf("the log is padded after %d large entries", i)
+		}
+		c.do(1, &op.Set{Path: "/n", Data: make([]byte, value), If: op.Always})
+		c.ticks(2)
+	}
+	c.ticks(4)
+	for id, core := range c.cores {
+		if core.checkpoints.index != CheckpointEvery || core.applied != CheckpointEvery {
+			t.Errorf("member %d is at index %d, and its checkpoint at %d", id, core.applied, core.checkpoints.index)
+		}
+	}
+}
+
 func TestLogForCatchingUpIsBounded(t *testing.T) {
 	for name, limit := range map[string]func(leader *Core){
 		"bytes":  func(leader *Core) { leader.checkpoints.catchUpMax = CheckpointEvery << 9 },
