@@ -68,6 +68,9 @@ type Frontend struct {
 
 	// ZooKeeperWatches aren't in Watches, because they take a fraction of the memory, and their clients need millions.
 	ZooKeeperWatches *Pool
+	// Notifications has the bytes of long backlogs of ZooKeeper's clients. They aren't in Answers, because one request can cause a
+	// backlog on all connections at once, and a client can't wait for room: it loses its connection.
+	Notifications *Pool
 
 	member    staleReporter // may be nil
 	super     string
@@ -106,6 +109,7 @@ func New(c Config) *Frontend {
 
 		ZooKeeperWatches: &Pool{Name: "zk_watches", Unit: "watches of ZooKeeper clients", Option: "zk-max-watches",
 			Total: count(cmp.Or(c.ZooKeeperWatches, max(c.Watches, WatchesOf(memory.Available()))))},
+		Notifications: &Pool{Name: "zk_notification_bytes", Unit: "bytes for unread notifications", Total: memory.Available() / 8},
 
 		super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
 		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
@@ -120,7 +124,10 @@ func New(c Config) *Frontend {
 
 // Pools returns all pools, for their metrics.
 func (f *Frontend) Pools() []*Pool {
-	return []*Pool{f.Conns, f.Uploads, f.Requests, f.Polls, f.Cleanups, f.Watches, f.ZooKeeperWatches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes}
+	return []*Pool{
+		f.Conns, f.Uploads, f.Requests, f.Polls, f.Cleanups, f.Watches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes,
+		f.ZooKeeperWatches, f.Notifications,
+	}
 }
 
 // LargeAnswer is the size from which an answer is counted. The number of requests limits the memory of smaller ones.

@@ -86,6 +86,32 @@ func TestWatchersOfOnePath(t *testing.T) {
 	})
 }
 
+// TestBurstBehindOneAddress: the notifications of one large request are limited by the member's memory, not by the share for replies.
+func TestBurstBehindOneAddress(t *testing.T) {
+	const events = uncountedNotes + 5000
+	burst := func(w *world) (watchers []*client) {
+		for range 2 {
+			c := w.connect()
+			c.call(jute.OK, jute.OpAddWatch, jute.AppendInt(text("/"), 1))
+			watchers = append(watchers, c)
+		}
+		w.connect().call(jute.OK, jute.OpMulti, multi(jute.OpSetData, slices.Repeat([][]byte{set("/", nil)}, events)...))
+		return watchers
+	}
+	run(t, func(c *Config) { c.Limits.AnswerBytes = 50_000 }, func(w *world) {
+		for _, c := range burst(w) {
+			if got := len(c.events()); got != events {
+				w.Errorf("%d of %d notifications have arrived", got, events)
+			}
+		}
+	})
+	run(t, nil, func(w *world) {
+		w.server.pools.Notifications.Total = 100_000 // one client may have half
+		burst(w)
+		w.expectEnded(notesUnread, 1)
+	})
+}
+
 func TestAncestorsOfRules(t *testing.T) {
 	run(t, nil, func(w *world) {
 		w.rule("/", op.Admin, "x509", "CN=ops")
