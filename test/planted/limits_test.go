@@ -13,6 +13,9 @@ var limitBugs = []bug{
 	{"watcher-twice", "a connection takes the free first place of a path on which it already has watches", []edit{
 		{"internal/front/zk/watchers.go", `case w.first == c, w.empty():`, `case w.first == c, w.first == nil:`},
 	}, "internal/front/zk"},
+	{"slow-link-evicted", "a client on a slow link counts as stalled", []edit{
+		{"internal/front/zk/server.go", ` && !isSending(c.raw, stallTime)`, ``},
+	}, "internal/front/zk"},
 	{"ancestor-of-foreign-rule", "the ancestors of another client's rule seem to exist", []edit{
 		{"fsm/access.go", ` && grants(list, auth, op.AllPerm)`, ` && len(list) > 0`},
 	}, "internal/front/zk"},

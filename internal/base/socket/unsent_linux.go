@@ -2,6 +2,7 @@ package socket
 
 import (
 	"net"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -12,4 +13,19 @@ func LimitUnsent(conn net.Conn, bytes int) {
 	if raw := Of(conn); raw != nil {
 		raw.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
 	}
+}
+
+// IsSending reports whether the kernel has sent data within d, or waits for packets that a congested link delays or has dropped. On
+// a slow link that is always so, although a write goes on only when much of the buffer is free. It returns false if the system
+// can't tell.
+func IsSending(conn net.Conn, d time.Duration) (sending bool) {
+	const maxTimeouts = 3 // in a row; after more, the other side is probably gone
+	if raw := Of(conn); raw != nil {
+		raw.Control(func(fd uintptr) {
+			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+				sending = time.Duration(info.Last_data_sent)*time.Millisecond < d || info.Unacked > 0 && info.Backoff <= maxTimeouts
+			}
+		})
+	}
+	return sending
 }

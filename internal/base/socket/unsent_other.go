@@ -2,7 +2,13 @@
 
 package socket
 
-import "net"
+import (
+	"net"
+	"time"
+)
 
 // LimitUnsent does nothing on this system.
 func LimitUnsent(net.Conn, int) {}
+
+// IsSending returns false, because this system doesn't tell.
+func IsSending(net.Conn, time.Duration) bool { return false }
