@@ -32,6 +32,7 @@ type config struct {
 	memory    bool
 	log       *slog.Logger
 	observers int
+	disk      func(member int, under vfs.FS) vfs.FS // wraps a member's disk, in the tests of this package; may be nil
 }
 
 // Option is an option of a Cluster.
@@ -280,9 +281,13 @@ func (n *node) start() {
 	}
 	log := n.c.cfg.log.With("member", n.name)
 	metrics := api.NewMetrics()
+	var disk vfs.FS = n.fs
+	if n.c.cfg.disk != nil {
+		disk = n.c.cfg.disk(n.index, disk)
+	}
 	m, err := member.Open(member.Config{
 		Name: n.name, Memory: true, Members: n.c.list()[:max(n.c.voters, n.index+1)], Listener: n.peers.open(), Dial: n.c.net.dialMember(n.index),
-		Logger: log, Observe: metrics.Metrics, Disk: storage.Options{FS: n.fs, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
+		Logger: log, Observe: metrics.Metrics, Disk: storage.Options{FS: disk, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
 	})
 	if err != nil {
 		n.c.t.Fatalf("coordtest: couldn't start member %d: %v", n.index, err)
