@@ -106,6 +106,16 @@ func IsToken(s string) bool {
 	return ok && len(secret) == 43 && strings.Trim(secret, base64url) == ""
 }
 
+// ResemblesToken reports whether a text has something like a token in it, even one that lacks some characters. That is a secret too.
+func ResemblesToken(text string) bool {
+	for _, word := range tokenPattern.FindAllString(text, -1) {
+		if len(word) >= len(tokenPrefix)+32 && word != strings.ToLower(word) { // long names of hosts and services have no capitals
+			return true
+		}
+	}
+	return false
+}
+
 // HideTokens returns a text without the tokens in it, for messages that repeat what a user has written.
 func HideTokens(text string) string {
 	return tokenPattern.ReplaceAllStringFunc(text, func(word string) string {

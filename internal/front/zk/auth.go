@@ -44,7 +44,7 @@ func (c *conn) login(who *access.Caller, text string) error {
 	switch user, secret := access.Split(strings.TrimSpace(text)); {
 	case spec.IsToken(secret):
 		return c.s.Guard.LoginAgain(context.Background(), who, user, secret)
-	case spec.HideTokens(name) != name:
+	case spec.HideTokens(name) != name || spec.ResemblesToken(name):
 		return op.Errorf(op.Unauthenticated, "the user name is a token; send the token as the password")
 	}
 	who.Auth = slices.Concat(who.Auth, c.s.pools.LoginText(text))

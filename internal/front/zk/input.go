@@ -133,8 +133,8 @@ func (c *conn) receiveLarge() bool {
 		c.leave(invalidFrame, "bytes", n)
 		return false
 	}
-	if limit := min(int64(c.s.maxFrame()), c.s.pools.Bodies.Alone()); int64(n) > limit {
-		c.leave(frameTooLarge, "bytes", n, "limit", limit)
+	if limit, option := c.s.frameLimit(); n > limit {
+		c.leave(frameTooLarge, "bytes", n, "limit", limit, "option", option)
 		return false
 	}
 	var counted claim

@@ -21,6 +21,18 @@ func (s *Server) maxFrame() int {
 	return jute.DefaultMaxFrame
 }
 
+// frameLimit returns the size of the largest request that also fits into the memory for bodies, and the setting that raises it.
+func (s *Server) frameLimit() (limit int, option string) {
+	limit = s.maxFrame()
+	switch alone := s.pools.Bodies.Alone(); {
+	case alone < int64(limit):
+		return int(alone), s.pools.Bodies.Option
+	case s.MaxFrame != 0:
+		return limit, "zk-max-frame"
+	}
+	return limit, "data_bytes"
+}
+
 // reportWatches updates the conditions of the limit on watches.
 func (s *Server) reportWatches() {
 	u := s.pools.ZooKeeperWatches.Usage()
@@ -52,5 +64,7 @@ func (c *conn) warnOfQuota(o op.Op) {
 	q := jute.ParseQuota(data)
 	command := fmt.Sprintf("coord quotas set '%s' --soft-count %d --soft-bytes %d --hard-count %d --hard-bytes %d",
 		strings.ReplaceAll(path, "'", `'\''`), q.SoftCount, q.SoftBytes, q.HardCount, q.HardBytes)
-	c.warn("a ZooKeeper client has changed a quota below /zookeeper/quota, which limits nothing", "repair", command)
+	// The journal would omit a session's next quota. Each line stands for a committed write, which no client retries.
+	c.s.journal.log.Warn("a ZooKeeper client has changed a quota below /zookeeper/quota, which limits nothing",
+		"client", c.raw.RemoteAddr().String(), "session", c.id.String(), "repair", command)
 }

@@ -174,7 +174,9 @@ func TestSetQuotaWarns(t *testing.T) {
 	var log bytes.Buffer
 	run(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) }, func(w *world) {
 		w.admin(&op.Create{Path: "/zookeeper/quota/app/zookeeper_limits", Parents: true})
-		w.connect().call(jute.OK, jute.OpSetData, set("/zookeeper/quota/app/zookeeper_limits", []byte("count=-1,bytes=9;countHardLimit=5")))
+		c := w.connect()
+		c.call(jute.OK, jute.OpSetData, set("/zookeeper/quota/app/zookeeper_limits", []byte("count=2,bytes=-1")))
+		c.call(jute.OK, jute.OpSetData, set("/zookeeper/quota/app/zookeeper_limits", []byte("count=-1,bytes=9;countHardLimit=5")))
 	})
 	if want := "coord quotas set '/app' --soft-count 0 --soft-bytes 9 --hard-count 5 --hard-bytes 0"; !strings.Contains(log.String(), want) {
 		t.Errorf("the log is %q", &log)

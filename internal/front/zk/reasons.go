@@ -2,7 +2,9 @@ package zk
 
 import (
 	"log/slog"
+	"strings"
 
+	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -59,6 +61,7 @@ var (
 	sessionMoved  = normal("session_moved", slog.LevelInfo, "another connection has resumed the session")
 	sessionEnded  = normal("session_ended", slog.LevelInfo, "the session has expired, or was closed or killed")
 	silent        = timedOut("silent", "no request or ping has arrived for the session's timeout, so the session expires")
+	slowTransfer  = timedOut("slow_transfer", "a large request or reply is still in transit, and no ping has arrived for the session's timeout, so the session expires. The client needs a longer timeout or a faster link")
 	notReading    = timedOut("not_reading", "the client has read nothing for the time of write-timeout")
 	invalidFrame  = problem("invalid_frame", "the client has sent an invalid frame")
 	unimplemented = problem("unimplemented", "the client has sent a request that coord doesn't implement")
@@ -69,8 +72,8 @@ var (
 
 // Limits.
 var (
-	tooManyConns   = limit("too_many_connections", "the address has too many connections (options max-connections and max-connections-per-ip)")
-	frameTooLarge  = limit("frame_too_large", "a request is larger than data_bytes, zk-max-frame or max-body-memory")
+	tooManyConns   = limit("too_many_connections", "the address has too many connections on all ports together")
+	frameTooLarge  = limit("frame_too_large", "a request is larger than this member takes")
 	overRate       = limit("rate", "a write waits for the rate of the client's account (coord accounts set --rate)")
 	noBodyMemory   = limit("body_memory", "a request waits for the client's share of max-body-memory")
 	noAnswerMemory = limit("answer_memory", "a reply waits for the client's share of max-answer-memory")
@@ -112,8 +115,24 @@ func (c *conn) explain(q request, err *op.Error) {
 		c.s.strike(err.Code.String(), "requests exceed a limit or a quota, and get BadArguments")
 	}
 	c.s.journal.write(level, "refused a request of a ZooKeeper client", err.Code.String(), c.origin(), func() []any {
-		return []any{"request", q.opcode.String(), "error", describeError(*err)}
+		attrs := []any{"request", q.opcode.String(), "error", describeError(*err)}
+		if err.Code == op.Denied {
+			attrs = append(attrs, "identities", c.describeIdentities())
+		}
+		return attrs
 	})
+}
+
+// describeIdentities leaves out the hashes of digests. A mistyped token shows as digest:NAME instead of user:NAME.
+func (c *conn) describeIdentities() string {
+	var names []string
+	for _, id := range c.who.Auth {
+		if name, _, _ := strings.Cut(id.ID, ":"); id == c.s.pools.LoginText(name)[0] {
+			id.ID = "" // the credentials had no colon, so the name may be a password
+		}
+		names = append(names, audit.Name(id.Scheme, id.ID))
+	}
+	return strings.Join(names, " ")
 }
 
 // describeError adds the details that the state machine leaves out, and shortens the path.

@@ -157,3 +157,58 @@ func TestLimitConditions(t *testing.T) {
 		expect("later", condition.ZooKeeperLimitNear, false)
 	})
 }
+
+// TestSlowTransfer: a session that ends in the middle of a frame is silent only if that frame stands still.
+func TestSlowTransfer(t *testing.T) {
+	data, piece := make([]byte, 1_000_000), make([]byte, writePiece)
+	for _, upload := range []bool{true, false} {
+		for why, pieces := range map[*reason]int{slowTransfer: 10, silent: 1} {
+			run(t, nil, func(w *world) {
+				w.admin(&op.Set{Path: "/", Data: data, If: op.Always})
+				c := w.connect()
+				move := func() { io.ReadFull(c.Conn.Conn, piece) }
+				if upload {
+					c.Write(frame(jute.OpSetData, set("/", data))[:100])
+					move = func() { c.Write(piece) }
+				} else {
+					c.Write(frame(jute.OpGetData, read("/", false)))
+				}
+				for i := range 10 {
+					if i < pieces {
+						move()
+					}
+					time.Sleep(timeout / 8)
+				}
+				w.expectEnded(why, 1)
+			})
+		}
+	}
+}
+
+func TestDenialNamesIdentities(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.admin(&op.Create{Path: "/shop", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "ip", ID: "10.9.9.9"}}})
+		c, cut := w.connect(), "coord-"+strings.Repeat("Ab", 20)
+		c.call(jute.OK, jute.OpAuth, digest("password"))
+		c.call(jute.OK, jute.OpAuth, digest("shop:"+cut))
+		c.call(jute.NoAuth, jute.OpGetData, read("/shop", false))
+		w.expectLogged(`error="denied /shop" identities="ip:10.0.0.1 digest digest:shop"\n`)
+		w.connect().call(jute.AuthFailed, jute.OpAuth, digest(cut))
+		if strings.Contains(w.log.String(), cut) {
+			w.Error("the log has the token")
+		}
+	})
+}
+
+func TestLargeFrameNamesItsLimit(t *testing.T) {
+	for option, change := range map[string]func(*Config){
+		"data_bytes":      func(c *Config) { c.MaxFrame = 0 },
+		"zk-max-frame":    func(c *Config) { c.MaxFrame = 100_000 },
+		"max-body-memory": func(c *Config) { c.Limits.BodyBytes = 100_000 },
+	} {
+		run(t, change, func(w *world) {
+			w.connect().Write(jute.AppendInt(nil, 2<<20))
+			w.expectLogged(`reason=frame_too_large .* option=` + option + `\n`)
+		})
+	}
+}
