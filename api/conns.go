@@ -5,15 +5,18 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/encode"
 )
 
 // listen returns a listener that limits the connections of each client.
 func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
-	l := &frontend.Listener{Listener: ln, Conns: s.frontend.Conns, LossTimeout: s.limits.WriteTimeout}
+	l := &frontend.Listener{Listener: ln, Conns: s.frontend.Conns, LossTimeout: s.limits.WriteTimeout, Inspect: s.zooKeeperWarning()}
 	l.Count = func(by int) {
 		s.conns.add(by, 0)
 		s.metrics.AddConnections(tls, by)
@@ -27,9 +30,24 @@ func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
 // refuseConn answers on a connection over the limit, before the client has sent a request.
 func refuseConn(conn net.Conn, err error) {
 	p := problem.New(err, false)
-	text := p.Detail + "; try again later or another endpoint\n"
-	fmt.Fprintf(conn, "HTTP/1.1 %d %s\r\nConnection: close\r\nRetry-After: %d\r\nContent-Type: text/plain; charset=utf-8\r\n"+
-		"Content-Length: %d\r\n\r\n%s", p.Status, http.StatusText(p.Status), p.RetryAfter, len(text), text)
+	body := encode.Marshal(p)
+	fmt.Fprintf(conn, "HTTP/1.1 %d %s\r\nConnection: close\r\nRetry-After: %d\r\nContent-Type: application/problem+json\r\n"+
+		"Content-Length: %d\r\n\r\n%s", p.Status, http.StatusText(p.Status), p.RetryAfter, len(body), body)
+}
+
+// zooKeeperWarning returns a function that logs clients whose first byte is that of ZooKeeper's handshake, and of neither HTTP nor
+// TLS. They only see a timeout, because the server waits for the end of a line. They retry at once, so the lines are limited.
+func (s *Server) zooKeeperWarning() func(net.Conn, []byte) {
+	var next atomic.Int64 // Unix time
+	return func(conn net.Conn, first []byte) {
+		if first[0] != 0 {
+			return
+		}
+		due, now := next.Load(), time.Now().Unix()
+		if now >= due && next.CompareAndSwap(due, now+10) {
+			s.log.Warn("a client seems to speak ZooKeeper's protocol on the HTTP port; give it the address of zk-listen", "client", conn.RemoteAddr().String())
+		}
+	}
 }
 
 // connCounts counts open connections by transport, for the metrics.

@@ -227,8 +227,11 @@ func TestConnectionLimits(t *testing.T) {
 		}
 	}
 	extra := dial()
-	if status := ask(extra); status != 429 && status != 0 { // 0: reset before the answer was read
-		t.Errorf("the fourth connection got %d", status)
+	answer, _ := io.ReadAll(extra) // a request could make the member reset the connection
+	for _, want := range []string{" 429 ", "application/problem+json", `"code":"overloaded"`, "(option max-connections-per-ip)"} {
+		if !strings.Contains(string(answer), want) {
+			t.Errorf("the fourth connection got %q, without %q", answer, want)
+		}
 	}
 	extra.Close()
 	if got := metric(t, f.s, `coord_connections{transport="http"}`); got != 3 {
@@ -246,6 +249,22 @@ func TestConnectionLimits(t *testing.T) {
 	for _, conn := range open {
 		conn.Close()
 	}
+}
+
+func TestZooKeeperClientOnHTTPPort(t *testing.T) {
+	var log lockedBuffer
+	f := newFixture(t, func(c *Config) { c.Logger = newDebugLogger(&log) })
+	f.must("PUT", "/v1/nodes/a", strings.Repeat("\x00", 100_000))
+	if strings.Contains(log.String(), "ZooKeeper") {
+		t.Error("a body is taken for a handshake")
+	}
+	conn, err := net.Dial("tcp", f.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.Write(append([]byte{0, 0, 0, 45}, make([]byte, 45)...))
+	eventually(t, "a line in the log", func() bool { return strings.Contains(log.String(), "zk-listen\" client="+conn.LocalAddr().String()) })
 }
 
 // eventually waits until another goroutine has made a condition true.

@@ -79,6 +79,8 @@ func UnreachableHint(reason string) string {
 	switch {
 	case refusesHost(reason):
 		return "use an IP address in --endpoints, until the members have this name in --allow-host"
+	case strings.Contains(reason, "(option max-connections"):
+		return "raise that option, or run this command from another address"
 	case strings.Contains(reason, "unauthenticated"):
 		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate"
 	case strings.Contains(reason, "unix"):

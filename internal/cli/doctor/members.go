@@ -53,7 +53,7 @@ func unreachable(c *Cluster) (all []Finding) {
 			all = append(all, f)
 		case m.Endpoint != "" && !m.Answered():
 			all = append(all, finding(Warning, m.Name+" "+m.State,
-				step("check the network between here and "+m.Endpoint+", and whether the member's disk hangs"), readLog(m.Name)))
+				silenceStep(m.State, "check the network between here and "+m.Endpoint+", and whether the member's disk hangs"), readLog(m.Name)))
 		}
 	}
 	if len(h.Silent) <= h.Voters-h.Up { // these are the endpoints of the members above
@@ -61,9 +61,17 @@ func unreachable(c *Cluster) (all []Finding) {
 	}
 	for _, s := range h.Silent {
 		all = append(all, finding(Warning, fmt.Sprintf("nothing answers at %s: %s", s.Endpoint, s.Reason),
-			step("if no member has this address any more, remove it from --endpoints")))
+			silenceStep(s.Reason, "if no member has this address any more, remove it from --endpoints")))
 	}
 	return all
+}
+
+// silenceStep returns the usual advice for an endpoint without a report, unless it has refused the connection because of a limit.
+func silenceStep(reason, usual string) Step {
+	if strings.Contains(reason, "(option max-connections") {
+		return step("raise that option, or run this command from another address; ZooKeeper's and HTTP connections count together")
+	}
+	return step(usual)
 }
 
 func serving(c *Cluster) (all []Finding) {

@@ -95,7 +95,7 @@ func New(c Config) *Frontend {
 	bytes := func(alone int64) int64 { return min(2*alone, memory.Available()/16) }
 	count := func(alone int) int64 { return 2 * int64(alone) }
 	f := &Frontend{
-		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), memory.Available()/connBytes), Max: int64(c.ConnsPerIP), Rate: c.ConnRate},
+		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), memory.Available()/connBytes), Max: int64(c.ConnsPerIP), MaxOption: "max-connections-per-ip", Rate: c.ConnRate},
 		Uploads:   &Pool{Name: "uploads", Unit: "requests with unfinished bodies", Option: "max-requests", Total: count(c.Requests)},
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
 		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},

@@ -23,6 +23,7 @@ type Listener struct {
 	Conns *Pool
 
 	Refuse       func(conn net.Conn, err error) // sends err to a refused client; may be nil
+	Inspect      func(conn net.Conn, b []byte)  // sees the first bytes that a connection reads; may be nil
 	Count        func(by int)                   // counts open connections; may be nil
 	WriteTimeout time.Duration                  // of each write; 0 for none
 	LossTimeout  time.Duration                  // after which a lost client is noticed, see detectLoss; 0 for the system's
@@ -180,7 +181,7 @@ type Conn struct {
 	Client   Client
 	listener *Listener
 	closed   atomic.Bool
-	begun    atomic.Bool // Read has returned data
+	begun    atomic.Bool // input was seen
 }
 
 // tlsHandshake is the first byte of a TLS connection, and of no other protocol that a member serves.
@@ -190,10 +191,19 @@ const tlsHandshake = 0x16
 // member that is too busy to answer handshakes in time would otherwise stay busy with the abandoned ones.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 && !c.begun.Swap(true) && b[0] == tlsHandshake && hungUp(c) {
+	if c.Saw(b[:n]) && b[0] == tlsHandshake && hungUp(c) {
 		return 0, io.EOF
 	}
 	return n, err
+}
+
+// Saw tells c of input, and reports whether that is the first. It is exported for those who read the socket directly.
+func (c *Conn) Saw(input []byte) (first bool) {
+	first = len(input) > 0 && !c.begun.Swap(true)
+	if first && c.listener.Inspect != nil {
+		c.listener.Inspect(c, input)
+	}
+	return first
 }
 
 // Write implements [net.Conn].

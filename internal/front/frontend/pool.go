@@ -21,6 +21,8 @@ type Pool struct {
 	Max    int64 // for one client even if more is free; 0 for no such limit
 	Rate   int   // see delay; 0 for no limit
 
+	MaxOption string // that sets Max
+
 	Logger  *slog.Logger
 	Refused func() // counts a refusal; may be nil
 
@@ -128,8 +130,13 @@ func (p *Pool) refuse(c Client, n int64) error {
 		why = "%s has used up its share of %d %s at this member"
 	}
 	e := op.Errorf(op.Overloaded, why, c.Value(), share, p.Unit)
-	if e.Limit, e.Have = share, held+n; p.Option != "" {
-		e.Detail += " (option " + p.Option + ")"
+	e.Limit, e.Have = share, held+n
+	option := p.Option
+	if p.Max > 0 && share == p.Max {
+		option = p.MaxOption
+	}
+	if option != "" {
+		e.Detail += " (option " + option + ")"
 	}
 	return &Refusal{Err: e, OwnUse: own}
 }

@@ -53,8 +53,11 @@ func newConn(l *Listener, nc net.Conn) *conn {
 
 // serve answers requests until one isn't simple, and returns the input from that one on. It returns nil if the connection must
 // be closed.
-func (c *conn) serve() []byte {
+func (c *conn) serve() (rest []byte) {
 	defer c.cancel()
+	if counted, ok := c.Conn.(interface{ Saw([]byte) bool }); ok { // c.in bypasses its Read
+		defer func() { counted.Saw(rest) }()
+	}
 	defer context.AfterFunc(c.l.alive, func() { c.Close() })()
 	defer context.AfterFunc(c.l.open, func() {
 		if !c.busy.Swap(true) {
