@@ -229,7 +229,7 @@ var oddNames = []struct {
 	{"%2F", true}, {"?wait=1", true}, {"#", true}, {"&", true}, {`"`, true}, {`\`, true}, {"..x", true}, {"-", true},
 	{"lock-0000000001", true}, {"__lock__", true}, {"{}", true}, {"renew", true}, {"e\u0301", true},
 	{"", false}, {"/", false}, {"..", false}, {".", false}, {"a/b", false}, {"//", false}, {"/a/", false}, {"\x00", false},
-	{"a\nb", false}, {"\x7f", false}, {"\u0085", false}, {"\ufffe", false}, {"🔒", false}, {strings.Repeat("x", 20_000), false},
+	{"a\nb", false}, {"\x7f", false}, {"\u0085", false}, {"\ufffe", false}, {"🔒", false}, {strings.Repeat("x", op.MaxPathBytes), false},
 	{strings.Repeat("/a", 600), false},
 }
 
@@ -256,7 +256,9 @@ func TestOddNames(t *testing.T) {
 			c.ask(fmt.Sprintf(`{"id":2,"op":"unlock","name":%s}`, quoted))
 			c.ask(fmt.Sprintf(`{"id":2,"op":"resign","name":%s}`, quoted))
 		}
-		f.tryOddName(n.name, n.ok)
+		if len(n.name) < op.MaxPathBytes { // otherwise the request exceeds the limit for HTTP headers
+			f.tryOddName(n.name, n.ok)
+		}
 	}
 	locks := f.must("GET", "/v1/locks", "")
 	if strings.Contains(string(locks.body), `"holders":[{`) {
