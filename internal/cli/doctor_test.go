@@ -88,6 +88,7 @@ var doctorDrills = map[string]struct {
 		d.nodes[2].cutOff.Store(true)
 		time.Sleep(time.Minute)
 		d.finds(2, "warning [serving] n3: …leader")
+		d.shows(d.shell("coord members ls -e n3:7070,n1:7070"), "3 voters, 2 up")
 		d.nodes[2].cutOff.Store(false)
 		time.Sleep(time.Minute)
 	}},
@@ -122,7 +123,7 @@ var doctorDrills = map[string]struct {
 			time.Sleep(time.Minute)
 		}
 		prefer(d.nodes[0], "n1", "m2")
-		d.finds(2, "warning [preferred-leaders] n1: …no voter has: m2\nwarning [preferred-leaders] …different…: m2,n1 on n1; none on n2, n3")
+		d.finds(2, "warning [preferred-leaders] n1: …unknown…: m2\nwarning [preferred-leaders] …different…: m2,n1 on n1; none on n2, n3")
 		for _, n := range d.nodes {
 			prefer(n, "n1", "n2")
 		}

@@ -46,6 +46,9 @@ func listMembers(ctx context.Context, a *command.Invocation, _ []string) error {
 	if err != nil {
 		return command.Failed(err, "list the members")
 	}
+	if !hasMajority(ms) {
+		ms = cmp.Or(askForMajority(ctx, a), ms)
+	}
 	if a.Output == "json" {
 		return a.Out.Encode(ms)
 	}
@@ -81,6 +84,31 @@ func readMembers(ctx context.Context, a *command.Invocation) (*spec.Members, err
 		ms.Members[i].Role, ms.Members[i].Target = cmp.Or(m.Role, "voter"), cmp.Or(m.Target, "voter")
 	}
 	return ms, nil
+}
+
+func hasMajority(ms *spec.Members) bool {
+	voters, up := countVoters(ms)
+	return 2*up > voters
+}
+
+// askForMajority returns the list of any endpoint that sees a majority, or nil. A member that is cut off or stalled takes all
+// others for down.
+func askForMajority(ctx context.Context, a *command.Invocation) *spec.Members {
+	ctx, cancel := context.WithTimeout(ctx, quickProof)
+	defer cancel()
+	answers := make(chan *spec.Members, len(a.Endpoints))
+	for _, endpoint := range a.Endpoints {
+		go func() {
+			ms, _ := command.AskMember(ctx, a.Globals, endpoint, spec.ShowMembers, &spec.None{}) // the first answer stands then
+			answers <- ms
+		}()
+	}
+	for range a.Endpoints {
+		if ms := <-answers; ms != nil && hasMajority(ms) {
+			return ms
+		}
+	}
+	return nil
 }
 
 func roleCell(m *spec.Seat) string {

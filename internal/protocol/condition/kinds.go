@@ -27,8 +27,8 @@ var (
 		Repair: "check the disks of the other members, and whether large packets reach them (MTU)",
 	})
 	PreferredLeader = define(Kind{
-		Name: "preferred-leaders", Severity: Warning, Problem: "preferred-leaders has a name that no voter has",
-		Repair: "correct the option and restart the member; the names are in: coord members ls",
+		Name: "preferred-leaders", Severity: Warning, Problem: "preferred-leaders has a name that is unknown or a learner's",
+		Repair: "name only voters in the option, and restart the member; the voters are in: coord members ls",
 	})
 )
 

@@ -75,6 +75,10 @@ func (r *Report) separated() bool {
 	})
 }
 
+func (r *Report) slowDisks() bool {
+	return slices.ContainsFunc(r.Conditions(), func(c Condition) bool { return c.Name == condition.SlowDisk.Name })
+}
+
 // sayConditions adds the conditions that need a repair. They degrade a healthy cluster.
 func (r *Report) sayConditions() {
 	for _, c := range r.Conditions() {

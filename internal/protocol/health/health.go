@@ -257,6 +257,8 @@ func (r *Report) withoutQuorum(why string) {
 		r.say("%d of %s answer and %d are needed: writes and linearizable reads are refused; %s",
 			r.Up, phrase.Plural(r.Voters, "member"), r.Needed, reads)
 		r.Next = "start " + r.down() + " again"
+	case r.slowDisks():
+		r.say("no majority answers in time, probably because of the disks below")
 	case r.separated():
 		r.say("there is no leader, because the members run but can't connect to each other's peer addresses")
 	default:

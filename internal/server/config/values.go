@@ -213,6 +213,9 @@ func (v list) Set(s string) error {
 	var all []string
 	for part := range strings.SplitSeq(s, ",") {
 		part = strings.TrimSpace(part)
+		if part == "" && strings.Contains(s, ",") {
+			return errors.New("has an empty item")
+		}
 		if err := printable(part); err != nil {
 			return err
 		}
