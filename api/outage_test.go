@@ -376,6 +376,7 @@ func TestAskAgainWithoutFormerMember(t *testing.T) {
 			release := strings.Replace(request, "POST", "DELETE", 1)
 			o.want(201, holder, request)
 			o.stay(s, request+"?wait=9m")
+			o.Partition(o.bad) // or it could still remove the waiter
 			o.Kill(o.bad)
 			o.want(200, holder, release)
 			began := time.Now()

@@ -128,6 +128,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, fast *fastpath.Lis
 	stop := context.AfterFunc(ctx, func() { done <- s.shutdown(srv, fast) })
 	err := accept()
 	if stop() {
+		context.AfterFunc(ctx, s.frontend.StartDraining) // ends the cleanups that wait for the cluster
 		srv.Close()
 		cancel()
 		fast.Wait(recording) // closes its connections
