@@ -99,9 +99,6 @@ func (w *world) fill(m *member) {
 	free := w.rng.Int64N(2 * w.profile.spaceMark())
 	w.note("%v has %d bytes of disk space left", m, free)
 	m.disk.fs.SetFree(free)
-	if l := m.process; l != nil && l.core.Writing() && m.slow != (slowdown{}) {
-		l.lostRoom = true
-	}
 	w.after(w.between(time.Second, 5*time.Second), func() { m.disk.fs.SetFree(-1) })
 }
 

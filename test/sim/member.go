@@ -98,7 +98,6 @@ type process struct {
 	lead     uint64
 
 	installFailed bool
-	lostRoom      bool // the disk was filled while accepted entries waited for a slow write; they may exceed the reserve
 }
 
 // replacement is a received state. It may be wrong.
@@ -311,7 +310,7 @@ func (l *process) failed(err error) {
 		l.w.count.CrashesInWrite++
 	case errors.Is(err, storage.ErrDisk):
 		l.w.count.DiskErrors++
-	case errors.Is(err, storage.ErrNoSpace) && (l.installFailed || l.lostRoom): // Raft can't take back what it has accepted
+	case errors.Is(err, storage.ErrNoSpace) && l.installFailed: // the disk became full after Raft had accepted a snapshot
 		l.w.count.DiskErrors++
 	default:
 		l.w.fail("%v stops: %v", l.m, err)

@@ -58,7 +58,11 @@ func (d *Disk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) 
 		bytes += len(e.GetData()) + replica.EntryCost
 	}
 	d.logged.Add(int64(bytes))
-	return d.Store.Append(hs, entries, sync)
+	err := d.Store.Append(hs, entries, sync)
+	if errors.Is(err, storage.ErrNoSpace) && !errors.Is(err, storage.ErrDisk) {
+		return fmt.Errorf("%w: %w", replica.ErrNoSpace, err)
+	}
+	return err
 }
 
 // Entries reads from the log.

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"runtime/debug"
@@ -115,7 +116,7 @@ func (r *Replica) turn(tick, mayWrite bool) {
 	if d.works() {
 		d.err = r.iterate(tick)
 	}
-	if !d.works() || !mayWrite || !r.core.HasWrite() {
+	if !d.works() || !mayWrite || !r.hasWrite() {
 		return
 	}
 	w := r.takeWrite()
@@ -126,15 +127,16 @@ func (r *Replica) turn(tick, mayWrite bool) {
 	}
 	err := r.write(w)
 	d.lock()
-	d.err = cmp.Or(d.err, err)
 	if d.works() {
-		d.err = r.written()
+		d.err = r.written(w, err)
+	} else if !errors.Is(err, ErrNoSpace) { // a member that stops needn't repeat the write
+		d.err = cmp.Or(d.err, err)
 	}
 }
 
 // release gives up the lock, and reports whether another turn is needed.
 func (r *Replica) release() (more bool) {
-	more = r.driver.err != nil || r.core.HasWrite()
+	more = r.driver.err != nil || r.hasWrite()
 	r.driver.unlock()
 	// A goroutine that couldn't take the lock has added its input before it tried, so this check sees that input.
 	return r.inbox.isDue() || more
@@ -166,6 +168,9 @@ func (r *Replica) run(ctx context.Context) error {
 	defer d.unlock()
 	if err = cmp.Or(err, d.err); err != nil {
 		return err
+	}
+	if r.core.Writing() { // the commit index may be ahead of the log
+		return nil
 	}
 	return r.write(r.core.LastWrite())
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Disk is a data directory. An error ends the member, except ErrNoFiles and those of WriteCheckpoint: after a failed sync, it is
+// Disk is a data directory. An error ends the member, except ErrNoFiles, ErrNoSpace and those of WriteCheckpoint: after a failed sync, it is
 // unknown what the disk contains.
 type Disk interface {
 	// Append writes entries and the hard state to the log. If sync is true, it makes everything durable that was
@@ -99,6 +99,7 @@ type Replica struct {
 	stale   atomic.Pointer[staleness]
 	history *watch.History
 	space   diskSpaceTimer
+	refused *refusedWrite // only for the driving goroutine; nil if there is none
 	done    chan struct{} // closed when the loop has ended
 	jobs    Jobs
 	jobsCtx context.Context
@@ -168,6 +169,9 @@ func (r *Replica) iterate(tick bool) error {
 			r.core.Free(r.opt.Disk.Free())
 		}
 		r.core.Tick()
+		if r.refused != nil && !r.refused.running {
+			r.refused.due = true
+		}
 	}
 	return r.work()
 }

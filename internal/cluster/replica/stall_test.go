@@ -75,3 +75,22 @@ func TestStatusOfABlockedDriver(t *testing.T) {
 		}
 	})
 }
+
+// Another program can take the space that the log was promised. The member then waits for space, and doesn't stop.
+func TestWriteWaitsForSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &gatedDisk{}
+		r, stop, _ := startReplica(t, disk)
+		defer stop()
+		disk.set(func() { disk.err = ErrNoSpace })
+		time.AfterFunc(10*time.Second, func() {
+			if r.Status().Ready {
+				t.Error("the member is ready although it can't write")
+			}
+			disk.set(func() { disk.err = nil })
+		})
+		if res := r.Do(t.Context(), create("/a")); res.Err != nil {
+			t.Error(res.Err)
+		}
+	})
+}

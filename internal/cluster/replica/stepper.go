@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -12,7 +13,7 @@ type Stepper struct {
 	*Replica
 	Core *Core // may be changed only in a function passed to Tell
 
-	wrote *bool // the job of a write has ended
+	ended *func() error // takes the result of a write whose job has ended; points to nil if there is none
 }
 
 // Jobs runs what a replica does beside its loop. If a job returns an error, the member must stop.
@@ -22,14 +23,14 @@ type Jobs interface{ Go(job func() error) }
 // the entries that the core adds to its log, before they are sent, written or applied.
 func (r *Replica) Stepper(jobs Jobs, accepted func([]*raftpb.Entry)) Stepper {
 	r.jobs, r.jobsCtx, r.accepted = jobs, context.Background(), accepted
-	return Stepper{r, r.core, new(bool)}
+	return Stepper{r, r.core, new(func() error)}
 }
 
 // Pending reports whether a Step is needed. Patient inputs need one, because no timer runs for them.
 func (s Stepper) Pending() bool {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
-	return *s.wrote || s.inbox.dueLocked() || !s.inbox.held && s.inbox.counts[patient] > 0
+	return *s.ended != nil || s.inbox.dueLocked() || !s.inbox.held && s.inbox.counts[patient] > 0
 }
 
 // Tell runs a function at the start of a later Step, in the order of the other inputs.
@@ -37,9 +38,9 @@ func (s Stepper) Tell(f func(*Core)) { s.enqueue(f) }
 
 // Step runs one iteration of the loop. If it returns an error, the member must stop.
 func (s Stepper) Step(tick bool) error {
-	if *s.wrote {
-		*s.wrote = false
-		if err := s.written(); err != nil {
+	if ended := *s.ended; ended != nil {
+		*s.ended = nil
+		if err := ended(); err != nil {
 			return err
 		}
 	}
@@ -48,12 +49,15 @@ func (s Stepper) Step(tick bool) error {
 			return err
 		}
 	}
-	if s.core.HasWrite() {
+	if s.hasWrite() {
 		w := s.takeWrite()
 		s.jobs.Go(func() error {
 			err := s.write(w)
-			*s.wrote = err == nil
-			return err
+			if err != nil && !errors.Is(err, ErrNoSpace) {
+				return err
+			}
+			*s.ended = func() error { return s.written(w, err) }
+			return nil
 		})
 	}
 	return nil

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"time"
@@ -8,10 +9,27 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 )
 
-// takeWrite begins the core's next write. The caller must be driving.
+// ErrNoSpace is the error of Disk.Append after which the call can be repeated.
+var ErrNoSpace = errors.New("the log has no space")
+
+// refusedWrite is a write for which the disk had no space, although it had promised that: another program has taken the space
+// since. Raft can't take back the entries, so the write is repeated on every tick. To the core, the disk has stalled.
+type refusedWrite struct {
+	core.Write
+	due, running bool
+}
+
+// hasWrite reports whether takeWrite may be called. The caller must be driving.
+func (r *Replica) hasWrite() bool { return r.core.HasWrite() || r.refused != nil && r.refused.due }
+
+// takeWrite begins the next write. The caller must be driving.
 func (r *Replica) takeWrite() core.Write {
-	w := r.core.TakeWrite()
 	r.space.used = true
+	if r.refused != nil {
+		r.refused.due, r.refused.running = false, true
+		return r.refused.Write
+	}
+	w := r.core.TakeWrite()
 	r.tellInbox()
 	return w
 }
@@ -58,8 +76,20 @@ func (r *Replica) append(w core.Write) error {
 	return nil
 }
 
-// written ends the write. The caller must be driving.
-func (r *Replica) written() error {
+// written takes the result of a write. The caller must be driving.
+func (r *Replica) written(w core.Write, err error) error {
+	if errors.Is(err, ErrNoSpace) {
+		if r.refused == nil {
+			r.opt.Logger.Warn("couldn't write to the log; trying again until the disk has space", "error", err)
+		}
+		w.Install, w.Discard = nil, nil // these came before the append
+		r.refused = &refusedWrite{Write: w}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r.refused = nil
 	r.watch.now = time.Time{}
 	r.core.SetClock(r.opt.Now())
 	r.core.Persisted()
