@@ -70,7 +70,8 @@ func (e *engine) checkSilence(now time.Time) (probe bool, next time.Time) {
 		ask = min(ask, waitingSilence)
 	}
 	if !e.probed.After(heard) {
-		if next = heard.Add(ask); now.Before(next) {
+		next = heard.Add(ask)
+		if now.Before(next) {
 			return false, next
 		}
 		e.probed = now

@@ -119,7 +119,8 @@ func (s *conn) expectNoNode(h *hosted) {
 	}
 	s.sleep(s.w.between(0, time.Second)) // for a write that is still on its way
 	holders, waiters, err := lock.Own(s.ctx, s, hostedDir)
-	if s.expects(err, op.SessionExpired); len(holders)+len(waiters) > 0 {
+	s.expects(err, op.SessionExpired)
+	if len(holders)+len(waiters) > 0 {
 		s.w.fail("client %d has hung up, but %v still holds %v and waits with %v", s.client.id, s.id, holders, waiters)
 	}
 }
@@ -211,7 +212,8 @@ func (h *hosted) Do(_ context.Context, o op.Op) (*op.Result, error) {
 
 func (h *hosted) Read(_ context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
 	var res *op.Result
-	if ro.MinZxid = max(ro.MinZxid, h.seen); !h.l.dead {
+	ro.MinZxid = max(ro.MinZxid, h.seen)
+	if !h.l.dead {
 		res = h.ask(o, ro)
 	}
 	switch {

@@ -58,7 +58,8 @@ func (c *Caller) translateACLs(o op.Op) {
 }
 
 func (c *Caller) translate(list []op.ACL) []op.ACL {
-	if list = certid.Translate(list); len(c.aliases) == 0 || len(list) > op.MaxACLEntries { // a longer list is refused anyway, and would take quadratic time
+	list = certid.Translate(list)
+	if len(c.aliases) == 0 || len(list) > op.MaxACLEntries { // a longer list is refused anyway, and would take quadratic time
 		return list
 	}
 	own := slices.DeleteFunc(c.Own(), func(id op.Identity) bool { return id.ID == "" })
