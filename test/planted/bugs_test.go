@@ -197,14 +197,14 @@ var bugs = []bug{
 			e.leave()
 			e.deadline -= 2 // one tick is added to what was promised
 			t.place(e)`},
-	}, ""},
+	}, "session"},
 	{"expiry-early-10", "after a change of leader, sessions expire half a second early", []edit{
 		{"session/tracker.go", `t.Changed(s.Session, s.Epoch, s.Timeout)`, `t.Changed(s.Session, s.Epoch, s.Timeout)
 			e := t.sessions[s.Session]
 			e.leave()
 			e.deadline -= 11
 			t.place(e)`},
-	}, ""},
+	}, "session"},
 	{"expiry-no-round", "a leader also expires sessions that became due after the start of the round that confirms it", []edit{
 		{"internal/cluster/replica/core/keepalives.go", `l.tracker.Due(r.began, expiryBatch)`, `l.tracker.Due(l.tracker.Now(), expiryBatch)`},
 	}, "internal/cluster/replica/..."},
