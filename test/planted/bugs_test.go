@@ -18,7 +18,7 @@ var bugs = []bug{
 	}, "internal/cluster/vfs"},
 	{"log-room", "a member accepts entries although a full disk has no space for them", []edit{
 		{"internal/cluster/storage/space.go", `return max(room, (spare-capacity/16)/2, 0)`, `return max(room, spare, math.MaxInt64)`},
-	}, "internal/cluster/member"},
+	}, "internal/cluster/storage"},
 	{"os-no-syncdir", "the real file system's SyncDir does nothing", []edit{
 		{"internal/cluster/vfs/os_unix.go", `return d.Sync()`, `return nil`},
 	}, "internal/cluster/vfs"},

@@ -153,6 +153,12 @@ func TestLogRoomCountsNewFiles(t *testing.T) {
 	if room := s.LogRoom(); room < 400<<20 {
 		t.Errorf("the log has room for %d bytes, although 1 GiB is free", room)
 	}
+	d.mem.SetFree(0)
+	_, err = s.Free()
+	must(t, err)
+	if room := s.LogRoom(); room > d.segment {
+		t.Errorf("the log has room for %d bytes on a full disk, more than its file", room)
+	}
 }
 
 func TestStatsAndObserver(t *testing.T) {
