@@ -38,7 +38,7 @@ type cachingDisk struct {
 	lying   bool
 
 	slowness atomic.Int64 // least time of a flush
-	delayed  atomic.Int64 // number of flushes that have begun with the current slowness
+	delayed  atomic.Int64 // 1 if a flush has waited for the current slowness
 }
 
 func (d *cachingDisk) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
@@ -89,10 +89,10 @@ func (d *cachingDisk) Write(_ context.Context, _ fs.FileHandle, p []byte, off in
 }
 
 func (d *cachingDisk) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
-	d.delayed.Add(1)
 	began := time.Now()
 	time.Sleep(flushTime)
 	for time.Since(began) < time.Duration(d.slowness.Load()) { // which may change meanwhile
+		d.delayed.Store(1)
 		time.Sleep(5 * time.Millisecond)
 	}
 	d.mu.Lock()
@@ -129,7 +129,7 @@ func (d *cachingDisk) obey(command string) {
 	clear(d.durable)
 }
 
-// serveDisk serves the file dir/disk, and answers each command on standard input with the number of delayed flushes. It needs a
+// serveDisk serves the file dir/disk, and answers each command on standard input with 1 if a flush was delayed, else 0. It needs a
 // process of its own: one that waits for its own file system can't be killed.
 func serveDisk(dir string) error {
 	d, root := &cachingDisk{pages: map[int64]*page{}, durable: map[int64]*page{}}, new(fs.Inode)

@@ -66,15 +66,17 @@ func (c *collector) without(f func(), machines ...*machine) {
 		before[m], c.disks[m] = c.disks[m], nil
 	}
 	c.mu.Unlock()
-	f()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for m, at := range before {
-		if _, err := os.Stat(at.file); err != nil {
-			at = new(position)
+	defer func() { // also after a violation, or the end of the log would be missing, and look like lost writes
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for m, at := range before {
+			if _, err := os.Stat(at.file); err != nil {
+				at = new(position)
+			}
+			c.disks[m] = at
 		}
-		c.disks[m] = at
-	}
+	}()
+	f()
 }
 
 func (c *collector) collectLocked() {
