@@ -100,7 +100,8 @@ func TestScenariosInClosedCluster(t *testing.T) {
 			return tls.Dial("tcp", server.Listener.Addr().String(), server.Client().Transport.(*http.Transport).TLSClientConfig)
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			if ended = ended || others.MatchString(d.Input+d.Expected); ended {
+			ended = ended || others.MatchString(d.Input+d.Expected)
+			if ended {
 				return d.Expected
 			}
 			first, rest, _ := strings.Cut(d.Input, "\n")
@@ -155,7 +156,8 @@ func TestRevocation(t *testing.T) {
 // readToEnd sends a request with a method, a URL and an Accept header.
 func (f *fixture) readToEnd(token string, request []string) string {
 	req, _ := http.NewRequest(request[0], "http://"+f.addr+request[1], nil)
-	if req.Header.Set("Accept", request[2]); token != "" {
+	req.Header.Set("Accept", request[2])
+	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	var body []byte
@@ -177,7 +179,8 @@ func TestRunningWatchObeysNewRule(t *testing.T) {
 	f.converse(conn, `{"id":2,"op":"watch","path":"/","recursive":true}`)
 	f.administer(&op.RemoveRule{Path: "/a"}, &op.Create{Path: "/a"}, &op.Create{Path: "/b"})
 	for got := ""; !strings.Contains(got, `"/b"`); {
-		if got = f.converse(conn, ""); strings.Contains(got, `"/a"`) {
+		got = f.converse(conn, "")
+		if strings.Contains(got, `"/a"`) {
 			t.Fatal(got)
 		}
 	}

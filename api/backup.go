@@ -44,7 +44,8 @@ func (c *call) sendBackup() error {
 	h := c.w.Header()
 	h["Content-Type"], h["Content-Disposition"] = octets, attachment
 	h.Set("Cache-Control", "no-store")
-	if c.replied = true; c.r.Method == http.MethodHead {
+	c.replied = true
+	if c.r.Method == http.MethodHead {
 		return nil
 	}
 	// The record comes first, because a download that breaks off has revealed data too.

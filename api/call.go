@@ -177,7 +177,8 @@ func (c *call) finish(err error) op.Code {
 		level = slog.LevelError
 	}
 	c.s.log.Log(c.r.Context(), level, "a request failed", "request", c.id(), "op", c.routeName(), "code", e.Code.String(), "error", err)
-	if c.broken = c.replied; c.broken {
+	c.broken = c.replied
+	if c.broken {
 		return e.Code
 	}
 	return c.writeProblem(err)
@@ -221,7 +222,8 @@ func (c *call) find() (allowed string, err error) {
 		c.route = c.s.routes[c.match.Info]
 		return "", nil
 	}
-	if c.match = c.consoleRoute(); c.match != nil {
+	c.match = c.consoleRoute()
+	if c.match != nil {
 		return "", nil
 	}
 	if e, ok := errors.AsType[*problem.Error](err); ok && e.Allow != "" {
@@ -244,7 +246,8 @@ func (c *call) readBody() error {
 	if err != nil {
 		return err
 	}
-	if limit = min(limit, c.s.frontend.Bodies.Alone()); c.r.ContentLength > limit {
+	limit = min(limit, c.s.frontend.Bodies.Alone())
+	if c.r.ContentLength > limit {
 		return tooLarge(c.r.ContentLength, limit)
 	}
 	if err := c.s.frontend.Uploads.Take(c.who.Client, 1); err != nil {

@@ -22,7 +22,8 @@ func (f *fixture) holder(commonNames ...string) func(method, target, body, want 
 		f.t.Helper()
 		w, r := httptest.NewRecorder(), httptest.NewRequest(method, "https://localhost"+target, strings.NewReader(body))
 		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{c}, VerifiedChains: [][]*x509.Certificate{{c}}}
-		if f.s.Handler().ServeHTTP(w, r); !strings.Contains(w.Body.String(), want) {
+		f.s.Handler().ServeHTTP(w, r)
+		if !strings.Contains(w.Body.String(), want) {
 			f.t.Errorf("%.20s: %s %s: want %s: %s", commonNames, method, target, want, w.Body)
 		}
 	}

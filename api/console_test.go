@@ -51,7 +51,8 @@ func (c consoleConn) ask(account, request string, fields ...string) (a consoleAn
 	c.WriteMessage(websocket.TextMessage, fmt.Appendf(line, "\n%s", parts[2]))
 	_, message, err := c.ReadMessage()
 	first, body, _ := strings.Cut(string(message), "\n")
-	if a.Body = body; err != nil || json.Unmarshal([]byte(first), &a) != nil {
+	a.Body = body
+	if err != nil || json.Unmarshal([]byte(first), &a) != nil {
 		c.t.Fatalf("%.100s: %q, %v", request, message, err)
 	}
 	return a
@@ -243,7 +244,8 @@ func TestConsoleFind(t *testing.T) {
 			Next *struct{ Name, From string }
 		}
 		json.Unmarshal([]byte(c.want(200, "eve", "GET /ui/views/find?filter=needle"+from).Body), &page)
-		if found = append(found, fmt.Sprint(page.Rows)); page.Next == nil {
+		found = append(found, fmt.Sprint(page.Rows))
+		if page.Next == nil {
 			break
 		}
 		from = "&name=" + page.Next.Name + "&from=" + page.Next.From
@@ -288,7 +290,8 @@ func TestConsoleEventTimes(t *testing.T) {
 	c.want(201, "", "PUT /v1/nodes/a")
 	c.want(200, "", "DELETE /v1/nodes/a")
 	a := c.ask("", "GET /ui/views/events?name=/&since="+events.Next)
-	if json.Unmarshal([]byte(a.Body), &events); len(events.Rows) != 2 || events.Rows[0].Time == 0 || events.Rows[1].Time == 0 {
+	json.Unmarshal([]byte(a.Body), &events)
+	if len(events.Rows) != 2 || events.Rows[0].Time == 0 || events.Rows[1].Time == 0 {
 		t.Error(a.Body)
 	}
 }

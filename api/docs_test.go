@@ -197,7 +197,8 @@ func (c *curl) option(name, value string) {
 		r.SetBasicAuth(user, password)
 		c.headers = append(c.headers, "Authorization: "+r.Header.Get("Authorization"))
 	default:
-		if c.body = value; c.method == "GET" {
+		c.body = value
+		if c.method == "GET" {
 			c.method = "POST"
 		}
 	}

@@ -41,7 +41,8 @@ func (c *call) export(in *spec.Export) error {
 	format := treefile.Format(cmp.Or(in.Format, "json"))
 	h := c.w.Header()
 	h["Content-Type"], h["Content-Disposition"] = []string{"application/" + string(format)}, attachment
-	if c.replied = true; c.r.Method == http.MethodHead {
+	c.replied = true
+	if c.r.Method == http.MethodHead {
 		return nil
 	}
 	start := c.s.now()

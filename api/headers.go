@@ -131,7 +131,8 @@ func (c *call) key(session op.SessionID) *op.Key {
 
 // setKeyed records whether the request has a key, and sets the header that says how long the key is kept.
 func (c *call) setKeyed(key *op.Key) {
-	if c.keyed = key != nil; c.keyed {
+	c.keyed = key != nil
+	if c.keyed {
 		window := handler.StateLimits(c.r.Context(), c.s.backend).KeyWindow
 		c.setHeader("Coord-Idempotency-Window", strconv.FormatInt(int64(window/time.Second), 10))
 	}

@@ -82,7 +82,8 @@ func (f *fixture) until(t *testing.T, target, text string) {
 	t.Helper()
 	var r *response
 	for end := time.Now().Add(wsPatience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if r = f.send("GET", target, ""); strings.Contains(string(r.body), text) {
+		r = f.send("GET", target, "")
+		if strings.Contains(string(r.body), text) {
 			return
 		}
 	}

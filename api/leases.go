@@ -88,7 +88,8 @@ func (c *call) renew(ids []op.SessionID) ([]renewal, error) {
 	all, answered, done := make([]renewal, n), new(atomic.Int64), make(chan struct{})
 	for i, id := range ids {
 		answer := func(ttl time.Duration, err error) {
-			if all[i] = (renewal{ttl, err}); answered.Add(1) == n {
+			all[i] = (renewal{ttl, err})
+			if answered.Add(1) == n {
 				pool.Give(client, n)
 				close(done)
 			}

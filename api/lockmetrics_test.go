@@ -105,7 +105,8 @@ func TestDeliveryTimes(t *testing.T) {
 			return metric(t, b.s, "coord_watch_delivery_duration_seconds{}")
 		}
 		b.write(set("/a", "1"))
-		if b.ask("/v1/watch/a?since=0").body(); measured() != 0 {
+		b.ask("/v1/watch/a?since=0").body()
+		if measured() != 0 {
 			t.Error("an event was measured that happened before the watch")
 		}
 		c := b.events("/v1/watch/a")
@@ -121,7 +122,8 @@ func TestDeliveryTimes(t *testing.T) {
 		b.write(set("/a", "2"))
 		c.message()
 		next[*frame.Events](ws)
-		if <-answer; measured() != 3 {
+		<-answer
+		if measured() != 3 {
 			t.Errorf("%v deliveries were measured", measured())
 		}
 		ws.ws.Close()

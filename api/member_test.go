@@ -313,7 +313,8 @@ func (m *member) KeepAliveLater(id op.SessionID, done func(error), timeout func(
 	m.ViewLater(op.ReadOptions{Level: op.Linearizable}, func(v *fsm.View, _ op.ReadInfo, err error) {
 		var s fsm.Session
 		if alive := false; err == nil {
-			if s, alive = v.Session(id); !alive {
+			s, alive = v.Session(id)
+			if !alive {
 				err = &op.Error{Code: op.SessionExpired}
 			}
 		}

@@ -23,7 +23,8 @@ func TestHoldBarrier(t *testing.T) {
 	b.conn.Close()
 	r := <-done
 	var in struct{ Session, Secret string }
-	if json.Unmarshal(r.body, &in); r.StatusCode != 201 || in.Secret == "" {
+	json.Unmarshal(r.body, &in)
+	if r.StatusCode != 201 || in.Secret == "" {
 		t.Fatalf("%s %s", r.Status, r.body)
 	}
 	r = f.must("POST", "/v1/barriers/step/leave", "", "Coord-Session: "+in.Session, "Coord-Session-Secret: "+in.Secret)
@@ -109,7 +110,8 @@ func TestLargeItem(t *testing.T) {
 	f.must("POST", "/v1/queues/jobs/items", data)
 	var in struct{ Data string }
 	r := f.must("POST", "/v1/queues/jobs/receive?ttl=30s", "")
-	if json.Unmarshal(r.body, &in); in.Data != data {
+	json.Unmarshal(r.body, &in)
+	if in.Data != data {
 		t.Errorf("received %.100s", r.body)
 	}
 }
@@ -134,7 +136,8 @@ func TestOnceLease(t *testing.T) {
 	begin()
 	first := in
 	f.must("PUT", first.Renew, "", "Coord-Session-Secret: "+first.Secret)
-	if begin(); in.Begun || in.State != "running" {
+	begin()
+	if in.Begun || in.State != "running" {
 		t.Errorf("beside a run: %+v", in)
 	}
 	if list := f.must("GET", "/v1/sessions", ""); strings.Count(string(list.body), `"id":`) != 1 {
@@ -146,11 +149,13 @@ func TestOnceLease(t *testing.T) {
 		t.Errorf("after the end of a lease: %+v", in)
 	}
 	finish("fail")
-	if begin(); !in.Begun {
+	begin()
+	if !in.Begun {
 		t.Errorf("after a failure: %+v", in)
 	}
 	finish("end?status=ok")
-	if begin(); in.Begun || in.State != "done" {
+	begin()
+	if in.Begun || in.State != "done" {
 		t.Errorf("after a run: %+v", in)
 	}
 	f.until(t, "/v1/sessions", `"sessions":[]`)

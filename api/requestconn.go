@@ -133,7 +133,8 @@ func (x *requestConn) nextKey() *op.Key {
 // Read reads from the connection's state if it is new enough, otherwise from a newer one.
 func (x *requestConn) Read(_ context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
 	v := x.state
-	if ro.MinZxid = max(ro.MinZxid, x.wrote); v == nil || v.Zxid() < ro.MinZxid {
+	ro.MinZxid = max(ro.MinZxid, x.wrote)
+	if v == nil || v.Zxid() < ro.MinZxid {
 		var err error
 		if v, _, err = x.c.viewAt(ro); err != nil {
 			return nil, err

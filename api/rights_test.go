@@ -40,7 +40,8 @@ func TestRights(t *testing.T) {
 	covered := map[string]bool{spec.WebSocket.ID: true, "": true}
 	for line := range strings.Lines(string(text)) {
 		first, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
-		switch rest = strings.TrimSpace(rest); first {
+		rest = strings.TrimSpace(rest)
+		switch first {
 		case "", "#":
 		case "=":
 			row = rightsRow{paths: strings.Fields(rest)}

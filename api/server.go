@@ -63,7 +63,8 @@ func New(c Config) (*Server, error) {
 	if c.Backend == nil || c.Name == "" {
 		panic("api: Config needs a Backend and a Name")
 	}
-	if c = c.withDefaults(); c.Guard == nil {
+	c = c.withDefaults()
+	if c.Guard == nil {
 		c.Guard = NewGuard(c)
 	}
 	s := &Server{

@@ -66,7 +66,8 @@ func (x *sessionConn) Wrote(z op.Zxid) { x.saw(z) }
 
 // saw records the position of a state that the answer shows.
 func (x *sessionConn) saw(z op.Zxid) {
-	if x.seen = max(x.seen, z); !x.c.replied {
+	x.seen = max(x.seen, z)
+	if !x.c.replied {
 		x.c.setZxid(x.seen)
 	}
 }

@@ -85,7 +85,8 @@ func (w *watching) follow() error {
 			return err
 		}
 		stale, changed := w.c.s.frontend.Stale()
-		if quiet, ending = false, stale != nil; ending {
+		quiet, ending = false, stale != nil
+		if ending {
 			continue
 		}
 		select {

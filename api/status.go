@@ -56,7 +56,8 @@ func (c *statusCache) at(s *Server, now time.Time) *agedStatus {
 
 func (s *Server) newStatus() *agedStatus {
 	a := &agedStatus{status: s.backend.Status(), at: s.now()}
-	if a.leader = handler.MemberName(&a.status, a.status.Leader); a.leader != "" {
+	a.leader = handler.MemberName(&a.status, a.status.Leader)
+	if a.leader != "" {
 		a.header = []string{a.leader}
 	}
 	a.leads = a.leader == s.name

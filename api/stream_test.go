@@ -141,7 +141,8 @@ func (c *conversation) message() string {
 		if err != nil {
 			c.b.Fatal(err)
 		}
-		if line = strings.TrimSuffix(line, "\n"); line == "" {
+		line = strings.TrimSuffix(line, "\n")
+		if line == "" {
 			return strings.Join(lines, " | ")
 		}
 		lines = append(lines, line)

@@ -78,7 +78,8 @@ const lastEventID = "Last-Event-ID"
 // with its original URL.
 func (c *call) newWatching(in *spec.Watching, sse bool) *watching {
 	w := &watching{c: c, filter: watch.Filter{Path: in.Path, Scope: in.Scope(), Auth: c.who.Auth}}
-	if w.initial = in.Initial; in.Since != nil {
+	w.initial = in.Initial
+	if in.Since != nil {
 		w.from, w.since = "since", *in.Since
 	}
 	if id := c.header("Last-Event-Id"); sse && id != "" {

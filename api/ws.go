@@ -72,7 +72,8 @@ func (c *call) authenticateBearer() error {
 		}
 		if !spec.IsToken(text) {
 			plain, err := base64.RawURLEncoding.Strict().DecodeString(text)
-			if text = string(plain); err != nil || !utf8.Valid(plain) {
+			text = string(plain)
+			if err != nil || !utf8.Valid(plain) {
 				c.s.metrics.AuthFailed("bad_credentials")
 				return op.Errorf(op.Unauthenticated,
 					"%s must be followed by a token, or by a user name, a colon and a password as base64url without padding", wsBearer)

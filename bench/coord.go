@@ -179,7 +179,8 @@ func (c *coordConn) decodeAnswer() error {
 			if x.Result.Err != nil {
 				return fmt.Errorf("%w", x.Result.Err)
 			}
-			if c.reply = x; x.Result.Rank == nil {
+			c.reply = x
+			if x.Result.Rank == nil {
 				c.answered++
 			}
 			return nil

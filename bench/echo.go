@@ -80,7 +80,8 @@ type echoConn struct {
 }
 
 func (c *echoConn) put(kind byte) error {
-	if c.request[0] = kind; kind == echoDurable {
+	c.request[0] = kind
+	if kind == echoDurable {
 		copy(c.request[1:], newValue())
 	}
 	_, err := c.out.Write(c.request[:])

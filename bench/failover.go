@@ -223,7 +223,8 @@ func (r *retrying) do(o operation, i int) (err error) {
 		}
 		late := time.AfterFunc(patience+r.slack, r.c.close)
 		err = once(r.c, o, i)
-		if late.Stop(); err == nil {
+		late.Stop()
+		if err == nil {
 			return nil
 		}
 		r.close()

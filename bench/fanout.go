@@ -93,7 +93,8 @@ func (s *service) fan(conns, watches int, in window) result {
 					a.err <- err
 					return
 				}
-				if c.unread = rest; kind == frame.KindEvents {
+				c.unread = rest
+				if kind == frame.KindEvents {
 					a.told(1) // the next change waits for this one
 				}
 			}

@@ -246,7 +246,8 @@ func loop(c conn, w workload, self int, until time.Time) (r result) {
 				return fail(err)
 			}
 			now := time.Now()
-			if r.ops++; len(r.waits) < 100_000 {
+			r.ops++
+			if len(r.waits) < 100_000 {
 				r.waits = append(r.waits, now.Sub(sent[0]))
 			}
 			sent = slices.Delete(sent, 0, 1)

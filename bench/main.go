@@ -82,7 +82,8 @@ func main() {
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
 	childOf := flag.String("child", "", "run as echo, net/http or greedy; used by this program itself")
 	listen := flag.String("listen", "", "address of the server, for -child")
-	if flag.Parse(); *port {
+	flag.Parse()
+	if *port {
 		b.selectPort()
 	}
 	var err error

@@ -115,7 +115,8 @@ func (b *bench) checkPeers() error {
 			return err
 		}
 		err = s.checkLogs(true)
-		if s.stop(); err != nil {
+		s.stop()
+		if err != nil {
 			return err
 		}
 	}

@@ -160,7 +160,8 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 	case "echo", "net/http":
 		self, _ := os.Executable()
 		cmd := exec.Command(self, "-child", name, "-listen", addr)
-		if cmd.Dir = dir; name == "echo" {
+		cmd.Dir = dir
+		if name == "echo" {
 			for n := 1; i == 0 && n < len(all); n++ {
 				cmd.Args = append(cmd.Args, loopback(all[n].client))
 			}

@@ -93,7 +93,8 @@ func connections(x idler, n int) (held, error) {
 		wg.Go(func() {
 			for i := k; i < n && errs[k] == nil; i += len(errs) {
 				var s idleSession
-				if s, errs[k] = x.idle(i, sessionTimeout); errs[k] == nil {
+				s, errs[k] = x.idle(i, sessionTimeout)
+				if errs[k] == nil {
 					sessions[i] = s
 				}
 			}

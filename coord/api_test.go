@@ -342,7 +342,8 @@ func take(t *testing.T, c *coord.Client, path string, n int, opts ...coord.Watch
 		if ev.More {
 			s += " …"
 		}
-		if got = append(got, s); len(got) == n {
+		got = append(got, s)
+		if len(got) == n {
 			break
 		}
 	}

@@ -150,10 +150,12 @@ func TestSameKey(t *testing.T) {
 		}
 		return keys
 	}
-	if add(); len(keys()) != 1 || keys()[""] {
+	add()
+	if len(keys()) != 1 || keys()[""] {
 		t.Errorf("keys of one write: %v", keys())
 	}
-	if add(); len(keys()) != 2 {
+	add()
+	if len(keys()) != 2 {
 		t.Errorf("keys of two writes: %v", keys())
 	}
 }

@@ -150,7 +150,8 @@ func (e *engine) takeItem(s *subscription) (it item, ok bool, err error) {
 	}
 	it = s.items[0]
 	s.items[0] = item{}
-	if s.items = s.items[1:]; len(s.items) == 0 {
+	s.items = s.items[1:]
+	if len(s.items) == 0 {
 		s.items = nil
 		s.resume()
 	}

@@ -330,7 +330,8 @@ func (c *Cache) put(path string, n *CachedNode) {
 	parent := op.Parent(path)
 	if n == nil {
 		delete(c.nodes, path)
-		if delete(c.children[parent], path); len(c.children[parent]) == 0 {
+		delete(c.children[parent], path)
+		if len(c.children[parent]) == 0 {
 			delete(c.children, parent)
 		}
 		return

@@ -72,7 +72,8 @@ func (m *treeModel) put(path string, size int, hide bool) op.Op {
 		return m.put(op.Parent(path), size, hide)
 	}
 	create := &op.Create{Path: path, Data: data, ACL: op.OpenACL}
-	if m.nodes[path] = digest(data); hide && path != "/t" {
+	m.nodes[path] = digest(data)
+	if hide && path != "/t" {
 		create.ACL, m.hidden[path] = ownACL, true
 	}
 	return create
@@ -156,12 +157,14 @@ func cacheAgainstModel(w *clustertest.World, seed uint64) {
 			if old, had := replayed[x.Path]; had != (x.Old != nil) || had && old != digest(x.Old.Data) {
 				w.Errorf("the old node of %s isn't the one that was reported before", x.Path)
 			}
-			if delete(replayed, x.Path); x.New != nil {
+			delete(replayed, x.Path)
+			if x.New != nil {
 				replayed[x.Path] = digest(x.New.Data)
 			}
 		}
 		nodes, at := cached(c, "/t")
-		if seen = append(seen, moment{at, c.AsOf(), nodes}); !maps.Equal(nodes, replayed) {
+		seen = append(seen, moment{at, c.AsOf(), nodes})
+		if !maps.Equal(nodes, replayed) {
 			w.Errorf("at %d, the changes don't lead to the state", at)
 		}
 		if slow.IntN(20) == 0 {
@@ -339,7 +342,8 @@ func TestPausedWatchEnds(t *testing.T) {
 		defer cancel()
 		var last error
 		for event, err := range client.Watch(ctx, "/a", coord.WithInitial()) {
-			if last = err; event.Type != coord.Bookmark {
+			last = err
+			if event.Type != coord.Bookmark {
 				continue
 			}
 			for range 2 {

@@ -188,7 +188,8 @@ func WithACL(acl ...ACL) CreateOption {
 type ttlOption time.Duration
 
 func (d ttlOption) applyCreate(w *writing) {
-	if w.create.TTL = time.Duration(d); w.create.Kind != op.Ephemeral {
+	w.create.TTL = time.Duration(d)
+	if w.create.Kind != op.Ephemeral {
 		w.create.Kind = op.TTL
 	}
 }

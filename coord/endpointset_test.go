@@ -44,7 +44,8 @@ func TestRoundsResolve(t *testing.T) {
 	addrs = []string{"10.0.0.3"}
 	f.learn([]string{"http://10.0.0.4:7070", "http://10.0.0.4:7070", "nonsense://", "http://members"})
 	list, _ := tried("")
-	if slices.Sort(list[:2]); !slices.Equal(list, []string{"10.0.0.3:7070", "192.0.2.9:7070", "10.0.0.4:7070"}) {
+	slices.Sort(list[:2])
+	if !slices.Equal(list, []string{"10.0.0.3:7070", "192.0.2.9:7070", "10.0.0.4:7070"}) {
 		t.Errorf("it tries %q", list)
 	}
 }

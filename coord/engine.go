@@ -363,7 +363,8 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 		e.watchExpiry()
 		e.tellPhase()
 	}
-	if e.refusedAt = (time.Time{}); !e.p.busy() {
+	e.refusedAt = (time.Time{})
+	if !e.p.busy() {
 		e.served()
 	}
 	if isOpen(e.joined) {
@@ -403,7 +404,8 @@ func (e *engine) serve(l transport) {
 func (e *engine) detach(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.link = nil; e.ended != nil {
+	e.link = nil
+	if e.ended != nil {
 		return
 	}
 	e.failures++

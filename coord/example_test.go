@@ -183,7 +183,8 @@ func ExampleClient_Watch_resume() {
 		if !event.More { // the whole transaction has come
 			position = event.Zxid
 		}
-		if jobs++; jobs == 2 {
+		jobs++
+		if jobs == 2 {
 			break
 		}
 	}

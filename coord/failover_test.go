@@ -193,7 +193,8 @@ func TestWatchAcrossKills(t *testing.T) {
 			if ev.Version != next {
 				t.Fatalf("after version %d comes %d", next-1, ev.Version)
 			}
-			if next++; next > changes {
+			next++
+			if next > changes {
 				break
 			}
 		}

@@ -217,7 +217,8 @@ func (s *service) handle(l *fakeLink, f frame.Frame) {
 			l.close()
 			return
 		}
-		if s.ended = true; s.chance(5 * s.cutAfter) {
+		s.ended = true
+		if s.chance(5 * s.cutAfter) {
 			l.close()
 			return
 		}

@@ -97,7 +97,8 @@ func TestSessionWritesAbandoned(t *testing.T) {
 func (s *service) expect(t *testing.T, path string, err error) {
 	var e *Error
 	n := count(s.paths(), path)
-	switch errors.As(err, &e); {
+	errors.As(err, &e)
+	switch {
 	case err == nil && n != 1:
 		t.Errorf("%s was acknowledged and stands %d times", path, n)
 	case err == nil:
@@ -176,7 +177,8 @@ func TestWatchMissesNothing(t *testing.T) {
 			if ev.Path != name(0, i) || ev.Zxid != Zxid(101+i) {
 				t.Fatalf("change %d is %s", i, ev)
 			}
-			if i++; i == changes {
+			i++
+			if i == changes {
 				break
 			}
 			if i%500 == 0 {
@@ -240,7 +242,8 @@ func TestWatchInitial(t *testing.T) {
 			case ev.Path != name(0, i) || (ev.Type == Present) != (i < before):
 				t.Fatalf("event %d is %s", i, ev)
 			}
-			if i++; i == before+after {
+			i++
+			if i == before+after {
 				break
 			}
 		}

@@ -22,7 +22,8 @@ type lossyConn struct {
 
 func (c *lossyConn) Write(b []byte) (int, error) {
 	if c.writes.Add(1) == 2 {
-		if c.broken.Store(true); !c.arrives {
+		c.broken.Store(true)
+		if !c.arrives {
 			return len(b), nil
 		}
 	}
@@ -73,7 +74,8 @@ func TestKeeperWithIdentity(t *testing.T) {
 		time.AfterFunc(time.Minute, func() { w.Cluster.Resume(0) }) // virtual
 		runs := 0
 		err := w.Client.Keeper(nil, coord.Identity("worker", secret)).Run(ctx, func(ctx context.Context, s *coord.Session, _ func()) error {
-			if runs++; runs == 1 {
+			runs++
+			if runs == 1 {
 				w.Cluster.PauseSession(s.ID())
 				<-ctx.Done()
 			}

@@ -92,7 +92,8 @@ func (e *engine) forgetPosition(err *op.Error) {
 func (e *engine) follow(v verdict, r *op.Result) error {
 	switch v {
 	case move:
-		if e.whyLeaving = fmt.Errorf("%w: %w", errLeft, r.Err); e.leaving.IsZero() {
+		e.whyLeaving = fmt.Errorf("%w: %w", errLeft, r.Err)
+		if e.leaving.IsZero() {
 			return e.whyLeaving
 		}
 		return nil // after Goaway, further answers may say that writes had no effect

@@ -115,7 +115,8 @@ func (k *keeping) outage(begin, end func()) {
 	begin()
 	k.expect(coord.ErrSessionExpired)
 	end()
-	if k.expect(nil); k.node().Stat.EphemeralOwner == before {
+	k.expect(nil)
+	if k.node().Stat.EphemeralOwner == before {
 		k.Error("the node is that of the lost session")
 	}
 }
@@ -162,8 +163,9 @@ func TestKeepInReplacedCluster(t *testing.T) {
 		k := keptThings["instance"].start(t, client)
 		k.expect(nil)
 		replace()
-		client.Sync(t.Context())                                           // it may fail, because it is the first to find the new cluster
-		if time.Sleep(time.Minute); k.node() == nil || len(k.result) > 0 { // virtual
+		client.Sync(t.Context()) // it may fail, because it is the first to find the new cluster
+		time.Sleep(time.Minute)
+		if k.node() == nil || len(k.result) > 0 { // virtual
 			t.Error("the new cluster doesn't have the instance")
 		}
 	})
@@ -185,7 +187,8 @@ func TestShutdown(t *testing.T) {
 		for _, name := range names {
 			clustertest.Must(lock.New(w.Session(), name).TryLock(w.Context()))
 		}
-		if k.c = w.Client; k.node() != nil {
+		k.c = w.Client
+		if k.node() != nil {
 			w.Error("the member is still there")
 		}
 		if err := <-k.result; !errors.Is(err, coord.ErrClosed) {

@@ -97,7 +97,8 @@ func (p *pipeline) writing() (bytes int) {
 }
 
 func (p *pipeline) add(c *call) {
-	if c.ordered = p.session && c.read == nil && c.key == ""; c.ordered {
+	c.ordered = p.session && c.read == nil && c.key == ""
+	if c.ordered {
 		p.ordered = append(p.ordered, c)
 		return
 	}
@@ -163,7 +164,8 @@ func (p *pipeline) sendOrdered(b []byte, c *call) []byte {
 		c.seq = p.next
 	}
 	before := len(b)
-	if b = p.send(b, c); len(b) == before {
+	b = p.send(b, c)
+	if len(b) == before {
 		p.ordered = slices.Delete(p.ordered, p.sent, p.sent+1)
 		return b
 	}

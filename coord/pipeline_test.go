@@ -120,7 +120,8 @@ func TestRefusedForGood(t *testing.T) {
 	x.replies("b", fine, op.Errorf(op.OutOfOrder, ""))
 	x.answered("a", op.Denied)
 	x.sends("b=1 ack 1")
-	if x.p.abandon(x.calls["b"]); len(x.p.ordered) != 1 {
+	x.p.abandon(x.calls["b"])
+	if len(x.p.ordered) != 1 {
 		t.Error("it is not under way")
 	}
 }

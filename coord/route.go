@@ -17,7 +17,8 @@ import (
 // ownTLS returns a copy of a caller's settings without HTTP/2, which a WebSocket can't use. net/http adds HTTP/2 to the
 // settings that it gets.
 func ownTLS(t *tls.Config) *tls.Config {
-	if t = t.Clone(); t != nil {
+	t = t.Clone()
+	if t != nil {
 		t.NextProtos = slices.Clip(slices.DeleteFunc(slices.Clone(t.NextProtos), func(p string) bool { return p == "h2" }))
 	}
 	return t
@@ -44,7 +45,8 @@ func (t target) tunnel(*http.Request) (*url.URL, error) {
 	u := *t.proxy
 	switch u.Scheme {
 	case "https":
-		if u.Scheme = "http"; u.Port() == "" {
+		u.Scheme = "http"
+		if u.Port() == "" {
 			u.Host = net.JoinHostPort(u.Hostname(), "443")
 		}
 	case "socks5h":

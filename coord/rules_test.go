@@ -566,7 +566,8 @@ func TestRulesCoverAll(t *testing.T) {
 				}
 				full = receiver + "." + full
 			}
-			if full = file.Name.Name + "." + full; !slices.Contains(covered, full) {
+			full = file.Name.Name + "." + full
+			if !slices.Contains(covered, full) {
 				t.Errorf("%s is in no rule", full)
 			}
 		}
@@ -597,7 +598,8 @@ func TestRetryAfterDeadline(t *testing.T) {
 			cancel()
 			time.AfterFunc(time.Second/10, func() { w.Cluster.Resume(0) })
 			got, err := take(w.Context())
-			if time.Sleep(5 * time.Second); err != nil || got.Context().Err() != nil {
+			time.Sleep(5 * time.Second)
+			if err != nil || got.Context().Err() != nil {
 				t.Errorf("%s: the retry has failed or was undone: %v", what, err)
 			}
 		}

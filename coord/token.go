@@ -50,7 +50,8 @@ func (t *tokenSource) get() (string, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	token, err := t.read()
-	if token = strings.TrimSpace(token); err != nil || token == "" {
+	token = strings.TrimSpace(token)
+	if err != nil || token == "" {
 		return t.last, fmt.Errorf("couldn't read the token: %w", cmp.Or(err, errors.New("it is empty")))
 	}
 	t.last = token

@@ -100,7 +100,8 @@ func (t tree) pages(ctx context.Context, r *reading, page func(string) op.Op) it
 			}
 			for i := range res.Nodes {
 				n := &res.Nodes[i]
-				if after = n.Path; !yield(n, nil) {
+				after = n.Path
+				if !yield(n, nil) {
 					return
 				}
 			}

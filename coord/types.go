@@ -139,7 +139,8 @@ func ParseToken(text string) (Token, error) {
 	if err != nil || t.Zxid.UnmarshalText([]byte(text[at+1:])) != nil || t.Zxid == 0 {
 		return Token{}, op.Errorf(op.BadRequest, "%.64q is no token: its name or its number is not valid", text)
 	}
-	if t.Dir += name; strings.HasPrefix(name, "/") {
+	t.Dir += name
+	if strings.HasPrefix(name, "/") {
 		t.Dir = name
 	}
 	if err := op.CheckPath(t.Dir); err != nil {

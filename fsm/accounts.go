@@ -35,7 +35,8 @@ func (a *policy) Accounts() iter.Seq[Account] {
 
 // Token returns the token with this hash and the name of its account. The token may have expired.
 func (a *policy) Token(h op.Hash) (account string, t op.Token, ok bool) {
-	if account, ok = a.owners.Get(h); !ok {
+	account, ok = a.owners.Get(h)
+	if !ok {
 		return "", t, false
 	}
 	x, _ := a.accounts.Get(account)

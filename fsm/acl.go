@@ -75,7 +75,8 @@ func (m *machine) release(ref *op.ACLRef) {
 		return
 	}
 	a, _ := m.acls.Get(ref.ID)
-	if a.refs--; a.refs > 0 {
+	a.refs--
+	if a.refs > 0 {
 		m.acls.Set(ref.ID, a)
 		return
 	}

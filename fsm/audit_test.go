@@ -201,7 +201,8 @@ func auditDir(t *testing.T, s *state, p treeNode) {
 		have = append(have, sn.Name)
 	}
 	number := func(a, b string) int { return strings.Compare(a[len(a)-digits:], b[len(b)-digits:]) }
-	if slices.SortFunc(names, number); !slices.Equal(have, names) {
+	slices.SortFunc(names, number)
+	if !slices.Equal(have, names) {
 		t.Errorf("%s has the sequence nodes %v, not %v", p.path, have, names)
 	}
 	auditDue(t, s, p)

@@ -169,7 +169,8 @@ func (l *loader) values(r *wire.Reader) {
 	m.zxid, m.floor, m.age = op.Zxid(r.Uint()), op.Zxid(r.Uint()), r.Uint()
 	level := r.Uint()
 	m.lastACL, m.limits = r.Uint(), op.DecodeLimits(r)
-	if m.level = uint32(level); m.level >= CalendarLevel && m.level <= MaxLevel {
+	m.level = uint32(level)
+	if m.level >= CalendarLevel && m.level <= MaxLevel {
 		m.calendar = calendar{r.Uint(), op.Time(r.Int())}
 	}
 	switch {
@@ -273,7 +274,8 @@ func (l *loader) addNode(path string, fields *node, data []byte) {
 	}
 	l.m.count(path, n)
 	l.nodes.Add(n)
-	if l.unhashed = append(l.unhashed, n); len(l.unhashed) == hashedTogether {
+	l.unhashed = append(l.unhashed, n)
+	if len(l.unhashed) == hashedTogether {
 		l.hashNodes()
 	}
 	if n.kind == op.Ephemeral {

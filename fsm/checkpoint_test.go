@@ -258,7 +258,8 @@ type failing struct {
 }
 
 func (f *failing) Write(p []byte) (int, error) {
-	if f.room -= len(p); f.room < 0 {
+	f.room -= len(p)
+	if f.room < 0 {
 		return 0, f.err
 	}
 	return len(p), nil

@@ -38,7 +38,8 @@ func FuzzApply(f *testing.F) {
 			}
 			b.Apply(batch)
 			audit(t, a)
-			if b = revive(t, b); a.Digest() != b.Digest() {
+			b = revive(t, b)
+			if a.Digest() != b.Digest() {
 				t.Fatalf("%s and %s", a.Digest(), b.Digest())
 			}
 		}

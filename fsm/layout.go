@@ -46,7 +46,8 @@ func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)
 // clone returns a copy of n that can be changed, including rare.
 func (n *node) clone() *node {
 	c := *n
-	if c.inline = false; n.rare != nil {
+	c.inline = false
+	if n.rare != nil {
 		c.rare = new(*n.rare)
 	}
 	return &c

@@ -161,7 +161,8 @@ func (s *state) Line(dir string) LockState {
 			l.Held = all.Rank(n.sequence().exclusive.At(0))
 		}
 	}
-	if l.Waiting = all.Len() - l.Held; l.Waiting > 0 {
+	l.Waiting = all.Len() - l.Held
+	if l.Waiting > 0 {
 		waiter, _ := s.nodes.Get(op.Join(dir, all.At(l.Held).Name))
 		l.Since = waiter.ctime
 	}

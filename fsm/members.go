@@ -220,7 +220,8 @@ func (ms *Membership) remove(name string) *op.Error {
 	if err := ms.checkIdle(); err != nil && (seat.Role == seat.Target || seat.Replaces != 0) {
 		return err
 	}
-	if seat.Target = op.NoRole; ms.count(op.Voter) == 0 {
+	seat.Target = op.NoRole
+	if ms.count(op.Voter) == 0 {
 		return op.Errorf(op.PreconditionFailed, "can't remove %s: it is the last voter", name)
 	}
 	return nil

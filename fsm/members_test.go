@@ -148,7 +148,8 @@ func TestWhoChangesMembersWhen(t *testing.T) {
 	if got := m.Membership().ByID(1).Addr; got != "moved:7071" {
 		t.Errorf("the address is %q", got)
 	}
-	if m.Rebase(100); len(revive(t, m).Membership().Members) > 0 {
+	m.Rebase(100)
+	if len(revive(t, m).Membership().Members) > 0 {
 		t.Error("a restored state has the members of the old cluster")
 	}
 }

@@ -445,7 +445,8 @@ func (m *model) remove(path string) {
 	delete(m.quotas, path)
 	delete(m.terms, path)
 	p := m.nodes[op.Parent(path)]
-	if p.pzxid = m.zxid; p.delayed {
+	p.pzxid = m.zxid
+	if p.delayed {
 		p.touched = m.age
 	}
 	m.nodes[op.Parent(path)] = p

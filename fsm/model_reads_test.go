@@ -199,7 +199,8 @@ func (m *model) end(id op.SessionID, own bool) {
 		}
 		n := m.nodes[p]
 		n.kind, n.owner, n.touched, n.mzxid, n.mtime = op.TTL, 0, m.age, m.zxid, m.wall
-		if n.version++; n.version == -1 {
+		n.version++
+		if n.version == -1 {
 			n.version = 0
 		}
 		m.nodes[p] = n

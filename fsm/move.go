@@ -57,7 +57,8 @@ func Import(zxid op.Zxid, sessions []Session, nodes iter.Seq[*StoredNode], jobs 
 		n.numbered = n.kind == op.Ephemeral && l.ancestors[len(l.ancestors)-1].node.mayHaveNumbered(x.Path, n.czxid)
 		l.addNode(x.Path, &n, x.Data)
 	}
-	if l.endNodes(); m.nodes.Len() == 0 {
+	l.endNodes()
+	if m.nodes.Len() == 0 {
 		return nil, errors.New("the root node is missing")
 	}
 	return m.exported(), nil

@@ -127,7 +127,8 @@ func (n *node) describe(s *op.Stat) {
 
 // nextVersion returns the version after v. It skips -1, which means "any" in conditions.
 func nextVersion(v int32) int32 {
-	if v++; v == op.AnyVersion {
+	v++
+	if v == op.AnyVersion {
 		v++
 	}
 	return v

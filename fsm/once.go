@@ -48,7 +48,8 @@ func (m *machine) sequenced(r *op.Request) op.Result {
 	case r.Seq > s.next:
 		return m.refuse(op.OutOfOrder, op.Refused)
 	}
-	if s = m.mutable(s); s.zooKeeper {
+	s = m.mutable(s)
+	if s.zooKeeper {
 		return m.withoutAnswer(s, r)
 	}
 	m.acknowledge(s, r.Ack)

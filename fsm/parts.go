@@ -142,7 +142,8 @@ func (s *state) nodeRecords() iter.Seq[[]byte] {
 		var buf []byte
 		for i, n := range all {
 			all[i] = nil
-			if buf = wire.Bytes(n.appendStat(buf[:0], n.Key()), n.bytes()); !yield(buf) {
+			buf = wire.Bytes(n.appendStat(buf[:0], n.Key()), n.bytes())
+			if !yield(buf) {
 				return
 			}
 		}
@@ -155,9 +156,11 @@ func (s *state) appendDescendants(all []*node, n *node) []*node {
 	left := n.children()
 	for name := range n.dir().names.After("") {
 		paths = append(paths, op.Join(n.Key(), name))
-		if left--; left == 0 || len(paths) == tree.Together {
+		left--
+		if left == 0 || len(paths) == tree.Together {
 			for _, child := range s.nodes.GetAll(make([]*node, 0, tree.Together), paths) {
-				if all = append(all, child); child.children() > 0 {
+				all = append(all, child)
+				if child.children() > 0 {
 					all = s.appendDescendants(all, child)
 				}
 			}

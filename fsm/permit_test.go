@@ -39,7 +39,8 @@ func TestRefusalsRevealNothing(t *testing.T) {
 			for _, exists := range []string{"/x", "/a", p, p + "/c"} {
 				m := closed(t, &op.Create{Path: exists, Parents: true})
 				res := m.Apply(&op.Batch{Requests: []*op.Request{{Auth: []op.Identity{{Scheme: "user", ID: "eve"}}, Op: o}}}).Results[0]
-				if answers[describe(res)] = true; len(answers) > 1 || res.Err == nil || res.Err.Code != op.Denied {
+				answers[describe(res)] = true
+				if len(answers) > 1 || res.Err == nil || res.Err.Code != op.Denied {
 					t.Errorf("%s %+v with %s: %v", o.Verb(), o, exists, answers)
 				}
 			}

@@ -321,7 +321,8 @@ func (s *scenario) txn(text string) *op.Txn {
 	var rest []string
 	flush := func() {
 		for part := range strings.SplitSeq(strings.Join(rest, " "), ";") {
-			if part = strings.TrimSpace(part); part != "" {
+			part = strings.TrimSpace(part)
+			if part != "" {
 				*list = append(*list, s.words(part).op())
 			}
 		}

@@ -27,7 +27,8 @@ func (t timing) append(b []byte, id op.SessionID) []byte {
 func (l *loader) timing(r *wire.Reader) {
 	id, t := op.SessionID(r.Uint()), timing{deadline: r.Uint()}
 	if l.m.level >= timingLevel && r.Len() > 0 {
-		if t.renewals, t.former = r.Uint(), r.Int(); t.renewals == 0 || t.former < 0 {
+		t.renewals, t.former = r.Uint(), r.Int()
+		if t.renewals == 0 || t.former < 0 {
 			r.Fail("impossible timeouts of %s", id)
 		}
 	}

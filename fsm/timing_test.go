@@ -25,7 +25,8 @@ func TestSetTimeoutIsRecorded(t *testing.T) {
 		if (s.Former == time.Minute) != recorded {
 			t.Errorf("version %d: the former timeout is %v", level, s.Former)
 		}
-		if s = do(0, &op.SetDeadlines{Sessions: []op.Deadline{{Expiry: op.Expiry{Session: 1}}}}); s.Former != 0 {
+		s = do(0, &op.SetDeadlines{Sessions: []op.Deadline{{Expiry: op.Expiry{Session: 1}}}})
+		if s.Former != 0 {
 			t.Errorf("version %d: the former timeout is %v after a keep-alive", level, s.Former)
 		}
 		do(1, &op.SetTimeout{Session: 1, Timeout: s.Timeout})

@@ -97,7 +97,8 @@ func (m *machine) unlinkChild(path string, n *node) {
 	dir := op.Parent(path)
 	p, d := m.mutableDir(dir)
 	m.removeFromDigest(dir, p)
-	if d.pzxid = m.zxid; p.rare.delayed {
+	d.pzxid = m.zxid
+	if p.rare.delayed {
 		p.rare.touched = m.age // rare is as new as d
 	}
 	d.names, _ = d.names.Delete(&m.epoch, op.Base(path))

@@ -67,7 +67,8 @@ func DecodeBatch(p []byte) (*Batch, error) {
 	x := reused[Batch](&batches)
 	x.Wall, x.Age = Time(d.Int()), d.Uint()
 	if format == FormatVersion {
-		if x.Earliest, x.Latest = Time(d.Int()), x.Wall+Time(d.Int()); x.format() != format {
+		x.Earliest, x.Latest = Time(d.Int()), x.Wall+Time(d.Int())
+		if x.format() != format {
 			d.Fail("format %d without bounds of the time", format)
 		}
 	}
@@ -301,7 +302,8 @@ func DecodeACL(r *wire.Reader) []ACL {
 	if n == 0 {
 		return nil
 	}
-	if n--; n > uint64(r.Len()/3) {
+	n--
+	if n > uint64(r.Len()/3) {
 		r.Fail("an ACL of %d entries in %d bytes", n, r.Len())
 		return nil
 	}
@@ -506,7 +508,8 @@ func (x *Reap) decode(d *decoder) {
 func (x *SetLevel) append(b []byte) []byte { return wire.Uint(b, uint64(x.Level)) }
 func (x *SetLevel) decode(d *decoder) {
 	v := d.Uint()
-	if x.Level = uint32(v); uint64(x.Level) != v {
+	x.Level = uint32(v)
+	if uint64(x.Level) != v {
 		d.Fail("level %d", v)
 	}
 }

@@ -31,7 +31,8 @@ func decodeStat(d *decoder) *Stat {
 func (e *Error) Append(b []byte) []byte {
 	b = wire.String(append(b, byte(e.Code), byte(e.Outcome)), e.Path)
 	b = wire.Int(wire.Uint(b, uint64(e.Zxid)), int64(e.Index))
-	if b = wire.Bool(b, e.Stat != nil); e.Stat != nil {
+	b = wire.Bool(b, e.Stat != nil)
+	if e.Stat != nil {
 		b = e.Stat.Append(b)
 	}
 	b = wire.Uint(wire.Int(wire.Int(b, e.Limit), e.Have), uint64(e.Oldest))

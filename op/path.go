@@ -31,7 +31,8 @@ func badPath(p string) string {
 	}
 	depth := 0
 	for seg := range strings.SplitSeq(p[1:], "/") {
-		if depth++; depth > MaxDepth {
+		depth++
+		if depth > MaxDepth {
 			return "the path has more than 256 segments"
 		}
 		if why := badSegment(seg); why != "" {

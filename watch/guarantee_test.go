@@ -95,7 +95,8 @@ func TestReliable(t *testing.T) {
 				}
 				for signalled(s) {
 					for _, ev := range first(s.Take(take)) {
-						if next++; ev.Zxid != next {
+						next++
+						if ev.Zxid != next {
 							t.Fatalf("chunks of %d, takes of %d: got %d, want %d", chunkBytes, take, ev.Zxid, next)
 						}
 						next++

@@ -65,7 +65,8 @@ func (s *Stream) Take(maxEvents int) (events []op.Event, pos op.Zxid, err error)
 	maxEvents = max(maxEvents, 1)
 	for range takeChunks {
 		seg, at, err := s.h.seek(s)
-		if pos = at; err == nil {
+		pos = at
+		if err == nil {
 			err = s.review(pos)
 		}
 		if err != nil || seg == nil {

@@ -200,7 +200,8 @@ type RuleQuery struct {
 // ParseIdentity reads the name of an account, "anyone", or SCHEME:ID.
 func ParseIdentity(s string) op.Identity {
 	scheme, id, ok := strings.Cut(strings.TrimSpace(s), ":")
-	switch scheme = strings.ToLower(scheme); {
+	scheme = strings.ToLower(scheme)
+	switch {
 	case ok:
 		return op.Identity{Scheme: scheme, ID: id}
 	case scheme == "anyone":

@@ -152,7 +152,8 @@ type Metadata struct {
 // NewMetadata returns the metadata v; nil for none.
 func NewMetadata(v []byte) Metadata {
 	text := new(string)
-	switch *text = string(v); {
+	*text = string(v)
+	switch {
 	case v == nil:
 		text = nil
 	case !utf8.Valid(v):

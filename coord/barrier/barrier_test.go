@@ -103,7 +103,8 @@ func TestLatch(t *testing.T) {
 			if left := clustertest.Must(l.CountDown(ctx, id)); left != []int{3, 3, 2, 1, 0}[i] {
 				t.Errorf("after %q %d are left", id, left)
 			}
-			if synctest.Wait(); i < 4 && len(got) > 0 {
+			synctest.Wait()
+			if i < 4 && len(got) > 0 {
 				t.Errorf("after %q it is open", id)
 			}
 		}

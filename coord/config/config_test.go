@@ -137,7 +137,8 @@ func TestWatch(t *testing.T) {
 			if err != nil || all.Number != n {
 				t.Fatal(all, n, err)
 			}
-			if n++; n == 4 {
+			n++
+			if n == 4 {
 				break
 			}
 			set(t, c, fmt.Sprint("a=", n))

@@ -67,7 +67,8 @@ func TestDecode(t *testing.T) {
 		P: &five, L: []string{"a", "b"}, M: map[string]int{"a": 1}, Doc: &point{1, 2}, Other: 7,
 	}
 	want.In.X, want.In.Deep.Y = 1, 2
-	if got.own = want.own; !reflect.DeepEqual(got, want) {
+	got.own = want.own
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 	all := map[string]string{}

@@ -363,7 +363,8 @@ func (v *Value[T]) take(c appconfig.Config) {
 		err = ErrDeleted
 	}
 	old := *v.now.Load()
-	if v.invalid = nil; err != nil {
+	v.invalid = nil
+	if err != nil {
 		v.invalid = &InvalidError{v.name, version(c.Version), err}
 		old.asOf = v.confirmed
 		v.now.Store(&old)

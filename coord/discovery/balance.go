@@ -77,7 +77,8 @@ func (b *Balancer) follow() {
 func (b *Balancer) take(list []Instance, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.err = err; err != nil {
+	b.err = err
+	if err != nil {
 		return
 	}
 	b.list = InUse(list)

@@ -95,7 +95,8 @@ func (v *verdict) note(c *Check, err error) (first bool) {
 		v.passes, v.fails = 0, v.fails+1
 	}
 	reason := reasonOf(err)
-	if v.times++; reason != v.said {
+	v.times++
+	if reason != v.said {
 		v.said, v.times = reason, 1
 	}
 	_, warned := errors.AsType[*warning](err)
@@ -233,7 +234,8 @@ func healthAnswer(res *http.Response) error {
 	status := uint64(0) // protobuf leaves out a field with this value
 	if len(msg) > 5 {
 		n := 0
-		if status, n = binary.Uvarint(msg[6:]); msg[5] != 1<<3 || n <= 0 {
+		status, n = binary.Uvarint(msg[6:])
+		if msg[5] != 1<<3 || n <= 0 {
 			return errors.New("the answer isn't a gRPC health status")
 		}
 	}

@@ -76,7 +76,8 @@ func await(t *testing.T, c discovery.Source, want string, opts ...discovery.Opti
 		if err != nil {
 			t.Fatalf("instances %q, want %q: %v", got, want, err)
 		}
-		if got = list(all); got == want {
+		got = list(all)
+		if got == want {
 			return
 		}
 	}
@@ -291,7 +292,8 @@ func TestStarting(t *testing.T) {
 		var runs []time.Duration
 		probe := func(context.Context) error {
 			at := time.Since(start).Round(time.Millisecond)
-			if runs = append(runs, at); at < time.Second || at > 20*time.Second {
+			runs = append(runs, at)
+			if at < time.Second || at > 20*time.Second {
 				return errors.New("connection refused")
 			}
 			return nil

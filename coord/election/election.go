@@ -148,7 +148,8 @@ func Keep(ctx context.Context, k *coord.Keeper, name string, lead func(ctx conte
 		e := New(s, name, opts...)
 		waiting := e.c.Waiting
 		e.c.Waiting = func(ahead int) {
-			if ready(); waiting != nil {
+			ready()
+			if waiting != nil {
 				waiting(ahead)
 			}
 		}

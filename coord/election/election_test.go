@@ -74,12 +74,14 @@ func TestRun(t *testing.T) {
 			n := 0
 			ended <- election.New(s, "boss", election.Candidate("a")).Run(w.Context(),
 				func(ctx context.Context, term *election.Term) error {
-					if leading++; leading > 1 {
+					leading++
+					if leading > 1 {
 						t.Error("the function runs twice at the same time")
 					}
 					defer func() { leading-- }()
 					terms <- term.Token()
-					if n++; n == 2 {
+					n++
+					if n == 2 {
 						return mine
 					}
 					<-ctx.Done()

@@ -44,7 +44,8 @@ func TestGoroutinesTakeTurns(t *testing.T) {
 			})
 			time.Sleep(time.Millisecond)
 		}
-		if all.Wait(); !together.Load() {
+		all.Wait()
+		if !together.Load() {
 			t.Error("readers never held the lock together")
 		}
 	})

@@ -31,7 +31,8 @@ func Example() {
 	tries := 0
 	for {
 		err := jobs.Do(ctx, func(ctx context.Context, item *queue.Item) error {
-			if tries++; tries == 2 {
+			tries++
+			if tries == 2 {
 				return errors.New("the disk is full") // the item is returned
 			}
 			fmt.Printf("%s\n", item.Data)

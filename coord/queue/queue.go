@@ -288,7 +288,8 @@ func (q *Queue) Items(ctx context.Context) iter.Seq2[Waiting, error] {
 				return
 			}
 			for _, x := range list {
-				if p.After = x.ID; !yield(waiting(x), nil) {
+				p.After = x.ID
+				if !yield(waiting(x), nil) {
 					return
 				}
 			}

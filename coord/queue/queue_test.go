@@ -305,7 +305,8 @@ func TestManyFailedItems(t *testing.T) {
 			failAll(w, q)
 		}
 		for _, x := range clustertest.Must(failedItems(ctx, q)) {
-			if got = append(got, x.ID); x.Attempts != 1 {
+			got = append(got, x.ID)
+			if x.Attempts != 1 {
 				t.Errorf("item %s has %d attempts", x.ID, x.Attempts)
 			}
 		}

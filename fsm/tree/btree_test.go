@@ -84,7 +84,8 @@ func follow[K comparable](t *testing.T, got iter.Seq[K], want []K) {
 		if i == len(want) || k != want[i] {
 			t.Fatalf("yields %v at %d, want %v", k, i, want[min(i, len(want)):])
 		}
-		if i++; i == 5 {
+		i++
+		if i == 5 {
 			return
 		}
 	}
@@ -145,14 +146,16 @@ func TestNamesVersions(t *testing.T) {
 				growing := op/(ops/6)%2 == 0
 				var ok bool
 				if rng.IntN(10) < 2 == growing {
-					if s, ok = s.Delete(e, name); ok != had {
+					s, ok = s.Delete(e, name)
+					if ok != had {
 						t.Fatalf("op %d: Delete(%q) = %v", op, name, ok)
 					}
 					if had {
 						model = slices.Delete(model, i, i+1)
 					}
 				} else {
-					if s, ok = s.Insert(e, name); ok == had {
+					s, ok = s.Insert(e, name)
+					if ok == had {
 						t.Fatalf("op %d: Insert(%q) = %v", op, name, ok)
 					}
 					if !had {
@@ -223,14 +226,16 @@ func TestSetVersions(t *testing.T) {
 		growing := op/(ops/6)%2 == 0
 		var ok bool
 		if rng.IntN(10) < 2 == growing {
-			if s, ok = s.Delete(e, k); ok != had {
+			s, ok = s.Delete(e, k)
+			if ok != had {
 				t.Fatalf("op %d: Delete(%v) = %v", op, k, ok)
 			}
 			if had {
 				model = slices.Delete(model, i, i+1)
 			}
 		} else {
-			if s, ok = s.Insert(e, k); ok == had {
+			s, ok = s.Insert(e, k)
+			if ok == had {
 				t.Fatalf("op %d: Insert(%v) = %v", op, k, ok)
 			}
 			if !had {
@@ -401,14 +406,16 @@ func FuzzNames(f *testing.F) {
 			var ok bool
 			switch op {
 			case 0:
-				if s, ok = s.Insert(e, name); ok == had {
+				s, ok = s.Insert(e, name)
+				if ok == had {
 					t.Fatalf("Insert(%q) = %v", name, ok)
 				}
 				if !had {
 					model = slices.Insert(model, i, name)
 				}
 			case 1:
-				if s, ok = s.Delete(e, name); ok != had {
+				s, ok = s.Delete(e, name)
+				if ok != had {
 					t.Fatalf("Delete(%q) = %v", name, ok)
 				}
 				if had {

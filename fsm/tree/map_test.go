@@ -114,7 +114,8 @@ func TestMapVersions(t *testing.T) {
 	for k := range model {
 		m.Delete(k)
 	}
-	if checkShape(t, &m.now); m.now.buckets != 1 {
+	checkShape(t, &m.now)
+	if m.now.buckets != 1 {
 		t.Fatalf("emptied, and has %d buckets", m.now.buckets)
 	}
 	for _, v := range versions {
@@ -256,7 +257,8 @@ func TestAllStops(t *testing.T) {
 	e.Bump()
 	n := 0
 	for range s.All() {
-		if n++; n == 100 {
+		n++
+		if n == 100 {
 			break
 		}
 	}

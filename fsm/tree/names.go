@@ -85,7 +85,8 @@ func (p packed) find(k string) (i int, ok bool) {
 	for rest, skipped := p, 0; rest != ""; {
 		var s string
 		s, rest = rest.head()
-		if skipped++; skipped < stride {
+		skipped++
+		if skipped < stride {
 			continue
 		}
 		if s >= k {
@@ -95,7 +96,8 @@ func (p packed) find(k string) (i int, ok bool) {
 	}
 	for ; p != ""; i++ {
 		var s string
-		if s, p = p.head(); s >= k {
+		s, p = p.head()
+		if s >= k {
 			return i, s == k
 		}
 	}
@@ -112,7 +114,8 @@ func (p packed) startsBelow(k string) bool { return p.at(0) < k }
 func (p packed) each(from int, yield func(string) bool) bool {
 	for p = p.tail(from); p != ""; {
 		var s string
-		if s, p = p.head(); !yield(s) {
+		s, p = p.head()
+		if !yield(s) {
 			return false
 		}
 	}

@@ -127,7 +127,8 @@ func (t *Table[K, E]) addOrFind(k K, x E) *E {
 		return &writableChain(t.epoch, first, b).entries[i]
 	}
 	add(t.epoch, first, tag(h), x)
-	if t.n++; uint64(t.n) > meanLoad*t.buckets {
+	t.n++
+	if uint64(t.n) > meanLoad*t.buckets {
 		t.split()
 	}
 	return nil
@@ -147,7 +148,8 @@ func (t *Table[K, E]) Delete(k K) (x E, ok bool) {
 	x = b.entries[i]
 	first := t.slot(at)
 	removeEntry(first, writableChain(t.epoch, first, b), i)
-	if t.n--; t.buckets > 1 && 2*uint64(t.n) < meanLoad*t.buckets {
+	t.n--
+	if t.buckets > 1 && 2*uint64(t.n) < meanLoad*t.buckets {
 		t.merge()
 	}
 	return x, true

@@ -307,7 +307,8 @@ func (d *scrapedDrill) fires() {
 			text, _, _ = strings.Cut(text, "```")
 			command, output, _ := strings.Cut(text, "\n")
 			r := d.shell(command)
-			if d.shows(r, output); output == "" && r.code != 0 {
+			d.shows(r, output)
+			if output == "" && r.code != 0 {
 				d.Errorf("%s: %s", command, r.err)
 			}
 			d.Logf("$ %s\n%.700s%s", command, r.out, r.err)

@@ -215,7 +215,8 @@ func TestNotCoord(t *testing.T) {
 	for status, want := range map[int]int{401: 6, 403: 6, 404: 3, 405: 1, 500: 1} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 		r := execute(t.Context(), "", "get", "/x", "-e", s.URL)
-		if s.Close(); r.code != want || strings.Count(r.err, "\n") != 3 {
+		s.Close()
+		if r.code != want || strings.Count(r.err, "\n") != 3 {
 			t.Errorf("%d: exit %d, want %d\n%s", status, r.code, want, r.err)
 		}
 	}

@@ -29,7 +29,8 @@ func (d *drill) finds(code int, lines string) result {
 		line += " --ignore backup"
 	}
 	r := d.shell(line)
-	if d.shows(r, lines); r.code != code {
+	d.shows(r, lines)
+	if r.code != code {
 		d.Errorf("exit code %d, want %d\n%s%s", r.code, code, r.out, r.err)
 	}
 	d.Log("\n" + r.out)
@@ -251,7 +252,8 @@ var doctorDrills = map[string]struct {
 		for i, n := range d.nodes {
 			n.halt()
 			n.front.Version = "v1.2.0"
-			if d.startAll(); i == 0 {
+			d.startAll()
+			if i == 0 {
 				d.finds(2, "warning [versions] …v1.1.0 on n2, n3; v1.2.0 on n1")
 			}
 		}

@@ -58,7 +58,8 @@ func TestShownNames(t *testing.T) {
 		for _, m := range regexp.MustCompile(`\bcoord((?: [a-z-]+)+)`).FindAllStringSubmatch(prose, -1) {
 			c := root
 			for word := range strings.FieldsSeq(m[1]) {
-				if c = subcommand(c, word); c == nil {
+				c = subcommand(c, word)
+				if c == nil {
 					break
 				}
 				if c.Name() != word {

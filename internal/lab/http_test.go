@@ -23,7 +23,8 @@ func expect(t *testing.T, l *Lab, line string, status int, text string, headers 
 			r.Header.Set(name, value)
 		}
 	}
-	if l.ServeHTTP(w, r); w.Code != status || !strings.Contains(w.Body.String(), text) {
+	l.ServeHTTP(w, r)
+	if w.Code != status || !strings.Contains(w.Body.String(), text) {
 		t.Errorf("%s %v: got %d %.300s, want %d with %q", line, headers, w.Code, w.Body, status, text)
 	}
 }

@@ -131,7 +131,8 @@ func (r *record) message(m cluster.Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := m
-	if key.Sent = (time.Time{}); m.Kind != cluster.Append {
+	key.Sent = (time.Time{})
+	if m.Kind != cluster.Append {
 		key.Index = uint64(len(r.ops))
 	}
 	shown := m.Kind != cluster.ReadIndex

@@ -146,7 +146,8 @@ func TestEveryLevelAtOnce(t *testing.T) {
 					stale = append(stale, m.ID+e.Error)
 				}
 			}
-			if slices.Sort(stale); strings.Join(stale, " ") != c.stale {
+			slices.Sort(stale)
+			if strings.Join(stale, " ") != c.stale {
 				t.Errorf("%s: %s is stale at %v, want %s", c.scenario, c.read, stale, c.stale)
 			}
 		})
@@ -164,7 +165,8 @@ func TestLeaderFaults(t *testing.T) {
 				r.cluster.Set("n1", f)
 				leader := await(t, r, func(e Event) bool { return e.Role == "leader" && e.Member != "n1" })
 				k, _ := r.do("A", check.Write, "shut", r.onNode(leader.Member, "PUT", "shut"))
-				if <-k.done; k.Code != "" {
+				<-k.done
+				if k.Code != "" {
 					t.Fatal(k.Code)
 				}
 				time.Sleep(time.Second)

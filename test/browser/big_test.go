@@ -50,7 +50,8 @@ func TestBigCluster(t *testing.T) {
 				await new Promise(done => setTimeout(done))
 				return performance.now() - start
 			})()`, quote(s[0]), quote(s[1]))))
-			if bytes[s[0]] = eval[int](p, "received"); round == 0 {
+			bytes[s[0]] = eval[int](p, "received")
+			if round == 0 {
 				p.screenshot(fmt.Sprint("big-", i))
 			}
 		}

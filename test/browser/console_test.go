@@ -339,7 +339,8 @@ func TestKeyboard(t *testing.T) {
 		t.Helper()
 		p.see("button:enabled", button)
 		for n := 0; !eval[bool](p, "!!"+element("button:focus", button)); n++ {
-			if p.press(kb.Tab); n > 50 {
+			p.press(kb.Tab)
+			if n > 50 {
 				t.Fatalf("Tab doesn't reach %s", button)
 			}
 		}
@@ -539,7 +540,8 @@ func testOddNames(m *member, bin string) {
 				cmd := exec.Command("sh", "-c", strings.Replace(line, "curl ", "curl -fsS ", 1))
 				cmd.Dir, cmd.Env = bin, []string{"HOME=" + bin, "PATH=" + bin + string(filepath.ListSeparator) + os.Getenv("PATH")}
 				out, err := cmd.CombinedOutput()
-				if all += string(out); err != nil {
+				all += string(out)
+				if err != nil {
 					m.t.Errorf("%s: %v: %s", line, err, out)
 				}
 			}

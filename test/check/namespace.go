@@ -349,7 +349,8 @@ func (n *Namespace) set(x *op.Set) op.Result {
 // changed stores a node whose data has changed.
 func (n *Namespace) changed(path string, at node) {
 	at.mzxid, at.mtime = n.zxid, n.wall
-	if at.version++; at.version == -1 {
+	at.version++
+	if at.version == -1 {
 		at.version = 0
 	}
 	n.nodes[path] = at

@@ -278,7 +278,8 @@ func Barriers(h *History) error {
 
 func (r *round) leaves(e op.Event) {
 	if i := slices.Index(r.in, e.Path); i >= 0 {
-		if r.in[i] = ""; !slices.ContainsFunc(r.in, func(p string) bool { return p != "" }) {
+		r.in[i] = ""
+		if !slices.ContainsFunc(r.in, func(p string) bool { return p != "" }) {
 			r.over = e.Zxid
 		}
 	}

@@ -113,7 +113,8 @@ func statusOf(client *http.Client, url string) int {
 func (c *cluster) podEnv(p *process, pod container, service, tlsVolume string) (list []string) {
 	_, env := readComposeFile(c.t)
 	for _, v := range pod.Env {
-		if env[v.Name] = v.Value; v.From["fieldRef"]["fieldPath"] == "metadata.name" {
+		env[v.Name] = v.Value
+		if v.From["fieldRef"]["fieldPath"] == "metadata.name" {
 			env[v.Name] = p.name
 		}
 	}

@@ -17,7 +17,8 @@ import (
 func (p *process) members(t *testing.T, code int, want, args string) {
 	t.Helper()
 	command := []string{binary, "members", "--timeout", slowest.String(), "-e", "unix:" + filepath.Join(p.dir, "admin.sock")}
-	if expectOutput(t, code, want, nil, append(command, strings.Fields(args)...)...); t.Failed() {
+	expectOutput(t, code, want, nil, append(command, strings.Fields(args)...)...)
+	if t.Failed() {
 		t.FailNow()
 	}
 }
@@ -42,7 +43,8 @@ func (p *process) exitsAsRemoved(t *testing.T) {
 		code, _, _ := p.do(t.Context(), "GET", "/livez", "", nil)
 		return code == 0
 	})
-	if p.cmd.Wait(); p.cmd.ProcessState.ExitCode() != 65 || !strings.Contains(p.log.String(), "empty this directory") {
+	p.cmd.Wait()
+	if p.cmd.ProcessState.ExitCode() != 65 || !strings.Contains(p.log.String(), "empty this directory") {
 		t.Fatalf("%s: %v", p.name, p.cmd.ProcessState)
 	}
 }

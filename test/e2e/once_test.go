@@ -60,7 +60,8 @@ func TestOnceKilled(t *testing.T) {
 	next := func(name string, flags ...string) (said string, code int) {
 		for ; t.Context().Err() == nil; time.Sleep(200 * time.Millisecond) { // polls a service
 			r := c.command(append(append([]string{"once", name, "-E", "9"}, flags...), "--", "echo", "run again")...)
-			if said, code = r.ends(); !strings.Contains(r.errs.String(), "it is already run by host-1") {
+			said, code = r.ends()
+			if !strings.Contains(r.errs.String(), "it is already run by host-1") {
 				return said + r.errs.String(), code
 			}
 		}

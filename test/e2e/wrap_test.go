@@ -409,7 +409,8 @@ func TestElect(t *testing.T) {
 	first := c.command("elect", "boss", "--candidate", "a", "--value", "10.0.0.1", "--", "sh", "-c",
 		`echo $COORD_ELECTION $COORD_LEADER_TERM; trap 'exit 9' TERM; `+holding)
 	name, term, _ := strings.Cut(first.line(), " ")
-	if first.line(); name != "boss" || term == "" {
+	first.line()
+	if name != "boss" || term == "" {
 		t.Errorf("COORD_ELECTION is %q, the term %q", name, term)
 	}
 	c.command("elect", "boss", "--wait", "50ms", "--", "true").says(124, `the leader of "boss" is a, term `+term)

@@ -90,7 +90,8 @@ func startHolders(t *testing.T, p *process) (holders []*holder) {
 		} else if reply.Code != jute.OK {
 			t.Fatalf("create: code %d", reply.Code)
 		}
-		if holders = append(holders, h); len(holders)%4 == 0 {
+		holders = append(holders, h)
+		if len(holders)%4 == 0 {
 			go h.repeat(conn, holderTimeout/3, jute.OpPing, nil)
 		} else {
 			go h.repeat(conn, 50*time.Millisecond, jute.OpExists, zkRead(h.path, false))
@@ -181,7 +182,8 @@ func link(t *testing.T, target string, isCut func() bool) string {
 				<-t.Context().Done()
 				return
 			}
-			if to.Write(b[:n]); err != nil {
+			to.Write(b[:n])
+			if err != nil {
 				return
 			}
 		}

@@ -43,7 +43,8 @@ func TestZooKeeperLeaderKilled(t *testing.T) {
 		for i, p := range slices.Repeat(c.others(leader), 2) {
 			w := &pipeliner{conn: p.connectZK(t, withoutPings), path: fmt.Sprintf("/w%d-%d", round, i), watches: i < 2}
 			callZK(t, w.conn, jute.OpCreate, zkCreate(w.path, jute.Ephemeral))
-			if writers = append(writers, w); w.watches {
+			writers = append(writers, w)
+			if w.watches {
 				callZK(t, w.conn, jute.OpAddWatch, jute.AppendInt(zkPath(w.path), 0))
 			}
 		}
@@ -146,7 +147,8 @@ func checkNotifications(t *testing.T, watcher *zkclient.Conn, writers []*pipelin
 	for _, w := range writers {
 		want = append(want, w.zxids...)
 	}
-	if slices.Sort(want); err != nil || !slices.Equal(got, want) {
+	slices.Sort(want)
+	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%d notifications don't match %d writes; error: %v", len(got), len(want), err)
 	}
 }

@@ -76,7 +76,8 @@ func (c *client) attempts(calls []*check.Call) []*op.Result {
 				if !isKnown(got) {
 					gaveUp[i] = c.w.givenUp()
 				}
-				if open--; open == 0 {
+				open--
+				if open == 0 {
 					done()
 				}
 			}}

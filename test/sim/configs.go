@@ -27,12 +27,14 @@ func (s *conn) change() {
 	x := appconfig.Change{Comment: fmt.Sprintf("c%d-%d", s.client.id, s.n), Values: map[string]*string{}, Replace: s.w.chance(20)}
 	for range 1 + s.w.rng.IntN(3) {
 		key, value := fmt.Sprint("k", s.w.rng.IntN(4)), x.Comment
-		if x.Values[key] = &value; s.w.chance(30) {
+		x.Values[key] = &value
+		if s.w.chance(30) {
 			x.Values[key] = nil
 		}
 	}
 	now, err := all.Get(s.ctx, application, op.ReadOptions{Level: op.Eventual})
-	if s.expects(err, op.SessionExpired); err != nil {
+	s.expects(err, op.SessionExpired)
+	if err != nil {
 		return
 	}
 	if now.Number > 0 && s.w.chance(30) {
@@ -92,7 +94,8 @@ func (s *conn) followConfig(b *follower) {
 		last = s.adopt(b, x)
 		if s.w.chance(20) { // also read the current version, besides following it
 			x, err := appconfig.New(s).Get(s.ctx, application, op.ReadOptions{Level: op.Linearizable})
-			if s.expects(err, op.SessionExpired); err == nil {
+			s.expects(err, op.SessionExpired)
+			if err == nil {
 				last = s.adopt(b, x)
 			}
 		}

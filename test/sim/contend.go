@@ -203,7 +203,8 @@ func (s *conn) use(fence op.Op, resource string, token op.Zxid) {
 	}
 	by := s
 	if s.w.now > s.until {
-		if by = s.client.connect(); by == nil {
+		by = s.client.connect()
+		if by == nil {
 			return
 		}
 		defer by.leave()

@@ -52,7 +52,8 @@ func (g *diskAccess) fault(changes bool) vfs.Fault {
 	if !g.counts {
 		return vfs.Fault{}
 	}
-	if g.failIn--; g.failIn > 0 {
+	g.failIn--
+	if g.failIn > 0 {
 		return vfs.Fault{}
 	}
 	g.counts = false

@@ -69,7 +69,8 @@ func (n *network) connect(m *member) {
 		n.cut[a.index] = append(n.cut[a.index], false)
 	}
 	for _, other := range n.w.all {
-		if add(m, other); other != m {
+		add(m, other)
+		if other != m {
 			add(other, m)
 		}
 	}

@@ -238,7 +238,8 @@ func TestPromiseFrozenLeader(t *testing.T) {
 					t.Errorf("after %.3f, writes paused for %v (limit %v)", frozen.Seconds(), pause, c.goal)
 				}
 			})
-			if slices.Sort(pauses); len(pauses) > 0 {
+			slices.Sort(pauses)
+			if len(pauses) > 0 {
 				t.Logf("pause of writes: %v", pauses)
 			}
 		})

@@ -208,7 +208,8 @@ func (w *world) finish() {
 		f := check.Final{Member: m.id, Index: m.process.core.Applied(), Zxid: s.Zxid(), Members: s.Membership().Members, Roles: m.process.roles()}
 		for after, more := "", true; more && w.failed == nil; {
 			res := s.Read(&op.Subtree{Path: "/", After: after}, []op.Identity{{Scheme: "super"}})
-			if more = res.More && len(res.Nodes) > 0; more {
+			more = res.More && len(res.Nodes) > 0
+			if more {
 				after = res.Nodes[len(res.Nodes)-1].Path
 			}
 			f.Nodes = append(f.Nodes, res.Nodes...)

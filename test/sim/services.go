@@ -23,7 +23,8 @@ func (s *conn) register() {
 	r := discovery.New(s)
 	x := discovery.Instance{Service: service, ID: fmt.Sprint(s.client.id % 3), Address: "10.0.0.1", Port: 80}
 	_, err := r.Register(s.ctx, x, s.w.chance(50))
-	if s.expects(err, op.NodeExists, op.SessionExpired); err != nil {
+	s.expects(err, op.NodeExists, op.SessionExpired)
+	if err != nil {
 		return
 	}
 	s.w.count.Registered++

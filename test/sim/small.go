@@ -99,7 +99,8 @@ func (s *conn) receive() {
 		s.waitWhilePaused()
 	}
 	err = q.Ack(s.ctx, d.ID, d.Claim)
-	if r.Acked = err == nil; r.Acked {
+	r.Acked = err == nil
+	if r.Acked {
 		s.w.count.Acked++
 	}
 	s.expects(err, op.NotHolder, op.SessionExpired)
@@ -109,7 +110,8 @@ func (s *conn) add() {
 	a := &check.Addition{Counter: counter.Dir + "/" + hits, Delta: 1 + int64(s.w.rng.IntN(5))}
 	s.w.history.Small.Additions = append(s.w.history.Small.Additions, a)
 	v, err := must(counter.New(s, hits)).Add(s.ctx, a.Delta, counter.Any)
-	if a.Known = s.waited(err); a.Known {
+	a.Known = s.waited(err)
+	if a.Known {
 		a.Result = v.N
 		s.w.count.Added++
 	}

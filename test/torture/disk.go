@@ -81,7 +81,8 @@ func (d *cachingDisk) Write(_ context.Context, _ fs.FileHandle, p []byte, off in
 			d.durable[n] = d.pages[n]
 		}
 		i += copy(content[at%pageBytes:], p[i:])
-		if d.pages[n] = nil; content != zeros {
+		d.pages[n] = nil
+		if content != zeros {
 			d.pages[n] = new(content)
 		}
 	}
@@ -117,7 +118,8 @@ func (d *cachingDisk) obey(command string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lying = d.lying || command == "lie"
-	if d.off = command == "off"; !d.off {
+	d.off = command == "off"
+	if !d.off {
 		return
 	}
 	percent := []int{100, 50, 10}[rand.IntN(3)]

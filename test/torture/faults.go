@@ -201,7 +201,8 @@ func (r *round) oneWay(m *machine) {
 		var from, to *machine
 		outgoing := r.rng.IntN(2) == 0
 		for _, o := range r.others(m) {
-			if from, to = o, m; outgoing {
+			from, to = o, m
+			if outgoing {
 				from, to = m, o
 			}
 			from.mute(to.ip)

@@ -188,7 +188,8 @@ func (c *httpClient) get(path string, ro *op.ReadOptions) (*op.Result, op.ReadIn
 	if res == nil || res.Err != nil {
 		return res, op.ReadInfo{}
 	}
-	if res.Stat = n.stat(); n.Data != nil {
+	res.Stat = n.stat()
+	if n.Data != nil {
 		res.Data = []byte(*n.Data)
 	}
 	info := op.ReadInfo{Zxid: res.Zxid, Staleness: -1}
@@ -210,7 +211,8 @@ func (c *httpClient) set(n *nodeAnswer, x *op.Set, header ...string) *op.Result 
 		if res != nil && (res.Err == nil || res.Err.Outcome == op.Decided) {
 			return res
 		}
-		if c.r.sleep(200 * time.Millisecond); c.r.ctx.Err() != nil {
+		c.r.sleep(200 * time.Millisecond)
+		if c.r.ctx.Err() != nil {
 			break
 		}
 	}

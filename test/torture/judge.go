@@ -125,7 +125,8 @@ func (r *record) complete(counts map[string]int) error {
 			}
 		}
 	}
-	if h.Roles = append(initial, h.Roles...); r.Broken != "" {
+	h.Roles = append(initial, h.Roles...)
+	if r.Broken != "" {
 		h.Roles = nil // the round has ended without final states to compare them with
 	}
 	for _, c := range writes {

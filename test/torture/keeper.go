@@ -31,7 +31,8 @@ func (k *keeper) prepare(r *round) {
 			return time.Until(k.client.session.ValidUntil()) > keeperTTL*3/4
 		}
 		k.close()
-		if k.client = newGoClient(r); k.client.open(keeperTTL) != 0 {
+		k.client = newGoClient(r)
+		if k.client.open(keeperTTL) != 0 {
 			ctx, cancel := context.WithTimeout(r.ctx, callTime)
 			defer cancel()
 			k.held, _ = lock.New(k.client.session, fmt.Sprint("kept-", k.client.session.ID())).Lock(ctx)

@@ -93,7 +93,8 @@ func (r *round) start(m *machine) {
 	go func() {
 		defer close(p.ended)
 		defer r.ended.Add(1)
-		if p.Wait(); !p.mayEnd.Load() {
+		p.Wait()
+		if !p.mayEnd.Load() {
 			r.violate("%s ended by itself (%v); see %s", m.name, p.ProcessState, r.logOf(m))
 		}
 	}()

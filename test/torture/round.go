@@ -176,7 +176,8 @@ func (r *round) play(hand []fault, enough func(int) bool) error {
 		r.found(hand)
 		r.startClients()
 		for _, f := range hand {
-			if r.inject(f); enough(r.count()) {
+			r.inject(f)
+			if enough(r.count()) {
 				break
 			}
 		}
@@ -251,7 +252,8 @@ func (r *round) found(hand []fault) {
 	if !caching {
 		return
 	}
-	if r.Setup += ", disks with a volatile cache"; *lying {
+	r.Setup += ", disks with a volatile cache"
+	if *lying {
 		r.Setup += " that ignore flushes"
 		for _, m := range r.machines {
 			must(m.tell("lie"))
@@ -324,7 +326,8 @@ func (r *round) finish() {
 			for _, x := range p.Members {
 				id, err := strconv.ParseUint(strings.TrimPrefix(x.ID, "m-"), 16, 64)
 				must(err)
-				if f.Roles[id] = op.Voter; x.Learner {
+				f.Roles[id] = op.Voter
+				if x.Learner {
 					f.Roles[id] = op.Learner
 				}
 				if x.Self {

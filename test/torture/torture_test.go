@@ -128,7 +128,8 @@ func TestCachingDisk(t *testing.T) {
 	d.Write(ctx, nil, slices.Repeat([]byte{'a'}, pages*pageBytes), 1)
 	d.Fsync(ctx, nil, 0)
 	d.Write(ctx, nil, slices.Repeat([]byte{'b'}, pages*pageBytes), 1)
-	if d.obey("off"); d.Fsync(ctx, nil, 0) == 0 {
+	d.obey("off")
+	if d.Fsync(ctx, nil, 0) == 0 {
 		t.Error("a flush succeeds without power")
 	}
 	d.obey("on")

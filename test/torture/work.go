@@ -119,13 +119,15 @@ func (r *round) spawn(p protocol, does string, ttl time.Duration, work func(*act
 	r.clients.Go(func() {
 		for ; r.ctx.Err() == nil; r.sleep(100 * time.Millisecond) {
 			a := r.newActor(p, p.newClient(r))
-			if a.task = t; ttl > 0 {
+			a.task = t
+			if ttl > 0 {
 				a.session = a.open(ttl)
 			}
 			if ttl == 0 || a.session != 0 {
 				work(a)
 			}
-			if a.close(a.abandons); a.abandons {
+			a.close(a.abandons)
+			if a.abandons {
 				r.note(func(h *check.History) {
 					h.Lives = append(h.Lives, check.Life{Session: a.session, Last: r.now(), Timeout: ttl})
 				})
@@ -228,7 +230,8 @@ func (a *actor) call(o op.Op, ro *op.ReadOptions) *op.Result {
 	}
 	if c.Decided() {
 		a.seen, r.newest = max(a.seen, res.Zxid), max(r.newest, res.Zxid)
-		if r.decided++; ro == nil {
+		r.decided++
+		if ro == nil {
 			r.longestGap, r.lastWrite = max(r.longestGap, c.End.At-r.lastWrite), max(r.lastWrite, c.End.At)
 		}
 	}
@@ -377,13 +380,15 @@ func (a *actor) contend() {
 	}
 	for renewed := (time.Time{}); a.goesOn(); a.r.sleep(100 * time.Millisecond) {
 		if time.Since(renewed) > shortTTL/4 {
-			if renewed = time.Now(); !a.renew() {
+			renewed = time.Now()
+			if !a.renew() {
 				return
 			}
 		}
 		t := &check.Turn{Client: a.id, Dir: lockDir, Session: a.session, Asked: a.r.now()}
 		var unlock func() bool
-		if t.Token, t.Granted, unlock = a.lock(); unlock == nil {
+		t.Token, t.Granted, unlock = a.lock()
+		if unlock == nil {
 			return
 		}
 		t.Told = a.r.now()
@@ -392,7 +397,8 @@ func (a *actor) contend() {
 		if fenced(t.Token) && a.keepAlive().After(time.Now()) {
 			a.r.violate("a client of %s has lost the lock with token %d, although its session %v is alive", a.protocol, t.Token, a.session)
 		}
-		if a.abandons = rand.IntN(300) == 0 && !a.r.calm.Load(); a.abandons || !unlock() {
+		a.abandons = rand.IntN(300) == 0 && !a.r.calm.Load()
+		if a.abandons || !unlock() {
 			return
 		}
 		if rand.IntN(4) == 0 {
@@ -437,7 +443,8 @@ func (a *actor) consume(c consumer) bool {
 		return ok
 	}
 	x := &check.Receipt{Client: a.id, Session: a.session, Queue: queueDir, Item: queueDir + "/items/" + id, Claim: claim, Told: a.r.now(), Over: true}
-	if x.Acked = rand.IntN(100) > 0 && ack(); x.Acked {
+	x.Acked = rand.IntN(100) > 0 && ack()
+	if x.Acked {
 		a.r.backlog.Add(-1)
 		a.succeeded(start)
 	}
@@ -456,7 +463,8 @@ func (a *actor) follow(path string) {
 			a.r.sleep(100 * time.Millisecond)
 			continue
 		}
-		if w.Batches, at = append(w.Batches, b), b.At; at >= goal {
+		w.Batches, at = append(w.Batches, b), b.At
+		if at >= goal {
 			a.succeeded(since)
 			since = a.r.now()
 			a.r.note(func(*check.History) { goal = a.r.newest })

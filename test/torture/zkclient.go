@@ -76,7 +76,8 @@ func (c *zooKeeperClient) connectLocked() bool {
 	conn.SetDeadline(time.Now().Add(callTime))
 	c.session.LastZxid = op.Zxid(c.lastZxid.Load())
 	zk, err := zkclient.Connect(conn, c.session)
-	if c.expired = errors.Is(err, zkclient.ErrExpired); err != nil {
+	c.expired = errors.Is(err, zkclient.ErrExpired)
+	if err != nil {
 		return false
 	}
 	conn.SetDeadline(time.Time{})
@@ -204,7 +205,8 @@ func (c *zooKeeperClient) do(o op.Op, ro *op.ReadOptions) (*op.Result, op.ReadIn
 			res.Nodes = append(res.Nodes, op.Node{Path: op.Join(o.(*op.Children).Path, name)})
 		}
 	}
-	if res.Stat = new(got.Body.Stat()); res.Stat.EphemeralOwner != 0 {
+	res.Stat = new(got.Body.Stat())
+	if res.Stat.EphemeralOwner != 0 {
 		res.Stat.Kind = op.Ephemeral
 	}
 	return res, unknownAge(got.Zxid, ro)
@@ -274,7 +276,8 @@ func (a *actor) watchOnce() {
 	c := a.client.(*zooKeeperClient)
 	get := func(path string, watch bool) (got reply, version int32, ok bool) {
 		got, ok = c.request(false, jute.OpGetData, readOf(path, watch))
-		if a.expired = ok && got.Code == jute.SessionExpired; !ok || got.Code != jute.OK {
+		a.expired = ok && got.Code == jute.SessionExpired
+		if !ok || got.Code != jute.OK {
 			a.r.sleep(100 * time.Millisecond)
 			return got, 0, false
 		}
@@ -296,7 +299,8 @@ func (a *actor) watchOnce() {
 				a.call(&op.Set{Path: path, Data: a.unique(), If: op.Always}, nil)
 			}
 			got, now, ok := get(path, false)
-			switch fired = ok && got.notified > set.notified; {
+			fired = ok && got.notified > set.notified
+			switch {
 			case fired && (now == version || got.notified > set.notified+1):
 				a.r.violate("a ZooKeeper client has watched %s at version %d, got %d notifications, and then read version %d",
 					path, version, got.notified-set.notified, now)

@@ -95,7 +95,8 @@ func await(t *testing.T, conn *grpc.ClientConn, want ...*backend) {
 		seen, failed := map[string]bool{}, error(nil)
 		for range 4 * max(len(want), 1) {
 			addr, err := call(t.Context(), conn)
-			if failed = errors.Join(failed, err); err == nil {
+			failed = errors.Join(failed, err)
+			if err == nil {
 				seen[addr] = true
 			}
 		}

@@ -82,7 +82,8 @@ func run[T any](
 			return
 		}
 		abandonedOf(c).add(func() {
-			if <-done; err == nil && undo != nil {
+			<-done
+			if err == nil && undo != nil {
 				_ = undo(c.Context(), got) // if it fails, the end of the session has the same effect
 			}
 		})
@@ -162,7 +163,8 @@ func (a *abandoned) add(work func()) {
 	a.last = mine
 	go func() {
 		defer close(mine)
-		if work(); earlier != nil {
+		work()
+		if earlier != nil {
 			<-earlier
 		}
 		a.mu.Lock()

@@ -86,7 +86,8 @@ func TestCARenewal(t *testing.T) {
 	if got := apply(dir, now, Subject{Name: "n2", Member: true}); got != "renewed created kept" {
 		t.Error(got)
 	}
-	if s.Reload(); !s.Expires().After(old.NotAfter) {
+	s.Reload()
+	if !s.Expires().After(old.NotAfter) {
 		t.Error("the renewed CA isn't in use")
 	}
 	write(dir+"/n2/ca.crt", encode(old))
@@ -161,7 +162,8 @@ func TestFiles(t *testing.T) {
 		_, err := Open(dir+"/n1", "n1", quiet)
 		if test.want != "" {
 			wantError(t, err, test.want)
-			if s.Reload(); s.current.Load() != before {
+			s.Reload()
+			if s.current.Load() != before {
 				t.Errorf("%s: the invalid files are in use", test.want)
 			}
 		} else if err != nil {
@@ -180,7 +182,8 @@ func TestReloadEveryMinute(t *testing.T) {
 		for _, host := range []string{"a", "b"} {
 			apply(dir, time.Now(), Subject{Name: "n1", Member: true, Hosts: []string{host}})
 			time.Sleep(time.Minute) // simulated time
-			if synctest.Wait(); !s.Covers(host) {
+			synctest.Wait()
+			if !s.Covers(host) {
 				t.Errorf("the certificate for %s wasn't loaded", host)
 			}
 		}
@@ -217,7 +220,8 @@ func TestClientFiles(t *testing.T) {
 	apply(dir, time.Now().AddDate(-2, 0, 30), Subject{Name: "app"})
 	c := must(ClientFiles{Dir: dir + "/app"}.Config())
 	old := must(c.GetClientCertificate(nil))
-	if apply(dir, time.Now()); must(c.GetClientCertificate(nil)).Leaf.Equal(old.Leaf) {
+	apply(dir, time.Now())
+	if must(c.GetClientCertificate(nil)).Leaf.Equal(old.Leaf) {
 		t.Error("a running client doesn't use its renewed certificate")
 	}
 }

@@ -114,7 +114,8 @@ func (s *Store) HTTPS() *tls.Config {
 // on no other port.
 func (s *Store) ZooKeeper(needCertificate bool, further func() []*x509.Certificate) *tls.Config {
 	return s.forClients(func(c *tls.Config) {
-		if c.ClientCAs = c.ClientCAs.Clone(); needCertificate {
+		c.ClientCAs = c.ClientCAs.Clone()
+		if needCertificate {
 			c.ClientAuth = tls.RequireAndVerifyClientCert
 		}
 		for _, ca := range further() {

@@ -91,7 +91,8 @@ func TestEndsOfOthers(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done, late := Ends(ctx)
 	cancel()
-	if <-done; late != nil {
+	<-done
+	if late != nil {
 		t.Error("there is a second end")
 	}
 }

@@ -62,7 +62,8 @@ func (p *Poller) Watch(raw syscall.RawConn, s Watcher) (ok bool) {
 	raw.Control(func(fd uintptr) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if ok = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, int(fd), &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)}) == nil; ok {
+		ok = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, int(fd), &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)}) == nil
+		if ok {
 			p.sockets[int32(fd)] = s
 		}
 	})

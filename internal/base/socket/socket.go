@@ -55,7 +55,8 @@ func (r *reader) Read(p []byte) (int, error) {
 	}
 	r.to = p[:min(len(p), maxBytes)]
 	err := r.raw.Read(r.read)
-	if r.to = nil; err != nil || r.n <= 0 {
+	r.to = nil
+	if err != nil || r.n <= 0 {
 		return 0, cmp.Or(err, r.err, io.EOF)
 	}
 	return r.n, nil

@@ -205,7 +205,8 @@ func tooDeep(text string) int {
 			quoted = !quoted
 		case quoted:
 		case c == '{' || c == '[':
-			if depth++; depth > maxDepth {
+			depth++
+			if depth > maxDepth {
 				return lineAt(text, i)
 			}
 		case c == '}' || c == ']':

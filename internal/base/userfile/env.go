@@ -30,7 +30,8 @@ var assignment = regexp.MustCompile(`^[ \t\x{a0}]*(?:export[ \t\x{a0}]+)?([A-Za-
 // file name.
 func looksLikeEnv(text string) bool {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			return assignment.MatchString(line)
 		}
 	}
@@ -42,7 +43,8 @@ func parseEnv(text string) (map[string]string, error) {
 	values, first := map[string]string{}, map[string]int{}
 	for line := 1; text != ""; {
 		here, after, _ := strings.Cut(text, "\n")
-		if here = strings.TrimSpace(here); here == "" || here[0] == '#' {
+		here = strings.TrimSpace(here)
+		if here == "" || here[0] == '#' {
 			text, line = after, line+1
 			continue
 		}
@@ -78,7 +80,8 @@ func envValue(s string) (value, rest string, err error) {
 			return "", "", err
 		}
 		behind, after, _ := strings.Cut(rest, "\n")
-		if behind = strings.Trim(behind, blank); behind != "" && behind[0] != '#' {
+		behind = strings.Trim(behind, blank)
+		if behind != "" && behind[0] != '#' {
 			return "", "", errors.New("there is text after the closing quote; put the whole value in one pair of quotes")
 		}
 		return value, after, nil

@@ -78,7 +78,8 @@ func decode(raw []byte) (string, error) {
 	if !utf8.ValidString(text) {
 		at := 0
 		for r, n := rune(0), 0; ; at += n {
-			if r, n = utf8.DecodeRuneInString(text[at:]); r == utf8.RuneError && n <= 1 {
+			r, n = utf8.DecodeRuneInString(text[at:])
+			if r == utf8.RuneError && n <= 1 {
 				break
 			}
 		}

@@ -59,7 +59,8 @@ func (f *flattener) resolve(n *yaml.Node) (*yaml.Node, error) {
 		n = n.Alias
 		f.budget -= aliasCost
 	}
-	if f.budget -= 1 + len(n.Value); f.budget < 0 {
+	f.budget -= 1 + len(n.Value)
+	if f.budget < 0 {
 		return nil, errorAt(line, "its aliases make it larger than %d MiB", maxExpanded>>20)
 	}
 	if n.Style&yaml.TaggedStyle != 0 && !slices.Contains(plainTags, n.ShortTag()) {

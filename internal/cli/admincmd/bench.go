@@ -197,7 +197,8 @@ func (b *bench) worker(ctx context.Context, ask askOne, self int, until time.Tim
 			b.done.Add(1)
 			continue
 		}
-		if t.failed++; t.first == nil {
+		t.failed++
+		if t.first == nil {
 			t.first = err
 		}
 		if t.failed > 100 || ctx.Err() != nil {

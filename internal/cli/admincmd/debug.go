@@ -112,7 +112,8 @@ func writeBugReport(ctx context.Context, g *command.Globals, cpu time.Duration, 
 		r.add("status.json", nil, unclear)
 	}
 	r.add("client.txt", []byte(command.VersionLine()+"\n"), nil)
-	if slices.Sort(r.missing); len(r.missing) > 0 {
+	slices.Sort(r.missing)
+	if len(r.missing) > 0 {
 		r.add("missing.txt", []byte(strings.Join(r.missing, "\n")+"\n"), nil)
 		g.Note("the archive lacks %d of its files (see its missing.txt), such as %s", len(r.missing), r.missing[0])
 	}

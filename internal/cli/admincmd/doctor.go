@@ -41,7 +41,8 @@ Exit codes:
 		Args: command.NoArgs,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			for i, name := range ignore {
-				if ignore[i] = strings.ToLower(strings.TrimSpace(name)); !slices.Contains(doctor.Names(), ignore[i]) {
+				ignore[i] = strings.ToLower(strings.TrimSpace(name))
+				if !slices.Contains(doctor.Names(), ignore[i]) {
 					return command.UsageError(a.Cmd, fmt.Errorf("--ignore %q: the checks are %s", name, strings.Join(doctor.Names(), ", ")))
 				}
 			}

@@ -128,7 +128,8 @@ func roleCell(m *spec.Seat) string {
 func countVoters(ms *spec.Members) (voters, up int) {
 	for _, m := range ms.Members {
 		if m.Role == "voter" {
-			if voters++; m.Up {
+			voters++
+			if m.Up {
 				up++
 			}
 		}

@@ -117,7 +117,8 @@ func loadBackup(g *command.Globals, c *cobra.Command, file string) (*fsm.Machine
 func notAFile(dir *os.File) error {
 	names, _ := dir.Readdirnames(0)
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".backup") })
-	if slices.Sort(names); len(names) == 0 {
+	slices.Sort(names)
+	if len(names) == 0 {
 		return fmt.Errorf("%s is a directory without backups", dir.Name())
 	}
 	return fmt.Errorf("%s is a directory; name one of its backups: %s", dir.Name(), strings.Join(names, " "))

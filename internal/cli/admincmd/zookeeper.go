@@ -189,7 +189,8 @@ func readDigest(name string) (string, error) {
 		return "", err
 	}
 	text, err := userfile.Text(raw)
-	if text = strings.Trim(text, "\n"); err == nil && (!strings.Contains(text, ":") || strings.Contains(text, "\n")) {
+	text = strings.Trim(text, "\n")
+	if err == nil && (!strings.Contains(text, ":") || strings.Contains(text, "\n")) {
 		err = errors.New("expected one line with USER:PASSWORD")
 	}
 	return text, err

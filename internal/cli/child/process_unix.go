@@ -134,7 +134,8 @@ func (p *Process) startProgram(plan *plan) error {
 	if err == nil {
 		err = p.in.Decode(&r)
 	}
-	if p.pid = r.Pid; r.Pid != 0 {
+	p.pid = r.Pid
+	if r.Pid != 0 {
 		return nil
 	}
 	p.leave()

@@ -101,7 +101,8 @@ func supervise(control *os.File) {
 	}
 	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve}
 	r := s.start(&p)
-	if out.Encode(&r); r.Pid == 0 {
+	out.Encode(&r)
+	if r.Pid == 0 {
 		return
 	}
 	closeStreams()

@@ -292,7 +292,8 @@ func contextAdd(io Stdio) *cobra.Command {
 		if cx.User != "" {
 			cx.Password = os.Getenv("COORD_PASSWORD")
 		} else if cx.TokenFile == "" {
-			if cx.Token = envToken(); cx.Token == "" {
+			cx.Token = envToken()
+			if cx.Token == "" {
 				cx.TokenFile = os.Getenv("COORD_TOKEN_FILE")
 			}
 		}

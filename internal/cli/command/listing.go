@@ -27,7 +27,8 @@ func (a *Invocation) Listing(
 			return err
 		}
 		bodies, rows = append(bodies, body), append(rows, more...)
-		if p.After = next; next == "" || p.Limit > 0 {
+		p.After = next
+		if next == "" || p.Limit > 0 {
 			break
 		}
 	}

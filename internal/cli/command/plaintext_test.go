@@ -39,7 +39,8 @@ func TestLongCells(t *testing.T) {
 	var out strings.Builder
 	p := NewPrinter(&Globals{IO: Stdio{Out: &out}})
 	p.Table([][]string{{"NAME", "HOLDER"}, {strings.Repeat("ä", 5000), "ann"}, {"b", strings.Repeat("n", 5000)}})
-	if p.Flush(); strings.Index(out.String(), "HOLDER") > 300 || !strings.Contains(out.String(), "ä… (10000 bytes)  ann\n") ||
+	p.Flush()
+	if strings.Index(out.String(), "HOLDER") > 300 || !strings.Contains(out.String(), "ä… (10000 bytes)  ann\n") ||
 		!strings.Contains(out.String(), strings.Repeat("n", 5000)) {
 		t.Errorf("%.1000s", out.String())
 	}

@@ -83,7 +83,8 @@ func (p *progressLine) set(format string, args ...any) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.text = fmt.Sprintf(format, args...); p.timer != nil {
+	p.text = fmt.Sprintf(format, args...)
+	if p.timer != nil {
 		return
 	}
 	var t *time.Timer

@@ -20,7 +20,8 @@ func (g *Globals) ReadHeaderFrom(z op.Zxid) http.Header {
 	if g.Consistency != "" {
 		h.Set("Coord-Consistency", g.Consistency)
 	}
-	if z = max(z, op.Zxid(g.minZxid)); z != 0 {
+	z = max(z, op.Zxid(g.minZxid))
+	if z != 0 {
 		h.Set("Coord-Min-Zxid", Decimal(z))
 	}
 	return h

@@ -27,7 +27,8 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 	first, done := true, false
 	err = client.Keeper(nil, coord.TTL(ttl), coord.Name(name)).Run(ctx, func(_ context.Context, s *coord.Session, _ func()) error {
 		if first {
-			if late.Stop(); !limit.Stop() {
+			late.Stop()
+			if !limit.Stop() {
 				return context.DeadlineExceeded
 			}
 			first = false

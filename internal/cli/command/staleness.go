@@ -41,7 +41,8 @@ const failoverTime = 2 * time.Second
 func (s *Staleness) suspect(d time.Duration, why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.why = why; s.timer != nil {
+	s.why = why
+	if s.timer != nil {
 		return
 	}
 	var t *time.Timer

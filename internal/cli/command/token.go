@@ -19,7 +19,8 @@ func envToken() string { return strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\
 // TokenIn returns the token in the content of a file.
 func TokenIn(raw []byte) (string, error) {
 	text, err := userfile.Text(raw)
-	if text = strings.TrimSpace(text); err == nil && !spec.IsToken(text) {
+	text = strings.TrimSpace(text)
+	if err == nil && !spec.IsToken(text) {
 		err = fmt.Errorf("it must contain only a token: %s", spec.TokenForm)
 	}
 	return text, err

@@ -283,10 +283,12 @@ func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Claim) error {
 			context.AfterFunc(waiting, giveUp)
 		}
 		first = false
-		if result = c.Get(waiting, s); result == nil {
+		result = c.Get(waiting, s)
+		again = errors.Is(result, coord.ErrSessionExpired)
+		if result == nil {
 			result = c.Use(s)
 			again = result == errNotStarted
-		} else if again = errors.Is(result, coord.ErrSessionExpired); !again {
+		} else if !again {
 			result = c.Failed(result)
 		}
 		if again {

@@ -41,7 +41,8 @@ func TestLostBeforeStart(t *testing.T) {
 			w, grants, releases := &WrapFlags{ttl: 4 * time.Second}, 0, 0
 			err := w.Obtain(t.Context(), a, Claim{
 				Get: func(_ context.Context, s *coord.Session) error {
-					if grants++; grants == 1 {
+					grants++
+					if grants == 1 {
 						w.ttl = time.Minute
 						cluster.PauseSession(s.ID())
 						for time.Until(s.ValidUntil()) >= s.TTL()/2 {

@@ -15,7 +15,8 @@ func conditions(c *Cluster) (all []Finding) {
 	}
 	for _, x := range c.Health.Conditions() {
 		if x.Name == condition.LowSpace.Name { // diskSpace says more about these members
-			if x.Members = slices.DeleteFunc(x.Members, measured); len(x.Members) == 0 {
+			x.Members = slices.DeleteFunc(x.Members, measured)
+			if len(x.Members) == 0 {
 				continue
 			}
 		}

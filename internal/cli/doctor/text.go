@@ -9,7 +9,8 @@ const day = 24 * time.Hour
 
 // span returns the rounded length of d in words.
 func span(d time.Duration) string {
-	switch d = d.Abs(); {
+	d = d.Abs()
+	switch {
 	case d >= 2*day:
 		return fmt.Sprintf("%.0f days", d.Hours()/24)
 	case d >= 2*time.Hour:

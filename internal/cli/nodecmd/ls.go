@@ -88,7 +88,8 @@ func (o *listing) read(ctx context.Context, a *command.Invocation, path string) 
 		}
 		all.nodes = append(all.nodes, l.Children...)
 		a.Progress("listing %s: %d nodes", path, len(all.nodes))
-		if all.next = l.Next; a.Output == "json" {
+		all.next = l.Next
+		if a.Output == "json" {
 			all.bodies = append(all.bodies, answer.Body)
 		}
 		if p.Limit > 0 {

@@ -111,7 +111,8 @@ of bytes, or has a unit, as in 64MiB. A subtree that is larger than the new limi
 		*p = -1
 		c.Flags().Func(name, help, func(s string) (err error) {
 			n, err := strconv.ParseUint(s, 10, 63)
-			if *p = int64(n); err != nil && strings.HasSuffix(name, "bytes") {
+			*p = int64(n)
+			if err != nil && strings.HasSuffix(name, "bytes") {
 				*p, err = config.ParseSize(s)
 			} else if err != nil {
 				err = errors.New("it must be a whole number, or 0 for no limit")

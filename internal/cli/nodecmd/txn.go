@@ -37,8 +37,10 @@ has changed, and the error names the operation.`,
 				return err
 			}
 			req := w.WriteOptions(a.Cmd)
-			if req.Session = command.SessionID(session); req.Session != "" {
-				if req.Secret = command.SessionSecret(); req.Secret == "" {
+			req.Session = command.SessionID(session)
+			if req.Session != "" {
+				req.Secret = command.SessionSecret()
+				if req.Secret == "" {
 					return command.NoSecret(req.Session)
 				}
 			}

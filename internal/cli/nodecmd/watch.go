@@ -127,7 +127,8 @@ func (o *watchFlags) watch(ctx context.Context, a *command.Invocation, args []st
 		if err := a.Out.Flush(); err != nil {
 			return err
 		}
-		if pos = ev.Zxid; o.once && ev.Type != coord.Bookmark {
+		pos = ev.Zxid
+		if o.once && ev.Type != coord.Bookmark {
 			return nil
 		}
 	}

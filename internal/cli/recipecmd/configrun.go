@@ -152,7 +152,8 @@ func (s *configRunner) check() error {
 		return usage("%s", detail(err))
 	}
 	if s.reload != "" {
-		if s.signal = reloadSignals[strings.TrimPrefix(strings.ToUpper(s.reload), "SIG")]; s.signal == 0 {
+		s.signal = reloadSignals[strings.TrimPrefix(strings.ToUpper(s.reload), "SIG")]
+		if s.signal == 0 {
 			return usage("--reload %q: %s", s.reload, reloadHint)
 		}
 		s.reload = "SIG" + strings.TrimPrefix(strings.ToUpper(s.reload), "SIG")
@@ -447,7 +448,8 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 		if s.now.same(before) {
 			continue
 		}
-		if what = instances; s.inUse.Version != version || reflect.DeepEqual(s.now.services, before.services) {
+		what = instances
+		if s.inUse.Version != version || reflect.DeepEqual(s.now.services, before.services) {
 			what = fmt.Sprintf("version %d of %s", s.inUse.Version, s.app)
 		}
 		if s.signal == 0 {
@@ -487,10 +489,12 @@ func (s *configRunner) apply(ctx context.Context) (retry bool) {
 			s.a.Note("%s", why)
 		}
 	}
-	if s.failure = why; err != nil {
+	s.failure = why
+	if err != nil {
 		return retry
 	}
-	if s.inUse, s.now = x, next; refused == nil {
+	s.inUse, s.now = x, next
+	if refused == nil {
 		s.services.dropUnused()
 	}
 	return !s.save() || retry
@@ -554,7 +558,8 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, c
 			x = next // so that the note isn't repeated after each poll
 			continue
 		}
-		if x = next; !different {
+		x = next
+		if !different {
 			continue
 		}
 		select {

@@ -127,7 +127,8 @@ func (l *listedServices) follow(ctx context.Context, name string) {
 			case err == nil && failed:
 				l.a.Note("the instances of %s can be read again", name)
 			}
-			if failed = err != nil; !failed {
+			failed = err != nil
+			if !failed {
 				l.update(ctx, name, all)
 			}
 		}

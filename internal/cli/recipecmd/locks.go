@@ -54,7 +54,8 @@ func allPages[T any](ctx context.Context, a *command.Invocation, r spec.Route[sp
 			return nil, nil, err
 		}
 		pages, bodies = append(pages, page), append(bodies, answer.Body)
-		if in.After = next(page); in.After == "" {
+		in.After = next(page)
+		if in.After == "" {
 			return pages, bodies, nil
 		}
 	}

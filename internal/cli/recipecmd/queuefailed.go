@@ -91,7 +91,8 @@ func settleFailed(
 			for _, x := range l.Items {
 				ids = append(ids, x.ID)
 			}
-			if after = l.Next; after == "" {
+			after = l.Next
+			if after == "" {
 				break
 			}
 		}
@@ -137,7 +138,8 @@ created if it doesn't exist.`,
 				Named: name, MaxItems: cmp.Or(items, q.MaxItems), MaxBytes: cmp.Or(bytes, q.MaxBytes),
 				MaxAttempts: cmp.Or(attempts, q.MaxAttempts, queue.DefaultAttempts),
 			}
-			if in.RetryDelay = command.Span(q.RetryDelay); a.Cmd.Flags().Changed("retry-delay") {
+			in.RetryDelay = command.Span(q.RetryDelay)
+			if a.Cmd.Flags().Changed("retry-delay") {
 				in.RetryDelay = delay.String()
 			}
 			if set {

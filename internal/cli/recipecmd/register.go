@@ -190,7 +190,8 @@ func (r *registering) run(ctx context.Context) error {
 	first := true
 	err := r.a.InSessions(life, "service "+r.name(), r.ttl, func(s *coord.Session) (again bool) {
 		if first && len(r.args) > 0 {
-			if p, failure = r.start(ctx, stop); failure != nil {
+			p, failure = r.start(ctx, stop)
+			if failure != nil {
 				return false
 			}
 		}

@@ -109,7 +109,8 @@ func TestSaveSurvivesPowerFailures(t *testing.T) {
 			disk, left := vfs.NewMem(), steps
 			old := must(save(disk, name, writeSample))
 			info, err := save(vfs.Hooked(disk, func(o vfs.Op) vfs.Fault {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					return vfs.Fault{Err: syscall.EIO}
 				}
 				return vfs.Fault{}
@@ -158,7 +159,8 @@ func TestImportedBackupKeepsItsSessions(t *testing.T) {
 	must(WriteImported(&b, sample().View(), noon))
 	m, info, err := Load(&b, "b")
 	to := target(storage.Options{Dir: filepath.Join(t.TempDir(), "n2")})
-	if must(0, errors.Join(err, Restore(m, info, to))); !has(must(ReadDir(to.Disk.Dir)).State, "/ephemeral") {
+	must(0, errors.Join(err, Restore(m, info, to)))
+	if !has(must(ReadDir(to.Disk.Dir)).State, "/ephemeral") {
 		t.Error("the session has ended")
 	}
 	info.Zxid = 101 << 56
@@ -203,7 +205,8 @@ func TestInterruptedRestore(t *testing.T) {
 	for n := uint64(0); ; n++ {
 		mem, done := vfs.NewMem(), uint64(0)
 		to := target(storage.Options{Dir: "/n2", Manifest: storage.NewMemManifest().Open, FS: vfs.Hooked(mem, func(vfs.Op) vfs.Fault {
-			if done++; done > n {
+			done++
+			if done > n {
 				return vfs.Fault{Err: syscall.EIO}
 			}
 			return vfs.Fault{}

@@ -80,7 +80,8 @@ type syncingWriter struct {
 func (w *syncingWriter) Write(p []byte) (int, error) {
 	n, err := w.f.WriteAt(p, w.size)
 	w.size += int64(n)
-	if w.unsynced += n; err == nil && w.unsynced >= 8<<20 {
+	w.unsynced += n
+	if err == nil && w.unsynced >= 8<<20 {
 		w.unsynced, err = 0, w.f.Sync()
 	}
 	return n, err

@@ -35,7 +35,8 @@ func Show(w io.Writer, v *fsm.View, path string, replace bool) (transactions int
 			return transactions, res.Err
 		}
 		for _, n := range res.Nodes {
-			if page.After = n.Path; !creatable(n) {
+			page.After = n.Path
+			if !creatable(n) {
 				continue
 			}
 			o := creation(v, n)

@@ -103,7 +103,8 @@ func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member
 	if err := change(ctx, r, &op.TakeSeat{Name: fresh.Name, Addr: fresh.Addr, ID: fresh.ID}); err != nil {
 		return err
 	}
-	if m.updatePeers(r); m.nameOf(fresh.ID) == "" {
+	m.updatePeers(r)
+	if m.nameOf(fresh.ID) == "" {
 		return errors.New("the seat was withdrawn")
 	}
 	return nil

@@ -122,7 +122,8 @@ func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64
 	info, err := d.Store.WriteCheckpoint(storage.Header{
 		Position: storage.Position{Index: cut.Index, Term: cut.Term}, Zxid: uint64(cut.Zxid), Digest: cut.Digest, ConfState: cut.Conf,
 	}, func(bytes int) error {
-		if wrote(bytes); d.Pace == nil {
+		wrote(bytes)
+		if d.Pace == nil {
 			return nil
 		}
 		return d.Pace(now)
@@ -292,7 +293,8 @@ func loadHistory(s *storage.Store, infos []storage.ChunkInfo, room int) ([]watch
 	stored := make([]watch.Chunk, len(infos))
 	for i, c := range slices.Backward(infos) {
 		stored[i] = watch.Chunk{Seq: c.Seq, First: op.Zxid(c.First), Last: op.Zxid(c.Last), Size: c.Size, Events: c.Events}
-		if room -= c.Size; room < 0 {
+		room -= c.Size
+		if room < 0 {
 			continue
 		}
 		packed, err := s.Chunk(c.Seq)

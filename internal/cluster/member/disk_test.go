@@ -437,7 +437,8 @@ func TestOldHistoryStaysOnDisk(t *testing.T) {
 	}
 	want, stored := s.events(0), s.chunks()
 	s.crash()
-	if s.manifest.reads = 0; s.History.Stats().MemoryBytes > small.MemoryBytes {
+	s.manifest.reads = 0
+	if s.History.Stats().MemoryBytes > small.MemoryBytes {
 		t.Errorf("%d bytes of history are in memory, of %d", s.History.Stats().MemoryBytes, s.History.Stats().Bytes)
 	}
 	if got := s.events(0); !slices.Equal(got, want) {

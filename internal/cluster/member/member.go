@@ -374,7 +374,8 @@ func (m *Member) torn() (bool, error) {
 // join joins the cluster. first is true if the member had none.
 func (m *Member) join(ctx context.Context) (first bool, err error) {
 	id := m.recovered.Identity
-	if first = id.ClusterID == 0; first {
+	first = id.ClusterID == 0
+	if first {
 		roster, err := peer.Bootstrap(ctx, peer.BootstrapConfig{
 			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, JoinOnly: m.cfg.JoinOnly, Conditions: m.conditions, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
 			Announce: func(in peer.PeerInfo) { m.intro.Store(&in) },

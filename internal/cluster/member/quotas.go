@@ -41,7 +41,8 @@ func (m *Member) checkQuotas(v *fsm.View) {
 			paths = append(paths, u.Path)
 		}
 	}
-	if m.overQuota.Store(int64(len(paths))); len(paths) == 0 {
+	m.overQuota.Store(int64(len(paths)))
+	if len(paths) == 0 {
 		m.conditions.Clear(condition.OverQuota, "")
 		return
 	}

@@ -88,7 +88,8 @@ func (d *Disk) historyUpTo(zxid uint64) (run []storage.ChunkInfo) {
 		if c.Last != zxid {
 			continue
 		}
-		if bytes += lengthBytes + c.Size; bytes > maxHistoryBytes || len(run) == maxHistoryChunks {
+		bytes += lengthBytes + c.Size
+		if bytes > maxHistoryBytes || len(run) == maxHistoryChunks {
 			break
 		}
 		run, zxid = append(run, c), c.First-1
@@ -111,7 +112,8 @@ func (s *Snapshot) ReadAt(p []byte, off int64) (int, error) {
 	done := 0
 	for done < len(p) {
 		n, err := s.read(p[done:], off+int64(done))
-		if done += n; err != nil {
+		done += n
+		if err != nil {
 			return done, err
 		}
 	}
@@ -336,7 +338,8 @@ func (a *arriving) next(p []byte) (n int, err error) {
 func (a *arriving) fill(p []byte) error {
 	for len(p) > 0 {
 		n, err := a.next(p)
-		if p = p[n:]; err != nil && len(p) > 0 {
+		p = p[n:]
+		if err != nil && len(p) > 0 {
 			return err
 		}
 	}
@@ -358,7 +361,8 @@ func (a *arriving) history() ([]watch.Chunk, error) {
 			return nil, fmt.Errorf("its history continues at %d after %d", c.First, chunks[n-1].Last)
 		}
 		chunks, batch = append(chunks, c), append(batch, toStored(c))
-		if batched += c.Size; batched >= stageBytes {
+		batched += c.Size
+		if batched >= stageBytes {
 			if err := a.in.Stage(batch); err != nil {
 				return nil, err
 			}

@@ -62,7 +62,8 @@ func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) er
 		return errNotYet
 	}
 	in, err := h.m.disk.Receive(t.Header, t.Size, t)
-	if h.m.conditions.Set(condition.SnapshotFailed, "", err); err != nil {
+	h.m.conditions.Set(condition.SnapshotFailed, "", err)
+	if err != nil {
 		return err
 	}
 	h.m.log.Info("received a snapshot", "peer", h.m.nameOf(from), "index", in.Message.GetSnapshot().GetMetadata().GetIndex(), "chunks", len(in.History))

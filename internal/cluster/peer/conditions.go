@@ -70,9 +70,13 @@ func (p *peer) probe(ctx context.Context) {
 			continue
 		}
 		next, tested = time.Now().Add(probeInterval), version
-		if err := p.meetAny(ctx); err == nil {
+		err := p.meetAny(ctx)
+		if err == nil {
 			failing.Clear()
-		} else if next = time.Now().Add(probeRetry); p.complete() && ctx.Err() == nil {
+			continue
+		}
+		next = time.Now().Add(probeRetry)
+		if p.complete() && ctx.Err() == nil {
 			failing.Raise(condition.PeerNoReconnect, p.net.nameOf(p.id), err.Error())
 		}
 	}

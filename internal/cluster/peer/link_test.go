@@ -115,7 +115,8 @@ func TestStalledReceiverIsNoLostPacket(t *testing.T) {
 			if i == 40 {
 				time.AfterFunc(4*time.Second, sim.freeze(t))
 			}
-			if time.Sleep(time.Second); a.peer(2).losesLarge.Load() {
+			time.Sleep(time.Second)
+			if a.peer(2).losesLarge.Load() {
 				t.Fatalf("the MTU is blamed after %d s", i)
 			}
 		}
@@ -234,7 +235,8 @@ func TestOnlyNamesAreReplacedBySource(t *testing.T) {
 		if got := p.candidates(known); !slices.Equal(got, slices.Concat(known, want)) {
 			t.Errorf("from %s: %q", source, got)
 		}
-		if forget(); len(p.candidates(known)) != len(known) {
+		forget()
+		if len(p.candidates(known)) != len(known) {
 			t.Errorf("%s is still tried without a stream", source)
 		}
 	}

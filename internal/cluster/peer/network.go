@@ -86,7 +86,8 @@ func (n *Network) setPeers(old *cluster, addrs Addrs) {
 		if id == c.self.Member {
 			continue
 		}
-		if c.peers[id] = old.peers[id]; c.peers[id] == nil {
+		c.peers[id] = old.peers[id]
+		if c.peers[id] == nil {
 			c.peers[id] = newPeer(n, c.self, id)
 		}
 		if before := c.peers[id].addrs.Swap(&list); before != nil && !slices.Equal(*before, list) {

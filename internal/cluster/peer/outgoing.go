@@ -189,7 +189,8 @@ func (o *outgoing) send(f Frame) bool {
 	}
 	all := append(appendHeader(s.buffer.AvailableBuffer(), f.Kind, f.Payload), f.Payload...)
 	rest := s.socket.Try(all)
-	if s.wire.sent.Add(uint64(len(all) - len(rest))); len(rest) > 0 {
+	s.wire.sent.Add(uint64(len(all) - len(rest)))
+	if len(rest) > 0 {
 		s.buffer.Write(rest) // it fits
 		signal(o.queue.ready)
 	}

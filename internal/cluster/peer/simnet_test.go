@@ -46,7 +46,8 @@ func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	ln, frozen, source, resolve := s.listeners[addr], s.frozen, s.source, s.resolve
 	s.mu.Unlock()
 	if resolve > 0 {
-		if pause(ctx, resolve); ctx.Err() != nil {
+		pause(ctx, resolve)
+		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}
@@ -105,7 +106,8 @@ func (s *simnet) move(l *line, from int) {
 			l.ends[from].SetReadDeadline(time.Now().Add(time.Nanosecond))
 			more, timeout := l.ends[from].Read(buf[n:])
 			l.ends[from].SetReadDeadline(time.Time{})
-			if n += more; timeout != nil {
+			n += more
+			if timeout != nil {
 				break
 			}
 		}
@@ -126,7 +128,8 @@ func (s *simnet) move(l *line, from int) {
 			if rate > 0 {
 				l.delay(time.Duration(len(piece)) * time.Second / time.Duration(rate))
 			}
-			if pieces++; lose > 0 && pieces%lose == 0 {
+			pieces++
+			if lose > 0 && pieces%lose == 0 {
 				l.delay(12 * delay) // twice in a row, with a timeout of two round trips that doubles
 			}
 			if _, err := to.Write(piece); err != nil {

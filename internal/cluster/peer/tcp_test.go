@@ -178,7 +178,8 @@ func TestStrangersAreRefused(t *testing.T) {
 			t.Errorf("a stranger was heard: %q", events)
 		}
 		s := h.Stats()
-		if refused += uint64(s.Refused); s.Pending != 0 || s.Peers[0].Up {
+		refused += uint64(s.Refused)
+		if s.Pending != 0 || s.Peers[0].Up {
 			t.Errorf("%+v", s)
 		}
 	}

@@ -44,7 +44,8 @@ func TestPowerLossAtAnswers(t *testing.T) {
 						return
 					}
 					answered = append(answered, path)
-					if left--; left == 0 {
+					left--
+					if left == 0 {
 						files.Crash(rng)
 					}
 				})

@@ -20,7 +20,8 @@ func TestStalledMemberIsStale(t *testing.T) {
 			t.Fatal(why)
 		}
 		<-changed
-		if why, _ = r.Stale(); why != errStalled {
+		why, _ = r.Stale()
+		if why != errStalled {
 			t.Errorf("the reason is %v", why)
 		}
 	})

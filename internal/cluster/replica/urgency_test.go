@@ -20,7 +20,8 @@ func TestPatientLockRequest(t *testing.T) {
 			t.Helper()
 			r.Submit(&op.Request{Session: session, Op: &op.Txn{Then: ops}}, func(res *op.Result) { answers <- res })
 			r.Drive()
-			if synctest.Wait(); len(answers) != want {
+			synctest.Wait()
+			if len(answers) != want {
 				t.Fatalf("%d answers, want %d", len(answers), want)
 			}
 		}
@@ -53,14 +54,17 @@ func TestReadIsDueAfterRound(t *testing.T) {
 	var b inbox
 	b.init()
 	b.setCore(true, false)
-	if b.put("read", afterRound); b.isDue() {
+	b.put("read", afterRound)
+	if b.isDue() {
 		t.Error("a read causes an iteration that can't start a round")
 	}
-	if b.setCore(false, false); !b.isDue() {
+	b.setCore(false, false)
+	if !b.isDue() {
 		t.Error("a read that arrived at the end of a round is forgotten")
 	}
 	b.setCore(true, false)
-	if b.putWait("frame"); !b.isDue() || !slices.Equal(b.take(), []any{"read", "frame"}) || b.isDue() {
+	b.putWait("frame")
+	if !b.isDue() || !slices.Equal(b.take(), []any{"read", "frame"}) || b.isDue() {
 		t.Error("a frame doesn't cause one iteration with both inputs")
 	}
 }

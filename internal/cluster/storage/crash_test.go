@@ -179,7 +179,8 @@ func TestNameIsSyncedLater(t *testing.T) {
 		must(t, s.Append(nil, entries(next, next, 1, 100), true))
 		must(t, s.Flush())
 		d.crash(seeded(seed))
-		if _, r = reopened(t, d); r.Base.Index+uint64(len(r.Entries)) != next {
+		_, r = reopened(t, d)
+		if r.Base.Index+uint64(len(r.Entries)) != next {
 			t.Fatalf("seed %d: entry %d was acknowledged, and the log ends with %d", seed, next, r.Base.Index+uint64(len(r.Entries)))
 		}
 	}

@@ -55,7 +55,8 @@ func (img image) disk(t testing.TB) *disk {
 // with returns the image with one file replaced, or removed if the content is nil.
 func (img image) with(file string, content []byte) image {
 	img.files = maps.Clone(img.files)
-	if img.files[file] = content; content == nil {
+	img.files[file] = content
+	if content == nil {
 		delete(img.files, file)
 	}
 	return img

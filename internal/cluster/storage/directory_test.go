@@ -106,15 +106,18 @@ func TestPermissionsOfTheGroup(t *testing.T) {
 		must(t, err)
 		must(t, s.Close())
 	}
-	if open(); log.Len() > 0 {
+	open()
+	if log.Len() > 0 {
 		t.Errorf("with permissions for the owner alone it logs: %s", &log)
 	}
 	must(t, os.Chmod(filepath.Join(dir, manifestName), 0o660))
-	if open(); !strings.Contains(log.String(), "group") {
+	open()
+	if !strings.Contains(log.String(), "group") {
 		t.Errorf("with a file that the group may write it logs: %s", &log)
 	}
 	must(t, os.Chmod(dir, 0o770|os.ModeSetgid))
-	if open(); strings.Count(log.String(), "\n") != 1 {
+	open()
+	if strings.Count(log.String(), "\n") != 1 {
 		t.Errorf("with a directory and a file of the group it logs: %s", &log)
 	}
 }

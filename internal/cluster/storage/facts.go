@@ -44,7 +44,8 @@ func (i *Identity) encode() []byte {
 // parseIdentity also returns the version. If that is too new, the identity is empty.
 func parseIdentity(b []byte) (i Identity, version uint32, err error) {
 	d := decoder{b: b}
-	if version = d.u32(); version > manifestVersion {
+	version = d.u32()
+	if version > manifestVersion {
 		return i, version, nil
 	}
 	i = Identity{MemberID: d.u64(), ClusterID: d.u64(), Name: string(d.bytes()), ConfState: d.conf()}

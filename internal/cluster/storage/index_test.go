@@ -19,7 +19,8 @@ func TestEntries(t *testing.T) {
 	}
 	w := newWorkload(t, newDisk(), 1)
 	for step := range 2000 {
-		if w.run(1); w.failed != nil {
+		w.run(1)
+		if w.failed != nil {
 			t.Fatal(w.failed)
 		}
 		if step%25 == 0 {

@@ -35,7 +35,8 @@ func TestRandomBoot(t *testing.T) {
 		must(t, err)
 		must(t, s.Close())
 		s, r := reopened(t, d)
-		if seen[n] = true; n == 0 || r.Boot != n {
+		seen[n] = true
+		if n == 0 || r.Boot != n {
 			t.Errorf("boot %d is stored as %d", n, r.Boot)
 		}
 		must(t, s.Close())

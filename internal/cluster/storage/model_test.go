@@ -100,7 +100,8 @@ func (w *workload) durable() { w.states = w.states[len(w.states)-1:] }
 // run executes steps until one fails.
 func (w *workload) run(steps int) {
 	for range steps {
-		if w.failed = w.step(); w.failed != nil {
+		w.failed = w.step()
+		if w.failed != nil {
 			return
 		}
 	}
@@ -254,7 +255,8 @@ func (w *workload) recoverAndCheck(what string) {
 	w.boots = [2]uint64{r.Boot, r.Boot}
 	var why error
 	for _, m := range slices.Backward(w.states) {
-		if why = m.differs(r, content); why == nil {
+		why = m.differs(r, content)
+		if why == nil {
 			w.s, w.states = s, []modelState{m}
 			return
 		}

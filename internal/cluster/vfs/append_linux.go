@@ -68,7 +68,8 @@ func (a *appender) WriteAt(p []byte, off int64) (int, error) {
 		return 0, fmt.Errorf("can't append %d bytes at %d: %s has %d bytes, and its data ends at %d", len(p), off, a.direct.Name(), a.size, a.end)
 	}
 	from, to := off-off%block, (end+block-1)/block*block
-	if a.mean += (len(p) - a.mean) / 8; end > a.written && a.mean <= shortWrite {
+	a.mean += (len(p) - a.mean) / 8
+	if end > a.written && a.mean <= shortWrite {
 		to = min(to+zerosAhead, a.size)
 	}
 	if int64(len(a.buf)) < to-from {

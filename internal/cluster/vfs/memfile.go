@@ -36,7 +36,8 @@ func (f *memFile) ReadAt(p []byte, off int64) (n int, err error) {
 		if off < 0 {
 			return syscall.EINVAL
 		}
-		if n = f.c.readAt(p, off); n < len(p) {
+		n = f.c.readAt(p, off)
+		if n < len(p) {
 			return io.EOF
 		}
 		return nil

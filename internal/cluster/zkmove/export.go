@@ -149,7 +149,8 @@ func (e *export) write(w io.Writer) error {
 	for n := range e.m.Nodes() {
 		b = appendNode(b[:0], n)
 		_, err := out.Write(b)
-		if done++; err == nil {
+		done++
+		if err == nil {
 			err = e.progress.every(e.ctx, done, "writing the snapshot: %d nodes")
 		}
 		if err != nil {

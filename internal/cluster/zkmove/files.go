@@ -84,7 +84,8 @@ func (j *job) loadNewest(snapshots []file) (from start, err error) {
 			j.lastRecord = Error{File: from.path, Offset: -1}
 			return from, err
 		}
-		if j.tree = nil; from.damage == nil {
+		j.tree = nil
+		if from.damage == nil {
 			from.damaged, from.damage = from.file, e
 		}
 		j.report.addf(Warning, "%s; an older snapshot and the logs replace it", e)

@@ -136,7 +136,8 @@ func (t *tree) drain(path string, n *node, visit func(string, *node) bool) bool 
 	n.children = nil
 	slices.SortFunc(children, func(a, b child) int { return strings.Compare(a.name, b.name) })
 	for i, c := range children {
-		if children[i] = (child{}); !t.drain(op.Join(path, c.name), c.node, visit) {
+		children[i] = (child{})
+		if !t.drain(op.Join(path, c.name), c.node, visit) {
 			return false
 		}
 	}

@@ -90,8 +90,11 @@ func (i *inspection) node(raw []byte, n *node) bool {
 	}
 	if n.acl == unknownACL {
 		refuse("nodes whose ACL is neither in the snapshot nor in the logs; set it again")
-	} else if i.aclUses[n.acl]++; i.aclFaults[n.acl] != "" {
-		refuse("nodes whose ACL has " + i.aclFaults[n.acl])
+	} else {
+		i.aclUses[n.acl]++
+		if fault := i.aclFaults[n.acl]; fault != "" {
+			refuse("nodes whose ACL has " + fault)
+		}
 	}
 	if limited, ok := jute.QuotaPath(path); ok {
 		i.quotas = append(i.quotas, &op.SetQuota{Path: limited, Quota: parseQuota(n.data, i.HardQuotas)})
@@ -222,7 +225,8 @@ func (i *inspection) identity(a op.ACL) {
 		"user":   "these names stand for accounts of coord",
 	}[a.Scheme], a.ID
 	if user, hash, _ := strings.Cut(a.ID, ":"); a.Scheme == "digest" {
-		if id = user; len(hash) != base64.StdEncoding.EncodedLen(sha1.Size) {
+		id = user
+		if len(hash) != base64.StdEncoding.EncodedLen(sha1.Size) {
 			text = "these digest users match no password, because their hashes aren't SHA-1"
 		}
 	}

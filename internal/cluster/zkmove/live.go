@@ -148,7 +148,8 @@ func nodeOf(s op.Stat) *node {
 func (l *live) compare(path string, replies []*jute.Reader) error {
 	if n := l.find([]byte(path)); n != nil && replies != nil {
 		now := nodeOf(replies[0].Stat())
-		if n.pzxid = now.pzxid; n.czxid == now.czxid && n.mzxid == now.mzxid && n.aversion == now.aversion && n.creates == now.creates {
+		n.pzxid = now.pzxid
+		if n.czxid == now.czxid && n.mzxid == now.mzxid && n.aversion == now.aversion && n.creates == now.creates {
 			return nil
 		}
 	}

@@ -39,14 +39,16 @@ func (j *job) replay(name string, r io.Reader, from int64) error {
 		}
 		r := jute.NewReader(body)
 		session, _, zxid, at, kind := r.Long(), r.Int(), r.Long(), r.Long(), jute.Opcode(r.Int())
-		if j.logged = max(j.logged, zxid); r.Err() == nil && zxid <= from && j.zxid == from {
+		j.logged = max(j.logged, zxid)
+		if r.Err() == nil && zxid <= from && j.zxid == from {
 			continue
 		}
 		// The first record of an epoch has the counter 1. Only the digest shows whether the epoch before is complete.
 		if r.Err() == nil && zxid != j.zxid+1 && (zxid>>32 <= j.zxid>>32 || uint32(zxid) != 1) {
 			return &Error{name, start, "there is a gap: zxid " + hex(zxid) + " follows " + hex(j.zxid), "put the missing log back, or " + useAnother}
 		}
-		if j.apply(r, change{kind, session, zxid, at}); r.Err() != nil {
+		j.apply(r, change{kind, session, zxid, at})
+		if r.Err() != nil {
 			s.fail(start, "the record (%s) can't be decoded", kind)
 		}
 		j.report.Time, j.lastRecord = time.UnixMilli(at).UTC(), Error{File: name, Offset: start}
@@ -92,7 +94,8 @@ func beginsWithBody(b []byte, sum uint32) bool {
 	h := adler32.New()
 	for {
 		before, after, found := bytes.Cut(b, []byte{endMark})
-		if h.Write(before); !found || h.Sum32() == sum {
+		h.Write(before)
+		if !found || h.Sum32() == sum {
 			return found
 		}
 		h.Write(b[len(before) : len(before)+1])
@@ -113,7 +116,8 @@ func (t *tree) apply(r *jute.Reader, c change) {
 		return // which changes nothing, and has no digest
 	}
 	t.change(r, c)
-	if t.digest = nil; r.Len() >= digestBytes && r.Int() == digestVersion {
+	t.digest = nil
+	if r.Len() >= digestBytes && r.Int() == digestVersion {
 		t.digest = new(uint64(r.Long()))
 	}
 }
@@ -189,14 +193,16 @@ func (t *tree) multi(r *jute.Reader, c change) {
 	again, failed := *r, false
 	for range r.Count(8) {
 		kind, _ := jute.Opcode(r.Int()), r.Buffer()
-		if failed = failed || kind == jute.OpError; kind == jute.OpMulti {
+		failed = failed || kind == jute.OpError
+		if kind == jute.OpMulti {
 			r.Fail()
 		}
 	}
 	for n := again.Count(8); n > 0 && !failed && r.Err() == nil; n-- {
 		c.kind = jute.Opcode(again.Int())
 		one := jute.NewReader(again.Buffer())
-		if t.change(one, c); one.Err() != nil {
+		t.change(one, c)
+		if one.Err() != nil {
 			r.Fail()
 		}
 	}

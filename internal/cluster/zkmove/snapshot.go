@@ -125,7 +125,8 @@ func (s *snapshotReader) node(t *tree, acls map[int64]int32, first bool) bool {
 	n := s.newNode(s.buffer())
 	r := jute.NewReader(s.take(statBytes))
 	var known bool
-	if n.acl, known = acls[r.Long()]; !known { // the table is older than the nodes, and the log has the rest
+	n.acl, known = acls[r.Long()]
+	if !known { // the table is older than the nodes, and the log has the rest
 		n.acl = unknownACL
 	}
 	n.czxid, n.mzxid, n.ctime, n.mtime = r.Long(), r.Long(), r.Long(), r.Long()
@@ -147,7 +148,8 @@ func (s *snapshotReader) newNode(data []byte) *node {
 		s.nodes = make([]node, blockBytes/128)
 	}
 	n, size := &s.nodes[0], len(data)
-	if s.nodes = s.nodes[1:]; size == 0 || size > blockBytes/64 {
+	s.nodes = s.nodes[1:]
+	if size == 0 || size > blockBytes/64 {
 		n.data = bytes.Clone(data)
 		return n
 	}

@@ -77,7 +77,8 @@ func (t *tree) find(path []byte) *node {
 	n := t.root
 	if len(path) > 1 {
 		for name := range bytes.SplitSeq(path[1:], []byte("/")) {
-			if n = n.children[string(name)]; n == nil {
+			n = n.children[string(name)]
+			if n == nil {
 				return nil
 			}
 		}

@@ -83,7 +83,8 @@ func (g *Guard) Record(c *Caller, a audit.Action, res *op.Result) {
 			r.Caller = audit.Name(id.Scheme, id.ID)
 		}
 	}
-	if r.Caller = cmp.Or(r.Caller, "anyone"); c.token != nil {
+	r.Caller = cmp.Or(r.Caller, "anyone")
+	if c.token != nil {
 		r.Token = c.token.Name
 	}
 	if r.Err != nil && a.Path == "" {

@@ -58,7 +58,8 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	case *op.Delete:
 		return s.deletion(session, x)
 	case *op.CloseSession:
-		if a.Detail, recorded = x.Session.String(), s.Writes; x.Session != session {
+		a.Detail, recorded = x.Session.String(), s.Writes
+		if x.Session != session {
 			a.Op, recorded = "kill_session", true
 		}
 	case *op.SetACL:
@@ -72,11 +73,13 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	case *op.RemoveRule:
 		a.Path = x.Path
 	case *op.AddToken: // without the hash
-		if a.Detail = "account=" + x.Account + " name=" + x.Token.Name; x.Token.Expires != 0 {
+		a.Detail = "account=" + x.Account + " name=" + x.Token.Name
+		if x.Token.Expires != 0 {
 			a.Detail += " expires=" + string(x.Token.Expires.Append(nil))
 		}
 	default:
-		if recorded = o.Verb().Administrative(); recorded {
+		recorded = o.Verb().Administrative()
+		if recorded {
 			a.Detail = fields(o)
 		}
 	}

@@ -112,7 +112,8 @@ func (l *Log) countFailure(address string) bool {
 func (l *Log) Flush() {
 	l.mu.Lock()
 	failures := l.failures
-	if l.failures = nil; l.end != nil {
+	l.failures = nil
+	if l.end != nil {
 		l.end.Stop()
 	}
 	l.mu.Unlock()

@@ -40,7 +40,8 @@ func (f *File) Write(record []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n, err := f.file.Write(record)
-	if f.Conditions.Set(condition.AuditLog, "", err); err != nil {
+	f.Conditions.Set(condition.AuditLog, "", err)
+	if err != nil {
 		return f.Fallback.Write(record)
 	}
 	return n, nil

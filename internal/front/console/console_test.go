@@ -23,7 +23,8 @@ func TestSize(t *testing.T) {
 			return nil
 		})
 	}
-	if t.Logf("%d KiB", total>>10); total > 300<<10 {
+	t.Logf("%d KiB", total>>10)
+	if total > 300<<10 {
 		t.Error("the embedded files have more than 300 KiB")
 	}
 }

@@ -178,8 +178,11 @@ func (a *response) srv(x discovery.Instance) {
 	if addr, ok := x.IP(); ok {
 		rr.Target = hostName(addr.WithZone(""))
 		a.m.Extra = append(a.m.Extra, addressRecord(rr.Target, addr))
-	} else if rr.Target = dns.Fqdn(x.Address); !isHost(rr.Target) {
-		return
+	} else {
+		rr.Target = dns.Fqdn(x.Address)
+		if !isHost(rr.Target) {
+			return
+		}
 	}
 	a.m.Answer = append(a.m.Answer, rr)
 }

@@ -35,7 +35,8 @@ func TestLookupFails(t *testing.T) {
 				return []netip.Addr{netip.MustParseAddr(step.addr)}, nil
 			}
 			e := h.ask("backend.example.com")
-			if <-e.done; fmt.Sprint(e.now()) != step.want {
+			<-e.done
+			if fmt.Sprint(e.now()) != step.want {
 				t.Errorf("%+v: the addresses are %v", step, e.now())
 			}
 		}

@@ -72,7 +72,8 @@ func Listen(addr string, cfg Config) (*Server, error) {
 	if s.shuffle == nil {
 		s.shuffle = rand.Shuffle
 	}
-	if s.hosts.lookup = cfg.lookup; s.hosts.lookup == nil {
+	s.hosts.lookup = cfg.lookup
+	if s.hosts.lookup == nil {
 		s.hosts.lookup = net.DefaultResolver.LookupNetIP
 	}
 	ln, err := net.Listen("tcp", addr)

@@ -80,7 +80,8 @@ func (p *Pool) Give(c Client, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.used -= n
-	if p.held[c] -= n; p.held[c] == 0 {
+	p.held[c] -= n
+	if p.held[c] == 0 {
 		delete(p.held, c)
 		delete(p.due, c)
 	}

@@ -33,7 +33,8 @@ func ShowLimits(_ context.Context, x Request, _ *spec.None) (*spec.Limits, error
 // decides.
 func ChangeLimits(ctx context.Context, m Viewer, in *spec.Limits) (op.Op, error) {
 	var x op.Limits
-	if copyLimits(&x, in); x == (op.Limits{}) {
+	copyLimits(&x, in)
+	if x == (op.Limits{}) {
 		return nil, op.Errorf(op.BadRequest, "name the limits to set, such as %s", `{"data_bytes": 2097152}`)
 	}
 	v, _, err := m.View(ctx, op.ReadOptions{Level: op.Eventual})

@@ -29,7 +29,8 @@ func readableNames(x Lister, dir string, p spec.Page) (spec.Names, error) {
 		case p.Limit == 0 || len(out.Names) < p.Limit:
 			out.Names = append(out.Names, name)
 		default:
-			if out.Next = out.Names[p.Limit-1]; p.After != "" {
+			out.Next = out.Names[p.Limit-1]
+			if p.After != "" {
 				return out, nil
 			}
 		}

@@ -54,7 +54,8 @@ func RightsAt(v *fsm.View, path string, who []op.Identity) (allowed, denied op.P
 		if !v.Access().Allows(path, who, perm) {
 			continue
 		}
-		if allowed |= perm; exists && perm != op.Make && perm != op.Remove && !v.May(path, who, perm) {
+		allowed |= perm
+		if exists && perm != op.Make && perm != op.Remove && !v.May(path, who, perm) {
 			denied |= perm
 		}
 	}

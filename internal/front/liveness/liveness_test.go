@@ -34,14 +34,16 @@ func start(t *testing.T, s *Session, now time.Duration) *KeepAlive {
 // finish finishes a keep-alive, and checks which pings may be answered.
 func finish(t *testing.T, s *Session, k *KeepAlive, err error, want ...Ping) {
 	t.Helper()
-	if s.Finish(k, err); !slices.Equal(k.Pings, want) {
+	s.Finish(k, err)
+	if !slices.Equal(k.Pings, want) {
 		t.Errorf("after the result %v, the pings %v are answered; want %v", err, k.Pings, want)
 	}
 }
 
 func TestNothingIsDueWithoutSession(t *testing.T) {
 	var s Session
-	if s.Heard(sec); s.Next() != Never {
+	s.Heard(sec)
+	if s.Next() != Never {
 		t.Errorf("the next check is at %v", s.Next())
 	}
 }
@@ -51,14 +53,16 @@ func TestOnlyFramesKeepAlive(t *testing.T) {
 	if s.Due(time.Hour) {
 		t.Error("the session of a silent client is kept alive")
 	}
-	if s.Heard(sec); s.Due(4*sec-1) || s.Next() != 4*sec {
+	s.Heard(sec)
+	if s.Due(4*sec-1) || s.Next() != 4*sec {
 		t.Errorf("a keep-alive is due at %v, want a third of the timeout", s.Next())
 	}
 	k := start(t, s, 4*sec)
 	if k.Age != 3*sec {
 		t.Errorf("the age is %v, want 3s", k.Age)
 	}
-	if finish(t, s, k, nil); s.Due(time.Hour) {
+	finish(t, s, k, nil)
+	if s.Due(time.Hour) {
 		t.Error("one frame causes two keep-alives")
 	}
 }
@@ -68,7 +72,8 @@ func TestOneKeepAliveAtATime(t *testing.T) {
 	s.Heard(4 * sec)
 	k := start(t, s, 4*sec)
 	s.Heard(9 * sec)
-	if s.Ping(Ping{ID: 1}); s.Due(9 * sec) {
+	s.Ping(Ping{ID: 1})
+	if s.Due(9 * sec) {
 		t.Error("a second keep-alive is due")
 	}
 	finish(t, s, k, nil)
@@ -89,7 +94,8 @@ func TestPongNeedsLaterConfirmation(t *testing.T) {
 	finish(t, s, start(t, s, 2*sec), nil, b, c)
 
 	s.Ping(a)
-	if finish(t, s, start(t, s, 3*sec), errExpired); s.Due(3 * sec) {
+	finish(t, s, start(t, s, 3*sec), errExpired)
+	if s.Due(3 * sec) {
 		t.Error("a ping of an expired session is tried again")
 	}
 }
@@ -115,7 +121,8 @@ func TestLostAfterHalfOfTheTimeout(t *testing.T) {
 			if s.Lost(tt.want) || !s.Lost(tt.want+1) || s.Next() != tt.want+1 {
 				t.Errorf("lost at %v, want right after %v", s.Next(), tt.want)
 			}
-			if s.Finish(k, nil); s.Lost(time.Hour) {
+			s.Finish(k, nil)
+			if s.Lost(time.Hour) {
 				t.Error("lost although the last keep-alive was confirmed")
 			}
 		})

@@ -38,7 +38,8 @@ func (b *buffer[K]) add(key K, took time.Duration) {
 	s := b.local.Get().(*shard[K])
 	s.mu.Lock()
 	s.samples[s.n] = sample[K]{key, took}
-	if s.n++; s.n == len(s.samples) {
+	s.n++
+	if s.n == len(s.samples) {
 		b.empty(s)
 	}
 	s.mu.Unlock()

@@ -60,7 +60,8 @@ func (h *hotPaths) add(path string, by frontend.Client) {
 	c := h.current[path]
 	if c == nil && len(h.current) == maxSampled {
 		for path, c := range h.current {
-			if c.samples--; c.samples == 0 {
+			c.samples--
+			if c.samples == 0 {
 				delete(h.current, path)
 			}
 		}

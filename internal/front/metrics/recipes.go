@@ -66,7 +66,8 @@ func (c *recipeCounts) countInstances(v *fsm.View) {
 				c.instances[status]++
 			}
 		}
-		if left -= len(instances); left <= 0 {
+		left -= len(instances)
+		if left <= 0 {
 			return
 		}
 	}

@@ -59,7 +59,8 @@ func (c caller) busyLocks() (all []health.BusyLock) {
 			}
 			all = append(all, l)
 		}
-		if examined++; examined == maxExamined {
+		examined++
+		if examined == maxExamined {
 			break
 		}
 	}
@@ -80,7 +81,8 @@ func (c caller) largest() (path string) {
 			return path
 		}
 		for name, visible := range names {
-			if examined++; examined > maxExamined {
+			examined++
+			if examined > maxExamined {
 				return path
 			}
 			if child := op.Join(dir, name); visible && size(child) > half {

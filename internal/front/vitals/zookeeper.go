@@ -38,7 +38,8 @@ func (c caller) mixedLocks() (all []health.MixedLock) {
 			if scheme != "" && !slices.Contains(l.Schemes, scheme) {
 				l.Schemes = append(l.Schemes, scheme)
 			}
-			if examined++; examined >= maxExamined {
+			examined++
+			if examined >= maxExamined {
 				break
 			}
 		}
@@ -64,11 +65,13 @@ func (c caller) zooKeeperLocks() iter.Seq[string] {
 				continue
 			}
 			for path := range s.Ephemerals() {
-				if examined++; examined > maxExamined {
+				examined++
+				if examined > maxExamined {
 					return
 				}
 				if dir := op.Parent(path); locknode.Family(path) != "" && !seen[dir] {
-					if seen[dir] = true; !yield(dir) {
+					seen[dir] = true
+					if !yield(dir) {
 						return
 					}
 				}

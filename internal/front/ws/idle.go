@@ -56,7 +56,8 @@ func (s *netConn) HasInput() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.asleep = true; !taken || !s.maySleepLocked() {
+	s.asleep = true
+	if !taken || !s.maySleepLocked() {
 		s.wakeLocked()
 	}
 }
@@ -92,7 +93,8 @@ func (s *netConn) SetReadDeadline(t time.Time) error {
 // Close implements net.Conn.
 func (s *netConn) Close() error {
 	s.mu.Lock()
-	if s.closed = true; s.poller != nil {
+	s.closed = true
+	if s.poller != nil {
 		s.poller.Forget(s.raw, s)
 	}
 	if s.deadline != nil {

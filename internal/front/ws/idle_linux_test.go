@@ -16,7 +16,8 @@ func awaitSleep(c *conn) {
 	s := c.ws.NetConn().(*netConn)
 	for asleep := false; !asleep; runtime.Gosched() {
 		s.mu.Lock()
-		if asleep = s.asleep; asleep {
+		asleep = s.asleep
+		if asleep {
 			c.in.messageAt = 0
 		}
 		s.mu.Unlock()

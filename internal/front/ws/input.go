@@ -66,7 +66,8 @@ func (m *message) release() {
 
 // control handles a WebSocket ping or pong.
 func (c *conn) control(kind int, payload string) {
-	if c.received(); kind == websocket.PingMessage {
+	c.received()
+	if kind == websocket.PingMessage {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.queueLocked().pong = new(payload) // RFC 6455 requires only an answer to the latest ping
@@ -184,7 +185,8 @@ func (c *conn) readAll(m *message, r io.Reader) ([]byte, error) {
 	if err != nil || p == nil || cap(p) > scratchBytes {
 		return p, err
 	}
-	if *c.in.lent = p; c.in.greeted && c.codec == (binCodec{}) {
+	*c.in.lent = p
+	if c.in.greeted && c.codec == (binCodec{}) {
 		return p, nil
 	}
 	return append(make([]byte, 0, len(p)), p...), nil

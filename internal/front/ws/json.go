@@ -64,7 +64,10 @@ func (c *jsonCodec) request(message []byte) (any, error) {
 	if read := c.messages[verb]; read != nil {
 		k := read(o)
 		k.id, f = id, k
-	} else if f = c.frame(id, verb, o); f == nil {
+	} else {
+		f = c.frame(id, verb, o)
+	}
+	if f == nil {
 		return nil, &refusal{id, "", op.Errorf(op.Unsupported, "unknown operation %.64q; see docs/websocket.md", verb)}
 	}
 	if err := o.Finish(); err != nil {
@@ -182,7 +185,8 @@ func readAwait(id uint64, o *bind.Object) frame.Frame {
 		return f
 	}
 	o.Nested("read", raw, func(in *bind.Object) {
-		if f.Op = readOp(in.Require("op"), in); f.Op == nil || !isRead(f.Op.Verb()) {
+		f.Op = readOp(in.Require("op"), in)
+		if f.Op == nil || !isRead(f.Op.Verb()) {
 			in.Fault("op", "must be a read, such as get, exists, list, subtree or rank")
 			clear(in.Fields)
 		}

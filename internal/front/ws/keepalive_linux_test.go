@@ -65,7 +65,8 @@ func TestKeepAlivesStartNoReader(t *testing.T) {
 	s.mu.Unlock()
 	for _, kind := range []byte{websocket.BinaryMessage, websocket.PongMessage, websocket.PingMessage} {
 		deliver(c, client, clientFrame(final|kind, pingMessage(7)))
-		if awaitSleep(c); spy.used.Load() {
+		awaitSleep(c)
+		if spy.used.Load() {
 			t.Fatal("a reader has got the frame")
 		}
 	}

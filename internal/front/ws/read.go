@@ -37,7 +37,8 @@ func (c *conn) readNow(f *frame.Read) bool {
 	c.appendDone(r)
 	*r = request{}
 	f.Release()
-	if c.out.frames++; len(c.out.buf) >= flushBytes {
+	c.out.frames++
+	if len(c.out.buf) >= flushBytes {
 		c.pause()
 		c.resume()
 	}

@@ -361,7 +361,8 @@ func (r *request) drop() {
 func (c *conn) answer(r *request) error {
 	spent := false
 	defer func() {
-		if r.drop(); spent {
+		r.drop()
+		if spent {
 			c.s.reuse(r)
 		}
 	}()
@@ -383,7 +384,8 @@ func (c *conn) appendDone(r *request) {
 	from := len(c.out.buf)
 	verb, err := c.appendAnswer(r)
 	code := op.OK
-	if c.s.guard.Count(c.who()); err != nil {
+	c.s.guard.Count(c.who())
+	if err != nil {
 		e := problem.Of(err).What
 		code = e.Code
 		c.s.guard.Failed(c.who(), audit.Action{Op: verb}, e)

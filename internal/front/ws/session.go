@@ -115,7 +115,8 @@ const keptPings = 8
 
 func newKeepAlive(c *conn) *keepAlive {
 	k := keepAlives.Get().(*keepAlive)
-	if k.c = c; k.onDone == nil {
+	k.c = c
+	if k.onDone == nil {
 		k.onDone, k.onConfirm = k.done, k.confirm
 	}
 	return k
@@ -123,7 +124,8 @@ func newKeepAlive(c *conn) *keepAlive {
 
 // free returns k to the pool.
 func (k *keepAlive) free() {
-	if k.c = nil; cap(k.Pings) > keptPings {
+	k.c = nil
+	if cap(k.Pings) > keptPings {
 		k.Pings = nil
 	}
 	keepAlives.Put(k)

@@ -66,7 +66,8 @@ func (t socketTaker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 func newNetConn(nc net.Conn) *netConn {
 	s := &netConn{Conn: nc, raw: socket.Of(nc)}
 	s.out = socket.NewWriter(s.raw)
-	if s.onReady = s.receive; s.raw == nil {
+	s.onReady = s.receive
+	if s.raw == nil {
 		s.buf = new(make([]byte, ownBufferBytes))
 	}
 	return s
@@ -83,7 +84,8 @@ func (s *netConn) SetWriteDeadline(t time.Time) error {
 	if late := s.writeBy.Sub(t); late >= 0 && late <= deadlineSlack {
 		return nil
 	}
-	if s.writeBy = t; !t.IsZero() {
+	s.writeBy = t
+	if !t.IsZero() {
 		s.writeBy = t.Add(deadlineSlack)
 	}
 	if s.out != nil && !s.blocked {
@@ -95,7 +97,8 @@ func (s *netConn) SetWriteDeadline(t time.Time) error {
 func (s *netConn) setBlocked(blocked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.blocked = blocked; blocked {
+	s.blocked = blocked
+	if blocked {
 		s.Conn.SetWriteDeadline(s.writeBy)
 	}
 }
@@ -148,7 +151,8 @@ func (s *netConn) take(p []byte) int {
 
 // skip marks n bytes as read, and returns the shared buffer when it is empty.
 func (s *netConn) skip(n int) {
-	if s.left = s.left[n:]; len(s.left) == 0 && s.raw != nil && s.buf != nil {
+	s.left = s.left[n:]
+	if len(s.left) == 0 && s.raw != nil && s.buf != nil {
 		readBuffers.Put(s.buf)
 		s.buf, s.left = nil, nil
 	}
@@ -157,7 +161,8 @@ func (s *netConn) skip(n int) {
 // fill waits for input if raw is nil.
 func (s *netConn) fill() error {
 	n, err := s.Conn.Read(*s.buf)
-	if s.left = (*s.buf)[:n]; n > 0 {
+	s.left = (*s.buf)[:n]
+	if n > 0 {
 		return nil // the next read returns the error again
 	}
 	return err

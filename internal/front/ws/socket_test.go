@@ -40,7 +40,8 @@ func TestSocket(t *testing.T) {
 			for size := 1; ; size = size*5%9001 + 1 {
 				p := make([]byte, size)
 				n, err := s.Read(p)
-				if got = append(got, p[:n]...); errors.Is(err, io.EOF) {
+				got = append(got, p[:n]...)
+				if errors.Is(err, io.EOF) {
 					break
 				}
 				if n == 0 || err != nil {

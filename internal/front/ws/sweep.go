@@ -41,7 +41,8 @@ func (s *Server) sweep(stop <-chan struct{}) {
 		}
 		now := s.uptime()
 		by, wasCurrent := now, stale == nil
-		if stale, changed = s.frontend.Stale(); draining == nil || ending == nil || stale != nil {
+		stale, changed = s.frontend.Stale()
+		if draining == nil || ending == nil || stale != nil {
 			by = forever
 		}
 		list = s.sockets.due(by, list[:0])

@@ -59,13 +59,15 @@ func TestRules(t *testing.T) {
 		_, missed := stranger.call(jute.OK, jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), nil), []string{"/shop"}), nil))
 		c.call(jute.OK, jute.OpAuth, digest("shop:"+token))
 		c.call(jute.OK, jute.OpCreate, newNode("/shop/lock", jute.Ephemeral))
-		if expectEvents(stranger); missed != nil {
+		expectEvents(stranger)
+		if missed != nil {
 			w.Errorf("setWatches reveals %q", missed)
 		}
 
 		w.admin(&op.RemoveToken{Account: "shop", Name: "first"})
 		c.expectClosed()
-		if time.Sleep(time.Second); w.alive(c) {
+		time.Sleep(time.Second)
+		if w.alive(c) {
 			w.Error("the session outlives its token")
 		}
 	})
@@ -119,7 +121,8 @@ func (w *world) inDebt(n int) (all []*client) {
 	w.addAccount(1)
 	for i := range n {
 		c := w.connect()
-		if c.call(jute.OK, jute.OpAuth, digest(token)); i == 0 {
+		c.call(jute.OK, jute.OpAuth, digest(token))
+		if i == 0 {
 			c.call(jute.OK, jute.OpMulti, multi(jute.OpSetData, slices.Repeat([][]byte{set("/", nil)}, 1000)...))
 		}
 		c.Send(jute.OpSetData, set("/", nil))
@@ -134,7 +137,8 @@ func TestWaitingDoesNotKeepLocks(t *testing.T) {
 	run(t, nil, func(w *world) {
 		c := w.inDebt(1)[0]
 		c.Close()
-		if time.Sleep(2 * timeout); w.alive(c) {
+		time.Sleep(2 * timeout)
+		if w.alive(c) {
 			w.Error("the session of a dead client doesn't expire")
 		}
 	})

@@ -89,10 +89,12 @@ func checkIdentities(all []op.Identity) (distinct []op.Identity, _ error) {
 		if slices.Contains(distinct, id) {
 			continue
 		}
-		if distinct = append(distinct, id); id.Scheme != "digest" && id.Scheme != saslScheme {
+		distinct = append(distinct, id)
+		if id.Scheme != "digest" && id.Scheme != saslScheme {
 			continue
 		}
-		if logins++; logins > maxLogins || len(id.ID) > op.MaxLabel {
+		logins++
+		if logins > maxLogins || len(id.ID) > op.MaxLabel {
 			return nil, op.Errorf(op.Unauthenticated, "a connection may have %d identities of %d bytes each", maxLogins, op.MaxLabel)
 		}
 	}

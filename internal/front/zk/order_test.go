@@ -166,7 +166,8 @@ func TestRefusedWrites(t *testing.T) {
 			c := w.connect()
 			w.intercept.Store(new(func(r *op.Request, done func(*op.Result)) bool {
 				x, ok := r.Op.(*op.Create)
-				if ok = ok && x.Path == "/b"; ok {
+				ok = ok && x.Path == "/b"
+				if ok {
 					done(&op.Result{Err: test.err})
 				}
 				return ok

@@ -113,7 +113,8 @@ type report struct {
 
 // load reports whether the member serves.
 func (r *report) load() bool {
-	if r.state = r.view(); r.state == nil || !r.serving() || checkLevel(r.state) != nil || r.pools.IsDraining() {
+	r.state = r.view()
+	if r.state == nil || !r.serving() || checkLevel(r.state) != nil || r.pools.IsDraining() {
 		return false
 	}
 	r.status = r.Member.Status()
@@ -268,7 +269,8 @@ func (r *report) dump(w io.Writer) {
 	var owners []fsm.Session
 	fmt.Fprintf(w, "SessionTracker dump:\nGlobal Sessions(%d):\n", r.state.Counts().Sessions+r.state.Counts().Leases)
 	for s := range r.state.Sessions(0) {
-		if fmt.Fprintf(w, "0x%x\t%dms\n", uint64(s.ID), s.Timeout.Milliseconds()); s.EphemeralCount() > 0 {
+		fmt.Fprintf(w, "0x%x\t%dms\n", uint64(s.ID), s.Timeout.Milliseconds())
+		if s.EphemeralCount() > 0 {
 			owners = append(owners, s)
 		}
 	}

@@ -24,7 +24,8 @@ func operations(text string) []*Operation {
 		at, note := time.Duration(i)*time.Second, ""
 		o := &Operation{ID: fmt.Sprint(i + 1), Start: Moment{int64(2*i + 1), at}, End: Moment{int64(2*i + 2), at}}
 		fmt.Sscan(line, &o.Client, &o.Kind, &o.Value, &o.Zxid, &note)
-		switch o.Settled = note == "settled"; note {
+		o.Settled = note == "settled"
+		switch note {
 		case "failed", "refused":
 			o.End, o.Refused = Moment{}, note == "refused"
 		case "slow":

@@ -65,7 +65,8 @@ func (s *search) oneSequence(steps []step) bool {
 	failed := map[string]bool{}
 	var extend func(placed []byte, write int) bool
 	extend = func(placed []byte, write int) bool {
-		if s.budget -= len(steps); s.budget < 0 {
+		s.budget -= len(steps)
+		if s.budget < 0 {
 			return false
 		}
 		placed = slices.Clone(placed)
@@ -116,7 +117,8 @@ func advance(steps []step, placed []byte, write int) bool {
 			x := &steps[i]
 			returns := x.reads() && x.value == value && (x.source == anyWrite || x.source == write)
 			if (returns || x.ignored || x.writes() && needed[value]+needed[x.value] == 0) && ready(steps, placed, i) {
-				if placed[i], again = 1, true; returns {
+				placed[i], again = 1, true
+				if returns {
 					needed[value]--
 				}
 			}

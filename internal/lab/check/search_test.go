@@ -28,7 +28,8 @@ func randomHistory(rng *rand.Rand, n, values, lag int) []*Operation {
 		switch {
 		case o == nil && len(ops) <= n:
 			o = &Operation{Client: client, Kind: []Kind{Read, Read, Read, Read, Write, Write, Write, Tell}[rng.IntN(8)], Start: now}
-			if o.Value = fmt.Sprint(rng.IntN(values)); o.Kind == Tell {
+			o.Value = fmt.Sprint(rng.IntN(values))
+			if o.Kind == Tell {
 				o.Value, o.End = string(rune('A'+rng.IntN(3))), now
 			} else {
 				open[client] = o
@@ -41,7 +42,8 @@ func randomHistory(rng *rand.Rand, n, values, lag int) []*Operation {
 		case rng.IntN(20) == 0:
 			o.Refused = rng.IntN(2) == 0
 		default:
-			if log = append(log, o); rng.IntN(20) > 0 {
+			log = append(log, o)
+			if rng.IntN(20) > 0 {
 				o.Zxid, o.End = op.Zxid(len(log)), now
 			}
 		}

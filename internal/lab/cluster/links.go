@@ -73,7 +73,8 @@ func newLinks(p *process, streams replica.Network, name func(uint64) string) *li
 func (l *links) Send(frame replica.Message) bool {
 	m := Message{From: l.p.name, To: l.name(frame.To), Sent: time.Now()}
 	m.Kind, m.Index = classify(frame)
-	if m.Lost = l.drops(m); m.Lost {
+	m.Lost = l.drops(m)
+	if m.Lost {
 		l.report(m)
 		return false
 	}
@@ -116,7 +117,8 @@ func (l *links) deliver(queue <-chan queued) {
 				}
 			}
 			q.Lost = l.drops(q.Message)
-			if l.report(q.Message); !q.Lost { // first, so that the report precedes the message's effects
+			l.report(q.Message)
+			if !q.Lost { // first, so that the report precedes the message's effects
 				l.streams.Send(q.frame)
 			}
 		}

@@ -82,7 +82,8 @@ func (p *parser) value(slashes bool) (value string, ok bool) {
 	if slashes {
 		return p.until(p.separators, `\x`), true
 	}
-	switch p.rest = strings.TrimLeft(p.rest, " "); {
+	p.rest = strings.TrimLeft(p.rest, " ")
+	switch {
 	case strings.HasPrefix(p.rest, "#"):
 		der, err := hex.DecodeString(p.until(p.separators, `\`)[1:])
 		rest, err2 := asn1.Unmarshal(der, &value)
@@ -112,7 +113,8 @@ func (p *parser) until(ends, hexPrefix string) string {
 		if size == 1 && c == '\\' && len(p.rest) > 1 {
 			c, size = p.rest[1], 2
 		}
-		if value, p.rest = append(value, c), p.rest[size:]; c != ' ' || size > 1 || ends[0] != ',' {
+		value, p.rest = append(value, c), p.rest[size:]
+		if c != ' ' || size > 1 || ends[0] != ',' {
 			significant = len(value)
 		}
 	}

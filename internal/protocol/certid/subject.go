@@ -79,7 +79,8 @@ func subjectOf(c *x509.Certificate) (s subject) {
 		for _, a := range rest[:size] {
 			group = append(group, attribute{a.Type.String(), fmt.Sprint(a.Value)})
 		}
-		if rest = rest[size:]; size > 0 {
+		rest = rest[size:]
+		if size > 0 {
 			s = append(s, group)
 		}
 	}
@@ -113,7 +114,8 @@ func (s subject) old() (text string, partial bool) {
 		group := slices.DeleteFunc(slices.Clone(all), func(a attribute) bool { return a.oid != oid })
 		if last := len(group) - 1; last >= 0 && (oid == oidCommonName || oid == oidSerialNumber) {
 			partial = partial || last > 0
-			if group = group[last:]; group[0].value == "" {
+			group = group[last:]
+			if group[0].value == "" {
 				group, partial = nil, true
 			}
 		}

@@ -208,10 +208,12 @@ func (e *Event) decode(r *wire.Reader, last op.Zxid) {
 	}
 	e.Type = op.EventType(small(r, uint8(op.ACLChanged)+1, "event"))
 	e.Kind = op.NodeKind(small(r, uint8(op.TTL)+1, "node kind"))
-	if e.Path, e.Version = r.String(), r.Int32(); e.Type == 0 {
+	e.Path, e.Version = r.String(), r.Int32()
+	if e.Type == 0 {
 		r.Fail("an event of no type")
 	}
-	if e.HasData = r.Bool(); e.HasData {
+	e.HasData = r.Bool()
+	if e.HasData {
 		e.Data = r.Bytes()
 	}
 }

@@ -22,7 +22,8 @@ func TestCertificateExpiry(t *testing.T) {
 		{now, NoQuorum, NoQuorum, "the TLS certificate of n1 expired on 2030-01-01 00:00 UTC: new connections fail"},
 	} {
 		r := &Report{Status: test.before, Members: []Member{{Name: "n1", CertificateExpires: op.Time(test.expires.UnixMilli())}}}
-		if r.checkCertificates(now); r.Status != test.after || strings.Join(r.Meaning, "") != test.want {
+		r.checkCertificates(now)
+		if r.Status != test.after || strings.Join(r.Meaning, "") != test.want {
 			t.Errorf("%v: %v, %q", test.expires, r.Status, r.Meaning)
 		}
 	}

@@ -227,7 +227,8 @@ func (r *Report) judge(reports []*Report) {
 func differ(reports []*Report) bool {
 	first := ""
 	for _, one := range reports {
-		if first = cmp.Or(first, one.Cluster); one.Cluster != "" && one.Cluster != first {
+		first = cmp.Or(first, one.Cluster)
+		if one.Cluster != "" && one.Cluster != first {
 			return true
 		}
 	}

@@ -44,7 +44,8 @@ func TestImpossibleLengths(t *testing.T) {
 			"buffer": func(r *Reader) { r.Buffer() }, "strings": func(r *Reader) { r.Strings() }, "ACL": func(r *Reader) { r.ACL() },
 		} {
 			r := NewReader(AppendInt(AppendInt(nil, n), 0))
-			if read(r); r.Err() == nil {
+			read(r)
+			if r.Err() == nil {
 				t.Errorf("%s: the length %d is accepted", name, n)
 			}
 		}

@@ -75,7 +75,8 @@ func (p *parser) resolve(n *yaml.Node) (*yaml.Node, error) {
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	if p.budget -= 1 + len(n.Value); p.budget < 0 {
+	p.budget -= 1 + len(n.Value)
+	if p.budget < 0 {
 		return nil, errorAt(line, "its aliases make the file too large")
 	}
 	if n.Style&yaml.TaggedStyle != 0 && !slices.Contains([]string{"!!str", "!!null", "!!map", "!!seq"}, n.ShortTag()) {

@@ -46,7 +46,8 @@ func (src Source) nodes() iter.Seq2[*Node, error] {
 				} else if cover != nil && op.Within(n.Path, cover.Path) {
 					n.inherited = slices.Equal(n.ACL, cover.ACL)
 				}
-				if after = n.Path; !yield(n, nil) {
+				after = n.Path
+				if !yield(n, nil) {
 					return
 				}
 			}

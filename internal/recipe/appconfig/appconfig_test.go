@@ -279,7 +279,8 @@ func playSeed(seed uint64) (failure error) {
 	versions, err := appconfig.New(w.Guest()).History(ctx, "app", op.ReadOptions{})
 	there := map[string]int{}
 	for _, v := range versions {
-		if there[v.Comment]++; there[v.Comment] > 1 {
+		there[v.Comment]++
+		if there[v.Comment] > 1 {
 			fail("%q took effect twice", v.Comment)
 		}
 	}

@@ -245,7 +245,8 @@ func TestDoubleOvertaken(t *testing.T) {
 		if err := next.Enter(ctx); err != nil { // without leaving again
 			return err
 		}
-		if w.Run(); !task.Over() {
+		w.Run()
+		if !task.Over() {
 			return errors.New("it waits for those of the next round")
 		}
 		return left

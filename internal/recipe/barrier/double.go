@@ -200,7 +200,8 @@ func (d *Double) count(ctx context.Context) (all, agreeing int, err error) {
 		case err != nil:
 			return all, agreeing, err
 		case m.Stat.EphemeralOwner != 0:
-			if all++; d.agrees(string(m.Data)) == nil {
+			all++
+			if d.agrees(string(m.Data)) == nil {
 				agreeing++
 			}
 		}

@@ -182,7 +182,8 @@ func (l *Latch) counted(ctx context.Context, at op.Zxid, left int64) (op.Zxid, e
 			break
 		}
 		for _, ev := range list {
-			if left--; ev.Type != op.Created || ev.Path == l.path {
+			left--
+			if ev.Type != op.Created || ev.Path == l.path {
 				left = 0
 				break
 			}

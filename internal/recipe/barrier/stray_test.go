@@ -49,7 +49,8 @@ func TestDoubleAmongStrayNodes(t *testing.T) {
 			}
 			w.Run()
 			w.Pass(time.Second) // a leader would delete empty containers
-			if w.Run(); done != 2 || inside == 1 || writes > 30 {
+			w.Run()
+			if done != 2 || inside == 1 || writes > 30 {
 				t.Errorf("%d have entered, %d are done, after %d writes", inside, done, writes)
 			}
 		})

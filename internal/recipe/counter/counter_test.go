@@ -41,7 +41,8 @@ func playSeed(seed uint64) (failure error) {
 					started--
 					continue
 				}
-				if acked++; reached[v.N] || v.N > bounds.Max {
+				acked++
+				if reached[v.N] || v.N > bounds.Max {
 					failure = fmt.Errorf("%d was reached twice, or is out of bounds", v.N)
 				}
 				reached[v.N] = true

@@ -103,7 +103,8 @@ func (r *Registry) SetStatus(ctx context.Context, service, id string, s Status, 
 			return nil, err
 		}
 		var more []op.Op
-		if x.Status, x.Reason = s, reason; owner == r.conn.Session() {
+		x.Status, x.Reason = s, reason
+		if owner == r.conn.Session() {
 			x, err = r.overridden(ctx, x)
 		} else {
 			x, more, err = r.override(ctx, x)

@@ -42,7 +42,8 @@ func (r *Registry) readOverride(ctx context.Context, service, id string) (*healt
 // overridden returns x as clients are to see it, if the instance itself has reported x's status.
 func (r *Registry) overridden(ctx context.Context, x Instance) (Instance, error) {
 	o, err := r.readOverride(ctx, x.Service, x.ID)
-	if x.own = (health{}); o == nil {
+	x.own = (health{})
+	if o == nil {
 		return x, err
 	}
 	if x.Status != Passing {

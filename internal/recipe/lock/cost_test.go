@@ -103,7 +103,8 @@ func TestManyWaiters(t *testing.T) {
 				if err := c.got[i](t.Context()); err != nil {
 					t.Fatalf("participant %d: %v", i, err)
 				}
-				if c.run(nil, nil); i > 5 && c.steps > 20 {
+				c.run(nil, nil)
+				if i > 5 && c.steps > 20 {
 					t.Fatalf("the end of one grant wakes many: %d steps", c.steps)
 				}
 			}

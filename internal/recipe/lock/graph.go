@@ -101,7 +101,8 @@ func (g *waitGraph) remove(s op.SessionID) {
 			if !ok {
 				continue
 			}
-			if g.left[other] = n - 1; n == 1 {
+			g.left[other] = n - 1
+			if n == 1 {
 				free = append(free, other)
 			}
 		}

@@ -231,7 +231,8 @@ func (i *Info) split() {
 		n = min(first.Slots, len(i.Waiters))
 	case first.Shared:
 		i.Mode = shared
-		if n = slices.IndexFunc(i.Waiters, func(c Participant) bool { return !c.Shared }); n < 0 {
+		n = slices.IndexFunc(i.Waiters, func(c Participant) bool { return !c.Shared })
+		if n < 0 {
 			n = len(i.Waiters)
 		}
 	default:

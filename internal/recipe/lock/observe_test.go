@@ -39,7 +39,8 @@ func TestObserveAtAnyMoment(t *testing.T) {
 					t.Errorf("seed %d: %v", seed, err)
 					return
 				}
-				if led = append(led, term.Token); len(led) == 1 {
+				led = append(led, term.Token)
+				if len(led) == 1 {
 					term.Resign(ctx)
 				}
 			})

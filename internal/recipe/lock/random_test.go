@@ -92,7 +92,8 @@ func (g *game) play() {
 	}
 	trouble := 200 + g.rng.IntN(400)
 	g.run(g.rng, func() {
-		if trouble--; trouble > 0 {
+		trouble--
+		if trouble > 0 {
 			g.misfortune()
 		}
 		g.check()

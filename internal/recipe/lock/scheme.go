@@ -103,7 +103,8 @@ type Logger interface{ Log() *slog.Logger }
 func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.Zxid) (gone bool, err error) {
 	f := watch.Filter{Path: p.path, Types: watch.TypesOf(op.Deleted)}
 	c, logs := l.conn.(Logger)
-	if logs = logs && granted != 0 && c.Log().Enabled(ctx, slog.LevelError); logs {
+	logs = logs && granted != 0 && c.Log().Enabled(ctx, slog.LevelError)
+	if logs {
 		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: watch.TypesOf(op.Created, op.Deleted)}
 		p.zxid = max(p.zxid, granted)
 	}

@@ -29,7 +29,8 @@ func TestWriterBehindDowngradedIsNeverHeld(t *testing.T) {
 		}
 	})
 	w.expire(curator.id)
-	if w.run(nil, nil); g == nil {
+	w.run(nil, nil)
+	if g == nil {
 		t.Error("the writer doesn't get the lock after the reader")
 	}
 }

@@ -196,20 +196,23 @@ func TestStrayNodes(t *testing.T) {
 				"configure": func() error { return q.Configure(ctx, queue.Limits{Items: 10, Bytes: 100, Attempts: 1}) },
 			} {
 				writes = 0
-				if check(t, what, f()); writes > 12 {
+				check(t, what, f())
+				if writes > 12 {
 					t.Errorf("%s: %d writes", what, writes)
 				}
 			}
 			writes = 0
 			d, err := q.TryReceive(ctx)
-			if check(t, "receive", err); err == nil {
+			check(t, "receive", err)
+			if err == nil {
 				check(t, "return", q.Return(ctx, d.ID, d.Claim))
 			}
 			ended, end := context.WithCancel(ctx)
 			w.Go(func() { _, err = q.Receive(ended) })
 			w.Run()
 			end()
-			if w.Run(); err != nil && !errors.Is(err, context.Canceled) {
+			w.Run()
+			if err != nil && !errors.Is(err, context.Canceled) {
 				check(t, "wait", err)
 			}
 			if _, err := q.Info(ctx, op.ReadOptions{}); err != nil {
@@ -250,7 +253,8 @@ func TestManyConsumers(t *testing.T) {
 	for i := range 20 {
 		writes = 0
 		push(t, producer, "x")
-		if w.Run(); got != i+1 || i > 0 && writes > 5 {
+		w.Run()
+		if got != i+1 || i > 0 && writes > 5 {
 			t.Fatalf("%d items, %d received, %d writes for the last one", i+1, got, writes)
 		}
 	}

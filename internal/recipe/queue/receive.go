@@ -294,7 +294,8 @@ func (q *Queue) next(ctx context.Context, o op.ReadOptions) (c candidate, at op.
 func (q *Queue) first(ctx context.Context, o op.ReadOptions) (string, op.Zxid, error) {
 	claimed, delayed, at := map[string]bool{}, map[op.Zxid]bool{}, op.Zxid(0)
 	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, o) {
-		switch at = cmp.Or(at, n.at); {
+		at = cmp.Or(at, n.at)
+		switch {
 		case err != nil:
 			return "", 0, err
 		case delaysPush(&n.Node):
@@ -338,7 +339,8 @@ func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) i
 				return
 			}
 			for _, n := range res.Nodes {
-				if r.After = op.Base(n.Path); !yield(child{n, res.Zxid}, nil) {
+				r.After = op.Base(n.Path)
+				if !yield(child{n, res.Zxid}, nil) {
 					return
 				}
 			}

@@ -158,7 +158,8 @@ func (v members) Set(s string) error {
 					other.Name, other.Addr, m.Name, m.Addr)
 			}
 		}
-		if all = append(all, m); len(all) > maxMembers {
+		all = append(all, m)
+		if len(all) > maxMembers {
 			return fmt.Errorf("has more than %d members", maxMembers)
 		}
 	}

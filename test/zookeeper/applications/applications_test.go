@@ -103,7 +103,10 @@ func TestClickHouse(t *testing.T) {
 			if _, err := replicas[i%2].Query(fmt.Sprintf("insert into t select number + %d from numbers(%d)", i*rows, rows)); err != nil {
 				t.Log(strings.TrimSpace(err.Error()))
 				time.Sleep(time.Second)
-			} else if i++; i%20 == 10 {
+				continue
+			}
+			i++
+			if i%20 == 10 {
 				inserted <- struct{}{}
 			}
 		}

@@ -176,7 +176,8 @@ func testShell(t *testing.T) {
 			t.Errorf("%q didn't print %q", step[0], step[1])
 		}
 	}
-	if t.Logf("%d of %d passed on %s", passed, len(shellSteps), *on); t.Failed() {
+	t.Logf("%d of %d passed on %s", passed, len(shellSteps), *on)
+	if t.Failed() {
 		t.Log(string(out))
 	}
 }

@@ -74,7 +74,8 @@ func (r *kazooRun) work(t *testing.T) {
 			p.start()
 			outcome, text = p.run(name)
 		}
-		if r.count(outcome); outcome == "failed" {
+		r.count(outcome)
+		if outcome == "failed" {
 			t.Errorf("%s:\n%s", name, text)
 		}
 	}
@@ -187,7 +188,8 @@ func (p *pytest) run(name string) (outcome, text string) {
 			stopped[q.Server] = true
 			m.Stop()
 		case "run":
-			if m.Start(); len(stopped) == 1 { // the test's own limit for the start is short
+			m.Start()
+			if len(stopped) == 1 { // the test's own limit for the start is short
 				m.WaitReady()
 			}
 		}

@@ -105,7 +105,8 @@ func (p *pair) exchange(b batch) []reply {
 	p.t.Helper()
 	replies, difference := p.compare(b, p.frames(b))
 	if difference != "" {
-		if p.failures++; p.failures <= 10 {
+		p.failures++
+		if p.failures <= 10 {
 			p.t.Errorf("after %d requests, client %d: %s", p.sent, b.client, difference)
 		}
 		want, got := &p.sides[0].zxids, &p.sides[1].zxids // otherwise all later zxids may differ too
@@ -130,7 +131,8 @@ func (p *pair) frames(b batch) (frames [2][][]byte) {
 	for i, s := range p.sides {
 		both.Go(func() { frames[i], errs[i] = s.exchange(b) })
 	}
-	if both.Wait(); errs != [2]error{} {
+	both.Wait()
+	if errs != [2]error{} {
 		p.t.Fatalf("ZooKeeper: %v; coord: %v; handshake %+v, requests %v", errs[0], errs[1], b.hello, b.requests)
 	}
 	return frames
@@ -200,7 +202,8 @@ func (p *pair) refused(client int, h hello) {
 // disconnect closes a client's connection, but not its session.
 func (p *pair) disconnect(client int) {
 	p.t.Helper()
-	if p.settle(client); p.connected(client) {
+	p.settle(client)
+	if p.connected(client) {
 		delete(p.modes, client)
 		for _, s := range p.sides {
 			s.clients[client].conn.Close()
@@ -230,7 +233,10 @@ func (p *pair) send(client int, requests ...request) (replies []reply) {
 		if mayClose(r) {
 			flush()
 			p.sendAlone(client, r)
-		} else if b.requests = append(b.requests, r); endsBatch(r) {
+			continue
+		}
+		b.requests = append(b.requests, r)
+		if endsBatch(r) {
 			flush()
 		}
 	}

@@ -22,7 +22,8 @@ func TestRandom(t *testing.T) {
 			p := startPair(t, members, 0)
 			g := generator{pair: p, Rand: rand.New(rand.NewPCG(*seed, uint64(members))), codes: map[jute.Code]int{}}
 			for told := 0; p.sent < *operations && !t.Failed(); {
-				if g.round(); p.sent >= told+100_000 {
+				g.round()
+				if p.sent >= told+100_000 {
 					told = p.sent
 					t.Logf("%d requests", told)
 				}
@@ -83,7 +84,8 @@ func (g *generator) step(client int) {
 			if r.Kind == notification {
 				continue
 			}
-			if g.codes[r.Code]++; r.Path != "" && r.Kind != jute.OpSync.String() {
+			g.codes[r.Code]++
+			if r.Path != "" && r.Kind != jute.OpSync.String() {
 				g.created = append(g.created[max(0, len(g.created)-15):], r.Path)
 			}
 		}
@@ -175,7 +177,8 @@ func (g *generator) change() request {
 		return request{Op: jute.OpSetData, Path: g.path(), Data: g.data(), Number: g.version()}
 	}
 	r := create(g.path(), pick(g, jute.Persistent, jute.Persistent, jute.Ephemeral, jute.CreateMode(g.IntN(7))))
-	if r.Data, r.ACL = g.data(), g.acl(); r.Op == jute.OpCreate && g.rarely(3) {
+	r.Data, r.ACL = g.data(), g.acl()
+	if r.Op == jute.OpCreate && g.rarely(3) {
 		r.Op = jute.OpCreate2
 	}
 	if g.rarely(50) {

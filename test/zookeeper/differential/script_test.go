@@ -43,7 +43,8 @@ func TestScripts(t *testing.T) {
 			script.run(p)
 			p.reset()
 		})
-		if p.t = t; !passed {
+		p.t = t
+		if !passed {
 			return // the trees may differ now
 		}
 	}
@@ -334,7 +335,8 @@ func tampering(p *pair) {
 			p.t.Errorf("the loss of frame %d isn't found", i)
 		}
 		if swapped := slices.Clone(frames[1]); i > 0 {
-			if swapped[i-1], swapped[i] = swapped[i], swapped[i-1]; !differs(swapped) {
+			swapped[i-1], swapped[i] = swapped[i], swapped[i-1]
+			if !differs(swapped) {
 				p.t.Errorf("frame %d may overtake the one before", i)
 			}
 		}
@@ -344,7 +346,8 @@ func tampering(p *pair) {
 				continue
 			}
 			changed := slices.Clone(frames[1])
-			if changed[i] = slices.Clone(frame); frame[at] == 0 {
+			changed[i] = slices.Clone(frame)
+			if frame[at] == 0 {
 				changed[i][at] = 0x40
 			} else {
 				changed[i][at] = 0

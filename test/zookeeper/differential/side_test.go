@@ -75,7 +75,8 @@ func (s *side) exchange(b batch) (frames [][]byte, err error) {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return frames, fmt.Errorf("%d replies are missing, and the connection is open: %w", due, err)
 		}
-		if frames = append(frames, frame); err != nil {
+		frames = append(frames, frame)
+		if err != nil {
 			c.conn.Close()
 			return frames, nil
 		}
@@ -151,7 +152,8 @@ func (s *side) decode(b batch, frames [][]byte) (replies []reply) {
 		case jute.OpSetWatches.String(), jute.OpSetWatches2.String():
 			due, r.Zxid = due[min(1, len(due)):], 0 // coord repeats the zxid of the request
 		default:
-			if due = due[min(1, len(due)):]; r.Zxid == 0 || r.Zxid == noZxid {
+			due = due[min(1, len(due)):]
+			if r.Zxid == 0 || r.Zxid == noZxid {
 				break
 			}
 			if r.Zxid < max(notified, s.zxids.highest) {

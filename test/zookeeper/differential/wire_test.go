@@ -126,7 +126,8 @@ func decodeHandshake(frame []byte) (r reply, password []byte) {
 	in := jute.NewReader(frame)
 	r = reply{Kind: handshake, Numbers: []int32{in.Int(), in.Int()}, Session: op.SessionID(in.Long())} // version and timeout
 	password = in.Buffer()
-	if r.Data = password; r.Session != 0 {
+	r.Data = password
+	if r.Session != 0 {
 		r.Data = make([]byte, len(password))
 	}
 	if in.Len() > 0 {

@@ -100,7 +100,8 @@ func connect(t *testing.T, addr string, s zkclient.Session) *zkclient.Conn {
 func call(t *testing.T, c *zkclient.Conn, o jute.Opcode, body []byte) zkclient.Reply {
 	t.Helper()
 	reply, _, err := c.Call(o, body)
-	if must(t, err); reply.Code != jute.OK {
+	must(t, err)
+	if reply.Code != jute.OK {
 		t.Fatalf("%s %q: error %d", o, body, reply.Code)
 	}
 	return reply

@@ -48,7 +48,8 @@ func startClient(t *testing.T, name string, command ...string) *client {
 	t.Cleanup(func() {
 		cmd.Process.Kill()
 		reading.Wait()
-		if cmd.Wait(); t.Failed() {
+		cmd.Wait()
+		if t.Failed() {
 			lines := slices.DeleteFunc(c.lines, func(l string) bool { return strings.HasPrefix(l, "created ") || l == "holds" })
 			t.Logf("output of %s:\n%s", name, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 		}

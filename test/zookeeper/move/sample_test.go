@@ -54,7 +54,8 @@ func TestSample(t *testing.T) {
 	if !coord(t, "zookeeper", "import", "--check", z.Dir).DigestMatches {
 		t.Error("no digest proves the import")
 	}
-	if z.Stop(); *update {
+	z.Stop()
+	if *update {
 		const dir = "../../../internal/cluster/zkmove/testdata/version-2"
 		must(t, os.RemoveAll(dir))
 		must(t, os.CopyFS(dir, os.DirFS(filepath.Join(z.Dir, "version-2"))))

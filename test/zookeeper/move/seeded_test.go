@@ -183,7 +183,8 @@ func TestSeeded(t *testing.T) {
 	expectSame(t, "export", got, want)
 
 	load(c, r, 100)
-	if z.Kill(); !coord(t, "zookeeper", "import", z.Dir, whole).DigestMatches {
+	z.Kill()
+	if !coord(t, "zookeeper", "import", z.Dir, whole).DigestMatches {
 		t.Error("no digest proves the second import")
 	}
 }

@@ -81,7 +81,8 @@ func newCluster(t testing.TB, o Options, prefix string) *Cluster {
 	t.Cleanup(c.Distance.Close)
 	t.Cleanup(func() {
 		for _, m := range c.Members {
-			if m.Kill(); t.Failed() {
+			m.Kill()
+			if t.Failed() {
 				t.Logf("log of %s:\n%s", m.Name, m.lastLines())
 			}
 		}

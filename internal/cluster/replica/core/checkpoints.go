@@ -286,7 +286,8 @@ func (q *checkpoints) tail(index uint64) uint64 {
 	kept, count := 0, 0
 	for i := index; i >= first; i-- {
 		kept += q.c.log.Size(i) + EntryCost
-		if count++; kept > q.tailMax || count > maxTailCount {
+		count++
+		if kept > q.tailMax || count > maxTailCount {
 			return i
 		}
 	}

@@ -41,7 +41,8 @@ func (c lagging) read(id uint64, o op.ReadOptions) (now string, later *string) {
 	}
 	later = new(string)
 	c.cores[id].Read(&Read{Options: o, Done: func(v *fsm.View, _ op.ReadInfo, err error) {
-		if *later = "an error"; err == nil {
+		*later = "an error"
+		if err == nil {
 			*later = value(v)
 		}
 	}})
@@ -90,7 +91,8 @@ func TestLevelsOfALaggingMember(t *testing.T) {
 			}
 			c.drop = nil
 			for range 1000 { // Raft draws election timeouts at random
-				if c.ticks(1); *later != "" {
+				c.ticks(1)
+				if *later != "" {
 					break
 				}
 			}
@@ -110,7 +112,8 @@ func TestReadsGoBack(t *testing.T) {
 	if first != "new" || second != "old" {
 		t.Errorf("read %q, then %q; nothing is seen of time going back", first, second)
 	}
-	if second, _ = c.read(3, op.ReadOptions{Level: op.Eventual, MinZxid: c.after}); second != "" {
+	second, _ = c.read(3, op.ReadOptions{Level: op.Eventual, MinZxid: c.after})
+	if second != "" {
 		t.Errorf("with the position of the first read: %q", second)
 	}
 }
@@ -158,7 +161,8 @@ func TestStalenessIsOfTheOwnRound(t *testing.T) {
 	for i := range staleness {
 		c.do(1, &op.Set{Path: "/x", If: op.Always})
 		c.cores[3].Read(&Read{Options: op.ReadOptions{Level: op.Bounded, Max: time.Second}, Done: func(_ *fsm.View, info op.ReadInfo, err error) {
-			if staleness[i] = info.Staleness; err != nil {
+			staleness[i] = info.Staleness
+			if err != nil {
 				t.Error(err)
 			}
 		}})

@@ -23,7 +23,8 @@ func (c *Core) Follow(f *Follow) {
 // Unfollow ends a Follow.
 func (c *Core) Unfollow(f *Follow) {
 	left := slices.DeleteFunc(c.keepalives.follows[f.Session], func(g *Follow) bool { return g == f })
-	if c.keepalives.follows[f.Session] = left; len(left) == 0 {
+	c.keepalives.follows[f.Session] = left
+	if len(left) == 0 {
 		delete(c.keepalives.follows, f.Session)
 	}
 }

@@ -22,14 +22,16 @@ func TestAcks(t *testing.T) {
 		return lost
 	}
 	res := c.submit(leader, &op.Request{Op: &op.Create{Path: "/a"}})
-	if c.run(); *res == nil || acks != 2 {
+	c.run()
+	if *res == nil || acks != 2 {
 		t.Errorf("%d confirmations by two followers; the result is %v", acks, *res)
 	}
 	lost = true
 	res = c.submit(leader, &op.Request{Op: &op.Create{Path: "/b"}})
 	c.run()
 	lost = false
-	if c.ticks(2); *res == nil || c.cores[1].Leader() != leader {
+	c.ticks(2)
+	if *res == nil || c.cores[1].Leader() != leader {
 		t.Error("the write wasn't committed after two heartbeats")
 	}
 }

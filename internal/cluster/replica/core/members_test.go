@@ -29,7 +29,8 @@ func asAdmin(o op.Op) *op.Request {
 func (c *cluster) change(o op.Op, refusal string) {
 	c.t.Helper()
 	res := c.submit(1, asAdmin(o))
-	if c.run(); *res == nil {
+	c.run()
+	if *res == nil {
 		c.t.Fatalf("no answer to %+v", o)
 	}
 	if err := (*res).Err; (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
@@ -114,7 +115,8 @@ func TestReplaceVoterThatIsDown(t *testing.T) {
 func TestLeaderHandsOverBeforeItLeaves(t *testing.T) {
 	c := changing(t, 2)
 	c.change(&op.RemoveMember{Name: "1"}, "")
-	if c.ticks(1); !c.cores[2].isLeader() {
+	c.ticks(1)
+	if !c.cores[2].isLeader() {
 		t.Error("2 doesn't lead")
 	}
 	c.voters(2, "[1 2] [2]")
@@ -139,7 +141,8 @@ func TestNewMemberIsReadyWithItsFinalRole(t *testing.T) {
 		t.Errorf("as a learner: %t, %s", s.Ready, s.Reason)
 	}
 	c.drop = nil
-	if c.voters(1, "[1] [1 2]"); !c.cores[2].Status().Ready {
+	c.voters(1, "[1] [1 2]")
+	if !c.cores[2].Status().Ready {
 		t.Error("the voter isn't ready")
 	}
 }
@@ -186,12 +189,14 @@ func TestNothingFollowsAnUncommittedChange(t *testing.T) {
 	lead := c.another(1)
 	last := c.cores[lead].lastIndex()
 	res := c.submit(lead, &op.Request{Op: &op.Create{Path: "/x"}})
-	if c.ticks(2); c.cores[lead].lastIndex() != last {
+	c.ticks(2)
+	if c.cores[lead].lastIndex() != last {
 		t.Error("a new leader has proposed a write after an uncommitted change")
 	}
 	c.drop = nil
 	c.restart(1)
-	if c.ticks(3); lead != 4 && *res == nil {
+	c.ticks(3)
+	if lead != 4 && *res == nil {
 		t.Error("the write still waits")
 	}
 }
@@ -200,11 +205,13 @@ func TestRemovedOnlyAfterAMajorityHasApplied(t *testing.T) {
 	c := changing(t, 3)
 	c.change(&op.RemoveMember{Name: "3"}, "")
 	c.drop = func(e envelope) bool { return e.m.To == 2 }
-	if c.ticks(4); c.cores[1].isMember(3) || len(c.cores[1].pub.Removed) > 0 {
+	c.ticks(4)
+	if c.cores[1].isMember(3) || len(c.cores[1].pub.Removed) > 0 {
 		t.Errorf("members %v, removed %v", c.cores[1].conf, c.cores[1].pub.Removed)
 	}
 	c.drop = nil
-	if c.ticks(4); !slices.Equal(c.cores[1].pub.Removed, []uint64{3}) {
+	c.ticks(4)
+	if !slices.Equal(c.cores[1].pub.Removed, []uint64{3}) {
 		t.Errorf("removed %v", c.cores[1].pub.Removed)
 	}
 }
@@ -257,11 +264,13 @@ func TestFrozenStateDuringAChange(t *testing.T) {
 	frozen.quarantine.health = Quarantined
 	c.writes(CheckpointEvery)
 	c.change(&op.RemoveMember{Name: "4"}, "")
-	if c.ticks(1); frozen.isMember(4) {
+	c.ticks(1)
+	if frozen.isMember(4) {
 		t.Error("the quarantined member has the old configuration")
 	}
 	frozen.quarantine.resume()
-	if frozen.catchUp(); frozen.checkpoints.next != nil {
+	frozen.catchUp()
+	if frozen.checkpoints.next != nil {
 		t.Errorf("a checkpoint from before the change has the members %v", frozen.checkpoints.next.Conf)
 	}
 	c.agree()
@@ -303,7 +312,8 @@ func TestLearnerReadsAfterTheOnlyVoterRestarts(t *testing.T) {
 	c.arrive(c.queue[0])
 	c.run()
 	c.drop = nil
-	if c.ticks(2 * DefaultElectionTicks); got != want {
+	c.ticks(2 * DefaultElectionTicks)
+	if got != want {
 		t.Errorf("a linearizable read saw zxid %d, want %d", got, want)
 	}
 }
@@ -344,7 +354,8 @@ func TestInvalidChangesAreRefused(t *testing.T) {
 	}
 	c := changing(t, 1)
 	c.cores[1].must(c.cores[1].raft.ProposeConfChange(Change{1, op.NoRole}.forRaft()))
-	if c.run(); c.cores[1].Fatal() == nil {
+	c.run()
+	if c.cores[1].Fatal() == nil {
 		t.Error("the last voter was removed")
 	}
 }

@@ -90,7 +90,8 @@ func (l *Log) Entries(lo, hi, maxSize uint64) (entries []*raftpb.Entry, err erro
 	}
 	const framing = 32 // at most, in a message
 	for i, size := lo, uint64(0); i < hi; i++ {
-		if size += uint64(l.Size(i)) + framing; size > maxSize && i > lo {
+		size += uint64(l.Size(i)) + framing
+		if size > maxSize && i > lo {
 			hi = i
 		}
 	}

@@ -33,7 +33,8 @@ func TestAgainstMemoryStorage(t *testing.T) {
 			}
 		case n < 95:
 			applied = between(applied, last)
-			if l.Evict(applied, 1000); l.firstCached() > applied+1 || l.firstCached() <= applied && len(l.cached)*overhead > 1000 {
+			l.Evict(applied, 1000)
+			if l.firstCached() > applied+1 || l.firstCached() <= applied && len(l.cached)*overhead > 1000 {
 				t.Fatalf("entries %d to %d are in memory, with %d applied", l.firstCached(), last, applied)
 			}
 		case n < 99:

@@ -80,7 +80,8 @@ func criticalOnly(x handler.Request, dir string, left *int) (n int64, only bool)
 		return 0, false
 	}
 	for id := range ids {
-		if *left--; *left < 0 {
+		*left--
+		if *left < 0 {
 			return 0, false
 		}
 		data := x.State().Read(&op.Get{Path: op.Join(dir, id)}, x.Auth()).Data

@@ -86,8 +86,10 @@ func find(_ context.Context, x handler.Request, q *Query) (any, error) {
 				return nil, res.Err
 			}
 			for _, n := range res.Nodes {
-				if at.After = n.Path; matches(n.Path) {
-					if out.Rows = append(out.Rows, link{"tree", n.Path, "Node"}); len(out.Rows) == q.Limit {
+				at.After = n.Path
+				if matches(n.Path) {
+					out.Rows = append(out.Rows, link{"tree", n.Path, "Node"})
+					if len(out.Rows) == q.Limit {
 						return out, nil
 					}
 				}

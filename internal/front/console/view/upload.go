@@ -72,7 +72,8 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 			"Edit its values here, or use coord config set APP -f FILE", plan.Changes[i].Path)
 	}
 	out, steps := newDifference(plan), plan.Steps()
-	if out.Steps = len(steps); in.Apply == "" {
+	out.Steps = len(steps)
+	if in.Apply == "" {
 		return out, nil
 	}
 	if in.Apply != out.Tag {
@@ -82,7 +83,8 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 		err := s.Apply(func(o op.Op) error { _, err := x.Do(ctx, o); return err })
 		if e, ok := errors.AsType[*op.Error](err); ok && (i > 0 || err != error(e)) { // the API shows only the *op.Error
 			failed := *e
-			if failed.Detail = err.Error(); i > 0 {
+			failed.Detail = err.Error()
+			if i > 0 {
 				failed.Detail = fmt.Sprintf("%d of %d steps are applied; then %v", i, len(steps), err)
 			}
 			err = &failed

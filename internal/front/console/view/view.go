@@ -102,7 +102,8 @@ func someNames(x handler.Request, dir string, q *Query, n int) (list []string, h
 		return nil, 0, err
 	}
 	for name, readable := range all {
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			break
 		}
 		if !readable {

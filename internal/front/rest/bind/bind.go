@@ -44,7 +44,8 @@ func Fill(in any, fields []spec.Field, p Source) {
 		}
 		switch to := v.FieldByIndex(f.Index); ptr := to.Addr().Interface().(type) {
 		case *string:
-			if *ptr = p.Text(f.Name); f.Required && *ptr == "" {
+			*ptr = p.Text(f.Name)
+			if f.Required && *ptr == "" {
 				p.Fault(f.Name, "is required: %s", f.Doc())
 			}
 		case **string:
@@ -66,7 +67,8 @@ func Fill(in any, fields []spec.Field, p Source) {
 		case *spec.Path:
 			*ptr = spec.Path(p.(*Object).Path(f.Name))
 		case *spec.Dir:
-			if *ptr = spec.Dir(p.Text(f.Name)); op.CheckPath(ptr.In(recipe.LocksDir)) != nil {
+			*ptr = spec.Dir(p.Text(f.Name))
+			if op.CheckPath(ptr.In(recipe.LocksDir)) != nil {
 				p.Fault(f.Name, "must be a name or a path")
 			}
 		case *spec.ACL:

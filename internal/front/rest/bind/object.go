@@ -93,7 +93,8 @@ func jsonDepth(body []byte) int {
 
 // Open reads the fields of raw, which must be valid JSON, and reports whether it is an object. Fields points into raw.
 func (o *Object) Open(raw []byte) bool {
-	if raw = bytes.TrimSpace(raw); raw[0] != '{' {
+	raw = bytes.TrimSpace(raw)
+	if raw[0] != '{' {
 		return false
 	}
 	o.Fields = make(map[string]json.RawMessage)
@@ -109,7 +110,8 @@ func (o *Object) Open(raw []byte) bool {
 func (o *Object) eachField(raw []byte, add func(name string, value []byte) (isNew bool)) {
 	name, n := "", 0
 	for part := range split(raw) {
-		switch n++; {
+		n++
+		switch {
 		case n%2 == 1:
 			name, _ = jsonString(part)
 		case n > 2*MaxFields:
@@ -377,7 +379,8 @@ func (o *Object) Strings(name string) []string {
 	list := make([]string, len(items))
 	for i, item := range items {
 		var ok bool
-		if list[i], ok = jsonString(item); !ok || string(item) == "null" {
+		list[i], ok = jsonString(item)
+		if !ok || string(item) == "null" {
 			o.Fault(fmt.Sprintf("%s[%d]", name, i), "must be a string")
 		}
 	}

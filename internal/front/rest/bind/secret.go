@@ -15,7 +15,8 @@ func (o *Object) Secret(name string, hash *op.Hash) string {
 		return ""
 	}
 	var ok bool
-	if *hash, ok = HashSecret(s); !ok {
+	*hash, ok = HashSecret(s)
+	if !ok {
 		o.Fault(name, "must be 16 bytes as base64url without padding: 22 characters")
 	}
 	return s

@@ -35,7 +35,8 @@ func (o *Object) ReadOptions() (ro op.ReadOptions) {
 	ro.MinZxid = o.Zxid("min_zxid")
 	if s := o.Text("consistency"); s != "" {
 		var why string
-		if ro.Level, ro.Max, why = ParseConsistency(s); why != "" {
+		ro.Level, ro.Max, why = ParseConsistency(s)
+		if why != "" {
 			o.Fault("consistency", "%s", why)
 		}
 	}
@@ -105,7 +106,8 @@ func (o *Object) Patience(name string) *time.Duration {
 	d, err := time.ParseDuration(s)
 	if err != nil || d != 0 {
 		var why string
-		if d, why = parseDuration(s); why != "" {
+		d, why = parseDuration(s)
+		if why != "" {
 			o.Fault(name, "%s; or \"0s\"", why)
 		}
 	}

@@ -75,7 +75,8 @@ func (c *conn) serve() (rest []byte) {
 		if n == 0 {
 			return c.input // the server sets its own deadlines
 		}
-		if c.input = append(c.input[:0], c.input[n:]...); !c.answer() {
+		c.input = append(c.input[:0], c.input[n:]...)
+		if !c.answer() {
 			break
 		}
 	}
@@ -90,10 +91,12 @@ func (c *conn) wanted() bool {
 
 // await waits for input, and reports whether there is a request to serve.
 func (c *conn) await(timeout time.Duration) bool {
-	if c.busy.Store(false); c.l.open.Err() != nil {
+	c.busy.Store(false)
+	if c.l.open.Err() != nil {
 		return false
 	}
-	if c.skipEmptyLine(); len(c.input) == 0 {
+	c.skipEmptyLine()
+	if len(c.input) == 0 {
 		// The deadline may be a little late, so that it needn't move for each request.
 		if left, slack := time.Until(c.readBy), timeout/64; left < timeout || left > timeout+slack {
 			c.setReadBy(time.Now().Add(timeout + slack))
@@ -125,7 +128,8 @@ func (c *conn) read() error {
 
 // answer calls the handler, and reports whether another request may follow.
 func (c *conn) answer() (more bool) {
-	if c.writeBy = time.Now().Add(c.l.server.WriteTimeout); c.readBy.Before(c.writeBy) { // it would end the watch
+	c.writeBy = time.Now().Add(c.l.server.WriteTimeout)
+	if c.readBy.Before(c.writeBy) { // it would end the watch
 		c.setReadBy(time.Time{})
 	}
 	if c.watcher == nil {
@@ -178,7 +182,8 @@ func (c *passedConn) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	n := copy(p, c.unread)
-	if c.unread = c.unread[n:]; len(c.unread) == 0 {
+	c.unread = c.unread[n:]
+	if len(c.unread) == 0 {
 		c.unread = nil
 	}
 	return n, nil

@@ -125,7 +125,8 @@ func TestSameAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if addrs[i] = ln.Addr().String(); i == 0 {
+		addrs[i] = ln.Addr().String()
+		if i == 0 {
 			ln = Listen(ln, s, "/a")
 		}
 		go s.Serve(ln)
@@ -240,7 +241,8 @@ func TestDuringARequest(t *testing.T) {
 			t.Errorf("requests that arrived during another one got %q", got)
 		}
 		dial(get).Close()
-		if time.Sleep(2 * watchAfter); cancelled.Load() != 1 {
+		time.Sleep(2 * watchAfter)
+		if cancelled.Load() != 1 {
 			t.Error("a disconnect didn't end the request")
 		}
 	})
@@ -253,7 +255,8 @@ func TestClose(t *testing.T) {
 			l, dial := servePipes(t, slow(&cancelled))
 			idle, busy, began := dial(""), dial(get), time.Now()
 			l.Close()
-			if answers(idle); time.Since(began) > 0 {
+			answers(idle)
+			if time.Since(began) > 0 {
 				t.Error("an idle connection stayed open")
 			}
 			got := make(chan []string)
@@ -264,7 +267,8 @@ func TestClose(t *testing.T) {
 			if n := len(<-got); (err == nil) != (want == 1) || n < want || time.Since(began) != min(patience, time.Minute) {
 				t.Errorf("patience of %v: %d answers after %v: %v", patience, n, time.Since(began), err)
 			}
-			if synctest.Wait(); int(cancelled.Load()) != 1-want {
+			synctest.Wait()
+			if int(cancelled.Load()) != 1-want {
 				t.Errorf("patience of %v: %d requests were cancelled", patience, cancelled.Load())
 			}
 		})

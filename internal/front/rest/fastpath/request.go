@@ -74,7 +74,8 @@ func (r *request) parseHeader(line string) bool {
 	if !ok || !isWord(name, "-") || !printable(value) {
 		return false
 	}
-	switch name, value = http.CanonicalHeaderKey(name), strings.TrimSpace(value); name {
+	name, value = http.CanonicalHeaderKey(name), strings.TrimSpace(value)
+	switch name {
 	case "Transfer-Encoding", "Trailer", "Expect", "Upgrade", "Pragma":
 		return false
 	case "Host":

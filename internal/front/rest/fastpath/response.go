@@ -74,7 +74,8 @@ func (w *response) WriteHeader(status int) {
 		w.date, w.second = now.UTC().Format(http.TimeFormat), now.Unix()
 	}
 	w.head = appendField(b, "Date", w.date)
-	if w.framed = w.framed || w.empty; w.framed {
+	w.framed = w.framed || w.empty
+	if w.framed {
 		w.head = append(w.head, "\r\n"...)
 	}
 }
@@ -100,7 +101,8 @@ func appendField(b []byte, name, value string) []byte {
 }
 
 func (w *response) Write(p []byte) (n int, err error) {
-	switch w.WriteHeader(http.StatusOK); {
+	w.WriteHeader(http.StatusOK)
+	switch {
 	case w.empty:
 		return 0, http.ErrBodyNotAllowed
 	case !w.framed || len(w.body)+len(p) <= maxCopied:
@@ -114,7 +116,8 @@ func (w *response) Write(p []byte) (n int, err error) {
 }
 
 func (w *response) flush() error {
-	if w.head = append(w.head, w.body...); len(w.head) > 0 && w.failed == nil {
+	w.head = append(w.head, w.body...)
+	if len(w.head) > 0 && w.failed == nil {
 		_, w.failed = w.to.Write(w.head)
 	}
 	w.head, w.body = w.head[:0], w.body[:0]
@@ -123,7 +126,8 @@ func (w *response) flush() error {
 
 // finish sends the rest of the answer, and reports whether another one may follow.
 func (w *response) finish() bool {
-	if w.WriteHeader(http.StatusOK); !w.framed {
+	w.WriteHeader(http.StatusOK)
+	if !w.framed {
 		w.head = append(strconv.AppendInt(append(w.head, "Content-Length: "...), int64(len(w.body)), 10), "\r\n\r\n"...)
 	}
 	more := w.flush() == nil && !w.last

@@ -97,7 +97,8 @@ func (rt *Route) Hint(code op.Code, args string) string {
 	resource, _ := splitResource(rt.Path)
 	hint := cmp.Or(recipeHints[rt.Path][code], recipeHints[resource][code])
 	id, _, _ := strings.Cut(args, "/")
-	if id = cmp.Or(id, args); id == "" || len(id) > maxEcho {
+	id = cmp.Or(id, args)
+	if id == "" || len(id) > maxEcho {
 		return hint
 	}
 	return strings.ReplaceAll(hint, "{id}", url.PathEscape(id))
