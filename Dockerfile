@@ -23,10 +23,14 @@ ENV COORD_DATA_DIR=/data/coord
 # The default, loopback, can't be reached from outside the container.
 ENV COORD_LISTEN=:7070
 ENV COORD_PEER_LISTEN=:7071
+# Messages then advise the commands of a container. Not every runtime leaves a marker file.
+ENV container=oci
 # The ZooKeeper ports are closed unless COORD_ZK_LISTEN=:2181 or COORD_ZK_TLS_LISTEN=:2281 is set.
 EXPOSE 7070 7071 2181 2281
 STOPSIGNAL SIGTERM
-# The check uses the socket in COORD_DATA_DIR, so it needs no address, certificate or token.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/coord", "check", "--member", "-q"]
+# The check uses the socket in COORD_DATA_DIR, so it needs no address, certificate or token. It must pass without a quorum:
+# Docker Swarm publishes a container's name only after the check has passed, and replaces a container that fails it.
+# The start period is for reading a large data directory.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=10m CMD ["/coord", "check", "--live", "-q"]
 ENTRYPOINT ["/coord"]
 CMD ["serve"]

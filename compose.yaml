@@ -17,7 +17,7 @@ x-member: &member
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   healthcheck:
-    test: ["CMD", "/coord", "check", "--member", "-q"] # another member being down is no reason to restart this one
+    test: ["CMD", "/coord", "check", "--member", "-q"] # "up --wait" waits for the cluster; Swarm needs the image's own check
     interval: 10s
     timeout: 5s
     start_period: 30s

@@ -129,7 +129,7 @@ func readComposeFile(t *testing.T) (map[string]service, map[string]string) {
 		t.Fatal(err)
 	}
 	env := map[string]string{}
-	for _, m := range regexp.MustCompile(`(?m)^ENV (\w+)=(\S+)$`).FindAllStringSubmatch(string(dockerfile), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^ENV (COORD_\w+)=(\S+)$`).FindAllStringSubmatch(string(dockerfile), -1) {
 		env[m[1]] = m[2]
 	}
 	if len(compose.Services) != 3 || len(env) != 3 {

@@ -224,6 +224,8 @@ func TestKubernetesPods(t *testing.T) {
 		t.Helper()
 		expectOutput(t, 0, want, first.cmd.Env, append([]string{binary}, args...)...)
 	}
+	inPod("ok", "check", "--live") // the health check of the image
+	expectOutput(t, 1, "does not serve", first.cmd.Env, binary, "check", "--member")
 	k.runSection(t, "Members")
 	inPod("", "upgrade")
 	k.runSection(t, "Accounts")

@@ -119,15 +119,15 @@ func printReport(a *command.Invocation, r *health.Report) {
 }
 
 func newCheck(g *command.Globals) *cobra.Command {
-	format, member := "text", false
+	format, member, live := "text", false, false
 	c := &cobra.Command{
 		Use:   "check",
 		Short: "Show the health of the cluster in one line, for monitoring",
 		Long: `Show the health of the cluster in one line, for monitoring. The format is text, json, nagios or
 prometheus (for the textfile collector of the node exporter).
 
---member checks only whether the endpoint serves. The exit code is 0 if it does, otherwise 1. Use this for the health
-check of a container: a container must not be restarted because another member is down.
+--member checks only whether the endpoint serves, like /readyz. --live checks only whether it responds, like /livez,
+which needs no quorum: use --live if a failure restarts the member. Both exit with 0 or 1.
 
 ` + statusCodes + `
 
@@ -146,8 +146,8 @@ UNKNOWN.`,
 				return command.UsageError(a.Cmd, fmt.Errorf("--format %q: use text, json, nagios or prometheus", format))
 			}
 			a.Progress(askingMembers)
-			if member {
-				return checkMember(ctx, a)
+			if member || live {
+				return checkMember(ctx, a, live)
 			}
 			r := examine(ctx, a.Globals, a.Timeout)
 			code := int(r.Status)
@@ -167,17 +167,24 @@ UNKNOWN.`,
 	}
 	c.Flags().StringVar(&format, "format", "text", "output format: text, json, nagios or prometheus")
 	c.Flags().BoolVar(&member, "member", false, "check only whether the endpoint serves")
+	c.Flags().BoolVar(&live, "live", false, "check only whether the endpoint responds")
 	return g.WithFlags(c)
 }
 
-func checkMember(ctx context.Context, a *command.Invocation) error {
+func checkMember(ctx context.Context, a *command.Invocation, live bool) error {
 	endpoints := a.Endpoints
 	if len(endpoints) != 1 {
-		return command.UsageError(a.Cmd, errors.New("--member works only with one endpoint, and --endpoints has several"))
+		return command.UsageError(a.Cmd, errors.New("--member and --live work only with one endpoint, and --endpoints has several"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout/3) // the same as for status
 	defer cancel()
-	if _, err := command.AskMember(ctx, a.Globals, endpoints[0], spec.Readyz, &spec.Readiness{}); err != nil {
+	var err error
+	if live {
+		_, err = command.AskMember(ctx, a.Globals, endpoints[0], spec.Livez, &spec.None{})
+	} else {
+		_, err = command.AskMember(ctx, a.Globals, endpoints[0], spec.Readyz, &spec.Readiness{})
+	}
+	if err != nil {
 		return &command.Error{
 			Code: command.ExitOther, Err: fmt.Errorf("%s does not serve", endpoints[0]), Why: shortReason(endpoints[0], err), Next: "coord status",
 		}
