@@ -74,7 +74,7 @@ type running struct {
 	certs    *certs.Store   // nil without TLS
 
 	backups *backup.Schedule // nil without backup-dir
-	next    nextStart
+	next    *nextStart
 }
 
 // examineTimeout is how long coord doctor waits for the verification of a backup.
@@ -128,7 +128,11 @@ func (s *server) open(spec Member) (*running, error) {
 		ln.Close()
 		return nil, err
 	}
-	r := &running{member: m, listener: ln, certs: spec.certs, backups: s.backupSchedule(spec, m, metrics), next: s.nextStart(spec)}
+	r := &running{member: m, listener: ln, certs: spec.certs, backups: s.backupSchedule(spec, m, metrics)}
+	r.next = &nextStart{conditions: spec.conditions, running: s.optionsOf(spec), members: func() int { return len(m.Status().Members) }}
+	if !s.Development {
+		checkStorage(r.next.running, spec.conditions)
+	}
 	c := api.Config{
 		Backend: m, Name: spec.Name, Version: s.Version, Logger: log, Metrics: metrics,
 		AllowedHosts: s.Options.AllowHosts, AllowedOrigins: s.Options.AllowOrigins, Super: s.Options.Super, Limits: s.Options.Limits,
@@ -151,6 +155,7 @@ func (s *server) open(spec Member) (*running, error) {
 		if r.admin, err = listenAdmin(spec.Dir); err != nil && !s.Development {
 			spec.conditions.Set(condition.NoAdminSocket, "", err)
 		}
+		r.next.socket = err == nil
 	}
 	if spec.plain != "" {
 		if r.plain, err = net.Listen("tcp", spec.plain); err != nil {
@@ -172,8 +177,8 @@ func (s *server) open(spec Member) (*running, error) {
 	return r, nil
 }
 
-// settings returns the options of a member, for clients. coord dev sets them itself.
-func (s *server) settings(spec Member) []api.Setting {
+// optionsOf returns the options of a member. coord dev sets some of them itself.
+func (s *server) optionsOf(spec Member) *config.Config {
 	c := *s.Options
 	c.Name, c.DataDir, c.Listen, c.DNSListen = spec.Name, spec.Dir, spec.Listen, spec.DNS
 	if spec.ZooKeeper != nil && s.Development {
@@ -182,7 +187,15 @@ func (s *server) settings(spec Member) []api.Setting {
 	if len(spec.Cluster) > 1 {
 		c.Cluster = spec.Cluster
 	}
-	given, all := s.Options.Effective(), c.Effective()
+	if spec.Memory {
+		c.DataDir = ""
+	}
+	return &c
+}
+
+// settings returns the options of a member, for clients.
+func (s *server) settings(spec Member) []api.Setting {
+	given, all := s.Options.Effective(), s.optionsOf(spec).Effective()
 	for i := range all {
 		if all[i].Value != given[i].Value {
 			all[i].From = "coord dev"
@@ -199,6 +212,7 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
 			RaiseAfter: s.Options.RaiseLevelAfter, MaxData: s.maxData(), PreferredLeaders: s.Options.PreferredLeaders,
+			SharedOptions: s.Options.SharedOptions(),
 		},
 		TLS:  peer.TLS{Certs: spec.certs, Optional: s.Options.PlainPeers()},
 		Disk: storage.Options{SegmentBytes: s.Options.SegmentBytes},

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -18,83 +20,110 @@ import (
 // nextStartInterval is the time between two runs of the checks of a start.
 const nextStartInterval = 5 * time.Second
 
-// nextStart repeats those checks of a start whose result can change while the member runs.
+// nextStart runs the checks of a start while the member runs, with the options that the next start would get.
 type nextStart struct {
 	conditions *condition.List
-	checks     map[string]func() error // by the option that names the files
+	running    *config.Config // DataDir is empty for a member in memory
+	members    func() int     // returns the size of the cluster
+	socket     bool           // the member has opened its administration socket
+
+	mu   sync.Mutex
+	last faults
 }
 
-func (s *server) nextStart(spec Member) nextStart {
-	checks := map[string]func() error{}
-	if !spec.Memory {
-		checks["data-dir"] = func() error { return storage.CheckDir(vfs.OS(), spec.Dir) }
+// check updates the conditions.
+func (n *nextStart) check() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	found := n.faults()
+	for option := range n.last {
+		n.conditions.Set(condition.NextStart, option, found[option])
 	}
-	if spec.certs != nil {
-		checks["tls-dir"] = spec.certs.Check
+	for option, err := range found {
+		n.conditions.Set(condition.NextStart, option, err)
 	}
-	if file := s.Options.File; file != "" {
-		overridden := mistakesIn(file) // flags or variables correct these, or the member wouldn't have started
-		checks["config"] = func() error {
-			if where := mistakesIn(file); where != "" && where != overridden {
-				return fmt.Errorf("the file is invalid or missing (%s); coord check-config names the mistakes", where)
-			}
-			return nil
+	n.last = found
+	if n.socket {
+		_, err := os.Lstat(filepath.Join(n.running.DataDir, storage.AdminSocket))
+		n.conditions.Set(condition.NoAdminSocket, "", err)
+	}
+}
+
+func (n *nextStart) faults() faults {
+	next, err := n.running.Reread()
+	if err != nil {
+		found := n.compare(n.running)
+		found.add("config", withoutTexts(err))
+		return found
+	}
+	return n.compare(next)
+}
+
+// compare returns what would go wrong if the member stopped, and started with these options.
+func (n *nextStart) compare(next *config.Config) faults {
+	now, found := n.running, checkFiles(next)
+	switch {
+	case now.DataDir == "":
+	case filepath.Clean(next.DataDir) != filepath.Clean(now.DataDir):
+		if storage.HasLog(now.DataDir) && !storage.HasLog(next.DataDir) {
+			found.add("data-dir", fmt.Errorf("the data is in %s, but the member would start without it in %s; move it there while the member is stopped",
+				now.DataDir, next.DataDir))
+		}
+	default:
+		found.add("data-dir", storage.CheckManifest(vfs.OS(), now.DataDir))
+		if next.Name != now.Name {
+			found.add("name", fmt.Errorf("the data directory belongs to member %q, not to %q", now.Name, next.Name))
+		}
+		if len(next.Cluster) <= 1 && len(now.Cluster) > 1 && n.members() > 1 {
+			found.add("cluster", errors.New("the data directory belongs to a cluster of several members, but the list no longer has them"))
 		}
 	}
-	if file := s.Options.AuditLog; file != "" && s.Options.Audit != "off" {
-		checks["audit-log"] = func() error { return canAppend(file) }
+	ports := map[string]bool{} // the member has these itself
+	open := listenAddresses(now)
+	for _, addr := range open {
+		_, port, _ := net.SplitHostPort(addr)
+		ports[port] = true
 	}
-	if z := s.Options.ZooKeeper; z.Listen+z.TLSListen != "" {
-		checks["zk-sasl-users"] = func() error { _, err := readSASLUsers(z.SASLUsers); return err }
-		checks["zk-client-ca"] = func() error { _, err := readClientCAs(z.ClientCA); return err }
+	for option, addr := range listenAddresses(next) {
+		if addr == open[option] {
+			continue
+		}
+		if host, port, _ := net.SplitHostPort(addr); ports[port] {
+			addr = net.JoinHostPort(host, "0")
+		}
+		found.add(option, canListen(addr))
 	}
-	return nextStart{spec.conditions, checks}
+	return found
 }
 
-// mistakesIn returns the places of the mistakes in a configuration file. Their texts could quote a secret.
-func mistakesIn(file string) string {
+// withoutTexts keeps only the places of the mistakes in a configuration, because their texts could quote a secret.
+func withoutTexts(err error) error {
 	var places []string
-	_, err := config.CheckFile(file)
 	if e, ok := errors.AsType[*config.Error](err); ok {
 		for _, m := range e.Mistakes {
 			places = append(places, m.Where)
 		}
 	}
-	return strings.Join(places, ", ")
-}
-
-// canAppend returns an error if a file can't be opened for writing, or its directory is missing. It creates nothing,
-// because logrotate may be about to, and it opens only regular files, because a pipe could block.
-func canAppend(file string) error {
-	info, err := os.Stat(file)
-	if errors.Is(err, os.ErrNotExist) {
-		_, err = os.Stat(filepath.Dir(file))
-		return err
-	}
-	if err != nil || !info.Mode().IsRegular() {
-		return err
-	}
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	return f.Close()
-}
-
-func (n nextStart) check() {
-	for option, check := range n.checks {
-		n.conditions.Set(condition.NextStart, option, check())
-	}
+	return fmt.Errorf("the file is invalid, incomplete or missing (%s); coord check-config names the mistakes", strings.Join(places, ", "))
 }
 
 // run checks until ctx ends.
-func (n nextStart) run(ctx context.Context) {
+func (n *nextStart) run(ctx context.Context) {
 	for tick := time.Tick(nextStartInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick:
 			n.check()
+		}
+	}
+}
+
+// checkStorage reports directories whose files don't last.
+func checkStorage(o *config.Config, conditions *condition.List) {
+	for option, dir := range map[string]string{"data-dir": o.DataDir, "backup-dir": o.BackupDir} {
+		if why := vfs.Volatile(dir); why != "" {
+			conditions.Raise(condition.VolatileStorage, option, dir+" is "+why)
 		}
 	}
 }

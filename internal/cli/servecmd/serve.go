@@ -123,35 +123,6 @@ func explain(err error) error {
 	return &command.Error{Code: command.ExitOther, Err: err}
 }
 
-func newCheckConfig(io command.Stdio) *cobra.Command {
-	return &cobra.Command{
-		Use:   "check-config FILE",
-		Short: "Check a configuration file",
-		Long: `Check a configuration file of ` + "`coord serve`" + `, and print all errors with their line numbers.
-The exit code is 2 if there are any.
-
-Only the file is checked, not the flags and environment variables that override it.`,
-		Example: `  coord check-config /etc/coord.yaml`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) != 1 {
-				return command.UsageError(c, errors.New("expected one argument, the file"))
-			}
-			return nil
-		},
-		RunE: func(c *cobra.Command, args []string) error {
-			missing, err := config.CheckFile(args[0])
-			if err != nil {
-				return command.ConfigError(c, err)
-			}
-			fmt.Fprintf(io.Out, "%s: ok\n", args[0])
-			for _, name := range missing {
-				fmt.Fprintf(io.Out, "%s is required and not in the file: set --%[1]s or %s\n", name, config.EnvName(name))
-			}
-			return nil
-		},
-	}
-}
-
 func newLogger(io command.Stdio, level, format string) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {

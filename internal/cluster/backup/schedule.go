@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
@@ -43,6 +44,7 @@ type Schedule struct {
 
 	Conditions *condition.List // may be nil
 
+	fs     vfs.FS // tells the free space; nil for the real file system
 	newest atomic.Int64
 
 	mu      sync.Mutex            // held while the directory is in use
@@ -123,23 +125,57 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		return err
 	}
 	name := filepath.Join(s.Dir, fileName(status, now))
+	files = slices.DeleteFunc(files, func(f file) bool { return f.name == name })
+	if i := slices.IndexFunc(files, func(f file) bool { return f.time.Unix() == s.Newest() }); i > 0 {
+		files = slices.Concat(files[i:], files[:i]) // the newer ones are damaged, so they are deleted first
+	}
+	had := len(files)
 	info, err := s.write(ctx, name, status, now)
+	for err != nil && s.deletingHelps(err, files) {
+		if err := os.Remove(files[len(files)-1].name); err != nil {
+			return fmt.Errorf("couldn't delete an old backup to make room: %w", err)
+		}
+		files = files[:len(files)-1]
+		info, err = s.write(ctx, name, status, now)
+	}
+	if len(files) < min(had, s.Keep-1) {
+		s.Conditions.Raise(condition.FewerBackups, "", fmt.Sprintf("%d backups fit", len(files)+1))
+	} else if err == nil {
+		s.Conditions.Clear(condition.FewerBackups, "")
+	}
 	if err != nil {
 		return err
 	}
-	previous := s.newest.Swap(info.Time.Unix())
+	s.newest.Store(info.Time.Unix())
 	s.Conditions.Clear(condition.BackupUnusable, "")
 	s.Log.Info("wrote a backup", "file", name, "zxid", info.Zxid, "bytes", info.Bytes)
-	files = slices.DeleteFunc(files, func(f file) bool { return f.name == name })
-	if i := slices.IndexFunc(files, func(f file) bool { return f.time.Unix() == previous }); i > 0 {
-		files = slices.Concat(files[i:], files[:i]) // the newer ones are damaged, so they go first
-	}
 	for _, f := range files[min(s.Keep-1, len(files)):] {
 		if err := os.Remove(f.name); err != nil {
 			s.Log.Warn("couldn't delete an old backup", "error", err)
 		}
 	}
 	return nil
+}
+
+// deletingHelps reports whether a backup has failed for lack of space that the old files can provide. The first of them, the newest
+// valid one, always stays. If something else has filled the volume, all stay: they would be lost for nothing.
+func (s *Schedule) deletingHelps(err error, files []file) bool {
+	if len(files) < 2 {
+		return false
+	}
+	var missing, old int64
+	if short, ok := errors.AsType[*spaceError](err); ok {
+		missing = short.need - short.free
+	} else if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		free, _ := s.free(s.Dir)
+		missing = files[0].size - free // the new file is probably as large
+	} else {
+		return false
+	}
+	for _, f := range files[1:] {
+		old += f.size
+	}
+	return old >= missing
 }
 
 // periodStart returns when the last backup was due. The offset depends on the name, so that members don't all write at
@@ -157,7 +193,7 @@ func (s *Schedule) write(ctx context.Context, name string, status op.Status, now
 	if err != nil {
 		return Info{}, err
 	}
-	if err := s.checkSpace(vfs.OS(), v.Size()+status.CheckpointBytes*5/4); err != nil { // the member counts its next checkpoint as used
+	if err := s.checkSpace(v.Size() + status.CheckpointBytes*5/4); err != nil { // the member counts its next checkpoint as used
 		return Info{}, err
 	}
 	return Save(name, func(w io.Writer) (Info, error) { return Write(interruptible{ctx, w}, v, status.Cluster, now) })
@@ -165,16 +201,27 @@ func (s *Schedule) write(ctx context.Context, name string, status op.Status, now
 
 // checkSpace returns an error if these bytes would take space that the data directory needs. Two directories share their
 // space if about the same amount is free in both. Device numbers wouldn't tell: they differ within a pool of ZFS or btrfs.
-func (s *Schedule) checkSpace(fsys vfs.FS, bytes int64) error {
+func (s *Schedule) checkSpace(bytes int64) error {
 	const meanwhile = 16 << 20 // written between the two measurements
-	free, _, err := fsys.Free(s.Dir)
+	free, err := s.free(s.Dir)
 	if err != nil || free-bytes >= s.MinFree {
 		return nil
 	}
-	if forData, _, err := fsys.Free(s.DataDir); err == nil && max(free-forData, forData-free) > meanwhile {
+	if forData, err := s.free(s.DataDir); err == nil && max(free-forData, forData-free) > meanwhile {
 		return nil
 	}
-	return fmt.Errorf("%d MiB are free on the volume of the data, but a backup, a checkpoint and space-mark need %d MiB", free>>20, (bytes+s.MinFree)>>20)
+	return &spaceError{free, bytes + s.MinFree}
+}
+
+func (s *Schedule) free(dir string) (int64, error) {
+	free, _, err := cmp.Or(s.fs, vfs.OS()).Free(dir)
+	return free, err
+}
+
+type spaceError struct{ free, need int64 }
+
+func (e *spaceError) Error() string {
+	return fmt.Sprintf("%d MiB are free on the volume of the data, but a backup, a checkpoint and space-mark need %d MiB", e.free>>20, e.need>>20)
 }
 
 type interruptible struct {
@@ -198,6 +245,7 @@ func fileName(status op.Status, at time.Time) string {
 type file struct {
 	name string
 	time time.Time
+	size int64
 }
 
 // list returns the member's backups, newest first, and deletes those that a crash has left incomplete. It leaves out
@@ -212,7 +260,9 @@ func (s *Schedule) list(status op.Status, now time.Time) (files []file, err erro
 		at, _ := time.Parse(stampLayout, stamp)
 		switch own, name := fileName(status, at), filepath.Join(s.Dir, e.Name()); {
 		case e.Name() == own && !at.After(now):
-			files = append(files, file{name, at})
+			if info, err := e.Info(); err == nil { // otherwise it has just been deleted
+				files = append(files, file{name, at, info.Size()})
+			}
 		case strings.HasPrefix(e.Name(), own+partial):
 			err = errors.Join(err, os.Remove(name))
 		}

@@ -78,6 +78,55 @@ func TestSchedule(t *testing.T) {
 	}
 }
 
+// A volume that holds fewer backups than Keep loses the oldest ones, but only if that makes enough room.
+func TestFullVolume(t *testing.T) {
+	status, disk := source{}.Status(), &smallVolume{FS: vfs.OS(), size: math.MaxInt32}
+	log := slog.New(slog.DiscardHandler)
+	s := &Schedule{Source: source{}, Dir: t.TempDir(), Every: time.Hour, Keep: 7, Log: log, Conditions: condition.NewList(log), fs: disk}
+	s.DataDir = s.Dir
+	hour := 0
+	step := func(fails bool, want int) []file {
+		t.Helper()
+		hour++
+		now := noon.Add(time.Duration(hour) * time.Hour)
+		err := s.step(t.Context(), status, now)
+		files := must(s.list(status, now))
+		if (err != nil) != fails || len(files) != want || files[0].time.Equal(now) == fails {
+			t.Fatalf("hour %d: error %v, files %v", hour, err, files)
+		}
+		return files
+	}
+	size := step(false, 1)[0].size
+	disk.size = sample().View().Size() + 2*size + size/2
+	for _, want := range []int{2, 3, 3, 3} {
+		step(false, want)
+	}
+	if got := s.Conditions.Current(); len(got) != 1 || got[0].Kind != condition.FewerBackups {
+		t.Errorf("the conditions are %+v", got)
+	}
+	disk.size = 0
+	step(true, 3)
+	disk.size = math.MaxInt32
+	step(false, 4)
+	if got := s.Conditions.Current(); len(got) != 0 {
+		t.Errorf("the conditions are %+v", got)
+	}
+}
+
+// smallVolume has only the files of one directory.
+type smallVolume struct {
+	vfs.FS
+	size int64
+}
+
+func (v *smallVolume) Free(dir string) (free, total int64, err error) {
+	free = v.size
+	for _, f := range must(v.List(dir)) {
+		free -= f.Size
+	}
+	return free, v.size, nil
+}
+
 // volumes has the free space of directories.
 type volumes struct {
 	vfs.FS
@@ -94,7 +143,8 @@ func TestSpaceMarkIsForTheVolumeOfTheData(t *testing.T) {
 		backups, data int64 // free MiB
 		refused       bool
 	}{{200, 9000, false}, {200, 50, false}, {200, 199, true}, {260, 260, true}, {300, 300, false}} {
-		if err := s.checkSpace(volumes{free: map[string]int64{"backups": c.backups << 20, "data": c.data << 20}}, 10<<20); (err != nil) != c.refused {
+		s.fs = volumes{free: map[string]int64{"backups": c.backups << 20, "data": c.data << 20}}
+		if err := s.checkSpace(10 << 20); (err != nil) != c.refused {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -109,6 +111,11 @@ func (m *Member) Status() op.Status {
 	st := m.usage.get(m.store)
 	s.LogWritten = st.Log.Written
 	s.LogBytes, s.CheckpointBytes, s.FreeBytes = st.Log.Bytes, st.Checkpoint, st.free
+	if st.moved {
+		m.conditions.Set(condition.DirectoryMoved, "", storage.ErrMoved)
+	} else {
+		m.conditions.Clear(condition.DirectoryMoved, "")
+	}
 	m.addConditions(&s)
 	return s
 }

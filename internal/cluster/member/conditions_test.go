@@ -1,9 +1,15 @@
 package member
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -35,4 +41,78 @@ func TestOpenChange(t *testing.T) {
 			t.Errorf("the %s waits for %s, and has %+v", c.problem, s.Plan.WaitingFor, got)
 		}
 	}
+}
+
+func (x *node) condition(k *condition.Kind) string {
+	for _, c := range x.Status().Conditions {
+		if c.Problem == k.Problem {
+			return c.Cause
+		}
+	}
+	return ""
+}
+
+// Members that have each started alone report each other once they get one list. One that waits to be added is no other cluster.
+func TestSeveralClusters(t *testing.T) {
+	c := newCluster(t, 3)
+	list := c.list
+	for i, x := range c.nodes[:2] {
+		c.list = list[i : i+1]
+		x.start()
+		x.create("/a")
+		x.halt()
+	}
+	c.list = list
+	for _, x := range slices.Backward(c.nodes) {
+		x.start()
+	}
+	n1 := c.nodes[0]
+	c.until("n1 reports n2", func() bool { return strings.Contains(n1.condition(condition.SeveralClusters), "n2") })
+	if cause := n1.condition(condition.SeveralClusters); strings.Contains(cause, "n3") {
+		t.Error(cause)
+	}
+	n1.create("/b")
+}
+
+func TestOptionsDiffer(t *testing.T) {
+	c := newCluster(t, 2)
+	n1, n2 := c.nodes[0], c.nodes[1]
+	n1.cfg.Replica.SharedOptions = map[string]string{"a": "1", "b": "1", "new": "1"}
+	n2.cfg.Replica.SharedOptions = map[string]string{"a": "1", "b": "2"}
+	n1.cfg.Replica.Tick, n2.cfg.Replica.Tick = 20*time.Millisecond, 20*time.Millisecond
+	c.start()
+	c.until("n1 reports the option", func() bool { return n1.condition(condition.OptionsDiffer) == `b is "1" on n1, but "2" on n2` })
+	n2.halt()
+	n2.cfg.Replica.SharedOptions = n1.cfg.Replica.SharedOptions
+	n2.start()
+	n1.create("/a")
+	c.until("the condition ends", func() bool { return n1.condition(condition.OptionsDiffer) == "" })
+}
+
+// A member whose directory is swapped acknowledges no write that a restart would lose. It serves reads, so that a backup is
+// possible, and continues when the directory is back.
+func TestSwappedDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	c := newCluster(t, 1)
+	x := c.nodes[0]
+	x.cfg.Dir, x.cfg.Disk, x.cfg.Replica.CheckpointBytes = dir, storage.Options{SegmentBytes: 16 << 10}, 0
+	c.start()
+	x.create("/before")
+	must(t, os.Rename(dir, dir+"-old"))
+	must(t, os.CopyFS(dir, os.DirFS(dir+"-old")))
+	result := make(chan *op.Result, 1)
+	go func() { result <- x.Do(t.Context(), &op.Request{Op: &op.Create{Path: "/after"}}) }()
+	c.until("the write is held back", func() bool { return len(result) > 0 || x.log.has("couldn't write to the log") })
+	c.until("the member reports it", func() bool { return x.condition(condition.DirectoryMoved) != "" })
+	_, _, err := x.View(t.Context(), op.ReadOptions{Level: op.Linearizable})
+	must(t, err)
+	if len(result) > 0 {
+		t.Fatalf("the write has ended: %+v", <-result)
+	}
+	must(t, os.RemoveAll(dir))
+	must(t, os.Rename(dir+"-old", dir))
+	if r := <-result; r.Err != nil {
+		t.Fatal(r.Err)
+	}
+	c.until("the condition ends", func() bool { return x.condition(condition.DirectoryMoved) == "" })
 }

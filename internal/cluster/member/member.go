@@ -250,23 +250,6 @@ func (m *Member) checkVolume() error {
 	return nil
 }
 
-// checkList compares the configured list with the cluster in the directory. They differ while members are added or
-// removed.
-func (m *Member) checkList() error {
-	var names []string
-	for _, p := range m.known(m.id) {
-		names = append(names, p.Name)
-	}
-	switch {
-	case m.recovered.Identity.ClusterID == 0:
-	case len(names) > 1 && len(m.cfg.Members) == 1 && m.cfg.Listener == nil:
-		return m.refuse(fmt.Sprintf("it belongs to a cluster with the members %q, but this member is configured to run alone", names), "list the members in --cluster")
-	case slices.ContainsFunc(m.cfg.Members, func(p peer.Member) bool { return !slices.Contains(names, p.Name) }):
-		m.log.Info("the cluster list has names that haven't joined; see `coord members ls`", "members", names)
-	}
-	return nil
-}
-
 func (m *Member) refuse(problem, remedy string) error {
 	return fmt.Errorf("couldn't use the data directory: %w", &storage.RefusedError{Path: m.cfg.Dir, Problem: problem, Remedy: remedy})
 }
@@ -359,6 +342,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 		return nil
 	}
 	g.Go(func() error { return m.followMembers(ctx, r) })
+	g.Go(func() error { return m.watchList(ctx) })
 	return m.network.Run(ctx)
 }
 

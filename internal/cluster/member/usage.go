@@ -19,7 +19,8 @@ type diskUsage struct {
 
 type diskFigures struct {
 	storage.Stats
-	free int64 // bytes; 0 if unknown
+	free  int64 // bytes; 0 if unknown
+	moved bool  // see storage.Store.Moved
 }
 
 func (u *diskUsage) get(s *storage.Store) diskFigures {
@@ -41,5 +42,5 @@ func (u *diskUsage) get(s *storage.Store) diskFigures {
 // read must have been called once before get.
 func (u *diskUsage) read(s *storage.Store) {
 	free, _ := s.Free() // the log reports a disk that fails
-	u.last.Store(&diskFigures{s.Stats(), free})
+	u.last.Store(&diskFigures{s.Stats(), free, s.Moved()})
 }

@@ -104,6 +104,11 @@ func Meet(ctx context.Context, dial Dial, addr string, mine PeerInfo) (PeerInfo,
 	return decodePeerInfo(body)
 }
 
+// Meet introduces this member to one that needn't be a peer, and returns the answer.
+func (n *Network) Meet(ctx context.Context, other Member) (PeerInfo, error) {
+	return Meet(ctx, n.cfg.TLS.dialer(n.cfg.Dial, other.Name), other.Addr, n.cfg.Introduction())
+}
+
 // ask sends one opening on a new connection, and returns the body of the answer, which has the same type.
 func ask(ctx context.Context, dial Dial, addr string, kind uint8, question []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, meetTimeout)

@@ -80,7 +80,7 @@ func (r *Replica) append(w core.Write) error {
 func (r *Replica) written(w core.Write, err error) error {
 	if errors.Is(err, ErrNoSpace) {
 		if r.refused == nil {
-			r.opt.Logger.Warn("couldn't write to the log; trying again until the disk has space", "error", err)
+			r.opt.Logger.Warn("couldn't write to the log; trying again on every tick", "error", err)
 		}
 		w.Install, w.Discard = nil, nil // these came before the append
 		r.refused = &refusedWrite{Write: w}

@@ -14,6 +14,15 @@ var ErrDisk = errors.New("the disk failed")
 // ErrNoSpace marks an error of a full file system. The directory is unchanged, and the call can be repeated.
 var ErrNoSpace = errors.New("no space left in the data directory")
 
+// ErrMoved is the error while [Store.Moved] is true. Like after ErrNoSpace, the call can be repeated. The member doesn't stop,
+// because its memory may have the only copy of the data.
+var ErrMoved error = movedError{}
+
+type movedError struct{}
+
+func (movedError) Error() string        { return "the open log file is no longer in the data directory" }
+func (movedError) Is(target error) bool { return target == ErrNoSpace }
+
 // ErrNoFiles marks an error of a process or system without a free file descriptor. The call can be repeated.
 var ErrNoFiles = errors.New("out of file descriptors")
 

@@ -28,6 +28,7 @@ type wal struct {
 
 	// The current file.
 	f      vfs.File
+	pin    vfs.Pin
 	size   int64    // preallocated
 	off    int64    // offset of the next record
 	synced int64    // offset up to which the file is durable
@@ -89,7 +90,7 @@ func (w *wal) resume(r *replay) error {
 	if err != nil {
 		return err
 	}
-	w.f, w.size = f, int64(len(r.buf))
+	w.f, w.size, w.pin = f, int64(len(r.buf)), vfs.NewPin(w.fs, w.current())
 	w.off, w.synced, w.crc = r.tail.end, r.durable, r.tail.crc
 	defer func() { w.f = vfs.Appending(f, w.off) }() // when the rest of the file is zero
 	if r.tail.used <= r.durable {
@@ -344,6 +345,7 @@ func (w *wal) create(h *segmentHeader, size int64) error {
 	}
 	w.f, w.size, w.off, w.synced, w.crc = vfs.Appending(f, int64(len(b))), size, int64(len(b)), int64(len(b)), crc
 	w.files = append(w.files, walFile{seq: h.seq, size: size})
+	w.pin = vfs.NewPin(w.fs, w.current())
 	w.stats.Written += uint64(len(b))
 	return nil
 }

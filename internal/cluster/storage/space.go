@@ -117,6 +117,9 @@ func (s *Store) room(bytes int64) error {
 	if err := s.check(); err != nil {
 		return err
 	}
+	if s.moved.Load() {
+		return ErrMoved
+	}
 	free, err := s.Free()
 	if err == nil && free < bytes && s.releaseReserve() {
 		free, err = s.Free()

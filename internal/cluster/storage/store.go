@@ -95,6 +95,7 @@ type Store struct {
 	lastFree  atomic.Int64 // the latest result of Free
 	cut       int64        // bytes removed by the start
 	receiving atomic.Bool
+	moved     atomic.Bool // see Moved
 }
 
 var errNoCluster = errors.New("the member has no cluster yet")
@@ -223,7 +224,15 @@ func (s *Store) CommitChunks(c ChunkChange) error {
 // entries must be consecutive, and continue the log or replace its end; otherwise Append panics. If it returns
 // ErrNoSpace, some of the entries may have been written, and the call can be repeated.
 func (s *Store) Append(hs *pb.HardState, entries []*pb.Entry, sync bool) error {
-	return s.withLog(func(w *wal) error { return w.append(hs, entries, sync) })
+	return s.withLog(func(w *wal) error {
+		if len(entries) > 0 || sync { // a new commit index alone promises nothing
+			s.noteMoved()
+			if s.moved.Load() {
+				return ErrMoved
+			}
+		}
+		return w.append(hs, entries, sync)
+	})
 }
 
 // LastIndex returns the index of the last entry in the log, or that of the checkpoint if no entry follows it. It doesn't

@@ -75,6 +75,12 @@ var (
 		Name: "older-copy", Severity: Critical, Problem: "a member is refused because its data directory is an older copy or has lost data",
 		Repair: "stop NAME, start it on an empty directory, and replace it: coord members replace NAME",
 	})
+	SeveralClusters = define(Kind{
+		Name: "several-clusters", Severity: Critical, Error: true,
+		Problem: "the cluster list has members of another cluster, so clients get different data and locks from them",
+		Repair: "choose the cluster whose data is to stay; stop the other members, start them on empty directories, and add each there: " +
+			"coord members add --help",
+	})
 	InvalidMessage = define(Kind{
 		Name: "invalid-message", Severity: Note, Lasts: 10 * time.Minute, Problem: "invalid message from another member",
 		Repair: "if it happens again, report a bug: coord debug report.tar.gz",
@@ -107,6 +113,15 @@ var (
 	SlowDisk = define(Kind{
 		Name: "slow-disk", Severity: Warning, Problem: "the data directory's disk is slow",
 		Repair: "check the disk of that member for errors, throttling and other load; give the data directory a disk of its own",
+	})
+	DirectoryMoved = define(Kind{
+		Name: "data-dir", Severity: Critical, Error: true, Problem: "the data directory was moved, replaced or emptied, so this member stores no writes",
+		Repair: "move the original directory back, and copy it only while the member is stopped; if it is gone, replace the member, " +
+			"or take a backup before it stops",
+	})
+	VolatileStorage = define(Kind{
+		Name: "storage", Severity: Note, Problem: "a directory is on storage that doesn't last",
+		Repair: "stop the member, move NAME to a disk or a persistent volume, and start it again",
 	})
 	SmallVolume = define(Kind{
 		Name: "volume", Severity: Warning, Problem: "this member can't take writes", Repair: "use a larger volume, or set a lower --space-mark",
@@ -148,6 +163,10 @@ var (
 		Name: "backup", Severity: Warning, Error: true, Problem: "the scheduled backup failed",
 		Repair: "make sure that backup-dir is writable and has space, and take a backup now: coord backup coord.backup",
 	})
+	FewerBackups = define(Kind{
+		Name: "backup", Severity: Note, Problem: "backup-dir has no space for as many backups as backup-keep, so old ones are deleted early",
+		Repair: "enlarge the volume of backup-dir, or lower backup-keep",
+	})
 	EarlierCluster = define(Kind{
 		Name: "earlier-cluster", Severity: Warning, Problem: "this cluster was created empty, but backup-dir has backups of an earlier cluster",
 		Repair: "if the empty cluster is intended, move these backups away; otherwise stop all members, " +
@@ -183,6 +202,10 @@ var (
 	})
 	Option = define(Kind{
 		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change the options, and restart the member",
+	})
+	OptionsDiffer = define(Kind{
+		Name: "options", Severity: Note, Problem: "options differ that must be the same on all members",
+		Repair: "set the same values on all members, and restart one after the other",
 	})
 	ZooKeeperPortClosed = define(Kind{
 		Name: "zookeeper-port", Severity: Warning, Quiet: 2 * time.Second, Problem: "the ZooKeeper port refuses all clients until the state is upgraded",

@@ -77,7 +77,8 @@ type Config struct {
 	History          watch.Limits
 	Limits           api.Limits
 
-	origins map[string]string // where each option was set, by its name; for messages
+	origins     map[string]string // where each option was set, by its name; for messages
+	withoutFile *Config           // the defaults, flags and variables; nil without a file
 }
 
 // New returns the defaults. DataDir has no default, and Name has one only for a single member.
@@ -109,6 +110,7 @@ type Option struct {
 	Value    pflag.Value // gets and sets the field of the Config
 	Range    string      // allowed values, if the type doesn't say it
 	FlagOnly bool        // can't be set in the file
+	Shared   bool        // must be the same on all members
 }
 
 // Env returns the name of the option's environment variable.
@@ -147,8 +149,8 @@ func (c *Config) memberOptions() []Option {
 			"single member", members{&c.Cluster}),
 		option("create-cluster", "let members with empty directories create a cluster; turn it off after the first start, so that "+
 			"missing volumes can't lead to an empty cluster without rules", boolean{&c.CreateCluster}),
-		option("auto-replace", "let a member that comes back with an empty directory replace its old self, without coord members replace; "+
-			"set it on all members", boolean{&c.AutoReplace}),
+		shared("auto-replace", "let a member that comes back with an empty directory replace its old self, without coord members replace",
+			boolean{&c.AutoReplace}),
 		option("auto-replace-after", "how long the old member must have been silent for auto-replace", duration{&c.AutoReplaceAfter, second, 24 * hour}),
 		option("fast-http", "answer simple HTTP/1.1 requests for nodes, transactions, sessions and leases without Go's net/http; "+
 			"turn it off if a client or proxy has trouble with it", boolean{&c.FastHTTP}),
@@ -172,11 +174,10 @@ func (c *Config) accessOptions() []Option {
 
 func (c *Config) timeOptions() []Option {
 	return []Option{
-		option("tick", "unit of time for sessions and elections; must be the same on all members",
-			duration{&c.Tick, 10 * time.Millisecond, second}),
-		option("election-timeout", "time without a leader before an election, 5 to 100 ticks; must be the same on all members",
+		shared("tick", "unit of time for sessions and elections", duration{&c.Tick, 10 * time.Millisecond, second}),
+		shared("election-timeout", "time without a leader before an election, 5 to 100 ticks",
 			duration{&c.ElectionTimeout, 50 * time.Millisecond, 10 * second}),
-		option("preferred-leaders", "names of the members that should lead when they can, separated by commas; set the same on all members",
+		shared("preferred-leaders", "names of the members that should lead when they can, separated by commas",
 			list{&c.PreferredLeaders, checkName}),
 		option("hand-over-timeout", "how long a leader that stops waits until another member leads",
 			duration{&c.HandOverTimeout, second / 10, 5 * minute}),
@@ -248,6 +249,13 @@ func option(name, help string, v value) Option {
 	return Option{Name: name, Help: help, Value: v, Range: v.bounds()}
 }
 
+// shared returns an option that members compare. Its value is shown to users, so it must not be a secret.
+func shared(name, help string, v value) Option {
+	o := option(name, help+"; must be the same on all members", v)
+	o.Shared = true
+	return o
+}
+
 func group(name string, options []Option) []Option {
 	for i := range options {
 		options[i].Group = name
@@ -301,6 +309,17 @@ func (c *Config) Effective() (all []api.Setting) {
 		all = append(all, api.Setting{Name: o.Name, Value: o.Value.String(), From: cmp.Or(c.origins[o.Name], "default")})
 	}
 	return all
+}
+
+// SharedOptions returns the values of the options that must be the same on all members.
+func (c *Config) SharedOptions() map[string]string {
+	values := map[string]string{}
+	for _, o := range c.Options() {
+		if o.Shared {
+			values[o.Name] = o.Value.String()
+		}
+	}
+	return values
 }
 
 // MaxDataOf returns the default of max-data for a member with this amount of memory. A member needs about three times

@@ -55,16 +55,16 @@ func (e *Error) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// CheckFile checks a configuration file. It returns the problems as an *Error, and the required options that must be
-// set by flags or the environment.
-func CheckFile(name string) (missing []string, err error) {
+// CheckFile returns the options of a configuration file alone, which may lack required ones. The error is an *Error.
+func CheckFile(name string) (*Config, error) {
 	f, err := readFile(name)
 	if err != nil {
 		return nil, err
 	}
 	c := New()
 	c.apply(f)
-	return c.missing(), c.check()
+	c.nameIfAlone()
+	return c, c.check()
 }
 
 func readFile(name string) (*file, error) {

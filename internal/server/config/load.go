@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -36,16 +37,37 @@ func (c *Config) Load(flags *pflag.FlagSet, env func(string) (string, bool)) err
 		return err
 	}
 	if c.File != "" {
+		c.withoutFile = c.clone()
+	}
+	return c.complete()
+}
+
+// Reread returns the options that a start with the same flags and variables would get from the file as it is now.
+func (c *Config) Reread() (*Config, error) {
+	if c.withoutFile == nil {
+		return c, nil
+	}
+	next := c.withoutFile.clone()
+	return next, next.complete()
+}
+
+func (c *Config) clone() *Config {
+	copied := *c // setting a list replaces it, so the copies may share their lists
+	copied.origins = maps.Clone(c.origins)
+	return &copied
+}
+
+// complete adds the options of the file, and checks the result.
+func (c *Config) complete() error {
+	if c.File != "" {
 		f, err := readFile(c.File)
 		if err != nil {
 			return err
 		}
 		c.apply(f)
 	}
-	if c.Name == "" && len(c.Cluster) == 0 {
-		c.Name = aloneName
-	}
-	if missing := c.missing(); len(missing) > 0 {
+	c.nameIfAlone()
+	if missing := c.Missing(); len(missing) > 0 {
 		e := &Error{}
 		for _, name := range missing {
 			what := fmt.Sprintf("is required: set it here, as %s, or in a file (--config)", EnvName(name))
@@ -57,6 +79,12 @@ func (c *Config) Load(flags *pflag.FlagSet, env func(string) (string, bool)) err
 		return err
 	}
 	return c.check()
+}
+
+func (c *Config) nameIfAlone() {
+	if c.Name == "" && len(c.Cluster) == 0 {
+		c.Name = aloneName
+	}
 }
 
 func (c *Config) fromEnvironment(env func(string) (string, bool)) error {
@@ -96,8 +124,8 @@ func (e *Error) orNil() error {
 	return e
 }
 
-// missing returns the required options that aren't set.
-func (c *Config) missing() (names []string) {
+// Missing returns the required options that aren't set.
+func (c *Config) Missing() (names []string) {
 	if c.Name == "" && len(c.Cluster) > 0 {
 		names = append(names, "name")
 	}

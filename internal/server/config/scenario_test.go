@@ -49,14 +49,14 @@ func (p *player) playFile(d *datadriven.TestData) string {
 	if err := os.WriteFile(p.file, []byte(text), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
-	missing, err := CheckFile(p.file)
+	checked, err := CheckFile(p.file)
 	if err != nil {
 		return err.Error()
 	}
 	c := New()
 	f, _ := readFile(p.file)
 	c.apply(f)
-	return c.show() + fmt.Sprintln("missing", missing)
+	return c.show() + fmt.Sprintln("missing", checked.Missing())
 }
 
 func (p *player) playLoad(d *datadriven.TestData) string {

@@ -29,7 +29,8 @@ type contact struct {
 	at          uint64 // Clock.Mono when it arrived; 0 if none has
 	behind      uint64 // entries that were committed here at that time, but not applied there
 
-	maxData int64 // its Config.MaxData
+	maxData int64             // its Config.MaxData
+	options map[string]string // its Config.SharedOptions
 	link    link
 }
 

@@ -36,6 +36,9 @@ type Config struct {
 	// PreferredLeaders has the names of the members that should lead when they can. If it is empty, any voter will do.
 	PreferredLeaders []string
 
+	// SharedOptions has the values of the options that must be the same on all members, by name.
+	SharedOptions map[string]string
+
 	// RequestTimeout is how long clients wait for the result of Submit; 0 for no limit.
 	RequestTimeout time.Duration
 	MaxLevel       uint32        // highest state version that this member supports; fsm.MaxLevel by default
@@ -142,6 +145,7 @@ type Core struct {
 	digests          digests
 	levels           levels
 	memory           memory
+	options          options
 	membership       membership
 	contacts         contacts
 	quarantine       quarantine
@@ -217,6 +221,7 @@ func New(cfg Config, start Start) (*Core, error) {
 	c.digests.init(c)
 	c.levels = levels{c: c, newCluster: start.Index == 0 && len(start.Entries) == 0}
 	c.memory.init(c)
+	c.options.c = c
 	c.membership.c = c
 	c.membership.stored(start.Entries, nil)
 	c.quarantine.c, c.snapshotCheck.c = c, c
@@ -448,6 +453,7 @@ func (c *Core) Tick() {
 	c.snapshotCheck.tick()
 	c.levels.tick()
 	c.memory.tick()
+	c.options.tick()
 	c.handover.tick()
 	c.membership.tick()
 	c.checkpoints.tick()

@@ -75,6 +75,7 @@
 //	checkpoints    checkpoints, snapshots, and how much of the log stays; snapshotcheck verifies a received one
 //	members        changes of the members; confchange has their entries
 //	space, memory  full disks and full memory
+//	options        the comparison of the members' options
 //	reaper         the deletion of containers and TTL nodes; wallclocks gives it the time
 //	digests        the comparison of the members' states; quarantine acts on a difference
 //	truncatedlog   the votes of a member that has lost the end of its log

@@ -31,6 +31,7 @@ const (
 	FrameWallRequest                          // a leader asks for the wall clock: term, its monotonic clock; needs state version 3
 	FrameWall                                 // the two values of the question, wall clock
 	FrameLatency                              // clock, the receiver's last clock, time since that arrived, sync, cost; needs state version 4
+	FrameOptions                              // Config.SharedOptions: number, (name, value)*; needs state version 4
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.
@@ -133,6 +134,8 @@ func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
 		return c.wallClocks.request(from, payload)
 	case FrameWall:
 		return c.wallClocks.reply(from, payload)
+	case FrameOptions:
+		return c.options.receive(from, payload)
 	case FrameMemory:
 		return c.memory.receive(from, payload)
 	}

@@ -378,7 +378,7 @@ var frameNames = map[uint8]string{
 	FrameForward: "forward", FrameForwardProbe: "probe", FrameForwardAck: "taken", FrameKeepAlives: "report", FrameKeepAlivesConfirmed: "confirm",
 	FrameTimeLeft: "ask", FrameTimeLeftReply: "told", FrameMemberState: "state", FrameSnapshot: "snapshot",
 	FrameDigestRequest: "recall", FrameDigest: "digest", FrameSnapshotRequest: "fetch", FrameClock: "clock", FrameTimed: "forward",
-	FrameWall: "wall", FrameLatency: "latency",
+	FrameWall: "wall", FrameLatency: "latency", FrameOptions: "options",
 }
 
 // kindOf returns the name of a frame, or the type of a Raft message, such as "App" or "Heartbeat".
