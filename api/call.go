@@ -41,7 +41,7 @@ type call struct {
 	held       int64 // bytes of the body that are counted in the pool Bodies
 	counted    bool  // the request is counted in the pool Requests
 	keyed      bool  // the request carries an idempotency key
-	tested     bool  // the handler checks the conditions of the request, see refuseConditions
+	weak       bool  // the response shows a state that isn't linearizable
 	weakTag    bool  // If-Match has a weak ETag
 	waited     time.Duration
 	bodyOver   bool // the body was read to its end, or timed out
@@ -401,9 +401,7 @@ func (c *call) withTimeout() (context.Context, context.CancelFunc) {
 // query must have been read before.
 func (c *call) view() (*fsm.View, error) {
 	o := c.readOptions()
-	if len(c.r.Header["Coord-Fencing-Token"]) > 0 {
-		c.q.Faults.Add("Coord-Fencing-Token", "guards writes only")
-	}
+	c.refuseFence("guards writes only")
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}
@@ -440,10 +438,6 @@ func (c *call) do(o op.Op) (*op.Result, error) {
 
 func (c *call) propose(session op.SessionID, o op.Op) (*op.Result, error) {
 	key, checks := c.key(session), c.fence()
-	c.refuseConditions()
-	if len(checks) > 0 && !o.Verb().InTxn() && o.Verb() != op.VerbTxn {
-		c.q.Faults.Add("Coord-Fencing-Token", "has no effect on this request")
-	}
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,6 @@ func (c *call) setETag(s *op.Stat, f spec.Format) { c.setHeader("Etag", f.ETag(s
 
 // condition returns the condition that If-Match or ?version sets for the node at path, and whether either was sent.
 func (c *call) condition(path string, v spec.IfVersion) (op.Cond, bool) {
-	c.tested = true
 	tags, hasVersion := strings.Join(c.r.Header["If-Match"], ","), v.Version != nil
 	switch {
 	case tags != "" && hasVersion:
@@ -73,8 +72,9 @@ const weakTagHint = "If-Match has a weak ETag (W/), which never matches. A proxy
 // refuseConditions refuses HTTP conditions on a write that doesn't check them. If the server ignored them, the write could do
 // what the client wanted to prevent. If-Unmodified-Since has no meaning next to If-Match (RFC 9110, 13.1.4).
 func (c *call) refuseConditions() {
+	takes := slices.Contains(c.route.spec.Headers.Request, "ifTag")
 	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
-		tested := c.tested && (name != "If-Unmodified-Since" || len(c.r.Header["If-Match"]) > 0)
+		tested := takes && (name != "If-Unmodified-Since" || len(c.r.Header["If-Match"]) > 0)
 		if len(c.r.Header[name]) > 0 && !tested {
 			c.q.Faults.Add(name, "can't be a condition of this request; a transaction can check any node")
 		}

@@ -3,6 +3,7 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,7 +36,8 @@ var ownHeaders = []string{
 	"Coord-Consistency", "Coord-Min-Zxid", "Coord-Session", "Coord-Session-Secret", "Coord-Fencing-Token",
 }
 
-// checkHeaders refuses unknown headers that begin with Coord-. A misspelt Coord-Fencing-Token would protect nothing.
+// checkHeaders refuses unknown headers that begin with Coord-. A misspelt Coord-Fencing-Token would protect nothing. For the
+// same reason, it refuses each guard of a write that the route doesn't list in its Headers.
 func (c *call) checkHeaders() {
 	for name := range c.r.Header {
 		if strings.HasPrefix(name, "Coord-") && !slices.Contains(ownHeaders, name) {
@@ -45,6 +47,39 @@ func (c *call) checkHeaders() {
 			}
 			c.q.Faults.Unknown(name, "%s", reason)
 		}
+	}
+	r := c.route.spec
+	if r.Method == http.MethodGet || c.route.unchecked {
+		return
+	}
+	switch {
+	case r.Headers.HasKey() || c.route.ignoresKey:
+	case r.Headers.Repeatable:
+		c.refuseKey(keyNeedless)
+	default:
+		c.refuseKey(keyUnusable)
+	}
+	if !slices.Contains(r.Headers.Request, "fencingToken") {
+		c.refuseFence("has no effect on this request")
+	}
+	c.refuseConditions()
+}
+
+// Why a request can't have an Idempotency-Key.
+const (
+	keyNeedless = "has no effect here: this request can be repeated without it"
+	keyUnusable = "can't be used here; to repeat this request safely, send it in your own session, and check first what the session has"
+)
+
+func (c *call) refuseKey(why string) {
+	if c.header("Idempotency-Key") != "" {
+		c.q.Faults.Add("Idempotency-Key", "%s", why)
+	}
+}
+
+func (c *call) refuseFence(why string) {
+	if len(c.r.Header["Coord-Fencing-Token"]) > 0 {
+		c.q.Faults.Add("Coord-Fencing-Token", "%s", why)
 	}
 }
 
@@ -119,7 +154,7 @@ func (c *call) fence() []op.Op {
 // the request does.
 func (c *call) key(session op.SessionID) *op.Key {
 	s := c.header("Idempotency-Key")
-	if s == "" {
+	if s == "" || !c.route.spec.Headers.HasKey() {
 		return nil
 	}
 	if len(s) > bind.MaxKeyBytes || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
@@ -179,6 +214,7 @@ func (c *call) setZxid(z op.Zxid) {
 
 // setFreshness sets the headers that show how fresh the answer is.
 func (c *call) setFreshness(info op.ReadInfo) {
+	c.weak = info.Level != op.Linearizable
 	c.setHeader("Coord-Consistency", info.Level.String())
 	if info.Staleness >= 0 {
 		c.setHeader("Coord-Staleness", encode.Seconds(info.Staleness))

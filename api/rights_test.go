@@ -32,12 +32,29 @@ import (
 // at its end, it is sent in the caller's session, and with "!" in the owner's. $NAME is the latest field of that name in the
 // answers to the owner.
 func TestRights(t *testing.T) {
+	covered := map[string]bool{nameOfRoute(spec.WebSocket.Info): true, "": true}
+	eachRightsRow(t, func(row rightsRow) {
+		covered[nameOfRequest(t, row.request)] = true
+		t.Run(row.request, row.test)
+	})
+	for _, i := range spec.All() {
+		if !covered[nameOfRoute(i)] || !covered[i.Message] {
+			t.Errorf("%s %s %s or its message has no row", i.Method, i.Path, i.Switch)
+		}
+	}
+	for _, o := range spec.Operations() {
+		if !covered[spec.Verb(o)] {
+			t.Errorf("the operation %s has no row", spec.Verb(o))
+		}
+	}
+}
+
+func eachRightsRow(t *testing.T, f func(rightsRow)) {
 	text, err := os.ReadFile("testdata/rights.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var row rightsRow
-	covered := map[string]bool{spec.WebSocket.ID: true, "": true}
 	for line := range strings.Lines(string(text)) {
 		first, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		rest = strings.TrimSpace(rest)
@@ -53,19 +70,9 @@ func TestRights(t *testing.T) {
 				requests = []string{"WS " + o, `POST /v1/txn {"ops":[` + o + `]} @`}
 			}
 			for _, row.request = range requests {
-				row.who, covered[nameOfRequest(t, row.request)] = first, true
-				t.Run(row.request, row.test)
+				row.who = first
+				f(row)
 			}
-		}
-	}
-	for _, i := range spec.All() {
-		if !covered[i.ID+i.Switch] || !covered[i.Message] {
-			t.Errorf("%s %s %s or its message has no row", i.Method, i.Path, i.Switch)
-		}
-	}
-	for _, o := range spec.Operations() {
-		if !covered[spec.Verb(o)] {
-			t.Errorf("the operation %s has no row", spec.Verb(o))
 		}
 	}
 }
@@ -88,9 +95,10 @@ func nameOfRequest(t *testing.T, request string) string {
 	if err != nil || q.Parse(u.RawQuery) != nil {
 		t.Fatal(request, err)
 	}
-	rt = rt.Select(&q)
-	return rt.ID + rt.Switch
+	return nameOfRoute(rt.Select(&q).Info)
 }
+
+func nameOfRoute(i *spec.Info) string { return i.Method + " " + i.Path + " " + i.Switch }
 
 type rightsRow struct {
 	paths, setup []string
@@ -193,7 +201,7 @@ func (w *world) ask(caller, request string) (code, body string) {
 	if words[0] == "WS" {
 		body = w.message(caller, words[1])
 	} else {
-		body = w.request(caller, words)
+		body = w.record(caller, words).Body.String()
 	}
 	var answer struct {
 		Code  string
@@ -203,7 +211,8 @@ func (w *world) ask(caller, request string) (code, body string) {
 	return answer.Code + answer.Error.Code, body
 }
 
-func (w *world) request(caller string, words []string) string {
+// record sends an HTTP request, with further headers as names and values.
+func (w *world) record(caller string, words []string, headers ...string) *httptest.ResponseRecorder {
 	header := http.Header{}
 	if of, ok := map[string]string{"@": caller, "!": w.owner}[words[len(words)-1]]; ok {
 		words = words[:len(words)-1]
@@ -213,10 +222,13 @@ func (w *world) request(caller string, words []string) string {
 	if caller != "" {
 		header.Set("Authorization", "Bearer "+tokenOf(caller))
 	}
+	for pair := range slices.Chunk(headers, 2) {
+		header.Set(pair[0], pair[1])
+	}
 	req, answer := httptest.NewRequest(words[0], "http://localhost"+words[1], strings.NewReader(strings.Join(words[2:], " "))), httptest.NewRecorder()
 	req.Header, req.RemoteAddr = header, "127.0.0.1:1"
 	w.s.serveHTTP(answer, req)
-	return answer.Body.String()
+	return answer
 }
 
 func (w *world) message(caller, message string) string {

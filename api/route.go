@@ -16,6 +16,8 @@ type route struct {
 	uncounted   bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
 	lasts       bool       // it may wait for a long time, or hold something
 	unthrottled bool       // the rate of an account doesn't apply, because it keeps something alive or ends it
+	ignoresKey  bool       // see ignoringKey
+	unchecked   bool       // see keepingAlive
 }
 
 // bodyKind is the kind of body that the requests of a route have.
@@ -53,6 +55,18 @@ func uncounted(rt route) route {
 
 func unthrottled(rt route) route {
 	rt.unthrottled = true
+	return rt
+}
+
+// ignoringKey lets a write accept an Idempotency-Key that has no effect. That is safe only if a repetition changes nothing more.
+func ignoringKey(rt route) route {
+	rt.ignoresKey = true
+	return rt
+}
+
+// keepingAlive exempts a keep-alive from limits, and from the check of the headers of writes: a refusal would end a session.
+func keepingAlive(rt route) route {
+	rt.uncounted, rt.unthrottled, rt.unchecked = true, true, true
 	return rt
 }
 

@@ -21,7 +21,7 @@ import (
 //
 // If a member can't be reached or can't serve the request now, Ask tries the next one, until ctx ends. If ctx has a
 // deadline and no endpoint accepts connections, Ask returns ErrUnreachable after half a second. A write takes effect at
-// most once: if the route has an idempotency key, all attempts use the same key.
+// most once: all attempts use the same idempotency key, and without one Ask doesn't repeat what may have taken effect.
 func Ask[In, Out any](ctx context.Context, c *Client, r spec.Route[In, Out], in *In, headers ...http.Header) (*Out, *Answer, error) {
 	out := new(Out)
 	a, err := c.ask(ctx, r.Info, in, out, headers)
@@ -39,7 +39,7 @@ func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []h
 			q.Header[name] = v
 		}
 	}
-	if r.Headers.HasKey() && q.Header.Get(idempotencyKey) == "" {
+	if r.Headers.HasKey() && !r.ManualKey && q.Header.Get(idempotencyKey) == "" {
 		q.Header.Set(idempotencyKey, rand.Text())
 	}
 	a, err := c.Do(ctx, q)

@@ -33,7 +33,7 @@ func (r Right) Doc() string {
 }
 
 // administering is for changes of the cluster itself.
-var administering = Headers{Request: []string{"idempotencyKey"}, Answer: writeAnswer}
+var administering = Headers{Request: []string{"inSession", "sessionSecret", "idempotencyKey"}, Answer: writeAnswer}
 
 // The routes of accounts and rules.
 var (
@@ -56,7 +56,7 @@ var (
 	})
 	PutToken = newRoute[TokenSettings, IssuedToken](Info{
 		Method: "PUT", Path: "/v1/accounts/{id}/tokens/{name}", ID: "putToken", Needs: Administrator,
-		Headers: Headers{Answer: writeAnswer, Repeatable: true}, OptionalBody: true,
+		Headers: Headers{administering.Request, writeAnswer, true}, ManualKey: true, OptionalBody: true,
 		Summary: "Give an account another token",
 		Detail:  "Only a hash of the token is stored. To repeat the request safely, or to change the expiry, send the token yourself.",
 		Status:  201, Answer: "The token. No other answer has it.",

@@ -45,6 +45,7 @@ type Info struct {
 	Detail       string // optional, in Markdown
 	Needs        Right
 	Headers      Headers
+	ManualKey    bool          // clients add no idempotency key by themselves: it needs a parameter, or release 0.3 ignores it
 	Data         string        // what the body is, if it is bytes
 	OptionalBody bool          // an empty body stands for {}
 	Status       int           // of success

@@ -18,5 +18,11 @@ func init() {
 		{"spec-false-sent-as-true", "Ask sends an optional flag that is false as true", []edit{
 			{"coord/ask.go", `if x {`, `if true {`},
 		}, "api/spec"},
+		{"key-ignored", "a write ignores an idempotency key that its route doesn't list", []edit{
+			{"api/headers.go", `c.refuseKey(keyUnusable)`, ``},
+		}, "api"},
+		{"refusal-not-kept", "the retry of a refused break takes the lock from a later holder", []edit{
+			{"internal/recipe/attempt/attempt.go", `if !Repeats(c) {`, `if true {`},
+		}, "api"},
 	}...)
 }

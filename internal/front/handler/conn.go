@@ -63,23 +63,35 @@ func (c *Conn) Context() context.Context { return c.Ctx }
 // Do executes o in the name of the session.
 func (c *Conn) Do(ctx context.Context, o op.Op) (*op.Result, error) { return c.do(ctx, o, c.claim.id) }
 
-func (c *Conn) do(ctx context.Context, o op.Op, claim uint64) (_ *op.Result, err error) {
-	defer func() { c.claim.record(o, err) }()
-	if err := c.sentAway(); err != nil {
-		return nil, err
+func (c *Conn) do(ctx context.Context, o op.Op, claim uint64) (*op.Result, error) {
+	res := c.Submit(ctx, &op.Request{Claim: claim, Op: o})
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	return res, nil
+}
+
+// Submit is Do for a caller that fills in the request, except for its session and epoch.
+func (c *Conn) Submit(ctx context.Context, r *op.Request) *op.Result {
+	o := r.Op
+	if stale := c.sentAway(); stale != nil {
+		c.claim.record(o, stale)
+		return &op.Result{Err: stale}
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	r := &op.Request{Session: c.ID, Claim: claim, Op: o}
+	r.Session = c.ID
 	if c.Epoch != 0 && HasClaims(c.Backend) {
 		r.Epoch = c.Epoch
 	}
 	res := c.Guard.Do(ctx, c.Client.Caller(), r)
 	if res.Err != nil {
-		return nil, res.Err
+		c.claim.record(o, res.Err)
+		return res
 	}
 	c.Client.Wrote(res.Zxid)
-	return res, nil
+	c.claim.record(o, nil)
+	return res
 }
 
 // Read reads from a state that is as fresh as ro requires.
@@ -114,14 +126,12 @@ func (c *Conn) view(ctx context.Context, ro op.ReadOptions) (_ *fsm.View, err er
 
 // sentAway returns an error if the member has become stale during a claim. The client then continues at another member at once,
 // and doesn't wait for a cleanup that can't succeed now.
-func (c *Conn) sentAway() error {
+func (c *Conn) sentAway() *op.Error {
 	if !c.claim.wrote {
 		return nil
 	}
-	if stale, _ := c.Guard.Frontend().Stale(); stale != nil {
-		return stale
-	}
-	return nil
+	stale, _ := c.Guard.Frontend().Stale()
+	return stale
 }
 
 // Watch returns the events after from, as this member applies them.
@@ -132,6 +142,11 @@ func (c *Conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Ev
 		return nil, err
 	}
 	return &connEvents{s, c}, nil
+}
+
+// Taker is implemented by the events that Conn.Watch returns. Unlike Next, Take doesn't wait.
+type Taker interface {
+	Take(max int) ([]op.Event, op.Zxid, error)
 }
 
 type connEvents struct {

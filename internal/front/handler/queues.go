@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -139,7 +140,7 @@ func settleItem(
 ) func(context.Context, Request, *queue.Queue, *spec.Receipt) (*spec.Settled, error) {
 	return func(ctx context.Context, x Request, q *queue.Queue, in *spec.Receipt) (*spec.Settled, error) {
 		session, _ := q.Claimant(ctx, in.Item, in.Token, op.ReadOptions{Level: op.Linearizable}) // none if this is a retry
-		if err := settle(q, ctx, in.Item, in.Token); err != nil {
+		if err := attempt.Excuse(ctx, x, settle(q, ctx, in.Item, in.Token), op.NotHolder); err != nil {
 			return nil, err
 		}
 		if session != 0 && session != x.Session() {
@@ -176,8 +177,8 @@ func listFailed(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNam
 func moveFailed(
 	how string, move func(*queue.Queue, context.Context, string) error,
 ) func(context.Context, Request, *queue.Queue, *spec.FailedName) (*spec.FailedSettled, error) {
-	return func(ctx context.Context, _ Request, q *queue.Queue, in *spec.FailedName) (*spec.FailedSettled, error) {
-		if err := move(q, ctx, in.Item); err != nil {
+	return func(ctx context.Context, x Request, q *queue.Queue, in *spec.FailedName) (*spec.FailedSettled, error) {
+		if err := attempt.Excuse(ctx, x, move(q, ctx, in.Item), op.NoNode); err != nil {
 			return nil, errcode.Explain(err, op.NoNode, "no item %s of queue %s was set aside", in.Item, in.Name)
 		}
 		return &spec.FailedSettled{Queue: in.Name, ID: in.Item, Settled: how}, nil

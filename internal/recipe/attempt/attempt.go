@@ -70,7 +70,7 @@ func InTurn(ctx context.Context, c recipe.Conn, thing string, plan func() ([]op.
 		ops, planErr := plan()
 		no, refused := errors.AsType[*Refusal](planErr)
 		switch {
-		case refused && !repeats(c):
+		case refused && !Repeats(c):
 			return nil, no.Err
 		case refused:
 			ops = never
@@ -109,7 +109,50 @@ func failureOf(err error) failure {
 	return f
 }
 
-func repeats(c recipe.Conn) bool {
+// Once sends a transaction for a write that must not be planned again after a concurrent change. If the current state doesn't
+// allow the write, the caller passes the reason as refusal instead. A Conn that repeats stores that too, so that a retry can't
+// act on a later state. earlier is the error if the first attempt was refused, and this one wouldn't be.
+func Once(ctx context.Context, c recipe.Conn, txn *op.Txn, refusal, earlier error) (*op.Result, error) {
+	if refusal != nil {
+		if !Repeats(c) {
+			return nil, refusal
+		}
+		txn, earlier = &op.Txn{Then: never}, refusal
+	}
+	res, err := c.Do(ctx, txn)
+	if isNever(err) {
+		return nil, earlier
+	}
+	return res, err
+}
+
+// Excuse returns err, which ended a recipe that has no result, unless it has this code because an earlier attempt of the request
+// has succeeded. It fetches the stored results of that attempt in order, and the last one decides.
+func Excuse(ctx context.Context, c recipe.Conn, err error, code op.Code) error {
+	if Repeats(c) && isNever(err) {
+		return &op.Error{Code: code, Outcome: op.Decided, Detail: "the first request with this key was refused"}
+	}
+	if !Repeats(c) || !errors.Is(err, &op.Error{Code: code}) {
+		return err
+	}
+	for last := err; ; {
+		_, stored := c.Do(ctx, &op.Txn{Then: never})
+		e, _ := errors.AsType[*op.Error](stored)
+		switch {
+		case stored == nil:
+			last = nil
+		case isNever(stored):
+			return last
+		case moved(stored) || e != nil && e.Code == op.QuotaExceeded:
+			last = err
+		default:
+			return stored
+		}
+	}
+}
+
+// Repeats reports whether the result of a write may be that of an earlier attempt.
+func Repeats(c recipe.Conn) bool {
 	r, ok := c.(Repeating)
 	return ok && r.Repeating()
 }

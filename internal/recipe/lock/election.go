@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -412,49 +413,55 @@ func (i *Info) closeTerm(l Leader) {
 // recorded as the one who did it. The error is not_leader_candidate if there is no such candidate, and mixed_dialect if
 // there are candidates of another client library.
 func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) error {
-	i, err := InspectElection(ctx, c, name)
+	dir, err := recipe.Dir(recipe.ElectionsDir, name)
 	if err != nil {
 		return err
 	}
-	line := append(slices.Clone(i.Holders), i.Waiters...)
-	if other := (&Info{Waiters: line}).foreign(); other != "" {
-		return noPriorities(i.Dir, other)
-	}
-	at := slices.IndexFunc(line, func(c Participant) bool { return c.Owner == to })
-	switch {
-	case at < 0:
-		return &op.Error{
-			Code: op.NotLeaderCandidate, Outcome: op.Decided, Path: i.Dir, Detail: fmt.Sprintf("there is no candidate %q", to),
-		}
-	case at == 0:
+	txn, refusal := planTransfer(ctx, c, name, to, by)
+	switch e, _ := errors.AsType[*op.Error](refusal); {
+	case refusal == nil && len(txn.Then) == 0 && !attempt.Repeats(c):
 		return nil
+	case refusal != nil && (e == nil || !slices.Contains([]op.Code{op.NoLock, op.NotLeaderCandidate, op.MixedDialect}, e.Code)):
+		return refusal
 	}
-	return deleteAhead(ctx, c, i, line[:at+1], by)
-}
-
-// deleteAhead deletes the nodes of all but the last participant, if that one still exists.
-func deleteAhead(ctx context.Context, c recipe.Conn, i *ElectionInfo, line []Participant, by string) error {
-	to := line[len(line)-1]
-	var then []op.Op
-	if i.Leader.Token != 0 {
-		record, err := recordOf(ctx, c, i.Dir, i.Leader.Token)
-		if err != nil {
-			return err
-		}
-		then = ending(i.Dir, line[0].Path, line[0].Token, record, historyRecord{
-			Token: i.Leader.Token, Owner: i.Leader.ID, Session: i.Leader.Session, Ended: Broken, By: by,
-		})
-		line = line[1:]
-	}
-	for _, c := range line[:len(line)-1] {
-		then = append(then, deleteExact(c.Path, c.Token))
-	}
-	_, err := c.Do(ctx, &op.Txn{If: []op.Op{&op.Check{Path: to.Path, If: op.Always}}, Then: then})
+	_, err = attempt.Once(ctx, c, txn, refusal, noCandidate(dir, "the first request with this key was refused"))
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {
-		err = &op.Error{
-			Code: op.NotLeaderCandidate, Outcome: op.Decided, Path: i.Dir,
-			Detail: "the candidates have changed in the meantime; try again",
-		}
+		return noCandidate(dir, "the candidates have changed in the meantime; try again")
 	}
 	return err
+}
+
+func noCandidate(dir, detail string) error {
+	return &op.Error{Code: op.NotLeaderCandidate, Outcome: op.Decided, Path: dir, Detail: detail}
+}
+
+// planTransfer returns a transaction that deletes the nodes of all candidates before to, if that one still exists.
+func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string) (*op.Txn, error) {
+	i, err := InspectElection(ctx, r, name)
+	if err != nil {
+		return nil, err
+	}
+	line := append(slices.Clone(i.Holders), i.Waiters...)
+	if other := (&Info{Waiters: line}).foreign(); other != "" {
+		return nil, noPriorities(i.Dir, other)
+	}
+	at := slices.IndexFunc(line, func(c Participant) bool { return c.Owner == to })
+	if at < 0 {
+		return nil, noCandidate(i.Dir, fmt.Sprintf("there is no candidate %q", to))
+	}
+	txn, ahead := &op.Txn{If: []op.Op{&op.Check{Path: line[at].Path, If: op.Always}}}, line[:at]
+	if i.Leader.Token != 0 && at > 0 {
+		record, err := recordOf(ctx, r, i.Dir, i.Leader.Token)
+		if err != nil {
+			return nil, err
+		}
+		txn.Then = ending(i.Dir, line[0].Path, line[0].Token, record, historyRecord{
+			Token: i.Leader.Token, Owner: i.Leader.ID, Session: i.Leader.Session, Ended: Broken, By: by,
+		})
+		ahead = ahead[1:]
+	}
+	for _, c := range ahead {
+		txn.Then = append(txn.Then, deleteExact(c.Path, c.Token))
+	}
+	return txn, nil
 }

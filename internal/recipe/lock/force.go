@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,19 +24,10 @@ func Break(ctx context.Context, c recipe.Conn, name string, token op.Zxid, by st
 	if err != nil {
 		return nil, err
 	}
-	look := inspectFirst // lists only the first participant of a long wait queue, which is usually the right one
 	for range breakAttempts {
-		i, lookErr := look(ctx, c, nameOf(recipe.LocksDir, dir), dir)
-		if lookErr != nil {
-			return nil, lookErr
-		}
-		i.split()
-		h, err = breakHolder(ctx, c, i, token, by)
-		switch {
-		case i.Others > 0 && errors.Is(err, &op.Error{Code: op.NotHolder}):
-			look = inspect
-		case !errors.Is(err, errChanged):
-			return h, err
+		h, err = breakHolder(ctx, c, dir, token, by)
+		if !errors.Is(err, errChanged) {
+			break
 		}
 	}
 	return h, err
@@ -44,7 +36,48 @@ func Break(ctx context.Context, c recipe.Conn, name string, token op.Zxid, by st
 // errChanged means that the lock has changed since it was read.
 var errChanged = &op.Error{Code: op.BadVersion}
 
-func breakHolder(ctx context.Context, c recipe.Conn, i *Info, token op.Zxid, by string) (*Participant, error) {
+// breakHolder makes one attempt. The result of its write may be that of an earlier request, which has seen another holder, so only
+// the result decides how it ends; see package attempt.
+func breakHolder(ctx context.Context, c recipe.Conn, dir string, token op.Zxid, by string) (*Participant, error) {
+	i, h, refusal := findHolder(ctx, c, dir, token, inspectFirst)
+	if refusal != nil && !errors.Is(refusal, &op.Error{Code: op.NotHolder}) && !errors.Is(refusal, &op.Error{Code: op.NoLock}) {
+		return nil, refusal
+	}
+	txn, record := new(op.Txn), ""
+	if refusal == nil {
+		var err error
+		record, err = recordOf(ctx, c, dir, h.Token)
+		if err != nil {
+			return nil, err
+		}
+		txn.Then = breaking(i, h, record, by, attempt.Repeats(c))
+	}
+	notHolder := &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: dir, Detail: "the first request with this key has broken no holder"}
+	res, err := attempt.Once(ctx, c, txn, refusal, notHolder)
+	e, ok := errors.AsType[*op.Error](err)
+	switch {
+	case err == nil:
+		return brokenIn(res, dir, h), nil
+	case !ok || e.Code != op.NoNode:
+		return nil, err
+	case e.Path == h.Path:
+		return nil, (&waitQueue{conn: c, dir: dir}).notHeld(ctx, h.Token, record)
+	case e.Index <= 1: // about the node of the holder that an earlier request has seen
+		return nil, notHolder
+	}
+	return nil, errChanged
+}
+
+// findHolder returns the holder with this token, or the first one. look may list only the first participant of a long wait
+// queue, which is usually the right one.
+func findHolder(
+	ctx context.Context, r recipe.Reader, dir string, token op.Zxid, look func(context.Context, recipe.Reader, string, string) (*Info, error),
+) (*Info, Participant, error) {
+	i, err := look(ctx, r, nameOf(recipe.LocksDir, dir), dir)
+	if err != nil {
+		return nil, Participant{}, err
+	}
+	i.split()
 	all := i.Holders
 	if i.Delayed != nil {
 		all = []Participant{i.Delayed.node}
@@ -53,27 +86,44 @@ func breakHolder(ctx context.Context, c recipe.Conn, i *Info, token op.Zxid, by 
 		all = []Participant{i.minHold}
 	}
 	at := slices.IndexFunc(all, func(h Participant) bool { return token == 0 || h.Token == token })
-	if at < 0 {
-		return nil, &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: i.Dir, Detail: notHeldBy(i, token)}
-	}
-	h := all[at]
-	record, err := recordOf(ctx, c, i.Dir, h.Token)
-	if err != nil {
-		return nil, err
-	}
-	end := ending(i.Dir, h.Path, h.mzxid, record, historyRecord{Token: h.Token, Owner: h.Owner, Session: h.Session, Ended: Broken, By: by})
-	if i.MinHoldOf != 0 && h.Path != i.minHold.Path {
-		end = append(end, deleteExact(i.minHold.Path, i.minHold.mzxid))
-	}
-	_, err = c.Do(ctx, &op.Txn{Then: end})
-	e, ok := errors.AsType[*op.Error](err)
 	switch {
-	case !ok || e.Code != op.NoNode:
-		return &h, err
-	case e.Path == h.Path:
-		return &h, (&waitQueue{conn: c, dir: i.Dir}).notHeld(ctx, h.Token, record)
+	case at >= 0:
+		return i, all[at], nil
+	case i.Others > 0:
+		return findHolder(ctx, r, dir, token, inspect)
 	}
-	return &h, errChanged
+	return nil, Participant{}, &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: dir, Detail: notHeldBy(i, token)}
+}
+
+// breaking returns the operations that take the lock from h. With describe, their results say who that was.
+func breaking(i *Info, h Participant, record, by string, describe bool) (ops []op.Op) {
+	if describe && h.Token != 0 { // otherwise the caller may not read the node
+		ops = append(ops, &op.Subtree{Path: h.Path, Limit: 1})
+	}
+	end := historyRecord{Token: h.Token, Owner: h.Owner, Session: h.Session, Ended: Broken, By: by}
+	ops = append(ops, ending(i.Dir, h.Path, h.mzxid, record, end)...)
+	if i.MinHoldOf != 0 && h.Path != i.minHold.Path {
+		ops = append(ops, deleteExact(i.minHold.Path, i.minHold.mzxid))
+	}
+	if describe && record != "" {
+		ops = append(ops, &op.Get{Path: record})
+	}
+	return ops
+}
+
+// brokenIn returns the holder that the result of breaking describes, or planned if it describes none.
+func brokenIn(res *op.Result, dir string, planned Participant) *Participant {
+	if len(res.Results) == 0 || len(res.Results[0].Nodes) == 0 {
+		return &planned
+	}
+	i := &Info{Dir: dir}
+	i.add(res.Results[0].Nodes[0])
+	h := append(i.Waiters, i.minHold)[0]
+	if record := res.Results[len(res.Results)-1]; record.Data != nil {
+		t := pastHolderOf(op.Node{Data: record.Data, Stat: *record.Stat})
+		h.Session, h.Since = t.Session, t.Since
+	}
+	return &h
 }
 
 // notHeldBy describes that nobody holds a lock, or nobody with this token.
