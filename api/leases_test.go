@@ -13,7 +13,7 @@ import (
 // sendJSON returns the status and the body of the answer.
 func (b *bubble) sendJSON(request string, in any) string {
 	body, _ := json.Marshal(in)
-	conn := b.pipes.dial()
+	conn := b.connect()
 	go fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", request, len(body), body)
 	return (&conversation{b: b, conn: conn, in: bufio.NewReader(conn)}).body()
 }

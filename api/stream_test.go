@@ -12,48 +12,27 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/op"
 )
 
 // Streams and polls in a bubble of simulated time: the connections are pipes, so that time passes when all wait.
-
-// pipes is a listener of connections within the process.
-type pipes struct {
-	conns chan net.Conn
-	done  chan struct{}
-}
-
-func newPipes() *pipes { return &pipes{make(chan net.Conn), make(chan struct{})} }
-
-func (p *pipes) Accept() (net.Conn, error) {
-	select {
-	case conn := <-p.conns:
-		return conn, nil
-	case <-p.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Close() error {
-	close(p.done)
-	return nil
-}
-
-func (p *pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
-
-func (p *pipes) dial() net.Conn {
-	client, server := net.Pipe()
-	p.conns <- server
-	return client
-}
 
 // bubble is a server within a bubble.
 type bubble struct {
 	*testing.T
 	m     *member
 	s     *Server
-	pipes *pipes
+	pipes *memnet.Listener
 	stop  context.CancelFunc
+}
+
+func (b *bubble) connect() net.Conn {
+	conn, err := b.pipes.Dial()
+	if err != nil {
+		b.Error(err)
+	}
+	return conn
 }
 
 // inBubble runs a test with a server, which has ended when it returns.
@@ -65,7 +44,7 @@ func inBubble(t *testing.T, limits Limits, test func(b *bubble)) {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(context.Background())
-		b := &bubble{t, m, s, newPipes(), stop}
+		b := &bubble{t, m, s, memnet.Listen(&net.UnixAddr{Name: "pipe"}), stop}
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(ctx, b.pipes) }()
 		defer func() {
@@ -101,7 +80,7 @@ type conversation struct {
 
 // ask sends a request; the answer is read by answer.
 func (b *bubble) ask(target string, headers ...string) *conversation {
-	conn := b.pipes.dial()
+	conn := b.connect()
 	go io.WriteString(conn, onWire(strings.Join(append([]string{"GET " + target}, headers...), "\n")+"\n\n"))
 	return &conversation{b: b, conn: conn, in: bufio.NewReader(conn)}
 }

@@ -165,7 +165,7 @@ func TestWebSocketSequential(t *testing.T) {
 // wsDial opens a connection in the bubble. It is a pipe without a buffer, so a write blocks until the other end reads.
 func (b *bubble) wsDial(subprotocol string) *binConn {
 	b.Helper()
-	ws, err := wsOver(b.pipes.dial(), subprotocol)
+	ws, err := wsOver(b.connect(), subprotocol)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -400,7 +400,7 @@ func TestWebSocketDrain(t *testing.T) {
 		if r := next[*frame.Reply](b); r.Result.Err != nil {
 			t.Errorf("a request while it drains: %v", r.Result.Err)
 		}
-		if _, err := wsOver(f.pipes.dial(), frame.Subprotocol); !errors.Is(err, websocket.ErrBadHandshake) {
+		if _, err := wsOver(f.connect(), frame.Subprotocol); !errors.Is(err, websocket.ErrBadHandshake) {
 			t.Errorf("another connection: %v", err)
 		}
 		f.m.tell(func() { f.m.silent = true })

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/coord-kv/coord/coord/internal/dialing"
+	"github.com/coord-kv/coord/internal/base/memnet"
 )
 
 // network connects the members of a cluster and its clients, over loopback or in memory, and blocks connections for
@@ -76,7 +77,7 @@ type port struct {
 	ln     net.Listener // nil in memory
 
 	mu       sync.Mutex
-	listener *listener // of the running member; nil while it is down
+	listener *memnet.Listener // of the member; nil or closed while it is down
 }
 
 // listen opens a port.
@@ -118,7 +119,7 @@ func (p *port) hand(c net.Conn) error {
 	p.mu.Lock()
 	d := p.listener
 	p.mu.Unlock()
-	if d == nil {
+	if d == nil || d.Closed() {
 		return errRefused
 	}
 	if p.client {
@@ -130,20 +131,17 @@ func (p *port) hand(c net.Conn) error {
 		p.n.remember(w)
 		c = w
 	}
-	select {
-	case d.conns <- c:
-		return nil
-	case <-d.closed:
-		c.Close()
+	if d.Hand(c) != nil {
 		return errRefused
 	}
+	return nil
 }
 
-// open returns a listener for a member that starts.
+// open returns a listener for a member that starts. The port stays open when the listener is closed.
 func (p *port) open() net.Listener {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.listener = &listener{port: p, conns: make(chan net.Conn), closed: make(chan struct{})}
+	p.listener = memnet.Listen(p.addr)
 	return p.listener
 }
 
@@ -152,35 +150,6 @@ func (p *port) close() {
 	if p.ln != nil {
 		p.ln.Close()
 	}
-}
-
-// listener is the net.Listener of a running member. The port stays open when it is closed.
-type listener struct {
-	port   *port
-	conns  chan net.Conn
-	once   sync.Once
-	closed chan struct{}
-}
-
-func (d *listener) Accept() (net.Conn, error) {
-	select {
-	case c := <-d.conns:
-		return c, nil
-	case <-d.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (d *listener) Addr() net.Addr { return d.port.addr }
-
-func (d *listener) Close() error {
-	d.once.Do(func() { close(d.closed) })
-	d.port.mu.Lock()
-	defer d.port.mu.Unlock()
-	if d.port.listener == d {
-		d.port.listener = nil
-	}
-	return nil
 }
 
 // dialMember returns the dialer of a member.

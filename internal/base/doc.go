@@ -1,7 +1,8 @@
-// Package base has no code. The packages below it know nothing of coord, and could be libraries of their own:
+// Package base groups the helpers that know nothing of coord, and could be libraries of their own:
 //
 //	certs      reads, reloads and creates TLS certificates
 //	deadline   limits how long a request waits
+//	memnet     a listener for connections within the process
 //	memory     finds out how much memory the process may use
 //	phrase     words quantities for messages
 //	socket     reads and writes sockets without waiting, and watches idle ones

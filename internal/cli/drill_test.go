@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
@@ -40,7 +41,7 @@ type drill struct {
 	nodes []*drillNode
 
 	mu    sync.Mutex
-	ports map[string]*pipeListener
+	ports map[string]*drillPort
 }
 
 type drillNode struct {
@@ -71,7 +72,7 @@ func runDrill(t *testing.T, members int, configure func(*drill, *drillNode), f f
 	}
 	t.Setenv("COORD_ENDPOINTS", strings.Join(endpoints, ","))
 	synctest.Test(t, func(t *testing.T) {
-		d := &drill{T: t, ports: map[string]*pipeListener{}}
+		d := &drill{T: t, ports: map[string]*drillPort{}}
 		defer time.Sleep(time.Hour) // after the members have stopped, for the last timers of connections
 		for _, p := range list {
 			d.nodes = append(d.nodes, d.newNode(p.Name, list))
@@ -301,32 +302,17 @@ func certificateFor(left time.Duration) func(*drill, *drillNode) {
 	}
 }
 
-type pipeListener struct {
-	owner  *drillNode
-	conns  chan net.Conn
-	closed context.Context
-	close  func()
+type drillPort struct {
+	*memnet.Listener
+	owner *drillNode
 }
 
 func (d *drill) listen(n *drillNode, port string) net.Listener {
-	l := &pipeListener{owner: n, conns: make(chan net.Conn)}
-	l.closed, l.close = context.WithCancel(context.Background())
+	l := &drillPort{memnet.Listen(&net.TCPAddr{}), n}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.ports[n.cfg.Name+port] = l
 	return l
-}
-
-func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
-func (l *pipeListener) Close() error   { l.close(); return nil }
-
-func (l *pipeListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed.Done():
-		return nil, net.ErrClosed
-	}
 }
 
 // dial connects a member, or a client if from is nil.
@@ -337,10 +323,8 @@ func (d *drill) dial(from *drillNode, addr string) (net.Conn, error) {
 	cut := func() bool { return from != nil && (from.cutOff.Load() || l.owner.cutOff.Load()) }
 	if l != nil && !cut() {
 		mine, theirs := net.Pipe()
-		select {
-		case l.conns <- &drillConn{theirs, cut}:
+		if l.Hand(&drillConn{theirs, cut}) == nil {
 			return &drillConn{mine, cut}, nil
-		case <-l.closed.Done():
 		}
 	}
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}

@@ -1,4 +1,4 @@
-// Package cluster has no code. The packages below it replicate the state machine: consensus, the log, and the streams
+// Package cluster groups the packages that replicate the state machine: consensus, the log, and the streams
 // between members. Read them in this order:
 //
 //	replica   drives Raft with a disk, a network and a clock. Its package core has Raft, the state machine, sessions and

@@ -1,4 +1,4 @@
-// Package front has no code. The packages below it are the ways into a member, and what they share. They work on views
+// Package front groups the front ends of a member, one for each protocol, and what they share. They work on views
 // and event streams, and know neither Raft nor disks.
 //
 // One folder for each protocol:
@@ -9,13 +9,16 @@
 //	dns        services as DNS records
 //	console    the web console: its page, its WebSocket, and the summaries that its screens show
 //
-// Shared by all protocols:
+// For HTTP, WebSocket and the console:
+//
+//	handler    serves the requests that api/spec describes
+//	liveness   the rules for a session that lives on a WebSocket: keep-alives, pings, and its end
+//
+// Shared with the ZooKeeper port:
 //
 //	frontend   who a client is, and its fair share of connections, requests and memory. Its comment lists the steps of a
 //	           front end
 //	access     checks tokens, refuses unknown callers, and limits rates
-//	handler    answers the requests that api/spec describes
-//	liveness   the rules for a session that lives on a connection: keep-alives, pings, and its end
 //	audit      the audit log
 //	metrics    the Prometheus metrics
 //	vitals     what the state lacks: the last hour of measurements, the times of events, lost services, the end of the log

@@ -1,4 +1,4 @@
-// Package protocol has no code. The packages below it define what clients and members must agree on, so a change here
+// Package protocol groups what clients and members must agree on. A change here
 // must stay compatible with every release:
 //
 //	frame      the binary protocol between the Go client and a member

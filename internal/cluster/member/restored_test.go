@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -31,7 +32,7 @@ type rack struct {
 
 	mu    sync.Mutex
 	apart uint // bit i is set if machine i is on the other side
-	ports map[string]*port
+	ports map[string]*memnet.Listener
 	links map[[2]int][]net.Conn
 }
 
@@ -41,28 +42,9 @@ type machine struct {
 	stop    func()
 }
 
-// port is a listener.
-type port struct {
-	net.Listener
-	conns  chan net.Conn
-	closed context.Context
-	close  func()
-}
-
-func (p *port) Close() error { p.close(); return nil }
-
-func (p *port) Accept() (net.Conn, error) {
-	select {
-	case c := <-p.conns:
-		return c, nil
-	case <-p.closed.Done():
-		return nil, net.ErrClosed
-	}
-}
-
 func inRack(t *testing.T, n int, test func(*rack)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &rack{t: t, ports: map[string]*port{}, links: map[[2]int][]net.Conn{}}
+		s := &rack{t: t, ports: map[string]*memnet.Listener{}, links: map[[2]int][]net.Conn{}}
 		for i := range n {
 			name := fmt.Sprint("n", i+1)
 			s.list = append(s.list, peer.Member{Name: name, Addr: name})
@@ -86,11 +68,11 @@ func (s *rack) dial(from int, addr string) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p, to := s.ports[addr], slices.IndexFunc(s.list, func(m peer.Member) bool { return m.Addr == addr })
-	if p == nil || p.closed.Err() != nil || s.apart>>from&1 != s.apart>>to&1 {
+	if p == nil || p.Closed() || s.apart>>from&1 != s.apart>>to&1 {
 		return nil, errors.New("unreachable")
 	}
 	here, there := net.Pipe()
-	p.conns <- there
+	go p.Hand(there) // a member that starts may not accept yet
 	s.links[[2]int{from, to}] = append(s.links[[2]int{from, to}], here)
 	return here, nil
 }
@@ -122,9 +104,8 @@ func (s *rack) down(i int) {
 // restart starts a member with the directory that it has. It may exit by itself, for example after it was replaced.
 func (s *rack) restart(i int) {
 	s.down(i)
-	x, p := s.machines[i], &port{conns: make(chan net.Conn, 100)}
+	x, p := s.machines[i], memnet.Listen(nil)
 	s.steps = append(s.steps, "start "+x.cfg.Name)
-	p.closed, p.close = context.WithCancel(context.Background())
 	x.cfg.Listener = p
 	s.mu.Lock()
 	s.ports[x.cfg.Name] = p

@@ -9,12 +9,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/memnet"
 )
 
 // simnet is a network in memory for testing/synctest. Its connections can be cut, frozen and slow.
 type simnet struct {
 	mu        sync.Mutex
-	listeners map[string]*simListener
+	listeners map[string]*memnet.Listener
 	lines     []*line
 	frozen    chan struct{} // if not nil, no data moves until it is closed
 	rate      int           // bytes per second in each direction of a connection, 0 for no limit
@@ -29,7 +31,7 @@ type simnet struct {
 	resolve time.Duration // that each dial takes
 }
 
-func newSimnet() *simnet { return &simnet{listeners: make(map[string]*simListener)} }
+func newSimnet() *simnet { return &simnet{listeners: make(map[string]*memnet.Listener)} }
 
 // line is a connection: two pipes, and goroutines that copy the bytes between them.
 type line struct {
@@ -55,7 +57,7 @@ func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	if ln == nil {
+	if ln == nil || ln.Closed() {
 		return nil, errors.New("connection refused")
 	}
 	here, inner := net.Pipe()
@@ -66,13 +68,11 @@ func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	s.mu.Unlock()
 	go s.move(l, 0)
 	go s.move(l, 1)
-	select {
-	case ln.conns <- sourced{there, source}:
-		return here, nil
-	case <-ln.closed:
+	if err := ln.Hand(sourced{there, source}); err != nil {
 		l.cut()
-		return nil, errors.New("connection refused")
+		return nil, err
 	}
+	return here, nil
 }
 
 type sourced struct {
@@ -236,41 +236,10 @@ func (s *simnet) dialled() int {
 func (s *simnet) Listen(_ testing.TB, addr string) net.Listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ln := &simListener{net: s, addr: addr, conns: make(chan net.Conn), closed: make(chan struct{})}
+	ln := memnet.Listen(simAddr(addr))
 	s.listeners[addr] = ln
 	return ln
 }
-
-type simListener struct {
-	net    *simnet
-	addr   string
-	conns  chan net.Conn
-	once   sync.Once
-	closed chan struct{}
-}
-
-func (l *simListener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.conns:
-		return conn, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *simListener) Close() error {
-	l.once.Do(func() {
-		close(l.closed)
-		l.net.mu.Lock()
-		defer l.net.mu.Unlock()
-		if l.net.listeners[l.addr] == l {
-			delete(l.net.listeners, l.addr)
-		}
-	})
-	return nil
-}
-
-func (l *simListener) Addr() net.Addr { return simAddr(l.addr) }
 
 type simAddr string
 

@@ -11,14 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/internal/base/socket"
 )
 
 // pipes is a listener whose clients choose their address.
-type pipes struct {
-	net.Listener
-	conns chan net.Conn
-}
+type pipes struct{ *memnet.Listener }
 
 type pipeFrom struct {
 	net.Conn
@@ -28,20 +26,11 @@ type pipeFrom struct {
 
 func (p pipeFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, p.host)} }
 
-func (p pipes) Accept() (net.Conn, error) {
-	if c, ok := <-p.conns; ok {
-		return c, nil
-	}
-	return nil, net.ErrClosed
-}
-
-func (p pipes) Close() error { close(p.conns); return nil }
-
 func (p pipes) dial(host byte, n int) (last net.Conn) {
 	for range n {
 		var server net.Conn
 		last, server = net.Pipe()
-		p.conns <- pipeFrom{Conn: server, host: host}
+		p.Hand(pipeFrom{Conn: server, host: host})
 	}
 	synctest.Wait()
 	return last
@@ -49,7 +38,7 @@ func (p pipes) dial(host byte, n int) (last net.Conn) {
 
 func TestRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pipes{conns: make(chan net.Conn)}
+		p := pipes{memnet.Listen(nil)}
 		l := &Listener{Listener: p, Conns: newPool(10_000)}
 		l.Conns.Rate = 100
 		conns := make(chan net.Conn, 1000)
@@ -97,7 +86,7 @@ func TestImpatientClients(t *testing.T) {
 	hungUp = func(c net.Conn) bool { return c.(*Conn).Conn.(pipeFrom).gone.Load() }
 	defer func() { hungUp = socket.HungUp }()
 	synctest.Test(t, func(t *testing.T) {
-		p := pipes{conns: make(chan net.Conn)}
+		p := pipes{memnet.Listen(nil)}
 		l := &Listener{Listener: p, Conns: newPool(10_000)}
 		l.Conns.Rate = 100
 		defer l.Close()
@@ -110,7 +99,7 @@ func TestImpatientClients(t *testing.T) {
 			client, server := net.Pipe()
 			gone := new(atomic.Bool)
 			gone.Store(halfClosed)
-			p.conns <- pipeFrom{server, host, gone}
+			p.Hand(pipeFrom{server, host, gone})
 			client.SetDeadline(time.Now().Add(time.Second))
 			_, err := client.Read(make([]byte, 1))
 			gone.Store(true)

@@ -26,8 +26,7 @@ func (m quickMember) NewSubmitter(done func(*op.Result)) frontend.Submitter {
 // A write that is answered while the reader still submits it keeps its memory.
 func TestWriteAnsweredWhileSubmitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ln := make(pipes)
-		c, client := connectTo(t, ln, ln.dial)
+		c, client := connectInMemory(t)
 		synctest.Wait()
 		answered, path := make(chan struct{}), make(chan string, 1)
 		c.s.backend = quickMember{then: func(r op.Request) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/base/memnet"
 )
 
 var (
@@ -44,37 +46,26 @@ type pipe struct{ net.Conn }
 func (pipe) LocalAddr() net.Addr  { return loopback }
 func (pipe) RemoteAddr() net.Addr { return loopback }
 
-// listener accepts the connections that are handed to it. They are closed together with it.
+// listener closes its connections together with itself, as the end of a process would.
 type listener struct {
+	*memnet.Listener
 	ctx    context.Context
 	cancel context.CancelFunc
-	conns  chan net.Conn
 }
 
 func newListener(ctx context.Context) *listener {
-	ctx, cancel := context.WithCancel(ctx)
-	return &listener{ctx, cancel, make(chan net.Conn)}
+	l := &listener{Listener: memnet.Listen(loopback)}
+	l.ctx, l.cancel = context.WithCancel(ctx)
+	context.AfterFunc(l.ctx, func() { l.Listener.Close() })
+	return l
 }
 
 func (l *listener) hand(conn net.Conn) error {
-	select {
-	case l.conns <- &accepted{conn, context.AfterFunc(l.ctx, func() { conn.Close() })}:
-		return nil
-	case <-l.ctx.Done():
+	if l.Hand(&accepted{conn, context.AfterFunc(l.ctx, func() { conn.Close() })}) != nil {
 		return errDown
 	}
+	return nil
 }
-
-func (l *listener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.conns:
-		return conn, nil
-	case <-l.ctx.Done():
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *listener) Addr() net.Addr { return loopback }
 
 func (l *listener) Close() error {
 	l.cancel()

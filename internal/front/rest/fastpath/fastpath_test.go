@@ -11,11 +11,12 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/memnet"
 )
 
 const (
@@ -171,30 +172,13 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// pipes is a listener for tests in virtual time.
-type pipes struct {
-	conns chan net.Conn
-	close sync.Once
-}
-
-func (p *pipes) Addr() net.Addr { return nil }
-func (p *pipes) Close() error   { p.close.Do(func() { close(p.conns) }); return nil }
-
-func (p *pipes) Accept() (net.Conn, error) {
-	if c, ok := <-p.conns; ok {
-		return c, nil
-	}
-	return nil, net.ErrClosed
-}
-
 // servePipes returns a function that connects, sends input, and waits until the server has reacted.
 func servePipes(t *testing.T, h http.HandlerFunc) (*Listener, func(input string) net.Conn) {
-	p, s := &pipes{conns: make(chan net.Conn)}, newServer(t, h)
+	p, s := memnet.Listen(nil), newServer(t, h)
 	l := Listen(p, s, "/a")
 	go s.Serve(l)
 	return l, func(input string) net.Conn {
-		client, server := net.Pipe()
-		p.conns <- server
+		client, _ := p.Dial() // the listener is open
 		io.WriteString(client, input)
 		synctest.Wait()
 		return client
