@@ -26,6 +26,12 @@ var backupBugs = []bug{
 	{"backup-stale", "a member without a majority replaces good backups with its old state", []edit{
 		{"internal/cluster/backup/schedule.go", `op.Linearizable`, `op.Eventual`},
 	}, "internal/cluster/backup"},
+	{"backup-deletes-in-vain", "old backups are deleted although that can't make room for a new one", []edit{
+		{"internal/cluster/backup/schedule.go", `return old >= missing`, `return old >= 0*missing`},
+	}, "internal/cluster/backup"},
+	{"directory-swapped", "a member acknowledges writes into a directory that was swapped", []edit{
+		{"internal/cluster/storage/store.go", `return ErrMoved`, ``},
+	}, "internal/cluster/member"},
 	{"backup-prunes-others", "a new cluster deletes the backups of its predecessor", []edit{
 		{"internal/cluster/backup/schedule.go", `e.Name() == own &&`, `!at.IsZero() && strings.HasSuffix(name, ".backup") &&`},
 	}, "internal/cluster/backup"},
