@@ -12,8 +12,9 @@ import (
 var ErrFallback = errors.New("started from the local file")
 
 // Fallback keeps the version that is in use in a local file, which only its owner can read. Bind starts from that file if no
-// member has answered within Timeout, or if the current version is invalid. FromFile and OnError then say so, and the Value
-// follows changes as soon as it can. The file is checked like a version from the cluster.
+// member has answered within Timeout, if the current version is invalid, or if the cluster no longer has the configuration.
+// FromFile and OnError then say so, and the Value follows changes as soon as it can. The file is checked like a version from
+// the cluster. To start without a configuration that was deleted on purpose, remove the file.
 //
 // If the file can't be written, OnError gets the reason, and the Value tries again at each check of CheckEvery. To start in an
 // outage, get the Client from coord.New, because coord.Dial fails then.
@@ -46,6 +47,18 @@ func (v *Value[T]) fallBack(why error) error {
 			saved.Time.Format(time.RFC3339), why))
 	}
 	return nil
+}
+
+// outlivesDeletion starts from the file, if that has a usable configuration that the cluster lacks.
+func (v *Value[T]) outlivesDeletion() bool {
+	if saved, err := appconfig.LoadSaved(v.file, v.name); err != nil || saved.Empty() {
+		return false
+	}
+	v.invalid = &InvalidError{Name: v.name, Err: ErrDeleted}
+	if v.fallBack(v.invalid) != nil {
+		v.invalid = nil
+	}
+	return v.invalid != nil
 }
 
 // save writes v.unsaved to the file. It reports a failure once, and leaves Err alone, because the value is current.

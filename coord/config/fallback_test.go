@@ -86,6 +86,23 @@ func TestFallbackAndEmptyCluster(t *testing.T) {
 		if !bytes.Equal(v.Get(), binary) || !errors.Is(v.Err(), config.ErrDeleted) || !bytes.Equal(clustertest.Must(os.ReadFile(file)), saved) {
 			t.Error(v.Get(), v.Err())
 		}
+
+		again := bind[[]byte](t, c, "/flag", opts...) // a start at the empty cluster
+		defer again.Close()
+		time.Sleep(time.Minute)
+		if !bytes.Equal(again.Get(), binary) || !again.FromFile() || !errors.Is(again.Err(), config.ErrDeleted) {
+			t.Error(again.Get(), again.Err())
+		}
+		refuse := config.Validate(func(b []byte) error { return map[bool]error{true: errors.New("no")}[b[0] == 0xff] })
+		bind[[]byte](t, c, "/flag", append(opts, refuse)...).Close()
+		if !bytes.Equal(clustertest.Must(os.ReadFile(file)), saved) {
+			t.Error("a start at the empty cluster has changed the file")
+		}
+		clustertest.Must(c.Create(t.Context(), "/flag", []byte("new")))
+		synctest.Wait()
+		if string(again.Get()) != "new" || again.Err() != nil {
+			t.Error(again.Get(), again.Err())
+		}
 	})
 }
 

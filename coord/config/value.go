@@ -282,6 +282,9 @@ func (v *Value[T]) begin(limit time.Duration) error {
 		return err
 	}
 	v.latest.Take(c)
+	if c.Node.Czxid == 0 && v.outlivesDeletion() {
+		return nil
+	}
 	value, err := v.decode(c)
 	if err != nil {
 		v.invalid = &InvalidError{v.name, version(c.Version), err}

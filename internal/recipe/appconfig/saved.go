@@ -24,6 +24,9 @@ type Saved struct {
 	Services json.RawMessage   // the instances that templates have listed; may be nil
 }
 
+// Empty reports whether there was no configuration. A version whose keys were all deleted is one.
+func (s Saved) Empty() bool { return s.Number == 0 && len(s.Values) == 0 }
+
 // savedFile is the content of the file: one line of JSON, which begins with savedPrefix.
 type savedFile struct {
 	Format int             `json:"coord_fallback"`
@@ -52,10 +55,14 @@ const (
 var errForeign = errors.New("remove it, or use another file")
 
 // Save replaces a file in one step, and creates its directory if that is missing. Only the owner can read the file. Save
-// doesn't replace a file that has something else than this configuration.
+// doesn't replace a file that has something else than this configuration. If s is empty, a saved configuration stays: the cluster may
+// have lost it, and the file is the last copy then.
 func (s Saved) Save(file string) error {
-	if _, err := LoadSaved(file, s.Name); errors.Is(err, errForeign) {
+	switch old, err := LoadSaved(file, s.Name); {
+	case errors.Is(err, errForeign):
 		return err
+	case s.Empty() && err == nil && !old.Empty():
+		return nil
 	}
 	v := s.Version
 	c := savedConfig{
