@@ -318,6 +318,9 @@ func (a *Invocation) complete(e *Error) {
 	if e.no != "" && e.Next == nextFor(e.no, errcode.Of(op.NoNode).Command) {
 		e.Next = nextFor(a.topMissing(e.no), errcode.Of(op.NoNode).Command)
 	}
+	if timeout := errcode.Of(op.Timeout).Command; e.Next == timeout && a.Cmd.Context().Err() != nil { // a signal has ended the wait
+		e.Why, e.Next = strings.TrimPrefix(e.Why, "timeout: "), "try again"
+	}
 	if !e.Again {
 		e.Next = Typed(a.Cmd).SameService(a.Cmd, e.Next)
 	}

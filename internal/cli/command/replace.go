@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,7 +25,12 @@ type replacement struct {
 
 // ReplaceFiles writes all files or none. It doesn't touch files that already have the contents. If a file is a symbolic
 // link, its target is replaced, and keeps its mode and owner.
-func ReplaceFiles(files map[string][]byte) (err error) {
+func ReplaceFiles(files map[string][]byte) error {
+	return ReplaceFilesUntil(context.Background(), files)
+}
+
+// ReplaceFilesUntil is ReplaceFiles that waits for the reader of a named pipe only until ctx ends.
+func ReplaceFilesUntil(ctx context.Context, files map[string][]byte) (err error) {
 	var all []*replacement
 	defer func() {
 		for _, r := range all {
@@ -46,7 +52,7 @@ func ReplaceFiles(files map[string][]byte) (err error) {
 		}
 	}
 	for _, r := range all {
-		if err := r.commit(); err != nil {
+		if err := r.commit(ctx); err != nil {
 			return fmt.Errorf("couldn't write %s: %w", r.name, reasonOf(err))
 		}
 	}
@@ -64,6 +70,10 @@ func reasonOf(err error) error {
 // stage prepares a replacement, so that the actual replacement is unlikely to fail. It returns nil if nothing has to
 // change.
 func stage(name string, text []byte) (*replacement, error) {
+	// A pipe or a terminal keeps its name: a link such as /dev/stdout can lead to one that has no path.
+	if info, err := os.Stat(name); err == nil && !info.IsDir() && !info.Mode().IsRegular() {
+		return &replacement{name: name, text: text, info: info}, nil
+	}
 	name, err := LinkTarget(name)
 	if err != nil {
 		return nil, err
@@ -77,8 +87,6 @@ func stage(name string, text []byte) (*replacement, error) {
 		return nil, err
 	case r.info.IsDir():
 		return nil, syscall.EISDIR
-	case !r.info.Mode().IsRegular():
-		return r, nil // a pipe or a terminal
 	default:
 		if r.old, err = os.ReadFile(name); err != nil {
 			return nil, err
@@ -139,8 +147,18 @@ func (r *replacement) beside(text []byte) (name string, err error) {
 }
 
 // commit replaces the file. A file that is a mount point, as in a container, can only be written in place.
-func (r *replacement) commit() error {
+func (r *replacement) commit(ctx context.Context) error {
 	r.touched = true
+	if r.info != nil && !r.info.Mode().IsRegular() {
+		done := make(chan error, 1)
+		go func() { done <- r.overwrite(r.text) }() // nothing can interrupt opening a pipe, so it may last until the process ends
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 	if r.staged != "" {
 		err := os.Rename(r.staged, r.name)
 		if err == nil {

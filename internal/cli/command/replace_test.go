@@ -63,7 +63,7 @@ func TestRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := r.commit(); err != nil {
+		if err := r.commit(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if text, _ := os.ReadFile(name); string(text) != "after" {

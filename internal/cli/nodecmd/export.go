@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
 )
 
 func newExport(g *command.Globals) *cobra.Command {
@@ -62,15 +63,23 @@ func export(ctx context.Context, a *command.Invocation, args []string) error {
 		text, err = io.ReadAll(body)
 		return err
 	})
-	switch {
-	case err != nil:
+	if err != nil {
 		return command.Failed(err, "export %s", args[0])
-	case file == "-":
+	}
+	if len(text) > treefile.MaxBytes {
+		a.Note("coord import takes files of up to %d MiB, and this one is larger; export the children one by one", treefile.MaxBytes>>20)
+	}
+	if file == "-" || file == "/dev/stdout" { // a file that the shell has opened mustn't be replaced
 		a.Out.Write(text)
 		return nil
 	}
-	if err := command.ReplaceFiles(map[string][]byte{file: text}); err != nil {
-		return &command.Error{Code: command.ExitOther, Err: err, Next: "name another file"}
+	a.Progress("writing %s", file)
+	if err := command.ReplaceFilesUntil(ctx, map[string][]byte{file: text}); err != nil {
+		next := "name another file"
+		if ctx.Err() != nil {
+			next = "try again while a program reads the pipe"
+		}
+		return &command.Error{Code: command.ExitOther, Err: err, Next: next}
 	}
 	a.Note("%s is exported to %s", args[0], file)
 	return nil
