@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -53,5 +54,54 @@ func TestConfigRunFirstVersion(t *testing.T) {
 	r = run("config run shop --require --fallback saved --endpoints unix:nobody.sock -- true")
 	if r.code != command.ExitWrapper || !strings.Contains(r.err, "saved has no configuration") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
+	}
+}
+
+// TestConfigRunKeepsWhatIsGood: neither a refused file nor an empty cluster replaces the files of the last start.
+func TestConfigRunKeepsWhatIsGood(t *testing.T) {
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("tmpl", []byte(`{{value "a"}} {{range service "web"}}{{.Address}}{{end}}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := func(line string) { execute(t.Context(), "", strings.Fields(line)...) }
+	start := func(code int, file, note string, flags ...string) {
+		t.Helper()
+		args := append([]string{"config", "run", "shop", "--template", "tmpl:o ut", "--check", "! grep -H bad {} >&2"}, flags...)
+		r := execute(t.Context(), "", append(args, "--", "true")...)
+		if out, _ := os.ReadFile("o ut"); r.code != code || string(out) != file || !strings.Contains(r.err, note) {
+			t.Errorf("the file has %q; exit code %d, %s", out, r.code, r.err)
+		}
+	}
+	run("config set shop a=good")
+	start(0, "good ", "", "--fallback=saved")
+	run("config set shop a=bad")
+	start(command.ExitWrapper, "good ", "o ut:bad")
+	start(0, "good ", "starting from saved", "--fallback=saved")
+	run("config set shop a=good")
+	run(`set -p /services/web/a {"address":"bad","status":"passing","port":80}`)
+	start(0, "good ", "exit code 1", "--fallback=saved")
+	run("rm -R /services/web")
+	run("rm -R /config/shop")
+	for range 2 {
+		start(0, "good ", "the cluster has no configuration of shop", "--fallback=saved", "--require")
+	}
+	if left, _ := os.ReadDir("."); len(left) != 3 {
+		t.Errorf("the directory has %v", left)
+	}
+
+	// The same while the program runs. The check ends the program's wait after it has seen the bad file.
+	run("config set shop a=first")
+	wait := func(file string) string { return "until [ -e " + file + " ]; do sleep 0.02; done" }
+	done := make(chan result)
+	go func() {
+		done <- execute(t.Context(), "", "config", "run", "shop", "--settle=0", "--reload=HUP", "--template", "tmpl:live",
+			"--check", "grep -q bad {} && touch seen && echo too bad && exit 3; true", "--", "sh", "-c", "touch began; "+wait("seen"))
+	}()
+	exec.Command("sh", "-c", wait("began")).Run()
+	run("config set shop a=bad")
+	r := <-done
+	if out, _ := os.ReadFile("live"); string(out) != "first " || !strings.Contains(r.err, "exit code 3; trying again\n  too bad") {
+		t.Errorf("the file has %q; %s", out, r.err)
 	}
 }

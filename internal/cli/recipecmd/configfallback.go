@@ -3,6 +3,7 @@ package recipecmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -40,45 +41,53 @@ func (s *configRunner) save() bool {
 	return err == nil
 }
 
-// load reads the file of --fallback. It returns the configuration, and when it was saved.
-func (s *configRunner) load() (*appConfig, time.Time, error) {
-	saved, err := appconfig.LoadSaved(s.fallback, s.app)
-	if err != nil {
-		return nil, time.Time{}, err
-	}
-	var services map[string][]discovery.Instance
-	if saved.Services != nil {
-		if err := json.Unmarshal(saved.Services, &services); err != nil {
-			return nil, time.Time{}, fmt.Errorf("%s: %w", s.fallback, err)
-		}
-	}
-	for name, all := range services {
-		s.services.assume(name, all)
-	}
-	v := spec.ConfigVersion{
-		App: s.app, Version: saved.Number, Author: saved.Author, Comment: saved.Comment, Set: saved.Set, Deleted: saved.Deleted,
-		RolledBackTo: saved.RolledBack, Time: saved.At, Zxid: saved.Written,
-	}
-	return &appConfig{&coord.Answer{Header: http.Header{}}, &spec.Config{ConfigVersion: v, Values: saved.Values}}, saved.Time, nil
-}
-
 // fallBack takes the first version from the file of --fallback, because of the error why.
 func (s *configRunner) fallBack(ctx context.Context, why *command.Error) error {
 	if s.fallback == "" || ctx.Err() != nil {
 		return why
 	}
-	x, saved, err := s.load()
-	if err == nil && s.require && unwritten(x) {
-		err = fmt.Errorf("%s has no configuration, which --require forbids", s.fallback)
-	}
+	saved, err := appconfig.LoadSaved(s.fallback, s.app)
 	if err == nil {
-		s.now, err = s.make(ctx, x)
+		err = s.useSaved(ctx, saved)
 	}
 	if err != nil {
 		why.Why += fmt.Sprintf("\nthere is no fallback: %v", err)
 		return why
 	}
-	s.inUse = x
-	s.a.Note("starting from %s with version %d, saved at %s: %v: %s", s.fallback, x.Version, command.Stamp(saved), why.Err, why.Why)
+	s.a.Note("starting from %s with version %d, saved at %s: %v: %s", s.fallback, saved.Number, command.Stamp(saved.Time), why.Err, why.Why)
 	return nil
+}
+
+// useSaved makes a saved configuration the version in use.
+func (s *configRunner) useSaved(ctx context.Context, saved appconfig.Saved) (err error) {
+	if s.require && saved.Empty() {
+		return fmt.Errorf("%s has no configuration, which --require forbids", s.fallback)
+	}
+	var services map[string][]discovery.Instance
+	if saved.Services != nil {
+		if err := json.Unmarshal(saved.Services, &services); err != nil {
+			return fmt.Errorf("%s: %w", s.fallback, err)
+		}
+	}
+	v := spec.ConfigVersion{
+		App: s.app, Version: saved.Number, Author: saved.Author, Comment: saved.Comment, Set: saved.Set, Deleted: saved.Deleted,
+		RolledBackTo: saved.RolledBack, Time: saved.At, Zxid: saved.Written,
+	}
+	s.inUse = &appConfig{&coord.Answer{Header: http.Header{}}, &spec.Config{ConfigVersion: v, Values: saved.Values}}
+	for name, all := range services {
+		s.services.assume(name, all)
+	}
+	s.services.begin()
+	s.now, err = s.render(ctx, s.inUse)
+	if _, refused := errors.AsType[*refusedFile](err); refused && len(services) > 0 { // a current instance may be the cause
+		s.services.used = services
+		s.now, err = s.render(ctx, s.inUse)
+	}
+	return err
+}
+
+// hasSaved reports whether the file of --fallback has a configuration.
+func (s *configRunner) hasSaved() bool {
+	saved, err := appconfig.LoadSaved(s.fallback, s.app)
+	return err == nil && !saved.Empty()
 }

@@ -32,6 +32,7 @@ type runFlags struct {
 	reload    string
 	restart   bool
 	templates []string
+	checks    map[int]string // by the index in templates
 	envFile   string
 	fallback  string
 	prefix    string
@@ -43,9 +44,9 @@ type runFlags struct {
 }
 
 func newConfigRun(g *command.Globals) *cobra.Command {
-	o := &runFlags{}
+	o := &runFlags{checks: map[int]string{}}
 	c := &cobra.Command{
-		Use:   "run APP [--reload SIGNAL|--restart] [--template FILE:DEST]... -- CMD [ARG...]",
+		Use:   "run APP [--reload SIGNAL|--restart] [--template FILE:DEST [--check CMD]]... -- CMD [ARG...]",
 		Short: "Run a program with a configuration, and restart or reload it after changes",
 		Long: `Run a program with the values of an application as environment variables. Their names are the keys in
 capitals, with _ for characters that a variable can't have. --prefix adds a prefix.
@@ -59,6 +60,8 @@ it gets a signal instead, such as SIGHUP. Its environment can't change then, so 
                          {{range service "web"}}{{.HostPort}} {{end}} lists the passing instances of a service, with
                          further arguments only those with these tags. An instance also has .ID, .Address, .Port, .Tags
                          and .Meta. If the instances change DEST, that counts as a change of the configuration
+  --check CMD            checks the new file of the --template before it, which replaces DEST only if CMD exits with 0
+                         within a minute. CMD runs in a shell. It gets the file's name in place of {}, or at its end
   --env-file DEST        writes the values to DEST as assignments, like coord config get -o env
 
 Changes that follow each other within --settle are applied together. Before a restart, the command also waits for a
@@ -68,12 +71,12 @@ then unlikely, but possible.
 Before the program gets its signal, all files are written, or none. If a file is a symbolic link, its target is
 replaced, and keeps its mode and owner. Only you can read a new file. If a new version can't be applied, for example
 because a template fails or two keys give the same variable name, the command reports the reason and leaves the files
-and the program as they are. If a file can't be written, it retries. While no member can be reached, the program
-continues to run.
+and the program as they are. If a file can't be written or a check fails, it retries. While no member can be reached,
+the program continues to run.
 
 --fallback FILE keeps the version in use in a file that only you can read, with the instances that templates have
-listed. If no member can be reached at the start, or the current version can't be applied, the program starts from
-that file, and the command prints a note. It follows changes as soon as it can.
+listed. If no member can be reached at the start, the current version can't be applied, or the cluster no longer has
+the configuration, the program starts from that file, and the command prints a note. It follows changes as soon as it can.
 
 Variables such as PATH, LD_PRELOAD, BASH_ENV or NODE_OPTIONS could be used to run other programs. They are left out,
 unless --prefix gives them another name or --allow-env names them.
@@ -87,7 +90,7 @@ COORD_CONFIG_APP, COORD_CONFIG_VERSION and COORD_ENDPOINTS.
 Exit codes: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program can't be
 run; 125 if coord itself failed, or the first configuration can't be applied.`,
 		Example: `  coord config run shop -- ./server
-  coord config run shop --reload SIGHUP --template nginx.conf.tmpl:/etc/nginx/nginx.conf -- nginx -g 'daemon off;'`,
+  coord config run shop --reload SIGHUP --template nginx.conf.tmpl:/etc/nginx/nginx.conf --check 'nginx -t -c' -- nginx -g 'daemon off;'`,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			s := &configRunner{runFlags: o, a: a, app: args[0], args: args[1:]}
 			if err := s.check(); err != nil {
@@ -100,6 +103,7 @@ run; 125 if coord itself failed, or the first configuration can't be applied.`,
 	f.StringVar(&o.reload, "reload", "", "signal to send to the program after a change, instead of restarting it")
 	f.BoolVar(&o.restart, "restart", false, "restart the program after a change (the default)")
 	f.StringArrayVar(&o.templates, "template", nil, "FILE:DEST: write DEST from a template; can be repeated")
+	f.Var(checkFlag{o}, "check", "shell command that must accept the new file of the --template before it")
 	command.FileVar(f, &o.envFile, "env-file", "", "", "file to which the values are written as assignments")
 	command.FileVar(f, &o.fallback, "fallback", "", "", "file for the last valid configuration, from which the program can start")
 	f.BoolVar(&o.require, "require", false, "fail if the application has no configuration")
@@ -134,6 +138,7 @@ type configRunner struct {
 type renderedFile struct {
 	template     *template.Template
 	source, dest string
+	check        string // a shell command; may be empty
 }
 
 // outcome is the result of a version: environment variables and files.
@@ -179,7 +184,10 @@ func (s *configRunner) check() error {
 		}
 		written[samePlace(name)] = true
 	}
-	for _, spec := range s.templates {
+	if len(s.checks) > 0 && len(s.templates) == 0 {
+		return usage("--check needs a --template")
+	}
+	for i, spec := range s.templates {
 		m, err := readTemplate(spec)
 		if err != nil {
 			return usage("--template %w", err)
@@ -188,7 +196,7 @@ func (s *configRunner) check() error {
 		if written[at] {
 			return usage("%s would be written twice", m.dest)
 		}
-		written[at] = true
+		written[at], m.check = true, s.checks[i]
 		s.made = append(s.made, m)
 	}
 	for _, m := range s.made {
@@ -270,6 +278,11 @@ func functions(values map[string]string, service func(name string, tags ...strin
 // make returns the result of a version, without writing it.
 func (s *configRunner) make(ctx context.Context, x *appConfig) (*outcome, error) {
 	s.services.begin()
+	return s.render(ctx, x)
+}
+
+// render is make with the instances in s.services.used, as far as that has them. Its files have passed their checks.
+func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, error) {
 	service := func(name string, tags ...string) ([]discovery.Instance, error) {
 		return s.services.list(ctx, name, tags)
 	}
@@ -303,6 +316,11 @@ func (s *configRunner) make(ctx context.Context, x *appConfig) (*outcome, error)
 		if err := m.template.Funcs(functions(x.Values, service)).Execute(&b, data); err != nil {
 			return nil, err
 		}
+		if m.check != "" && (s.now == nil || !bytes.Equal(b.Bytes(), s.now.files[m.dest])) {
+			if err := m.verify(b.Bytes(), out.env); err != nil {
+				return nil, err
+			}
+		}
 		out.files[m.dest] = b.Bytes()
 	}
 	return out, nil
@@ -335,7 +353,9 @@ func (s *configRunner) run(ctx context.Context) error {
 		return err
 	}
 	changes, first, reached := make(chan *appConfig), cmp.Or(s.newest, s.inUse), s.newest != nil
-	s.newest = first
+	if !reached || unwritten(first) { // a missing configuration replaces none
+		s.newest = s.inUse
+	}
 	follower.Go(func() { s.follow(following, first, reached, changes) })
 	for {
 		p, err := s.start()
@@ -360,36 +380,55 @@ func (s *configRunner) run(ctx context.Context) error {
 
 // begin gets the first version, and writes its files. If no member has answered, s.newest stays nil.
 func (s *configRunner) begin(ctx context.Context) error {
-	unusable := func(x *appConfig, err error) *command.Error {
-		return &command.Error{
-			Code: command.ExitWrapper, Err: fmt.Errorf("couldn't use version %d of %s", x.Version, s.app), Why: err.Error(),
-			Next: command.Proposal("config get", s.app),
-		}
-	}
 	limited, cancel := context.WithTimeout(ctx, s.a.Timeout)
 	defer cancel()
 	x, err := readConfig(limited, s.a, s.app, spec.AppVersion{}, s.a.ReadHeader())
 	if err != nil {
 		failed := command.Failed(err, "get the configuration of %s", s.app).(*command.Error)
-		if err = failed; failed.Code == command.ExitUnavailable {
-			err = s.fallBack(ctx, failed)
+		if failed.Code != command.ExitUnavailable {
+			return failed
 		}
-	} else if err = s.written(ctx, x); err == nil {
-		s.inUse, s.newest = x, x
-		if s.now, err = s.make(ctx, x); err != nil {
-			err = s.fallBack(ctx, unusable(x, err))
-		}
+		err = s.fallBack(ctx, failed)
+	} else {
+		s.newest = x
+		err = s.useFirst(ctx, x)
 	}
 	if err != nil {
 		return err
 	}
-	if err := command.ReplaceFiles(s.now.files); err != nil {
-		return unusable(s.inUse, err)
+	if err := command.ReplaceFilesUntil(ctx, s.now.files); err != nil {
+		return s.unusable(s.inUse, err)
 	}
 	if s.inUse == s.newest {
 		s.save()
 	}
 	return nil
+}
+
+// useFirst makes x the version in use, or else the one in the file of --fallback.
+func (s *configRunner) useFirst(ctx context.Context, x *appConfig) (err error) {
+	if unwritten(x) && s.hasSaved() {
+		return s.fallBack(ctx, &command.Error{
+			Code: command.ExitWrapper, Err: fmt.Errorf("the cluster has no configuration of %s", s.app),
+			Why: fmt.Sprintf("it was deleted or lost; to start without it, remove %s", s.fallback),
+		})
+	}
+	if err := s.written(ctx, x); err != nil {
+		return err
+	}
+	s.inUse = x
+	s.now, err = s.make(ctx, x)
+	if err != nil {
+		return s.fallBack(ctx, s.unusable(x, err))
+	}
+	return nil
+}
+
+func (s *configRunner) unusable(x *appConfig, err error) *command.Error {
+	return &command.Error{
+		Code: command.ExitWrapper, Err: fmt.Errorf("couldn't use version %d of %s", x.Version, s.app), Why: err.Error(),
+		Next: command.Proposal("config get", s.app),
+	}
 }
 
 // written prints a note if the application has no configuration. With --require, that is an error.
@@ -442,8 +481,8 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 			wait = burst{}
 		}
 		version, before := s.inUse.Version, s.now
-		if retry := s.apply(ctx); retry {
-			due = time.After(retryPause)
+		if pause := s.apply(ctx); pause > 0 {
+			due = time.After(pause)
 		}
 		if s.now.same(before) {
 			continue
@@ -462,19 +501,26 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 }
 
 // apply writes the files of the newest version. If that can't be used, the version in use still follows its services. apply
-// reports whether to try again without a further change.
-func (s *configRunner) apply(ctx context.Context) (retry bool) {
+// returns when to try again without a further change; 0 for never.
+func (s *configRunner) apply(ctx context.Context) (pause time.Duration) {
 	x := s.newest
 	next, refused := s.make(ctx, x)
-	_, retry = errors.AsType[*unreadService](refused)
+	if _, ok := errors.AsType[*unreadService](refused); ok {
+		pause = retryPause
+	}
+	if _, ok := errors.AsType[*refusedFile](refused); ok {
+		pause = recheckPause
+	}
 	err := refused
 	if refused != nil && x != s.inUse {
 		x = s.inUse
 		next, err = s.make(ctx, x)
 	}
 	if err == nil && !next.same(s.now) {
-		err = command.ReplaceFiles(next.files)
-		retry = retry || err != nil
+		err = command.ReplaceFilesUntil(ctx, next.files)
+		if err != nil {
+			pause = retryPause
+		}
 	}
 	why := ""
 	if problem := cmp.Or(refused, err); problem != nil {
@@ -482,22 +528,30 @@ func (s *configRunner) apply(ctx context.Context) (retry bool) {
 		if s.newest == s.inUse {
 			why = fmt.Sprintf("the files stay as they are: %v", problem)
 		}
-		if retry {
+		output := "" // of a check; it may have the time, so it isn't compared
+		why, output, _ = strings.Cut(why, "\n")
+		if pause > 0 {
 			why += "; trying again"
 		}
 		if why != s.failure {
 			s.a.Note("%s", why)
+			for line := range strings.Lines(output) {
+				s.a.Note("  %s", strings.TrimSpace(line))
+			}
 		}
 	}
 	s.failure = why
 	if err != nil {
-		return retry
+		return pause
 	}
 	s.inUse, s.now = x, next
 	if refused == nil {
 		s.services.dropUnused()
 	}
-	return !s.save() || retry
+	if !s.save() {
+		return retryPause
+	}
+	return pause
 }
 
 // retryPause is the time until the next attempt after a file couldn't be written.
@@ -553,8 +607,10 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, c
 		}
 		reached = true
 		different := next.etag() != x.etag() || !maps.Equal(next.Values, x.Values)
-		if different && next.Version == 0 && x.Version > 0 {
-			s.a.Note("the configuration of %s was deleted; the last version stays in use", s.app)
+		if different && (unwritten(next) || next.Version == 0 && x.Version > 0) {
+			if !unwritten(x) {
+				s.a.Note("the configuration of %s was deleted; the last version stays in use", s.app)
+			}
 			x = next // so that the note isn't repeated after each poll
 			continue
 		}

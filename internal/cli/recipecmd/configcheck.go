@@ -1,0 +1,103 @@
+package recipecmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/coord-kv/coord/internal/cli/child"
+)
+
+const (
+	checkTime      = time.Minute      // the maximum for one check
+	recheckPause   = 30 * time.Second // a check can fail for a passing reason, such as a name that doesn't resolve
+	maxCheckOutput = 2000             // bytes in a note
+)
+
+// checkFlag is the flag --check. It belongs to the last --template before it, or to the first one.
+type checkFlag struct{ *runFlags }
+
+func (checkFlag) Type() string   { return "string" }
+func (checkFlag) String() string { return "" }
+
+func (f checkFlag) Set(line string) error {
+	at := max(0, len(f.templates)-1)
+	switch {
+	case strings.TrimSpace(line) == "":
+		return errors.New("the command is empty")
+	case f.checks[at] != "":
+		return errors.New("a template has one check; put each after its --template")
+	}
+	f.checks[at] = line
+	return nil
+}
+
+// refusedFile is the error of a check.
+type refusedFile struct{ dest, result, output string }
+
+// Error has the output of the check after the first line.
+func (e *refusedFile) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("the check of the new %s %s\n%s", e.dest, e.result, e.output))
+}
+
+// verify runs the check of a file on a copy of its new contents. env is the environment of the program.
+func (m *renderedFile) verify(text []byte, env []string) error {
+	candidate, err := m.candidate(text)
+	if err != nil {
+		return &refusedFile{m.dest, "couldn't begin", err.Error()}
+	}
+	defer os.Remove(candidate)
+	name := `"$COORD_FILE"` // as a variable, the name needs no escaping
+	if runtime.GOOS == "windows" {
+		name = `"%COORD_FILE%"`
+	}
+	line := strings.ReplaceAll(m.check, "{}", name)
+	if line == m.check {
+		line = strings.TrimSpace(line) + " " + name
+	}
+	var output bytes.Buffer
+	p, err := child.Start(child.Command{
+		Args: child.Shell(line), Env: append(env[:len(env):len(env)], "COORD_FILE="+candidate), Stdout: &output, Stderr: &output,
+		Deadline: time.Now().Add(checkTime),
+	})
+	if err != nil {
+		return &refusedFile{m.dest, "couldn't begin", err.Error()}
+	}
+	r := p.Wait()
+	said := strings.ReplaceAll(output.String(), candidate, m.dest)
+	said = strings.ToValidUTF8(said[max(0, len(said)-maxCheckOutput):], "")
+	switch {
+	case errors.Is(r.Reason, child.ErrTimeOver):
+		return &refusedFile{m.dest, "took longer than a minute", said}
+	case r.Code != 0:
+		return &refusedFile{m.dest, fmt.Sprintf("failed with exit code %d", r.Code), said}
+	}
+	return nil
+}
+
+// candidate writes text to a temporary file, and returns its absolute path. It is next to the destination if possible, so that
+// relative includes work.
+func (m *renderedFile) candidate(text []byte) (string, error) {
+	dest, err := filepath.Abs(m.dest)
+	if err != nil {
+		return "", err
+	}
+	pattern := "." + filepath.Base(dest) + "-*"
+	f, err := os.CreateTemp(filepath.Dir(dest), pattern)
+	if err != nil {
+		f, err = os.CreateTemp("", pattern)
+	}
+	if err != nil {
+		return "", err
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Close()); err != nil {
+		os.Remove(f.Name())
+	}
+	return f.Name(), err
+}
