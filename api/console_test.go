@@ -158,12 +158,15 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 	f.administer(&op.SetRule{Path: "/config/x", ACL: only("shop")}, &op.SetRule{Path: "/config/private", ACL: only("shop")})
 	queries := map[string]string{
 		"children": "name=/locks&from=private", "events": "name=/config/x&since=" + session.Zxid, "rights": "name=/x",
-		"search": "filter=priv", "session": "name=" + session.ID, "find": "filter=priv", "attention": "",
+		"search": "filter=priv", "session": "name=" + session.ID, "find": "filter=priv", "attention": "", "ephemerals": "name=/locks/private",
 	}
 	for name := range view.All(nil) {
 		query, secret := cmp.Or(queries[name], "name=x"), "private"
 		if name == "places" {
 			secret = `"path":"/",`
+		}
+		if name == "ephemerals" {
+			secret = `"sessions":1`
 		}
 		if name == "rights" {
 			secret = "cdrwa"

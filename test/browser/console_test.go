@@ -245,10 +245,13 @@ func TestTree(t *testing.T) {
 	for n := 0; n < 12_000; n += 4000 { // too much for one request, also below the top
 		m.createMany(n, 4000, `"path":"/workers/zoe/job-%05d"`)
 	}
+	m.do("POST", "/locks/%2Fworkers%2Fzoe?ttl=5m", "")
 	p.click("button", "Delete…")
-	p.see("dialog", "This deletes 12,252 nodes")
+	p.see("dialog", "This deletes 12,253 nodes")
+	p.see("dialog .warn", "1 ephemeral node of 1 live session")
+	p.inspect("delete-subtree")
 	p.fill("dialog input", "workers")
-	p.announces("12,252 nodes deleted", func() { p.confirm("Delete") })
+	p.announces("12,253 nodes deleted", func() { p.confirm("Delete") })
 	p.gone("[role=treeitem]", "workers")
 
 	p.fill("#search", "ROLL")
@@ -291,6 +294,12 @@ func TestFiles(t *testing.T) {
 	p.confirm("Apply")
 	p.gone("[role=treeitem]", "old")
 	m.wantData("/copy/logo", "\xff\x00")
+
+	m.set("/copy/a", strings.Repeat("a", 600<<10))
+	m.set("/copy/b", strings.Repeat("b", 600<<10))
+	p.click("button", "YAML")
+	p.see("[role=alert] .warn", "coord import")
+	p.inspect("large-download")
 }
 
 // TestValuesMakeVersions: the tree changes the values of a configuration by commits, and other nodes below /config plainly.

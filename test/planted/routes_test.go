@@ -24,5 +24,11 @@ func init() {
 		{"refusal-not-kept", "the retry of a refused break takes the lock from a later holder", []edit{
 			{"internal/recipe/attempt/attempt.go", `if !Repeats(c) {`, `if true {`},
 		}, "api"},
+		{"fallback-emptied", "a start at an empty cluster overwrites the fallback file", []edit{
+			{"internal/recipe/appconfig/saved.go", `case s.Empty() && err == nil`, `case false && err == nil`},
+		}, "coord/config"},
+		{"import-prunes-recipes", "an import deletes the nodes of a recipe", []edit{
+			{"internal/protocol/treefile/recipes.go", `c.Old != nil && c.New != nil && !c.changesData()`, `c.Old != nil && (c.New == nil || !c.changesData())`},
+		}, "internal/protocol/treefile"},
 	}...)
 }

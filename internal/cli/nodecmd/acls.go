@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
+	"github.com/coord-kv/coord/op"
 )
 
 func newACLs(g *command.Globals) *cobra.Command {
@@ -53,7 +55,7 @@ digest entries; others see x.`,
 }
 
 func setACL(g *command.Globals) *cobra.Command {
-	w, version := &command.WriteFlags{}, int64(-1)
+	w, version, yes := &command.WriteFlags{}, int64(-1), false
 	c := &cobra.Command{
 		Use:   "set PATH ENTRY...",
 		Short: "Replace the access control list of a node",
@@ -70,6 +72,9 @@ func setACL(g *command.Globals) *cobra.Command {
 Permissions are letters of cdrwa, or none: create and delete children, read, write, administer. Keep a for yourself:
 without it, only an administrator can change the list again. The default is world:anyone:cdrwa.
 
+The command warns if the list locks you out, or names an account that doesn't exist (if you may list accounts). At a
+terminal, it then asks for confirmation unless you add -y.
+
 Exit code 4: the condition isn't met.`,
 		Example: "  coord acls set /app/db-url user:shop:r user:ops:cdrwa\n  coord acls set /app/db-url world:anyone:cdrwa",
 		Args: func(c *cobra.Command, args []string) error {
@@ -79,7 +84,7 @@ Exit code 4: the condition isn't met.`,
 			return command.PathArgs(len(args))(c, args)
 		},
 		ValidArgsFunction: g.CompletePath,
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			in := &spec.ACLWrite{NodePath: spec.NodePath{Path: args[0]}, IfVersion: spec.IfVersion{Version: &version}}
 			for _, arg := range args[1:] {
 				e, err := acltext.Parse(arg)
@@ -88,6 +93,15 @@ Exit code 4: the condition isn't met.`,
 				}
 				in.ACL = append(in.ACL, spec.ACLEntry{Scheme: e.Scheme, ID: e.ID, Perms: spec.Perms(e.Perms.String())})
 			}
+			warned, err := warnOfACL(ctx, a, in)
+			if err != nil {
+				return command.Failed(err, "set the ACL of %s", args[0])
+			}
+			if warned && !yes && !command.Confirm(a.IO, fmt.Sprintf("Set the ACL of %s?", args[0])) {
+				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the answer was not yes"}
+			}
+			ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+			defer cancel()
 			res, answer, err := coord.Ask(ctx, a.Client, spec.PutACL, in, w.WriteOptions(a.Cmd).Header())
 			if errors.Is(err, coord.ErrBadVersion) {
 				return &command.Error{
@@ -103,6 +117,44 @@ Exit code 4: the condition isn't met.`,
 		}),
 	}
 	c.Flags().Int64Var(&version, "if-aversion", -1, "write only if the list has this version, which coord stat shows; -1 for any")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask for confirmation")
 	w.AddTo(c, false)
 	return g.WithFlags(c)
+}
+
+// warnOfACL prints a note for each likely mistake in a list. They are no errors: an account may be created later, and a caller may
+// hand a node over.
+func warnOfACL(ctx context.Context, a *command.Invocation, in *spec.ACLWrite) (warned bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	me, _, err := coord.Ask(ctx, a.Client, spec.WhoAmI, &spec.None{})
+	if err != nil {
+		return false, err
+	}
+	var auth []op.Identity
+	for _, id := range me.Identities {
+		auth = append(auth, op.Identity(id))
+	}
+	acl, valid := op.ResolveACL(in.ACL.Entries(), auth)
+	locksOut := valid && !op.Permits(acl, auth, op.Admin)
+	if !locksOut && !slices.ContainsFunc(acl, func(e op.ACL) bool { return e.Scheme == "user" }) {
+		return false, nil // asking for the accounts in vain would be a refusal in the audit log
+	}
+	all, _, err := coord.Ask(ctx, a.Client, spec.ListAccounts, &spec.None{})
+	if err == nil { // otherwise the caller may not list them, or the write fails too
+		for _, e := range acl {
+			if e.Scheme == "user" && !slices.ContainsFunc(all.Accounts, func(x spec.Account) bool { return x.Name == e.ID }) {
+				a.Note("there is no account %q; coord accounts ls lists them", e.ID)
+				warned = true
+			}
+		}
+		// Whoever may list accounts is an administrator, unless there are no rules.
+		if rules, _, err := coord.Ask(ctx, a.Client, spec.ListRules, &spec.None{}); err == nil && len(rules.Rules) > 0 {
+			locksOut = false
+		}
+	}
+	if locksOut {
+		a.Note("the list takes the permission a (administer) from you; changing it again may need an administrator, or admin.sock on a member's machine")
+	}
+	return warned || locksOut, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // importFlags are the flags of coord import.
-type importFlags struct{ dryRun, prune, yes bool }
+type importFlags struct{ dryRun, prune, yes, force bool }
 
 func newImport(g *command.Globals) *cobra.Command {
 	o := &importFlags{}
@@ -34,7 +34,11 @@ and quotas are reset. Ephemeral nodes always stay.
 The changes are one transaction. Above the limits of one (see coord limits), they are applied in steps, and the command
 prints a note: others can see the file partly applied. If it fails then, run it again.
 
-Exit code 2: the file is wrong, and nothing was changed. 4: another client has changed a node since it was compared.`,
+A configuration, queue, lock, counter or other recipe that exists can get only another access control list or quota.
+For more, use the commands of the recipe.
+
+Exit code 2: the file is wrong or would bypass a recipe, and nothing was changed. 4: another client has changed a node
+since it was compared.`,
 		Example: "  coord import /app app.yaml --dry-run\n  coord import /app app.yaml --prune -y\n  coord export /app | coord import /copy -",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 {
@@ -47,6 +51,7 @@ Exit code 2: the file is wrong, and nothing was changed. 4: another client has c
 	}
 	c.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only show the difference")
 	c.Flags().BoolVar(&o.prune, "prune", false, "delete or reset what the file doesn't mention")
+	c.Flags().BoolVar(&o.force, "force", false, "also change the nodes of recipes, which can break them")
 	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "don't ask for confirmation")
 	return g.WithFlags(c)
 }
@@ -58,6 +63,9 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 		return err
 	}
 	if err := showPlan(a, plan); err != nil {
+		return err
+	}
+	if err := o.checkRecipes(ctx, a, root, plan); err != nil {
 		return err
 	}
 	steps, changes := plan.Steps(), phrase.Plural(len(plan.Changes), "change")
@@ -129,6 +137,33 @@ func (o *importFlags) plan(ctx context.Context, a *command.Invocation, root, nam
 	return plan, nil
 }
 
+// checkRecipes refuses a plan that bypasses a recipe. With --force or --dry-run, it only prints a note.
+func (o *importFlags) checkRecipes(ctx context.Context, a *command.Invocation, root string, plan *treefile.Plan) error {
+	r := &subtreeReader{a: a}
+	err := plan.CheckRecipes(func(path string) (bool, error) {
+		res, err := r.read(ctx, &op.Exists{Path: path}, op.Eventual)
+		if errors.Is(err, coord.ErrDenied) {
+			return false, nil // the caller can't use such a recipe either
+		}
+		return err == nil && res.Stat != nil, err
+	})
+	switch bypass, ok := errors.AsType[*treefile.RecipeError](err); {
+	case err == nil:
+	case !ok:
+		return command.Failed(err, "read %s", root)
+	case o.force:
+		a.Note("%v, which this import bypasses (--force)", err)
+	case o.dryRun:
+		a.Note("%v, so the import would be refused; use %s", err, bypass.Instead)
+	default:
+		return &command.Error{
+			Code: command.ExitUsage, Err: fmt.Errorf("couldn't import %s", root),
+			Why: fmt.Sprintf("%v, which an import would bypass; nothing was changed", err), Next: "use " + bypass.Instead,
+		}
+	}
+	return nil
+}
+
 // notImported returns the error for a step that failed after others were done.
 func notImported(a *command.Invocation, root string, err error, done, steps int) error {
 	out, _ := errors.AsType[*command.Error](command.Failed(err, "import %s", root))
@@ -156,7 +191,7 @@ func showPlan(a *command.Invocation, plan *treefile.Plan) error {
 		Verb    string   `json:"change"`
 		Details []string `json:"details,omitempty"`
 	}
-	changes := []change{}
+	changes := make([]change, 0, len(plan.Changes))
 	for _, c := range plan.Changes {
 		changes = append(changes, change{c.Path, c.Verb(), c.Details()})
 	}

@@ -1,6 +1,7 @@
 package treefile
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -19,7 +20,10 @@ import (
 const MaxBytes = 256 << 20
 
 // File is a file that was read.
-type File struct{ entries []*entry }
+type File struct {
+	entries []*entry
+	bytes   int
+}
 
 // entry is what a file says about one node. A nil or false field is absent.
 type entry struct {
@@ -48,7 +52,7 @@ func Parse(name string, raw []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, f := &parser{budget: min(MaxBytes, aliasBytes+4*len(text))}, &File{}
+	p, f := &parser{budget: min(MaxBytes, aliasBytes+4*len(text))}, &File{bytes: len(text)}
 	err = p.mapping(root, "the file must be a mapping of paths to nodes", func(key, value *yaml.Node) error {
 		e, err := p.entry(key, value)
 		f.entries = append(f.entries, e)
@@ -102,6 +106,9 @@ func (p *parser) mapping(n *yaml.Node, must string, f func(key, value *yaml.Node
 			return errorAt(key.Line, "duplicate key %.200q; it is also in line %d", key.Value, lines[key.Value])
 		}
 		lines[key.Value] = key.Line
+		if text := lostValue(key, n.Content[i+1]); text != "" {
+			return errorAt(key.Line, "%.64q is a comment, so %.200q has no value; put it in quotes, or write null before it", text, key.Value)
+		}
 		value, err := p.resolve(n.Content[i+1])
 		if err == nil {
 			err = f(key, value)
@@ -111,6 +118,15 @@ func (p *parser) mapping(n *yaml.Node, must string, f func(key, value *yaml.Node
 		}
 	}
 	return nil
+}
+
+// lostValue returns a comment that stands in the place of a value and looks like one, as in color: #ff0000.
+func lostValue(key, value *yaml.Node) string {
+	comment := cmp.Or(key.LineComment, value.LineComment)
+	if value.Kind != yaml.ScalarNode || value.ShortTag() != "!!null" || value.Value != "" || len(comment) < 2 || strings.ContainsAny(comment[1:2], " \t") {
+		return ""
+	}
+	return comment
 }
 
 func (p *parser) entry(key, value *yaml.Node) (*entry, error) {

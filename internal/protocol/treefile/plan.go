@@ -65,6 +65,10 @@ func (f *File) Size(root string) (nodes, pathBytes int) {
 // byPath returns the entries, and implied ones for root and for the parents that the file leaves out.
 func (f *File) byPath(root string, limits op.Limits) (map[string]*entry, error) {
 	want := map[string]*entry{root: {line: 1, implied: true}}
+	// Each node costs about 800 bytes of memory, and a path implies one for every two of its bytes. A file that names all its nodes
+	// needs ten times as much text.
+	allowed := 100_000 + f.bytes/20
+	left := allowed
 	for _, e := range f.entries {
 		path := absolute(root, e.name)
 		switch {
@@ -76,8 +80,16 @@ func (f *File) byPath(root string, limits op.Limits) (map[string]*entry, error) 
 			return nil, errorAt(e.line, "the ACL has %d entries; the limit acl_entries is %d", len(e.acl), limits.ACLEntries)
 		}
 		want[path] = e
+		var parent *entry
 		for dir := op.Parent(path); path != root && want[dir] == nil; dir = op.Parent(dir) {
-			want[dir] = &entry{line: e.line, implied: true}
+			if parent == nil {
+				parent = &entry{line: e.line, implied: true}
+			}
+			want[dir] = parent
+			left--
+		}
+		if left < 0 {
+			return nil, errorAt(e.line, "the paths up to here imply more than %d parents; name each before its children, or split the file", allowed)
 		}
 	}
 	return want, nil

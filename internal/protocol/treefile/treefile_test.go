@@ -344,3 +344,48 @@ func TestDetails(t *testing.T) {
 		}
 	}
 }
+
+// TestRecipes: a file changes only ACLs and quotas of a recipe that exists.
+func TestRecipes(t *testing.T) {
+	c := newCluster(t)
+	c.load("/", "{config/app/.history/1: a, config/app/k: a, config/topics/t: a, queues/q/items/50-1: a, queues/plain: a, "+
+		"history/locks/l/t-1: a, locks/plain/x: a, counters/c: 5, fences/f: 5, historyx/locks/l: a}", false)
+	for text, want := range map[string]string{
+		"config/app/k: b": "the configuration app", "config/app: b": "the configuration app", "queues/q/items/50-0: a": "the queue q",
+		"locks/l/min-hold: a": "the lock l", "history/locks/l/t-1: b": "the lock l", "counters/c: 4": "the counter c",
+		"fences/f: 4": "the fence register f", "PRUNE": "the queue q", "queues/copy/claims/due-1: a": "the queue copy",
+		"config/app/k: {acl: 'user:a:r', quota: {hard_count: 5}}": "", "config/topics/t: b": "", "queues/plain: b": "", "locks/plain/x: b": "",
+		"queues/copy/items/50-1: a": "", "counters/new: 1": "", "historyx/locks/l: b": "", "history/counters/c: a": "",
+	} {
+		p, err := c.plan("/", strings.Replace(text, "PRUNE", "queues/plain: a", 1), text == "PRUNE")
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = p.CheckRecipes(func(path string) (bool, error) { _, ok := c.m.View().Usage(path); return ok, nil })
+		if e, _ := errors.AsType[*RecipeError](err); (err == nil) != (want == "") || e != nil && e.Recipe != want {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestValueAsComment(t *testing.T) {
+	for text, refused := range map[string]bool{
+		"color: #ff0000": true, "color: #ff0000\nb: 1": true, "a: 1\ncolor:\n  data: #ff0000\n  kind: container": true, "a: {}\r\nb: #x\r\n": true,
+		"a: # none": false, "a: null #x": false, "a: 1 #x": false, "a: #x\n  data: 1": false, "a:\n#x\nb:": false, "a: '#ff0000'": false,
+	} {
+		if _, err := Parse("", []byte(text)); (err != nil) != refused || refused && !strings.Contains(err.Error(), "is a comment") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+// TestImpliedParents: a small file can't stand for a million nodes.
+func TestImpliedParents(t *testing.T) {
+	var text strings.Builder
+	for i := range 500 {
+		fmt.Fprintf(&text, "n%d%s:\n", i, strings.Repeat("/a", 250))
+	}
+	if _, err := newCluster(t).plan("/x", text.String(), false); err == nil || !strings.Contains(err.Error(), "split the file") {
+		t.Error(err)
+	}
+}

@@ -44,6 +44,28 @@ func children(_ context.Context, x handler.Request, q *Query) (any, error) {
 	return out, err
 }
 
+// ephemerals counts the ephemeral nodes in a subtree that the caller may read, and their sessions.
+func ephemerals(_ context.Context, x handler.Request, q *Query) (any, error) {
+	var out struct {
+		Nodes    int `json:"nodes"`
+		Sessions int `json:"sessions"`
+	}
+	v := x.State()
+	if err := v.Read(&op.Get{Path: q.Name}, x.Auth()).Err; err != nil {
+		return nil, err
+	}
+	for s := range v.Sessions(0) {
+		before := out.Nodes
+		for path := range s.Ephemerals() {
+			if op.Within(path, q.Name) && v.May(path, x.Auth(), op.Read) {
+				out.Nodes++
+			}
+		}
+		out.Sessions += min(1, out.Nodes-before)
+	}
+	return out, nil
+}
+
 // rights shows what the caller may do at a path. It reveals no more than trying would.
 func rights(_ context.Context, x handler.Request, q *Query) (any, error) {
 	if err := op.CheckPath(q.Name); err != nil {

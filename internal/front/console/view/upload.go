@@ -1,18 +1,14 @@
 package view
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
-	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -67,9 +63,12 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(plan.Changes, func(c treefile.Change) bool { return bypassesHistory(x, &c) }); i >= 0 {
-		return nil, op.Errorf(op.BadRequest, "%.200s belongs to a configuration, and an upload makes no version; nothing was changed. "+
-			"Edit its values here, or use coord config set APP -f FILE", plan.Changes[i].Path)
+	err = plan.CheckRecipes(func(path string) (bool, error) {
+		_, exists := x.State().Usage(path)
+		return exists && x.State().Access().Allows(path, x.Auth(), op.Read), nil
+	})
+	if bypass, ok := errors.AsType[*treefile.RecipeError](err); ok {
+		return nil, op.Errorf(op.BadRequest, "%v, which an upload would bypass; nothing was changed. Use %s", bypass, bypass.Instead)
 	}
 	out, steps := newDifference(plan), plan.Steps()
 	out.Steps = len(steps)
@@ -116,18 +115,6 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 		err = op.Errorf(op.BadRequest, "%.200s: %v", in.File, err)
 	}
 	return plan, err
-}
-
-// bypassesHistory reports whether c changes more than an ACL or a quota of an application that has a history. That includes
-// the history itself, and the application's node: an older copy of it would make a version number count twice.
-func bypassesHistory(x handler.Request, c *treefile.Change) bool {
-	below, ok := strings.CutPrefix(c.Path, appconfig.Dir+"/")
-	if !ok || c.Old != nil && c.New != nil && bytes.Equal(c.Old.Data, c.New.Data) {
-		return false
-	}
-	app, _, _ := strings.Cut(below, "/")
-	_, versioned := x.State().Usage(op.Join(appconfig.Dir, app) + "/.history")
-	return versioned
 }
 
 func newDifference(plan *treefile.Plan) *Difference {

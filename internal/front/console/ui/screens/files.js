@@ -20,15 +20,17 @@ export function saveFile(path, extension, content) {
 
 /**
  * The page's socket carries only whole answers, and an export is a stream of any size.
- * @type {(path: string, format: string) => Promise<Problem | undefined>}
+ * @type {(path: string, format: string) => Promise<{problem?: Problem, large?: boolean}>}
  */
 async function download(path, format) {
   try {
     const answer = await fetch(location.origin + prefix + exportURL(path, format), { headers: authorization.value ? { Authorization: authorization.value } : {} })
-    if (!answer.ok) return await answer.json()
-    saveFile(path, '.' + format, await answer.blob())
+    if (!answer.ok) return { problem: await answer.json() }
+    const file = await answer.blob()
+    saveFile(path, '.' + format, file)
+    return { large: file.size > maxUpload }
   } catch {
-    return failure(0, 'not_connected', 'the download has broken off, and nothing was saved').problem
+    return failure(0, 'not_connected', 'the download has broken off, and nothing was saved')
   }
 }
 
@@ -84,16 +86,17 @@ export function upload(path = '') {
 }
 
 export function Files({ path = '' }) {
-  const [{ busy, problem }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem}} */ ({}))
+  const [{ busy, problem, large }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem, large?: boolean}} */ ({}))
   useCommands({ title: 'Download the subtree', url: exportURL(path, 'yaml'), coord: ['export', path] })
   async function get(format = '') {
     setState({ busy: true })
-    setState({ problem: await download(path, format) })
+    setState(await download(path, format))
   }
   return html`
     <div class="tools" role="group" aria-label="The subtree as a file">
       ${['YAML', 'JSON'].map(f => html`<button class="btn" aria-label="Download as ${f}" disabled=${busy} onClick=${() => get(f.toLowerCase())}>↓ ${f}</button>`)}
       <${Action} onClick=${() => upload(path)}>Upload…<//>
     </div>
-    <div role="alert">${problem && html`<${Failure} problem=${problem} />`}</div>`
+    <div role="alert">${problem && html`<${Failure} problem=${problem} />`}
+      ${large && html`<p class="note warn">The file is larger than 1 MiB, so the console can’t upload it. To apply it, use <code>coord import</code>.</p>`}</div>`
 }

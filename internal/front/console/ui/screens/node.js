@@ -4,7 +4,7 @@ import { golang, useCommands } from '../commands.js'
 import { asHex, asJSON, asYAML, bytesOf, tokensOf } from '../data.js'
 import { ask, Head } from '../dialogs.js'
 import { count, date, plural, size } from '../format.js'
-import { eventual, nodeURL, useLive } from '../live.js'
+import { eventual, nodeURL, useLive, view } from '../live.js'
 import { Action, Age, Choice, Facts, Missing, Section, SessionLink } from '../parts.js'
 import { places, Places, waysFrom } from '../places.js'
 import { go, href } from '../route.js'
@@ -56,10 +56,14 @@ async function remove(app, node) {
   }
   /** @type {{nodes: number, bytes: number} | undefined} */
   const usage = stat.num_children ? (await send({ url: eventual(nodeURL(path)) + '&quota' })).data : undefined
+  /** @type {{nodes: number, sessions: number} | undefined} */
+  const live = stat.num_children || stat.ephemeral_owner ? (await send({ url: view('ephemerals', { name: path }) })).data : undefined
+  const held = !!live?.nodes && html`<p class="note warn">It deletes ${plural(live.nodes, 'ephemeral node')} of ${plural(live.sessions, 'live session')}.
+    Clients lose the locks, leaderships and registrations that these stand for.</p>`
   const steps = usage && usage.nodes > 10_000 && 'That can take several steps, so others may see the subtree partly deleted. '
   ask({
     ...question, done: answer => (answer.deleted > 1 ? `${plural(answer.deleted, 'node')} deleted` : 'Node deleted'),
-    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}This can’t be undone.`,
+    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}This can’t be undone.${held}`,
     command: deleting(node), run: (command, progress) => prune(command, node, usage?.nodes ?? 0, progress),
   })
 }
