@@ -6,6 +6,11 @@ import (
 	"math"
 )
 
+const (
+	clearLead = 1.25  // the smallest lead that the noise of a shared machine doesn't explain
+	noLead    = 0.995 // the smallest that is shown as 1.00
+)
+
 // plot draws how many times better than the best peer coord is, for each row that has a peer.
 func (r *report) plot() []byte {
 	const (

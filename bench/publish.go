@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 )
 
@@ -17,8 +16,9 @@ func (r *report) files(root string) (map[string][]byte, error) {
 	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
 	for name, blocks := range map[string][]func(io.Writer){
 		"docs/sizing.md":      {r.writeNodeMemory},
-		"README.md":           {r.writeHeadline},
-		"docs/performance.md": {results, r.writeCPU, r.writeSecurity, r.writePort},
+		"README.md":           {r.writer(headline)},
+		"docs/performance.md": {r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writeCPU},
+		"bench/README.md":     {results, r.writeSecurity, r.writePort},
 	} {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)
@@ -60,68 +60,12 @@ func (r *report) publish(root string) error {
 	return nil
 }
 
-const (
-	clearLead = 1.25  // the smallest lead that the noise of a shared machine doesn't explain
-	noLead    = 0.995 // the smallest that is shown as 1.00
-)
-
-// writeHeadline names the main figures, and every row in which coord has no clear lead.
-func (r *report) writeHeadline(out io.Writer) {
-	var rates, level, behind []string
-	for _, h := range []struct{ what, words string }{
-		{"read 64x1", "single reads"}, {"read 64x16", "pipelined reads"}, {"set 64x1", "single writes"}, {"set 64x16", "pipelined writes"},
-	} {
-		if peer, factor := r.row(h.what).lead(); peer != "" {
-			rates = append(rates, fmt.Sprintf("%.1f times %s's %s", factor, title(peer), h.words))
-		}
-	}
-	if len(rates) > 0 {
-		fmt.Fprintf(out, "With 64 clients on %d shared cores, one member serves %s.\n", runtime.NumCPU(), list(rates))
-	}
-	for _, h := range []struct{ what, words string }{{medianGap, "process is killed"}, {medianFrozenGap, "machine freezes"}} {
-		gap := r.row(h.what)
-		if peer, _ := gap.lead(); peer != "" {
-			fmt.Fprintf(out, "When the leader's %s, writes pause for %s ms, against %s ms with %s.\n",
-				h.words, number(gap.values["coord"]), number(gap.values[peer]), title(peer))
-		}
-	}
-	for _, x := range r.rows {
-		peer, factor := x.lead()
-		switch text := fmt.Sprintf("%q (%.2f × %s)", x.what, factor, title(peer)); {
-		case peer == "" || factor >= clearLead:
-		case factor < noLead:
-			behind = append(behind, text)
-		default:
-			level = append(level, text)
-		}
-	}
-	switch {
-	case len(level) > 0 && len(behind) > 0:
-		fmt.Fprintf(out, "coord is about level with the best peer in %s, and behind it in %s.\n", list(level), list(behind))
-	case len(level) > 0:
-		fmt.Fprintf(out, "coord is about level with the best peer in %s.\n", list(level))
-	case len(behind) > 0:
-		fmt.Fprintf(out, "coord is behind the best peer in %s.\n", list(behind))
-	}
-	if len(r.failures) > 0 {
-		fmt.Fprintln(out, "Parts of this run failed, so these figures are incomplete.")
-	}
-}
-
-func list(items []string) string {
-	last := len(items) - 1
-	if last == 0 {
-		return items[0]
-	}
-	return strings.Join(items[:last], ", ") + " and " + items[last]
-}
-
 // writeNodeMemory writes the resident memory of coord's large tree, for each node.
 func (r *report) writeNodeMemory(out io.Writer) {
 	t := newTable(true, "bytes for each of a million nodes with 100 bytes", "")
 	t.out = out
 	for _, what := range []string{"memory at rest", "memory, just written", "memory under sets"} {
-		if mib, ok := r.row("1,000,000 nodes: " + what).values["coord"]; ok {
+		if mib, ok := r.row(million + what).values["coord"]; ok {
 			t.row(what, number(mib*(1<<20)/1e6))
 		}
 	}

@@ -19,6 +19,7 @@ func newRoot(t *testing.T) string {
 		t.Fatal(err)
 	}
 	if err := errors.Join(os.Mkdir(filepath.Join(root, "bench"), 0o700),
+		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 3)), 0o600),
 		os.WriteFile(filepath.Join(root, "docs/sizing.md"), []byte(beginMark+"outdated"+endMark), 0o600),
 	); err != nil {
 		t.Fatal(err)
@@ -55,19 +56,17 @@ func TestPublish(t *testing.T) {
 	if err := r.publish(root); err != nil {
 		t.Fatal(err)
 	}
-	contains(t, root, "docs/performance.md", "etcd 3. A machine.",
+	contains(t, root, "bench/README.md", "etcd 3. A machine.",
 		`| set 64x1 | 1/s | 30,000 | 20,000 | 10,000 | 90,000 | ZooKeeper | 1.50 × |
 | leader killed: median gap | ms | 30 | 20 | 10 |  | etcd | 0.33 × |
 | this & that | ms | 10 |  | 11 |  | etcd | 1.10 × |
 | no peer | ms | 1 |  |  |  |  |  |
 
 `+endMark+" kept",
-		"| a write | 9.98 | 15 | 30 |",
 		"---|\n| set 64x1 | 1/s | 25,000 | 20,000 | 1.25 × | 30,000 |\n\n"+endMark,
 		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |\n\n"+endMark+" kept")
-	contains(t, root, "README.md", "before\n"+beginMark, "serves 1.5 times ZooKeeper's single writes.", "30 ms, against 10 ms with etcd.",
-		`coord is about level with the best peer in "this & that" (1.10 × etcd), and behind it in "leader killed: median gap" (0.33 × etcd).`+
-			"\n\n"+endMark+"\nafter\n")
+	contains(t, root, "docs/performance.md", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |")
+	contains(t, root, "README.md", "before\n"+beginMark, "| reads a second | – | – | – |", "is killed | 30 ms | 20 ms | 10 ms |", endMark+"\nafter\n")
 	var plot struct {
 		Texts []string `xml:"text"`
 	}
@@ -89,7 +88,7 @@ func TestPublishInParts(t *testing.T) {
 		if err := r.publish(root); err != nil {
 			t.Fatal(err)
 		}
-		return string(contains(t, root, "docs/performance.md"))
+		return string(contains(t, root, "bench/README.md"))
 	}
 	const rest = "1,000,000 nodes: memory at rest"
 	run("A with 1 sync", "a million nodes", map[string]float64{rest: 1, "given up": 2})
@@ -113,6 +112,6 @@ func TestFailureKeepsOtherResults(t *testing.T) {
 	if err := b.measure([]func(*bench) error{measure("first"), broken, measure("second"), broken}); err == nil {
 		t.Error("the run didn't fail")
 	}
-	contains(t, b.root, "docs/performance.md", "| first |", "| second |", "Failed: broken")
+	contains(t, b.root, "bench/README.md", "| first |", "| second |", "Failed: broken")
 	contains(t, b.root, "README.md", "Parts of this run failed")
 }

@@ -43,7 +43,7 @@ bottleneck. The figures of the disk come from the metrics of one member, so name
 The nodes are below /coord-bench, and are deleted at the end. The
 results include the cluster, the network and this program, which share the CPUs if they run on one machine.
 Compare only results of the same setup. The comparison with other services is a separate program in the
-source: see docs/performance.md.`,
+source: see bench/README.md.`,
 		Example: "  coord bench write\n  coord bench read --consistency eventual",
 	})
 	c.AddCommand(
