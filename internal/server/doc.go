@@ -9,6 +9,17 @@
 // hands over its leadership; requests in progress are finished; the member stops. A member that reaches no majority
 // doesn't wait for the requests.
 //
+// The long-lived goroutines of a member are:
+//   - the loop that drives the core, and jobs that write a checkpoint (one at a time) or send a snapshot (one for each receiver)
+//   - for each other member, one that watches the link, a writer and a reader for each outgoing stream, and a reader for each
+//     incoming one. On an idle stream without TLS, the sender of a short frame writes it itself
+//   - one for each HTTP connection, and a reader for each WebSocket or ZooKeeper connection that isn't idle. On Linux, a poller
+//     (internal/base/socket) watches the idle ones without TLS
+//   - those of frontend.Senders, each of which sends for many connections in turn
+//   - one for each lock, candidacy or registration that was requested over WebSocket, while it waits or is held
+//   - for each of these two ports, one that checks timeouts; for ZooKeeper's, also one that turns events into notifications
+//   - one that paces the garbage collector, and one that writes to standard error while lines wait
+//
 // Below it:
 //
 //	config   the table of a member's options, from which flags, variables, file keys and their page are made

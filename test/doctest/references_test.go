@@ -18,7 +18,7 @@ var docs = []string{"docs/*.md", "docs/internals/*.md", "docs/adr/*.md"}
 // TestReferences: the files, headings and tests that a page refers to exist.
 func TestReferences(t *testing.T) {
 	tests := testNames(t)
-	for _, page := range append(pages(t, docs...), pages(t, "*.md")...) {
+	for _, page := range append(pages(t, docs...), pages(t, "*.md", "bench/*.md", "test/*/*.md")...) {
 		text := readPage(t, page)
 		for _, m := range regexp.MustCompile(`\]\(([^)\s]+)\)`).FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(m[1], "://") && !resolves(t, page, m[1]) {

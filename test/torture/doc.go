@@ -1,5 +1,5 @@
 // Command torture tries to break a real cluster, and judges what its clients saw with the checkers of test/check.
-// docs/internals/testing.md explains how to use it.
+// README.md explains how to use it.
 //
 // A run consists of rounds, so that its memory doesn't grow. A round starts a new cluster and its clients (round.go, work.go),
 // injects a few faults (faults.go, slow.go), and leaves a record: all calls with their results, and the committed log as it appears

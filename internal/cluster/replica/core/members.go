@@ -18,6 +18,14 @@ import (
 // A change is alone in the uncommitted log. The leader applies all earlier entries first, because one of them may
 // cancel the plan. No leader proposes anything after a change until it is committed: otherwise a removed member could
 // have the longest log, and refuse its vote to members that still need it.
+//
+// Further rules, here and in the packages member and storage, each prevent one fault:
+//   - The commit index is synced before a change is applied, or a restarted member could wait for the vote of a removed one.
+//   - A member is told to stop only after a majority has applied its removal, because the others may still need its vote.
+//   - At a start, all changes in the log but the last count as committed, or a power failure could lead to two leaders.
+//   - A new member starts with the initial configuration, because it couldn't replay the log otherwise.
+//   - A new member receives only a checkpoint that lists it, because Raft would ignore any other.
+//   - The network decides who is a member, not the local configuration: a member that was away would refuse the new leader.
 type membership struct {
 	c          *Core
 	due        bool   // this leader has a change to propose when all entries are applied
