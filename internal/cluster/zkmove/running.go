@@ -1,0 +1,86 @@
+package zkmove
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Runs reports whether a server runs on the directories. It sees the processes of Linux that this user may inspect.
+func (d Dirs) Runs() (bool, error) { return d.process() != "", nil }
+
+// process describes the server that runs on the directories, or returns "".
+//
+// ZooKeeper locks no file. An open log alone would miss a server that has had no write since its start, and the command line alone
+// a server within another program, such as Solr. Both also show a server that is suspended, or has no quorum.
+func (d Dirs) process() string {
+	entries, _ := os.ReadDir("/proc")
+	var java []string
+	for _, e := range entries {
+		if _, err := strconv.Atoi(e.Name()); err != nil {
+			continue
+		}
+		raw, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline"))
+		if d.startedBy(e.Name(), strings.Split(string(raw), "\x00")) {
+			return fmt.Sprintf("process %s is a ZooKeeper server with this dataDir", e.Name())
+		}
+		if strings.Contains(string(raw), "java") {
+			java = append(java, e.Name())
+		}
+	}
+	for _, pid := range java {
+		if log := d.openLog(pid); log != "" {
+			return fmt.Sprintf("process %s has %s open", pid, log)
+		}
+	}
+	return ""
+}
+
+// startedBy reports whether a process with these arguments is a server on the directories.
+func (d Dirs) startedBy(pid string, args []string) bool {
+	main := slices.IndexFunc(args, func(arg string) bool {
+		return arg == "org.apache.zookeeper.server.quorum.QuorumPeerMain" || arg == "org.apache.zookeeper.server.ZooKeeperServerMain"
+	})
+	if main < 0 || main+2 >= len(args) { // the last one is empty
+		return false
+	}
+	data := args[main+2] // after a port
+	if data == "" {
+		config, _ := os.ReadFile(pathIn(pid, args[main+1]))
+		data = properties(strings.ReplaceAll(string(config), "\r", ""))["dataDir"]
+	}
+	return data != "" && sameFile(pathIn(pid, data)+"/"+versionDir, d.Snapshots)
+}
+
+// pathIn returns a path to the file that a process, which may be in a container, has under this name.
+func pathIn(pid, name string) string {
+	base := "/proc/" + pid + "/cwd/"
+	if filepath.IsAbs(name) {
+		base = "/proc/" + pid + "/root"
+	}
+	if _, err := os.Stat(base); err != nil { // another user's
+		return name
+	}
+	return base + name
+}
+
+// openLog returns the name of a log in the directories that a process has open for writing, or "".
+func (d Dirs) openLog(pid string) string {
+	dir := filepath.Join("/proc", pid, "fd")
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		link := filepath.Join(dir, e.Name())
+		target, _ := os.Readlink(link)
+		name := filepath.Base(target)
+		if !strings.HasPrefix(name, "log.") || !sameFile(link, filepath.Join(d.Logs, name)) {
+			continue
+		}
+		if info, err := os.Lstat(link); err == nil && info.Mode()&0o200 != 0 { // the link has the mode of the descriptor
+			return name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,55 @@
+package zkmove
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+const quorumPeerMain = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+
+// fakeJava starts a process that looks like a JVM with these arguments, and returns a function that ends it.
+func fakeJava(t *testing.T, dir string, open *os.File, args ...string) (stop func()) {
+	cmd := &exec.Cmd{Path: "/bin/sh", Args: append([]string{"java", "-c", "echo; read line"}, args...), Dir: dir, ExtraFiles: []*os.File{open}}
+	in, out := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
+	must(0, cmd.Start())
+	must(out.Read(make([]byte, 1)))
+	stop = func() {
+		in.Close()
+		cmd.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+func TestRuns(t *testing.T) {
+	s, other := newSample(t), newSample(t)
+	data := filepath.Dir(s.Snapshots)
+	must(0, os.WriteFile(filepath.Join(data, "zoo.cfg"), []byte("dataDir="+data+"\r\n"), 0o600))
+	must(0, os.WriteFile(filepath.Join(data, "relative.cfg"), []byte("dataDir=.\n"), 0o600))
+	written, read := must(os.OpenFile(s.path(newestLog), os.O_WRONLY, 0)), must(os.Open(s.path(newestLog)))
+	defer written.Close()
+	defer read.Close()
+	for name, c := range map[string]struct {
+		open *os.File
+		args []string
+		runs bool
+	}{
+		"without an open log":    {nil, []string{quorumPeerMain, filepath.Join(data, "zoo.cfg")}, true},
+		"with relative paths":    {nil, []string{quorumPeerMain, "relative.cfg"}, true},
+		"without a zoo.cfg":      {nil, []string{"org.apache.zookeeper.server.ZooKeeperServerMain", "2181", data}, true},
+		"within another program": {written, []string{"Solr"}, true},
+		"a reader of the log":    {read, []string{"TxnLogToolkit", "zoo.cfg"}, false},
+		"without arguments":      {nil, []string{quorumPeerMain}, false},
+	} {
+		stop := fakeJava(t, data, c.open, c.args...)
+		if must(s.Runs()) != c.runs || must(other.Runs()) {
+			t.Errorf("%s: %q, and on other directories %q", name, s.process(), other.process())
+		}
+		stop()
+		if must(s.Runs()) {
+			t.Errorf("%s: after the end, %s", name, s.process())
+		}
+	}
+}
