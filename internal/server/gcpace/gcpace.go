@@ -14,7 +14,7 @@
 //
 // The rate is measured ten times per second while it is high enough to matter, and otherwise after each collection.
 //
-// Only the main package should use it, because Run changes a setting of the whole process.
+// Only internal/server uses it, because Run changes a setting of the whole process.
 package gcpace
 
 import (
