@@ -37,6 +37,9 @@ func valuesToSet(a *command.Invocation, args []string, file string) (map[string]
 		}
 	case file != "" && len(args) == 1 && single:
 		text, err := a.File(file, command.MaxValue)
+		if err == nil && len(text) == 0 {
+			err = emptyInput(a)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -46,6 +49,9 @@ func valuesToSet(a *command.Invocation, args []string, file string) (map[string]
 		return nil, command.UsageError(a.Cmd, errors.New("-f takes the place of values; with one KEY, the file is its value"))
 	case single && len(args) == 2:
 		text, err := a.Data(args)
+		if err == nil && len(text) == 0 && args[1] == "-" {
+			err = emptyInput(a)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -66,6 +72,11 @@ func valuesToSet(a *command.Invocation, args []string, file string) (map[string]
 		}
 	}
 	return values, checkValues(a, values)
+}
+
+// emptyInput refuses a value that is most likely the output of a program that has failed.
+func emptyInput(a *command.Invocation) error {
+	return command.UsageError(a.Cmd, errors.New("the input is empty, so nothing was changed; KEY= sets an empty value"))
 }
 
 func checkValues(a *command.Invocation, values map[string]*string) error {
