@@ -13,7 +13,7 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// errStopped is the answer to requests after the loop has ended.
+// errStopped is the response to requests after the loop has ended.
 var errStopped = op.Errorf(op.Draining, "this member is stopping; ask another one")
 
 func (r *Replica) refusal() *op.Error {
@@ -39,6 +39,7 @@ func (r *Replica) notInTime() *op.Error {
 // Do proposes a request and waits until this member has applied it. If ctx ends first, the outcome of the error is
 // refused if the request was certainly not executed, otherwise unknown.
 func (r *Replica) Do(ctx context.Context, req *op.Request) *op.Result {
+	// With a buffer, because the core must not block on a caller that has left.
 	ch := make(chan *op.Result, 1)
 	until := uint64(0)
 	if end, known := deadline.Deadline(ctx); known {
@@ -64,6 +65,7 @@ func (r *Replica) abandon(k *Call, ch chan *op.Result) *op.Result {
 	if k.Abandon() {
 		return &op.Result{Err: r.notInTime()}
 	}
+	// The result may have arrived together with the deadline.
 	select {
 	case res := <-ch:
 		return res
@@ -86,9 +88,11 @@ func encoded(req *op.Request) []byte {
 		*free = make([]byte, 0, slabBytes)
 	}
 	b := req.AppendBody(*free)
+	// Otherwise the body didn't fit, and append has given it an array of its own.
 	if len(b) <= cap(*free) {
 		*free = b[len(b):]
 	}
+	// An append to the body must not overwrite the next one in the slab.
 	return slices.Clip(b)
 }
 
@@ -164,6 +168,7 @@ func (r *Replica) KeepAlive(ctx context.Context, id op.SessionID) (time.Duration
 	}
 	ch := make(chan answer, 1)
 	r.KeepAliveLater(id, func(err error) {
+		// After a confirmation, the second callback sends the result.
 		if err != nil {
 			ch <- answer{0, err}
 		}

@@ -10,8 +10,8 @@
 //   - A request that isn't refused is answered only after a majority has stored its entry and this member has applied
 //     it. Its client can therefore read its own write here without sending a zxid.
 //   - An entry counts towards a commit only after it is durable on this member. A committed one may be applied before.
-//   - Events are published before the view that contains them, and the view before any reply.
-//   - A change of leader delays requests but loses no replies: a request is sent again as soon as this member knows
+//   - Events are published before the view that contains them, and the view before any response.
+//   - A change of leader delays requests but loses no responses: a request is sent again as soon as this member knows
 //     that it is in no log. Its outcome is unknown only if the client stops waiting, this member stops, or a snapshot
 //     replaces the entries that would tell.
 //   - A request is proposed only while its client waits. It is never sent again after the client has given up.

@@ -78,7 +78,7 @@ func (d *driver) gather() {
 	}
 }
 
-// count records the number of inputs of an iteration. A single client can cause two: the answers of two followers.
+// count records the number of inputs of an iteration. A single client can cause two: the responses of two followers.
 func (d *driver) count(inputs int) {
 	if inputs > 2 {
 		d.quiet.Store(0)
@@ -100,6 +100,7 @@ func (r *Replica) drive(mayWait bool) {
 		return
 	}
 	r.driver.gather()
+	// Another goroutine may have taken the inputs during gather.
 	if !r.inbox.isDue() || !r.driver.tryLock() {
 		return
 	}
@@ -122,6 +123,7 @@ func (r *Replica) turn(tick, mayWrite bool) {
 	w := r.takeWrite()
 	d.writing.Add(1)
 	defer d.writing.Done()
+	// The write runs without the lock, so that ticks and inputs go on while the disk works.
 	if r.release() {
 		r.inbox.signal()
 	}
@@ -154,6 +156,7 @@ func (r *Replica) run(ctx context.Context) error {
 	d.unlock()
 
 	loops, ctx := errgroup.WithContext(ctx)
+	// One of the two may be blocked in a write.
 	for range 2 {
 		loops.Go(func() error { return r.loop(ctx, ticks) })
 	}
@@ -162,6 +165,7 @@ func (r *Replica) run(ctx context.Context) error {
 	d.running = false
 	d.unlock()
 	err := loops.Wait()
+	// A caller of Drive may still be writing. It needs the lock to finish, so this waits without it.
 	d.writing.Wait()
 
 	d.lock()
@@ -215,6 +219,7 @@ var atOnce = func() chan struct{} {
 func crash() {
 	if p := recover(); p != nil {
 		stack := debug.Stack()
+		// Nothing can recover on a new goroutine. This one must not return meanwhile, and keeps the lock if it has it.
 		go panic(fmt.Sprintf("%v\n\n%s", p, stack))
 		select {}
 	}

@@ -92,6 +92,7 @@ func (b *inbox) signal() {
 func (b *inbox) take() []any {
 	b.mu.Lock()
 	items := b.items
+	// The inputs of the previous iteration would otherwise stay reachable.
 	clear(b.spare)
 	clear(b.counts[:])
 	if b.timer != nil {

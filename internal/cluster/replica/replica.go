@@ -104,7 +104,7 @@ type Replica struct {
 	jobs    Jobs
 	jobsCtx context.Context
 
-	status   atomic.Pointer[op.Status] // the latest answer of Status
+	status   atomic.Pointer[op.Status] // the latest result of Status
 	accepted func([]*raftpb.Entry)     // see Stepper; may be nil
 }
 
@@ -153,6 +153,7 @@ func (r *Replica) Run(ctx context.Context) error {
 // iterate processes all inputs in the inbox, and then all work that results from them, except for writes.
 func (r *Replica) iterate(tick bool) error {
 	var inputs []any
+	// While the core is paused, the inputs stay in the inbox, in their order.
 	if !r.core.Paused() {
 		inputs = r.inbox.take()
 		r.driver.count(len(inputs))
@@ -164,6 +165,7 @@ func (r *Replica) iterate(tick bool) error {
 	for _, in := range inputs {
 		r.input(in)
 	}
+	// After the inputs: keep-alives and heartbeats that have waited must count before the time does.
 	if tick {
 		if r.space.isDue() {
 			r.core.Free(r.opt.Disk.Free())
@@ -263,6 +265,7 @@ func (r *Replica) send(m Message) {
 		if err != nil {
 			r.opt.Logger.Warn("couldn't send a snapshot", "peer", name, "error", err)
 		}
+		// Also after an error. Raft sends nothing to that member until it has the result.
 		r.enqueue(func(c *Core) { c.SnapshotSent(m.To, err) })
 		return nil
 	})
@@ -303,6 +306,7 @@ func (r *Replica) enqueue(do func(*Core)) bool {
 // Receive takes a frame from another member. Frames must be in the order of their stream. more says that the next frame
 // has arrived already, so that one iteration can process both.
 func (r *Replica) Receive(from uint64, kind uint8, payload []byte, more bool) {
+	// On a full inbox this blocks the stream's reader, which slows down the sender.
 	if r.inbox.putWait(&frame{from, kind, payload}) && !more {
 		r.Drive()
 	}

@@ -7,10 +7,10 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// staleness is an answer of Stale. It is immutable.
+// staleness is a result of Stale. It is immutable.
 type staleness struct {
 	why     *op.Error
-	changed chan struct{} // closed when another answer replaces this one
+	changed chan struct{} // closed when another result replaces this one
 }
 
 func (r *Replica) setStale(why *op.Error) {
@@ -27,7 +27,7 @@ func (r *Replica) setStale(why *op.Error) {
 	}
 }
 
-// Stale returns why this member can't serve current data, or nil if it can. changed is closed when the answer may be
+// Stale returns why this member can't serve current data, or nil if it can. changed is closed when the result may be
 // another one. Stale never waits.
 func (r *Replica) Stale() (why *op.Error, changed <-chan struct{}) {
 	s := r.stale.Load()

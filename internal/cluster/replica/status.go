@@ -11,7 +11,7 @@ import (
 const statusPatience = 500 * time.Millisecond
 
 // Status returns the state of this member, and what it knows about the cluster. If the core is stuck, it returns the previous
-// answer, so that probes and metrics work when they are needed most.
+// result, so that probes and metrics work when they are needed most.
 func (r *Replica) Status() op.Status {
 	select {
 	case <-r.done:

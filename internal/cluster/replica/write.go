@@ -25,6 +25,7 @@ func (r *Replica) hasWrite() bool { return r.core.HasWrite() || r.refused != nil
 // takeWrite begins the next write. The caller must be driving.
 func (r *Replica) takeWrite() core.Write {
 	r.space.used = true
+	// To the core, the refused write is still running, so it has no other one.
 	if r.refused != nil {
 		r.refused.due, r.refused.running = false, true
 		return r.refused.Write
@@ -93,6 +94,7 @@ func (r *Replica) written(w core.Write, err error) error {
 	r.watch.now = time.Time{}
 	r.core.SetClock(r.opt.Now())
 	r.core.Persisted()
+	// After Persisted, because it must not be called while a write runs.
 	r.core.LogRoom(r.opt.Disk.LogRoom())
 	return r.work()
 }

@@ -124,6 +124,7 @@ func (q *checkpoints) applied(n int) {
 	}
 	q.busy, q.busyConf, q.wanted, q.since = true, q.c.conf, false, 0
 	q.c.history.Cut()
+	// The view is immutable, so the core goes on while the checkpoint is written.
 	q.next = &Checkpoint{
 		Index: q.c.applied, Term: q.c.appliedTerm, Conf: q.c.conf,
 		View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),
@@ -218,6 +219,7 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 		return
 	}
 	c.cfg.Clear(condition.CheckpointPostponed, "")
+	// busyConf, because the members may have changed while the checkpoint was written.
 	if err := c.log.CreateSnapshot(index, c.checkpoints.busyConf); err != nil {
 		return // a snapshot from the leader has replaced it
 	}
@@ -335,6 +337,7 @@ func (c *Core) admit(from uint64, in *ReceivedSnapshot) {
 	if err := c.stepChecked(from, in.Message); err != nil {
 		c.cfg.Log(Warn, "refused a snapshot", "peer", c.Name(from), "error", err)
 	}
+	// Also if Raft didn't take it: received then discards its file.
 	c.checkpoints.incoming = append(c.checkpoints.incoming, in)
 }
 

@@ -63,7 +63,7 @@ type Config struct {
 	OnApply       func(z op.Zxid)                              // called before the events of a batch up to z are published; may be nil
 	OnLockEvent   func(t fsm.LockEvent, at op.Time, mine bool) // called for each lock event that was applied; may be nil
 	OnKeepAlive   func(left time.Duration)                     // called on a leader with the time that a session had left when its keep-alive arrived; may be nil
-	Publish       func(Published)                              // called when the state has changed, before any reply
+	Publish       func(Published)                              // called when the state has changed, before any response
 	Log           func(level LogLevel, what string, kv ...any) // logs an event; may be nil
 
 	// Raise and Clear change the member's conditions; see condition.List. If they are nil, conditions are only logged.
@@ -132,8 +132,8 @@ type Core struct {
 	conf        *raftpb.ConfState // as of committed
 	confIndex   uint64            // of the entry or checkpoint that conf comes from
 	pub         Published
-	answers     []reply // to be given after the view is published
-	spare       []reply // the array of earlier answers, to be reused
+	answers     []reply // callbacks for clients; settle runs them after it has published the view
+	spare       []reply // the previous array of c.answers, to be reused
 
 	requests         requests
 	reads            reads
@@ -219,6 +219,7 @@ func New(cfg Config, start Start) (*Core, error) {
 	c.reads.init(c)
 	c.keepalives.init(c, session.NewTracker(cfg.Tick))
 	c.digests.init(c)
+	// A member that joins has an empty log too; levels.tick corrects newCluster for it.
 	c.levels = levels{c: c, newCluster: start.Index == 0 && len(start.Entries) == 0}
 	c.memory.init(c)
 	c.options.c = c
@@ -263,7 +264,9 @@ func (c *Core) raftConfig() *raft.Config {
 		Storage: c.log, Applied: c.applied,
 		MaxSizePerMsg: maxMessageBytes, MaxCommittedSizePerReady: maxApplyBytes,
 		MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
+		// Raft would forward proposals without order or deadlines, and drop them silently. forwarder does it instead.
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
+		// There is no Advance: Raft learns of finished writes through messages, see writes.add.
 		AsyncStorageWrites: true,
 		Logger:             raftLogger{c},
 	}
@@ -287,6 +290,7 @@ func (c *Core) loadLog(s Start) error {
 	if err := c.log.Append(s.Entries); err != nil {
 		return fmt.Errorf("couldn't load the log: %w", err)
 	}
+	// The log reaches back before the checkpoint. Raft must offer the checkpoint, not Base, to a member that is behind.
 	if s.Index > s.Base {
 		if err := c.log.CreateSnapshot(s.Index, s.ConfState); err != nil {
 			return fmt.Errorf("couldn't set the start of the log: %w", err)
@@ -331,7 +335,7 @@ func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 type Work struct {
 	Messages   []Message
 	Checkpoint *Checkpoint     // start writing this checkpoint in the background, then call CheckpointDone
-	Accepted   []*raftpb.Entry // new entries of the log, which a later Write contains; only for observers
+	Accepted   []*raftpb.Entry // new entries of the log, which a later Write contains; only for the simulator
 }
 
 // SetClock sets the time. Call it before the inputs of an iteration, and again before Persisted, because writing takes
@@ -352,13 +356,16 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 		return Work{}, false
 	}
 	if c.Paused() {
+		// Raft must not run. But a member whose disk has stalled has to publish that it is stale.
 		c.publish()
 		return Work{}, false
 	}
 	if len(c.ready.CommittedEntries) > 0 || len(c.ready.ReadStates) > 0 {
+		// These are from the previous call, which returned first so that its messages didn't wait for the state machine.
 		c.applyCommitted()
 		c.settle()
 	}
+	// From the inputs to Raft: the parts propose entries, begin a ReadIndex round, and add their frames to c.out.
 	c.noticeLeader()
 	c.election.iterate()
 	c.truncatedLog.iterate()
@@ -371,11 +378,13 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 	c.reads.iterate()
 	c.ticked = false
 
+	// From Raft to the driver. c.ready stays until the next call applies its committed entries, or passBarrier does.
 	c.ready = raft.Ready{}
 	hasReady := c.raft.HasReady()
 	if hasReady {
 		c.ready = c.raft.Ready()
 	}
+	// Also without a Ready: Raft may have ignored a received snapshot, which must be discarded then.
 	c.writes.addSnapshots(c.checkpoints.received(c.ready.Snapshot))
 	if hasReady {
 		c.requests.stored(c.ready.Entries, c.ready.Snapshot)
@@ -387,6 +396,7 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 	if hasReady || len(w.Messages) > 0 || w.Checkpoint != nil {
 		return w, true
 	}
+	// Results that need no entry, such as refusals, are delivered here. A pause leaves them for after the write.
 	if !c.Paused() {
 		c.settle()
 	}
@@ -405,6 +415,7 @@ func (c *Core) publish() {
 	c.reads.settle()
 	members := c.pub.View.Membership() != c.machine.Membership() || len(c.pub.Removed) != len(c.contacts.removed)
 	stale, until := c.stale(), c.currentUntil()
+	// Errors are compared by pointer: stale returns the same one while the reason stays.
 	fresh := c.pub.Serving != c.reads.serving || c.pub.FreshAt != c.reads.freshAt || c.pub.Stale != stale || c.pub.CurrentUntil != until
 	if members || fresh || c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level() {
 		c.pub = Published{
@@ -418,10 +429,11 @@ func (c *Core) publish() {
 	}
 }
 
-// settle publishes the current state, then sends the replies that depend on it.
+// settle publishes the current state, then sends the responses that depend on it.
 func (c *Core) settle() {
 	c.publish()
 	c.reads.answer()
+	// After reads.answer, which adds to the list.
 	answers := c.answers
 	c.answers = c.spare[:0]
 	for i := range answers {
@@ -434,6 +446,7 @@ func (c *Core) settle() {
 // Tick says that a tick has passed. Call it at most once in an iteration, after all inputs that arrived before, and
 // don't make up for missed ticks. Otherwise a stalled disk would expire all sessions at once.
 func (c *Core) Tick() {
+	// Before the check: a stalled disk pauses the core, and is what operators most need to be told.
 	c.latency.report()
 	if c.Paused() {
 		return
@@ -476,6 +489,7 @@ func (c *Core) noticeLeader() {
 		return
 	}
 	was := c.lead
+	// Even a new leader isn't leading yet. Its state may lack committed entries until it has applied one of its own term.
 	c.lead, c.term, c.leading, c.levels.proposed = lead, term, false, 0
 	if lead != 0 && lead != was {
 		c.changes++
@@ -507,7 +521,7 @@ func (c *Core) Name(id uint64) string {
 	return fmt.Sprintf("%x", id)
 }
 
-// isLeader reports whether this member may propose entries.
+// isLeader reports whether this member may propose entries. What depends on the state being complete needs Core.leading.
 func (c *Core) isLeader() bool { return c.lead == c.cfg.Self }
 
 // reply is the result of a call, or any other callback.
@@ -525,6 +539,7 @@ func (t *reply) deliver() {
 	t.callback()
 }
 
+// answer and answerCall only queue a response. settle delivers it, so that no client is ahead of the published view.
 func (c *Core) answer(tell func()) { c.answers = append(c.answers, reply{callback: tell}) }
 
 func (c *Core) answerCall(k *Call, r *op.Result) {

@@ -34,6 +34,7 @@ const (
 // connect to another member.
 func (d *deadlines) lead() {
 	d.recorded, d.removals = map[op.SessionID]bool{}, nil
+	// Deadlines are values of the cluster clock, which the state advances only with each batch.
 	now := d.l.c.machine.Age() + d.l.c.requests.sinceBatch()
 	reconnect := time.Duration(4*d.l.c.cfg.ElectionTicks) * d.l.c.cfg.Tick
 	for s := range d.l.c.machine.Sessions(0) {
@@ -105,6 +106,7 @@ func (d *deadlines) propose(list []op.Deadline) {
 
 func (d *deadlines) applied(x *op.SetDeadlines) {
 	for _, s := range x.Sessions {
+		// A removal is in the state now, so the next report of this session can be confirmed.
 		if s.Left == 0 {
 			delete(d.recorded, s.Session)
 		}

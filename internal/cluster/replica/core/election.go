@@ -129,6 +129,7 @@ func (t *election) tick() {
 }
 
 func (t *election) iterate() {
+	// There is a leader again, or a candidate has raised the term.
 	if t.c.lead != 0 || t.c.term != t.term {
 		t.armed = false
 	}

@@ -29,27 +29,27 @@ func (c *Core) Unfollow(f *Follow) {
 	}
 }
 
-// notify reports the current state of a session to its followers.
+// notify reports the current state of a session to each Follow.
 func (l *keepalives) notify(id op.SessionID) {
 	s, alive := l.c.machine.Session(id)
 	l.notifyChange(fsm.SessionChange{ID: id, Epoch: s.Epoch, Timeout: s.Timeout, Lease: s.Lease, Ended: !alive})
 }
 
-// notifyEnd reports the end of a session to its followers.
+// notifyEnd reports the end of a session to each Follow at once; see announce.
 func (l *keepalives) notifyEnd(s fsm.SessionChange) {
 	for _, f := range l.follows[s.ID] {
 		f.OnChange(s)
 	}
 }
 
-// notifyChange reports the new state of a session to its followers, after the view that contains it is published.
+// notifyChange reports the new state of a session to each Follow, after the view that contains it is published.
 func (l *keepalives) notifyChange(s fsm.SessionChange) {
 	for _, f := range l.follows[s.ID] {
 		l.c.answer(func() { f.OnChange(s) })
 	}
 }
 
-// notifyAll calls tell for all sessions with followers, because the state was replaced.
+// notifyAll calls notify for all sessions with a Follow, because the state was replaced.
 func (l *keepalives) notifyAll() {
 	for _, id := range slices.Sorted(maps.Keys(l.follows)) {
 		l.notify(id)

@@ -10,10 +10,10 @@ import (
 // forwarder sends the requests of this member to the leader, each of them once and in order.
 //
 // The frames of a term form a chain: each frame contains its own number and that of the previous frame. The leader
-// accepts a frame only if it is the next one in the chain. Otherwise it replies with the number of the last frame that
+// accepts a frame only if it is the next one in the chain. Otherwise it responds with the number of the last frame that
 // it has accepted. So if a frame is lost, or refused because the leader's queue is full, the leader refuses all later
 // frames too, and the order is kept. While the chain is broken, the member sends no requests. It asks the leader on
-// every tick which frame was the last one, until the answer covers everything that it has sent. Then it sends the
+// every tick which frame was the last one, until the response covers everything that it has sent. Then it sends the
 // refused requests again.
 //
 // A network can delay frames for seconds. Meanwhile, clients may give up, and others may write. Therefore a frame
@@ -83,6 +83,7 @@ func (f *forwarder) iterate() {
 		if k == nil {
 			break
 		}
+		// From here on, a client that gives up is told that the outcome is unknown.
 		if !f.q.markSent(k) {
 			continue
 		}
@@ -116,6 +117,7 @@ func (f *forwarder) timeLeft(k *Call, now uint64) uint64 {
 		return 0
 	}
 	until, _ := f.clock.estimate(max(k.Until, f.q.c.now.Mono))
+	// At least 1, because 0 would mean no limit.
 	return max(until, now+1) - now
 }
 
@@ -125,6 +127,7 @@ func (c *Core) NotSent(m Message) {
 	c.lastAck = ack{}
 	f := &c.requests.forward
 	if n := len(f.chain); (m.Kind == FrameForward || m.Kind == FrameTimed) && n > 0 {
+		// A Ready has at most one such frame, so it is the last of the chain. It has never left this member.
 		t := f.chain[n-1]
 		f.chain, f.last, f.wait = f.chain[:n-1], t.prev, true
 		f.q.markUnsent(t.calls)
@@ -163,15 +166,17 @@ func (f *forwarder) received(from uint64, payload []byte, timed bool) error {
 	}
 	items, err := decodeForwarded(from, r, timed)
 	c := f.q.c
+	// The difference is unsigned, so the first comparison keeps it from wrapping around.
 	late := timed && c.now.Mono > sent && c.now.Mono-sent > travelTime
 	switch {
 	case err != nil:
 		return err
 	case !c.isLeader() || term != c.term:
-		// The frame is for an earlier term. Its sender will notice the new term and needs no reply.
+		// The frame is for an earlier term. Its sender will notice the new term and needs no response.
 	case prev != f.heads[from] || late || c.handover.active() || f.q.queueBytes >= maxQueueBytes:
 		f.reply(from, number)
 	default:
+		// Accepting needs no acknowledgement: the sender finds its requests in the log.
 		f.heads[from] = number
 		for _, it := range items {
 			if it.until != 0 {
@@ -191,6 +196,7 @@ func decodeForwarded(from uint64, r *wire.Reader, timed bool) ([]item, error) {
 		if timed {
 			it.until = r.Uint()
 		}
+		// A false length allocates no more than the frame has, and the extra byte makes Fixed fail.
 		it.raw = make([]byte, min(r.Uint(), uint64(r.Len())+1))
 		r.Fixed(it.raw)
 		if r.Err() != nil {
@@ -218,13 +224,13 @@ func (f *forwarder) probeFrame(from uint64, payload []byte) error {
 	return nil
 }
 
-// reply replies to a frame or probe with the number of the last accepted frame.
+// reply responds to a frame or probe with the number of the last accepted frame.
 func (f *forwarder) reply(to, number uint64) {
 	c := f.q.c
 	c.send(to, true, FrameForwardAck, wire.Uint(wire.Uint(wire.Uint(nil, c.term), number), f.heads[to]))
 }
 
-// replyFrame takes the leader's reply. It says nothing about frames that were sent after the one that it answers.
+// replyFrame takes the leader's response. It says nothing about frames that were sent after the one that it answers.
 func (f *forwarder) replyFrame(from uint64, payload []byte) error {
 	r := wire.NewReader(payload)
 	term, number, last := r.Uint(), r.Uint(), r.Uint()
@@ -241,6 +247,8 @@ func (f *forwarder) replyFrame(from uint64, payload []byte) error {
 	})
 	f.q.markUnsent(back)
 	f.wait = true
+	// Frames and probes after the one that the leader responds to may still be on their way. Only the response to the latest
+	// one tells where the chain continues.
 	f.broken = number != f.number
 	if !f.broken {
 		f.last = last

@@ -24,7 +24,7 @@ const (
 	FrameDigest                               // index, whether the digest is known, digest
 	FrameSnapshotRequest                      // asks for a state from which the sender's log continues: index before its first entry
 	FrameClock                                // from a leader: term, its clock; needs state version 2
-	FrameTimed                                // FrameForward with deadlines, see forwarder.send; needs state version 2
+	FrameTimed                                // FrameForward with deadlines, see forwarder; needs state version 2
 	FrameUpgrade                              // asks the leader to raise the state version; needs state version 2
 	FrameMemory                               // bytes of state that the sender has memory for; needs state version 2
 	FrameTransfer                             // asks the leader to transfer leadership: term, member; needs state version 2
@@ -45,7 +45,7 @@ type Message struct {
 }
 
 // firstNumber returns the first number for questions to other members. Numbers from before a restart are lower, so that
-// late answers to them are ignored.
+// late responses to them are ignored.
 func (c *Core) firstNumber() uint64 { return c.cfg.Boot << 40 }
 
 func (c *Core) send(to uint64, urgent bool, kind uint8, payload []byte) {
@@ -70,6 +70,7 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 		c.checkpoints.send(m, payload)
 		return
 	}
+	// Heartbeats and votes have a stream of their own, so that large entries can't delay them and cause an election.
 	bulk := m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgAppResp
 	c.send(m.GetTo(), !bulk, FrameRaft, payload)
 }

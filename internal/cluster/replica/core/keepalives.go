@@ -33,11 +33,11 @@ const (
 	askTicks             = 40      // ticks until a question to the leader fails
 )
 
-// errEnded is the answer to a keep-alive of a session that has ended.
+// errEnded is the response to a keep-alive of a session that has ended.
 var errEnded = &op.Error{Code: op.SessionExpired, Outcome: op.Decided, Detail: "the session has ended"}
 
-// keepalives reports keep-alives to the leader's tracker and returns their confirmations. On a leader, it also proposes
-// the expiry of sessions.
+// keepalives reports keep-alives to the leader's tracker (session.Tracker, which has each session's deadline in ticks)
+// and returns their confirmations. On a leader, it also proposes the expiry of sessions.
 //
 // A keep-alive is confirmed only after a ReadIndex round that began after the leader received it. Otherwise a deposed
 // leader could confirm an expired session: it may consider itself the leader for an election timeout after its
@@ -98,8 +98,10 @@ func (c *Core) KeepAlive(k *KeepAlive) {
 	l := &c.keepalives
 	if err := c.stale(); err != nil {
 		l.finish(k, err)
+		// The client has its response, so a copy without callbacks goes on.
 		k = &KeepAlive{Session: k.Session, Age: k.Age}
 	}
+	// A halted member's state may be wrong, and must not tell a client that its session has ended.
 	if !c.machine.Alive(k.Session) && !c.quarantine.halted() {
 		l.finish(k, errEnded)
 		return
@@ -118,6 +120,7 @@ func (c *Core) KeepAlive(k *KeepAlive) {
 		k.next, p.waits = p.waits, k
 		l.waiting++
 	}
+	// It stays here until a leader confirms it or the session ends. keepalives.iterate reports it on each tick until then.
 	l.pending[k.Session] = p
 }
 
@@ -133,6 +136,8 @@ func (l *keepalives) iterate() {
 	if !l.c.ticked {
 		return
 	}
+	// The report comes before the tracker's tick, so that a keep-alive that has arrived in time counts. A new leader has no
+	// tracker until it is leading.
 	if len(l.pending) > 0 && l.c.lead != 0 && (!l.c.isLeader() || l.c.leading) {
 		l.report()
 	}
@@ -165,9 +170,13 @@ func (l *keepalives) report() {
 		reported = append(reported, keepAliveAt{id, p.at})
 	}
 	slices.SortFunc(reported, func(a, b keepAliveAt) int { return cmp.Compare(a.session, b.session) })
+	// The confirmation names only the report and its sessions. This says which keep-alives it covers: not those that arrive
+	// later.
 	l.reports[l.next] = reported
+	// Forgetting a report loses nothing, because its keep-alives are still pending.
 	delete(l.reports, l.next-maxReports)
 	if l.c.isLeader() {
+		// The leader's own clients wait for a round like all others.
 		l.receive(l.c.cfg.Self, l.next, l.entries(reported))
 		return
 	}
@@ -183,6 +192,7 @@ type keepAliveEntry struct {
 func (l *keepalives) entries(reported []keepAliveAt) []keepAliveEntry {
 	list := make([]keepAliveEntry, len(reported))
 	for i, h := range reported {
+		// An age, because the members' clocks can't be compared. The frame's travel time only makes the session live longer.
 		list[i] = keepAliveEntry{h.session, l.c.now.Mono - h.at}
 	}
 	return list
@@ -222,12 +232,16 @@ func (l *keepalives) receive(from, report uint64, list []keepAliveEntry) {
 		if l.c.cfg.OnKeepAlive != nil {
 			l.observe(s, left)
 		}
+		// Usually the session has no record in the log, remove returns false, and the keep-alive may be confirmed. See
+		// deadlines for the other cases.
 		if l.tracker.Outdated(s.session, l.ticks(s.ago)) && l.deadlines.onlyFormer(s.session) || !l.deadlines.remove(s.session) {
 			c.sessions = append(c.sessions, s.session)
 		}
 	}
 	l.deadlines.proposeRemovals()
 	if len(c.sessions) > 0 {
+		// Not the round in progress, which began before the report arrived. reads.iterate begins the next one, and
+		// reads.confirmed calls endRound.
 		l.pendingRound.confirms = append(l.pendingRound.confirms, c)
 	}
 }
@@ -275,8 +289,10 @@ func (l *keepalives) endRound(r *keepaliveRound) {
 		return // the state may be wrong: a session may have been attached or have another timeout
 	}
 	if due := l.tracker.Due(r.began, expiryBatch); len(due) > 0 {
+		// From now on the tracker refuses their keep-alives, so none is confirmed while the expiry is on its way.
 		l.tracker.Proposed(due)
 		for _, e := range due {
+			// Undoes padded. The state machine ignores an expiry unless it names the session's current timeout.
 			e.Timeout -= l.c.cfg.Tick
 			l.c.requests.enqueueInternal(&op.Expire{Sessions: []op.Expiry{e}})
 		}
@@ -362,6 +378,7 @@ func (l *keepalives) confirm(h keepAliveAt, sure []*KeepAlive) []*KeepAlive {
 	if !ok {
 		return sure
 	}
+	// The list has the latest keep-alive first. Those after h weren't in the report, and stay.
 	late := &p.waits
 	for *late != nil && (*late).at > h.at {
 		late = &(*late).next
@@ -424,7 +441,7 @@ func (l *keepalives) leaderChanged() {
 	}
 }
 
-// changed takes a change of a session by the state machine. Followers of the session have already been told of its end:
+// changed takes a change of a session by the state machine. Its Follow has already been told of its end:
 // see notifyEnd.
 func (l *keepalives) changed(s fsm.SessionChange) {
 	if s.Ended {
@@ -434,6 +451,7 @@ func (l *keepalives) changed(s fsm.SessionChange) {
 	}
 	switch {
 	case !l.c.leading:
+		// Only a leader has a tracker. lead fills it from the state.
 	case s.Ended:
 		l.tracker.Ended(s.ID)
 		delete(l.deadlines.recorded, s.ID)
@@ -443,8 +461,8 @@ func (l *keepalives) changed(s fsm.SessionChange) {
 	}
 }
 
-// installed takes a new state: it answers the keep-alives of sessions that have ended, and tells all followers how
-// their session is.
+// installed takes a new state: it answers the keep-alives of sessions that have ended, and tells each Follow
+// the state of its session.
 func (l *keepalives) installed() {
 	for id := range l.pending {
 		if !l.c.machine.Alive(id) {

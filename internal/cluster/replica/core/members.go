@@ -38,6 +38,7 @@ const changeBytes = entryOverhead + 32
 
 // stored is called before entries or a snapshot are written to the log.
 func (m *membership) stored(entries []*raftpb.Entry, snapshot *raftpb.Snapshot) {
+	// A snapshot or the entries of a new leader replace the part of the log that had the change.
 	if !raft.IsEmptySnap(snapshot) || len(entries) > 0 && entries[0].GetIndex() <= m.lastChange {
 		m.lastChange = 0
 	}
@@ -79,8 +80,10 @@ func (m *membership) iterate() {
 		return
 	}
 	m.due = false
+	// Not the result from tick: the entries that were applied since may have changed the plan.
 	x, _ := m.next()
 	if x.ID != 0 && x.ID != c.cfg.Self && m.mayAct() && c.logRoom >= changeBytes && c.raft.ProposeConfChange(x.forRaft()) == nil {
+		// Raft's next Ready would tell stored too late: requests.iterate runs before it.
 		m.lastChange = c.lastIndex() + 1
 		c.logRoom -= changeBytes
 	}

@@ -15,7 +15,7 @@ type StateHealth uint8
 
 // A suspect or quarantined member is called halted. It serves nothing, but still stores entries, acknowledges them and
 // votes, because its log is valid. A suspect member also applies entries, in order to compare its state, but delays all
-// replies and notifications. A quarantined member leaves entries in the log until its state is replaced.
+// responses and notifications. A quarantined member leaves entries in the log until its state is replaced.
 const (
 	Healthy     StateHealth = iota
 	Suspect                 // another member has a different state, and no majority is known to have this one
@@ -35,8 +35,8 @@ type quarantine struct {
 	times        uint64            // number of times that the member halted
 	healing      *ReceivedSnapshot // the majority's state that is to be installed
 	ticks        int               // ticks since this member last asked the leader for its state
-	notifiedUpTo uint64            // index up to which replies and notifications were sent
-	delayed      []func()          // delayed replies and notifications
+	notifiedUpTo uint64            // index up to which responses and notifications were sent
+	delayed      []func()          // delayed responses and notifications
 }
 
 // halted reports whether the state must not be shown to anybody.
@@ -47,7 +47,7 @@ func (q *quarantine) frozen() bool { return q.health == Quarantined || len(q.del
 
 const maxDelayed = 1 << 14 // an entry needs three at most
 
-// notify calls f, which sends replies or notifications. If the member is halted, f is called once the state has turned
+// notify calls f, which sends responses or notifications. If the member is halted, f is called once the state has turned
 // out to be right.
 func (q *quarantine) notify(f func()) {
 	if q.halted() {
@@ -111,6 +111,7 @@ func (q *quarantine) stop(why StateHealth, what string) {
 		q.times++
 		q.notifiedUpTo = q.c.applied
 	}
+	// If a suspect member is quarantined, its delayed results come from a wrong state. healed resolves their requests.
 	q.health, q.delayed = why, nil
 	q.c.reads.halt()
 	q.c.cfg.Log(Warn, what, "index", q.c.applied)

@@ -38,7 +38,7 @@ type round struct {
 }
 
 // reads makes reads wait for ReadIndex rounds. Each attempt has its own number, which is never reused, also not after a
-// restart. So an answer to an earlier round isn't taken for that to a later one.
+// restart. So a response to an earlier round isn't taken for that to a later one.
 type reads struct {
 	c       *Core
 	next    uint64       // the number of the latest attempt
@@ -82,6 +82,7 @@ func (q *reads) iterate() {
 	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || len(q.waiting) == 0 && !due && (q.serving || q.fresh[0].start != 0) {
 		return
 	}
+	// The round takes only what waits now. A later read may follow a write that the round's index lacks.
 	q.round = &round{first: q.next + 1, start: q.c.now.Mono, reads: q.waiting}
 	q.waiting, q.began = nil, q.c.now.Mono
 	if q.c.leading {
@@ -93,10 +94,11 @@ func (q *reads) iterate() {
 func (q *reads) ask() {
 	q.next++
 	q.round.ticks = 0
+	// On a follower, Raft forwards the question to the leader. The result comes to confirmed in a later Ready.
 	q.c.raft.ReadIndex(binary.BigEndian.AppendUint64(nil, q.next))
 }
 
-// tick asks again if there is no answer, because Raft may drop the question or the answer without an error. An answer to
+// tick asks again if there is no response, because Raft may drop the question or the response without an error. A response to
 // an earlier attempt still counts. Otherwise no round would ever end on a slow network.
 func (q *reads) tick() {
 	if q.round == nil {
@@ -120,10 +122,11 @@ func (q *reads) leaderChanged() {
 		}
 	}
 	q.waiting = append(live, q.waiting...)
+	// With began reset, wantsProof asks the next leader on the next tick.
 	q.round, q.began = nil, 0
 }
 
-// confirmed takes Raft's answer to a round.
+// confirmed takes Raft's response to a round.
 func (q *reads) confirmed(rs raft.ReadState) {
 	if q.round == nil || len(rs.RequestCtx) != 8 || binary.BigEndian.Uint64(rs.RequestCtx) < q.round.first {
 		return
@@ -140,6 +143,7 @@ func (q *reads) confirmed(rs raft.ReadState) {
 	if q.fresh[0].start == 0 {
 		q.fresh[0] = told
 	}
+	// Keep-alives don't wait for the index to be applied: they only need the proof that this member still leads.
 	if r.keepalives != nil {
 		q.c.keepalives.endRound(r.keepalives)
 	}
@@ -152,6 +156,7 @@ func (q *reads) settle() {
 		if q.c.quarantine.halted() || first.start == 0 || q.c.applied < first.index {
 			return
 		}
+		// The start of the round counts, not this moment. Otherwise a member that is always far behind would seem current.
 		q.freshAt, q.provedAt, q.serving = first.start, first.start, true
 		q.fresh[0] = q.fresh[1]
 		if first == q.fresh[1] {

@@ -50,6 +50,7 @@ func (c *Core) fitsLog(m *raftpb.Message) bool {
 		return true
 	}
 	last := entries[len(entries)-1]
+	// The log has these entries already, so they take no space.
 	if term, err := c.log.Term(last.GetIndex()); err == nil && term == last.GetTerm() {
 		return true
 	}

@@ -74,6 +74,7 @@ func (t *truncatedLog) permits(id uint64, end logEnd) bool {
 		if voter == id || voter == t.c.cfg.Self {
 			continue
 		}
+		// A voter that hasn't reported may have the only copy of a committed entry.
 		if other, heard := t.ends[voter]; !heard || end.below(other) {
 			return false
 		}

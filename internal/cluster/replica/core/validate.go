@@ -27,6 +27,7 @@ func (c *Core) check(from uint64, m *raftpb.Message) error {
 		return fmt.Errorf("it is for member %x", m.GetTo())
 	case !slices.Contains(fromPeers, m.GetType()):
 		return errors.New("its type is internal to raft")
+	// Raft treats a message without a term as a local one.
 	case m.GetTerm() == 0 && m.GetType() != raftpb.MsgReadIndex:
 		return errors.New("it has no term")
 	case len(m.GetResponses()) > 0:

@@ -9,7 +9,7 @@ import (
 )
 
 // wallClocks gives a leader bounds of the current time that a minority of wrong clocks can't falsify. The leader asks the other
-// members for their wall clocks about once a second. Each one was read between the question and the answer, and continues from there
+// members for their wall clocks about once a second. Each one was read between the question and the response, and continues from there
 // by the leader's monotonic clock.
 type wallClocks struct {
 	c        *Core
@@ -62,7 +62,7 @@ func (w *wallClocks) bounds() (earliest, latest op.Time) {
 	return low[len(low)-majority], high[majority-1]
 }
 
-// precise reports whether further answers wouldn't improve the bounds much.
+// precise reports whether further responses wouldn't improve the bounds much.
 func (w *wallClocks) precise() bool {
 	earliest, latest := w.bounds()
 	return latest != 0 && latest-earliest < wallTolerance
@@ -73,7 +73,7 @@ func (w *wallClocks) leaderChanged() {
 	w.ask()
 }
 
-// ask asks the members without a recent answer.
+// ask asks the members without a recent response.
 func (w *wallClocks) ask() {
 	c := w.c
 	if !c.isLeader() || c.cfg.MaxLevel < fsm.CalendarLevel {
@@ -97,7 +97,7 @@ func (w *wallClocks) request(from uint64, payload []byte) error {
 	return nil
 }
 
-// reply takes an answer. The term shows that this process has asked, so that asked is a value of its clock.
+// reply takes a response. The term shows that this process has asked, so that asked is a value of its clock.
 func (w *wallClocks) reply(from uint64, payload []byte) error {
 	r := wire.NewReader(payload)
 	term, asked, wall := r.Uint(), r.Uint(), op.Time(r.Int())

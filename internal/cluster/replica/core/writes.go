@@ -68,6 +68,7 @@ func (p *pendingWrite) addEntries(entries []*raftpb.Entry) {
 		return
 	}
 	if keep := int(entries[0].GetIndex() - p.Entries[0].GetIndex()); keep < len(p.Entries) {
+		// A new leader replaces entries that aren't written yet. Clip makes the append copy, instead of changing Raft's array.
 		p.Entries = slices.Clip(p.Entries[:keep])
 	}
 	p.Entries = append(p.Entries, entries...)
@@ -85,6 +86,8 @@ func (w *writes) add(rd raft.Ready) {
 	if slices.ContainsFunc(rd.CommittedEntries, isChange) {
 		p.HardState, p.Sync, p.barrier = c.raft.BasicStatus().HardState, true, true
 	}
+	// The log in memory gets the entries now, before the disk. At a barrier, passBarrier adds them, after the snapshot that
+	// they may follow.
 	if !p.barrier {
 		c.must(c.log.Append(rd.Entries))
 	}
@@ -111,6 +114,7 @@ func (w *writes) route(m *raftpb.Message, promises bool) {
 	case w.next.barrier, promises && w.next.Sync:
 		w.next.messages = append(w.next.messages, m)
 	case promises && w.running.Sync:
+		// Raft may acknowledge entries again while their write still runs.
 		w.running.messages = append(w.running.messages, m)
 	default:
 		w.deliver(m)
@@ -119,6 +123,7 @@ func (w *writes) route(m *raftpb.Message, promises bool) {
 
 func (w *writes) deliver(m *raftpb.Message) {
 	if m.GetTo() == w.c.cfg.Self {
+		// This is how a leader's own write counts towards a commit: it acknowledges the entries to itself.
 		w.c.raft.Step(m) // it can't fail for a message that Raft has made
 		return
 	}
@@ -190,6 +195,7 @@ func (c *Core) HasWrite() bool { return !c.writes.busy && c.writes.next.due() &&
 // TakeWrite returns the next write. The driver may go on using the core while it runs, and calls Persisted after it.
 func (c *Core) TakeWrite() Write {
 	w := &c.writes
+	// The two writes swap their arrays of messages. Persisted has emptied that of the previous write.
 	w.running, w.next = w.next, pendingWrite{messages: w.running.messages}
 	w.running.Flush = w.running.Flush && !w.running.Sync // the series goes on after all
 	w.busy, w.began, w.idle = true, c.now.Mono, false
@@ -214,6 +220,7 @@ func (c *Core) Persisted() {
 	if p.barrier {
 		c.passBarrier()
 	}
+	// The acknowledgements that waited for this write. The entries count towards a commit from here on.
 	for _, m := range p.messages {
 		// A barrier that came up meanwhile has changed Raft, but not the log that Raft reads. So Raft must not run before it.
 		w.route(m, false)

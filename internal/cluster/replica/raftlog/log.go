@@ -91,6 +91,7 @@ func (l *Log) Entries(lo, hi, maxSize uint64) (entries []*raftpb.Entry, err erro
 	const framing = 32 // at most, in a message
 	for i, size := lo, uint64(0); i < hi; i++ {
 		size += uint64(l.Size(i)) + framing
+		// Raft expects at least one entry, however large.
 		if size > maxSize && i > lo {
 			hi = i
 		}
@@ -111,6 +112,7 @@ func (l *Log) Append(entries []*raftpb.Entry) error {
 		return nil
 	}
 	from, first := entries[0].GetIndex(), l.firstCached()
+	// Only applied entries are evicted, and those are never replaced.
 	if from < first || from > l.end() {
 		return fmt.Errorf("entry %d doesn't fit: the next entry must be one from %d to %d", from, first, l.end())
 	}
@@ -167,6 +169,7 @@ func (l *Log) CreateSnapshot(i uint64, conf *raftpb.ConfState) error {
 func (l *Log) Compact(i uint64) {
 	if i > l.base {
 		l.evict(i, 0)
+		// A copy, so that the start of the old array is freed.
 		l.all, l.base = slices.Clone(l.all[i-l.base:]), i
 	}
 }
