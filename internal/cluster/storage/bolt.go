@@ -88,6 +88,7 @@ func openBolt(name string, flag int) (*boltManifest, error) {
 			InitialMmapSize: min(boltMap, vfs.MaxSpareMapping),
 			NoStatistics:    true,
 			OpenFile: func(name string, given int, mode os.FileMode) (f *os.File, err error) {
+				// bbolt always asks to create the file. A missing manifest must stay missing.
 				file, err = os.OpenFile(name, given&^os.O_CREATE|flag|vfs.NoFollow, mode)
 				return file, err
 			},
@@ -160,6 +161,7 @@ func (m *boltManifest) Scan(prefix string, f func(string, []byte) error) error {
 
 func (m *boltManifest) Get(key string) (value []byte, err error) {
 	err = m.view(func(b *bbolt.Bucket) error {
+		// bbolt's value is in its memory mapping, and valid only during the transaction.
 		value = bytes.Clone(b.Get([]byte(key)))
 		return nil
 	})

@@ -147,6 +147,7 @@ func (c *CheckpointWriter) Write(p []byte) (int, error) {
 
 func (c *CheckpointWriter) flush() {
 	n := len(c.block) - blockFrame
+	// A block of length 0 would be read as the trailer.
 	if n == 0 {
 		return
 	}
@@ -322,6 +323,7 @@ func (c *CheckpointReader) finish(at int64, data uint64) error {
 	if data != c.data {
 		return c.corrupt(at, fmt.Sprintf("its content has %d bytes, but the trailer says %d", c.data, data))
 	}
+	// Before fill, which adds what it reads to the hash.
 	c.hash.Sum(c.sum[:0])
 	stored := make([]byte, sha256.Size)
 	if err := c.fill(stored); err != nil {

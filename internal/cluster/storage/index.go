@@ -75,6 +75,7 @@ func (w *wal) read(records logIndex) (entries []*pb.Entry, err error) {
 			if err != nil {
 				return nil, &CorruptError{name, l.off, err.Error()}
 			}
+			// A later record replaces the entries from its first index on.
 			entries = append(entries[:l.first-base], some...)
 		}
 		records = records[n:]

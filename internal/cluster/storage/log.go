@@ -65,6 +65,7 @@ type LogStats struct {
 func (w *wal) start(seq uint64, base Position, state *pb.HardState) error {
 	w.state, w.last, w.first = state, base, base.Index
 	name := path.Join(w.dir, markName)
+	// The watermark comes first: create syncs the directory, which makes both names durable.
 	if err := createMark(w.fs, name, watermark{ids: w.ids, seq: seq, off: segmentStart}); err != nil {
 		return err
 	}
@@ -96,6 +97,7 @@ func (w *wal) resume(r *replay) error {
 	if r.tail.used <= r.durable {
 		return nil
 	}
+	// The next start would take these bytes for damage again, if shorter records were written over them.
 	damaged := r.buf[r.tail.end:r.tail.used]
 	clear(damaged)
 	if _, err := f.WriteAt(r.buf[r.durable:r.tail.used], r.durable); err != nil {
@@ -124,6 +126,7 @@ func (w *wal) append(state *pb.HardState, entries []*pb.Entry, sync bool) error 
 			return err
 		}
 	}
+	// After the entries, so that a torn write never leaves a commit index beyond the end of the log.
 	if state != nil {
 		if err := w.add(kindState, func(b []byte) []byte { return appendHardState(b, state) }); err != nil {
 			return err
@@ -165,6 +168,7 @@ func (w *wal) addEntries(entries []*pb.Entry) ([]*pb.Entry, error) {
 	end := done[len(done)-1]
 	w.last = Position{end.GetIndex(), end.GetTerm()}
 	f := &w.files[len(w.files)-1]
+	// The index can go back when a leader replaces entries. The file still has the old ones.
 	f.max = max(f.max, w.last.Index)
 	return rest, nil
 }
@@ -178,6 +182,8 @@ func (w *wal) add(kind recordKind, fill func([]byte) []byte) error {
 	if w.off+int64(len(w.buf)) <= w.size {
 		return nil
 	}
+	// Records never span files. This one is taken back, and sealed again for the new file, because its checksum continues that
+	// of the previous record.
 	rec := w.buf[start:]
 	w.buf, w.crc = w.buf[:start], crc
 	if err := w.roll(int64(len(rec))); err != nil {
@@ -205,6 +211,8 @@ func (w *wal) flush() error {
 	if len(w.buf) == 0 {
 		return nil
 	}
+	// The watermark covers the previous sync, never these records. Writing it here keeps it off the path between a sync and
+	// its acknowledgements.
 	if err := w.moveMark(); err != nil {
 		return err
 	}
@@ -234,6 +242,7 @@ func (w *wal) sync() error {
 		return nil
 	}
 	if err := w.timed(w.f.Sync); err != nil {
+		// Never retried: the kernel may have dropped the unwritten pages, and would report success the next time.
 		return w.fatal(fmt.Errorf("couldn't sync %s: %w", w.current(), err))
 	}
 	w.synced = w.off
@@ -313,6 +322,7 @@ func (w *wal) next(base Position, least int64) error {
 	}
 	old.Close()
 	_ = w.room(manifestSpace) // gives up the reserve if the new file has taken the last bytes
+	// The watermark names the new file durably, so a start notices if that file is missing.
 	if err := w.moveMark(); err != nil {
 		return err
 	}
@@ -355,6 +365,7 @@ func (w *wal) checkReaches(index uint64) error {
 	if index < w.first || index > w.last.Index {
 		return fmt.Errorf("%w: the checkpoint is at entry %d, the log has the entries after %d up to %d", ErrUnreachable, index, w.first, w.last.Index)
 	}
+	// Otherwise a power failure could leave a checkpoint that is ahead of the log, which checkReach refuses.
 	return w.finish(true)
 }
 
@@ -392,6 +403,7 @@ func (w *wal) continueAfter(at Position) ([]string, error) {
 // drop removes the oldest files that have no entry above index from the list, and returns their names.
 func (w *wal) drop(index uint64) []string {
 	n := 0
+	// Only from the start, and never the current file: readLog ignores all files before a gap.
 	for ; n < len(w.files)-1 && w.files[n].max <= index; n++ {
 		w.first = max(w.first, w.files[n].max)
 	}

@@ -83,6 +83,7 @@ type markFile struct {
 func createMark(fsys vfs.FS, name string, w watermark) error {
 	return createFile(fsys, name, func(f vfs.File) error {
 		m := markFile{f: f, last: w}
+		// Both slots, so that the file has its final size and an intact slot whichever write is torn later.
 		for range 2 {
 			if err := m.write(w.seq, w.off); err != nil {
 				return err

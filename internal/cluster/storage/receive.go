@@ -110,6 +110,7 @@ func (in *Incoming) Stage(chunks []Chunk) error {
 	set, infos := make(map[string][]byte), in.staged
 	for i, c := range chunks {
 		c.Seq, c.Size = next+uint64(i), len(c.Data)
+		// Only the data. A chunk belongs to the history once it has a description, which InstallSnapshot adds.
 		set[chunkKey(c.Seq)] = c.Data
 		infos = append(infos, c.ChunkInfo)
 	}
@@ -162,6 +163,7 @@ func (in *Incoming) Finish() (*Info, error) {
 	if in.off != in.info.Size {
 		return nil, fmt.Errorf("couldn't finish a checkpoint: only %d of %d bytes have arrived", in.off, in.info.Size)
 	}
+	// Write checks nothing, and the bytes may come from several transfers. So the whole file is read back.
 	if err := in.verify(); err != nil {
 		in.Abort()
 		return nil, fmt.Errorf("couldn't accept a checkpoint: %w", err)

@@ -99,6 +99,7 @@ func appendEntries(b []byte, entries []*pb.Entry) ([]byte, []*pb.Entry) {
 	start := len(b)
 	b = binary.AppendUvarint(b, entries[0].GetIndex())
 	for i, e := range entries {
+		// The first entry is taken whatever its size, so that the caller makes progress.
 		if i > 0 && len(b)-start+len(e.GetData()) > batchTarget {
 			return b, entries[i:]
 		}
@@ -117,6 +118,7 @@ func parseEntries(p []byte) ([]*pb.Entry, error) {
 	for len(d.b) > 0 {
 		e := &pb.Entry{Term: new(d.uvarint()), Type: new(entryType(&d)), Index: new(index)}
 		if data := d.bytes(); len(data) > 0 {
+			// The payload is in the buffer of a whole file, which readFile reuses for the next one.
 			e.Data = append([]byte(nil), data...)
 		}
 		entries = append(entries, e)

@@ -123,6 +123,7 @@ func (s *Store) recover() (*Recovered, error) {
 	if err != nil {
 		return nil, err
 	}
+	// SetCluster creates the log before it stores the cluster, so a crash can leave a log without one.
 	if s.identity.ClusterID == 0 {
 		return r, s.removeUnusedLog(files)
 	}
@@ -133,6 +134,7 @@ func (s *Store) recover() (*Recovered, error) {
 }
 
 func (s *Store) openManifest(files listing) error {
+	// A manifest that is missing beside a log was lost, with the member's id and boot number. It must not be created anew.
 	empty := len(files.segments) == 0 && len(files.checkpoints) == 0 && !files.mark
 	m, err := s.opt.Manifest(s.dir, empty)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -263,6 +265,8 @@ func (s *Store) recoverLog(r *Recovered, files listing) error {
 	if r.Truncated, err = log.truncate(s.dir, mark.last); err != nil {
 		return err
 	}
+	// The log ends with an install record. The manifest tells whether the crash came before or after the snapshot became
+	// current.
 	void := log.pending != nil && (s.current == nil || s.current.Position != *log.pending)
 	log.resolve(!void)
 	if err := s.checkReach(log); err != nil {
@@ -352,6 +356,7 @@ func (s *Store) repair(log *replay, cut TruncatedTail, void bool, useless []stri
 	if err := s.wal.resume(log); err != nil {
 		return err
 	}
+	// Before any other record, which a later start would take as proof of the install.
 	if void {
 		if err := s.wal.voidInstall(); err != nil {
 			return err
@@ -374,6 +379,7 @@ func (s *Store) unnamed(files []string) []string {
 // dropLaterChunks deletes the events after the checkpoint, which replaying the log creates again, and chunks of
 // snapshots that were never installed. A chunk that extends beyond the checkpoint stays; the caller has to shorten it.
 func (s *Store) dropLaterChunks(r *Recovered) error {
+	// Without a checkpoint, the whole log is replayed and all chunks go.
 	var zxid uint64
 	if s.current != nil {
 		zxid = s.current.Zxid

@@ -50,6 +50,7 @@ func readLog(fsys vfs.FS, dir string, want ids, names []string) (r *replay, stra
 
 // consecutive returns the numbers of the last files without a gap, in order, and the names of the others.
 func consecutive(names []string) (seqs []uint64, strays []string) {
+	// The numbers have a fixed width, so this is their numeric order.
 	slices.Sort(names)
 	for _, name := range names {
 		seq, err := strconv.ParseUint(segmentName.FindStringSubmatch(name)[1], 10, 64)
@@ -127,6 +128,8 @@ func (r *replay) apply(name string, s *segment) error {
 }
 
 func (r *replay) applyRecord(rec record) error {
+	// An install that didn't happen is followed by kindVoid, which the start after the crash has written. Any other record
+	// proves that it did.
 	r.resolve(rec.kind != kindVoid)
 	d := decoder{b: rec.payload}
 	switch rec.kind {
@@ -203,10 +206,12 @@ func (r *replay) truncate(dir string, mark watermark) (TruncatedTail, error) {
 		return TruncatedTail{}, &CorruptError{path.Join(dir, segmentFile(mark.seq)), -1,
 			fmt.Sprintf("the file is missing, but the watermark says that it was durable up to byte %d", mark.off)}
 	}
+	// Records and the watermark each give a lower bound. A watermark of an earlier file says nothing about this one.
 	r.durable = r.tail.mark
 	if mark.seq == seq {
 		r.durable = max(r.durable, mark.off)
 	}
+	// This member may have acknowledged what is missing, so truncating could lose a committed entry.
 	if r.tail.end < r.durable {
 		reason := r.tail.damage
 		if reason == "" {

@@ -32,6 +32,7 @@ func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.Writ
 	if err != nil {
 		return refuseAccess(s.dir, err)
 	}
+	// The marker is durable before any other file exists, and is removed only after Close has synced them all.
 	if err := errors.Join(marker.Close(), s.fs.SyncDir(s.dir)); err != nil {
 		return err
 	}

@@ -91,6 +91,7 @@ func parseSegment(name string, buf []byte) (*segment, error) {
 		return nil, &CorruptError{name, 0, "it has no log header"}
 	}
 	first, err := parseRecord(buf, preamble, chain(0, buf[:preamble]))
+	// Before err: a newer format may have other records, and must not be reported as damage.
 	if v := binary.LittleEndian.Uint32(buf[8:]); v != logVersion {
 		return nil, &RefusedError{name, fmt.Sprintf("its format is version %d, but this program supports only version %d", v, logVersion),
 			"start the version of coord that wrote it, or a newer one; if that is this one, the file is damaged at byte 8"}
@@ -129,6 +130,7 @@ func (s *segment) parseRecords(buf []byte) {
 		s.end, s.crc = r.end, r.crc
 		s.mark = max(s.mark, r.synced)
 	}
+	// Zeros with data after them: the disk has written a later page, but not this one.
 	if s.used > s.end {
 		s.damage = "a record is missing"
 	}
@@ -140,6 +142,8 @@ func (s *segment) parseRecords(buf []byte) {
 func (s *segment) followDamage(buf []byte, bad record) {
 	for prev := bad; prev.end > 0 && !endOfLog(buf, prev.end); {
 		next, err := parseRecord(buf, prev.end, prev.crc)
+		// Only a record with the right checksum is believed. If it says that the damaged bytes were durable, truncate reports
+		// corruption.
 		if err == nil {
 			s.mark = max(s.mark, next.synced)
 		}

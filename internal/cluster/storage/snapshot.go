@@ -75,6 +75,7 @@ func (s *Store) WriteCheckpoint(h Header, throttle func(bytes int) error, fill f
 		return s.nameCheckpoint(temp, info)
 	}
 	s.remove(temp)
+	// Only an error of the disk can be fatal. One of fill or throttle just ends this checkpoint.
 	if p.err != nil {
 		return nil, s.classify(fmt.Errorf("couldn't write the checkpoint of entry %d: %w", h.Index, p.err))
 	}
@@ -100,11 +101,13 @@ func (s *Store) nameCheckpoint(temp string, info *Info) (*Info, error) {
 	named := *info
 	named.File = checkpointFile(info.Index, info.Sum)
 	s.mu.Lock()
+	// Before the rename: otherwise release could delete the file for an equal checkpoint that has the same name.
 	s.pending = append(s.pending, &named)
 	s.mu.Unlock()
 	if err := s.fs.Rename(temp, s.path(named.File)); err != nil {
 		return nil, s.fatal(fmt.Errorf("couldn't rename %s: %w", temp, err))
 	}
+	// The name must be durable before the manifest refers to it.
 	if err := s.fs.SyncDir(s.dir); err != nil {
 		return nil, s.fatal(fmt.Errorf("couldn't sync %s: %w", s.dir, err))
 	}
@@ -117,6 +120,7 @@ func (s *Store) nameCheckpoint(temp string, info *Info) (*Info, error) {
 func (s *Store) CommitCheckpoint(info *Info, keep uint64, change ChunkChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// A failed commit is fatal, so a full disk has to be noticed before it.
 	if err := s.room(manifestSpace + change.bytes()); err != nil {
 		return err
 	}
@@ -126,12 +130,13 @@ func (s *Store) CommitCheckpoint(info *Info, keep uint64, change ChunkChange) er
 	if err := s.makeCurrent(info, change); err != nil {
 		return err
 	}
+	// Only now may log files go. Until the commit, a start would need them after the old checkpoint.
 	var old []string
 	err := s.withLog(func(w *wal) error {
 		old = w.drop(min(keep, info.Index))
 		return nil
 	})
-	s.remove(old...) // without the lock, because deleting a large file takes time
+	s.remove(old...) // without walMu, because deleting a large file takes time
 	return err
 }
 
@@ -186,6 +191,7 @@ func (s *Store) OpenCheckpoint() (*CheckpointFile, error) {
 		return nil, ErrNoCheckpoint
 	}
 	name := s.path(s.current.File)
+	// With mu held, so that makeCurrent can't delete the file first.
 	f, err := s.fs.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("couldn't open the checkpoint: %w", err)
@@ -246,6 +252,7 @@ func (s *Store) InstallSnapshot(info *Info, history []ChunkInfo) error {
 		return err
 	}
 	var old []string
+	// walMu is held for all three steps: no other record may follow the install record before the manifest has changed.
 	err := s.withLog(func(w *wal) (err error) {
 		if err := w.install(info.Position); err != nil {
 			return err

@@ -121,6 +121,7 @@ func (s *Store) room(bytes int64) error {
 		return ErrMoved
 	}
 	free, err := s.Free()
+	// The reserve is for this case: the step can go on although the file system is full.
 	if err == nil && free < bytes && s.releaseReserve() {
 		free, err = s.Free()
 	}

@@ -129,6 +129,7 @@ func (s *Store) SetCluster(clusterID uint64, cs *pb.ConfState) error {
 		w.closeFiles()
 		return s.classify(fmt.Errorf("couldn't create the log: %w", err))
 	}
+	// After the log exists: a start treats a cluster without a log as damage.
 	if err := s.setIdentity(next); err != nil {
 		w.closeFiles()
 		return err
@@ -279,6 +280,7 @@ func (s *Store) Stats() Stats {
 	s.mu.Unlock()
 	s.statsMu.Lock()
 	defer s.statsMu.Unlock()
+	// This is against the order of the mutexes, which is safe only because it doesn't wait.
 	if s.walMu.TryLock() {
 		if s.wal != nil {
 			s.logStats = s.wal.snapshotStats()
@@ -304,6 +306,7 @@ func (s *Store) Close() error {
 	if s.wal != nil {
 		err = s.wal.close()
 	}
+	// After the log, whose last sync would be refused otherwise.
 	s.stickyError.close()
 	return errors.Join(err, s.values.m.Close(), s.lock.Close())
 }

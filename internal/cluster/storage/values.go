@@ -96,6 +96,7 @@ func (v *values) get(key string) ([]byte, error) {
 		if !ok {
 			return nil, nil
 		}
+		// Without mu, so a commit may come between sum and Get. A mismatch is damage only if the sum is still the same.
 		framed, err := v.m.Get(key)
 		if err != nil {
 			return nil, err
@@ -144,6 +145,7 @@ func (v *values) commit(set map[string][]byte, drop []string) error {
 		return err
 	}
 	framed := make(map[string][]byte, len(set)+1)
+	// The sums change before the commit. They needn't be restored if it fails, because that is fatal.
 	for _, key := range drop {
 		delete(v.sums, key)
 	}
