@@ -12,7 +12,7 @@ import (
 // An await is a read that is answered after a change. It combines a watch that ends with its first event and the read
 // that usually follows, in one round trip. While it waits, it counts as a watch, not as a request.
 
-// startAwait adds the watch. It starts once the state has reached since, because a position in the future is an error.
+// startAwait adds the watch. It starts once the state has reached since, because a zxid in the future is an error.
 func (c *conn) startAwait(r *request, f *frame.Await) {
 	if !isRead(f.Op.Verb()) {
 		c.finishWith(r, op.Errorf(op.BadRequest, "%s is not a read", f.Op.Verb()))
@@ -35,14 +35,15 @@ func (c *conn) startAwait(r *request, f *frame.Await) {
 		}
 	})
 	c.mu.Lock()
+	// The callback may have run already, and the sender may have parked the await. It must not get a timeout again.
 	if !r.parked {
 		r.abandon = abandon
 	}
 	c.mu.Unlock()
 }
 
-// historyGone reports whether the history no longer has the position, so that a change may have been missed. The await
-// is then answered. Other errors are returned, because another await at the same position would fail as well.
+// historyGone reports whether the history no longer has the zxid, so that a change may have been missed. The await
+// is then answered. Other errors are returned, because another await at the same zxid would fail as well.
 func historyGone(err error) bool { return errors.Is(err, &op.Error{Code: op.HistoryGone}) }
 
 // deliverAwait answers the await if there was a change.
@@ -77,6 +78,8 @@ func (c *conn) beginAwait(w *subscription) {
 		c.finishWith(w.await, err)
 	default:
 		w.stream, w.gauge = stream, c.s.metrics.WatchBegan(w.filter.Scope)
+		// From here on the await may wait for any time, so it must neither time out nor hold up the connection's other
+		// requests.
 		if c.park(w.await) {
 			stream.OnReady(func() { c.again(w) })
 		}
@@ -84,8 +87,9 @@ func (c *conn) beginAwait(w *subscription) {
 }
 
 // awaited reads from a state that has reached z, and answers the await. Until then it keeps its place as a watch, so
-// that a client that doesn't read its answers can't cause any number of them.
+// that a client that doesn't read its responses can't cause any number of them.
 func (c *conn) awaited(w *subscription, z op.Zxid) {
+	// Only the stream. The watch stays in watches.byID until appendAwaited removes it.
 	w.close()
 	c.mu.Lock()
 	wanted := c.requests.isPending(w.await)
@@ -101,7 +105,7 @@ func (c *conn) awaited(w *subscription, z op.Zxid) {
 	}
 }
 
-// appendAwaited appends the answer of an await, or its error.
+// appendAwaited appends the response of an await, or its error.
 func (c *conn) appendAwaited(r *request, f *frame.Await) error {
 	if r.watch != nil {
 		c.remove(r.watch)

@@ -17,15 +17,15 @@ import (
 type batch struct {
 	buf     []byte
 	frames  int        // number of frames in buf
-	answers []*request // requests whose answers aren't encoded yet
+	answers []*request // requests whose responses aren't encoded yet
 	events  []op.Zxid  // the events in buf whose delivery time is measured
-	taken   int64      // memory budget that large answers in buf use
+	taken   int64      // memory budget that large responses in buf use
 
-	at time.Duration // when the latest answers were appended; 0 if the clock wasn't read yet
+	at time.Duration // when the latest responses were appended; 0 if the clock wasn't read yet
 
 	knowsLeader, leads bool // whether this member leads; asked once for each message
 
-	// Reused for each answer.
+	// Reused for each response.
 	reply frame.Reply
 	now   request // a read that is answered at once
 }
@@ -64,6 +64,7 @@ func (c *conn) sendQueue(q *queue, last bool) error {
 	for _, f := range q.frames {
 		c.append(f)
 	}
+	// The rest is kept in the batch, so that lastWritten finds the unsent requests after an error, and they are released.
 	for c.out.answers = q.answers; len(c.out.answers) > 0; {
 		r := c.out.answers[0]
 		c.out.answers = c.out.answers[1:]
@@ -117,7 +118,7 @@ func (c *conn) append(f frame.Frame) {
 	c.out.frames++
 }
 
-// appended is called after each appended answer or event. It sends the buffer if it is large.
+// appended is called after each appended response or event. It sends the buffer if it is large.
 func (c *conn) appended() error {
 	c.out.frames++
 	if len(c.out.buf) >= flushBytes {
@@ -134,12 +135,14 @@ func (c *conn) flush() error {
 	defer c.freeRoom()
 	c.out.frames, c.out.at, c.out.knowsLeader = 0, 0, false
 	c.out.buf = p[:0]
+	// Batches are pooled, and one large response must not keep its memory there.
 	if cap(p) > 2*flushBytes {
 		c.out.buf = nil
 	}
 	for len(p) > 0 {
 		var message []byte
 		message, p = c.codec.message(p)
+		// For each message, so that the timeout ends a client that has stopped reading, not one that has much to read.
 		c.ws.SetWriteDeadline(c.writeDeadline())
 		if err := c.ws.WriteMessage(c.codec.messageType(), message); err != nil {
 			return err
@@ -152,7 +155,7 @@ func (c *conn) flush() error {
 	return nil
 }
 
-// freeRoom returns the memory budget of answers that were sent or dropped.
+// freeRoom returns the memory budget of responses that were sent or dropped.
 func (c *conn) freeRoom() {
 	c.s.frontend.Answers.Give(c.who().Client, c.out.taken)
 	c.out.taken = 0
@@ -163,6 +166,7 @@ func (c *conn) freeRoom() {
 func (c *conn) appendLarge(size int, f func()) *op.Error {
 	from := len(c.out.buf)
 	c.s.frontend.CatchUp(size, f)
+	// The size is known only after encoding. The budget is taken until flush has written the bytes.
 	taken, err := c.s.frontend.TakeAnswer(c.who().Client, len(c.out.buf)-from)
 	if err != nil {
 		c.out.buf = bytes.Clone(c.out.buf[:from]) // frees the large buffer

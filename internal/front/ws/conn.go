@@ -61,7 +61,7 @@ func newConn(s *Server, ws *websocket.Conn, who access.Caller, requestBytes int6
 	}
 	ws.SetPingHandler(func(data string) error { c.control(websocket.PingMessage, data); return nil })
 	ws.SetPongHandler(func(string) error { c.control(websocket.PongMessage, ""); return nil })
-	ws.SetCloseHandler(func(int, string) error { return nil }) // readFailed sends the answer
+	ws.SetCloseHandler(func(int, string) error { return nil }) // readFailed sends the response
 	return c
 }
 
@@ -73,6 +73,8 @@ func (c *conn) serve() {
 	}
 	defer c.s.sockets.leave(c)
 	defer c.ended()
+	// The order matters. pause gives up the reader's turn, so that the senders can send the last frames, for which closeOutput
+	// waits. Only then may the socket be closed.
 	c.pause()
 	c.stopWaiting()
 	c.closeOutput()
@@ -126,6 +128,7 @@ func (c *conn) panicked(p any) {
 // show records the latest state that the client has seen.
 func (c *conn) show(z op.Zxid) {
 	for {
+		// The reader, the sender and recipes call this concurrently, and the value must never go back.
 		old := c.seen.Load()
 		if uint64(z) <= old || z > math.MaxInt64 || c.seen.CompareAndSwap(old, uint64(z)) {
 			return

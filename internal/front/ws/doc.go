@@ -22,7 +22,7 @@
 //   - The goroutine that drives the member, which may be any goroutine, calls back with results, events and changes of the session.
 //     These callbacks only queue output, and never block.
 //   - The senders (frontend.Senders) send the output that becomes ready while the reader waits. "The sender" of a connection is whoever
-//     has its turn: the reader or one of the senders. It encodes an answer, or takes the next events of a watch, only after it has
+//     has its turn: the reader or one of the senders. It encodes a response, or takes the next events of a watch, only after it has
 //     sent the previous ones, so a client that doesn't read causes no memory use.
 //   - The poller (idle.go) stands in for the readers of idle connections, on Linux and without TLS. These have no goroutine.
 //   - The sweep checks all connections, and never blocks.
@@ -36,4 +36,8 @@
 //
 // The locks of the member, of the history and of sockets are taken before conn.mu. senders.mu, netConn.mu and poller.mu are taken
 // after it. So nothing that may call back, and no method of a stream, is called with conn.mu held.
+//
+// # Tests
+//
+// The tests with real connections are in package api, because a connection needs its upgrade and a member.
 package ws

@@ -40,6 +40,8 @@ func (c *conn) hello(f *frame.Hello) bool {
 	c.mu.Lock()
 	c.queueFrameLocked(w)
 	c.mu.Unlock()
+	// After the welcome is queued, so that it precedes the news of a session that has ended already. The first call reports
+	// the current state, so no change is missed.
 	if c.session.ID() != 0 {
 		c.session.unfollow = c.s.backend.FollowSession(c.session.ID(), c.sessionChanged)
 	}
@@ -102,6 +104,7 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 		w.Zxid = v.Zxid()
 		return w, nil
 	}
+	// The session's keep-alives would be refused here.
 	if stale, _ := c.s.frontend.Stale(); stale != nil {
 		return nil, stale
 	}
@@ -120,6 +123,7 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	c.mu.Lock()
 	c.session.Open(info.ID, info.Epoch, w.TTL, c.s.uptime())
 	c.mu.Unlock()
+	// Lower numbers were used on earlier connections, so a write with one of them is a repetition.
 	c.session.seq = info.NextSeq - 1
 	c.session.resumed = f.Resume != nil
 	return w, nil

@@ -19,6 +19,7 @@ func (c *conn) messageDone() {
 // again, because the next reader may have started already.
 func (c *conn) sleep() bool {
 	s := c.pollable()
+	// The poller sees only the socket. Input that is already in a buffer would never wake a reader.
 	if s == nil || c.in.busy && c.arrived()-c.in.messageAt < idleAfter || len(s.left)+s.in.Buffered() > 0 {
 		return false
 	}
@@ -44,6 +45,7 @@ func (s *netConn) maySleepLocked() bool { return !s.closed && s.deadline == nil 
 func (s *netConn) HasInput() {
 	s.mu.Lock()
 	asleep := s.asleep
+	// While asleep is false, wake starts no reader, so the poller has the input to itself.
 	s.asleep = false
 	s.mu.Unlock()
 	if !asleep {
@@ -56,6 +58,7 @@ func (s *netConn) HasInput() {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// A Close or a deadline in the meantime has found nobody to wake, so they are checked again here.
 	s.asleep = true
 	if !taken || !s.maySleepLocked() {
 		s.wakeLocked()
@@ -84,6 +87,7 @@ func (s *netConn) SetReadDeadline(t time.Time) error {
 		s.deadline.Stop()
 		s.deadline = nil
 	}
+	// A deadline only fails a read. An idle connection has none in progress, so a timer starts a reader.
 	if !t.IsZero() && s.poller != nil {
 		s.deadline = time.AfterFunc(time.Until(t), s.wake)
 	}
@@ -100,6 +104,7 @@ func (s *netConn) Close() error {
 	if s.deadline != nil {
 		s.deadline.Stop()
 	}
+	// Only a reader cleans up, so an idle connection needs one.
 	s.wakeLocked()
 	s.mu.Unlock()
 	return s.Conn.Close()

@@ -31,11 +31,12 @@ type input struct {
 }
 
 // pause is called before the reader waits. It drives the member and sends the output, which is cheaper than waking one of the
-// senders. If the client doesn't read its answers, pause blocks until the write timeout, and no more requests are read.
+// senders. If the client doesn't read its responses, pause blocks until the write timeout, and no more requests are read.
 func (c *conn) pause() {
 	c.in.now = 0
 	if c.in.handed {
 		c.in.handed = false
+		// Before releaseTurn: the results that this produces are then sent by the reader itself.
 		c.s.backend.Drive()
 	}
 	c.releaseTurn()
@@ -70,7 +71,7 @@ func (c *conn) control(kind int, payload string) {
 	if kind == websocket.PingMessage {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.queueLocked().pong = new(payload) // RFC 6455 requires only an answer to the latest ping
+		c.queueLocked().pong = new(payload) // RFC 6455 requires only a response to the latest ping
 	}
 }
 
@@ -97,8 +98,10 @@ func (c *conn) runReader() (asleep bool) {
 			return false
 		case msg != nil:
 			c.take(msg, p)
+			// p is invalid from here on. msg.release drops only the reader's reference; each request has its own.
 			c.in.returnScratch()
 			msg.release()
+			// After the whole message, so that all its pings share one keep-alive.
 			c.received()
 			c.messageDone()
 		case !control: // the connection is ending, so the message is ignored
@@ -142,6 +145,7 @@ func (c *conn) readMessage() (*message, []byte, error) {
 		return nil, nil, err
 	}
 	c.in.inMessage = true
+	// Input is still read and dropped: closing a socket with unread input sends a reset. See sendEnd.
 	if c.in.ending {
 		_, err := io.Copy(io.Discard, r)
 		c.in.inMessage = false
@@ -182,6 +186,7 @@ func (in *input) returnScratch() {
 func (c *conn) readAll(m *message, r io.Reader) ([]byte, error) {
 	c.in.lent = scratch.Get().(*[]byte)
 	p, err := c.readInto((*c.in.lent)[:0], m, r)
+	// A large message has outgrown the shared buffer, and has one of its own.
 	if err != nil || p == nil || cap(p) > scratchBytes {
 		return p, err
 	}
@@ -301,6 +306,7 @@ func (c *conn) limitLocked(in time.Duration) {
 func (c *conn) handle(m *message, f any) bool {
 	hello, isHello := f.(*frame.Hello)
 	switch {
+	// A second hello, or another frame before the first.
 	case isHello == c.in.greeted:
 		why := "the first message must be hello"
 		if isHello {

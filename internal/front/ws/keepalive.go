@@ -39,6 +39,7 @@ func (c *conn) takePing(message []byte) bool {
 	if err != nil || !ok {
 		return false
 	}
+	// The ping must be the whole message. Otherwise nothing is handled here, and a reader decodes it all again.
 	_, err = c.codec.next(in)
 	c.mu.Lock()
 	wouldWait := c.isFullLocked() // only the reader raises count, so ping can't block later

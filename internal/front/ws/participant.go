@@ -96,6 +96,8 @@ func (x *participant) Resume(hold func(op.Zxid) error) (bool, error) {
 	if !x.resumed {
 		return false, nil
 	}
+	// A client that reconnects repeats its request, and may have missed a grant. It gets that grant instead of waiting behind
+	// itself.
 	holders, waiters, err := lock.Own(x.Ctx, x, x.k.dir)
 	if err != nil {
 		return false, err
@@ -144,6 +146,7 @@ func (x *participant) Withdraw(dir string, token op.Zxid) (op.Zxid, bool, error)
 	if mine == nil || err != nil {
 		return token, false, err
 	}
+	// Before settle: the lock may be granted until the wait has ended.
 	mine.cancelWait()
 	return mine.token, !x.c.settle(mine), nil
 }
@@ -164,7 +167,7 @@ func (c *conn) settle(k *recipeRequest) bool {
 	return k.held != nil
 }
 
-// appendForm appends the answer of a recipe.
+// appendForm appends the response of a recipe.
 func appendForm(b []byte, id uint64, form any) []byte {
 	b = append(appendRequestID(b, id), `,"ok":`...)
 	return append(append(trimmed(b, form), '}'), '\n')

@@ -38,6 +38,7 @@ func (c *conn) readNow(f *frame.Read) bool {
 	*r = request{}
 	f.Release()
 	c.out.frames++
+	// pause sends the buffer, so a long pipeline of reads can't make it grow without limit.
 	if len(c.out.buf) >= flushBytes {
 		c.pause()
 		c.resume()
@@ -85,6 +86,8 @@ func (c *conn) viewLater(r *request, o op.ReadOptions) {
 // state.
 func (c *conn) view(r *request, o op.ReadOptions) (later bool) {
 	abandon := c.s.backend.ViewLater(o, func(v *fsm.View, info op.ReadInfo, err error) {
+		// This runs before finish takes mu, and maybe after giveUp. That is why giveUp responds with a copy; see
+		// withoutAnswer.
 		r.view, r.info, r.err = v, info, err
 		c.finish(r)
 	})
@@ -95,6 +98,7 @@ func (c *conn) view(r *request, o op.ReadOptions) (later bool) {
 }
 
 func (c *conn) appendRead(r *request, o op.Op) error {
+	// The state may lack the session's nodes already. The client must learn of the session's end instead.
 	if over := c.sessionOver(); over != nil {
 		r.err = over
 	}
@@ -107,6 +111,7 @@ func (c *conn) appendRead(r *request, o op.Op) error {
 		c.out.knowsLeader, c.out.leads = true, c.s.leader() == c.s.name
 	}
 	c.s.metrics.ReadDone(r.info, c.out.leads)
+	// Before the response is sent, so that a sequential read that follows it can't get an older state.
 	c.show(r.info.Zxid)
 	if err := c.appendFound(r, o); err != nil {
 		return err

@@ -196,6 +196,7 @@ func (c *conn) answerRecipe(k *recipeRequest, form any, held *handler.Held, err 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k.endWait()
+	// endRecipesLocked has responded already.
 	if !c.recipes.open[k] {
 		return false
 	}
@@ -316,6 +317,7 @@ func (c *conn) appendRecipeNews(moved []*recipeRequest, losses [][]byte) error {
 		waits, ahead := c.recipes.open[k] && k.held == nil, k.ahead
 		k.queued = false
 		c.mu.Unlock()
+		// The request has its response by now, and no progress may follow that.
 		if !waits {
 			continue
 		}

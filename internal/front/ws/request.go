@@ -59,7 +59,7 @@ type request struct {
 	res  *op.Result
 	view *fsm.View
 	info op.ReadInfo
-	form any // answer to a recipeRequest
+	form any // response to a recipeRequest
 	err  error
 }
 
@@ -71,6 +71,7 @@ func (c *conn) awaitRoom(full func() bool) {
 	if c.ending != nil || !full() {
 		return
 	}
+	// Only responses make room. So the reader first drives the member and gives up its turn, or it would wait for itself.
 	c.mu.Unlock()
 	c.pause()
 	c.mu.Lock()
@@ -116,6 +117,7 @@ func (c *conn) begin(m *message, f any) *request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.awaitRoom(func() bool {
+		// enterActiveLocked comes last, because it takes a place when it succeeds.
 		return c.isFullLocked() || c.requests.held >= maxHeldBytes || !c.enterActiveLocked(r)
 	})
 	switch {
@@ -132,6 +134,7 @@ func (c *conn) begin(m *message, f any) *request {
 		c.requests.pending = make(map[uint64]*request)
 	}
 	c.requests.pending[id] = r
+	// The request has no timer. The sweep enforces its timeout.
 	c.sweep.soon()
 	c.requests.count++
 	c.requests.held += r.bytes
@@ -173,7 +176,7 @@ func (c *conn) isFreeLocked(id uint64) bool {
 	return id != 0 && !used && c.watches.byID[id] == nil
 }
 
-// weight returns how much a request counts in requests.held: the size of its message, or of the expected answer if that
+// weight returns how much a request counts in requests.held: the size of its message, or of the expected response if that
 // is much larger.
 func weight(f any, bytes int64) int64 {
 	w, ok := f.(*frame.Write)
@@ -189,8 +192,10 @@ func weight(f any, bytes int64) int64 {
 
 // refuse answers an invalid request.
 func (c *conn) refuse(id uint64, name string, err error) {
+	// The frame only carries the id: appendAnswer finds the refusal first.
 	r := &request{frame: &frame.Unwatch{ID: id}, start: c.s.uptime(), err: &refusal{id, name, err}}
 	c.mu.Lock()
+	// Refusals count as requests, so a client that sends invalid ones and doesn't read is slowed down too.
 	c.awaitRoom(c.isFullLocked)
 	c.requests.count++
 	c.queueAnswerLocked(r)
@@ -206,6 +211,7 @@ func (c *conn) finish(r *request) {
 
 // finishLocked is like finish, but is called with mu held.
 func (c *conn) finishLocked(r *request) {
+	// Otherwise it was given up, and has a response already.
 	if c.requests.settle(r) {
 		c.queueAnswerLocked(r)
 	}
@@ -225,6 +231,7 @@ func (c *conn) releaseMessageLocked(r *request) {
 	c.leaveActiveLocked(r)
 	c.room.Signal()
 	r.msg.release()
+	// drop releases r.msg later, and gets an empty one for that.
 	r.msg = &message{c: c}
 	r.msg.refs.Store(1)
 }
@@ -261,6 +268,7 @@ func (c *conn) giveUp(now time.Duration, stale *op.Error) {
 	c.mu.Lock()
 	var late []*request
 	for id, r := range c.requests.pending {
+		// A request without abandon has no timeout: a parked await, or a recipe, which has its own.
 		if now-r.start > c.s.limits.RequestTimeout && r.abandon != nil {
 			late = append(late, r)
 			delete(c.requests.pending, id)
@@ -276,6 +284,7 @@ func (c *conn) giveUp(now time.Duration, stale *op.Error) {
 // answerGivenUp gives up a request that is no longer pending, and answers it.
 func (c *conn) answerGivenUp(r *request, stale *op.Error) {
 	g := r.withoutAnswer()
+	// abandon tells whether a write can still take effect.
 	g.err = c.tooLate(g, r.abandon(), stale)
 	c.mu.Lock()
 	c.queueAnswerLocked(g)
@@ -292,7 +301,7 @@ func (r *request) endable() bool {
 	return ok && w.Seq == 0
 }
 
-// withoutAnswer returns a copy of the request for another answer. The backend may still set the result of the original,
+// withoutAnswer returns a copy of the request for another response. The backend may still set the result of the original,
 // which is then ignored.
 func (r *request) withoutAnswer() *request {
 	return &request{
@@ -304,6 +313,7 @@ func (r *request) withoutAnswer() *request {
 func (c *conn) tooLate(r *request, surely bool, stale *op.Error) *op.Error {
 	_, isWrite := r.frame.(*frame.Write)
 	switch {
+	// A write that may take effect must get outcome_unknown, even on a stale member. Its client would repeat it otherwise.
 	case stale != nil && (surely || !isWrite):
 		return stale
 	case !isWrite:
@@ -357,7 +367,7 @@ func (r *request) drop() {
 	}
 }
 
-// answer sends the answer of a request.
+// answer sends the response of a request.
 func (c *conn) answer(r *request) error {
 	spent := false
 	defer func() {
@@ -370,6 +380,7 @@ func (c *conn) answer(r *request) error {
 	c.mu.Lock()
 	spent = r.isSpentLocked()
 	c.leaveActiveLocked(r)
+	// park has done this for an await.
 	if !r.parked {
 		c.requests.count--
 		c.requests.held -= r.bytes
@@ -379,7 +390,7 @@ func (c *conn) answer(r *request) error {
 	return c.appended()
 }
 
-// appendDone appends the answer, and records the request in the metrics.
+// appendDone appends the response, and records the request in the metrics.
 func (c *conn) appendDone(r *request) {
 	from := len(c.out.buf)
 	verb, err := c.appendAnswer(r)
@@ -390,14 +401,14 @@ func (c *conn) appendDone(r *request) {
 		code = e.Code
 		c.s.guard.Failed(c.who(), audit.Action{Op: verb}, e)
 	}
-	// Several short answers that are sent together share one reading of the clock.
+	// Several short responses that are sent together share one reading of the clock.
 	if c.out.at == 0 || len(c.out.buf)-from > shortAnswer {
 		c.out.at = c.s.uptime()
 	}
 	c.s.metrics.RequestDone(metrics.WebSocket, verb, code, max(0, c.out.at-r.start))
 }
 
-// appendAnswer appends the answer, and returns the operation and the error for the metrics.
+// appendAnswer appends the response, and returns the operation and the error for the metrics.
 func (c *conn) appendAnswer(r *request) (verb string, err error) {
 	if refused, ok := errors.AsType[*refusal](r.err); ok {
 		c.out.buf = c.codec.appendFailed(c.out.buf, refused.id, refused.err)

@@ -44,6 +44,7 @@ func (c *conn) sessionOver() *op.Error {
 func (c *conn) sessionChanged(s fsm.SessionChange) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// Before the connection ends, so that the lost locks are reported ahead of the last frame.
 	if s.Ended {
 		c.endRecipesLocked(c.session.Leaving())
 	}
@@ -92,6 +93,7 @@ func (c *conn) ping(id uint64) bool {
 		c.queueAnswerLocked(pongRequest(p, 0, nil))
 	default:
 		c.requests.count++
+		// The pong promises that the session lives, so it waits for a leader's confirmation.
 		c.session.Ping(p)
 		c.sweep.soon()
 	}
@@ -146,6 +148,7 @@ func (k *keepAlive) send() {
 	switch {
 	case k == nil:
 	case len(k.Pings) == 0:
+		// Only a pong needs the session's timeout, which costs a linearizable read.
 		k.c.s.heard(k.c.session.ID(), k.Age, k.onDone, nil)
 	default:
 		k.c.s.heard(k.c.session.ID(), k.Age, k.onDone, k.onConfirm)
@@ -171,6 +174,7 @@ func (k *keepAlive) finish(err error) {
 	c.scheduleLocked()
 	c.mu.Unlock()
 	k.free()
+	// Without mu, because the member may call back at once.
 	next.send()
 }
 

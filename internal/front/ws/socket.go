@@ -57,7 +57,7 @@ func (t socketTaker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	}
 	s := newNetConn(nc)
 	if rw.Reader.Buffered() > 0 {
-		return s, rw, nil // the library refuses a client that has sent data before the handshake's answer
+		return s, rw, nil // the library refuses a client that has sent data before the handshake's response
 	}
 	s.in = bufio.NewReaderSize(s, libraryBufferBytes)
 	return s, bufio.NewReadWriter(s.in, rw.Writer), nil
@@ -105,6 +105,7 @@ func (s *netConn) setBlocked(blocked bool) {
 
 // Write implements net.Conn.
 func (s *netConn) Write(p []byte) (int, error) {
+	// Most writes fit into the socket at once. Only the others need a deadline; see SetWriteDeadline.
 	rest := s.out.Try(p)
 	if len(rest) == 0 {
 		return len(p), nil
@@ -126,6 +127,7 @@ func (s *netConn) Read(p []byte) (n int, err error) {
 	if len(s.left) > 0 {
 		return s.take(p), nil
 	}
+	// Only here is it known that the input is used up, whichever part of a frame the library is reading.
 	s.reader.pause()
 	switch {
 	case len(p) >= sharedBufferBytes:

@@ -9,7 +9,7 @@ import (
 
 // sendAway is called by each sweep while the member is stale. first says that it wasn't at the previous one.
 //
-// The client gets Goaway, and then the answers of its requests in progress: a closed connection would leave the outcome of
+// The client gets Goaway, and then the responses of its requests in progress: a closed connection would leave the outcome of
 // refused writes unknown. If the connection has a session or has had a watch, the next sweep ends it. Other connections stay
 // for reads that accept an older state, and a new one gets Goaway only when a request has to wait.
 func (c *conn) sendAway(why *op.Error, first bool) {

@@ -33,6 +33,7 @@ func (s *Server) sweep(stop <-chan struct{}) {
 		case <-tick.C:
 		case <-changed:
 		case <-draining:
+			// A closed channel would be ready for ever. From here on, nil means that it has happened.
 			draining = nil
 		case <-ending:
 			ending = nil
@@ -43,12 +44,14 @@ func (s *Server) sweep(stop <-chan struct{}) {
 		by, wasCurrent := now, stale == nil
 		stale, changed = s.frontend.Stale()
 		if draining == nil || ending == nil || stale != nil {
+			// These concern all connections, not only those that are due.
 			by = forever
 		}
 		list = s.sockets.due(by, list[:0])
 		for _, c := range list {
 			c.check(now, memberState{draining: draining == nil, stopping: ending == nil, stale: stale, wasCurrent: wasCurrent})
 		}
+		// The list is reused, and must not keep closed connections in memory.
 		clear(list)
 	}
 }
@@ -85,6 +88,7 @@ func (c *conn) check(now time.Duration, m memberState) {
 			c.panicked(p)
 		}
 	}()
+	// First, so that Goaway precedes the errors of the requests.
 	if m.stale != nil {
 		c.sendAway(m.stale, m.wasCurrent)
 	}
@@ -109,6 +113,7 @@ func (c *conn) sendDue(now time.Duration, draining, stopping bool) {
 		c.endLocked(ending{code: websocket.CloseGoingAway, text: "draining"})
 	}
 	if silence := c.session.silence(); now-c.session.LastHeard() >= silence {
+		// One period of silence has passed already.
 		c.limitLocked((maxSilences - 1) * silence)
 		if now-x.pinged >= silence {
 			x.pinged, c.queueLocked().ping = now, true
@@ -175,6 +180,7 @@ func (x *slots) remove(c *conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	slot := c.sweep.slot
+	// A late callback may still schedule this connection, and must not change the time of the slot's next owner.
 	c.sweep.next = &nextOfNone
 	b, i := x.blocks[slot/blockLen], slot%blockLen
 	b.conns[i] = nil

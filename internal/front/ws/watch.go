@@ -47,7 +47,7 @@ type subscription struct {
 	state  *fsm.View     // the initial state, while it is being sent; otherwise nil
 	after  string        // the last path of it that was sent
 	pos    op.Zxid       // all matching events up to here were sent
-	told   op.Zxid       // the last position that was sent to the client
+	told   op.Zxid       // the last zxid that was sent to the client
 	live   op.Zxid       // events after it are new, not replayed
 }
 
@@ -62,7 +62,7 @@ func (c *conn) startWatch(r *request, f *frame.Watch) {
 	r.watch = w
 	o := f.Options
 	if f.Start == frame.FromSince {
-		o = op.ReadOptions{Level: op.Eventual, MinZxid: f.Since} // a position in the future is an error
+		o = op.ReadOptions{Level: op.Eventual, MinZxid: f.Since} // a zxid in the future is an error
 	}
 	c.viewLater(r, o)
 }
@@ -138,6 +138,7 @@ func (c *conn) unwatch(r *request, id uint64) {
 		if begun.parked {
 			begun.start = c.s.uptime()
 		}
+		// The watch has no response yet. It gets an error, ahead of the response to unwatch.
 		c.queueAnswerLocked(begun.withoutAnswer())
 		if begun.abandon != nil {
 			abandon = begun.abandon
@@ -145,6 +146,7 @@ func (c *conn) unwatch(r *request, id uint64) {
 		fallthrough
 	default:
 		c.takeOutLocked(w)
+		// Only the sender may use the stream. It closes it when it drops r.
 		r.ended = w
 	}
 	c.mu.Unlock()
@@ -169,7 +171,7 @@ func (c *conn) dropWatches() {
 	}
 }
 
-// appendWatching starts the watch and appends the answer.
+// appendWatching starts the watch and appends the response.
 func (c *conn) appendWatching(r *request, f *frame.Watch) error {
 	w, err := r.watch, r.err
 	switch stale, _ := c.s.frontend.Stale(); {
@@ -191,6 +193,7 @@ func (c *conn) appendWatching(r *request, f *frame.Watch) error {
 	}
 	c.show(w.pos)
 	c.out.buf = c.codec.append(c.out.buf, &frame.Watching{Watch: f.ID, Pos: w.pos})
+	// Events wait until deliverInitial has sent the last page.
 	if w.state != nil {
 		c.again(w)
 	} else {
@@ -207,6 +210,7 @@ func (c *conn) open(w *subscription, v *fsm.View, f *frame.Watch) (err error) {
 	}
 	w.told = w.pos
 	if f.Start == frame.FromInitial {
+		// Only a trial, so that an error is the response to the request and not the end of a watch that has begun.
 		if _, err := w.page(v); err != nil {
 			return err
 		}
@@ -265,9 +269,11 @@ func (c *conn) deliver(w *subscription) error {
 	if err != nil {
 		return c.endWatch(w, err)
 	}
+	// Checked again after Take: the events may be the deletions of this session's own nodes.
 	if c.sessionOver() != nil {
 		return nil // the client gets the end of the session instead
 	}
+	// Nothing matched. A bookmark tells the client of the new zxid later.
 	if len(events) == 0 {
 		w.pos = pos
 		return nil
@@ -298,7 +304,7 @@ func (c *conn) deliverInitial(w *subscription) error {
 }
 
 // endWatch ends a watch that can't continue, but not the connection. If the reason is that there wasn't enough memory
-// for the next events, the client can start the watch again at the same position. Events for slow clients thus stay in
+// for the next events, the client can start the watch again at the same zxid. Events for slow clients thus stay in
 // the history, and not in a buffer.
 func (c *conn) endWatch(w *subscription, err error) error {
 	e := problem.Of(err).What
@@ -336,6 +342,7 @@ func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) err
 	for i := range events {
 		c.s.metrics.EventSent(events[i].Type)
 	}
+	// Only after success: otherwise endWatch reports the old zxid, from which the client gets these events again.
 	w.pos, w.told = pos, pos
 	c.show(pos)
 	if first := events[0].Zxid; first > w.live {
@@ -360,7 +367,7 @@ func (c *conn) viewAt(z op.Zxid) *fsm.View {
 	return v
 }
 
-// appendUnwatched appends the answer of unwatch.
+// appendUnwatched appends the response of unwatch.
 func (c *conn) appendUnwatched(r *request) error {
 	res := &op.Result{}
 	if r.err != nil {
@@ -370,8 +377,8 @@ func (c *conn) appendUnwatched(r *request) error {
 	return r.err
 }
 
-// sendBookmarks sends the current position of quiet watches, so that they can resume there. Otherwise the history might
-// no longer have their last position.
+// sendBookmarks sends the current zxid of quiet watches, so that they can resume there. Otherwise the history might
+// no longer have their last zxid.
 func (c *conn) sendBookmarks() error {
 	c.mu.Lock()
 	var quiet []*subscription
@@ -385,6 +392,7 @@ func (c *conn) sendBookmarks() error {
 		if w.stream == nil || w.state != nil {
 			continue
 		}
+		// A bookmark says that all events up to it were sent. This sends any that are left, and advances w.pos.
 		if err := c.deliver(w); err != nil {
 			return err
 		}

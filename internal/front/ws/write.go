@@ -33,6 +33,7 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		return
 	}
 	c.s.guard.Charge(c.who(), access.Writes(w.Op))
+	// After Throttle: a number that was refused here has reached no leader, so its retry is no repetition.
 	c.session.seq = max(c.session.seq, w.Seq)
 	c.doLater(r, req)
 }
@@ -69,6 +70,7 @@ func (s *Server) newRequest(f any) *request {
 // given up, because a copy without submit is answered in its place.
 func (r *request) isSpentLocked() bool {
 	_, isWrite := r.frame.(*frame.Write)
+	// The result can arrive before submit has returned. abandon is set after that, so it shows that the reader is done.
 	return isWrite && r.submit != nil && r.abandon != nil
 }
 
