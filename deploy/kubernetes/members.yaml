@@ -30,7 +30,10 @@ metadata: {name: coord}
 spec:
   serviceName: coord-members
   replicas: 3
-  podManagementPolicy: Parallel # the first pod can't become ready alone; updates still go one by one
+  podManagementPolicy: Parallel # with OrderedReady, one pod that isn't ready would keep the later ones from being created
+  updateStrategy:
+    type: OnDelete # ./rollout replaces the pods. RollingUpdate ignores the budget, and stops a second pod while one is down
+    rollingUpdate: null # removes the default from a StatefulSet that had that strategy
   minReadySeconds: 30 # cached DNS answers may have a pod's old address
   selector: {matchLabels: {app: coord}}
   template:
@@ -63,6 +66,8 @@ spec:
             - {name: peer, containerPort: 7071}
             - {name: zk, containerPort: 2181}
             - {name: zk-tls, containerPort: 2281}
+          envFrom:
+            - configMapRef: {name: coord-no-new-cluster, optional: true}
           env:
             - name: COORD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -13,14 +13,33 @@ import (
 	"testing"
 )
 
-// kubectl runs the commands of docs/kubernetes.md without Kubernetes: a pod is a process, and a volume a directory.
+// kubectl runs the commands of docs/kubernetes.md. A pod is a process, and a volume a directory.
 type kubectl struct {
 	*cluster // with a process for each pod that the page ever has
 	all      map[string]*manifest
+	ca       string
 	tls      string            // the volume of the certificate
 	lists    map[string]string // COORD_CLUSTER of the running pods
-	restore  bool              // the pod coord-restore exists
+	applied  map[string]bool   // by the name of the file
 	files    map[string][]byte // in the working directory
+
+	// control runs a command that changes the pods. Only TestKubernetesControllers does that with Kubernetes.
+	control func(t *testing.T, line string)
+}
+
+const rollout = "./rollout"
+
+func newKubectl(t *testing.T) *kubectl {
+	k := &kubectl{
+		cluster: &cluster{t: t}, all: readManifests(t), ca: newCA(t),
+		lists: map[string]string{}, applied: map[string]bool{}, files: map[string][]byte{},
+	}
+	k.tls, k.control = k.issue("coord-members"), k.imitate
+	for i := range 5 {
+		p := k.add(t)
+		p.name, p.https = "coord-"+strconv.Itoa(i), httpsClient(clientConfig(k.ca))
+	}
+	return k
 }
 
 func (k *kubectl) set() *manifest { return k.all["StatefulSet/coord"] }
@@ -35,48 +54,68 @@ func (c container) list() *string {
 	return nil
 }
 
-// runSection runs the commands below a heading of the page, up to the next heading.
-func (k *kubectl) runSection(t *testing.T, heading string) {
+// commandsOf returns the commands below a heading of the page, up to the next heading, without "kubectl -n coord".
+func commandsOf(t *testing.T, heading string) (lines []string) {
 	t.Helper()
 	_, text, _ := strings.Cut(string(orPanic(os.ReadFile("../../docs/kubernetes.md"))), "# "+heading+"\n")
 	text, _, _ = strings.Cut(text, "\n#")
-	lines := regexp.MustCompile(`(?m)^kubectl -n coord (.*?) *(# .*)?$`).FindAllStringSubmatch(text, -1)
+	for _, line := range regexp.MustCompile(`(?m)^(kubectl -n coord |\./).*`).FindAllString(text, -1) {
+		lines = append(lines, strings.TrimPrefix(line, "kubectl -n coord "))
+	}
 	if len(lines) == 0 {
 		t.Fatalf("the section %s has no commands", heading)
 	}
-	for _, m := range lines {
-		k.run(t, m[1], strings.HasPrefix(m[2], "# fails"))
+	return lines
+}
+
+func (k *kubectl) runSection(t *testing.T, heading string) {
+	t.Helper()
+	for _, line := range commandsOf(t, heading) {
+		line, comment, _ := strings.Cut(line, " # ")
+		k.run(t, strings.TrimSpace(line), strings.HasPrefix(comment, "fails"))
 	}
 }
 
 func (k *kubectl) run(t *testing.T, line string, fails bool) {
 	t.Helper()
-	after := func(prefix string) (ok bool) {
-		line, ok = strings.CutPrefix(line, prefix)
-		return ok
+	words := strings.Fields(line)
+	if words[0] == "exec" {
+		k.exec(t, words[1:], fails)
+		return
 	}
+	k.control(t, line)
 	switch {
-	case after("exec "):
-		k.exec(t, strings.Fields(line), fails)
-	case line == "apply -f network.yaml -f members.yaml":
-		k.scale(k.set().Replicas)
-	case line == "apply -f restore.yaml", line == "delete pod coord-restore":
-		k.restore = line[0] == 'a'
-	case after("scale statefulset/coord --replicas="):
-		k.scale(orPanic(strconv.Atoi(line)))
-	case after("set env statefulset/coord COORD_CLUSTER="):
-		*k.set().Template.Spec.Containers[0].list() = line
-	case line == "rollout status statefulset/coord":
-		k.rollOut(t)
-	case after("delete pvc "):
-		for claim := range strings.FieldsSeq(line) {
+	case words[0] == "apply":
+		for _, file := range words {
+			k.applied[file] = true
+		}
+	case line == "delete pod coord-restore":
+		delete(k.applied, "restore.yaml")
+	case strings.HasPrefix(line, "delete pvc "):
+		for _, claim := range words[2:] {
 			volume, pod, _ := strings.Cut(claim, "-")
 			if k.lists[pod] != "" {
 				t.Fatalf("%s is in use", claim)
 			}
 			orPanic(0, os.RemoveAll(filepath.Join(k.pod(pod).dir, volume)))
 		}
-	case !after("wait "):
+	}
+}
+
+// imitate does what Kubernetes would do to the pods.
+func (k *kubectl) imitate(t *testing.T, line string) {
+	t.Helper()
+	command, value, _ := strings.Cut(line, "=")
+	switch verb, _, _ := strings.Cut(line, " "); {
+	case verb == "apply" && strings.Contains(line, "members.yaml"):
+		k.scale(k.set().Replicas)
+	case command == "scale statefulset/coord --replicas":
+		k.scale(orPanic(strconv.Atoi(value)))
+	case command == "set env statefulset/coord COORD_CLUSTER":
+		*k.set().Template.Spec.Containers[0].list() = value
+	case line == rollout:
+		k.rollOut(t)
+	case verb != "apply" && verb != "delete" && verb != "wait":
 		t.Fatalf("this test doesn't know kubectl %s", line)
 	}
 }
@@ -85,16 +124,11 @@ func (k *kubectl) pod(name string) *process {
 	return k.members[slices.IndexFunc(k.members, func(p *process) bool { return p.name == name })]
 }
 
-func (k *kubectl) startMember(p *process) {
-	k.lists[p.name] = *k.set().Template.Spec.Containers[0].list()
-	k.startPod(p, k.set(), k.tls)
-}
-
 // scale starts and stops pods as the policy Parallel does.
 func (k *kubectl) scale(replicas int) {
 	for i, p := range k.members {
 		if running := k.lists[p.name] != ""; i < replicas && !running {
-			k.startMember(p)
+			k.startPod(p, k.set().Template.Spec.Containers[0])
 		} else if i >= replicas && running {
 			p.cmd.Process.Signal(syscall.SIGTERM)
 			defer p.cmd.Wait()
@@ -103,13 +137,13 @@ func (k *kubectl) scale(replicas int) {
 	}
 }
 
-// rollOut replaces the pods of an older template, the last one first, and waits until all are ready.
+// rollOut replaces the pods of an older template, and waits until all are ready.
 func (k *kubectl) rollOut(t *testing.T) {
 	pod := k.set().Template.Spec.Containers[0]
-	for _, p := range slices.Backward(k.members[:len(k.lists)]) {
+	for _, p := range k.members[:len(k.lists)] {
 		if k.lists[p.name] != *pod.list() {
 			p.terminate()
-			k.startMember(p)
+			k.startPod(p, pod)
 		}
 		pollUntil(t, "the readiness of "+p.name, func() bool { return p.passes(pod.Readiness) })
 	}
@@ -124,7 +158,7 @@ func (k *kubectl) exec(t *testing.T, words []string, fails bool) {
 	if name != "coord-restore" {
 		p, pod = k.pod(name), k.set().Template.Spec.Containers[0]
 	}
-	if k.lists[name] == "" && !(name == "coord-restore" && k.restore) {
+	if k.lists[name] == "" && !(name == "coord-restore" && k.applied["restore.yaml"]) {
 		t.Fatalf("there is no pod %s", name)
 	}
 	var in []byte
@@ -145,12 +179,12 @@ func (k *kubectl) exec(t *testing.T, words []string, fails bool) {
 	var err error
 	pollUntil(t, "a majority that is up", func() bool { // on a slow machine, members can seem down
 		cmd := exec.CommandContext(t.Context(), binary, args...)
-		cmd.Env = append(k.podEnv(p, pod, k.set().ServiceName, k.tls), "COORD_TIMEOUT="+slowest.String())
+		cmd.Env = append(k.podEnv(p, pod), "COORD_TIMEOUT="+slowest.String())
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(in), &out, &messages
 		err = cmd.Run()
 		return args[0] != "members" || cmd.ProcessState.ExitCode() != 4
 	})
-	if (err != nil) != fails || fails && !strings.Contains(messages.String(), filepath.Base(scheduledBackup(t, p))) {
+	if (err != nil) != fails || fails && args[0] == "backup" && !strings.Contains(messages.String(), filepath.Base(scheduledBackup(t, p))) {
 		t.Fatalf("%q: %v\n%s%s", words, err, &out, &messages)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -29,10 +30,12 @@ type manifest struct {
 	IPAddresses []string `yaml:"ipAddresses"`
 	Usages      []string
 
-	Containers []container // of a Pod
+	Containers []container       // of a Pod
+	Data       map[string]string // of a ConfigMap
 
 	Replicas    int
-	ServiceName string `yaml:"serviceName"`
+	ServiceName string                `yaml:"serviceName"`
+	Strategy    struct{ Type string } `yaml:"updateStrategy"`
 	Template    struct {
 		Spec struct {
 			Containers []container
@@ -56,11 +59,15 @@ type manifest struct {
 }
 
 type container struct {
-	Args []string
-	Env  []struct {
+	Image string
+	Args  []string
+	Env   []struct {
 		Name, Value string
 		From        map[string]map[string]string `yaml:"valueFrom"`
 	}
+	EnvFrom []struct {
+		ConfigMap struct{ Name string } `yaml:"configMapRef"`
+	} `yaml:"envFrom"`
 	Mounts    []map[string]string `yaml:"volumeMounts"`
 	Lifecycle struct {
 		PreStop struct{ Sleep struct{ Seconds int } } `yaml:"preStop"`
@@ -83,10 +90,12 @@ func readManifests(t *testing.T) map[string]*manifest {
 				Kind     string
 				Metadata struct{ Name string }
 				Spec     manifest
+				Data     map[string]string
 			}
 			if err := yaml.Unmarshal([]byte(doc), &object); err != nil {
 				t.Fatal(err)
 			}
+			object.Spec.Data = object.Data
 			all[object.Kind+"/"+object.Metadata.Name] = &object.Spec
 		}
 	}
@@ -110,8 +119,13 @@ func statusOf(client *http.Client, url string) int {
 
 // podEnv returns the variables of a container and the image, for p. Only addresses and mount points are replaced by those
 // of this machine.
-func (c *cluster) podEnv(p *process, pod container, service, tlsVolume string) (list []string) {
-	_, env := readComposeFile(c.t)
+func (k *kubectl) podEnv(p *process, pod container) (list []string) {
+	_, env := readComposeFile(k.t)
+	for _, from := range pod.EnvFrom {
+		if name := from.ConfigMap.Name; k.applied[strings.TrimPrefix(name, "coord-")+".yaml"] {
+			maps.Copy(env, k.all["ConfigMap/"+name].Data)
+		}
+	}
 	for _, v := range pod.Env {
 		env[v.Name] = v.Value
 		if v.From["fieldRef"]["fieldPath"] == "metadata.name" {
@@ -119,11 +133,11 @@ func (c *cluster) podEnv(p *process, pod container, service, tlsVolume string) (
 		}
 	}
 	moves := []string{"=:7070", "=" + p.http, "=:7071", "=" + p.peers}
-	for _, q := range c.members {
-		moves = append(moves, q.name+"."+service+":7071", q.peers)
+	for _, q := range k.members {
+		moves = append(moves, q.name+"."+k.set().ServiceName+":7071", q.peers)
 	}
 	for _, m := range pod.Mounts {
-		dir := tlsVolume
+		dir := k.tls
 		if m["name"] != "tls" {
 			dir = filepath.Join(p.dir, m["name"])
 			orPanic(0, os.MkdirAll(dir, 0o775))
@@ -137,13 +151,20 @@ func (c *cluster) podEnv(p *process, pod container, service, tlsVolume string) (
 }
 
 // startPod starts p as a pod of the StatefulSet.
-func (c *cluster) startPod(p *process, set *manifest, tlsVolume string) {
-	pod := set.Template.Spec.Containers[0]
+func (k *kubectl) startPod(p *process, pod container) {
+	k.lists[p.name] = *pod.list()
 	p.cmd = exec.Command(binary, pod.Args...)
-	p.cmd.Env, p.cmd.Stderr = c.podEnv(p, pod, set.ServiceName, tlsVolume), p.log
+	p.cmd.Env, p.cmd.Stderr = k.podEnv(p, pod), p.log
 	orPanic(0, p.cmd.Start())
-	c.t.Cleanup((&cluster{t: c.t, members: []*process{p}}).stop)
-	pollUntil(c.t, "the startup probe of "+p.name, func() bool { return p.passes(pod.Startup) })
+	k.t.Cleanup((&cluster{t: k.t, members: []*process{p}}).stop)
+	pollUntil(k.t, "the startup probe of "+p.name, func() bool { return p.passes(pod.Startup) })
+}
+
+// issue returns a volume with a certificate of certificates.yaml or monitoring.yaml.
+func (k *kubectl) issue(name string) string {
+	volume, key := k.t.TempDir(), orPanic(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	k.all["Certificate/"+name].mount(volume, k.ca, key, &pem.Block{Type: "EC PRIVATE KEY", Bytes: orPanic(x509.MarshalECPrivateKey(key))}, 90)
+	return volume
 }
 
 // TestKubernetesManifests checks what processes on one machine can't show.
@@ -151,6 +172,10 @@ func TestKubernetesManifests(t *testing.T) {
 	all := readManifests(t)
 	set := all["StatefulSet/coord"]
 	pod := set.Template.Spec.Containers[0]
+
+	if set.Strategy.Type != "OnDelete" {
+		t.Errorf("the update strategy %q stops a second pod while one is down", set.Strategy.Type)
+	}
 
 	cert := &x509.Certificate{DNSNames: all["Certificate/coord-members"].DNSNames}
 	for _, host := range []string{"coord.coord.svc", "coord-0." + set.ServiceName + ".coord.svc"} {
@@ -203,20 +228,11 @@ func TestKubernetesManifests(t *testing.T) {
 // and follows the steps of docs/kubernetes.md.
 func TestKubernetesPods(t *testing.T) {
 	t.Parallel()
-	all, ca, c := readManifests(t), newCA(t), &cluster{t: t}
-	issue := func(name string) string {
-		volume, key := t.TempDir(), orPanic(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-		all["Certificate/"+name].mount(volume, ca, key, &pem.Block{Type: "EC PRIVATE KEY", Bytes: orPanic(x509.MarshalECPrivateKey(key))}, 90)
-		return volume
-	}
-	set, scrape, volume := all["StatefulSet/coord"], all["ServiceMonitor/coord"].Endpoints[0], issue("coord-members")
+	k := newKubectl(t)
+	c, ca, set, scrape := k.cluster, k.ca, k.set(), k.all["ServiceMonitor/coord"].Endpoints[0]
 	pod := set.Template.Spec.Containers[0]
-	k := &kubectl{cluster: c, all: all, tls: volume, lists: map[string]string{}, files: map[string][]byte{}}
-	for i := range 5 {
-		c.add(t).name = fmt.Sprint("coord-", i)
-	}
 	first := c.members[0]
-	k.startMember(first)
+	k.startPod(first, pod)
 	if live, ready := first.passes(pod.Liveness), first.passes(pod.Readiness); !live || ready {
 		t.Fatalf("a pod without a majority: live %v, ready %v", live, ready)
 	}
@@ -230,7 +246,7 @@ func TestKubernetesPods(t *testing.T) {
 	inPod("", "upgrade")
 	k.runSection(t, "Accounts")
 
-	prometheus := clientConfig(issue(scrape.TLS.KeySecret.Name))
+	prometheus := clientConfig(k.issue(scrape.TLS.KeySecret.Name))
 	prometheus.ServerName = scrape.TLS.ServerName
 	for _, p := range c.members[:set.Replicas] {
 		url := scrape.Scheme + "://" + p.http + scrape.Path
@@ -255,6 +271,22 @@ func TestKubernetesPods(t *testing.T) {
 	inPod("3 voters", "members", "ls")
 	asShop("later", "get", "/shop")
 	old := scheduledBackup(t, first)
+	if left := orPanic(filepath.Glob(c.members[4].dir + "/*")); len(left) > 0 {
+		t.Errorf("volumes are left: %s", left)
+	}
+
+	whole := k.files["coord.backup"]
+	k.files["coord.backup"], k.applied = whole[:len(whole)/2], map[string]bool{}
+	for _, line := range commandsOf(t, "Restore") {
+		if line != rollout { // would wait for ever
+			k.run(t, line, strings.Contains(line, "/coord restore"))
+		}
+	}
+	pollUntil(t, "the refusal to create a cluster after a failed restore", func() bool {
+		_, text, _ := c.members[1].do(t.Context(), "GET", "/readyz", "", nil)
+		return strings.Contains(text, "create-cluster")
+	})
+	k.files["coord.backup"] = whole
 	k.runSection(t, "Restore")
 	inPod("3 voters", "members", "ls")
 	asShop("saved", "get", "/shop")

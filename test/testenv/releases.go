@@ -47,6 +47,11 @@ func BuildRelease(ctx context.Context, root, version, program string) error {
 	return nil
 }
 
+// ReleaseFile returns a file of an earlier release, from the checkout in root.
+func ReleaseFile(root, version, path string) ([]byte, error) {
+	return exec.Command("git", "-C", root, "show", commits[version]+":"+path).Output()
+}
+
 // Unpack writes the files of an archive below dir.
 func Unpack(r io.Reader, dir string) error {
 	for archive := tar.NewReader(r); ; {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,6 +25,7 @@ const (
 var schemas = map[string]struct{ module, file, pointer string }{
 	"v1 Service":                              {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.Service"},
 	"v1 Pod":                                  {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.Pod"},
+	"v1 ConfigMap":                            {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.ConfigMap"},
 	"v1 PersistentVolumeClaim":                {kubernetes, "api/openapi-spec/v3/api__v1_openapi.json", builtIn + "core.v1.PersistentVolumeClaim"},
 	"apps/v1 StatefulSet":                     {kubernetes, "api/openapi-spec/v3/apis__apps__v1_openapi.json", builtIn + "apps.v1.StatefulSet"},
 	"policy/v1 PodDisruptionBudget":           {kubernetes, "api/openapi-spec/v3/apis__policy__v1_openapi.json", builtIn + "policy.v1.PodDisruptionBudget"},
@@ -75,8 +77,12 @@ func refuseUnknownFields(node any) {
 // TestManifestSchemas: each object in deploy/kubernetes is valid, and wouldn't be with a misspelt field.
 func TestManifestSchemas(t *testing.T) {
 	kinds := map[string]*jsonschema.Schema{}
+	removals := regexp.MustCompile(`(?m)^ *\w+: null\b.*`) // kubectl apply removes these fields
 	for file, text := range must(readTree("../../deploy/kubernetes")) {
-		for doc := range strings.SplitSeq(string(text), "---\n") {
+		if filepath.Ext(file) != ".yaml" {
+			continue
+		}
+		for doc := range strings.SplitSeq(removals.ReplaceAllString(string(text), ""), "---\n") {
 			var object map[string]any
 			must(0, yaml.Unmarshal([]byte(doc), &object))
 			kind := object["apiVersion"].(string) + " " + object["kind"].(string)
@@ -86,7 +92,11 @@ func TestManifestSchemas(t *testing.T) {
 			if err := kinds[kind].Validate(object); err != nil {
 				t.Errorf("%s: %s: %v", file, kind, err)
 			}
-			object["spec"].(map[string]any)["misspelt"] = true
+			fields, ok := object["spec"].(map[string]any)
+			if !ok {
+				fields = object
+			}
+			fields["misspelt"] = true
 			if kinds[kind].Validate(object) == nil {
 				t.Errorf("the schema of %s accepts an unknown field", kind)
 			}

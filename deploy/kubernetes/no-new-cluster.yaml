@@ -1,0 +1,6 @@
+# Apply this once the cluster runs; see docs/kubernetes.md. Pods whose volumes are all empty then wait, instead of creating an
+# empty cluster without rules. Each container reads it at its start, so it needs no rollout.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: coord-no-new-cluster}
+data: {COORD_CREATE_CLUSTER: "false"}
