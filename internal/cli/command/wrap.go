@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -500,8 +501,15 @@ func tooLateToRun(t Hold, program string) error {
 // CannotRun returns the error for a program that couldn't be started, with the exit code of a shell.
 func CannotRun(program string, err error) error {
 	e := &Error{Child: true, Code: child.StartCode(err), Err: fmt.Errorf("couldn't run %s", program), Why: err.Error()}
-	e.Next = "is it there, and spelled as it is called?"
-	if e.Code == child.CannotExecute {
+	switch {
+	case errors.Is(err, exec.ErrDot): // usual on Windows, which searches the current directory before PATH
+		e.Why = "coord doesn't run a program from the current directory by its name alone"
+		e.Next = fmt.Sprintf("write .%c%s", os.PathSeparator, program)
+	case e.Code == child.NotFound:
+		e.Next = "is it there, and spelled as it is called?"
+	case runtime.GOOS == "windows":
+		e.Next = "is it an .exe, .bat or .cmd file? Start other scripts with their interpreter"
+	default:
 		e.Next = "is it executable, and does a script begin with #! and its interpreter?"
 	}
 	return e

@@ -2,8 +2,11 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -66,5 +69,12 @@ func TestLostBeforeStart(t *testing.T) {
 				t.Errorf("grants, releases, output and error are %s, want %s", got, want)
 			}
 		})
+	}
+}
+
+func TestProgramInCurrentDirectory(t *testing.T) {
+	e, _ := errors.AsType[*Error](CannotRun("job.bat", &exec.Error{Name: "job.bat", Err: exec.ErrDot}))
+	if want := "write ." + string(os.PathSeparator) + "job.bat"; e.Next != want {
+		t.Errorf("the advice is %q, want %q", e.Next, want)
 	}
 }
