@@ -117,7 +117,7 @@ func (o *devOptions) server(io command.Stdio) (*server.Config, error) {
 		return nil, fmt.Errorf("--dns-listen %q: use host:port, such as 127.0.0.1:7072", o.dns)
 	}
 	lines := spool.New(io.Err)
-	log, err := newLogger(spooled(lines, spool.Log), o.logLevel, "text")
+	log, err := newLogger(spooled(lines, spool.Log), o.logLevel, "text", isJournal(io.Err))
 	if err != nil {
 		return nil, err
 	}
@@ -228,13 +228,10 @@ func (o *devOptions) welcome(io command.Stdio) {
   data     %[5]s
 %[6]s
 Try:
-  curl -X PUT '%[4]s/v1/nodes/app/greeting?parents' -d hello
-  curl %[4]s/v1/nodes/app/greeting
-  curl -N -H 'Accept: text/event-stream' %[4]s/v1/watch/app      (leave it open and write again)
-  coord lock nightly -- sleep 5                                  (and the same in another terminal)
-
+%[7]s
 Press Ctrl-C to stop.
-`, command.Version(), phrase.Plural(o.members, "member"), strings.Join(urls, "  "), urls[0], data, o.forCommands(urls))
+`, command.Version(), phrase.Plural(o.members, "member"), strings.Join(urls, "  "), urls[0], data, o.forCommands(urls),
+		fmt.Sprintf(thingsToTry, urls[0]))
 }
 
 // forCommands returns the line that sets COORD_ENDPOINTS, or "" if the default address works.
@@ -242,5 +239,5 @@ func (o *devOptions) forCommands(urls []string) string {
 	if len(urls) == 1 && urls[0] == fmt.Sprintf("http://localhost:%d", endpoint.DefaultPort) {
 		return ""
 	}
-	return "\n  export COORD_ENDPOINTS=" + strings.Join(urls, ",") + "\n"
+	return "\n" + fmt.Sprintf(setEndpoints, strings.Join(urls, ","))
 }

@@ -55,13 +55,18 @@ file. ` + "`coord check-config FILE`" + ` checks a file.`,
 func serve(ctx context.Context, io command.Stdio, cfg *config.Config) error {
 	command.SurviveHangup(syscall.SIGPIPE, syscall.SIGHUP)
 	lines := spool.New(io.Err)
-	log, err := newLogger(spooled(lines, spool.Log), cfg.LogLevel, cfg.LogFormat)
+	journal := isJournal(io.Err)
+	log, err := newLogger(spooled(lines, spool.Log), cfg.LogLevel, cfg.LogFormat, journal)
 	if err != nil {
 		return err
 	}
+	audit := spooled(lines, spool.Audit)
+	if journal {
+		audit.Err = &journalWriter{out: audit.Err, priority: priorityInfo}
+	}
 	log.Info("starting", "version", command.Version(), "member", cfg.Name, "options", strings.Join(cfg.Given(), " "))
 	return finish(lines, log, explain(server.Run(ctx, server.Config{
-		Options: cfg, Version: command.Version(), Log: log, Audit: spooled(lines, spool.Audit).Messages(), Spool: lines,
+		Options: cfg, Version: command.Version(), Log: log, Audit: audit.Messages(), Spool: lines,
 		Ready: func() {
 			log.Info("serving", "listen", cfg.Listen, "peer-listen", cfg.PeerListen, "dns-listen", cfg.DNSListen, "data-dir", cfg.DataDir,
 				"tls", cfg.TLSDir != "")
@@ -123,17 +128,27 @@ func explain(err error) error {
 	return &command.Error{Code: command.ExitOther, Err: err}
 }
 
-func newLogger(io command.Stdio, level, format string) (*slog.Logger, error) {
+func newLogger(io command.Stdio, level, format string, journal bool) (*slog.Logger, error) {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, fmt.Errorf("--log-level %q: use debug, info, warn or error", level)
 	}
 	opts := &slog.HandlerOptions{Level: l}
+	prefixed := &journalWriter{out: io.Err}
+	if journal {
+		io.Err = prefixed
+	}
+	var h slog.Handler
 	switch format {
 	case "text":
-		return vitals.KeepLog(slog.NewTextHandler(io.Err, opts)), nil
+		h = slog.NewTextHandler(io.Err, opts)
 	case "json":
-		return vitals.KeepLog(slog.NewJSONHandler(io.Messages(), opts)), nil
+		h = slog.NewJSONHandler(io.Messages(), opts)
+	default:
+		return nil, fmt.Errorf("--log-format %q: use text or json", format)
 	}
-	return nil, fmt.Errorf("--log-format %q: use text or json", format)
+	if journal {
+		h = journalHandler{h, prefixed}
+	}
+	return vitals.KeepLog(h), nil
 }

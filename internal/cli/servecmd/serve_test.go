@@ -63,7 +63,7 @@ func TestDevAddress(t *testing.T) {
 	} {
 		var out strings.Builder
 		(&devOptions{host: host, port: endpoint.DefaultPort, members: 1}).welcome(command.Stdio{Out: &out})
-		_, line, _ := strings.Cut(out.String(), "export COORD_ENDPOINTS=")
+		_, line, _ := strings.Cut(out.String(), "COORD_ENDPOINTS=")
 		if got, _, _ := strings.Cut(line, "\n"); got != want || !strings.Contains(out.String(), cmp.Or(want, "http://localhost:7070")+"/readyz") {
 			t.Errorf("at %q: %s", host, out.String())
 		}
@@ -105,7 +105,7 @@ func TestLogsArePlain(t *testing.T) {
 	const name = "x\x1b[31m\nlevel=ERROR \u202e\u009b31m\U000e0001 \"q\""
 	for _, format := range []string{"text", "json"} {
 		var out strings.Builder
-		log, err := newLogger(command.Stdio{Err: &out}, "info", format)
+		log, err := newLogger(command.Stdio{Err: &out}, "info", format, false)
 		if err != nil {
 			t.Fatal(err)
 		}
