@@ -40,7 +40,7 @@ func (r *release) tar(files contents) ([]byte, error) {
 
 func (r *release) tarGz(files contents) ([]byte, error) {
 	data, err := r.tar(files)
-	return compress(data), err
+	return compress(data, gzip.DefaultCompression), err
 }
 
 func (r *release) zip(files contents) ([]byte, error) {
@@ -59,9 +59,9 @@ func (r *release) zip(files contents) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-func compress(data []byte) []byte {
+func compress(data []byte, level int) []byte {
 	var b bytes.Buffer // writes to it can't fail
-	w := gzip.NewWriter(&b)
+	w, _ := gzip.NewWriterLevel(&b, level)
 	w.Write(data)
 	w.Close()
 	return b.Bytes()

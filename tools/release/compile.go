@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"log"
@@ -79,7 +80,7 @@ func (r *release) documentation(binary string) (contents, error) {
 	}
 	files := contents{}
 	for name, page := range pages {
-		files["share/man/man1/"+name+".gz"] = compress(page)
+		files["share/man/man1/"+name+".gz"] = compress(page, gzip.BestCompression)
 	}
 	for shell, name := range map[string]string{
 		"bash": "bash-completion/completions/coord", "zsh": "zsh/site-functions/_coord",
@@ -91,6 +92,6 @@ func (r *release) documentation(binary string) (contents, error) {
 		}
 		files["share/"+name] = []byte(script + "\n")
 	}
-	files["share/doc/coord/copyright"], err = os.ReadFile("LICENSE")
+	files[licenseFile], err = os.ReadFile("LICENSE")
 	return files, err
 }

@@ -19,6 +19,7 @@ import (
 
 const (
 	summary   = "Coordination service with locks, elections, discovery and configuration"
+	details   = "coord keeps a small tree of nodes consistent on several machines, with Raft.\nIt serves HTTP, a Go client and the clients of ZooKeeper. This package has\nthe server, the command line and a systemd unit."
 	homepage  = "https://github.com/coord-kv/coord"
 	license   = "Apache-2.0"
 	checksums = "SHA256SUMS"

@@ -2,11 +2,14 @@ package main
 
 import (
 	"bytes"
+	"compress/gzip"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/goreleaser/nfpm/v2"
 	"github.com/goreleaser/nfpm/v2/deb"
@@ -14,12 +17,14 @@ import (
 	"github.com/goreleaser/nfpm/v2/rpm"
 )
 
+const configFile, licenseFile = "/etc/coord.yaml", "share/doc/coord/copyright"
+
 // linuxPackage returns a deb or an rpm, with tree below /usr and the service of deploy/linux.
 func (r *release) linuxPackage(format, arch string, tree contents) ([]byte, error) {
 	const from = "deploy/linux/"
 	info := &nfpm.Info{
 		Name: "coord", Version: r.version, Arch: arch, Platform: "linux", MTime: r.time, Section: "database", Priority: "optional",
-		Description: summary, Homepage: homepage, License: license, Maintainer: "The coord maintainers <" + homepage + ">",
+		Description: summary + "\n" + details, Homepage: homepage, License: license, Maintainer: "The coord maintainers <" + homepage + ">",
 	}
 	info.Scripts = nfpm.Scripts{
 		PreInstall: from + "preinstall", PostInstall: from + "postinstall", PreRemove: from + "preremove", PostRemove: from + "postremove",
@@ -38,8 +43,17 @@ func (r *release) linuxPackage(format, arch string, tree contents) ([]byte, erro
 		})
 	}
 	add(files.TypeFile, from+"coord.service", "/usr/lib/systemd/system/coord.service", "root", "root", 0o644)
-	add(files.TypeConfigNoReplace, from+"coord.yaml", "/etc/coord.yaml", "root", "coord", 0o640)
-	add(files.TypeDir, "", "/var/backups/coord", "coord", "coord", 0o700)
+	add(files.TypeFile, from+"coord.yaml", "/usr/share/coord/coord.yaml", "root", "root", 0o644)
+	tree = maps.Clone(tree)
+	if format == "rpm" { // rpm asks no questions. For the deb, postinstall creates both.
+		add(files.TypeConfigNoReplace, from+"coord.yaml", configFile, "root", "coord", 0o640)
+		add(files.TypeDir, "", "/var/backups/coord", "coord", "coord", 0o700)
+	} else {
+		delete(tree, licenseFile)
+		add(files.TypeFile, from+"copyright", "/usr/"+licenseFile, "root", "root", 0o644)
+		add(files.TypeFile, from+"lintian-overrides", "/usr/share/lintian/overrides/coord", "root", "root", 0o644)
+		tree["share/doc/coord/changelog.gz"] = compress(r.changelog(info.Maintainer), gzip.BestCompression)
+	}
 	for i, name := range tree.names() {
 		source := filepath.Join(r.temp, fmt.Sprint("file", i)) // nfpm reads only from disk
 		if err := os.WriteFile(source, tree[name], 0o600); err != nil {
@@ -50,4 +64,10 @@ func (r *release) linuxPackage(format, arch string, tree contents) ([]byte, erro
 	var b bytes.Buffer
 	err := packager.Package(nfpm.WithDefaults(info), &b)
 	return b.Bytes(), err
+}
+
+// changelog returns the file that Debian requires, in its format.
+func (r *release) changelog(maintainer string) []byte {
+	return fmt.Appendf(nil, "coord (%s) stable; urgency=medium\n\n  * See %s/blob/main/CHANGELOG.md\n\n -- %s  %s\n",
+		strings.Replace(r.version, "-", "~", 1), homepage, maintainer, r.time.Format(time.RFC1123Z))
 }
