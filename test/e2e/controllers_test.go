@@ -87,13 +87,13 @@ func TestKubernetesControllers(t *testing.T) {
 	c.runSection(t, "Backups")
 	replaces("a restore", 3, func() { c.runSection(t, "Restore") })
 
-	for _, from := range []struct{ release, section string }{{"0.3", "Upgrades"}, {"0.2", "From older manifests"}} {
+	for _, from := range []struct{ release, section string }{{"0.3", "Upgrades"}, {"0.3", "With server-side apply"}, {"0.2", "Without the volume for backups"}} {
 		c.guarded = false
 		old := orPanic(testenv.ReleaseFile("../..", from.release, "deploy/kubernetes/members.yaml"))
 		orPanic(0, os.WriteFile(filepath.Join(c.dir, "old.yaml"), old, 0o600))
 		do("delete statefulset/coord --cascade=foreground", "apply -f old.yaml", "wait --for=condition=Ready pod -l app=coord --timeout=2m")
 		c.guarded = true
-		replaces("the upgrade from the manifests of "+from.release, 3, func() { c.runSection(t, from.section) })
+		replaces("from the manifests of "+from.release+": "+from.section, 3, func() { c.runSection(t, from.section) })
 	}
 	expectOutput(t, 0, "yes", c.members[0].cmd.Env, binary, "get", "/written")
 }
@@ -181,10 +181,10 @@ func (c *controlPlane) spawn(args ...string) (output func() string, done func() 
 
 // launch starts a command of the page.
 func (c *controlPlane) launch(line string) (output func() string, done func() bool) {
-	if line == rollout {
-		return c.spawn(line)
+	if line != rollout {
+		line = "kubectl -n coord " + line
 	}
-	return c.spawn(strings.Fields("kubectl -n coord " + line)...)
+	return c.spawn("sh", "-c", "exec "+line)
 }
 
 // command runs a command of the page, and acts as the kubelet meanwhile.
