@@ -23,6 +23,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -76,6 +77,9 @@ type Config struct {
 	// Examine updates those conditions of the member that it checks only now and then. It is called for /v1/cluster/vitals,
 	// and may be nil.
 	Examine func(context.Context)
+
+	// Platform is what runs this process. Repairs name its tools.
+	Platform platform.Platform
 
 	// Lab serves the requests below /ui/lab, without this prefix, and the console links to it. It may be nil.
 	Lab http.Handler

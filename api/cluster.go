@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -30,15 +32,37 @@ func status[Out any](r spec.Route[spec.None, Out], f func(*op.Status) (*Out, err
 // takes about a second.
 const quorumWait = 3 * time.Second
 
-// showHealth reports the health of the cluster, from this member's status and from whether a linearizable read succeeds.
+// surveyor is a Backend that can fetch the conditions of the other members.
+type surveyor interface {
+	Survey(ctx context.Context) (reported map[uint64][]op.MemberCondition, silent []uint64)
+}
+
+// showHealth reports the health of the cluster, from this member's status, the conditions of the others, and whether a
+// linearizable read succeeds.
 func (c *call) showHealth(in *spec.HealthWait) error {
 	wait := min(cmp.Or(in.Wait, quorumWait), c.s.limits.RequestTimeout)
 	ctx, cancel := context.WithTimeout(c.r.Context(), wait)
 	defer cancel()
+	var reported map[uint64][]op.MemberCondition
+	var silent []uint64
+	var surveying sync.WaitGroup
+	if s, ok := c.s.backend.(surveyor); ok {
+		surveying.Go(func() { reported, silent = s.Survey(ctx) })
+	}
 	_, _, err := c.s.backend.View(ctx, op.ReadOptions{Level: op.Linearizable})
+	surveying.Wait()
 	st := c.s.backend.Status()
 	known, _ := handler.ShowCluster(&st)
 	own := known.Report(c.s.version)
+	own.Platform = c.s.platform
+	for _, x := range st.Members {
+		i := slices.IndexFunc(own.Members, func(m health.Member) bool { return m.Name == x.Name })
+		if conditions, ok := reported[x.ID]; ok && i >= 0 {
+			own.Members[i].Code, own.Members[i].Conditions = health.Relayed, conditions
+		} else if i >= 0 && slices.Contains(silent, x.ID) {
+			own.Members[i].Code = health.Mute
+		}
+	}
 	if err != nil {
 		own.Unconfirmed = handler.ReadError(err).Error()
 	}

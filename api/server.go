@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/router"
 	"github.com/coord-kv/coord/internal/front/vitals"
 	"github.com/coord-kv/coord/internal/front/ws"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 )
 
 // Server is the HTTP and WebSocket front end of one member. It is safe for concurrent use.
@@ -42,6 +43,7 @@ type Server struct {
 	development, noFastPath bool // see Config
 
 	version  string
+	platform platform.Platform
 	servedBy []string // the member's name, as the value of a header
 	origins  *http.CrossOriginProtection
 	pages    map[string]bool // origins whose pages may call the API
@@ -70,7 +72,7 @@ func New(c Config) (*Server, error) {
 	s := &Server{
 		backend: c.Backend, name: c.Name, log: c.Logger, now: c.Now, limits: c.Limits, metrics: c.Metrics.Metrics,
 		guard: c.Guard, frontend: c.Guard.Frontend(), audit: c.Guard.Audit(),
-		version: c.Version, servedBy: []string{c.Name}, settings: c.Settings, examine: c.Examine,
+		version: c.Version, platform: c.Platform, servedBy: []string{c.Name}, settings: c.Settings, examine: c.Examine,
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
 		development: c.Development, noFastPath: c.NoFastPath,
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
@@ -78,6 +79,7 @@ func interrupt(path string, unknown bool, why, trouble error) error {
 	}
 	if trouble != nil && trouble != why {
 		e.Detail += fmt.Sprintf(" (%v)", trouble)
+		e.Cause = endpoint.FailureOf(trouble)
 	}
 	return &interrupted{e, why}
 }

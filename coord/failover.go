@@ -227,11 +227,25 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 	case f.answer != nil:
 		return f.answer
 	}
-	e := &unanswered{interrupted{what: &Error{Code: op.NoQuorum, Detail: silent}, why: ctx.Err()}}
+	e := &unanswered{interrupted{what: &Error{Code: op.NoQuorum, Detail: silent, Cause: f.cause()}, why: ctx.Err()}}
 	if f.unconnected() && !errors.Is(e.why, context.Canceled) {
 		e.why = ErrUnreachable
 	}
 	return e
+}
+
+// cause returns the first failure of an endpoint that says more than "unreachable".
+func (f *failures) cause() endpoint.Failure {
+	cause := endpoint.Unreachable
+	for _, at := range f.order {
+		switch next := endpoint.FailureOf(f.last[at]); {
+		case next == endpoint.Timeout, errors.Is(f.last[at], errNoConnection):
+			cause = endpoint.Timeout // unless a later endpoint says more
+		case next != endpoint.Unreachable:
+			return next
+		}
+	}
+	return cause
 }
 
 // unanswered is the error of a request that no endpoint answered.

@@ -152,7 +152,7 @@ func roundTrip(client *http.Client, req *http.Request) (*http.Response, error) {
 // answerError returns the error that the answer of an endpoint contains.
 func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []byte) *Error {
 	if expectsTLS(resp, body) {
-		return op.Errorf(op.Unsupported, "%s expects https, not http", at.Authority())
+		return &Error{Code: op.Unsupported, Detail: at.Authority() + " expects https, not http", Cause: endpoint.NeedsTLS}
 	}
 	p := struct {
 		Code, Outcome, Path, Detail, Operation, Hint string
@@ -182,6 +182,7 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 	}
 	if resp.StatusCode == http.StatusMisdirectedRequest && p.Hint != "" { // the hint for the code is about permissions
 		e.Detail += ". " + strings.TrimSuffix(p.Hint, ".")
+		e.Cause = endpoint.HostName
 	}
 	if p.Operation != "" {
 		e.Detail += " (" + p.Operation + ")"

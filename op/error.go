@@ -134,7 +134,11 @@ type Error struct {
 	Have    int64  // the value that exceeds Limit
 	Oldest  Zxid   // the oldest position in the event history, with HistoryGone
 	Detail  string // the reason, for people; never stored, so the state machine never sets it
+	Cause   error  // set by the Go client if the endpoint itself is at fault; neither stored nor sent
 }
+
+// Unwrap returns the cause, which is usually nil.
+func (e *Error) Unwrap() error { return e.Cause }
 
 // Error returns the code, the path and the known details.
 func (e *Error) Error() string {

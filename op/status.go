@@ -12,6 +12,8 @@ type Status struct {
 	Ready  bool   // the member has caught up with a leader once, and serves requests
 	Reason string // why it isn't ready, or a problem that it has although it is ready; may be empty
 
+	Readable bool // it serves eventual reads, which may outlast Ready
+
 	Leader  uint64 // member id; 0 if no leader is known
 	Term    uint64
 	Role    string         // "leader", "follower", "candidate", "learner"
@@ -63,13 +65,16 @@ type Status struct {
 
 // MemberCondition is something that is wrong with a member, would stop its next start, or is unfinished.
 type MemberCondition struct {
-	Name     string `json:"name" doc:"its kind, such as peer-link"`
-	Severity string `json:"severity" enum:"critical,warning,note"`
-	Problem  string `json:"problem" doc:"a fixed text, which is also the message in the log"`
-	Subject  string `json:"subject,omitempty" doc:"the member or option that it is about"`
-	Cause    string `json:"cause,omitempty"`
-	Repair   string `json:"repair"`
-	Since    Time   `json:"since" doc:"when the member noticed it, by its clock"`
+	Kind     string   `json:"kind,omitempty" doc:"identifies it for programs, whatever its texts say; absent up to release 0.3"`
+	Name     string   `json:"name" doc:"shared by related kinds, such as peer-link"`
+	Severity string   `json:"severity" enum:"critical,warning,note"`
+	Early    bool     `json:"early,omitempty" doc:"nothing fails yet, and the cluster counts as healthy"`
+	Problem  string   `json:"problem" doc:"a fixed text, which is also the message in the log"`
+	Subject  string   `json:"subject,omitempty" doc:"the member or option that it is about"`
+	Cause    string   `json:"cause,omitempty"`
+	Repair   string   `json:"repair"`
+	Command  []string `json:"command,omitempty" doc:"the command with which the repair ends, as a program and its arguments"`
+	Since    Time     `json:"since" doc:"when the member noticed it, by its clock"`
 }
 
 // HistoryStatus describes the event history of a member.
@@ -85,6 +90,7 @@ type MemberStatus struct {
 	Name     string
 	PeerAddr string
 	Learner  bool
+	Replaced bool // its successor has joined
 	Self     bool
 	Leader   bool
 	Speaks   uint32        // highest state version that the member supports; 0 while there is no contact

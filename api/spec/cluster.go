@@ -18,7 +18,7 @@ var (
 	ShowHealth = newRoute[HealthWait, health.Report](Info{
 		Method: "GET", Path: "/v1/cluster/health", ID: "showHealth", Needs: SignedIn,
 		Summary: "Show whether the cluster works, what is wrong, and what that means",
-		Detail: "This is the verdict of `coord status`, from what this member knows. A linearizable read proves that there is a quorum. " +
+		Detail: "This is the verdict of `coord status`, from what this member knows, with the conditions of all members. A linearizable read proves that there is a quorum. " +
 			"The status of the answer is always 200; load balancers need `/readyz`.",
 		Answer: "The verdict, and the reasons for it.",
 	})
@@ -83,8 +83,9 @@ type Status struct {
 	Name    string `json:"name"`
 	Boot    uint64 `json:"boot" doc:"how often this member has started"`
 
-	Ready  bool   `json:"ready" doc:"it serves requests"`
-	Reason string `json:"reason,omitempty" doc:"why it isn't ready, or what is wrong although it is"`
+	Ready  bool        `json:"ready" doc:"it serves requests"`
+	Reason string      `json:"reason,omitempty" doc:"why it isn't ready, or what is wrong although it is"`
+	Code   health.Code `json:"code,omitempty" enum:"ok,limited,stale,not_ready" doc:"limited: ready, but refuses some requests; stale: not ready, but serves eventual reads"`
 
 	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"what is wrong, would stop the next start, or is unfinished"`
 
@@ -139,11 +140,11 @@ func (s *Status) Report(version string) *health.Report {
 		members = append(members, Member{Name: s.Name, Self: true, Up: true, Learner: true})
 	}
 	for _, m := range members {
-		one := health.Member{Name: m.Name, Up: m.Up, Lag: m.Lag, Learner: m.Learner}
+		one := health.Member{Name: m.Name, Up: m.Up, Lag: m.Lag, Learner: m.Learner, Replaced: m.Replaced}
 		if m.Self {
 			r.Member = m.Name // differs while it is being replaced
 			one.Role, one.Ready, one.Zxid, one.Version = s.Role, s.Ready, fmt.Sprint(s.Zxid), version
-			one.CertificateExpires, one.Conditions = s.CertificateExpires, s.Conditions
+			one.Code, one.CertificateExpires, one.Conditions = s.Code, s.CertificateExpires, s.Conditions
 			one.State = health.OwnState(s.Ready, s.Reason, s.ReadOnly, s.Leader != "")
 		}
 		r.Members = append(r.Members, one)
@@ -164,6 +165,7 @@ type Member struct {
 	Name     string   `json:"name"`
 	PeerAddr string   `json:"peer_addr"`
 	Learner  bool     `json:"learner"`
+	Replaced bool     `json:"replaced,omitempty" doc:"its successor has joined"`
 	Self     bool     `json:"self" doc:"this member answers"`
 	Leader   bool     `json:"leader"`
 	Level    uint32   `json:"level" doc:"newest version of the state that it supports; 0 if that is unknown"`

@@ -10,7 +10,7 @@ import (
 func TestJoiningMemberReportsItself(t *testing.T) {
 	s := &Status{Name: "n2", Members: []Member{{Name: "n1", Up: true}}, Conditions: []op.MemberCondition{{Name: "snapshot"}}}
 	r := s.Report("v1")
-	if got := r.Conditions(); len(got) != 1 || got[0].Members[0] != "n2" || !r.Members[1].Answered() || !r.Members[1].Learner {
+	if self := r.Self(); len(self.Conditions) != 1 || self.Name != "n2" || !self.Answered() || !self.Learner {
 		t.Errorf("%+v", r.Members)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"io"
 	"net/http/httptest"
 	"os"
 	"slices"
@@ -17,7 +18,9 @@ import (
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/doctor"
+	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -85,12 +88,22 @@ var doctorDrills = map[string]struct {
 		d.must("systemctl start coord")
 		d.shows(d.shell("coord doctor -e n1:7070,n2:7070,n3:7070,n4:7070"), "warning [unreachable] nothing answers at http://n4:7070")
 	}},
-	"serving": {3, nil, func(d *drill) {
-		d.nodes[2].cutOff.Store(true)
+	"clusters": {3, nil, func(d *drill) {
+		list := d.nodes[2].cfg.Members
+		d.wipe(2, list[2:])
+		d.finds(1, "critical [clusters] …has n1 (http://n1:7070), n2 (http://n2:7070); c-… has n3\ncoord backup n3.backup --endpoints http://n3:7070\n"+
+			"coord members replace n3 --endpoints http://n1:7070,http://n2:7070")
+		d.wipe(2, list)
+		d.must("coord members replace n3 --endpoints http://n1:7070,http://n2:7070 --timeout 5m")
 		time.Sleep(time.Minute)
-		d.finds(2, "warning [serving] n3: …leader")
-		d.shows(d.shell("coord members ls -e n3:7070,n1:7070"), "3 voters, 2 up")
-		d.nodes[2].cutOff.Store(false)
+	}},
+	"empty-member": {3, nil, func(d *drill) {
+		d.wipe(2, d.nodes[2].cfg.Members)
+		const found = "critical [empty-member] n3 runs on an empty data directory…2 of 3 voters are up\ncoord members replace n3\nproblems: 1"
+		d.finds(3, found)
+		d.shows(d.shell("coord doctor --ignore backup -e n2:7070"), found)
+		d.shows(d.shell("coord status -e n3:7070"), "could not tell\nn3: this member has an empty data directory…coord members replace n3")
+		d.must("coord members replace n3 --timeout 5m")
 		time.Sleep(time.Minute)
 	}},
 	"lag": {3, nil, func(d *drill) {
@@ -113,6 +126,11 @@ var doctorDrills = map[string]struct {
 			d.Error("the slow member still leads")
 		}
 		d.nodes[0].syncTime.Store(0)
+		time.Sleep(time.Minute)
+		d.must("coord members lead n1")
+		if r := d.finds(2, "the disk of n1 was slow"); strings.Contains(r.out, "members lead") {
+			d.Error("doctor advises to move the leadership off a disk that has recovered")
+		}
 		time.Sleep(6 * time.Minute)
 	}},
 	"preferred-leaders": {3, nil, func(d *drill) {
@@ -168,6 +186,7 @@ var doctorDrills = map[string]struct {
 		d.finds(2, "warning [memory] the data takes 3% of max-data…hours")
 		d.fill(600 << 10)
 		d.fill(600 << 10)
+		time.Sleep(time.Second)
 		d.finds(3, "critical [memory]\nmost of the data is in /junk;\ncoord ls /junk")
 		d.must("coord ls /junk")
 		d.must("coord rm -R /junk -y")
@@ -216,7 +235,7 @@ var doctorDrills = map[string]struct {
 		d.do(&op.CloseSession{Session: s, Killed: true})
 	}},
 	"certificate": {1, certificateFor(20 * 24 * time.Hour), func(d *drill) {
-		d.finds(2, "warning [certificate] the TLS certificate of n1, or its CA, expires in 20 days\ncoord tls init certs")
+		d.finds(2, "warning [certificate] n1: the TLS certificate or its CA expires within 30 days: valid until 2000-01-21\ncoord tls init certs")
 		d.must("coord tls init certs")
 		time.Sleep(time.Minute)
 	}},
@@ -239,14 +258,6 @@ var doctorDrills = map[string]struct {
 		d.finds(2, "warning [subject] x509:CN=ann,CN=1 is named x509:CN=ann, …drops a part…: the rule of /pay\n"+
 			"note [subject] x509:O=x,CN=bob is named x509:CN=bob,O=x, …still matches: the ACL of /team")
 		d.must("coord rules set /pay x509:CN=ann=write x509:CN=ann,CN=1=write")
-	}},
-	"quota": {1, nil, func(d *drill) {
-		d.fill(100)
-		d.send("PUT", "/v1/nodes/junk?quota", `{"soft_bytes":10}`)
-		time.Sleep(time.Minute)
-		d.finds(2, "warning [quota]\ncoord quotas")
-		d.must("coord rm -R /junk -y")
-		time.Sleep(time.Minute)
 	}},
 	"versions": {3, nil, func(d *drill) {
 		for i, n := range d.nodes {
@@ -273,9 +284,19 @@ var doctorDrills = map[string]struct {
 	}},
 	"incomplete": {3, nil, func(d *drill) {
 		d.shows(d.shell("coord doctor -e n2:7070"),
-			"coord backup coord.backup --endpoints n2:7070\nnote [incomplete] most checks were skipped for n1, n3\nchecked: 1 of 3")
+			"coord backup coord.backup --endpoints n2:7070\nnote [incomplete] the conditions of n1, n3 were checked, but not\nchecked: 3 of 3")
 		d.must("coord accounts add ops")
 		d.shows(d.shell("coord doctor --user eve -o json"), `"check":"incomplete","severity":"note","problem":"the expiry of tokens`)
+		d.must("coord rules set / ops=admin")
+		token := strings.TrimSpace(d.must("coord accounts add shop -q"))
+		d.check(os.WriteFile("shop.token", []byte(token), 0o600))
+		d.Setenv("COORD_USER", "")
+		r := d.shell("coord doctor --token-file shop.token")
+		d.shows(r, "only the conditions of n1, n2, n3 were checked: denied\nchecked: 0 of 3; problems: unknown")
+		if r.code != 1 {
+			d.Errorf("doctor has checked no member, and exits with %d", r.code)
+		}
+		d.Setenv("COORD_USER", "root")
 		d.shows(d.shell("coord doctor --ignore 'Clock, disk'"), `--ignore " disk": the checks are quorum, `)
 	}},
 }
@@ -317,6 +338,33 @@ func TestConditions(t *testing.T) {
 			d.must("coord doctor --ignore backup,member-change")
 			d.must("coord members rm n44")
 		}},
+		"cut off": {nil, func(d *drill) {
+			d.nodes[2].cutOff.Store(true)
+			time.Sleep(time.Minute)
+			d.finds(2, "warning [serving] n3: …leader\njournalctl")
+			d.shows(d.shell("coord members ls -e n3:7070,n1:7070"), "3 voters, 2 up")
+			d.shows(result{out: d.nodes[2].request("GET", "/readyz", "").Body.String()}, "[+] started: ok\n[-] serving: …leader")
+			d.nodes[2].cutOff.Store(false)
+		}},
+		"soft quota": {nil, func(d *drill) {
+			d.fill(100)
+			d.send("PUT", "/v1/nodes/junk?quota", `{"soft_bytes":10}`)
+			time.Sleep(time.Minute)
+			d.finds(2, "warning [quota] n1, n2, n3: \ncoord quotas ls\nproblems: 1")
+			d.shows(result{out: d.must("coord status")}, "healthy\na soft quota is exceeded")
+			d.must("coord rm -R /junk -y")
+		}},
+		"seen through another member": {nil, func(d *drill) {
+			d.nodes[2].syncTime.Store(int64(200 * time.Millisecond))
+			for range 4 {
+				d.write(1)
+				time.Sleep(time.Second)
+			}
+			time.Sleep(time.Minute)
+			d.shows(d.shell("coord status -e n2:7070"), "degraded\nn3: the data directory's disk is slow")
+			d.shows(d.shell("curl localhost:7070/v1/cluster/health"), `"status":"degraded"…"kind":"slow-disk","members":["n3"]`)
+			d.nodes[2].syncTime.Store(0)
+		}},
 		"blocked peer ports": {nil, func(d *drill) {
 			for _, n := range d.nodes {
 				n.cutOff.Store(true)
@@ -347,6 +395,66 @@ func TestConditions(t *testing.T) {
 					if left := n.Status().Conditions; len(left) > 0 {
 						d.Errorf("%s still has %+v", n.cfg.Name, left)
 					}
+				}
+			})
+		})
+	}
+}
+
+// wipe starts a member again on an empty directory, with this cluster list.
+func (d *drill) wipe(i int, list []peer.Member) {
+	old := d.nodes[i]
+	old.halt()
+	d.nodes[i] = d.newNode(old.cfg.Name, list)
+	d.start(d.nodes[i])
+	time.Sleep(time.Minute)
+}
+
+// TestMajorityWiped: every endpoint leads to the restore, also with auto-replace, which can't work without a majority.
+func TestMajorityWiped(t *testing.T) {
+	runDrill(t, 3, func(_ *drill, n *drillNode) { n.cfg.ReplaceAfter = time.Second }, func(d *drill) {
+		d.nodes[1].halt()
+		d.wipe(0, d.nodes[0].cfg.Members)
+		d.wipe(1, d.nodes[1].cfg.Members)
+		const found = "critical [quorum] 2 voters of 3 run on empty directories (n1, n2)…: n3\nrestore from a survivor\nproblems: 1"
+		d.finds(3, found)
+		d.shows(d.shell("coord doctor --ignore backup -e n3:7070"), found)
+		d.shows(d.shell("coord doctor -e n1:7070"), "restore the cluster from n3")
+	})
+}
+
+// TestFrozenMember: status doesn't wait for an endpoint that the other members see as down.
+func TestFrozenMember(t *testing.T) {
+	runDrill(t, 3, nil, func(d *drill) {
+		d.nodes[2].halt()
+		port := d.listen(d.nodes[2], ":7070")
+		defer port.Close()
+		go func() {
+			for conn, err := port.Accept(); err == nil; conn, err = port.Accept() {
+				go io.Copy(io.Discard, conn)
+			}
+		}()
+		time.Sleep(time.Minute)
+		began := time.Now()
+		d.shows(d.shell("coord status"), "n3 is unreachable\nnext: n3 is frozen or cut off…systemctl restart coord")
+		if took := time.Since(began); took > 2*time.Second { // virtual time
+			d.Errorf("status takes %v", took)
+		}
+	})
+}
+
+func TestRepairFitsPlatform(t *testing.T) {
+	for name, want := range map[string]string{
+		platform.Pod:       "kubectl …describe pod n3\nkubectl …logs --tail 100 n3",
+		platform.Container: "docker compose start n3\ndocker compose logs",
+		platform.Process:   "start n3 on its machine",
+	} {
+		t.Run(name, func(t *testing.T) {
+			runDrill(t, 3, func(_ *drill, n *drillNode) { n.front.Platform.Name = name }, func(d *drill) {
+				d.nodes[2].halt()
+				time.Sleep(time.Minute)
+				if r := d.finds(3, want); strings.Contains(r.out, "systemctl") || strings.Contains(r.out, "journalctl") {
+					d.Error("doctor advises a tool of systemd")
 				}
 			})
 		})

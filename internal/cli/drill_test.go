@@ -31,6 +31,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/vitals"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -81,8 +82,12 @@ func runDrill(t *testing.T, members int, configure func(*drill, *drillNode), f f
 			if configure != nil {
 				configure(d, n)
 			}
-			defer n.halt()
 		}
+		defer func() {
+			for _, n := range d.nodes {
+				n.halt()
+			}
+		}()
 		d.startAll()
 		d.check(d.leader().TransferTo(t.Context(), "n1"))
 		d.startAll()
@@ -108,7 +113,8 @@ func (d *drill) newNode(name string, list []peer.Member) *drillNode {
 	}
 	n.front = api.Config{
 		Name: name, Version: "v1.1.0", Logger: log, AllowedHosts: []string{name}, Super: frontend.Digest("root", "SECRET-password"),
-		Now: func() time.Time { return time.Now().Add(time.Duration(n.clockError.Load())) },
+		Platform: platform.Platform{Name: platform.Systemd},
+		Now:      func() time.Time { return time.Now().Add(time.Duration(n.clockError.Load())) },
 	}
 	return n
 }

@@ -9,6 +9,7 @@
 //	condition  a member's list of what is wrong or unfinished, and all kinds of such conditions
 //	endpoint   the addresses at which clients find members
 //	health     the verdict on a cluster, for GET /v1/cluster/health and coord status
+//	platform   what runs a process (a pod, a container, systemd), and its commands for repairs
 //	acltext    entries of access control lists as text
 //	certid     the identities of a client certificate, and the ways to write them
 //	treefile   a subtree as a YAML or JSON file, and the difference between the two

@@ -19,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/front/dns"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/internal/server/spool"
 )
@@ -138,7 +139,7 @@ func (s *server) open(spec Member) (*running, error) {
 		AllowedHosts: s.Options.AllowHosts, AllowedOrigins: s.Options.AllowOrigins, Super: s.Options.Super, Limits: s.Options.Limits,
 		Settings: s.settings(spec), Audit: s.Audit, AuditWrites: s.Options.Audit == "writes", Development: s.Development, Lab: s.Lab,
 		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
-		NoFastPath: !s.Options.FastHTTP, Examine: r.examine,
+		NoFastPath: !s.Options.FastHTTP, Examine: r.examine, Platform: platform.Current(),
 	}
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
 	if r.http, err = api.New(c); err != nil {

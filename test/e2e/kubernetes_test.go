@@ -73,7 +73,7 @@ func TestKubernetesSecret(t *testing.T) {
 	first := c.members[0]
 	env = append(env, "COORD_LISTEN="+strings.TrimPrefix(first.http, "127.0.0.1"))
 	expectOutput(t, 0, "", env, binary, "check", "--member", "-q")
-	expectOutput(t, 0, "certificate of coord-0 expires on "+cert.NotAfter.UTC().Format(time.DateOnly), env, binary, "status", "--wait", "healthy")
+	expectOutput(t, 0, "valid until "+cert.NotAfter.UTC().Format(time.DateOnly), env, binary, "status", "--wait", "healthy")
 	t.Run("curl", func(t *testing.T) {
 		testenv.NeedPrograms(t, "curl")
 		expectOutput(t, 0, "", nil, "curl", "-fsS", "--cacert", ca+"/ca.crt", "-H", "Host: coord-0.coord-members.coord.svc", "https://"+first.http+"/v1/cluster")

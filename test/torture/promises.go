@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/cli/doctor"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/test/check"
 )
@@ -144,7 +143,7 @@ func (r *round) probe(m *machine, unhealthy bool) {
 // awaitFinding waits until coord doctor names a member together with the cause of its trouble.
 func (r *round) awaitFinding(m *machine, cause *regexp.Regexp) {
 	r.awaitSuccess(fmt.Sprintf("coord doctor names %s and %s", m.name, cause), func() error {
-		var report struct{ Findings []doctor.Finding }
+		var report struct{ Findings []health.Finding }
 		if err := r.operate("doctor", &report); err != nil {
 			return err
 		}

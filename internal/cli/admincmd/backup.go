@@ -49,7 +49,12 @@ docs/backup.md has the steps.`,
 			case dir != "":
 				write = func(w io.Writer) (backup.Info, error) { return backUpDir(a, dir, w) }
 			}
-			return backupError(a.Cmd, "take a backup", saveBackup(a, file, write))
+			err = saveBackup(a, file, write)
+			failure := backupError(a.Cmd, "take a backup", err)
+			if e, ok := errors.AsType[*command.Error](failure); ok && dir == "" && e != err {
+				e.Next = unwritable(err, "backup", e.Next)
+			}
+			return failure
 		}),
 	}
 	command.FileVar(c.Flags(), &dir, "data-dir", "", "", "data directory of a stopped member, to read instead of a running cluster")

@@ -79,7 +79,7 @@ func archiveError(err error) error {
 	}
 	return &command.Error{
 		Code: command.ExitOther, Err: errors.New("couldn't write the archive"), Why: err.Error(),
-		Next: "name another file",
+		Next: unwritable(err, "debug", "name another file"),
 	}
 }
 

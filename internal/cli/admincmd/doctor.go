@@ -14,12 +14,13 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/doctor"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
 )
 
-var doctorCodes = map[doctor.Severity]int{doctor.Warning: 2, doctor.Critical: 3}
+var doctorCodes = map[string]int{condition.Warning: 2, condition.Critical: 3}
 
 func newDoctor(g *command.Globals) *cobra.Command {
 	var ignore []string
@@ -27,13 +28,13 @@ func newDoctor(g *command.Globals) *cobra.Command {
 		Use:   "doctor",
 		Short: "List current and coming problems, with the commands that repair them",
 		Long: `List current and coming problems, the most serious first, with the commands that repair them. The command
-changes nothing, and needs no quorum. Name all members in --endpoints. If the cluster has rules, most checks need an
-administrator.
+changes nothing, and needs no quorum. Any member reports the conditions of all; forecasts and measurements need each
+member in --endpoints. If the cluster has rules, these need an administrator.
 
 Exit codes:
 
   0   no findings, or only notes
-  1   unknown: no endpoint answers, or they belong to different clusters
+  1   unknown: no endpoint answers, they belong to different clusters, or a check was impossible
   2   warnings
   3   critical findings`,
 		Example: `  coord doctor -e n1:7070,n2:7070,n3:7070
@@ -50,14 +51,14 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			found := slices.DeleteFunc(doctor.Examine(cluster), func(f doctor.Finding) bool { return slices.Contains(ignore, f.Check) })
+			found := slices.DeleteFunc(doctor.Examine(cluster), func(f health.Finding) bool { return slices.Contains(ignore, f.Check) })
 			if a.Output == "json" {
 				err = a.Out.Encode(map[string]any{"findings": found})
 			} else {
 				printFindings(a, cluster, found)
 			}
-			if err == nil && len(found) > 0 && found[0].Severity != doctor.Note {
-				err = &command.Error{Code: doctorCodes[found[0].Severity], Silent: true, Err: errors.New(found[0].Problem)}
+			if code := doctorCode(cluster, found); err == nil && code != 0 {
+				err = &command.Error{Code: code, Silent: true, Err: errors.New("the cluster has problems, or couldn't be checked")}
 			}
 			return err
 		}),
@@ -66,41 +67,53 @@ Exit codes:
 	return g.WithFlags(c)
 }
 
+// doctorCode returns the exit code. It is 0 only if doctor could look, and found no problem.
+func doctorCode(c *doctor.Cluster, found []health.Finding) int {
+	switch {
+	case c.Health.Status == health.Unclear:
+		return command.ExitOther
+	case len(found) > 0 && found[0].Severity != condition.Note:
+		return doctorCodes[found[0].Severity]
+	case slices.ContainsFunc(found, func(f health.Finding) bool { return f.Kind == health.KindUnchecked }):
+		return command.ExitOther
+	}
+	return 0
+}
+
 // examineVitals examines the cluster, and asks each member that has answered for its vitals.
 func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, error) {
 	g.Progress(askingMembers)
-	r := examine(ctx, g, g.Timeout)
-	if r.Status == health.Unclear {
+	a := askEnough(ctx, g, g.Timeout)
+	if len(a.reports) == 0 {
+		r := a.judge()
 		var states []string
 		for _, m := range r.Members {
-			if m.Endpoint != "" && !m.Answered() {
-				states = append(states, command.OneLine(m.Endpoint+" "+m.State))
-			}
+			states = append(states, command.OneLine(m.Endpoint+" "+m.State))
 		}
 		return nil, &command.Error{Code: command.ExitOther, Err: errors.New(r.Meaning[0]), Why: strings.Join(states, "\n"), Next: r.Next}
 	}
-	r.Members = slices.CompactFunc(r.Members, func(a, b health.Member) bool { return a.Name == b.Name }) // two endpoints of one member
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 	defer cancel()
-	members, errs := make([]*doctor.Member, len(r.Members)), make([]error, len(r.Members))
+	members, errs := make([]*doctor.Member, len(a.reports)), make([]error, len(a.reports))
 	var wg sync.WaitGroup
-	for i, m := range r.Members {
-		if m.Answered() {
-			wg.Go(func() { members[i], errs[i] = askVitals(ctx, g, m) })
-		}
+	for i, r := range a.reports {
+		wg.Go(func() { members[i], errs[i] = askVitals(ctx, g, *r.Self()) })
 	}
 	wg.Wait()
-	c := &doctor.Cluster{Health: r, Skipped: map[string]string{}, Now: time.Now()}
-	for i, m := range r.Members {
-		switch {
+	c := &doctor.Cluster{Skipped: map[string]string{}, Now: time.Now()}
+	for i, r := range a.reports {
+		switch m := r.Self(); {
 		case errors.Is(errs[i], &op.Error{Code: op.Unsupported}):
 			c.Skipped[m.Name] = "the release is too old"
 		case errs[i] != nil:
 			c.Skipped[m.Name] = shortReason(m.Endpoint, errs[i])
-		case members[i] != nil:
-			c.Members, r.Members[i].Conditions = append(c.Members, *members[i]), members[i].Conditions // these are newer
+		default:
+			c.Members, m.Conditions = append(c.Members, *members[i]), members[i].Conditions // these are newer
 		}
 	}
+	slices.SortStableFunc(c.Members, func(a, b doctor.Member) int { return strings.Compare(a.Name, b.Name) })
+	c.Members = slices.CompactFunc(c.Members, func(a, b doctor.Member) bool { return a.Name == b.Name }) // two endpoints of one member
+	c.Health = a.judge()
 	return c, nil
 }
 
@@ -128,17 +141,18 @@ func askVitals(ctx context.Context, g *command.Globals, of health.Member) (*doct
 		m.BackupEvery = every
 	}
 	m.DataDir, m.SpaceMark, m.PreferredLeaders = cfg.DataDir, cfg.SpaceMark, cfg.PreferredLeaders
+	m.ClusterList = values["cluster"]
 	return m, nil
 }
 
-func printFindings(a *command.Invocation, c *doctor.Cluster, found []doctor.Finding) {
-	colors := map[doctor.Severity]string{doctor.Critical: command.Bad, doctor.Warning: command.Poor, doctor.Note: command.Good}
+func printFindings(a *command.Invocation, c *doctor.Cluster, found []health.Finding) {
+	colors := map[string]string{condition.Critical: command.Bad, condition.Warning: command.Poor, condition.Note: command.Good}
 	problems := 0
 	for _, f := range found {
-		if f.Severity != doctor.Note {
+		if f.Severity != condition.Note {
 			problems++
 		}
-		a.Out.Line("%s [%s] %s", a.Out.Color(colors[f.Severity], string(f.Severity)), f.Check, command.OneLine(f.Problem))
+		a.Out.Line("%s [%s] %s", a.Out.Color(colors[f.Severity], f.Severity), f.Check, command.OneLine(f.Problem))
 		for _, s := range f.Steps {
 			if len(s.Command) == 0 {
 				a.Out.Line("  %s", command.OneLine(s.Advice))
@@ -148,20 +162,21 @@ func printFindings(a *command.Invocation, c *doctor.Cluster, found []doctor.Find
 		}
 		a.Out.Line("")
 	}
-	if !a.Quiet {
-		a.Out.Line("members checked: %d of %d; problems: %d", len(c.Members), len(c.Health.Members), problems)
+	if a.Quiet {
+		return
 	}
-}
-
-// repairCommand returns a line for a shell. Clients choose paths and the names of locks, so every word is quoted as needed.
-func repairCommand(a *command.Invocation, args []string) string {
-	var words []string
-	for _, w := range args {
-		words = append(words, command.Pasteable(w))
+	checked := len(c.Members)
+	for _, m := range c.Health.Members {
+		if m.Code == health.Relayed {
+			checked++
+		}
 	}
-	line := strings.Join(words, " ")
-	if args[0] != "coord" || args[1] == "tls" { // these don't connect to the cluster
-		return line
+	switch {
+	case c.Health.Status == health.Unclear:
+		a.Out.Line("the other checks need the endpoints of one cluster, and a member with data among them")
+	case problems == 0 && doctorCode(c, found) != 0:
+		a.Out.Line("members checked: %d of %d; problems: unknown, see the notes", checked, len(c.Health.Members))
+	default:
+		a.Out.Line("members checked: %d of %d; problems: %d", checked, len(c.Health.Members), problems)
 	}
-	return command.Typed(a.Cmd).SameService(a.Cmd, line)
 }

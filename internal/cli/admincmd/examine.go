@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
@@ -20,45 +20,96 @@ import (
 // and must not keep the operator waiting.
 const quickProof = 1250 * time.Millisecond
 
-// examine asks all endpoints for their report, and merges the reports. The proof of a quorum takes at most a third of the limit,
-// so that there is time left for slow answers.
-func examine(ctx context.Context, g *command.Globals, limit time.Duration) *health.Report {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	wait := limit / 3
-	r := askAll(ctx, g, min(wait, quickProof), 2*wait)
-	ready := func(m health.Member) bool { return m.Answered() && m.Ready }
-	if r.Status == health.NoQuorum && wait > quickProof && slices.ContainsFunc(r.Members, ready) { // the network may be only slow
-		r = askAll(ctx, g, wait, 2*wait)
-	}
-	return r
+// stragglerTime is how long a member may take beyond its wait for the proof, once another member has answered.
+const stragglerTime = 500 * time.Millisecond
+
+// answers has the reports of the endpoints that have answered, and the others.
+type answers struct {
+	reports   []*health.Report
+	silent    []health.Silent
+	abandoned int // how many of the silent ones didn't get the full time
 }
 
-// askAll asks all endpoints at the same time. Each one waits for the proof of a quorum, and has limit for its answer.
-func askAll(ctx context.Context, g *command.Globals, wait, limit time.Duration) *health.Report {
+func (a *answers) judge() *health.Report { return health.Judge(a.reports, a.silent) }
+
+// examine asks all endpoints for their report, and merges the reports.
+func examine(ctx context.Context, g *command.Globals, limit time.Duration) *health.Report {
+	return askEnough(ctx, g, limit).judge()
+}
+
+// askEnough asks all endpoints, and asks again with more patience while that could change the verdict. The proof of a quorum takes
+// at most a third of the limit, so that there is time left for slow answers.
+//
+// A frozen member accepts connections, but never answers. It isn't worth waiting for if the others see it as down. They need a second
+// for that, hence the second quick round.
+func askEnough(ctx context.Context, g *command.Globals, limit time.Duration) *answers {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	end, slow := time.Now().Add(limit), limit/3
+	quick := min(slow, quickProof)
+	wait := quick
+	for round := 1; ; round++ {
+		patience := wait + stragglerTime
+		if round == 3 {
+			patience = limit
+		}
+		a := askAll(ctx, g, wait, patience, 2*slow)
+		r := a.judge()
+		down, slowNetwork := 0, false
+		for _, m := range r.Members {
+			if m.Code == health.Down {
+				down++
+			}
+			slowNetwork = slowNetwork || m.Code == health.Mute || r.Status == health.NoQuorum && m.Answered() && m.Ready
+		}
+		switch {
+		case a.abandoned > down && round < 3:
+		case slowNetwork && wait < slow:
+			wait = slow
+		default:
+			return a
+		}
+		if time.Until(end) < wait+stragglerTime {
+			return a
+		}
+	}
+}
+
+// askAll asks all endpoints at the same time. Each one waits for the proof of a quorum, and has limit for its answer, but only
+// patience after the first answer of another one.
+func askAll(ctx context.Context, g *command.Globals, wait, patience, limit time.Duration) *answers {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	asking, abandon := context.WithCancel(ctx)
+	defer abandon()
+	timer := time.AfterFunc(limit+patience, abandon)
+	defer timer.Stop()
+	answered := sync.OnceFunc(func() { timer.Reset(patience) })
 	endpoints := g.Endpoints
 	reports, errs := make([]*health.Report, len(endpoints)), make([]error, len(endpoints))
 	var wg sync.WaitGroup
 	for i, e := range endpoints {
-		wg.Go(func() { reports[i], errs[i] = examineEndpoint(ctx, g, e, wait) })
+		wg.Go(func() {
+			reports[i], errs[i] = examineEndpoint(asking, g, e, wait)
+			if errs[i] == nil {
+				answered()
+			}
+		})
 	}
 	wg.Wait()
-	var answers []*health.Report
-	var silent []health.Silent
+	a := new(answers)
 	for i, e := range endpoints {
-		if errs[i] != nil {
-			silent = append(silent, health.Silent{Endpoint: e, Reason: shortReason(e, errs[i])})
-		} else {
-			answers = append(answers, reports[i])
+		switch {
+		case errs[i] == nil:
+			a.reports = append(a.reports, reports[i])
+		case errors.Is(errs[i], context.Canceled) && ctx.Err() == nil:
+			a.abandoned++
+			a.silent = append(a.silent, health.Silent{Endpoint: e, Reason: "no answer in time", Code: endpoint.Timeout})
+		default:
+			a.silent = append(a.silent, health.Silent{Endpoint: e, Reason: shortReason(e, errs[i]), Code: endpoint.FailureOf(errs[i])})
 		}
 	}
-	r := health.Judge(answers, silent)
-	if len(answers) == 0 {
-		r.Next = command.UnreachableHint(silent[0].Reason)
-	}
-	return r
+	return a
 }
 
 func examineEndpoint(ctx context.Context, g *command.Globals, endpoint string, wait time.Duration) (*health.Report, error) {

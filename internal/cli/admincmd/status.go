@@ -33,8 +33,8 @@ func newStatus(g *command.Globals) *cobra.Command {
 		Use:   "status",
 		Short: "Show the health of the cluster, with its problems and their consequences",
 		Long: `Show the health of the cluster, with its problems and their consequences. The command asks every
-endpoint. What it shows of members without an endpoint comes from those that answered. A linearizable read
-proves that there is a quorum.
+endpoint. One is enough, because each member reports the conditions of all. A linearizable read proves that
+there is a quorum.
 
 --wait healthy waits until the cluster is healthy, for at most --timeout.
 
@@ -88,15 +88,17 @@ func printReport(a *command.Invocation, r *health.Report) {
 	}
 	a.Out.Line("%s%s", name, a.Out.Color(how, r.Status.String()))
 	for _, m := range r.Meaning {
-		a.Out.Line("%s", m)
+		a.Out.Line("%s", command.OneLine(m))
 	}
-	for _, c := range r.Conditions() {
-		if c.Severity == condition.Note {
-			a.Out.Line("note: %s", c)
+	for _, f := range r.Findings {
+		if f.Severity == condition.Note {
+			a.Out.Line("note: %s", command.OneLine(f.Problem))
 		}
 	}
-	if r.Next != "" {
-		a.Out.Line("next: %s", command.Typed(a.Cmd).SameService(a.Cmd, r.Next))
+	if next, _ := r.NextStep(); len(next.Command) > 0 {
+		a.Out.Line("next: %s: %s", command.OneLine(next.Advice), repairCommand(a, next.Command))
+	} else if r.Next != "" {
+		a.Out.Line("next: %s", command.OneLine(r.Next))
 	}
 	if len(r.Members) == 0 {
 		return

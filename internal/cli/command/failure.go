@@ -9,11 +9,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
-
-const noServerHint = "is it running? coord dev starts a service; --endpoints or COORD_ENDPOINTS says where it is"
 
 // Failed converts the error of a request to that of a command: what couldn't be done, why, and what to do next.
 func Failed(err error, what string, args ...any) error {
@@ -32,8 +31,8 @@ func Failed(err error, what string, args ...any) error {
 		}
 	}
 	switch {
-	case errors.Is(err, coord.ErrUnreachable), refusesHost(out.Why):
-		out.Next = UnreachableHint(out.Why)
+	case errors.Is(err, coord.ErrUnreachable), errors.Is(err, endpoint.HostName):
+		out.Next = endpoint.FailureOf(err).Advice()
 	case errors.Is(err, context.Canceled):
 		out.Why, out.Next = "interrupted", "try again"
 	}

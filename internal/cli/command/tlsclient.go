@@ -70,29 +70,3 @@ func localMember(listen string) string {
 func TLSFilesError(code int, err error) error {
 	return &Error{Code: code, Err: errors.New("couldn't use the TLS files"), Why: err.Error(), Next: "coord tls init --help"}
 }
-
-func refusesHost(reason string) bool { return strings.Contains(reason, "doesn't accept the host name") }
-
-// UnreachableHint returns the next step if no endpoint could be used. It examines the text of the reason, because the
-// client reports the failures of all endpoints as one text.
-func UnreachableHint(reason string) string {
-	switch {
-	case refusesHost(reason):
-		return "use an IP address in --endpoints, until the members have this name in --allow-host"
-	case strings.Contains(reason, "(option max-connections"):
-		return "raise that option, or run this command from another address"
-	case strings.Contains(reason, "unauthenticated"):
-		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate"
-	case strings.Contains(reason, "unix"):
-		return "is the member running, and is this its data directory? Only its user and root can use the socket"
-	case strings.Contains(reason, "signed by unknown authority"), strings.Contains(reason, "expects https"):
-		return "name the cluster's CA with --cacert, --tls-dir or COORD_TLS_DIR, and use https:// in --endpoints"
-	case strings.Contains(reason, "HTTP response to HTTPS client"):
-		return "this port doesn't use TLS: use http:// or another port in --endpoints"
-	case strings.Contains(reason, "remote error: tls:"), strings.Contains(reason, "member doesn't accept"):
-		return "use a client certificate from a CA in the member's ca.crt"
-	case strings.Contains(reason, "x509:"):
-		return "use a host name that the member's certificate has, or renew the certificate"
-	}
-	return noServerHint
-}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -329,7 +330,7 @@ func WaitsForItself(what string) error {
 func NotReached(err error, what string) error {
 	out := ClientFailed(err, "%s", what).(*Error)
 	if errors.Is(err, context.DeadlineExceeded) {
-		out.Next = UnreachableHint(out.Why)
+		out.Next = endpoint.FailureOf(err).Advice()
 	}
 	return out
 }

@@ -5,6 +5,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/health"
 )
 
 const (
@@ -14,18 +17,18 @@ const (
 
 var askAdministrator = step("run this command as an administrator to see the name")
 
-func lockWaiters(c *Cluster) (all []Finding) {
+func lockWaiters(c *Cluster) (all []health.Finding) {
 	for _, l := range c.newest().BusyLocks {
 		switch {
 		case l.Waiters < manyWaiters:
 		case l.Name == "":
-			all = append(all, finding(Warning, fmt.Sprintf("%d clients wait for a lock that you may not read", l.Waiters), askAdministrator))
+			all = append(all, finding(condition.Warning, fmt.Sprintf("%d clients wait for a lock that you may not read", l.Waiters), askAdministrator))
 		default:
 			name := []string{l.Name}
 			if strings.HasPrefix(l.Name, "-") { // it must not be read as a flag
 				name = []string{"--", l.Name}
 			}
-			all = append(all, finding(Warning, fmt.Sprintf("%d clients wait for the lock %s", l.Waiters, l.Name),
+			all = append(all, finding(condition.Warning, fmt.Sprintf("%d clients wait for the lock %s", l.Waiters, l.Name),
 				step("see who holds it, and since when", append([]string{"coord", "locks", "show"}, name...)...),
 				step("if the holder hangs, pass the lock on", append([]string{"coord", "locks", "break"}, name...)...)))
 		}
@@ -33,7 +36,7 @@ func lockWaiters(c *Cluster) (all []Finding) {
 	return all
 }
 
-func polling(c *Cluster) (all []Finding) {
+func polling(c *Cluster) (all []health.Finding) {
 	rates, clients := map[string]int64{}, map[string][]string{}
 	for _, m := range c.Members {
 		var hidden int64 // only the busiest counts, because the others are different nodes
@@ -57,18 +60,10 @@ func polling(c *Cluster) (all []Finding) {
 		switch {
 		case rates[path] < pollingRate:
 		case path == "":
-			all = append(all, finding(Warning, "a node that you may not see"+often, askAdministrator))
+			all = append(all, finding(condition.Warning, "a node that you may not see"+often, askAdministrator))
 		default:
-			all = append(all, finding(Warning, path+often, step("make the clients watch it instead of polling", "coord", "watch", path, "-R")))
+			all = append(all, finding(condition.Warning, path+often, step("make the clients watch it instead of polling", "coord", "watch", path, "-R")))
 		}
 	}
 	return all
-}
-
-func quotas(c *Cluster) []Finding {
-	if n := c.Health.State.OverQuota; n > 0 {
-		return []Finding{finding(Warning, fmt.Sprintf("subtrees above their soft quota: %d", n),
-			step("delete data there, or raise the quota", "coord", "quotas", "ls"))}
-	}
-	return nil
 }

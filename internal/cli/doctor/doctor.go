@@ -1,4 +1,4 @@
-// Package doctor derives the findings of coord doctor from what the members of a cluster report. It does no I/O.
+// Package doctor adds forecasts and advice to the findings of package health, from the members' vitals. It does no I/O.
 package doctor
 
 import (
@@ -11,37 +11,11 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Severity says how urgent a finding is.
-type Severity string
-
-// The severities.
-const (
-	Critical Severity = "critical" // requests fail, or will soon
-	Warning  Severity = "warning"  // needs a repair
-	Note     Severity = "note"     // may be intended
-)
-
-var severities = []Severity{Critical, Warning, Note}
-
-// Finding is a current or coming problem.
-type Finding struct {
-	Check    string   `json:"check"`
-	Severity Severity `json:"severity"`
-	Problem  string   `json:"problem"`
-	Steps    []Step   `json:"steps"`
+func finding(severity, problem string, steps ...health.Step) health.Finding {
+	return health.Finding{Severity: severity, Problem: problem, Steps: steps}
 }
 
-// Step is a step of a repair.
-type Step struct {
-	Advice  string   `json:"advice"`
-	Command []string `json:"command,omitempty"` // the program and its arguments
-}
-
-func finding(s Severity, problem string, steps ...Step) Finding {
-	return Finding{Severity: s, Problem: problem, Steps: steps}
-}
-
-func step(advice string, command ...string) Step { return Step{advice, command} }
+var step = health.NewStep
 
 // Cluster is what is known about a cluster.
 type Cluster struct {
@@ -49,6 +23,8 @@ type Cluster struct {
 	Members []Member          // those that have reported their vitals
 	Skipped map[string]string // why others haven't, by name
 	Now     time.Time
+
+	known []health.Finding // those of Health, with what the checks have added
 }
 
 // Member has the vitals of a member, and the options that are needed to judge them.
@@ -60,24 +36,28 @@ type Member struct {
 	SpaceMark       int64
 	BackupEvery     time.Duration
 
+	ClusterList      string
 	PreferredLeaders []string
 }
 
 // checks are in the order in which findings of one severity are listed: causes before their effects.
 var checks = []struct {
 	name string
-	run  func(*Cluster) []Finding
+	run  func(*Cluster) []health.Finding
 }{
-	{"quorum", quorum}, {"unreachable", unreachable}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
-	{"serving", serving}, {"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
-	{"lock-waiters", lockWaiters}, {"polling", polling}, {"quota", quotas}, {"versions", versions}, {"backup", backups},
+	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
+	{"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
+	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups},
 	{"preferred-leaders", preferredLeaders}, {"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
 
-// Checks returns the names of all checks.
-func Checks() (names []string) {
+// Checks returns the names of all checks: those of package health, and doctor's own.
+func Checks() []string {
+	names := slices.Clone(health.Checks)
 	for _, check := range checks {
-		names = append(names, check.name)
+		if !slices.Contains(names, check.name) {
+			names = append(names, check.name)
+		}
 	}
 	return names
 }
@@ -88,26 +68,38 @@ func Names() []string {
 	return append(names, slices.DeleteFunc(condition.Names(), func(name string) bool { return slices.Contains(names, name) })...)
 }
 
-// Examine returns the members' conditions and the findings of all checks, the most serious first.
-func Examine(c *Cluster) []Finding {
-	all := append([]Finding{}, conditions(c)...) // first, because they are causes
+// Examine returns the findings of the report and of all checks, the most serious first.
+func Examine(c *Cluster) []health.Finding {
+	c.known = append([]health.Finding{}, c.Health.Findings...)
+	if c.Health.Status == health.Unclear { // there is no one cluster to compare members of
+		return c.known
+	}
+	var added []health.Finding
 	for _, check := range checks {
 		for _, f := range check.run(c) {
-			f.Check = check.name
-			all = append(all, f)
+			f.Check, f.Kind = check.name, cmp.Or(f.Kind, "doctor-"+check.name)
+			added = append(added, f)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Finding) int {
-		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
-	})
+	all := append(c.known, added...)
+	health.Sort(all)
 	return all
 }
 
-func criticalIf(urgent bool) Severity {
-	if urgent {
-		return Critical
+// amend calls change for the report's findings of these kinds, and reports whether there are any.
+func (c *Cluster) amend(change func(*health.Finding), kinds ...string) (found bool) {
+	for i := range c.known {
+		if f := &c.known[i]; slices.Contains(kinds, f.Kind) {
+			f.Steps, found = slices.Clone(f.Steps), true
+			change(f)
+		}
 	}
-	return Warning
+	return found
+}
+
+// has reports whether a member has a condition without a subject.
+func (c *Cluster) has(member string, k *condition.Kind) bool {
+	return slices.ContainsFunc(c.Health.Members, func(m health.Member) bool { return m.Name == member && m.Has(k, "") })
 }
 
 func timeOf(t op.Time) time.Time { return time.UnixMilli(int64(t)) }

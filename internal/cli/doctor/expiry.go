@@ -3,7 +3,9 @@ package doctor
 import (
 	"fmt"
 
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 )
 
 const (
@@ -11,18 +13,20 @@ const (
 	expiryCritical = 2 * day
 )
 
-func certificates(c *Cluster) (all []Finding) {
-	for _, m := range c.Health.Members {
-		if left := timeOf(m.CertificateExpires).Sub(c.Now); m.CertificateExpires != 0 && left < health.CertificateWarning {
-			all = append(all, finding(criticalIf(left < expiryCritical), fmt.Sprintf("the TLS certificate of %s, or its CA, %s", m.Name, expiry(left)),
-				step("renew it where you keep the CA", "coord", "tls", "init", "certs"),
-				step("copy the files of certs/"+m.Name+" to the member's tls-dir; it loads them within a minute")))
+func certificates(c *Cluster) []health.Finding {
+	c.amend(func(f *health.Finding) {
+		f.Steps = []health.Step{
+			step("renew it where you keep the CA", "coord", "tls", "init", "certs"),
+			step("copy the files of certs/NAME to the tls-dir of each member; it loads them within a minute"),
 		}
-	}
-	return all
+		if c.Health.Platform.Name == platform.Pod {
+			f.Steps = []health.Step{step("renew the Secret with the members' certificate, or see why cert-manager doesn't; the pods load it without a restart")}
+		}
+	}, condition.CertificateExpiring.ID, condition.CertificateUrgent.ID, condition.CertificateExpired.ID)
+	return nil
 }
 
-func tokens(c *Cluster) (all []Finding) {
+func tokens(c *Cluster) (all []health.Finding) {
 	for _, t := range c.newest().Tokens {
 		left := timeOf(t.Expires).Sub(c.Now)
 		problem := fmt.Sprintf("the token %s of the account %s %s", t.Name, t.Account, expiry(left))
@@ -30,10 +34,10 @@ func tokens(c *Cluster) (all []Finding) {
 		switch {
 		case left > tokenWarning:
 		case !t.Successor:
-			all = append(all, finding(criticalIf(left.Abs() < expiryCritical), problem,
+			all = append(all, finding(health.CriticalIf(left.Abs() < expiryCritical), problem,
 				step("give its clients a new token", "coord", "accounts", "token", "add", t.Account, "--ttl", "2160h"), remove))
 		case left > 0:
-			all = append(all, finding(Note, problem+"; the account has another that is valid for longer", remove))
+			all = append(all, finding(condition.Note, problem+"; the account has another that is valid for longer", remove))
 		}
 	}
 	return all

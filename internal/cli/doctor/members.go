@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 )
 
 const (
@@ -18,82 +19,31 @@ const (
 	maxClockError = time.Second
 )
 
-func readLog(member string) Step {
-	return step("read the log on "+member, "journalctl", "-u", "coord", "-n", "100")
-}
-
-func quorum(c *Cluster) []Finding {
+// quorum says what the loss of a member means, and spells out a restore where the operator has a shell beside the directory.
+func quorum(c *Cluster) []health.Finding {
 	h := c.Health
-	if h.Status != health.NoQuorum {
-		return nil
-	}
-	steps := []Step{step("start or reconnect the missing members, and wait for an election", "coord", "status", "--wait", "healthy")}
-	if h.Up == h.Voters && len(h.Conditions()) > 0 {
-		steps[0].Advice = "repair the other findings, and wait for an election"
-	}
-	if h.Cluster != "" && h.Up < h.Needed {
-		steps = append(steps, step("only if a majority is lost for good, restore from a survivor", "coord", "restore", "--help"))
-	}
-	return []Finding{finding(Critical, h.Meaning[0], steps...)}
-}
-
-func unreachable(c *Cluster) (all []Finding) {
-	h := c.Health
-	for _, m := range h.Members {
-		switch {
-		case !m.Up:
-			f := finding(criticalIf(!m.Learner && h.Up <= h.Needed),
-				fmt.Sprintf("%s is unreachable; %d of %d voters are up, and writes need %d", m.Name, h.Up, h.Voters, h.Needed),
-				step("start it on its machine", "systemctl", "start", "coord"))
-			if strings.Contains(m.Name, " (old, ") { // its successor has joined
-				f.Steps = []Step{step("see what its replacement waits for", "coord", "members", "ls")}
-			} else if h.Status != health.NoQuorum {
-				f.Steps = append(f.Steps, step("if its machine or data is lost, replace it", "coord", "members", "replace", m.Name))
-			}
-			all = append(all, f)
-		case m.Endpoint != "" && !m.Answered():
-			all = append(all, finding(Warning, m.Name+" "+m.State,
-				silenceStep(m.State, "check the network between here and "+m.Endpoint+", and whether the member's disk hangs"), readLog(m.Name)))
+	c.amend(func(f *health.Finding) {
+		f.Problem += fmt.Sprintf("; %d of %d voters are up, and writes need %d", h.Up, h.Voters, h.Needed)
+	}, health.KindDown, health.KindEmpty)
+	c.amend(func(f *health.Finding) {
+		i := slices.IndexFunc(c.Members, func(m Member) bool { return slices.Contains(f.Members, m.Name) })
+		if i < 0 || len(f.Members) > 1 || h.Platform.Name != platform.Process { // of several survivors, the operator has to choose
+			return
 		}
-	}
-	if len(h.Silent) <= h.Voters-h.Up { // these are the endpoints of the members above
-		return all
-	}
-	for _, s := range h.Silent {
-		all = append(all, finding(Warning, fmt.Sprintf("nothing answers at %s: %s", s.Endpoint, s.Reason),
-			silenceStep(s.Reason, "if no member has this address any more, remove it from --endpoints")))
-	}
-	return all
+		m := c.Members[i]
+		f.Steps = append(f.Steps,
+			step("for that, stop "+m.Name+", and save its data", "coord", "backup", "--data-dir", m.DataDir, "last.backup"),
+			step("move its directory away", "mv", m.DataDir, filepath.Clean(m.DataDir)+".old"),
+			step("restore the data", "coord", "restore", "last.backup", "--name", m.Name, "--data-dir", m.DataDir, "--cluster", m.ClusterList),
+			step("start "+m.Name+" again; the members on empty directories join it"))
+	}, health.KindMajorityLost)
+	return nil
 }
 
-// silenceStep returns the usual advice for an endpoint without a report, unless it has refused the connection because of a limit.
-func silenceStep(reason, usual string) Step {
-	if strings.Contains(reason, "(option max-connections") {
-		return step("raise that option, or run this command from another address; ZooKeeper's and HTTP connections count together")
-	}
-	return step(usual)
-}
-
-func serving(c *Cluster) (all []Finding) {
-	if c.Health.Status == health.NoQuorum { // that explains the state of every member
-		return nil
-	}
-	for _, m := range c.Health.Members {
-		if m.Answered() && m.State != "ok" {
-			problem := m.Name + ": " + m.State
-			if i := slices.IndexFunc(m.Conditions, func(x op.MemberCondition) bool { return x.Name == condition.NotServing.Name }); i >= 0 {
-				problem += health.Since(m.Conditions[i])
-			}
-			all = append(all, finding(Warning, problem, readLog(m.Name)))
-		}
-	}
-	return all
-}
-
-func lag(c *Cluster) (all []Finding) {
+func lag(c *Cluster) (all []health.Finding) {
 	for _, m := range c.Health.Members {
 		if m.Up && m.Lag > maxLag {
-			all = append(all, finding(Warning, fmt.Sprintf("%s is %d log entries behind the leader", m.Name, m.Lag),
+			all = append(all, finding(condition.Warning, fmt.Sprintf("%s is %d log entries behind the leader", m.Name, m.Lag),
 				step("check whether it is catching up", "coord", "status"),
 				step("if not, move it to a faster disk or network", "coord", "members", "replace", m.Name)))
 		}
@@ -101,10 +51,10 @@ func lag(c *Cluster) (all []Finding) {
 	return all
 }
 
-func clocks(c *Cluster) (all []Finding) {
+func clocks(c *Cluster) (all []health.Finding) {
 	const effect = "; this affects the expiry of tokens, certificates and TTL nodes, but not sessions or locks"
-	repair := func(where string) Step {
-		return step("synchronize the clock on "+where, "timedatectl", "set-ntp", "true")
+	repair := func(where string) health.Step {
+		return step("synchronize the clock on the machine of "+where, "timedatectl", "set-ntp", "true")
 	}
 	var skew time.Duration
 	var ahead, behind string
@@ -114,7 +64,7 @@ func clocks(c *Cluster) (all []Finding) {
 			if jump < 0 {
 				direction = "back"
 			}
-			all = append(all, finding(Warning,
+			all = append(all, finding(condition.Warning,
 				fmt.Sprintf("the clock of %s jumped %s by %s in the last hour%s", m.Name, direction, span(jump), effect), repair(m.Name)))
 		}
 		for _, other := range c.Members {
@@ -125,13 +75,13 @@ func clocks(c *Cluster) (all []Finding) {
 		}
 	}
 	if skew > maxClockError {
-		all = append(all, finding(Warning,
-			fmt.Sprintf("the clock of %s is %s ahead of that of %s%s", ahead, span(skew), behind, effect), repair("both")))
+		all = append(all, finding(condition.Warning,
+			fmt.Sprintf("the clock of %s is %s ahead of that of %s%s", ahead, span(skew), behind, effect), repair("each")))
 	}
 	return all
 }
 
-func versions(c *Cluster) []Finding {
+func versions(c *Cluster) []health.Finding {
 	members := map[string][]string{}
 	for _, m := range c.Health.Members {
 		if m.Version != "" {
@@ -141,11 +91,11 @@ func versions(c *Cluster) []Finding {
 	if len(members) < 2 {
 		return nil
 	}
-	return []Finding{finding(Warning, "the members run different releases: "+byValue(members),
-		step("install the same release everywhere, and restart one member at a time", "systemctl", "restart", "coord"))}
+	return []health.Finding{finding(condition.Warning, "the members run different releases: "+byValue(members),
+		c.restartAll("install the same release everywhere"))}
 }
 
-func preferredLeaders(c *Cluster) []Finding {
+func preferredLeaders(c *Cluster) []health.Finding {
 	members := map[string][]string{}
 	for _, m := range c.Members {
 		names := slices.Compact(slices.Sorted(slices.Values(m.PreferredLeaders)))
@@ -155,8 +105,8 @@ func preferredLeaders(c *Cluster) []Finding {
 	if len(members) < 2 {
 		return nil
 	}
-	return []Finding{finding(Warning, "the members have different preferred-leaders: "+byValue(members),
-		step("set the same names everywhere, and restart one member at a time"))}
+	return []health.Finding{finding(condition.Warning, "the members have different preferred-leaders: "+byValue(members),
+		c.restartAll("set the same names everywhere"))}
 }
 
 // byValue lists values with the members that have them.
@@ -168,21 +118,40 @@ func byValue(members map[string][]string) string {
 	return strings.Join(list, "; ")
 }
 
+// restartAll returns the step of a change that needs a rolling restart. Kubernetes and Compose restart by themselves.
+func (c *Cluster) restartAll(change string) health.Step {
+	if c.Health.Platform.Isolated() {
+		return step(change + ", in the manifest or compose file, and apply it to one member at a time")
+	}
+	return step(change+", and restart one member at a time", c.Health.Platform.Restart("")...)
+}
+
 // incomplete lists what wasn't checked, so that it isn't taken for healthy.
-func incomplete(c *Cluster) (all []Finding) {
+func incomplete(c *Cluster) (all []health.Finding) {
+	unchecked := func(problem, advice string) {
+		f := finding(condition.Note, problem, step(advice))
+		f.Kind = health.KindUnchecked
+		all = append(all, f)
+	}
 	members := map[string][]string{}
+	var relayed []string
 	for _, m := range c.Health.Members {
-		if why := c.Skipped[m.Name]; why != "" || m.Up && m.Endpoint == "" {
-			why = cmp.Or(why, "no endpoint was given")
+		if why := c.Skipped[m.Name]; why != "" {
 			members[why] = append(members[why], m.Name)
+		} else if m.Code == health.Relayed {
+			relayed = append(relayed, m.Name)
 		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(members)) {
-		all = append(all, finding(Note, fmt.Sprintf("most checks were skipped for %s: %s", strings.Join(members[why], ", "), why),
-			step("name all members in --endpoints, and use the token of an administrator if there are rules")))
+		unchecked(fmt.Sprintf("only the conditions of %s were checked: %s", strings.Join(members[why], ", "), why),
+			"if there are rules, use the token of an administrator, or a member's admin.sock")
 	}
 	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.TokensHidden }) {
-		all = append(all, finding(Note, "the expiry of tokens wasn't checked", step("run this command as an administrator")))
+		unchecked("the expiry of tokens wasn't checked", "run this command as an administrator")
+	}
+	if relayed != nil {
+		all = append(all, finding(condition.Note, "the conditions of "+strings.Join(relayed, ", ")+" were checked, but not their forecasts, clocks, releases and clients",
+			step("for these, name all members in --endpoints, or run this command at each")))
 	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/health"
 )
 
 const (
@@ -14,26 +15,30 @@ const (
 	firstBackupGrace = 15 * time.Minute // a member without a backup writes one at once
 )
 
-func slowDisk(c *Cluster) (all []Finding) {
+func slowDisk(c *Cluster) (all []health.Finding) {
 	slow := func(m Member) bool { return m.SlowSyncs >= minSlowSyncs && m.SlowSyncs*100 > m.Syncs }
 	fast := "" // a member that would be a better leader
 	for _, m := range c.Members {
 		for _, h := range c.Health.Members {
-			if h.Name == m.Name && !slow(m) && !h.Learner && h.State == "ok" && h.Lag <= maxLag {
+			if h.Name == m.Name && !slow(m) && !h.Learner && h.Code == health.OK && h.Lag <= maxLag {
 				fast = cmp.Or(fast, m.Name)
 			}
 		}
 	}
 	for _, m := range c.Members {
-		if !slow(m) || c.hasCondition(m.Name, condition.SlowDisk) { // this check adds the disks that are slow only at times
+		if !slow(m) || c.has(m.Name, condition.SlowDisk) { // this check adds the disks that are slow only at times
 			continue
 		}
-		f := finding(Warning,
-			fmt.Sprintf("the disk of %s is slow: %d of %d syncs in the last 5 minutes took 100 ms or more", m.Name, m.SlowSyncs, m.Syncs))
-		if m.Name == c.Health.Leader && fast != "" {
+		tense := "was"
+		if m.StillSlow {
+			tense = "is"
+		}
+		f := finding(condition.Warning,
+			fmt.Sprintf("the disk of %s %s slow: %d of %d syncs in the last 5 minutes took 100 ms or more", m.Name, tense, m.SlowSyncs, m.Syncs))
+		if m.StillSlow && m.Name == c.Health.Leader && fast != "" {
 			f.Steps = append(f.Steps, step("move the leadership to a faster member", "coord", "members", "lead", fast))
 		}
-		f.Steps = append(f.Steps, step("give "+m.Name+" its own disk, or stop the other programs that write there", "pidstat", "-d", "5", "1"))
+		f.Steps = append(f.Steps, step("give "+m.Name+" its own disk, or stop the other programs that write on its machine", "pidstat", "-d", "5", "1"))
 		all = append(all, f)
 	}
 	return all
@@ -48,47 +53,60 @@ func forecast(space, growth int64) (text string, urgent bool) {
 	return "; at the present rate, that is in " + span(left), left < time.Hour
 }
 
-func diskSpace(c *Cluster) (all []Finding) {
+func diskSpace(c *Cluster) (all []health.Finding) {
+	c.amend(func(f *health.Finding) { f.Severity = condition.Critical }, condition.LowSpace.ID) // the forecast for a full disk is "now"
 	for _, m := range c.Members {
-		if when, urgent := forecast(m.DiskFree-m.SpaceMark, m.DiskGrowth); when != "" || m.DiskFree < 2*m.SpaceMark {
-			all = append(all, finding(criticalIf(urgent),
-				fmt.Sprintf("the disk of %s has %s free, and counts as full below %s%s", m.Name, size(m.DiskFree), size(m.SpaceMark), when),
-				step("enlarge this volume on "+m.Name+", or delete files outside the data directory", "df", "-h", cmp.Or(m.DataDir, "."))))
+		when, urgent := forecast(m.DiskFree-m.SpaceMark, m.DiskGrowth)
+		if when == "" && m.DiskFree >= 2*m.SpaceMark || c.has(m.Name, condition.LowSpace) {
+			continue
 		}
+		enlarge := step("enlarge this volume of "+m.Name+", or delete files outside the data directory", "df", "-h", cmp.Or(m.DataDir, "."))
+		if c.Health.Platform.Isolated() {
+			enlarge = step("enlarge the volume of " + m.Name)
+		}
+		all = append(all, finding(health.CriticalIf(urgent),
+			fmt.Sprintf("the disk of %s has %s free, and counts as full below %s%s", m.Name, size(m.DiskFree), size(m.SpaceMark), when), enlarge))
 	}
 	return all
 }
 
-func memory(c *Cluster) []Finding {
+func memory(c *Cluster) []health.Finding {
 	s, growth := c.Health.State, int64(0)
+	if s.MemoryLimit == 0 {
+		return nil
+	}
 	for _, m := range c.Members {
 		growth = max(growth, m.MemoryGrowth)
 	}
 	when, urgent := forecast(s.MemoryLimit-s.MemoryUsed, growth)
-	if s.MemoryLimit == 0 || when == "" && s.MemoryUsed < s.MemoryLimit/5*4 {
-		return nil
-	}
 	find := step("find data that you can delete", "coord", "ls", "/")
 	if path := c.newest().Largest; path != "" {
 		find = step("most of the data is in "+path+"; delete what isn't needed", "coord", "ls", path)
 	}
-	return []Finding{finding(criticalIf(urgent),
-		fmt.Sprintf("the data takes %d%% of max-data (%s), and writes are refused at 100%%%s", s.MemoryUsed*100/s.MemoryLimit, size(s.MemoryLimit), when),
-		find,
-		step("or add memory, raise max-data, and restart one member at a time", "systemctl", "restart", "coord"))}
+	describe := func(f *health.Finding) {
+		f.Severity = health.CriticalIf(urgent || f.Severity == condition.Critical)
+		f.Problem = fmt.Sprintf("the data takes %d%% of max-data (%s), and writes are refused at 100%%%s", s.MemoryUsed*100/s.MemoryLimit, size(s.MemoryLimit), when)
+		f.Steps = []health.Step{find, c.restartAll("or add memory and raise max-data")}
+	}
+	if c.amend(describe, condition.MemoryNearlyFull.ID, condition.MemoryFull.ID) || when == "" {
+		return nil
+	}
+	var coming health.Finding
+	describe(&coming)
+	return []health.Finding{coming}
 }
 
-func backups(c *Cluster) []Finding {
+func backups(c *Cluster) []health.Finding {
 	now := step("take a backup now", "coord", "backup", "coord.backup")
-	var overdue []Finding
+	var overdue []health.Finding
 	for _, m := range c.Members {
 		age := timeOf(m.Time).Sub(timeOf(cmp.Or(m.LastBackup, m.Started)))
 		switch {
 		case !m.BacksUp:
 		case age > m.BackupEvery+backupGrace, m.LastBackup == 0 && age > firstBackupGrace:
-			overdue = append(overdue, finding(Warning, fmt.Sprintf("%s has written no backup for %s", m.Name, span(age)), now, readLog(m.Name)))
+			overdue = append(overdue, finding(condition.Warning, fmt.Sprintf("%s has written no backup for %s", m.Name, span(age)), now, c.Health.ReadLog(m.Name)))
 		case m.LastBackup == 0:
-			overdue = append(overdue, finding(Note, m.Name+" hasn't written its first backup yet", now))
+			overdue = append(overdue, finding(condition.Note, m.Name+" hasn't written its first backup yet", now))
 		default:
 			return nil // any member's backup has all data
 		}
@@ -96,9 +114,9 @@ func backups(c *Cluster) []Finding {
 	if len(overdue) > 0 || len(c.Members) == 0 {
 		return overdue
 	}
-	f := finding(Warning, "no member writes backups", now, step("set the option backup-dir for a daily backup"))
+	f := finding(condition.Warning, "no member writes backups", now, step("set the option backup-dir for a daily backup"))
 	if len(c.Members) < len(c.Health.Members) {
-		f.Severity, f.Problem = Note, "none of the checked members writes backups"
+		f.Severity, f.Problem = condition.Note, "none of the checked members writes backups"
 	}
-	return []Finding{f}
+	return []health.Finding{f}
 }

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 )
 
 // subjects has a finding for each certificate that rules or ACLs name only by its old text. Each member reports the certificates
 // of its own clients.
-func subjects(c *Cluster) (all []Finding) {
+func subjects(c *Cluster) (all []health.Finding) {
 	var certs []health.OldSubject // without a place
 	places := map[health.OldSubject][]string{}
 	for _, m := range c.Members {
@@ -25,9 +26,9 @@ func subjects(c *Cluster) (all []Finding) {
 		}
 	}
 	for _, s := range certs {
-		severity, text, repair := Note, "an old text of its subject, which still matches", askAdministrator
+		severity, text, repair := condition.Note, "an old text of its subject, which still matches", askAdministrator
 		if s.Partial {
-			severity, text = Warning, "an old text that drops a part of its subject, and doesn't match from state version 3 on"
+			severity, text = condition.Warning, "an old text that drops a part of its subject, and doesn't match from state version 3 on"
 		}
 		problem := "a certificate is named by " + text
 		if s.Identity != "" {

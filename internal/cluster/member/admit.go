@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -92,6 +93,14 @@ func (m *Member) learn(r *replica.Replica, other peer.Member) {
 
 // seat gives a seat to a member with an empty directory. The error says what that member has to wait for.
 func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member) error {
+	if seat := m.membership().Seat(fresh.Name); seat != nil && seat.ID != 0 && seat.ID != fresh.ID && !isPlaceholder(seat.ID) {
+		m.conditions.Raise(condition.EmptyMember, fresh.Name, "")
+	} else {
+		m.conditions.Clear(condition.EmptyMember, fresh.Name)
+	}
+	if !m.reachesMajority() { // a change would wait until the request has timed out, and look like a fault of the network
+		return fmt.Errorf("%s has the cluster's data, but no majority: start the other members that have data, or restore the cluster from %[1]s", m.cfg.Name)
+	}
 	if old := m.lostMember(ctx, r, fresh); old != 0 {
 		if err := change(ctx, r, &op.SetMember{Name: fresh.Name, Action: op.ReplaceMember, IfID: old}); err != nil {
 			return err
@@ -107,6 +116,7 @@ func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member
 	if m.nameOf(fresh.ID) == "" {
 		return errors.New("the seat was withdrawn")
 	}
+	m.conditions.Clear(condition.EmptyMember, fresh.Name)
 	return nil
 }
 

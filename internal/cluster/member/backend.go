@@ -179,6 +179,7 @@ func (m *Member) applyPlan(s *op.Status) {
 		}
 		if old := latest[p.Name]; old != nil {
 			old.Name = fmt.Sprintf("%s (old, %06x)", p.Name, old.ID>>40)
+			old.Replaced = true
 		}
 		x := &s.Members[i]
 		x.Name, latest[p.Name] = p.Name, x

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -15,7 +16,7 @@ import (
 const statusInterval = 5 * time.Second
 
 // watchStatus reads the status until ctx ends, so that its conditions get their start time and reach the log although
-// nobody asks.
+// nobody asks. It also sends them to the members that do ask.
 func (m *Member) watchStatus(ctx context.Context) error {
 	for tick := time.Tick(statusInterval); ; {
 		select {
@@ -23,36 +24,27 @@ func (m *Member) watchStatus(ctx context.Context) error {
 			return nil
 		case <-tick:
 			m.Status()
+		case id := <-m.survey.askers:
+			m.sendConditions(id)
 		}
 	}
 }
 
 // addConditions updates the conditions that follow from the status, and then adds the whole list to the status.
 func (m *Member) addConditions(s *op.Status) {
-	switch {
-	case !s.Ready:
-		m.serving.Raise(condition.NotServing, "", s.Reason)
-	case s.Reason != "":
-		m.serving.Raise(condition.ServesPartly, "", s.Reason)
-	default:
-		m.serving.Clear()
-	}
+	m.serving.Raise(condition.OfServing(s.Ready, s.Reason), "", s.Reason)
 	if kind, x := openChange(s.Plan); kind != nil {
 		s.Plan.WaitingFor += m.lacksSpace(s, x)
 		m.changing.Raise(kind, x.Name, "waiting for "+s.Plan.WaitingFor)
 	} else {
 		m.changing.Clear()
 	}
-	if end := s.CertificateExpires.Std(); s.CertificateExpires != 0 && time.Until(end) < condition.CertificateWarning {
-		m.conditions.Raise(condition.CertificateExpiring, "", "valid until "+end.Format(time.RFC3339))
-	} else {
-		m.conditions.Clear(condition.CertificateExpiring, "")
+	if s.CertificateExpires != 0 {
+		kind, cause := condition.OfCertificate(s.CertificateExpires.Std(), time.Now())
+		m.expiring.Raise(kind, "", cause)
 	}
 	for _, c := range m.conditions.Current() {
-		s.Conditions = append(s.Conditions, op.MemberCondition{
-			Name: c.Name, Severity: c.Severity, Problem: c.Problem, Subject: c.Subject, Cause: c.Cause, Repair: c.Advice(),
-			Since: op.Time(c.Since.UnixMilli()),
-		})
+		s.Conditions = append(s.Conditions, health.Export(c))
 	}
 }
 

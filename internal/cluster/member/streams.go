@@ -46,8 +46,14 @@ func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {
 // handler handles the calls of the network.
 type handler struct{ m *Member }
 
-// Receive passes a frame to the replica.
+// Receive passes a frame to the replica, or to the survey.
 func (h handler) Receive(from uint64, f peer.Frame, more bool) {
+	if h.m.receiveSurvey(from, f) {
+		if !more {
+			h.m.Drive() // the frames before this one have left that to it
+		}
+		return
+	}
 	if r := h.m.replica.Load(); r != nil {
 		r.Receive(from, f.Kind, f.Payload, more)
 	}

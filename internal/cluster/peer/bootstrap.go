@@ -67,7 +67,6 @@ func (c BootstrapConfig) validate() error {
 // Bootstrap is for a member whose directory has an id but no configuration. The Network must be serving during the
 // call, and continue to answer afterwards, because other members may still wait for this one.
 func Bootstrap(ctx context.Context, cfg BootstrapConfig) (Membership, error) {
-	defer cfg.Conditions.Clear(condition.FirstStart, "")
 	setDefault(&cfg.Every, 200*time.Millisecond)
 	if cfg.Dial == nil {
 		cfg.Dial = dialTCP
@@ -76,6 +75,7 @@ func Bootstrap(ctx context.Context, cfg BootstrapConfig) (Membership, error) {
 		return Membership{}, err
 	}
 	b := newBootstrap(cfg)
+	defer b.waits.Clear()
 	ctx, cancel := context.WithCancel(ctx)
 	defer b.goroutines.Wait()
 	defer cancel()
@@ -96,6 +96,7 @@ type bootstrap struct {
 	// Only conclude uses these fields.
 	answers  map[string]PeerInfo
 	failures map[string]error
+	waits    condition.Slot
 
 	lock sync.Mutex
 	mine PeerInfo
@@ -120,6 +121,7 @@ func newBootstrap(cfg BootstrapConfig) *bootstrap {
 		answers:  make(map[string]PeerInfo),
 		failures: make(map[string]error),
 		mine:     mine,
+		waits:    condition.Slot{List: cfg.Conditions},
 	}
 }
 
@@ -154,6 +156,7 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 		refusals := b.refusals()
 		if len(refusals) > 0 {
 			v.waiting = refusals
+			b.waits.Raise(condition.JoinRefused, "", strings.Join(refusals, "; "))
 		}
 		b.reportWaiting(Wait{Why: v.waiting, Refused: len(refusals) > 0})
 		select {
@@ -163,7 +166,9 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 			}
 			b.learn(h)
 		case <-report.C:
-			b.report(v.waiting)
+			if len(refusals) == 0 {
+				b.report(v.waiting)
+			}
 		case <-ctx.Done():
 			return Membership{}, fmt.Errorf("couldn't start for the first time: %s: %w", strings.Join(v.waiting, "; "), ctx.Err())
 		}
@@ -241,5 +246,5 @@ func (b *bootstrap) report(waiting []string) {
 	for _, name := range slices.Sorted(maps.Keys(b.failures)) {
 		failures = append(failures, b.failures[name].Error())
 	}
-	b.cfg.Conditions.Raise(condition.FirstStart, "", strings.Join(slices.Concat(waiting, failures), "; "))
+	b.waits.Raise(condition.FirstStart, "", strings.Join(slices.Concat(waiting, failures), "; "))
 }

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 )
 
 // File names in a data directory.
@@ -129,6 +130,9 @@ func refuseAccess(dir string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return &RefusedError{dir, err.Error(), fmt.Sprintf("give the directory and its files to the user that runs coord: chown -R %d %s", os.Geteuid(), shellWord(dir))}
+	case errors.Is(err, syscall.EROFS) && platform.Current().Name == platform.Systemd:
+		return &RefusedError{dir, err.Error(), "the unit lets coord write only to a few directories: run systemctl edit coord, " +
+			"and add ReadWritePaths=" + shellWord(dir) + " under [Service]; also check that the volume is mounted for writing"}
 	case errors.Is(err, syscall.EROFS):
 		return &RefusedError{dir, err.Error(), "mount the volume so that coord can write to it, or use another directory"}
 	}

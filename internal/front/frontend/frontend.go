@@ -170,11 +170,12 @@ type Check struct {
 // Readiness returns the conditions for clients to use this member.
 func (f *Frontend) Readiness(st *op.Status) []Check {
 	checks := []Check{{Name: "started"}, {Name: "leader"}, {Name: "serving", Failure: f.refusesAll()}}
-	if !st.Ready {
-		checks[0].Failure = st.Reason
-		if st.Reason == "" {
-			checks[0].Failure = "not caught up with a leader yet"
-		}
+	switch {
+	case st.Ready:
+	case st.Readable || st.Differs: // it has served before
+		checks[2].Failure = cmp.Or(checks[2].Failure, st.Reason)
+	default:
+		checks[0].Failure = cmp.Or(st.Reason, "not caught up with a leader yet")
 	}
 	if st.Leader == 0 {
 		checks[1].Failure = "no leader is known"

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -11,7 +12,7 @@ import (
 func ShowCluster(st *op.Status) (*spec.Status, error) {
 	out := &spec.Status{
 		Cluster: HexID("c", st.Cluster), Member: HexID("m", st.Member), Name: st.Name, Boot: st.Boot,
-		Ready: st.Ready, Reason: st.Reason, Conditions: st.Conditions,
+		Ready: st.Ready, Reason: st.Reason, Code: health.OwnCode(st), Conditions: st.Conditions,
 		Role: st.Role, Leader: MemberName(st, st.Leader), Term: st.Term, Members: newMembers(st),
 		Zxid: st.Zxid, Oldest: st.Oldest, Committed: st.Committed, Applied: st.Applied, Last: st.Last,
 		StateLevel: st.Level, Digest: st.Digest, Upgrade: newUpgrade(st), MemoryUsed: st.MemoryUsed, MemoryLimit: st.MemoryLimit, OverQuota: st.OverQuota,
@@ -36,7 +37,7 @@ func newMembers(st *op.Status) []spec.Member {
 
 func memberOf(m *op.MemberStatus) spec.Member {
 	return spec.Member{
-		ID: HexID("m", m.ID), Name: m.Name, PeerAddr: m.PeerAddr, Learner: m.Learner, Self: m.Self, Leader: m.Leader,
+		ID: HexID("m", m.ID), Name: m.Name, PeerAddr: m.PeerAddr, Learner: m.Learner, Replaced: m.Replaced, Self: m.Self, Leader: m.Leader,
 		Level: m.Speaks, Up: m.Up, Lag: m.Lag, RTT: spec.Duration(m.RTT),
 	}
 }

@@ -19,6 +19,7 @@ const (
 	interval   = 10 * time.Second
 	retention  = time.Hour
 	syncWindow = 5 * time.Minute
+	stillSlow  = 30 * time.Second
 	minTrend   = 10 * time.Minute // a shorter history predicts nothing
 )
 
@@ -112,15 +113,18 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 	all := append(slices.Clone(r.samples), now)
 	r.mu.Unlock()
 
-	var before sample // the counters start at 0
+	var before, lately sample // the counters start at 0
 	for _, s := range all {
 		if now.at.Sub(s.at) >= syncWindow {
 			before = s
 		}
+		if now.at.Sub(s.at) >= stillSlow {
+			lately = s
+		}
 	}
 	v := &health.Vitals{
 		Time: now.wall, Started: now.wall - op.Time(st.Uptime.Milliseconds()), ClockJump: largestJump(all).Milliseconds(),
-		Syncs: now.syncs - before.syncs, SlowSyncs: now.slowSyncs - before.slowSyncs,
+		Syncs: now.syncs - before.syncs, SlowSyncs: now.slowSyncs - before.slowSyncs, StillSlow: now.slowSyncs > lately.slowSyncs,
 		DiskFree:     max(0, st.FreeBytes-st.CheckpointBytes),
 		DiskGrowth:   growth(all, func(s sample) int64 { return -s.free }),
 		MemoryGrowth: growth(all, func(s sample) int64 { return s.Memory }),

@@ -25,12 +25,23 @@ const (
 	Note     = "note"     // may be intended; the cluster still counts as healthy
 )
 
+// Compare orders severities, the most serious first.
+func Compare(a, b string) int {
+	order := []string{Critical, Warning, Note}
+	return slices.Index(order, a) - slices.Index(order, b)
+}
+
 // Kind describes a condition. Its texts are public, because /readyz needs no token.
 type Kind struct {
+	ID       string // unique, and the same in all releases: code compares it, never a text; default: Name
 	Name     string // for coord doctor --ignore and for the metric; related kinds share a name
 	Severity string
 	Problem  string // the message in the log
-	Repair   string // may end with ": " and a command of coord; NAME stands for the subject
+	Repair   string // NAME stands for the subject
+	Command  string // does the repair; may be empty; NAME stands for the subject
+
+	Early  bool // nothing fails yet, so the cluster still counts as healthy
+	Pooled bool // a report has one finding for all subjects, because there are usually many
 
 	Error bool          // log it as an error instead of a warning
 	Quiet time.Duration // log it only if it is raised again after this time, because it is normal for a moment
@@ -45,8 +56,14 @@ type Condition struct {
 	Since   time.Time
 }
 
-// Advice returns the repair for the subject.
-func (c Condition) Advice() string { return strings.ReplaceAll(c.Repair, "NAME", c.Subject) }
+// Advice returns the repair for the subject, with its command.
+func (c Condition) Advice() string {
+	text := c.Repair
+	if c.Command != "" {
+		text += ": " + c.Command
+	}
+	return strings.ReplaceAll(text, "NAME", c.Subject)
+}
 
 // logInterval is the shortest time between two messages about a condition whose cause changes.
 const logInterval = time.Minute
@@ -167,7 +184,7 @@ type Slot struct {
 	held key
 }
 
-// Raise is like [List.Raise], and ends the slot's previous condition if that is another one.
+// Raise is like [List.Raise], and ends the slot's previous condition if that is another one. A nil kind only ends it.
 func (s *Slot) Raise(k *Kind, subject, cause string, attrs ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,13 +192,10 @@ func (s *Slot) Raise(k *Kind, subject, cause string, attrs ...any) {
 		s.List.Clear(s.held.kind, s.held.subject)
 		s.held = next
 	}
-	s.List.Raise(k, subject, cause, attrs...)
+	if k != nil {
+		s.List.Raise(k, subject, cause, attrs...)
+	}
 }
 
 // Clear ends the slot's condition, if it has one.
-func (s *Slot) Clear() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.List.Clear(s.held.kind, s.held.subject)
-	s.held = key{}
-}
+func (s *Slot) Clear() { s.Raise(nil, "", "") }

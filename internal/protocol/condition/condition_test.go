@@ -73,3 +73,23 @@ func TestAllAreDocumented(t *testing.T) {
 		}
 	}
 }
+
+func TestKinds(t *testing.T) {
+	for _, k := range kinds {
+		if Find(k.ID) != k {
+			t.Errorf("two kinds have the id %s: give %q an ID", k.ID, k.Problem)
+		}
+		if strings.Contains(k.Repair, ": coord ") {
+			t.Errorf("the repair of %s has a command: move it to Command", k.ID)
+		}
+	}
+}
+
+func TestOfCertificate(t *testing.T) {
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	for days, want := range map[int]*Kind{31: nil, 30: CertificateExpiring, 3: CertificateExpiring, 2: CertificateUrgent, 0: CertificateExpired} {
+		if got, _ := OfCertificate(now.AddDate(0, 0, days), now); got != want {
+			t.Errorf("%d days before the end: %+v", days, got)
+		}
+	}
+}

@@ -1,21 +1,19 @@
 package condition
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
-
-// CertificateWarning is how long before its expiry a certificate is a condition.
-const CertificateWarning = 30 * 24 * time.Hour
 
 // Whether the member serves. The member's status decides that, and these conditions only show its reason.
 var (
 	NotServing = define(Kind{
 		Name: "serving", Severity: Warning, Quiet: 10 * time.Second, Problem: "this member doesn't serve current data",
-		Repair: "repair the cause, or the other conditions of the members: coord doctor",
+		Repair: "repair the cause, or the other conditions of the members",
 	})
 	ServesPartly = define(Kind{
-		Name: "serving", Severity: Warning, Quiet: 10 * time.Second, Problem: "this member refuses some requests",
+		ID: "serves-partly", Name: "serving", Severity: Warning, Quiet: 10 * time.Second, Problem: "this member refuses some requests",
 		Repair: NotServing.Repair,
 	})
 )
@@ -28,7 +26,7 @@ var (
 	})
 	PreferredLeader = define(Kind{
 		Name: "preferred-leaders", Severity: Warning, Problem: "preferred-leaders has a name that is unknown or a learner's",
-		Repair: "name only voters in the option, and restart the member; the voters are in: coord members ls",
+		Repair: "name only voters in the option, and restart the member; the voters are in", Command: "coord members ls",
 	})
 )
 
@@ -38,67 +36,79 @@ var (
 		Name: "first-start", Severity: Warning, Problem: "waiting for the other members before the first start",
 		Repair: "start all members with the same cluster list, and check their peer addresses and certificates",
 	})
+	JoinRefused = define(Kind{
+		ID: "join-refused", Name: "first-start", Severity: Warning, Quiet: 5 * time.Second,
+		Problem: "this member has an empty data directory, and other members refuse it",
+		Repair:  "if the member had data, start it with that directory; otherwise follow the refusal, or run coord doctor with the endpoints of all members",
+	})
+	EmptyMember = define(Kind{
+		Name: "empty-member", Severity: Warning, Lasts: 10 * time.Second,
+		Problem: "a process with a member's name and an empty data directory asks to join",
+		Repair:  "stop that process, unless it is to replace NAME", Command: "coord members replace NAME",
+	})
 	Restored = define(Kind{
-		Name: "first-start", Severity: Warning, Problem: "restored from a backup, and waiting for a majority",
+		ID: "restored", Name: "first-start", Severity: Warning, Problem: "restored from a backup, and waiting for a majority",
 		Repair: "restore only one member, and start the others on empty directories; if the old cluster is to stay, " +
 			"empty this member's directory instead, and replace the member",
 	})
 	PeerUnreachable = define(Kind{
-		Name: "peer-link", Severity: Warning, Problem: "no stream to peer",
+		ID: "peer-unreachable", Name: "peer-link", Severity: Warning, Problem: "no stream to peer",
 		Repair: "if NAME runs, repair the link to it: check routes, firewalls, certificates, and its peer-listen",
 	})
 	PeerRefuses = define(Kind{
-		Name: "peer-link", Severity: Warning, Problem: "the handshake with a peer fails",
+		ID: "peer-refuses", Name: "peer-link", Severity: Warning, Problem: "the handshake with a peer fails",
 		Repair: "check that the cluster list has the address of NAME, and that NAME has its own data directory",
 	})
 	PeerNoReconnect = define(Kind{
-		Name: "peer-link", Severity: Warning, Problem: "new connections to a peer fail, so the next restart would separate the members",
+		ID: "peer-no-reconnect", Name: "peer-link", Severity: Warning, Problem: "new connections to a peer fail, so the next restart would separate the members",
 		Repair: "restart no member; check that ca.crt of each member has the CAs of all certificates, and that a firewall doesn't block NAME",
 	})
 	PeerLosesLarge = define(Kind{
-		Name: "peer-link", Severity: Warning, Problem: "the link to a peer loses large packets",
+		ID: "peer-loses-large", Name: "peer-link", Severity: Warning, Problem: "the link to a peer loses large packets",
 		Repair: "lower the MTU at both ends of the link to NAME to that of the network between them, or let ICMP pass",
 	})
 	PeerBacklog = define(Kind{
-		Name: "slow-link", Severity: Warning, Problem: "the link to a peer is slower than the writes",
+		ID: "peer-backlog", Name: "slow-link", Severity: Warning, Problem: "the link to a peer is slower than the writes",
 		Repair: "check the bandwidth and packet loss of the link to NAME, and the load of NAME",
 	})
 	PeerDistant = define(Kind{
-		Name: "slow-link", Severity: Note, Problem: "a round trip to a peer takes more than half of the election timeout",
-		Repair: "check the link to NAME; if it is that long by design, raise election-timeout on all members",
+		ID: "peer-distant", Name: "slow-link", Severity: Note, Pooled: true,
+		Problem: "a round trip to a peer takes more than half of the election timeout",
+		Repair:  "check the network, unless the distance is intended; only above 300 ms, raise election-timeout on all members to twice the round trip",
 	})
 	PeerPort = define(Kind{
-		Name: "peer-link", Severity: Warning, Error: true, Lasts: 10 * time.Second, Problem: "couldn't accept connections from other members",
+		ID: "peer-port", Name: "peer-link", Severity: Warning, Error: true, Lasts: 10 * time.Second, Problem: "couldn't accept connections from other members",
 		Repair: "raise the limit of open files (ulimit -n, or LimitNOFILE= of systemd)",
 	})
 	OlderCopy = define(Kind{
 		Name: "older-copy", Severity: Critical, Problem: "a member is refused because its data directory is an older copy or has lost data",
-		Repair: "stop NAME, start it on an empty directory, and replace it: coord members replace NAME",
+		Repair: "stop NAME, start it on an empty directory, and replace it", Command: "coord members replace NAME",
 	})
 	SeveralClusters = define(Kind{
 		Name: "several-clusters", Severity: Critical, Error: true,
 		Problem: "the cluster list has members of another cluster, so clients get different data and locks from them",
-		Repair: "choose the cluster whose data is to stay; stop the other members, start them on empty directories, and add each there: " +
-			"coord members add --help",
+		Repair:  "choose the cluster whose data is to stay; stop the other members, start them on empty directories, and add each there",
+		Command: "coord members add --help",
 	})
 	InvalidMessage = define(Kind{
 		Name: "invalid-message", Severity: Note, Lasts: 10 * time.Minute, Problem: "invalid message from another member",
-		Repair: "if it happens again, report a bug: coord debug report.tar.gz",
+		Repair: "if it happens again, report a bug", Command: "coord debug report.tar.gz",
 	})
 )
 
 // Changes of the members. The subject is the member that is being changed.
 var (
-	Adding    = change("the addition", "or cancel it: coord members rm NAME")
-	Promoting = change("the promotion", "or remove the learner: coord members rm NAME")
-	Replacing = change("the replacement", "or cancel it: coord members replace NAME --cancel")
-	Removing  = change("the removal", "or cancel it: coord members rm NAME --cancel")
+	Adding    = change("adding", "the addition", "cancel it", "coord members rm NAME")
+	Promoting = change("promoting", "the promotion", "remove the learner", "coord members rm NAME")
+	Replacing = change("replacing", "the replacement", "cancel it", "coord members replace NAME --cancel")
+	Removing  = change("removing", "the removal", "cancel it", "coord members rm NAME --cancel")
 )
 
-func change(what, orElse string) *Kind {
+func change(id, what, orElse, command string) *Kind {
 	return define(Kind{
-		Name: "member-change", Severity: Warning, Quiet: time.Minute,
-		Problem: what + " of a member is in progress, and blocks other changes and automatic replacements", Repair: "let it finish, " + orElse,
+		ID: id, Name: "member-change", Severity: Warning, Quiet: time.Minute,
+		Problem: what + " of a member is in progress, and blocks other changes and automatic replacements",
+		Repair:  "let it finish, or " + orElse, Command: command,
 	})
 }
 
@@ -140,15 +150,16 @@ var (
 		Repair: "start all voters",
 	})
 	MemoryNearlyFull = define(Kind{
-		Name: "memory", Severity: Warning, Problem: "the data takes more than 80 % of its memory limit (--max-data), at which writes are refused",
+		Name: "memory", Severity: Warning, Early: true, Problem: "the data takes more than 80 % of its memory limit (--max-data), at which writes are refused",
 		Repair: "delete data, or add memory and raise max-data",
 	})
 	MemoryFull = define(Kind{
-		Name: "memory", Severity: Critical, Problem: "the data has reached its memory limit (--max-data): writes are refused",
+		ID: "memory-full", Name: "memory", Severity: Critical, Problem: "the data has reached its memory limit (--max-data): writes are refused",
 		Repair: MemoryNearlyFull.Repair,
 	})
 	OverQuota = define(Kind{
-		Name: "quota", Severity: Warning, Problem: "a soft quota is exceeded", Repair: "delete data there, or raise the quota: coord quotas ls",
+		Name: "quota", Severity: Warning, Early: true, Problem: "a soft quota is exceeded",
+		Repair: "delete data there, or raise the quota", Command: "coord quotas ls",
 	})
 	HighSequence = define(Kind{
 		Name: "sequence", Severity: Note, Lasts: 24 * time.Hour,
@@ -161,20 +172,20 @@ var (
 var (
 	BackupFailed = define(Kind{
 		Name: "backup", Severity: Warning, Error: true, Problem: "the scheduled backup failed",
-		Repair: "make sure that backup-dir is writable and has space, and take a backup now: coord backup coord.backup",
+		Repair: "make sure that backup-dir is writable and has space, and take a backup now", Command: "coord backup coord.backup",
 	})
 	FewerBackups = define(Kind{
-		Name: "backup", Severity: Note, Problem: "backup-dir has no space for as many backups as backup-keep, so old ones are deleted early",
+		ID: "fewer-backups", Name: "backup", Severity: Note, Problem: "backup-dir has no space for as many backups as backup-keep, so old ones are deleted early",
 		Repair: "enlarge the volume of backup-dir, or lower backup-keep",
 	})
 	EarlierCluster = define(Kind{
 		Name: "earlier-cluster", Severity: Warning, Problem: "this cluster was created empty, but backup-dir has backups of an earlier cluster",
 		Repair: "if the empty cluster is intended, move these backups away; otherwise stop all members, " +
-			"and mount their old volumes or restore a backup: coord restore --help",
+			"and mount their old volumes or restore a backup", Command: "coord restore --help",
 	})
 	BackupUnusable = define(Kind{
-		Name: "backup", Severity: Warning, Error: true, Problem: "the newest backup is unusable",
-		Repair: "check the disk of backup-dir, and take a backup now: coord backup coord.backup",
+		ID: "backup-unusable", Name: "backup", Severity: Warning, Error: true, Problem: "the newest backup is unusable",
+		Repair: "check the disk of backup-dir, and take a backup now", Command: "coord backup coord.backup",
 	})
 )
 
@@ -184,10 +195,10 @@ var (
 		Name: "next-start", Severity: Warning, Error: true, Problem: "the next start of this member would fail",
 		Repair: "repair what NAME refers to, before the member restarts",
 	})
-	CertificateExpiring = define(Kind{
-		Name: "certificate", Severity: Warning, Problem: "the TLS certificate or its CA expires soon, or has expired",
-		Repair: "renew the certificates: coord tls init --help",
-	})
+	CertificateExpiring = certificate("certificate", Warning, true, "expires within 30 days")
+	CertificateUrgent   = certificate("certificate-urgent", Critical, true, "expires within 2 days")
+	CertificateExpired  = certificate("certificate-expired", Critical, false, "has expired, so new connections fail")
+
 	LogBlocked = define(Kind{
 		Name: "log", Severity: Warning, Problem: "standard error doesn't take the member's log",
 		Repair: "repair or restart the program that collects the log, or make room for its file",
@@ -197,26 +208,26 @@ var (
 		Repair: "make room for the file of audit-log, and send SIGHUP to the member",
 	})
 	AuditLogNotReopened = define(Kind{
-		Name: "audit-log", Severity: Warning, Error: true, Problem: "the old audit log stays in use",
+		ID: "audit-log-not-reopened", Name: "audit-log", Severity: Warning, Error: true, Problem: "the old audit log stays in use",
 		Repair: "make the file of audit-log writable, and send SIGHUP to the member",
 	})
 	Option = define(Kind{
 		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change the options, and restart the member",
 	})
 	OptionsDiffer = define(Kind{
-		Name: "options", Severity: Note, Problem: "options differ that must be the same on all members",
+		ID: "options-differ", Name: "options", Severity: Warning, Early: true, Problem: "options differ that must be the same on all members",
 		Repair: "set the same values on all members, and restart one after the other",
 	})
 	ZooKeeperPortClosed = define(Kind{
 		Name: "zookeeper-port", Severity: Warning, Quiet: 2 * time.Second, Problem: "the ZooKeeper port refuses all clients until the state is upgraded",
-		Repair: "run this release on all members, and end the upgrade: coord upgrade",
+		Repair: "run this release on all members, and end the upgrade", Command: "coord upgrade",
 	})
 	WatchesNearlyFull = define(Kind{
 		Name: "watches", Severity: Warning, Problem: "ZooKeeper's clients have 80 % of the watches that they may have (--zk-max-watches)",
 		Repair: "add memory, raise zk-max-watches, or spread the clients over more members",
 	})
 	WatchesRefused = define(Kind{
-		Name: "watches", Severity: Warning, Lasts: 10 * time.Minute,
+		ID: "watches-refused", Name: "watches", Severity: Warning, Lasts: 10 * time.Minute,
 		Problem: "a ZooKeeper client was disconnected because it had too many watches (--zk-max-watches), and may have missed changes",
 		Repair:  WatchesNearlyFull.Repair + "; the log names the client",
 	})
@@ -225,7 +236,7 @@ var (
 		Repair: "find the clients in the member's log, under reason=NAME, and change them or raise the limit",
 	})
 	ZooKeeperLimitNear = define(Kind{
-		Name: "zookeeper-limit", Severity: Warning, Problem: "clients have 80 % of a limit at which ZooKeeper's clients must wait or are refused",
+		ID: "zookeeper-limit-near", Name: "zookeeper-limit", Severity: Warning, Problem: "clients have 80 % of a limit at which ZooKeeper's clients must wait or are refused",
 		Repair: "raise NAME, or spread the clients over more members",
 	})
 	NoAdminSocket = define(Kind{
@@ -233,12 +244,34 @@ var (
 	})
 )
 
-var names []string
+func certificate(id, severity string, early bool, when string) *Kind {
+	return define(Kind{
+		ID: id, Name: "certificate", Severity: severity, Early: early, Problem: "the TLS certificate or its CA " + when,
+		Repair: "renew the certificates", Command: "coord tls init --help",
+	})
+}
+
+var kinds []*Kind
 
 func define(k Kind) *Kind {
-	names = append(names, k.Name)
+	k.ID = cmp.Or(k.ID, k.Name)
+	kinds = append(kinds, &k)
 	return &k
 }
 
+// Find returns the kind with this id, or nil if this release doesn't have it.
+func Find(id string) *Kind {
+	if i := slices.IndexFunc(kinds, func(k *Kind) bool { return k.ID == id }); i >= 0 {
+		return kinds[i]
+	}
+	return nil
+}
+
 // Names returns the names of all kinds, sorted.
-func Names() []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+func Names() (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,18 +1,20 @@
 // Package health judges a cluster: whether it works, what is wrong, what that means and what to do next.
 //
-// A [Report] begins as what one member knows. [Judge] merges those of several members and adds the verdict. So the report of a
-// single member, which GET /v1/cluster/health returns, and that of coord status, which asks several endpoints, follow the same
-// rules.
+// A [Report] begins as what one member knows. [Judge] merges those of several members, and adds the findings and the verdict. So
+// GET /v1/cluster/health, the console, coord status, check and doctor show one list.
+//
+// Each rule has one owner. A member owns what it can see alone, and reports it as a condition. This package owns what needs several
+// members, and leaves out the conditions that only follow from another finding. Doctor adds forecasts and advice. Rules compare kinds
+// and codes, so any text can be reworded; only old.go reads texts, those of releases that have no codes.
 package health
 
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
-	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -61,6 +63,9 @@ type Report struct {
 	Next    string   `json:"next,omitempty" doc:"what to do"`
 	State   State    `json:"state,omitzero" doc:"the replicated state"`
 
+	Findings []Finding         `json:"findings,omitempty" doc:"the problems and notes of all members, the most serious first, with their repairs"`
+	Platform platform.Platform `json:"platform,omitzero" doc:"what runs the member that answers"`
+
 	// Unconfirmed is why the member couldn't prove that there is a quorum; "" if it could.
 	Unconfirmed string `json:"unconfirmed,omitempty" doc:"why a linearizable read fails, if it does"`
 }
@@ -73,257 +78,60 @@ type Member struct {
 	Up       bool   `json:"up"`
 	Ready    bool   `json:"ready" doc:"it serves requests"`
 	State    string `json:"state" doc:"ok, or what is wrong"`
+	Code     Code   `json:"code,omitempty" enum:"ok,limited,stale,not_ready,relayed,mute,unasked,down" doc:"the state, for programs; the first four if the member itself answers"`
 	Zxid     string `json:"zxid,omitempty"`
 	Lag      uint64 `json:"lag" doc:"log entries that it is behind the leader"`
 	Version  string `json:"version,omitempty" doc:"the release that it runs"`
 	Learner  bool   `json:"learner,omitempty"`
+	Replaced bool   `json:"replaced,omitempty" doc:"its successor has joined"`
+
+	Silence *Silent `json:"silence,omitempty" doc:"why its endpoint doesn't answer"`
 
 	CertificateExpires op.Time `json:"certificate_expires,omitzero" doc:"when its TLS certificate expires; only the member itself reports it"`
 
-	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"what is wrong or unfinished; only the member itself reports it"`
+	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"what is wrong or unfinished"`
 }
 
 // Answered reports whether the member itself has answered. Otherwise, the fields are what others know about it.
 func (m *Member) Answered() bool { return m.Zxid != "" }
 
-// Silent is an endpoint that doesn't answer while others do.
+// Code is the state of a member.
+type Code string
+
+// What a member says about itself.
+const (
+	OK       Code = "ok"
+	Limited  Code = "limited" // it is ready, but refuses some requests
+	Stale    Code = "stale"   // it isn't ready, but serves eventual reads
+	NotReady Code = "not_ready"
+)
+
+// What other members say about it.
+const (
+	Relayed Code = "relayed" // it has sent them its conditions
+	Mute    Code = "mute"    // it is up, but hasn't sent them in time
+	Unasked Code = "unasked" // it is up, but its release or theirs is too old for that
+	Down    Code = "down"
+)
+
+// Silent is an endpoint that doesn't answer.
 type Silent struct {
-	Endpoint string `json:"endpoint"`
-	Reason   string `json:"reason"`
+	Endpoint string           `json:"endpoint"`
+	Reason   string           `json:"reason"`
+	Code     endpoint.Failure `json:"code,omitempty" doc:"the reason, for programs, such as timeout"`
 }
 
-// Judge merges what members know, and judges their cluster. Each report has one member with a role: the one that made it.
-// Silent has the endpoints that don't answer.
-func Judge(reports []*Report, silent []Silent) *Report {
-	r := &Report{Members: []Member{}}
-	r.merge(reports, silent)
-	r.judge(reports)
-	r.checkCertificates(time.Now())
-	return r
-}
-
-// merge makes one list of members.
-func (r *Report) merge(reports []*Report, silent []Silent) {
-	for _, s := range silent {
-		r.Members = append(r.Members, Member{Endpoint: s.Endpoint, State: silentState + s.Reason})
-	}
-	seen := map[string]*Member{}
-	for _, one := range reports {
-		r.Cluster, r.Leader = cmp.Or(r.Cluster, one.Cluster), cmp.Or(r.Leader, one.Leader)
-		r.State.merge(&one.State, one.Leader == one.Member)
-		for i := range one.Members {
-			m := &one.Members[i]
-			if m.Name == one.Member {
-				r.Members = append(r.Members, *m)
-			}
-			mergeMember(seen, *m, one.Leader == one.Member)
-		}
-	}
-	r.addUnseen(seen)
-	slices.SortStableFunc(r.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
-}
-
-// mergeMember keeps the leader's view of a member, because only the leader knows how far behind others are. Without it, a
-// member is up if any other has a connection to it.
-func mergeMember(seen map[string]*Member, m Member, byLeader bool) {
-	old, ok := seen[m.Name]
+// OwnCode returns the code of a member with this status.
+func OwnCode(s *op.Status) Code {
 	switch {
-	case !ok, byLeader:
-		seen[m.Name] = &m
-	case m.Up && !old.Up && old.Lag == 0:
-		old.Up = true
+	case !s.Ready && s.Readable:
+		return Stale
+	case !s.Ready:
+		return NotReady
+	case s.Reason != "":
+		return Limited
 	}
-}
-
-// addUnseen adds what members know of others: their lag, and members that have no endpoint here. If one endpoint doesn't
-// answer and one member is left, they belong together. If there are more, they stay separate, so that no member is listed
-// twice.
-func (r *Report) addUnseen(seen map[string]*Member) {
-	if len(seen) == 0 {
-		return // nobody answers, so there are only endpoints
-	}
-	members, mute := r.Members[:0:0], r.Members[:0:0]
-	for _, m := range r.Members {
-		if !m.Up {
-			mute = append(mute, m)
-			continue
-		}
-		if s, ok := seen[m.Name]; ok {
-			m.Lag, m.Learner = s.Lag, s.Learner
-			delete(seen, m.Name)
-		}
-		members = append(members, m)
-	}
-	for _, s := range seen {
-		m := Member{State: "down, as others see it"}
-		switch {
-		case len(mute) == 1 && len(seen) == 1:
-			m, mute = mute[0], nil
-		case s.Up:
-			m.State = "up, as others see it"
-		}
-		m.identify(s)
-		members = append(members, m)
-	}
-	for _, m := range mute {
-		r.Silent = append(r.Silent, Silent{m.Endpoint, strings.TrimPrefix(m.State, silentState)})
-	}
-	r.Members = members
-}
-
-// silentState begins the state of an endpoint that doesn't answer.
-const silentState = "does not answer: "
-
-// identify makes m the member s. If it doesn't answer here, it may still take part: it hangs, or can't be reached from here.
-func (m *Member) identify(s *Member) {
-	m.Name, m.Learner, m.Lag, m.Up, m.Ready = s.Name, s.Learner, s.Lag, s.Up, s.Up
-	if s.Up && m.Endpoint != "" {
-		m.State += ", but is up as others see it"
-	}
-}
-
-// judge sets the verdict and explains it.
-func (r *Report) judge(reports []*Report) {
-	for _, m := range r.Members {
-		if m.Name == "" || m.Learner {
-			continue
-		}
-		r.Voters++
-		if m.Up {
-			r.Up++
-		}
-	}
-	r.Needed = r.Voters/2 + 1
-	confirmed := func(one *Report) bool { return one.Unconfirmed == "" }
-	switch {
-	case len(reports) == 0:
-		r.Status, r.Voters, r.Needed = Unclear, 0, 0
-		if slices.ContainsFunc(r.Silent, func(s Silent) bool { return strings.HasPrefix(s.Reason, "unauthenticated") }) {
-			r.say("the cluster shows its status only to callers with a valid token or certificate")
-			break
-		}
-		if slices.ContainsFunc(r.Members, func(m Member) bool { return strings.Contains(m.State, "--allow-host") }) {
-			r.say("the members don't accept the host names of these endpoints")
-			break
-		}
-		r.say("no endpoint answers: the service is down, or not at these addresses")
-	case differ(reports):
-		r.Status = Unclear
-		r.say("the endpoints belong to different clusters")
-		r.Next = "give --endpoints of one cluster alone"
-	case !slices.ContainsFunc(reports, confirmed):
-		r.withoutQuorum(reports[len(reports)-1].Unconfirmed)
-		r.sayConditions()
-	default:
-		r.withQuorum()
-	}
-	for _, s := range r.Silent {
-		r.say("nothing answers at %s: %s", s.Endpoint, s.Reason)
-		r.Next = cmp.Or(r.Next, "if "+s.Endpoint+" is no member of this cluster any more, leave it out of --endpoints")
-	}
-}
-
-// differ reports whether the members belong to different clusters.
-func differ(reports []*Report) bool {
-	first := ""
-	for _, one := range reports {
-		first = cmp.Or(first, one.Cluster)
-		if one.Cluster != "" && one.Cluster != first {
-			return true
-		}
-	}
-	return false
-}
-
-func (r *Report) say(format string, args ...any) {
-	r.Meaning = append(r.Meaning, fmt.Sprintf(format, args...))
-}
-
-func (r *Report) withoutQuorum(why string) {
-	r.Status = NoQuorum
-	switch {
-	case r.Cluster == "" && r.Up < r.Voters:
-		r.say("a new cluster begins once all of its %s have started; missing: %s", phrase.Plural(r.Voters, "member"), r.down())
-		r.Next = "start " + r.down() + " with the same --cluster list"
-	case r.Cluster == "":
-		r.say("the members of this new cluster are finding each other")
-		r.Next = "coord status --wait healthy"
-	case r.Up < r.Needed:
-		reads := "reads with --consistency eventual still work"
-		// A member that has lost its leader isn't ready, but still answers from its state.
-		answers := func(m Member) bool { return m.Ready || strings.HasSuffix(m.State, "linearizable reads wait") }
-		if !slices.ContainsFunc(r.Members, answers) {
-			reads = "all other reads wait until a member has caught up with a leader"
-		}
-		r.say("%d of %s answer and %d are needed: writes and linearizable reads are refused; %s",
-			r.Up, phrase.Plural(r.Voters, "member"), r.Needed, reads)
-		r.Next = "start " + r.down() + " again"
-	case r.slowDisks():
-		r.say("no majority answers in time, probably because of the disks below")
-	case r.separated():
-		r.say("there is no leader, because the members run but can't connect to each other's peer addresses")
-	default:
-		r.say("there is no leader just now, and an election takes about a second: %s", why)
-		r.Next = "coord status --wait healthy"
-	}
-}
-
-func (r *Report) withQuorum() {
-	if r.Up < r.Voters {
-		r.Status = Degraded
-		r.say("%d of %s answer; %s", r.Up, phrase.Plural(r.Voters, "member"), r.margin())
-		r.Next = "start " + r.down() + " again"
-	}
-	if len(r.Silent) > 0 {
-		r.Status = Degraded
-	}
-	for _, m := range r.Members {
-		if m.Up && (!m.Ready || (m.Role != "" || m.Endpoint != "") && m.State != "ok") {
-			r.Status = Degraded
-			r.say("%s: %s", m.Name, m.State)
-		}
-	}
-	r.sayConditions()
-	switch {
-	case r.Status != Healthy:
-	case r.Voters == 1:
-		r.say("its only member answers; if it stops, so does the service")
-	default:
-		r.say("%d of %d members answer; %s", r.Up, r.Voters, r.margin())
-	}
-	r.Meaning = append(r.Meaning, r.State.warnings()...)
-}
-
-// margin says how many more members may fail.
-func (r *Report) margin() string {
-	switch left := r.Up - r.Needed; left {
-	case 0:
-		return "one more loss stops writes"
-	case 1:
-		return "one more loss is survived"
-	default:
-		return fmt.Sprintf("%d more losses are survived", left)
-	}
-}
-
-// down names the members that are not up.
-func (r *Report) down() string {
-	var names []string
-	for _, m := range r.Members {
-		if m.Up {
-			continue
-		}
-		switch {
-		case m.Name != "" && m.Endpoint != "":
-			names = append(names, m.Name+" ("+m.Endpoint+")")
-		case m.Name != "":
-			names = append(names, m.Name)
-		}
-	}
-	if len(names) == 0 {
-		return "the missing members"
-	}
-	return strings.Join(names, " and ")
+	return OK
 }
 
 // OwnState returns what a member says about itself, for its State.

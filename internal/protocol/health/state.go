@@ -1,11 +1,5 @@
 package health
 
-import (
-	"fmt"
-
-	"github.com/coord-kv/coord/internal/base/phrase"
-)
-
 // State describes the replicated state, which is the same on all members.
 type State struct {
 	Version     uint32   `json:"version,omitempty" doc:"its version"`
@@ -32,16 +26,4 @@ func (s *State) merge(o *State, byLeader bool) {
 	if o.MemoryLimit != 0 && (s.MemoryLimit == 0 || o.MemoryLimit < s.MemoryLimit) {
 		s.MemoryLimit = o.MemoryLimit
 	}
-}
-
-// warnings returns what will go wrong if nobody acts.
-func (s *State) warnings() (all []string) {
-	if s.MemoryUsed < s.MemoryLimit && s.MemoryUsed >= s.MemoryLimit/5*4 {
-		all = append(all, fmt.Sprintf("the data takes %d%% of the memory that there is for it (--max-data); beyond that, writes are refused",
-			s.MemoryUsed*100/s.MemoryLimit))
-	}
-	if s.OverQuota > 0 {
-		all = append(all, fmt.Sprintf("%s above a soft quota: see coord quotas ls", phrase.Plural(s.OverQuota, "subtree")))
-	}
-	return all
 }

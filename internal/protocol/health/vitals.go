@@ -9,6 +9,7 @@ type Vitals struct {
 
 	Syncs     int64 `json:"syncs" doc:"number of syncs of the log in the last 5 minutes"`
 	SlowSyncs int64 `json:"slow_syncs" doc:"how many of them took 100 ms or more"`
+	StillSlow bool  `json:"still_slow,omitempty" doc:"one of these was in about the last 30 seconds"`
 
 	DiskFree     int64 `json:"disk_free" doc:"free bytes on the disk, less the size of the next checkpoint"`
 	DiskGrowth   int64 `json:"disk_growth" doc:"bytes per hour by which the free space has been falling steadily"`

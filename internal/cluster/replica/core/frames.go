@@ -32,6 +32,8 @@ const (
 	FrameWall                                 // the two values of the question, wall clock
 	FrameLatency                              // clock, the receiver's last clock, time since that arrived, sync, cost; needs state version 4
 	FrameOptions                              // Config.SharedOptions: number, (name, value)*; needs state version 4
+	FrameConditionsRequest                    // empty; needs state version 4. Package member handles this kind and the next, so a stuck core doesn't delay them
+	FrameConditions                           // the sender's conditions, as JSON
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.

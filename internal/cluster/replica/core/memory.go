@@ -17,19 +17,11 @@ import (
 // client could use it up and stop the writes of all others.
 type memory struct {
 	c      *Core
-	ticks  int      // until this member sends its value again
-	limit  int64    // the lowest value; 0 for no limit
-	lowest uint64   // the member with the lowest value
-	stage  fullness // as of the last report
+	ticks  int             // until this member sends its value again
+	limit  int64           // the lowest value; 0 for no limit
+	lowest uint64          // the member with the lowest value
+	raised *condition.Kind // by the last report; may be nil
 }
-
-type fullness int
-
-const (
-	roomy fullness = iota
-	nearlyFull
-	full
-)
 
 // memoryTicks is the number of ticks between two such messages: a second by default.
 const memoryTicks = 20
@@ -73,31 +65,22 @@ func (m *memory) receive(from uint64, payload []byte) error {
 	return nil
 }
 
-func (m *memory) fullness() fullness {
-	switch size := m.c.machine.Size(); {
-	case m.limit == 0 || size < m.limit/5*4:
-		return roomy
-	case size < m.limit:
-		return nearlyFull
-	}
-	return full
-}
+func (m *memory) fullness() *condition.Kind { return condition.OfMemory(m.c.machine.Size(), m.limit) }
 
-func (m *memory) full() bool { return m.fullness() == full }
+func (m *memory) full() bool { return m.fullness() == condition.MemoryFull }
 
 // report warns operators before writes are refused, and when they are.
 func (m *memory) report() {
-	was, is := m.stage, m.fullness()
-	m.stage = is
+	was, is := m.raised, m.fullness()
+	m.raised = is
 	if is == was {
 		return
 	}
-	kinds := [...]*condition.Kind{nearlyFull: condition.MemoryNearlyFull, full: condition.MemoryFull}
-	if was != roomy {
-		m.c.cfg.Clear(kinds[was], "")
+	if was != nil {
+		m.c.cfg.Clear(was, "")
 	}
-	if is != roomy {
-		m.c.cfg.Raise(kinds[is], "", fmt.Sprintf("member %s has the lowest limit, %s", m.c.Name(m.lowest), phrase.Mebibytes(m.limit)), "used", m.c.machine.Size())
+	if is != nil {
+		m.c.cfg.Raise(is, "", condition.MemoryCause(m.limit), "member", m.c.Name(m.lowest), "used", m.c.machine.Size())
 	}
 }
 

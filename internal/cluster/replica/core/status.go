@@ -26,6 +26,7 @@ func (c *Core) Status() op.Status {
 		Staleness: c.pub.info(op.Eventual, c.now.Mono).Staleness,
 	}
 	s.Ready, s.Reason = c.serves()
+	s.Readable = c.reads.serving
 	s.Members = c.members()
 	s.NextLevel, s.NextLevelIn = c.levels.next()
 	return s

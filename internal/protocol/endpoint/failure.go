@@ -1,0 +1,92 @@
+package endpoint
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// Failure says why a client can't use an endpoint. The Go client puts it into the chain of its errors, because their texts join
+// the reasons of all endpoints.
+type Failure string
+
+// The failures.
+const (
+	Unreachable     Failure = "unreachable" // nothing listens, or the name doesn't resolve
+	Timeout         Failure = "timeout"     // the process is frozen, or packets are lost
+	NoSocket        Failure = "socket"
+	Unauthenticated Failure = "unauthenticated"
+	HostName        Failure = "host_name"
+	Limit           Failure = "limit"
+	NeedsTLS        Failure = "needs_tls"
+	NoTLS           Failure = "no_tls"
+	UnknownCA       Failure = "unknown_ca"
+	ServerCert      Failure = "server_certificate"
+	ClientCert      Failure = "client_certificate"
+)
+
+func (f Failure) Error() string { return string(f) }
+
+// Runs reports whether the failure proves that a server runs at the endpoint.
+func (f Failure) Runs() bool { return f != Unreachable && f != Timeout && f != NoSocket && f != "" }
+
+// Advice returns the next step for the user of a command.
+func (f Failure) Advice() string {
+	switch f {
+	case HostName:
+		return "use an IP address in --endpoints, until the members have this name in --allow-host"
+	case Limit:
+		return "raise the limit that the error names, or run this command from another address"
+	case Unauthenticated:
+		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate"
+	case NoSocket:
+		return "is the member running, and is this its data directory? Only its user and root can use the socket"
+	case UnknownCA, NeedsTLS:
+		return "name the cluster's CA with --cacert, --tls-dir or COORD_TLS_DIR, and use https:// in --endpoints"
+	case NoTLS:
+		return "this port doesn't use TLS: use http:// or another port in --endpoints"
+	case ClientCert:
+		return "use a client certificate from a CA in the member's ca.crt"
+	case ServerCert:
+		return "use a host name that the member's certificate has, or renew the certificate"
+	}
+	return "is it running? coord dev starts a service; --endpoints or COORD_ENDPOINTS says where it is"
+}
+
+// FailureOf classifies the error of a request that an endpoint hasn't served.
+func FailureOf(err error) Failure {
+	if f, ok := errors.AsType[Failure](err); ok {
+		return f
+	}
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
+		case unknown:
+			return UnknownCA
+		case len(e.UnverifiedCertificates) == 0: // package certs has found that the member wouldn't accept the client's
+			return ClientCert
+		}
+		return ServerCert
+	}
+	network, _ := errors.AsType[*net.OpError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	switch {
+	case errors.Is(err, &op.Error{Code: op.Unauthenticated}):
+		return Unauthenticated
+	case errors.Is(err, &op.Error{Code: op.Overloaded}), errors.Is(err, &op.Error{Code: op.RateLimited}):
+		return Limit
+	case notTLS, errors.Is(err, http.ErrSchemeMismatch):
+		return NoTLS
+	case network != nil && network.Op == "remote error": // an alert of TLS
+		return ClientCert
+	case network != nil && network.Op == "dial" && network.Net == "unix":
+		return NoSocket
+	case errors.Is(err, context.DeadlineExceeded):
+		return Timeout
+	}
+	return Unreachable
+}

@@ -1,0 +1,97 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/op"
+)
+
+// leaderOf returns the report of n1, the leader of a healthy cluster.
+func leaderOf(members int) *Report {
+	r := &Report{Member: "n1", Leader: "n1", Cluster: "c-1", Members: []Member{{Name: "n1", Up: true, Ready: true, State: "ok", Code: OK, Zxid: "1"}}}
+	for i := 2; i <= members; i++ {
+		r.Members = append(r.Members, Member{Name: fmt.Sprint("n", i), Up: true, Code: Relayed})
+	}
+	return r
+}
+
+func kindsOf(r *Report) (kinds []string) {
+	for _, f := range r.Findings {
+		kinds = append(kinds, f.Kind)
+	}
+	return kinds
+}
+
+func TestDistantLinksAreOneNote(t *testing.T) {
+	own := leaderOf(5)
+	for i, from := range own.Members {
+		for _, to := range own.Members {
+			if to.Name != from.Name {
+				c := condition.Condition{Kind: condition.PeerDistant, Subject: to.Name, Cause: from.Name + " to " + to.Name}
+				own.Members[i].Conditions = append(own.Members[i].Conditions, Export(c))
+			}
+		}
+	}
+	if r := Judge([]*Report{own}, nil); r.Status != Healthy || len(r.Findings) != 1 || !strings.HasSuffix(r.Findings[0].Problem, "and 17 more") {
+		t.Errorf("%v: %+v", r.Status, r.Findings)
+	}
+}
+
+// A member that should have sent its conditions isn't taken for healthy. One of an old release must not block the upgrade.
+func TestUnknownConditions(t *testing.T) {
+	for code, want := range map[Code]Verdict{Mute: Degraded, "": Healthy} {
+		own := leaderOf(3)
+		own.Members[2].Code = code
+		if r := Judge([]*Report{own}, nil); r.Status != want || !slices.Equal(kindsOf(r), []string{KindUnchecked}) {
+			t.Errorf("%q: %v, %+v", code, r.Status, r.Findings)
+		}
+	}
+}
+
+func TestLimitIsNoOutage(t *testing.T) {
+	refused := Silent{Endpoint: "n2:7070", Reason: "overloaded", Code: endpoint.Limit}
+	for _, reports := range [][]*Report{nil, {leaderOf(2)}, {leaderOf(3)}} {
+		if r := Judge(reports, []Silent{refused}); r.Next != endpoint.Limit.Advice() || strings.Contains(r.Meaning[0], "down") {
+			t.Errorf("%q; next: %s", r.Meaning, r.Next)
+		}
+	}
+}
+
+func TestOldReleases(t *testing.T) {
+	in := func(d time.Duration) op.Time { return op.Time(time.Now().Add(d).UnixMilli()) }
+	for name, c := range map[string]struct {
+		change func(*Report, *Member)
+		status Verdict
+		kinds  string
+		next   string
+	}{
+		"early warnings": {func(r *Report, m *Member) {
+			r.State, m.CertificateExpires = State{MemoryUsed: 90, MemoryLimit: 100, OverQuota: 1}, in(100*time.Hour)
+			m.Conditions = []op.MemberCondition{{Name: "memory", Severity: "warning"}}
+		}, Healthy, "memory quota certificate", "delete data"},
+		"expired":   {func(_ *Report, m *Member) { m.CertificateExpires = in(-time.Hour) }, Degraded, "certificate-expired", "coord tls init"},
+		"not ready": {func(_ *Report, m *Member) { m.Ready, m.State = false, "not ready: x" }, Degraded, "serving", "repair"},
+		"a cause hides its effect": {func(_ *Report, m *Member) {
+			m.Conditions = []op.MemberCondition{
+				{Name: "peer-link", Severity: "warning", Subject: "n2", Problem: "the handshake with a peer fails"},
+				{
+					Name: "member-change", Severity: "warning", Subject: "n2", Repair: "cancel it: coord members replace n2 --cancel",
+					Problem: "the replacement of a member is in progress, and blocks other changes and automatic replacements",
+				},
+			}
+		}, Degraded, "replacing", "cancel it: coord members replace n2 --cancel"},
+	} {
+		own := leaderOf(1)
+		own.Members[0].Code = ""
+		c.change(own, &own.Members[0])
+		if r := Judge([]*Report{own}, nil); r.Status != c.status || strings.Join(kindsOf(r), " ") != c.kinds || !strings.Contains(r.Next, c.next) {
+			t.Errorf("%s: %v, %+v", name, r.Status, r.Findings)
+		}
+	}
+}
