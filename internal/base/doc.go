@@ -3,6 +3,7 @@
 //	certs      reads, reloads and creates TLS certificates
 //	deadline   limits how long a request waits
 //	memnet     a listener for connections within the process
+//	kerberos   checks a Kerberos login, with only a keytab
 //	memory     finds out how much memory the process may use
 //	phrase     words quantities for messages
 //	socket     reads and writes sockets without waiting, and watches idle ones

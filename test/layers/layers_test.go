@@ -168,6 +168,7 @@ func TestLayers(t *testing.T) {
 func TestOneHome(t *testing.T) {
 	home := map[string][]string{
 		"go.etcd.io/bbolt":     {"internal/cluster/storage"},
+		"github.com/jcmturner": {"internal/base/kerberos", "internal/base/kerberos/kerberostest"},
 		"github.com/miekg/dns": {"internal/front/dns"},
 		"go.etcd.io/raft/v3":   {"internal/cluster/replica", "internal/cluster/replica/core", "internal/cluster/replica/raftlog", "internal/cluster/storage", "internal/cluster/member", "internal/cluster/backup", "test/sim", "internal/lab/cluster"},
 	}
