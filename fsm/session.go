@@ -217,7 +217,7 @@ func (m *machine) open(c *caller, x *op.OpenSession) op.Result {
 	switch {
 	case x.ZooKeeper && m.level < ZooKeeperLevel:
 		return fail(op.Unsupported, "")
-	case !m.access.Admits(c.auth), exists && !m.mayTakeOver(old, x, c.auth):
+	case !m.access.Admits(c.auth) && !(x.ZooKeeper && m.level >= LoginLevel), exists && !m.mayTakeOver(old, x, c.auth):
 		return fail(op.Denied, "")
 	case !exists && own.sessions >= share:
 		return op.Result{Err: &op.Error{Code: op.QuotaExceeded, Limit: share, Have: own.sessions + 1}}

@@ -9,6 +9,10 @@ import (
 // ZooKeeperLevel is the first state version with sessions of ZooKeeper's clients, and with the ACL entries that they use.
 const ZooKeeperLevel uint32 = 3
 
+// LoginLevel is the first state version in which the rules needn't admit a ZooKeeper client for its session. Its protocol has
+// credentials only after that. The port limits such sessions, and the rules apply to each of their requests.
+const LoginLevel uint32 = 4
+
 // containerDelay is how many milliseconds an empty container of a ZooKeeper client stays. ZooKeeper looks for them once a
 // minute, and recipes such as Curator's LeaderLatch fail if their directory goes with their last node.
 const containerDelay = 60_000
