@@ -60,7 +60,7 @@ type Config struct {
 	AllowsHost func(name string) bool
 	// AllowedOrigins are other web origins ("https://console.example.com") whose pages may use the API.
 	AllowedOrigins []string
-	// Super is the digest identity ("user:base64(sha1(user:password))") that has all permissions; "" for none.
+	// Super is the digest identity ("user:base64(sha1(user:password))"), or "sasl:NAME", that has all permissions; "" for none.
 	Super string
 	// Development lets every caller manage accounts and rules until there is a rule.
 	Development bool

@@ -2,8 +2,8 @@
 //
 //	certs      reads, reloads and creates TLS certificates
 //	deadline   limits how long a request waits
-//	memnet     a listener for connections within the process
 //	kerberos   checks a Kerberos login, with only a keytab
+//	memnet     a listener for connections within the process
 //	memory     finds out how much memory the process may use
 //	phrase     words quantities for messages
 //	socket     reads and writes sockets without waiting, and watches idle ones

@@ -58,6 +58,8 @@ func checkFiles(o *config.Config) faults {
 		found.add("zk-sasl-users", err)
 		_, err = readClientCAs(z.ClientCA)
 		found.add("zk-client-ca", err)
+		_, err = new(keytab).load(&z)
+		found.add("zk-keytab", err)
 	}
 	return found
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/zk"
@@ -24,13 +25,14 @@ type zooKeeperPort struct {
 	plain, secure net.Listener // either may be nil
 	certs         *certs.Store
 
-	users atomic.Pointer[map[string]string]
-	cas   atomic.Pointer[[]*x509.Certificate]
+	users  atomic.Pointer[map[string]string]
+	cas    atomic.Pointer[[]*x509.Certificate]
+	keytab keytab
 }
 
 // zooKeeperPort opens the listeners and reads the files. It returns nil if the port is off.
 func (s *server) zooKeeperPort(spec Member) (p *zooKeeperPort, err error) {
-	p = &zooKeeperPort{options: &s.Options.ZooKeeper, plain: spec.ZooKeeper, certs: spec.certs}
+	p = &zooKeeperPort{options: &s.Options.ZooKeeper, plain: spec.ZooKeeper, certs: spec.certs, keytab: keytab{conditions: spec.conditions}}
 	if p.plain == nil && p.options.TLSListen == "" {
 		return nil, nil
 	}
@@ -58,6 +60,12 @@ func (p *zooKeeperPort) attach(m zk.Member, spec Member, o *config.Config, c api
 			return password, ok
 		}
 	}
+	if p.options.Keytab != "" {
+		cfg.Keys = func() *kerberos.Keys {
+			keys, _ := p.keytab.load(p.options) // the next check reports an error
+			return keys
+		}
+	}
 	p.Server = zk.New(cfg)
 }
 
@@ -78,7 +86,8 @@ func (p *zooKeeperPort) load() error {
 	if errCAs == nil {
 		p.cas.Store(&cas)
 	}
-	return errors.Join(errUsers, errCAs)
+	_, errKeys := p.keytab.load(p.options)
+	return errors.Join(errUsers, errCAs, errKeys)
 }
 
 // maxUsersFile is the limit of zk-sasl-users in bytes.

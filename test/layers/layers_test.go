@@ -129,7 +129,7 @@ func TestLayers(t *testing.T) {
 	forbidden := map[string][]string{
 		"watch":                    append(slices.Clone(consensus), "fsm", "session", "api", "coord", "net", "log"),
 		"api":                      append(slices.Clone(consensus), "cmd"),
-		"coord":                    append(slices.Clone(consensus), "cmd", "api", "fsm", "session"),
+		"coord":                    append(slices.Clone(consensus), "cmd", "api", "fsm", "session", "internal/base/kerberos", "github.com/jcmturner", "golang.org/x/crypto"),
 		"internal/front/dns":       append(slices.Clone(consensus), "cmd", "api", "coord", "session", "github.com/prometheus"),
 		"internal/cluster/replica": {bbolt, "internal/cluster/storage", "internal/cluster/peer", "internal/cluster/member", "internal/cluster/vfs", "api", "coord", "net"},
 		"internal/cluster/storage": {"op", "fsm", "session", "watch", "internal/cluster/replica", "internal/cluster/peer", "internal/cluster/member", "api", "coord", "net"},
@@ -139,7 +139,7 @@ func TestLayers(t *testing.T) {
 		"test/check":               append(slices.Clone(consensus), "fsm", "session", "watch", "api", "coord"),
 		"internal/cluster/member":  {"api", "coord", "cmd", "test/sim"},
 		"internal/server":          {"github.com/spf13/cobra"},
-		"cmd/coord":                {"test", "testing"},
+		"cmd/coord":                {"test", "testing", "internal/base/kerberos/kerberostest"},
 	}
 	families := []string{"internal/cli/nodecmd", "internal/cli/recipecmd", "internal/cli/admincmd", "internal/cli/servecmd"}
 	for _, each := range families {

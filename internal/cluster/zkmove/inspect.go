@@ -220,7 +220,7 @@ func (i *inspection) identity(a op.ACL) {
 	text, id := map[string]string{
 		"digest": "these digest users keep their passwords",
 		"ip":     "ACLs admit these addresses, on all ports",
-		"sasl":   "these SASL names need a password in --zk-sasl-users; coord has no Kerberos",
+		"sasl":   "these SASL names need a password in --zk-sasl-users, or --zk-keytab with ZooKeeper's settings in --zk-kerberos-remove-realm, --zk-kerberos-remove-host and --zk-kerberos-rules",
 		"x509":   "these certificates need --zk-tls-listen and their CA",
 		"user":   "these names stand for accounts of coord",
 	}[a.Scheme], a.ID
@@ -229,6 +229,9 @@ func (i *inspection) identity(a op.ACL) {
 		if len(hash) != base64.StdEncoding.EncodedLen(sha1.Size) {
 			text = "these digest users match no password, because their hashes aren't SHA-1"
 		}
+	}
+	if a.Scheme == "sasl" && strings.ContainsAny(id, "/@") {
+		text = "these Kerberos names need --zk-keytab, with ZooKeeper's settings in --zk-kerberos-remove-realm, --zk-kerberos-remove-host and --zk-kerberos-rules"
 	}
 	i.report.add(Access, text, fmt.Sprintf("%.200q", id))
 }

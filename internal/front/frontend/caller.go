@@ -72,6 +72,15 @@ func (f *Frontend) LoginText(text string) []op.Identity {
 	return all
 }
 
+// LoginSASL returns the identities of a client that has proven a SASL name.
+func (f *Frontend) LoginSASL(name string) []op.Identity {
+	all := []op.Identity{{Scheme: "sasl", ID: name}}
+	if f.super == "sasl:"+name {
+		all = append(all, op.Super)
+	}
+	return all
+}
+
 // Digest returns the id of ZooKeeper's digest scheme. Access control lists contain it, so it has to be SHA-1 as in ZooKeeper.
 func Digest(user, password string) string { return digestOf(user + ":" + password) }
 

@@ -45,7 +45,7 @@ type Config struct {
 	ConnRate          int   // new connections of one client each second while others are connected; 0 for no limit
 	ConnsPerIP        int   // connections of one client even if more are free; 0 for no such limit
 
-	Super        string   // digest identity that may do everything; "" for none
+	Super        string   // digest identity, or sasl:NAME, that may do everything; "" for none
 	AllowedHosts []string // see [Frontend.AllowsHost]
 
 	Logger  *slog.Logger

@@ -2,9 +2,7 @@ package zk
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -44,9 +42,6 @@ func TestRules(t *testing.T) {
 		w.rule("/", op.Admin, "x509", "CN=ops")
 		w.rule("/shop", op.AllPerm, "user", "shop")
 		early.expectClosed()
-		if _, err := w.try(zkclient.Session{}); !errors.Is(err, io.EOF) {
-			w.Fatalf("no rule admits the address: %v", err)
-		}
 		if got := w.word("mntr"); got != "mntr is not executed because it is not in the whitelist.\n" {
 			w.Errorf("with rules: %q", got)
 		}

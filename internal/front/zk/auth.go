@@ -58,10 +58,7 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 		who.Auth, err = checkIdentities(who.Auth)
 	}
 	if e, _ := errors.AsType[*op.Error](err); e != nil && e.Code == op.Unauthenticated {
-		c.s.Metrics.AuthFailed("bad_credentials")
-		c.done(q, q.opcode.String(), e)
-		c.refuse(q, 0, jute.AuthFailed)
-		c.finish(authFailed, "error", e.Detail)
+		c.failAuth(q, authFailed, e)
 		return false
 	}
 	if err != nil {
@@ -72,6 +69,27 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 	c.mu.Lock()
 	c.who, c.client = who, who.Client
 	c.mu.Unlock()
+	if err := c.welcome(); err != nil {
+		c.finish(noSession, "error", err.Error())
+		return false
+	}
+	c.follow(who)
+	return true
+}
+
+// failAuth responds with AuthFailed, and ends the connection.
+func (c *conn) failAuth(q request, why *reason, err *op.Error) {
+	c.s.Metrics.AuthFailed("bad_credentials")
+	c.done(q, q.opcode.String(), err)
+	c.refuse(q, 0, jute.AuthFailed)
+	c.finish(why, "error", err.Detail)
+}
+
+// follow closes the connection when its caller is no longer admitted.
+func (c *conn) follow(who *access.Caller) {
+	if c.stranger.Load() {
+		return
+	}
 	c.s.Guard.Follow(who, func(err *op.Error) {
 		c.close(revoked, "error", err.Error())
 		// With its password alone, the client of a revoked token could resume the session and keep its locks.
@@ -79,7 +97,24 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 			c.s.Member.DoLater(&op.Request{Session: c.id, Auth: who.Auth, Op: &op.CloseSession{Session: c.id, Killed: true}}, func(*op.Result) {})
 		}
 	})
-	return true
+}
+
+func (c *conn) lacksRequiredAuth() bool { return c.s.RequireAuth && !authenticated(c.who.Auth) }
+
+func (c *conn) mayRequest() bool { return !c.stranger.Load() && !c.lacksRequiredAuth() }
+
+// forbid refuses a request of a connection that may only log in, and ends the connection.
+func (c *conn) forbid(q request) {
+	if c.stranger.Load() {
+		c.reportStranger()
+	}
+	if c.lacksRequiredAuth() {
+		c.refuse(q, 0, jute.AuthRequired)
+		c.finish(authRequired)
+		return
+	}
+	c.refuse(q, 0, jute.NoAuth)
+	c.finish(notAdmitted, "identities", c.describeIdentities())
 }
 
 // checkIdentities returns the identities without repetitions, or an error if they are too many or too long.

@@ -12,10 +12,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/socket"
-	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -88,7 +86,7 @@ func (c *conn) greet(ctx context.Context) {
 	c.recent.received, c.recent.sent = 1, 1
 	c.out.buf = h.appendReply(nil, info)
 	socket.LimitUnsent(c.raw, maxUnsent)
-	c.s.Guard.Follow(c.who, func(err *op.Error) { c.close(revoked, "error", err.Error()) })
+	c.follow(c.who)
 	c.s.add(c)
 	stop := context.AfterFunc(ctx, func() {
 		c.leave(stopping)
@@ -174,9 +172,17 @@ func (c *conn) openSession(ctx context.Context, h *hello) (*op.SessionInfo, *ref
 	}
 	h.password = make([]byte, jute.PasswordBytes)
 	rand.Read(h.password)
-	return c.changeSession(ctx, &op.Request{Op: &op.OpenSession{
-		Secret: jute.HashPassword(h.password), Timeout: h.timeout, Name: "zookeeper " + c.raw.RemoteAddr().String(), ZooKeeper: true,
-	}})
+	o := &op.OpenSession{Secret: jute.HashPassword(h.password), Timeout: h.timeout, Name: "zookeeper " + c.raw.RemoteAddr().String(), ZooKeeper: true}
+	if c.stranger.Load() {
+		return c.openForStranger(ctx, v, o)
+	}
+	return c.changeSession(ctx, &op.Request{Op: o})
+}
+
+// negotiate returns the timeout in milliseconds that the state machine gives a session.
+func negotiate(v *fsm.View, asked time.Duration) int64 {
+	limits := v.Limits()
+	return min(max(asked, limits.SessionMin), limits.SessionMax).Milliseconds()
 }
 
 func (c *conn) changeSession(ctx context.Context, r *op.Request) (*op.SessionInfo, *refusal) {
@@ -187,17 +193,13 @@ func (c *conn) changeSession(ctx context.Context, r *op.Request) (*op.SessionInf
 	return res.Session, nil
 }
 
-// admit returns a refusal unless the cluster serves this client. A client can send credentials only when it has a session, so
-// its certificate or its address must do.
+// admit returns a refusal unless the cluster serves this client.
 func (c *conn) admit(ctx context.Context, v *fsm.View, h *hello) *refusal {
 	if err := checkLevel(v); err != nil {
 		return refuse(op.Unsupported, noSession, "error", err)
 	}
-	if err := c.s.Guard.Admit(ctx, c.who, spec.ByRules); err != nil {
-		c.s.Metrics.AuthFailed("bad_hello")
-		c.s.Guard.Failed(c.who, audit.Action{Op: "hello"}, &op.Error{Code: op.Unauthenticated})
-		return refuse(op.Unauthenticated, notAdmitted,
-			"repair", "use zk-tls-listen with client certificates, or: coord rules set /zookeeper ip:NETWORK=read")
+	if no := c.screen(ctx, v); no != nil {
+		return no
 	}
 	if h.lastZxid > v.Zxid() {
 		return refuse(op.FutureZxid, futureZxid, "client_zxid", h.lastZxid, "zxid", v.Zxid())
@@ -216,6 +218,11 @@ func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionIn
 		c.s.Metrics.AuthFailed("bad_session_secret")
 		return nil, refuse(op.SessionExpired, wrongPassword)
 	}
+	if c.stranger.Load() {
+		if no := c.mayStrangerResume(s); no != nil {
+			return nil, no
+		}
+	}
 	// Old files must not revive a lock that the client has released. The first zxid of an epoch belongs to no write.
 	if last, ok := jute.ImportedAt(s.Metadata); ok && h.lastZxid > last && h.lastZxid < v.Floor() && h.lastZxid&math.MaxUint32 != 0 {
 		return nil, refuse(op.SessionExpired, importedTooOld, "client_zxid", h.lastZxid, "imported_zxid", last)
@@ -225,8 +232,7 @@ func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionIn
 		return nil, refuse(op.Timeout, abandoned)
 	}
 	info, no := c.changeSession(ctx, &op.Request{Op: &op.Attach{Session: h.id, Secret: secret}})
-	limits := v.Limits()
-	if no != nil || min(max(h.timeout, limits.SessionMin), limits.SessionMax).Milliseconds() == info.Timeout {
+	if no != nil || negotiate(v, h.timeout) == info.Timeout {
 		return info, no
 	}
 	changed, no := c.changeSession(ctx, &op.Request{Session: h.id, Op: &op.SetTimeout{Session: h.id, Timeout: h.timeout}})

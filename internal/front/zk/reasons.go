@@ -16,6 +16,7 @@ type reason struct {
 	cause string
 
 	limit  bool // a condition begins if it keeps striking
+	denies bool // the client has failed to log in; see admission
 	resets bool // unsent output is discarded: on a slow link, it would make the client trust the connection for too long
 }
 
@@ -36,6 +37,10 @@ func limit(name, cause string) *reason {
 	return define(reason{name: name, level: slog.LevelWarn, cause: cause, limit: true})
 }
 
+func denial(name, cause string) *reason {
+	return define(reason{name: name, level: slog.LevelWarn, cause: cause, denies: true})
+}
+
 func timedOut(name, cause string) *reason {
 	return define(reason{name: name, level: slog.LevelWarn, cause: cause, resets: true})
 }
@@ -47,7 +52,6 @@ var (
 	noHandshake    = normal("no_handshake", slog.LevelInfo, "the handshake didn't arrive in time")
 	tlsFailed      = problem("tls", "the TLS handshake failed")
 	otherProtocol  = problem("other_protocol", "the client speaks another protocol, such as HTTP or TLS")
-	notAdmitted    = problem("not_admitted", "the rules admit neither a certificate nor the address of the client; a rule for an address admits it on all ports")
 	futureZxid     = problem("future_zxid", "the client has seen a higher zxid than this cluster: it comes from another one. Import that one's data, or restart the client")
 	wrongPassword  = problem("wrong_password", "the password of the session is wrong, so the client is told that the session has expired")
 	importedTooOld = problem("import_missed_writes", "the import has missed writes that the client has seen, so its session counts as expired")
@@ -65,20 +69,23 @@ var (
 	notReading    = timedOut("not_reading", "the client has read nothing for the time of write-timeout")
 	invalidFrame  = problem("invalid_frame", "the client has sent an invalid frame")
 	unimplemented = problem("unimplemented", "the client has sent a request that coord doesn't implement")
-	authFailed    = problem("auth_failed", "the authentication failed")
-	authRequired  = problem("auth_required", "the client has no token, certificate or SASL name, which zk-require-auth demands")
+	authFailed    = denial("auth_failed", "the authentication failed")
+	authRequired  = denial("auth_required", "the client has no token, certificate or SASL name, which zk-require-auth demands")
+	notAdmitted   = denial("not_admitted", "no rule admits the client")
+	noLogin       = denial("no_login", "the client hasn't logged in in time with a token, or with a name that a rule has")
 	revoked       = problem("revoked", "the client's token isn't valid any more, or the rules no longer admit the client")
 )
 
 // Limits.
 var (
-	tooManyConns   = limit("too_many_connections", "the address has too many connections on all ports together")
-	frameTooLarge  = limit("frame_too_large", "a request is larger than this member takes")
-	overRate       = limit("rate", "a write waits for the rate of the client's account (coord accounts set --rate)")
-	noBodyMemory   = limit("body_memory", "a request waits for the client's share of max-body-memory")
-	noAnswerMemory = limit("answer_memory", "a reply waits for the client's share of max-answer-memory")
-	evicted        = limit("stalled", "the client stands still, and another one of its address or account needs its part of max-body-memory or max-answer-memory")
-	notesUnread    = limit("unread_notifications", "the client's unread notifications exceed their limit, or its share of the member's memory")
+	tooManyConns     = limit("too_many_connections", "the address has too many connections on all ports together")
+	tooManyStrangers = limit("too_many_logins", "the address has opened too many sessions in 10 s whose clients haven't logged in")
+	frameTooLarge    = limit("frame_too_large", "a request is larger than this member takes")
+	overRate         = limit("rate", "a write waits for the rate of the client's account (coord accounts set --rate)")
+	noBodyMemory     = limit("body_memory", "a request waits for the client's share of max-body-memory")
+	noAnswerMemory   = limit("answer_memory", "a reply waits for the client's share of max-answer-memory")
+	evicted          = limit("stalled", "the client stands still, and another one of its address or account needs its part of max-body-memory or max-answer-memory")
+	notesUnread      = limit("unread_notifications", "the client's unread notifications exceed their limit, or its share of the member's memory")
 	// tooManyWatches has conditions of its own.
 	tooManyWatches = problem("too_many_watches", "the client has too many watches (option zk-max-watches)")
 )
@@ -127,9 +134,6 @@ func (c *conn) explain(q request, err *op.Error) {
 func (c *conn) describeIdentities() string {
 	var names []string
 	for _, id := range c.who.Auth {
-		if name, _, _ := strings.Cut(id.ID, ":"); id == c.s.pools.LoginText(name)[0] {
-			id.ID = "" // the credentials had no colon, so the name may be a password
-		}
 		names = append(names, audit.Name(id.Scheme, id.ID))
 	}
 	return strings.Join(names, " ")

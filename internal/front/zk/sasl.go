@@ -20,27 +20,36 @@ const (
 	maxSASLResponse = 4096
 )
 
-// sasl takes one of the two steps of DIGEST-MD5 (RFC 2831), without protection of the later frames, like ZooKeeper.
+// sasl takes a step of a login. The protocol doesn't name the mechanism: DIGEST-MD5 (RFC 2831) begins with an empty token, and
+// Kerberos with another one. As in ZooKeeper, neither protects the later frames.
 func (c *conn) sasl(q request, r *jute.Reader) {
-	token, nonce, who := r.String(), c.saslNonce, *c.who
+	token, nonce := r.String(), c.saslNonce
 	c.saslNonce = ""
 	switch {
 	case r.Err() != nil:
 		c.finish(invalidFrame, "request", q.opcode.String())
+	case c.exchange != nil, nonce == "" && token != "" && c.s.Keys != nil:
+		c.gssapi(q, []byte(token))
 	case nonce == "" && token != "":
-		c.become(q, nil, op.Errorf(op.Unauthenticated, "the only SASL mechanism is DIGEST-MD5; Kerberos isn't supported"))
+		c.become(q, nil, op.Errorf(op.Unauthenticated, "the client uses Kerberos, but the option zk-keytab isn't set"))
 	case c.s.Password == nil:
-		c.become(q, nil, op.Errorf(op.Unauthenticated, "the client uses SASL, but the option zk-sasl-users isn't set"))
+		c.become(q, nil, op.Errorf(op.Unauthenticated, "the client uses SASL DIGEST-MD5, but the option zk-sasl-users isn't set"))
 	case nonce == "":
 		c.saslNonce = rand.Text()
 		challenge := fmt.Sprintf(`realm="%s",nonce="%s",qop="auth",charset=utf-8,algorithm=md5-sess`, saslRealm, c.saslNonce)
 		c.answerAuth(q, jute.AppendString(nil, challenge))
 	default:
 		name, proof, err := verifyDigest(token, nonce, c.s.Password)
-		who.Auth = append(slices.Clip(who.Auth), op.Identity{Scheme: saslScheme, ID: name})
-		if c.become(q, &who, err) {
-			c.answerAuth(q, jute.AppendString(nil, "rspauth="+proof))
-		}
+		c.becomeSASL(q, name, []byte("rspauth="+proof), err)
+	}
+}
+
+// becomeSASL adds a SASL name and sends the last token, unless there is an error.
+func (c *conn) becomeSASL(q request, name string, token []byte, err error) {
+	who := *c.who
+	who.Auth = slices.Concat(who.Auth, c.s.pools.LoginSASL(name))
+	if c.become(q, &who, err) {
+		c.answerAuth(q, jute.AppendBuffer(nil, token))
 	}
 }
 

@@ -239,6 +239,10 @@ var (
 		ID: "zookeeper-limit-near", Name: "zookeeper-limit", Severity: Warning, Problem: "clients have 80 % of a limit at which ZooKeeper's clients must wait or are refused",
 		Repair: "raise NAME, or spread the clients over more members",
 	})
+	KeytabOutdated = define(Kind{
+		Name: "keytab", Severity: Warning, Lasts: 5 * time.Minute, Problem: "Kerberos logins fail, because their tickets name a newer key than the keytab has",
+		Repair: "put the service's newest key into the file of zk-keytab; the member needs no signal",
+	})
 	NoAdminSocket = define(Kind{
 		Name: "admin-socket", Severity: Note, Problem: "there is no administration socket", Repair: "repair the cause, and restart the member",
 	})

@@ -97,7 +97,7 @@ func New() *Config {
 		SegmentBytes:     storage.DefaultSegmentBytes,
 		History:          watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
 		Limits:           limits,
-		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need"},
+		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need", KerberosService: "zookeeper"},
 		origins:          map[string]string{},
 	}
 }
@@ -165,7 +165,7 @@ func (c *Config) accessOptions() []Option {
 			"* for any", list{&c.AllowHosts, checkHost}),
 		option("allow-origin", "other web origins (https://host) whose pages may use the API",
 			list{&c.AllowOrigins, checkOrigin}),
-		option("super", "administrator with all permissions, as user:base64(sha1(user:password))", digest{&c.Super}),
+		option("super", "administrator with all permissions, as user:base64(sha1(user:password)), or as sasl:NAME on the ZooKeeper port", digest{&c.Super}),
 		option("audit", "what the audit log records: administration and refused requests (security), all writes as well, or nothing",
 			choice{&c.Audit, []string{"security", "writes", "off"}}),
 		option("audit-log", "file for the audit log, opened again on SIGHUP (default: standard error)", path{&c.AuditLog}),

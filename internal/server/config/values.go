@@ -243,23 +243,27 @@ func checkOrigin(s string) error {
 	return nil
 }
 
-// digest is an identity of ZooKeeper's digest scheme. String is for people, and leaves out the hash.
+// digest is an identity of ZooKeeper's digest scheme, or sasl:NAME. String is for people, and leaves out the hash.
 type digest struct{ p *string }
 
 func (v digest) Type() string   { return "digest" }
 func (v digest) bounds() string { return "" }
 func (v digest) String() string {
-	if user, _, ok := strings.Cut(*v.p, ":"); ok {
+	if user, _, _ := strings.Cut(*v.p, ":"); isDigest(*v.p) {
 		return user + ":…"
 	}
-	return ""
+	return *v.p
+}
+
+func isDigest(s string) bool {
+	user, hash, _ := strings.Cut(s, ":")
+	sum, err := base64.StdEncoding.Strict().DecodeString(hash)
+	return err == nil && len(sum) == 20 && printable(user) == nil
 }
 
 func (v digest) Set(s string) error {
-	user, hash, _ := strings.Cut(s, ":")
-	sum, err := base64.StdEncoding.Strict().DecodeString(hash)
-	if user == "" || err != nil || len(sum) != 20 || printable(user) != nil {
-		return errors.New("must be user:base64(sha1(user:password)); to create one, run: " +
+	if name, isSASL := strings.CutPrefix(s, "sasl:"); !isDigest(s) && (!isSASL || printable(name) != nil) {
+		return errors.New("must be sasl:NAME or user:base64(sha1(user:password)); to create the latter, run: " +
 			"printf 'ann:%s' \"$(printf ann:password | openssl sha1 -binary | base64)\"")
 	}
 	*v.p = s

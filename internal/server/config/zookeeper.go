@@ -1,10 +1,13 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/front/zk"
 	"github.com/coord-kv/coord/op"
 )
@@ -17,6 +20,9 @@ type ZooKeeper struct {
 	ClientAuth string // need or want
 	ClientCA   string // may be empty
 	SASLUsers  string // may be empty
+	Keytab     string // may be empty
+
+	KerberosService string
 }
 
 func (c *Config) zooKeeperOptions() []Option {
@@ -28,6 +34,11 @@ func (c *Config) zooKeeperOptions() []Option {
 			choice{&z.ClientAuth, []string{"need", "want"}}),
 		option("zk-client-ca", "PEM file with further CAs of client certificates, only for zk-tls-listen; reloaded on SIGHUP", path{&z.ClientCA}),
 		option("zk-sasl-users", "YAML, JSON or .env file with the names and passwords for SASL DIGEST-MD5; reloaded on SIGHUP", path{&z.SASLUsers}),
+		option("zk-keytab", "keytab for ZooKeeper's clients that use Kerberos; a change takes effect at once", path{&z.Keytab}),
+		option("zk-kerberos-service", "the principals of zk-keytab for which tickets are accepted", principal{&z.KerberosService}),
+		shared("zk-kerberos-rules", "auth_to_local rules, which turn Kerberos principals into SASL names", nameRules{&z.Names.Rules}),
+		shared("zk-kerberos-remove-host", "leave the host of a Kerberos principal out of its SASL name", boolean{&z.Names.RemoveHost}),
+		shared("zk-kerberos-remove-realm", "leave the realm of a Kerberos principal out of its SASL name", boolean{&z.Names.RemoveRealm}),
 		option("zk-require-auth", "serve only ZooKeeper clients that have a token, a certificate or a SASL name", boolean{&z.RequireAuth}),
 		option("zk-words", "four-letter words to allow beyond the default ones, separated by commas; * for all", list{&z.Words, checkWord}),
 		option("zk-session-max", "longest session timeout of a ZooKeeper client", duration{&z.SessionMax, second, 24 * hour}),
@@ -37,6 +48,36 @@ func (c *Config) zooKeeperOptions() []Option {
 			"and on WebSocket connections (default: 250,000)",
 			number{&c.Limits.Subscriptions, 1, 100_000_000}),
 	}
+}
+
+// principal selects principals of a keytab.
+type principal struct{ p *string }
+
+var principalForm = regexp.MustCompile(`^[^/@\s]+(/[^/@\s]+)?(@[^/@\s]+)?$`)
+
+func (v principal) String() string { return *v.p }
+func (v principal) Type() string   { return "principal" }
+func (v principal) bounds() string { return "SERVICE[/HOST][@REALM]" }
+func (v principal) Set(s string) error {
+	if printable(s) != nil || !principalForm.MatchString(s) {
+		return errors.New("must be " + v.bounds() + ", such as zookeeper")
+	}
+	*v.p = s
+	return nil
+}
+
+// nameRules is one text, not a list, because a rule can contain commas. It may have several lines.
+type nameRules struct{ p *kerberos.Rules }
+
+func (v nameRules) String() string { return v.p.String() }
+func (v nameRules) Type() string   { return "text" }
+func (v nameRules) bounds() string { return "" }
+func (v nameRules) Set(s string) error {
+	rules, err := kerberos.ParseRules(s)
+	if err == nil {
+		*v.p = rules
+	}
+	return err
 }
 
 func checkWord(s string) error {
@@ -61,6 +102,9 @@ func (c *Config) warnOfZooKeeper(warn func(format string, args ...any)) {
 	z := &c.ZooKeeper
 	if z.Listen != "" && exposed(z.Listen) && !c.Insecure {
 		warn("ZooKeeper's clients connect to %s without encryption: use zk-tls-listen instead, or set insecure if you trust the network", z.Listen)
+	}
+	if z.Keytab == "" && c.origins["zk-kerberos-service"]+c.origins["zk-kerberos-rules"]+c.origins["zk-kerberos-remove-host"]+c.origins["zk-kerberos-remove-realm"] != "" {
+		warn("the options zk-kerberos-* have no effect without zk-keytab")
 	}
 	if z.TLSListen == "" && c.origins["zk-client-ca"]+c.origins["zk-tls-client-auth"] != "" {
 		warn("zk-client-ca and zk-tls-client-auth have no effect without zk-tls-listen")

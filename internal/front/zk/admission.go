@@ -1,0 +1,152 @@
+package zk
+
+import (
+	"context"
+	"maps"
+	"sync/atomic"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/op"
+)
+
+// admission applies the rules to a connection. A client can send credentials only when it has a session. So if the rules admit
+// neither its certificate nor its address, it gets the session anyway, and is a stranger: it can only ping and log in.
+//
+// A stranger's new session costs one write, and its part of the write that expires it:
+//
+//  1. The state has it with the timeout loginTime, and it gets no keep-alives. So it ends even if this member does.
+//  2. A login sets the timeout that the client was told. Until then, no stranger can resume the session.
+//  3. It counts in Server.strangers for loginTime or until the login, so hanging up doesn't make room for more.
+//
+// A stranger that resumes a session has its password, and so was admitted once. It needs no room, so that a flood of new sessions
+// ends no old one. Resuming extends a session, and clients reconnect for ever. So a member that has turned a stranger away bars the
+// session, which then expires. Ending it at once would punish an operator who corrects a wrong rule within seconds.
+type admission struct {
+	stranger atomic.Bool
+	giveRoom func() // nil unless a stranger has opened the session; doesn't change after the handshake
+}
+
+const (
+	loginTime = 10 * time.Second
+	// maxStrangers is the size of Server.strangers. One address may have half.
+	maxStrangers = 2000
+	// strangerMark is the metadata of a session that a stranger has opened.
+	strangerMark = "opened before the login"
+	// barRounds times the time for a login is how long a bar lasts: until the client has tried all other members too.
+	barRounds = 10
+)
+
+// bar keeps strangers from resuming a session at this member.
+type bar struct {
+	rules *fsm.Access // any change lifts the bar
+	until time.Duration
+}
+
+// screen decides whether the client of a handshake is a stranger.
+func (c *conn) screen(ctx context.Context, v *fsm.View) *refusal {
+	if c.s.Guard.Admit(ctx, c.who, spec.ByRules) == nil {
+		return nil
+	}
+	if v.Level() < fsm.LoginLevel {
+		c.reportStranger()
+		return refuse(op.Unauthenticated, notAdmitted, "repair", "before state version 4, a certificate or the address must admit a client: coord upgrade")
+	}
+	c.stranger.Store(true)
+	return nil
+}
+
+func (c *conn) reportStranger() {
+	c.s.Metrics.AuthFailed("bad_hello")
+	c.s.Guard.Failed(c.who, audit.Action{Op: "hello"}, &op.Error{Code: op.Unauthenticated})
+}
+
+// openForStranger opens a session, and returns it with the timeout that it will have after the login.
+func (c *conn) openForStranger(ctx context.Context, v *fsm.View, o *op.OpenSession) (*op.SessionInfo, *refusal) {
+	pool, client := &c.s.strangers, c.who.Client
+	if !pool.TryTake(client, 1) {
+		return nil, refuse(op.Overloaded, tooManyStrangers)
+	}
+	timer := time.AfterFunc(loginTime, func() { pool.Give(client, 1) })
+	c.giveRoom = func() {
+		if timer.Stop() {
+			pool.Give(client, 1)
+		}
+	}
+	timeout := negotiate(v, o.Timeout)
+	o.Timeout, o.Metadata = loginTime, []byte(strangerMark)
+	info, no := c.changeSession(ctx, &op.Request{Op: o})
+	if no == nil {
+		info.Timeout = timeout
+	}
+	return info, no
+}
+
+// mayStrangerResume returns a refusal unless a stranger with the password may resume the session.
+func (c *conn) mayStrangerResume(s fsm.Session) *refusal {
+	if string(s.Metadata) == strangerMark && s.Revision == s.Epoch { // its timeout was never set
+		return refuse(op.SessionExpired, noLogin)
+	}
+	rules := c.s.Guard.Current()
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	if c.s.bars[s.ID].rules == rules {
+		return refuse(op.Unauthenticated, notAdmitted, "error", "the session's last login at this member has failed, and the rules haven't changed since")
+	}
+	return nil
+}
+
+// onTrial reports whether the session still has the timeout loginTime.
+func (c *conn) onTrial() bool { return c.giveRoom != nil && c.stranger.Load() }
+
+// timeForLogin is longer for a session that may hold locks, because a client may have to wait for its KDC.
+func (c *conn) timeForLogin() time.Duration {
+	if c.giveRoom != nil {
+		return loginTime
+	}
+	return max(loginTime, c.timeout)
+}
+
+// welcome admits a stranger if its identities now suffice. It waits for the leader. A stranger that stays one may have more credentials.
+func (c *conn) welcome() *op.Error {
+	ctx, cancel := context.WithTimeout(context.Background(), c.s.Limits.RequestTimeout)
+	defer cancel()
+	if !c.stranger.Load() || c.s.Guard.Admit(ctx, c.who, spec.ByRules) != nil {
+		return nil
+	}
+	c.stranger.Store(false) // first, so that the write below is later than all frames that no leader has confirmed
+	if c.giveRoom == nil {
+		return nil
+	}
+	c.giveRoom()
+	res := c.s.Guard.Do(ctx, c.who, &op.Request{Session: c.id, Op: &op.SetTimeout{Session: c.id, Timeout: c.timeout}})
+	if res.Err == nil && res.Session.Timeout < c.timeout.Milliseconds() {
+		return op.Errorf(op.BadRequest, "the limit session_max has changed during the login")
+	}
+	return res.Err
+}
+
+// turnAwayStranger is for a closed connection.
+func (c *conn) turnAwayStranger() {
+	if !c.stranger.Load() || !c.ending.denies || c.timeout == 0 { // the last: it has got no session
+		return
+	}
+	if c.ending.reason == noLogin {
+		c.reportStranger()
+	}
+	if c.giveRoom == nil {
+		b := bar{c.s.Guard.Current(), c.s.now() + barRounds*c.timeForLogin()}
+		c.s.mu.Lock()
+		defer c.s.mu.Unlock()
+		c.s.bars[c.id] = b
+	}
+}
+
+func (s *Server) liftOldBars() {
+	now := s.now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.bars, func(_ op.SessionID, b bar) bool { return now >= b.until })
+}

@@ -1,0 +1,269 @@
+package zk
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/internal/base/kerberos"
+	"github.com/coord-kv/coord/internal/base/kerberos/kerberostest"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/op"
+)
+
+const (
+	alice     = "alice@COORD.TEST"
+	superName = "root@COORD.TEST"
+)
+
+var serviceKey = kerberostest.Key{Principal: kerberostest.Service, Version: 1, Type: kerberostest.AES256}
+
+func withKeytab(c *Config) {
+	keys, _ := kerberos.ParseKeys(kerberostest.Keytab(serviceKey), "zookeeper")
+	c.Keys = func() *kerberos.Keys { return keys }
+}
+
+func newLogin(principal string) *kerberostest.Login {
+	return kerberostest.NewLogin(principal, serviceKey, time.Now())
+}
+
+// logIn ends only with a null token, like the Java client.
+func (c *client) logIn(l *kerberostest.Login) *client {
+	c.w.Helper()
+	for token := l.Request(); ; {
+		reply, _ := c.call(jute.OK, jute.OpSASL, text(string(token)))
+		challenge := reply.Body.Buffer()
+		if challenge == nil {
+			return c
+		}
+		var err error
+		if token, err = l.Respond(challenge); err != nil {
+			c.w.Fatal(err)
+		}
+	}
+}
+
+// keepPinging returns after d, or when the connection is closed.
+func (c *client) keepPinging(d time.Duration) (stillOpen bool) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+		if _, _, err := c.Call(jute.OpPing, nil); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// closeCluster sets rules that name no address.
+func (w *world) closeCluster() {
+	w.addAccount(0)
+	w.rule("/", op.Admin, "x509", "CN=ops")
+	w.rule("/shop", op.AllPerm, "user", "shop")
+	w.rule("/alice", op.AllPerm, "sasl", alice)
+}
+
+func TestKerberos(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		mutual := newLogin("hbase/h1@COORD.TEST")
+		mutual.Mutual = true
+		c := w.connect().logIn(newLogin(alice))
+		c.call(jute.OK, jute.OpCreate, newNode("/a", jute.Persistent))
+		if got := c.logIn(mutual).identities(); got != "ip:10.0.0.1 sasl:"+alice+" sasl:hbase/h1@COORD.TEST " {
+			w.Error(got)
+		}
+		w.admin(&op.SetACL{Path: "/a", ACL: []op.ACL{{Perms: op.Read, Scheme: "sasl", ID: alice}}, Version: op.AnyVersion})
+		c.call(jute.OK, jute.OpGetData, read("/a", false))
+		w.connect().logIn(newLogin("alice@OTHER.TEST")).call(jute.NoAuth, jute.OpGetData, read("/a", false))
+		w.connect().logIn(newLogin(superName)).call(jute.OK, jute.OpSetData, set("/a", nil))
+
+		halfway := w.connect()
+		halfway.call(jute.OK, jute.OpSASL, text(string(newLogin(alice).Request())))
+		halfway.call(jute.NoAuth, jute.OpGetData, read("/a", false))
+		halfway.call(jute.AuthFailed, jute.OpSASL, text(""))
+	})
+}
+
+// TestKerberosCauses: the log has each cause, although all come from one address at once.
+func TestKerberosCauses(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		recorded := newLogin(alice).Request()
+		w.connect().call(jute.OK, jute.OpSASL, text(string(recorded)))
+		request := func(change func(*kerberostest.Login)) []byte {
+			l := newLogin(alice)
+			change(l)
+			l.SealedWith = l.Key.Secret()
+			return l.Request()
+		}
+		for cause, token := range map[kerberos.Cause][]byte{
+			kerberos.Replay:   recorded,
+			kerberos.Invalid:  recorded[:50],
+			kerberos.Clock:    request(func(l *kerberostest.Login) { l.Authenticator.CTime = time.Now().UTC().Add(time.Hour) }),
+			kerberos.Expired:  request(func(l *kerberostest.Login) { l.Ticket.EndTime = time.Now().UTC().Add(-time.Hour) }),
+			kerberos.Outdated: request(func(l *kerberostest.Login) { l.Key.Version++ }),
+			kerberos.Service:  request(func(l *kerberostest.Login) { l.Key.Principal = "HTTP/localhost@COORD.TEST" }),
+			kerberos.Cipher:   request(func(l *kerberostest.Login) { l.Key.Type = kerberostest.RC4 }),
+		} {
+			c := w.connect()
+			c.call(jute.AuthFailed, jute.OpSASL, text(string(token)))
+			c.expectClosed()
+			w.expectEnded(kerberosReasons[cause], 1)
+		}
+		if all := w.server.Conditions.Current(); len(all) != 1 || all[0].Kind != condition.KeytabOutdated {
+			w.Errorf("conditions: %v", all)
+		}
+	})
+}
+
+// TestLoginAfterTheHandshake: with rules, a token or a SASL name is enough, and the session then lasts like any other.
+func TestLoginAfterTheHandshake(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		w.closeCluster()
+		for path, logIn := range map[string]func(*client){
+			"/shop":  func(c *client) { c.call(jute.OK, jute.OpAuth, digest(token)) },
+			"/alice": func(c *client) { c.logIn(newLogin(alice)) },
+			"/root":  func(c *client) { c.logIn(newLogin(superName)) },
+		} {
+			for _, timeout := range []time.Duration{4 * time.Second, 40 * time.Second} {
+				c := w.resume(zkclient.Session{Timeout: timeout})
+				c.call(jute.OK, jute.OpAuth, digest("unknown:user"))
+				c.keepPinging(loginTime - 2*time.Second)
+				logIn(c)
+				if s, _ := w.server.view().Session(c.Session.ID); s.Timeout != timeout || c.Session.Timeout != timeout {
+					w.Errorf("the timeout is %v, and the client has %v; want %v", s.Timeout, c.Session.Timeout, timeout)
+				}
+				c.call(jute.OK, jute.OpCreate, newNode(path, jute.Ephemeral))
+				c.keepPinging(2 * loginTime)
+				c.Close()
+				c = w.resume(c.Session)
+				c.keepPinging(max(loginTime, timeout) - 2*time.Second) // its KDC is slow
+				logIn(c)
+				c.keepPinging(2 * loginTime)
+				c.call(jute.OK, jute.OpDelete, jute.AppendInt(text(path), -1))
+			}
+		}
+	})
+}
+
+func TestStrangerCanDoNothing(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		w.closeCluster()
+		for _, o := range []jute.Opcode{jute.OpExists, jute.OpCreate, jute.OpSync, jute.OpAddWatch, jute.OpSetWatches, jute.OpGetEphemerals, jute.OpWhoAmI} {
+			for _, c := range []*client{w.connect(), w.connect().logIn(newLogin("eve@COORD.TEST"))} {
+				c.call(jute.NoAuth, o, read("/", false))
+				c.expectClosed()
+			}
+		}
+		w.expectLogged(`reason=not_admitted .* identities="ip:10.0.0.1 sasl:eve@COORD.TEST"`)
+	})
+}
+
+// TestStrangerCostsLittle: whatever a stranger does, its session takes two writes, and ends after loginTime.
+func TestStrangerCostsLittle(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.closeCluster()
+		for name, behave := range map[string]func(*client){
+			"pings": func(c *client) {
+				if c.keepPinging(loginTime + 2*time.Second) {
+					w.Error("the connection stays open")
+				}
+				w.expectEnded(noLogin, 1)
+			},
+			"hangs up": func(c *client) { c.Close() },
+			"resumes": func(c *client) {
+				if _, err := w.try(c.Session); !errors.Is(err, zkclient.ErrExpired) {
+					w.Errorf("a stranger resumes a session without a login: %v", err)
+				}
+			},
+		} {
+			before, end := w.server.view().Zxid(), time.Now().Add(loginTime+2*time.Second)
+			c := w.resume(zkclient.Session{Timeout: 40 * time.Second})
+			behave(c)
+			time.Sleep(time.Until(end))
+			if writes := w.server.view().Zxid() - before; w.alive(c) || writes != 2 {
+				w.Errorf("it %s: alive %t after %d writes", name, w.alive(c), writes)
+			}
+		}
+	})
+}
+
+func TestRoomForStrangers(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.server.strangers.Total = 4
+		w.closeCluster()
+		var known *client
+		for range 5 {
+			known = w.connect()
+			known.call(jute.OK, jute.OpAuth, digest(token))
+		}
+		w.connect().Close()
+		w.connect().Close()
+		synctest.Wait()
+		if _, err := w.try(zkclient.Session{}); !errors.Is(err, io.EOF) {
+			w.Errorf("a third stranger: %v", err)
+		}
+		w.expectEnded(tooManyStrangers, 1)
+		w.resume(known.Session).call(jute.OK, jute.OpAuth, digest(token))
+		time.Sleep(loginTime + time.Second)
+		w.connect()
+	})
+}
+
+// TestLostAdmission: reconnecting doesn't keep the locks of a client that the rules no longer admit, but a quick repair does.
+func TestLostAdmission(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		w.closeCluster()
+		c := w.connect().logIn(newLogin(alice))
+		reconnect := func() (connected bool) {
+			next, err := w.try(c.Session)
+			if err == nil {
+				next.logIn(newLogin(alice)).Call(jute.OpExists, read("/alice", false))
+			}
+			time.Sleep(time.Second)
+			return err == nil
+		}
+		w.admin(&op.RemoveRule{Path: "/alice"})
+		c.expectClosed()
+		if !reconnect() || reconnect() {
+			w.Error("the session isn't barred after one attempt")
+		}
+		w.rule("/alice", op.AllPerm, "sasl", alice)
+		if !reconnect() || !reconnect() {
+			w.Error("the session stays barred")
+		}
+		w.admin(&op.RemoveRule{Path: "/alice"})
+		for range 2 * timeout / time.Second {
+			reconnect()
+		}
+		if w.alive(c) {
+			w.Error("the session doesn't expire")
+		}
+		time.Sleep(barRounds * loginTime)
+		w.server.mu.Lock()
+		defer w.server.mu.Unlock()
+		if len(w.server.bars) != 0 {
+			w.Error("the bar stays in memory")
+		}
+	})
+}
+
+// TestPasswordWithoutName: the name of such a digest identity is the password.
+func TestPasswordWithoutName(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.admin(&op.Create{Path: "/closed", ACL: []op.ACL{{Perms: op.Read, Scheme: "sasl", ID: alice}}})
+		for _, credentials := range []string{"hunter2", "ann:hunter2"} {
+			c := w.connect()
+			c.call(jute.OK, jute.OpAuth, digest(credentials))
+			c.call(jute.NoAuth, jute.OpGetData, read("/closed", false))
+			own := jute.AppendACL(jute.AppendBuffer(text("/own"), nil), []op.ACL{{Perms: op.AllPerm, Scheme: "auth"}})
+			c.call(jute.OK, jute.OpCreate, jute.AppendInt(own, jute.PersistentSequential))
+		}
+		synctest.Wait()
+		if all := w.audit.String() + w.log.String(); strings.Contains(all, "hunter2") || !strings.Contains(all, `"caller":"digest:ann"`) {
+			w.Error(all)
+		}
+	})
+}
