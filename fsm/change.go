@@ -71,6 +71,7 @@ func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error
 	m.dataBytes += grown
 	m.addSize(path, 0, grown)
 	m.emit(op.Changed, path, n)
+	m.remember(op.Changed, old)
 	return n, nil
 }
 
@@ -119,6 +120,7 @@ func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	m.release(old.acl())
 	m.emit(op.ACLChanged, x.Path, n)
 	m.done.Events[len(m.done.Events)-1].OldACL = before
+	m.remember(op.ACLChanged, old)
 	return n
 }
 

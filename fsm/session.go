@@ -453,6 +453,7 @@ func (m *machine) convertToTTL(path string, old *node) {
 	m.kinds[old.kind]--
 	m.kinds[n.kind]++
 	m.emit(op.Changed, path, n)
+	m.remember(op.Created, n) // the history has no ephemeral nodes
 }
 
 // checkEphemerals returns an error if the session can't have one more ephemeral node. The events and deletions at its

@@ -24,6 +24,7 @@ func (m *machine) add(path string, n *node, skipped uint64) {
 		m.addEphemeral(n.rare.owner, path)
 	}
 	m.emit(op.Created, path, n)
+	m.remember(op.Created, n)
 	m.lockNodeCreated(path, n)
 }
 
@@ -32,11 +33,16 @@ func (m *machine) deleteSubtree(all []treeNode) {
 	top := all[len(all)-1]
 	for _, p := range all {
 		m.lockNodeDeleted(p.path, p.node)
+		quota, hadQuota := m.quotas.Get(p.path)
 		m.erase(p.path, p.node)
 		if p.node.kind == op.Ephemeral {
 			m.removeEphemeral(p.node.rare.owner, p.path)
 		}
 		m.emit(op.Deleted, p.path, p.node)
+		r := m.remember(op.Deleted, p.node)
+		if r != nil && hadQuota {
+			r.Quota = new(quota)
+		}
 	}
 	m.unlinkChild(top.path, top.node)
 	m.grantNext(top.path, top.node)

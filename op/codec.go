@@ -455,6 +455,9 @@ func (x *Adopt) decode(d *decoder)      { x.Path = d.String() }
 func (*Withdraw) append(b []byte) []byte { return b }
 func (*Withdraw) decode(*decoder)        {}
 
+func (x *ClearHistory) append(b []byte) []byte { return wire.String(b, x.Path) }
+func (x *ClearHistory) decode(d *decoder)      { x.Path = d.String() }
+
 func (x *Expire) append(b []byte) []byte {
 	b = wire.Uint(b, uint64(len(x.Sessions)))
 	for _, e := range x.Sessions {

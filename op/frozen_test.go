@@ -60,6 +60,8 @@ var frozen = []struct {
 		"25022f61"},
 	{&Withdraw{},
 		"26"},
+	{&ClearHistory{"/a"},
+		"27022f61"},
 	{&Expire{Sessions: []Expiry{{300, 2, 10 * time.Second}}},
 		"1501ac0202a09c01"},
 	{&Reap{Paths: []string{"/a", "/b"}},

@@ -118,6 +118,8 @@ func draw(t *rapid.T, x Op) {
 	case *Adopt:
 		*x = value[Adopt](t)
 	case *Withdraw:
+	case *ClearHistory:
+		*x = value[ClearHistory](t)
 	case *Expire:
 		*x = value[Expire](t)
 	case *Reap:

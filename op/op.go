@@ -44,6 +44,7 @@ const (
 	VerbOpenZooKeeperSession
 	VerbAdopt
 	VerbWithdraw
+	VerbClearHistory
 	numVerbs
 )
 
@@ -58,6 +59,7 @@ var verbNames = [numVerbs]string{
 	VerbRemoveToken: "remove_token", VerbSetRule: "set_rule", VerbRemoveRule: "remove_rule",
 	VerbSetMember: "set_member", VerbRemoveMember: "remove_member", VerbTakeSeat: "take_seat", VerbInitMembers: "init_members",
 	VerbOpenZooKeeperSession: "open_zookeeper_session", VerbAdopt: "adopt", VerbWithdraw: "withdraw",
+	VerbClearHistory: "clear_history",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -283,6 +285,10 @@ type Adopt struct{ Path string }
 // Withdraw deletes the ephemeral nodes of the caller's session that have the claim of the request. It needs state version 4.
 type Withdraw struct{}
 
+// ClearHistory makes every member erase what its journal has about a subtree. It needs Admin in all rules of the subtree, and
+// state version 4.
+type ClearHistory struct{ Path string }
+
 // Expiry identifies a session to expire. It has no effect if the session was attached or its timeout was set in the
 // meantime.
 type Expiry struct {
@@ -335,6 +341,7 @@ func (*SetTimeout) Verb() Verb   { return VerbSetTimeout }
 func (*CloseSession) Verb() Verb { return VerbCloseSession }
 func (*Adopt) Verb() Verb        { return VerbAdopt }
 func (*Withdraw) Verb() Verb     { return VerbWithdraw }
+func (*ClearHistory) Verb() Verb { return VerbClearHistory }
 func (*Expire) Verb() Verb       { return VerbExpire }
 func (*Reap) Verb() Verb         { return VerbReap }
 func (*SetLevel) Verb() Verb     { return VerbSetLevel }
@@ -387,6 +394,8 @@ func newOp(v Verb) Op {
 		return new(Adopt)
 	case VerbWithdraw:
 		return new(Withdraw)
+	case VerbClearHistory:
+		return new(ClearHistory)
 	case VerbExpire:
 		return new(Expire)
 	case VerbReap:

@@ -12,6 +12,7 @@
 // For HTTP, WebSocket and the console:
 //
 //	handler    serves the requests that api/spec describes
+//	past       the versions of nodes and older states, from the journal
 //	liveness   the rules for a session that lives on a WebSocket: keep-alives, pings, and its end
 //
 // Shared with the ZooKeeper port:

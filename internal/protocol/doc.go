@@ -13,6 +13,7 @@
 //	acltext    entries of access control lists as text
 //	certid     the identities of a client certificate, and the ways to write them
 //	treefile   a subtree as a YAML or JSON file, and the difference between the two
+//	history    the records of the journal, and how front ends read them
 //	locknode   the names of lock nodes, which the recipes build and the state machine reads
 //
 // This group may import watch, op and base.

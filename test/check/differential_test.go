@@ -22,7 +22,7 @@ func TestAgainstMachine(t *testing.T) {
 		}
 	}
 	for _, v := range op.Verbs() {
-		if (untested[v] || v.Administrative()) == (seen[v.String()+" ok"] > 0) {
+		if (untested[v] || v.Administrative() || v == op.VerbClearHistory) == (seen[v.String()+" ok"] > 0) {
 			t.Errorf("%s was done %d times", v, seen[v.String()+" ok"])
 		}
 	}

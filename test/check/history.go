@@ -23,6 +23,7 @@ type History struct {
 	Log      []Entry // the complete committed log, from index 1 without gaps
 	Calls    []*Call
 	Watches  []*Watch // the streams of a watcher are in order
+	Past     []PastRead
 	Promises []Promise
 	Lives    []Life
 	Digests  []Digest
@@ -167,6 +168,7 @@ func Checkers() []Checker {
 		{"given up", GivenUp},
 		{"clock", Clock},
 		{"reads", Reads},
+		{"past", Past},
 		{"linearizable", Linearizable},
 		{"sequences", Sequences},
 		{"fencing", Fencing},

@@ -46,6 +46,32 @@ var bugs = []bug{
 		{"internal/cluster/storage/log.go", `w.mark.write(w.seq(), w.synced)`, `w.mark.write(w.seq(), w.off+int64(len(w.buf)))`},
 	}, ""},
 
+	// The journal.
+	{"journal-failed-txn", "the journal keeps the changes of a transaction that has failed", []edit{
+		{"fsm/machine.go", `m.done.Replaced[:replaced]`, `m.done.Replaced[:max(replaced, len(m.done.Replaced))]`},
+	}, ""},
+	{"journal-over-snapshot", "the journal continues across a snapshot", []edit{
+		{"internal/cluster/replica/core/checkpoints.go", `c.journal.Reset(c.machine.State, c.now.Wall)`, ``},
+	}, ""},
+	{"journal-horizon-stays", "a lane that loses a segment keeps its horizon", []edit{
+		{"internal/cluster/journal/lane.go", `h.Moment = h.Moment.Max(s.last)`, ``},
+	}, ""},
+	{"journal-ahead-of-view", "a query takes changes that its view doesn't have yet", []edit{
+		{"internal/cluster/journal/scan.go", ` && x.Zxid <= s.q.UpTo`, ``},
+	}, ""},
+	{"journal-not-erased", "an erasure leaves the files of the journal as they are", []edit{
+		{"internal/cluster/journal/lane.go", `f.WriteAt(content[:s.written], 0)`, `f.WriteAt(nil, 0)`},
+	}, ""},
+	{"journal-no-sync", "a checkpoint doesn't sync the journal", []edit{
+		{"internal/cluster/journal/index.go", `dirty, s.dirty = append(dirty, ref{lane: &j.lanes[i], segment: s}), false`, `s.dirty = false`},
+	}, "internal/cluster/journal"},
+	{"journal-erasure-no-sync", "an erasure from before a restart is never synced", []edit{
+		{"internal/cluster/journal/index.go", `readMoment(r), true, true`, `readMoment(r), true, false`},
+	}, "internal/cluster/journal"},
+	{"journal-no-checksum", "the journal uses a damaged record", []edit{
+		{"internal/cluster/journal/record.go", ` || binary.LittleEndian.Uint32(b) != s.checksum(b[:n], offset)`, ``},
+	}, "internal/cluster/journal"},
+
 	// The ZooKeeper port.
 	{"zk-read-late", "a read sees the writes behind it", []edit{
 		{"internal/front/zk/fence.go", `return !alive || s.NextSeq > f.seq`, `return !alive && s.NextSeq > f.seq`},

@@ -31,7 +31,7 @@ func (c *client) manageAccounts() {
 // administer reports whether a change is known to have succeeded. The cluster has no reason to reject it.
 func (c *client) administer(o op.Op) bool {
 	c.n++
-	res := c.write(&op.Request{Op: o, Auth: []op.Identity{op.Super}, Key: &op.Key{Principal: "super", Key: fmt.Sprint(c.n)}})
+	res := c.write(&op.Request{Op: o, Auth: []op.Identity{op.Super}, Key: &op.Key{Principal: "super", Key: fmt.Sprint(c.id, "-", c.n)}})
 	if isDecided(res) && res.Err != nil {
 		c.w.fail("%s was rejected: %v", o.Verb(), res.Err)
 	}

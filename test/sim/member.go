@@ -169,6 +169,8 @@ func (l *process) open() error {
 	if err := l.disk.KeepReserve(); err != nil {
 		return err
 	}
+	l.disk.OpenJournal(l.w.profile.JournalBytes, l.w.profile.spaceMark(), l.boot, begin.Machine, l.clock().Wall)
+	begin.Journal = l.disk.Journal
 	l.disk.Pace = func(func() adapter.Progress) error { return l.sync() }
 	return l.makeReplica(begin)
 }
@@ -240,6 +242,7 @@ func (l *process) tickLater() {
 			l.failed(errDead)
 			return
 		}
+		l.journalWork()
 		l.tick = true
 		l.wake()
 		l.tickLater()

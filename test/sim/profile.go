@@ -21,6 +21,7 @@ type Profile struct {
 	SegmentBytes    int64
 	CheckpointBytes int          // of log between checkpoints
 	History         watch.Limits // limits of the event history
+	JournalBytes    int64
 
 	SyncLow, SyncHigh   time.Duration
 	DelayLow, DelayHigh time.Duration // range of the latency of a frame
@@ -94,6 +95,7 @@ func NewProfile(seed uint64) Profile {
 	for range []int{0, 0, 1, 2}[r.IntN(4)] { // two lists differ as while the option is being changed; m6 is seldom a member
 		p.Preferred = append(p.Preferred, []string{fmt.Sprint("m", 1+r.IntN(p.Members)), fmt.Sprint("m", 1+r.IntN(6))})
 	}
+	p.JournalBytes = 16 << 10 << (2 * r.IntN(4))
 	return p
 }
 
@@ -110,6 +112,7 @@ type Counters struct {
 	Delayed, Spared, Reaped, Revoked, HangUps, Withdrawn, Adopted, Yielded              int
 	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                     int
 	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads int
+	PastReads, PastGone, JournalFlips, Erased                                           int
 }
 
 // Add adds the counters of another run.
@@ -132,6 +135,7 @@ func (c *Counters) fields() []*int {
 		&c.Delayed, &c.Spared, &c.Reaped, &c.Revoked, &c.HangUps, &c.Withdrawn, &c.Adopted, &c.Yielded,
 		&c.FullDisks, &c.Upgrades, &c.TakeOvers, &c.Superseded, &c.Deadlines, &c.Returned,
 		&c.SlowDisks, &c.StalledDisks, &c.Delays, &c.LostPackets, &c.NarrowLinks, &c.BlockedFrames, &c.Overloads,
+		&c.PastReads, &c.PastGone, &c.JournalFlips, &c.Erased,
 	}
 }
 

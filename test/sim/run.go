@@ -124,6 +124,8 @@ func (w *world) startClients() {
 		w.spawn(func(t *task) { w.newClient(t, 400).flood() })
 	}
 	w.spawn(func(t *task) { w.newClient(t, 460).manageAccounts() })
+	w.spawn(func(t *task) { w.newClient(t, 461).eraseSecrets() })
+	w.spawn(func(t *task) { w.newClient(t, 462).readPast() })
 	for id := range w.profile.Guests {
 		w.spawn(func(t *task) { w.newClient(t, 470+id).askMembers() })
 	}
@@ -223,6 +225,9 @@ func (w *world) finish() {
 			f.Sessions = append(f.Sessions, s.ID)
 		}
 		h.Finals = append(h.Finals, f)
+		if !h.Recovery.Equal.Never() {
+			m.process.checkErased()
+		}
 	}
 	w.countTTLNodes()
 	for _, e := range h.Log {

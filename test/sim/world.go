@@ -36,6 +36,8 @@ type world struct {
 	requests int   // number of hosted requests so far
 	ending   bool  // the active phase is over, so clients should end
 
+	erased [][]byte // values whose history was erased
+
 	wrongStates map[fsm.Digest]bool // digests of checkpoints with a wrong state
 
 	proposed map[proposal]proposed // all entries that were in any log

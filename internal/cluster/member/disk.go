@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/journal"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/op"
@@ -28,6 +29,8 @@ type Disk struct {
 	// Reserve is the size of the space that is reserved for the log and the manifest, for when the file system is full;
 	// 0 for none.
 	Reserve int64
+
+	Journal *journal.Journal // may be nil; see OpenJournal
 
 	size   atomic.Int64 // bytes of the current checkpoint
 	logged atomic.Int64 // bytes of entries appended since the start
@@ -85,7 +88,7 @@ const lastBytes = 512 << 10
 
 // Free returns the free space for the member in bytes. The reserve counts as free, unless nothing else is: the member's
 // own files never take the last bytes, so another program has filled the disk. The size of the next checkpoint doesn't
-// count, because the current one can be deleted only after the next one is complete.
+// count, because the current one can be deleted only after the next one is complete. The journal counts as free, because it gives way.
 func (d *Disk) Free() int64 {
 	n, err := d.Store.Free()
 	if err != nil {
@@ -94,6 +97,7 @@ func (d *Disk) Free() int64 {
 	if n >= lastBytes {
 		n += min(d.Store.Reserved(), math.MaxInt64-n)
 	}
+	n += d.journalBytes(n)
 	size := d.size.Load()
 	return n - size - size/4
 }
@@ -136,17 +140,26 @@ func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64
 	if err != nil {
 		return 0, err
 	}
+	commit := func() error { return d.commit(info, cut.Zxid, h) }
+	if d.Journal == nil {
+		return info.Size, commit()
+	}
+	return info.Size, d.Journal.Checkpoint(cut.Digest, commit)
+}
+
+// commit makes a checkpoint current.
+func (d *Disk) commit(info *storage.Info, zxid op.Zxid, h *watch.History) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	change, last := d.history(h, cut.Zxid)
+	change, last := d.history(h, zxid)
 	if err := d.Store.CommitCheckpoint(info, d.old, change); err != nil {
-		return 0, errors.Join(err, d.Store.Discard(info, nil))
+		return errors.Join(err, d.Store.Discard(info, nil))
 	}
 	d.changed(change)
 	d.size.Store(info.Size)
 	d.dropPartial(info.Index + 1)
 	h.Durable(last)
-	return info.Size, nil
+	return nil
 }
 
 // unlessFull returns err, but nil for errors that do no harm: a full disk, too many open files, and a checkpoint that

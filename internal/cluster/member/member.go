@@ -63,6 +63,7 @@ type Config struct {
 	Replica       replica.Config  // times; ids and callbacks are set by Open
 	Disk          storage.Options // FS and Manifest are for tests; the other fields are set by Open
 	History       watch.Limits    // of the event history
+	JournalBytes  int64           // limit of the journal; 0 for none
 
 	// Intercept may wrap the network and the clocks of the replica before it starts, to inject faults. It may be nil.
 	Intercept func(*replica.Options)
@@ -318,6 +319,11 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	m.disk.Pace = pace(ctx)
 	if err := m.disk.KeepReserve(); err != nil {
 		return err
+	}
+	m.openJournal(begin.Machine)
+	if m.disk.Journal != nil {
+		begin.Journal = m.disk.Journal
+		g.Go(func() error { return m.writeJournal(ctx) })
 	}
 	opt := replica.Options{
 		Config: cfg, Start: begin, Disk: checkpointDisk{m.disk, m}, Network: m, Now: m.clock, Logger: m.log,

@@ -23,6 +23,7 @@ const (
 	markName     = "watermark"
 	manifestName = "manifest.db"
 	reserveName  = "reserve"
+	journalName  = "journal" // a directory, which package journal manages
 	tempSuffix   = ".tmp"
 	receiveName  = "incoming.ckp" // only with tempSuffix
 )
@@ -96,7 +97,7 @@ func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
 		return refuseAccess(dir, err)
 	}
 	for _, i := range infos {
-		if isSystemFile(i) || i.Name == AdminSocket {
+		if isSystemFile(i) || i.Name == AdminSocket || i.Name == journalName && i.Mode.IsDir() {
 			continue
 		}
 		if err := checkFile(dir, i); err != nil {
@@ -197,6 +198,9 @@ func openAndRead(fsys vfs.FS, name string, buf []byte) (vfs.File, []byte, error)
 	}
 	return f, buf, nil
 }
+
+// JournalDir returns the place for the journal, which may not exist yet.
+func (s *Store) JournalDir() (vfs.FS, string) { return s.fs, s.path(journalName) }
 
 // AdminSocket is the name of a socket that the running member creates in its directory.
 const AdminSocket = "admin.sock"

@@ -72,6 +72,8 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		a.Detail = fields(x.Limits)
 	case *op.SetRule:
 		a.Path, a.Detail = x.Path, entries(x.ACL)
+	case *op.ClearHistory:
+		a.Path = x.Path
 	case *op.RemoveRule:
 		a.Path = x.Path
 	case *op.AddToken: // without the hash

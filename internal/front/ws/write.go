@@ -99,7 +99,7 @@ func (c *conn) checkWrite(w *frame.Write) error {
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
 	case verb == op.VerbOpenZooKeeperSession:
 		return op.Errorf(op.Unsupported, "%s is only available on the ZooKeeper port", verb)
-	case verb.Administrative():
+	case verb.Administrative() || verb == op.VerbClearHistory:
 		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
 	case w.Seq != 0 && c.session.ID() == 0:
 		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")

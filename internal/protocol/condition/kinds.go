@@ -139,6 +139,10 @@ var (
 	CheckpointPostponed = define(Kind{
 		Name: "checkpoint", Severity: Note, Problem: "checkpoint postponed", Repair: "if the disk is still full, " + makeRoom,
 	})
+	JournalFailed = define(Kind{
+		Name: "journal", Severity: Note, Lasts: time.Hour, Problem: "the journal has lost old values of nodes, because a file is unusable",
+		Repair: "check the disk; the current data isn't affected, and the other members have their own journals",
+	})
 	SnapshotFailed = define(Kind{
 		Name: "snapshot", Severity: Warning, Lasts: time.Minute, Problem: "this member can't catch up, because it couldn't receive a snapshot",
 		Repair: "if the disk is full, " + makeRoom + "; the leader then sends the snapshot again",

@@ -75,6 +75,7 @@ type Config struct {
 	SegmentBytes     int64
 	AcceptCutTail    bool
 	History          watch.Limits
+	JournalBytes     int64
 	Limits           api.Limits
 
 	origins     map[string]string // where each option was set, by its name; for messages
@@ -96,6 +97,7 @@ func New() *Config {
 		SpaceMark:        256 << 20,
 		SegmentBytes:     storage.DefaultSegmentBytes,
 		History:          watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
+		JournalBytes:     256 << 20,
 		Limits:           limits,
 		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need", KerberosService: "zookeeper"},
 		origins:          map[string]string{},
@@ -200,6 +202,8 @@ func (c *Config) diskOptions() []Option {
 			size[int]{&c.History.MemoryBytes, 1 << 20, 4 << 30}),
 		option("history-size", "size of the event history on disk; a watch can't start from older events",
 			size[int]{&c.History.TotalBytes, 16 << 20, 64 << 30}),
+		option("journal-size", "size of the journal on disk, which has the old values of nodes for coord history and coord undo; "+
+			"0 turns it off and deletes it", size[int64]{&c.JournalBytes, 0, 16 << 30}),
 	}
 }
 

@@ -323,7 +323,7 @@ func (v size[T]) Type() string   { return "size" }
 func (v size[T]) bounds() string { return showSize(v.lo) + " to " + showSize(v.hi) }
 func (v size[T]) Set(s string) error {
 	n, err := ParseSize(s)
-	if err != nil {
+	if err != nil && (s != "0" || v.lo > 0) { // 0 needs no unit
 		return err
 	}
 	if n < v.lo || n > v.hi {

@@ -124,6 +124,9 @@ func (q *checkpoints) applied(n int) {
 	}
 	q.busy, q.busyConf, q.wanted, q.since = true, q.c.conf, false, 0
 	q.c.history.Cut()
+	if q.c.journal != nil {
+		q.c.journal.Cut(q.c.machine.State)
+	}
 	// The view is immutable, so the core goes on while the checkpoint is written.
 	q.next = &Checkpoint{
 		Index: q.c.applied, Term: q.c.appliedTerm, Conf: q.c.conf,
@@ -390,6 +393,9 @@ func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
 	c.checkpoints.conf = in.Message.GetSnapshot().GetMetadata().GetConfState()
 	c.digests.reset()
 	c.replaceHistory(in.History)
+	if c.journal != nil {
+		c.journal.Reset(c.machine.State, c.now.Wall)
+	}
 	c.decide(in, nil)
 }
 

@@ -91,6 +91,14 @@ type Start struct {
 	Entries   []*raftpb.Entry // of the log, at least up to Index
 	Machine   *fsm.Machine
 	History   *watch.History
+	Journal   Journal // may be nil
+}
+
+// Journal keeps what the changes of nodes have replaced. Its methods must not block.
+type Journal interface {
+	Add(batch *op.Batch, changes []fsm.Replaced, after fsm.State)
+	Cut(s fsm.State)                // s will be written as a checkpoint
+	Reset(s fsm.State, now op.Time) // s has replaced the state
 }
 
 // Published is what other goroutines can read of a core. It is immutable: a change publishes a new value.
@@ -118,7 +126,8 @@ type Core struct {
 	log     *raftlog.Log
 	machine *fsm.Machine
 	history *watch.History
-	fatal   error // why the member must stop; nil if it needn't
+	journal Journal // may be nil
+	fatal   error   // why the member must stop; nil if it needn't
 
 	// The leader as of the last call of noticeLeader.
 	lead    uint64
@@ -197,7 +206,7 @@ func New(cfg Config, start Start) (*Core, error) {
 		cfg.Publish = func(Published) {}
 	}
 	c := &Core{
-		cfg: cfg, machine: start.Machine, history: start.History,
+		cfg: cfg, machine: start.Machine, history: start.History, journal: start.Journal,
 		committed: start.Index, applied: start.Index, appliedTerm: start.Term, conf: start.ConfState,
 		confIndex: start.Index, logRoom: math.MaxInt64,
 	}

@@ -139,7 +139,7 @@ func (q *requests) admitsWhileFull(o op.Op) bool {
 // always accepted, so that users can empty a full cluster, keep it from filling up again, and release their locks.
 func frees(o op.Op) bool {
 	switch o := o.(type) {
-	case *op.Delete, *op.CloseSession, *op.Attach, *op.Adopt, *op.Withdraw, *op.SetTimeout, *op.SetLimits, *op.SetQuota:
+	case *op.Delete, *op.CloseSession, *op.Attach, *op.Adopt, *op.Withdraw, *op.SetTimeout, *op.SetLimits, *op.SetQuota, *op.ClearHistory:
 		return true
 	case *op.Txn:
 		return concludes(o.Then) && concludes(o.Else)

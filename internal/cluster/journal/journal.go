@@ -1,0 +1,124 @@
+// Package journal keeps on disk who has changed a node, when, and what the node was before. It isn't part of the replicated state.
+//
+// The core puts pointers to the replaced nodes into a queue, and never waits. Whoever takes the lock of the files first empties
+// the queue: the member's job, a query, or a checkpoint. Each record goes to one of 64 lanes, by a hash of its top-level
+// directory. A lane is a list of segments, which are files. The largest lane loses its oldest segment first, so a busy
+// application doesn't push out a quiet one.
+//
+// A lane has no gaps. Whatever it loses, by its limit, a failed write, damage or a snapshot, it also gives up everything older,
+// and moves its horizon. So the journal never has to stop the member, and an answer is exact or refused.
+//
+// Each checkpoint has an index of the segments as they were at its zxid, which is named after the digest of the state. A start
+// keeps only what the index of its checkpoint lists, and the replay of the log adds the rest again. Without that index, as after a
+// snapshot or a restore, the journal begins empty.
+package journal
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+)
+
+// Options are the settings of a journal.
+type Options struct {
+	FS    vfs.FS
+	Dir   string       // created with the first file
+	Boot  uint64       // makes the names of new files unique
+	Bytes int64        // limit of the size
+	Room  func() int64 // returns the size that the disk has space for
+}
+
+// Journal is the journal of a member. Add, Cut and Reset may be called by one goroutine at a time, the others by any.
+type Journal struct {
+	opt      Options
+	queue    queue
+	written  atomic.Int64  // bytes in files
+	scanning chan struct{} // a lock: one scan runs at a time
+
+	files   chan struct{} // a lock for the fields below, and for all segments
+	lanes   [lanes]lane
+	size    int64 // of all lanes
+	room    int64 // the latest result of Options.Room
+	seq     int   // of the last segment
+	guessed bool  // the time of the horizon comes from a clock, and no record has followed it yet
+	cut     *index
+	index   string   // file of the current checkpoint's index
+	garbage []string // files that couldn't be removed yet
+	fault   error    // the first one since the last call of Work
+	spare   []entry
+}
+
+// Wake returns a channel that has a value when Work should run. It must also run every second or so.
+func (j *Journal) Wake() <-chan struct{} { return j.queue.wake }
+
+// Work writes what is in the queue, and gives up the space that the disk needs. It returns the first fault since its last call,
+// by which the journal may have lost records.
+func (j *Journal) Work(ctx context.Context) error {
+	if j.lock(ctx) != nil {
+		return nil
+	}
+	defer j.unlock()
+	j.drain()
+	old := j.garbage
+	j.garbage = nil
+	for _, name := range old {
+		j.remove(name)
+	}
+	fault := j.fault
+	j.fault = nil
+	return fault
+}
+
+// Written returns the size of the files, all of which the journal gives up if the disk needs it.
+func (j *Journal) Written() int64 { return j.written.Load() }
+
+// take takes a lock that is a channel, so that a query can give up waiting.
+func take(ctx context.Context, lock chan struct{}) error {
+	select {
+	case lock <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (j *Journal) lock(ctx context.Context) error { return take(ctx, j.files) }
+func (j *Journal) unlock()                        { <-j.files }
+
+// failed keeps an error for Work. A full disk isn't a fault of the journal, and has its own condition.
+func (j *Journal) failed(err error) {
+	if j.fault == nil && !errors.Is(err, syscall.ENOSPC) {
+		j.fault = err
+	}
+}
+
+// with calls use with an open file of the journal, which it creates if fresh is true.
+func (j *Journal) with(name string, fresh bool, use func(vfs.File) error) error {
+	open := j.opt.FS.Open
+	if fresh {
+		if err := j.opt.FS.MkdirAll(j.opt.Dir); err != nil {
+			return err
+		}
+		open = j.opt.FS.Create
+	}
+	f, err := open(path.Join(j.opt.Dir, name))
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(f), f.Close())
+}
+
+// remove removes a file. Work tries again after an error, because the file may have records that were to be erased.
+func (j *Journal) remove(name string) {
+	err := j.opt.FS.Remove(path.Join(j.opt.Dir, name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !slices.Contains(j.garbage, name) {
+		j.failed(err)
+		j.garbage = append(j.garbage, name)
+	}
+}
