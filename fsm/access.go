@@ -71,6 +71,7 @@ func (a *policy) GrantsBelow(path string, auth []op.Identity) bool {
 
 // grants is op.Permits for the list of a rule.
 func grants(list []op.ACL, auth []op.Identity, perm op.Perm) bool {
+	// For op.Permits an empty list is open. A rule that has lost all its entries must grant nothing.
 	return len(list) > 0 && op.Permits(list, auth, perm)
 }
 

@@ -72,6 +72,7 @@ func (m *machine) removeAccount(x *op.RemoveAccount) *op.Error {
 
 func (m *machine) addToken(x *op.AddToken) *op.Error {
 	account, exists := m.access.Account(x.Account)
+	// Older views share the array.
 	account.Tokens = slices.Clone(account.Tokens)
 	_, used := m.access.owners.Get(x.Token.Hash)
 	switch i := account.tokenIndex(x.Token.Name); {

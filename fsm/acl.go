@@ -56,6 +56,7 @@ func (m *machine) intern(list []op.ACL) *op.ACLRef {
 	if !ok {
 		m.lastACL++
 		id = m.lastACL
+		// A copy, because the caller may reuse the batch.
 		m.putACLRef(&op.ACLRef{ID: id, List: slices.Clone(list)})
 	}
 	return m.retain(id)

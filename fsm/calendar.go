@@ -27,6 +27,7 @@ func (s *state) clocksAt(next *op.Batch) (age uint64, c calendar) {
 	c = calendar{s.calendar.missed, next.Latest}
 	if from := s.calendar.latest; from > 0 && next.Earliest > from {
 		proved := uint64(next.Earliest - from)
+		// The cluster clock has already counted next.Age of the proved time. Only the rest was missed.
 		c.missed = min(c.missed+proved-min(proved, next.Age), maxAge)
 	}
 	return age, c
@@ -53,6 +54,7 @@ func (s *state) clockOf(kind op.NodeKind, path string) uint64 {
 
 // restartTTLs gives all TTL nodes their full time, from the next batch on.
 func (m *machine) restartTTLs() {
+	// Collected first, because swap changes the table.
 	var all []treeNode
 	for path, n := range m.nodes.All() {
 		if n.kind == op.TTL {

@@ -59,6 +59,7 @@ func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error
 	if err := m.checkBudget(1, eventBytes(path)); err != nil {
 		return nil, err
 	}
+	// A new node, because views may have the old one. with also copies data, which belongs to the batch.
 	n := old.clone().with(path, data)
 	n.mzxid, n.mtime, n.version = m.zxid, m.wall, nextVersion(n.version)
 	if n.kind == op.TTL {
@@ -116,6 +117,7 @@ func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 		m.kinds[old.kind]--
 		m.kinds[n.kind]++
 	}
+	// The new ACL was interned before the old one is released, so setting the same ACL again keeps its number.
 	m.swap(x.Path, old, n)
 	m.release(old.acl())
 	m.emit(op.ACLChanged, x.Path, n)
@@ -145,6 +147,7 @@ func (m *machine) delete(c *caller, x *op.Delete) op.Result {
 		return fail(op.NoNode, x.Path)
 	}
 	err := m.checkCond(x.Path, n, x.If, c.auth)
+	// Another request of the session has taken the node over; see claim.go.
 	if err == nil && c.claims(n) && n.claim() != c.claim {
 		err = &op.Error{Code: op.Superseded}
 	}
@@ -158,6 +161,7 @@ func (m *machine) delete(c *caller, x *op.Delete) op.Result {
 	if err != nil {
 		return failed(err, x.Path)
 	}
+	// Nothing has changed up to here. Outside a transaction there is no undoing, so no check may follow.
 	m.endReason = c.deleteReason(n)
 	m.deleteSubtree(nodes)
 	return op.Result{Count: int64(len(nodes))}
@@ -167,6 +171,7 @@ func (m *machine) delete(c *caller, x *op.Delete) op.Result {
 // may not delete all of it.
 func (m *machine) deletableSubtree(path string, n *node, auth []op.Identity) (all []treeNode, err *op.Error) {
 	nodes, _ := n.subtreeSize()
+	// A lower bound, which refuses a huge subtree without walking it.
 	if err := m.checkBudget(nodes, nodes*eventBytes(path)); err != nil {
 		return nil, err
 	}

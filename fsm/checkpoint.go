@@ -20,6 +20,7 @@ const magic = "coord state 1\n"
 
 func (s *state) writeTo(w io.Writer) (int64, error) {
 	out := records.NewWriter(w, magic)
+	// A copy, whose table of nodes can be dropped without changing the view.
 	rest := *s
 	for _, p := range parts {
 		all := p.records(&rest)
@@ -87,6 +88,7 @@ func (l *loader) run() error {
 		case err != nil:
 			return err
 		case tag == tagEnd:
+			// end reads on, which may overwrite the record.
 			return l.end(bytes.Clone(record))
 		}
 		if err := l.load(tag, record); err != nil {
@@ -141,6 +143,7 @@ func (l *loader) end(digest []byte) error {
 			return fmt.Errorf("results of session %s are missing", id)
 		}
 	}
+	// Loading has computed the digest anew from the records, so this also finds a part that wasn't written.
 	if d := l.m.Digest(); !bytes.Equal(d[:], digest) {
 		return fmt.Errorf("%w: %s, not %x", errDigest, d, digest)
 	}

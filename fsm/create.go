@@ -24,6 +24,7 @@ func (m *machine) create(c *caller, x *op.Create) op.Result {
 	}
 	parent, missing, err := m.findParent(x)
 	switch {
+	// Before err, so that a caller without rights can't find out whether the parent exists.
 	case m.access.HasRules() && !m.access.Allows(firstPath(x), c.auth, op.Make):
 		return fail(op.Denied, x.Path)
 	case err != nil:
@@ -32,6 +33,7 @@ func (m *machine) create(c *caller, x *op.Create) op.Result {
 		return fail(op.Denied, parent.path)
 	}
 	path, skipped, err := m.finalPath(x, parent.node, len(missing) > 0)
+	// The name with its real number may have another rule than firstPath.
 	if x.Sequence && !m.access.Allows(path, c.auth, op.Make) || !m.recipePermits(parent.path, path, c.auth, op.Make) {
 		return fail(op.Denied, x.Path)
 	}
@@ -41,6 +43,7 @@ func (m *machine) create(c *caller, x *op.Create) op.Result {
 	if err != nil {
 		return failed(err, path)
 	}
+	// All checks have passed, also for the parents. Outside a transaction there is no undoing, so none may follow.
 	for _, dir := range missing {
 		m.add(dir, m.newNode(op.Persistent).with(dir, nil), 0)
 	}

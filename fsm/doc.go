@@ -1,4 +1,4 @@
-// Package fsm is the replicated state machine: the tree of nodes, the sessions, and the answers that are stored for
+// Package fsm is the replicated state machine: the tree of nodes, the sessions, and the responses that are stored for
 // retries.
 //
 // A [Machine] has the state and is its only writer. [Machine.Apply] applies one batch of the log and answers every

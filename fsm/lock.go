@@ -176,6 +176,7 @@ func (s *sequenceNodes) holds(token op.Zxid, rule op.Rule) bool {
 		return false
 	}
 	probe := SequenceNode{Czxid: token}
+	// With Seq 0, the probe sorts just before the nodes that were created at that zxid.
 	at := s.all.Rank(probe)
 	switch {
 	case at == s.all.Len() || s.all.At(at).Czxid != token:
@@ -200,6 +201,7 @@ func (s *state) term(x *op.Term, auth []op.Identity) op.Result {
 		return failed(err, x.Dir)
 	}
 	t, ok := s.terms.Get(x.Dir)
+	// A term ends when its winner's node goes, and also with any other write to the directory's data.
 	if !ok || t.zxid != x.Token || dir.mzxid != x.Token || !s.winnerExists(x.Dir, t) {
 		return fail(op.StaleToken, x.Dir)
 	}

@@ -76,6 +76,7 @@ func (s *state) CheckMembers(o op.Op, auth []op.Identity) *op.Error {
 }
 
 func (m *machine) changeMembers(c *caller, o op.Op) op.Result {
+	// editMembers may change the copy before it fails.
 	next := m.Membership().clone()
 	if err := m.editMembers(next, o, c.auth); err != nil {
 		return fail(err.Code, "") // results are stored, and the wording may differ between releases

@@ -119,6 +119,7 @@ func (n *node) describe(s *op.Stat) {
 	children := n.children()
 	*s = op.Stat{
 		Czxid: n.czxid, Mzxid: n.mzxid, Pzxid: n.pzxid(), Ctime: n.ctime, Mtime: n.mtime,
+		// Clients see creations plus deletions, as in ZooKeeper. The deletions are the creations minus the children.
 		Version: n.version, Cversion: int32(2*n.creates() - uint64(children)), Aversion: x.aversion,
 		EphemeralOwner: x.owner, DataLength: int32(n.dataLen), NumChildren: int32(children), Kind: n.kind,
 		TTL: time.Duration(x.ttl) * time.Millisecond,

@@ -11,23 +11,23 @@ import (
 )
 
 // Some requests take effect only once. A request with a sequence number is accepted if its number is the session's next
-// one, and a request with an idempotency key if the key is new. Their answers are stored for retries: answers to
-// sequence numbers until the client acknowledges them, answers to keys for Limits.KeyWindow on the cluster clock.
+// one, and a request with an idempotency key if the key is new. Their responses are stored for retries: responses to
+// sequence numbers until the client acknowledges them, responses to keys for Limits.KeyWindow on the cluster clock.
 //
-// Before a request takes effect, it must be certain that its answer can be stored. Otherwise the answer is window_full.
+// Before a request takes effect, it must be certain that its response can be stored. Otherwise the response is window_full.
 // shares.go defines how much a client may store.
 
-// Memory that is counted for a stored answer, in bytes.
+// Memory that is counted for a stored response, in bytes.
 const (
-	answerOverhead = 32  // for each answer, in addition to its encoding
-	keyOverhead    = 192 // for each key, in addition to the answer and the key itself
-	minAnswerBytes = 96  // a window_full answer in total
+	answerOverhead = 32  // for each response, in addition to its encoding
+	keyOverhead    = 192 // for each key, in addition to the response and the key itself
+	minAnswerBytes = 96  // a window_full response in total
 )
 
-// allowance limits the size of a request's encoded answer, and of what the request may read.
+// allowance limits the size of a request's encoded response, and of what the request may read.
 type allowance struct{ answer, reads int64 }
 
-// defaultAllowance is the allowance of a request whose answer isn't stored.
+// defaultAllowance is the allowance of a request whose response isn't stored.
 func (m *machine) defaultAllowance() allowance {
 	return allowance{math.MaxInt64, m.limits.RequestBytes}
 }
@@ -39,29 +39,34 @@ func (m *machine) sequenced(r *op.Request) op.Result {
 	case !ok:
 		return m.reject(op.SessionExpired)
 	case r.Seq < s.low:
-		// The request was decided, and the client has acknowledged the answer.
+		// The request was decided, and the client has acknowledged the response.
 		return m.refuse(op.OutOfOrder, op.Unknown)
+	// Before the epoch: a write that has taken effect must never be reported as refused.
 	case r.Seq < s.next:
 		return *decoded(s.results[r.Seq-s.low])
 	case r.Epoch != s.epoch:
 		return m.refuse(op.Superseded, op.Refused)
 	case r.Seq > s.next:
+		// An earlier write is missing. Accepting this one would break the session's order.
 		return m.refuse(op.OutOfOrder, op.Refused)
 	}
 	s = m.mutable(s)
 	if s.zooKeeper {
 		return m.withoutAnswer(s, r)
 	}
+	// Before the limits, so that a client with a full window can free it with this very request.
 	m.acknowledge(s, r.Ack)
 	free := m.freeAnswerBytes(s.client)
 	if m.fair() && administers(r.Op) {
 		free = math.MaxInt64
 	}
 	if int64(s.next-s.low) >= m.limits.SeqWindow || free < minAnswerBytes {
+		// The number isn't used up, but acknowledge has changed low.
 		m.recount(s)
 		return m.refuse(op.WindowFull, op.Refused)
 	}
 	res, encoded := m.decideAndEncode(r, min(m.limits.SessionResults-s.answerBytes, free)-answerOverhead)
+	// The request may have ended the session, or a transaction may have replaced its record by a copy.
 	if s, alive := m.sessions.Get(r.Session); alive {
 		s = m.mutable(s)
 		m.putResult(s, encoded)
@@ -71,10 +76,11 @@ func (m *machine) sequenced(r *op.Request) op.Result {
 	return res
 }
 
-// decideAndEncode decides a request whose encoded answer may have up to that many bytes, and encodes the answer.
+// decideAndEncode decides a request whose encoded response may have up to that many bytes, and encodes the response.
 func (m *machine) decideAndEncode(r *op.Request, bytes int64) (op.Result, string) {
 	res := m.decide(r, allowance{bytes, m.limits.ReadBytes})
 	m.buf = res.Append(m.buf[:0])
+	// Only a result without an effect may be replaced. A write has checked before that its response fits.
 	if int64(len(m.buf)) > bytes && (res.Err != nil || reads(r.Op)) {
 		res = fail(op.WindowFull, "")
 		m.stamp(&res)
@@ -83,7 +89,7 @@ func (m *machine) decideAndEncode(r *op.Request, bytes int64) (op.Result, string
 	return res, string(m.buf)
 }
 
-// answerBound returns an upper bound for the encoded answer to an operation that is neither a read nor a transaction.
+// answerBound returns an upper bound for the encoded response to an operation that is neither a read nor a transaction.
 func answerBound(o op.Op) int64 {
 	const fields = 320 // a stat, the numbers of an error and so on
 	switch x := o.(type) {
@@ -106,7 +112,7 @@ func answerBound(o op.Op) int64 {
 	return fields
 }
 
-// acknowledge deletes the session's answers below the sequence number ack. s must be mutable, and needs a recount.
+// acknowledge deletes the session's responses below the sequence number ack. s must be mutable, and needs a recount.
 func (m *machine) acknowledge(s *session, ack uint64) {
 	ack = min(ack, s.next)
 	if ack <= s.low {
@@ -121,14 +127,15 @@ func (m *machine) acknowledge(s *session, ack uint64) {
 	s.results, s.low = s.results[n:], ack
 }
 
-// putResult stores the session's next answer. s must be mutable.
+// putResult stores the session's next response. s must be mutable.
 func (m *machine) putResult(s *session, encoded string) {
 	m.sum.Add(resultHash(s.id, s.low+uint64(len(s.results)), encoded))
+	// Older views share the array. That is safe, because the append writes only beyond their length.
 	s.results = append(s.results, encoded)
 	m.addAnswerBytes(s, answerBytes(encoded))
 }
 
-// dropResults deletes the answers of a session that has ended.
+// dropResults deletes the responses of a session that has ended.
 func (m *machine) dropResults(s *session) {
 	for i, encoded := range s.results {
 		m.sum.Sub(resultHash(s.id, s.low+uint64(i), encoded))
@@ -152,7 +159,7 @@ func appendNumber(b []byte, id op.SessionID, seq uint64) []byte {
 	return wire.Uint(wire.Uint(b, uint64(id)), seq)
 }
 
-// decoded decodes a stored answer.
+// decoded decodes a stored response.
 func decoded(encoded string) *op.Result {
 	res, err := op.DecodeResult(bytesOf(encoded))
 	if err != nil {
@@ -166,6 +173,7 @@ func (m *machine) keyed(r *op.Request) op.Result {
 	id := keyID{r.Key.Principal, r.Key.Key}
 	if a, ok := m.keys.Get(id); ok {
 		switch {
+		// deleteOldKeys may not have reached it yet, and the result must not depend on that.
 		case m.outdated(a.created):
 			m.deleteKey(keyAge{a.created, id})
 		case a.hash != r.Key.Hash:
@@ -179,6 +187,7 @@ func (m *machine) keyed(r *op.Request) op.Result {
 	}
 	client := m.shareOwner(r.Auth)
 	bytes, ok := m.freeForKey(id, client)
+	// Outdated keys still take space until they are deleted. State version 1 refuses without this attempt.
 	for n := 0; !ok && m.fair() && n < maxKeysDeleted && m.deleteOldestKey(); n++ {
 		bytes, ok = m.freeForKey(id, client)
 	}
@@ -196,7 +205,7 @@ func (m *machine) keyed(r *op.Request) op.Result {
 // maxKeysDeleted is the number of outdated keys that are deleted at once to store a new one.
 const maxKeysDeleted = 1000
 
-// freeForKey returns the allowed size of the answer to a new key, and whether the key can be stored at all.
+// freeForKey returns the allowed size of the response to a new key, and whether the key can be stored at all.
 func (m *machine) freeForKey(id keyID, client string) (bytes int64, ok bool) {
 	keys, _ := m.keyCounts.Get(keyOwner{id.principal, client})
 	bytes = m.freeAnswerBytes(client) - keyOverhead - int64(len(id.principal)+len(id.key))
@@ -210,7 +219,7 @@ type keyOwner struct{ principal, client string }
 // keyID identifies an idempotency key.
 type keyID struct{ principal, key string }
 
-// answer is the stored answer to a request with a key.
+// answer is the stored response to a request with a key.
 type answer struct {
 	hash    [16]byte // of the request
 	created uint64   // cluster clock when the request was decided
@@ -285,7 +294,7 @@ func appendKey(b []byte, id keyID, a *answer) []byte {
 	return appendClient(wire.String(wire.Uint(b, a.created), a.encoded), a.client)
 }
 
-// Answer returns the stored answer to a request with a sequence number or key. A member needs it for a waiting client
+// Answer returns the stored response to a request with a sequence number or key. A member needs it for a waiting client
 // if it hasn't applied the log entry of the request itself.
 func (s *state) Answer(r *op.Request) (*op.Result, bool) {
 	if r.Seq != 0 {

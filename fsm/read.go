@@ -67,6 +67,7 @@ func (s *state) node(path string, auth []op.Identity, perm op.Perm) (*node, *op.
 	}
 	n, ok := s.nodes.Get(path)
 	switch {
+	// The rules come before the existence, so that a refusal doesn't reveal whether the node exists.
 	case !s.access.Allows(path, auth, perm):
 		return nil, &op.Error{Code: op.Denied, Path: path}
 	case !ok:

@@ -102,6 +102,7 @@ func (m *machine) reap(x *op.Reap) op.Result {
 	var res op.Result
 	for _, path := range x.Paths {
 		n, ok := m.nodes.Get(path)
+		// The leader chose the paths from an earlier state. A write in between may have given the node a child or new data.
 		if !ok || !m.canReap(n) || m.keptForQuota(path) {
 			continue
 		}

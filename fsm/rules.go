@@ -75,6 +75,7 @@ func (m *machine) setRule(x *op.SetRule) *op.Error {
 	switch {
 	case x.ACL == nil || slices.ContainsFunc(list, m.access.namesNoAccount), slices.ContainsFunc(list, grantsNothing):
 		return &op.Error{Code: op.InvalidACL}
+	// The first rule closes the cluster. So it must be that of the root, with an administrator who can still sign in.
 	case x.Path != op.Root && !m.access.HasRules(), x.Path == op.Root && !slices.ContainsFunc(list, m.namesAdministrator):
 		return &op.Error{Code: op.PreconditionFailed}
 	case !exists && m.access.rules.Len() >= op.MaxRules:
@@ -102,6 +103,7 @@ func (m *machine) namesAdministrator(e op.ACL) bool {
 
 func (m *machine) removeRule(x *op.RemoveRule) *op.Error {
 	switch {
+	// The root's rule goes last: without it, the others would leave the cluster closed and without an administrator.
 	case x.Path == op.Root && m.access.rules.Len() > 1:
 		return &op.Error{Code: op.PreconditionFailed}
 	case !m.dropRule(x.Path):

@@ -27,7 +27,7 @@ type Session struct {
 	Lease     bool
 	Metadata  []byte
 	Opened    op.Time
-	Results   int    // number of answers that are stored until the client acknowledges them
+	Results   int    // number of responses that are stored until the client acknowledges them
 	Deadline  uint64 // cluster clock at which the session expires unless it is kept alive; 0 if not recorded
 
 	// Revision is what an op.Expiry must have as its Epoch. It grows with every attachment, and from state version 3 on whenever
@@ -35,7 +35,7 @@ type Session struct {
 	Revision uint64
 	// Former is a longer timeout that was replaced since the last keep-alive, or 0. The client may still rely on it.
 	Former time.Duration
-	// ZooKeeper says that the session belongs to a ZooKeeper client. Its answers aren't stored, the ACLs that it sets don't cover
+	// ZooKeeper says that the session belongs to a ZooKeeper client. Its responses aren't stored, the ACLs that it sets don't cover
 	// the nodes below, and its containers stay for a minute when they are empty.
 	ZooKeeper bool
 
@@ -68,7 +68,7 @@ type session struct {
 	*profile
 	attachment
 	counted     sum      // the hash of the attachment that is in the digest
-	results     []string // encoded answers to the sequence numbers from low to next-1
+	results     []string // encoded responses to the sequence numbers from low to next-1
 	answerBytes int64    // memory used by results
 	ephemerals  tree.Names
 	endBytes    int64 // size of the events that ending the session will cause
@@ -94,7 +94,7 @@ type attachment struct {
 	epoch   uint64
 	nonce   uint64
 	next    uint64
-	low     uint64 // the lowest sequence number whose answer is stored
+	low     uint64 // the lowest sequence number whose response is stored
 	timeout int64  // milliseconds
 }
 
@@ -182,6 +182,7 @@ func (m *machine) mutableSession(id op.SessionID) *session {
 
 func (m *machine) mutable(s *session) *session {
 	if s.stamp != m.version {
+		// A view, or the state that a transaction has saved, may point to s.
 		c := *s
 		c.stamp = m.version
 		s = &c
@@ -219,11 +220,13 @@ func (m *machine) open(c *caller, x *op.OpenSession) op.Result {
 		return fail(op.Unsupported, "")
 	case !m.access.Admits(c.auth) && !(x.ZooKeeper && m.level >= LoginLevel), exists && !m.mayTakeOver(old, x, c.auth):
 		return fail(op.Denied, "")
+	// A takeover adds no session, so it works for a client whose share is used up.
 	case !exists && own.sessions >= share:
 		return op.Result{Err: &op.Error{Code: op.QuotaExceeded, Limit: share, Have: own.sessions + 1}}
 	}
 	res := op.Result{}
 	if exists {
+		// Only after all checks, because an error must leave the old session alone.
 		m.end(old, TakenOver)
 		res.Count = 1
 	}
@@ -323,6 +326,7 @@ func (m *machine) attach(c *caller, x *op.Attach) op.Result {
 		return fail(op.Denied, "")
 	case x.Nonce == 0 || x.Nonce != s.nonce:
 		s = m.changeAttachment(x.Session, func(a *attachment) { a.epoch, a.nonce = a.epoch+1, x.Nonce })
+		// The client counts its timeout from this attachment. A new leader must not use the deadline from before.
 		m.setDeadline(s, 0)
 		m.reportSession(s, SessionChange{})
 	}
@@ -373,6 +377,7 @@ func (m *machine) expire(x *op.Expire) op.Result {
 	var res op.Result
 	for _, e := range x.Sessions {
 		s, ok := m.sessions.Get(e.Session)
+		// The expiry was decided before it entered the log. A client that has attached since was promised a full timeout.
 		if !ok || !s.is(e) {
 			continue
 		}
@@ -395,6 +400,7 @@ func (s *session) is(e op.Expiry) bool {
 
 // end ends a session and deletes its ephemeral nodes in the order of their paths, except those that outlive it.
 func (m *machine) end(id op.SessionID, why EndReason) {
+	// First, so that removeEphemeral leaves s.ephemerals alone while the loop below walks it.
 	s, _ := m.sessions.Delete(id)
 	m.byID, _ = m.byID.Delete(&m.epoch, id)
 	if s.identity != "" {

@@ -6,20 +6,20 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Fair shares, from state version 2 on: clients share sessions and the memory for stored answers. The total is twice
+// Fair shares, from state version 2 on: clients share sessions and the memory for stored responses. The total is twice
 // the limit, and a client may hold no more than what is then still free. A single client can therefore hold as much as
 // the limit, two clients two thirds of it each, and a new client always finds something left. In state version 1, the
 // limit is the total, and the first clients can use up everything.
 //
 // A client that has used up its share gets an error for new requests, and nothing that is stored is deleted. The
-// alternative for stored answers would be to delete the oldest ones of the client with the most. That client could then
+// alternative for stored responses would be to delete the oldest ones of the client with the most. That client could then
 // retry a request after a broken connection: the request would take effect a second time, and the client couldn't tell.
 // An error for a busy client is the lesser harm.
 
 // usage is how much a client holds.
 type usage struct {
 	sessions    int64 // including leases
-	answerBytes int64 // memory used by its stored answers
+	answerBytes int64 // memory used by its stored responses
 }
 
 // clientOf returns the client that a request counts for: the caller's account, otherwise its address. Of an IPv6
@@ -62,7 +62,7 @@ func (s *state) share(limit, total, own int64) int64 {
 	return limit - (total-own)/2 // rounded up, so that the last free one can be used
 }
 
-// freeAnswerBytes returns how much more memory the stored answers of a client may use.
+// freeAnswerBytes returns how much more memory the stored responses of a client may use.
 func (s *state) freeAnswerBytes(client string) int64 {
 	u, _ := s.clients.Get(client)
 	return s.share(s.limits.AllResults, s.answerBytes, u.answerBytes) - u.answerBytes
@@ -81,8 +81,8 @@ func (m *machine) addUsage(client string, sessions, kept int64) {
 	m.clients.Set(client, u)
 }
 
-// administers reports whether an operation can free space for others. It must not fail because its own answer can't be
-// stored. Repeating it does no harm, so it may be executed without storing the answer.
+// administers reports whether an operation can free space for others. It must not fail because its own response can't be
+// stored. Repeating it does no harm, so it may be executed without storing the response.
 func administers(o op.Op) bool {
 	switch o.(type) {
 	case *op.SetLimits, *op.CloseSession:

@@ -67,6 +67,7 @@ func (m *machine) renew(s *session, old int64) {
 	var t timing
 	if m.level >= timingLevel {
 		t.renewals = s.renewals + 1
+		// The client relies on the longer timeout until it has the response, which may be lost.
 		if former := max(old, s.former); former > s.timeout {
 			t.former = former
 		}

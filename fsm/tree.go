@@ -44,6 +44,7 @@ func (m *machine) deleteSubtree(all []treeNode) {
 			r.Quota = new(quota)
 		}
 	}
+	// Only the top has a parent that stays. It still has the size of the whole subtree, which unlinkChild subtracts.
 	m.unlinkChild(top.path, top.node)
 	m.grantNext(top.path, top.node)
 }
@@ -132,6 +133,7 @@ func (m *machine) mutableDir(path string) (*node, *dir) {
 	if d := n.dir(); d != nil && d.stamp == m.version {
 		return n, d
 	}
+	// A view may have this node and its dir. Both are copied once in each version, and then changed in place.
 	n = n.clone()
 	d := n.newDir(m.version)
 	m.nodes.Put(n)

@@ -24,11 +24,13 @@ func (m *machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
 		list, otherwise = x.Else, true
 	}
 	res := op.Result{Results: make([]op.Result, len(list)), Else: otherwise}
+	// The conditions only read, so only the branch can need undoing.
 	err := m.atomically(func() *op.Error {
 		if err := m.runOps(c, list, res.Results, allowed.reads); err != nil {
 			err.Index += int32(len(x.If))
 			return err
 		}
+		// Inside atomically: if the response can't be stored for a retry, the transaction must not take effect.
 		return m.fits(&res, allowed.answer)
 	})
 	if err != nil {
@@ -37,11 +39,12 @@ func (m *machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
 	return res
 }
 
-// fits returns an error if the encoded answer has more than that many bytes.
+// fits returns an error if the encoded response has more than that many bytes.
 func (m *machine) fits(res *op.Result, bytes int64) *op.Error {
 	if bytes == math.MaxInt64 {
 		return nil
 	}
+	// The zxids are part of the encoding.
 	m.stamp(res)
 	m.buf = res.Append(m.buf[:0])
 	if int64(len(m.buf)) > bytes {
@@ -59,6 +62,7 @@ func (m *machine) checkTxn(x *op.Txn) *op.Error {
 			return &op.Error{Code: op.BadRequest, Index: int32(i)}
 		}
 	}
+	// Both branches, so that whether a transaction is valid doesn't depend on the state.
 	for _, list := range [][]op.Op{x.Then, x.Else} {
 		for i, o := range list {
 			if o == nil || !o.Verb().InTxn() {

@@ -5,7 +5,7 @@ import "github.com/coord-kv/coord/op"
 // Zxid returns the zxid of the latest decision.
 func (s *state) Zxid() op.Zxid { return s.zxid }
 
-// Floor returns the zxid below which positions belong to another history. It is 0 if the cluster was never restored
+// Floor returns the first zxid of this history; lower ones belong to another. It is 0 if the cluster was never restored
 // from a backup.
 func (s *state) Floor() op.Zxid { return s.floor }
 
@@ -32,7 +32,7 @@ type Counts struct {
 	Sessions  int64 // without leases
 	Leases    int64
 	Keys      int64
-	KeptBytes int64 // memory used by stored answers
+	KeptBytes int64 // memory used by stored responses
 	ACLs      int64 // without the open ACL
 	Quotas    int64
 }
@@ -53,7 +53,7 @@ func (s *state) Counts() Counts {
 // recordBytes is the approximate memory that a node or session uses, without its path and data.
 const recordBytes = 256
 
-// Size returns the approximate memory that the state uses, including stored answers. It takes constant time.
+// Size returns the approximate memory that the state uses, including stored responses. It takes constant time.
 func (s *state) Size() int64 {
 	return s.dataBytes + s.answerBytes + s.textBytes + recordBytes*int64(s.nodes.Len()+s.sessions.Len())
 }

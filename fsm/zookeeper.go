@@ -39,8 +39,8 @@ func (s *state) knowsACL(list []op.ACL) bool {
 	})
 }
 
-// withoutAnswer applies a request with the next sequence number of a ZooKeeper session. s must be mutable. The answer isn't stored:
-// these clients never repeat a request, and their protocol has no error for an answer that doesn't fit.
+// withoutAnswer applies a request with the next sequence number of a ZooKeeper session. s must be mutable. The response isn't stored:
+// these clients never repeat a request, and their protocol has no error for a response that doesn't fit.
 func (m *machine) withoutAnswer(s *session, r *op.Request) op.Result {
 	s.next++
 	s.low = s.next
