@@ -52,7 +52,7 @@ func (c *conn) login(who *access.Caller, text string) error {
 }
 
 // become makes who the caller, unless there is an error. Clients give up for good after AuthFailed, so other errors, such as a
-// missing leader, close the connection without a reply.
+// missing leader, close the connection without a response.
 func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 	if err == nil {
 		who.Auth, err = checkIdentities(who.Auth)
@@ -136,7 +136,7 @@ func checkIdentities(all []op.Identity) (distinct []op.Identity, _ error) {
 	return distinct, nil
 }
 
-// answerAuth appends the reply to auth or SASL. It has no zxid, so it needn't wait for notifications.
+// answerAuth appends the response to auth or SASL. It has no zxid, so it needn't wait for notifications.
 func (c *conn) answerAuth(q request, body []byte) {
 	c.endFrame(append(c.beginReply(q.xid, 0, jute.OK), body...))
 	c.done(q, q.opcode.String(), nil)
@@ -151,7 +151,7 @@ func authenticated(auth []op.Identity) bool {
 	return slices.ContainsFunc(auth, op.Identity.Issued) || hasScheme(auth, saslScheme)
 }
 
-// appendIdentities appends the reply to whoAmI.
+// appendIdentities appends the response to whoAmI.
 func appendIdentities(b []byte, auth []op.Identity) []byte {
 	b = jute.AppendInt(b, len(auth))
 	for _, id := range auth {

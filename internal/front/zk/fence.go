@@ -58,6 +58,7 @@ func (f *fence) within(v *fsm.View) bool {
 		return false
 	}
 	s, alive := v.Session(f.conn.id)
+	// The session's next sequence number shows whether the write is in the view. Without the session, that can't be told.
 	return !alive || s.NextSeq > f.seq
 }
 

@@ -36,7 +36,7 @@ const (
 
 // refusal is why a handshake gets no session.
 type refusal struct {
-	// code is for the metrics. Only op.SessionExpired gets a reply. The client then gives up its session, and applications drop
+	// code is for the metrics. Only op.SessionExpired gets a response. The client then gives up its session, and applications drop
 	// their locks or exit. After any other failure, it tries another member.
 	code op.Code
 	ending
@@ -130,7 +130,7 @@ func (c *conn) readHello() (h hello, _ *ending) {
 	}
 	c.raw.SetReadDeadline(time.Time{})
 	r := jute.NewReader(frame)
-	r.Int() // the version of the protocol; the reply's 0 declines extensions
+	r.Int() // the version of the protocol; the response's 0 declines extensions
 	h = hello{lastZxid: op.Zxid(max(r.Long(), 0)), timeout: time.Duration(r.Int()) * time.Millisecond, id: op.SessionID(r.Long()), password: r.Buffer()}
 	h.timeout, h.readOnly = min(h.timeout, c.s.SessionMax), r.Len() > 0
 	if r.Err() != nil {

@@ -45,7 +45,7 @@ const (
 
 	minInput = 256
 	maxInput = 16 << 10
-	// largeFrame is the size above which a frame has memory of its own, which counts in the pool Bodies until its reply.
+	// largeFrame is the size above which a frame has memory of its own, which counts in the pool Bodies until its response.
 	largeFrame = 4 << 10
 
 	// The reader adds to the inbox until that has maxInbox bytes. Beyond smallInbox, small frames count in Bodies too.
@@ -74,6 +74,7 @@ func (c *conn) receive() {
 	if in.buf == nil || in.filled && len(in.buf) < maxInput {
 		in.buf = make([]byte, max(minInput, 4*len(in.buf)))
 	}
+	// The start of an incomplete frame moves to the front.
 	had := copy(in.buf, in.unread)
 	got, err := c.stream.Read(in.buf[had:])
 	in.unread, in.filled = in.buf[:had+got], had+got == len(in.buf)
@@ -82,6 +83,7 @@ func (c *conn) receive() {
 	if in.idle && len(in.buf) > minInput {
 		in.buf, in.unread = nil, nil
 	}
+	// Only after the frames: a client may send its last requests and hang up, and they are still executed.
 	if err != nil {
 		c.leave(hungUp, "error", err)
 	}
@@ -101,6 +103,7 @@ func (c *conn) receiveSmall() (more bool) {
 			break
 		}
 		last, rest = opcodeOf(rest), rest[lengthBytes+n:]
+		// Noted here, because the connection may be closed before the owner gets to this frame.
 		in.askedToEnd = in.askedToEnd || last == jute.OpCloseSession
 	}
 	frames := in.unread[:len(in.unread)-len(rest)]
@@ -117,6 +120,7 @@ func (c *conn) receiveSmall() (more bool) {
 	if in.bytes > 0 || in.idle {
 		in.spare = nil // it may be much larger than the frames, and would stay
 	}
+	// A copy, because the next read overwrites buf while the frames wait.
 	frames, in.spare = append(in.spare, frames...), nil
 	c.putLocked(frames, counted)
 	return more

@@ -6,7 +6,7 @@ import (
 )
 
 // Rules grant nothing above their path, but ZooKeeper's libraries check or create each ancestor of a node, one by one. So to a
-// client, the ancestors of its rules seem to exist, and they are created with the rule's own node. These answers follow from the
+// client, the ancestors of its rules seem to exist, and they are created with the rule's own node. These responses follow from the
 // rules alone, and reveal nothing about the tree.
 
 // keeperDir is where ClickHouse looks for the features of its own server, outside its chroot. It accepts no error but NoNode.
@@ -24,7 +24,7 @@ func asLibrariesExpect(a *fsm.Access, auth []op.Identity, path string, exists bo
 	return denied
 }
 
-// createOnTheWay lets the node of a rule create its missing ancestors. For such an ancestor itself, it returns the answer.
+// createOnTheWay lets the node of a rule create its missing ancestors. For such an ancestor itself, it returns the response.
 func createOnTheWay(a *fsm.Access, auth []op.Identity, x *op.Create) *op.Error {
 	if !a.HasRules() || x.Sequence || x.Path == op.Root || op.CheckPath(x.Path) != nil {
 		return nil

@@ -18,7 +18,7 @@ type write struct {
 	verb    op.Verb
 	parts   []jute.Opcode // of a multi
 	req     op.Request
-	failure *op.Error // if not nil, this is the answer, and req is empty
+	failure *op.Error // if not nil, this is the response, and req is empty
 	body    claim
 	fence   *fence // nil unless a read waits just before the write
 	audit   *access.Write
@@ -51,7 +51,7 @@ func (s *Server) reuse(w *write) {
 	s.spareWrites.Put(w)
 }
 
-// fail gives a write an answer without the state machine. An empty transaction keeps its place, and takes a zxid as in ZooKeeper.
+// fail gives a write a response without the state machine. An empty transaction keeps its place, and takes a zxid as in ZooKeeper.
 func (w *write) fail(err *op.Error) { w.failure, w.req.Op = err, new(op.Txn) }
 
 // enqueueWrite submits a write, which takes over body.
@@ -61,6 +61,7 @@ func (c *conn) enqueueWrite(w *write, body *claim) {
 	w.req.Session, w.req.Epoch, w.req.Seq = c.id, c.epoch, q.nextSeq
 	q.nextSeq++
 	w.audit = c.s.Guard.Begin(c.who, &w.req)
+	// Before submit: the member may apply the write at any time after that.
 	w.fence = c.fenceOff(w.req.Seq)
 	c.submit(w)
 	w.body, *body = *body, claim{}
@@ -105,6 +106,7 @@ func (c *conn) answerWrite(w *write) bool {
 	case res.Err != nil && (res.Err.Outcome != op.Decided || res.Err.Code == op.SessionExpired):
 		c.finish(reasonOfWrite(res.Err), "error", res.Err.Error()) // clients know this as ConnectionLoss
 		return false
+	// The notifications up to the write, including its own, precede its response.
 	case !c.catchUp(res.Zxid) || !c.notify(res.Zxid) || !c.hasRoom(0):
 		return false
 	}
@@ -171,6 +173,7 @@ func (c *conn) retry() {
 		case op.Superseded: // as in ZooKeeper: kazoo and Curator end a session through its old connection
 			w.req.Epoch, w.req.Seq = 0, 0
 		default:
+			// The later writes wait for this sequence number, so an empty transaction uses it up. The client gets the error.
 			w.fail(err)
 		}
 		c.submit(w)
@@ -194,6 +197,7 @@ func (c *conn) abandonWrite(w *write) {
 	if w.res.Load() == nil && w.abandon() {
 		err = &op.Error{Code: op.Timeout}
 	}
+	// The real result may arrive at any moment, and is the better one for the audit log.
 	w.res.CompareAndSwap(nil, &op.Result{Err: err})
 	c.endWrite(w)
 	c.done(w.request, w.verb.String(), w.res.Load().Err)

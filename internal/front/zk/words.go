@@ -34,11 +34,11 @@ const (
 	onRequest             // it shows paths without a check, or changes something
 )
 
-// word is a four-letter word. Monitors parse the answers, so they have ZooKeeper's exact form.
+// word is a four-letter word. Monitors parse the responses, so they have ZooKeeper's exact form.
 type word struct {
 	exposure
 	answer func(*report, io.Writer)
-	outage string // the answer while the member doesn't serve; "" if that makes no difference
+	outage string // the response while the member doesn't serve; "" if that makes no difference
 }
 
 const notServingText = "This ZooKeeper instance is not currently serving requests\n"
@@ -93,7 +93,7 @@ func (c *conn) answerWord(name string) (known bool) {
 		w.answer(r, out)
 	}
 	out.Flush()
-	// Closing a socket with unread input, such as the end of the line, would reset the connection and lose the answer.
+	// Closing a socket with unread input, such as the end of the line, would reset the connection and lose the response.
 	if half, ok := c.stream.(interface{ CloseWrite() error }); ok {
 		half.CloseWrite()
 	} else if tcp, ok := c.raw.Conn.(*net.TCPConn); ok {

@@ -150,7 +150,7 @@ func decodeMulti(r *jute.Reader) (txn *op.Txn, parts []jute.Opcode) {
 	return txn, parts
 }
 
-// reply appends the reply to a write that is decided.
+// reply appends the response to a write that is decided.
 func (c *conn) reply(w *write, res *op.Result) {
 	err := res.Err
 	if w.failure != nil {
