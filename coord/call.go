@@ -112,8 +112,8 @@ func Eventual() interface {
 	return readWatchOption(func(o *op.ReadOptions) { o.Level = op.Eventual })
 }
 
-// AtLeast makes a read return no older state than that at position z, at any consistency level. For example, another
-// process can send its position along with a message.
+// AtLeast makes a read return no older state than that at zxid z, at any consistency level. For example, another
+// process can send its zxid along with a message.
 func AtLeast(z Zxid) interface {
 	ReadOption
 	WatchOption
@@ -121,7 +121,7 @@ func AtLeast(z Zxid) interface {
 	return readWatchOption(func(o *op.ReadOptions) { o.MinZxid = z })
 }
 
-// Info stores the consistency level, the position and the maximum staleness of a read in info. For a listing, they are
+// Info stores the consistency level, the zxid and the maximum staleness of a read in info. For a listing, they are
 // those of the last page that was read.
 func Info(info *ReadInfo) ReadOption { return readOption(func(r *reading) { r.info = info }) }
 
@@ -151,8 +151,8 @@ func Fenced(t Token) AnyWriteOption {
 }
 
 // IdempotencyKey identifies a request, so that it takes effect at most once, even if it is sent several times or by
-// several processes. A retry with the same key gets the first answer. Use a new key, such as a UUID, for each request.
-// The cluster keeps answers for an hour by default.
+// several processes. A retry with the same key gets the first response. Use a new key, such as a UUID, for each request.
+// The cluster keeps responses for an hour by default.
 //
 // The writes of a Session don't need a key. A write with a key isn't ordered with the other writes of its Session.
 func IdempotencyKey(key string) AnyWriteOption {
@@ -227,7 +227,7 @@ func WithChildren() WatchOption {
 	return watchOption(func(w *watching) { w.want.Scope = watch.Children })
 }
 
-// Since starts a watch after position z. The position can come from any member. If the event history no longer reaches
+// Since starts a watch after zxid z. The zxid can come from any member. If the event history no longer reaches
 // back to z, the watch ends with ErrHistoryGone.
 func Since(z Zxid) WatchOption {
 	return watchOption(func(w *watching) { w.want.Start, w.want.Since = frame.FromSince, z })
@@ -239,8 +239,8 @@ func WithInitial() WatchOption {
 	return watchOption(func(w *watching) { w.want.Start = frame.FromInitial })
 }
 
-// WithBookmarks makes a watch also yield its position from time to time while no changes match. A watch that is resumed
-// with Since such a position doesn't fail with ErrHistoryGone just because it was quiet for long.
+// WithBookmarks makes a watch also yield its zxid from time to time while no changes match. A watch that is resumed
+// with Since such a zxid doesn't fail with ErrHistoryGone just because it was quiet for long.
 func WithBookmarks() WatchOption { return watchOption(func(w *watching) { w.bookmarks = true }) }
 
 // Name gives a session a name for people who inspect sessions.

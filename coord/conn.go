@@ -15,7 +15,7 @@ import (
 func (s *Session) Conn() recipe.Conn { return conn{s.tree} }
 
 // Conn returns the interface through which recipe packages use the client if they need no session. It executes operations of
-// package op directly. If the answer to a write is lost, the write isn't retried. Programs should use the methods of Client
+// package op directly. If the response to a write is lost, the write isn't retried. Programs should use the methods of Client
 // instead.
 func (c *Client) Conn() recipe.Conn { return conn{c.tree} }
 

@@ -50,6 +50,7 @@ func (l *sessionDeadline) confirmed(id uint64, ttl time.Duration) {
 		if p.id == id {
 			l.ttl = ttl
 			l.prove(p.at)
+			// The older keep-alives go too: their confirmations would prove less.
 			l.pings = append(l.pings[:0], l.pings[i+1:]...)
 			return
 		}
@@ -57,6 +58,7 @@ func (l *sessionDeadline) confirmed(id uint64, ttl time.Duration) {
 }
 
 func (l *sessionDeadline) prove(at time.Time) {
+	// The deadline never moves back. What the cluster has promised holds even after the timeout is shortened.
 	if until := at.Add(l.ttl - l.ttl/driftShare); until.After(l.until) {
 		l.until = until
 	}
@@ -73,7 +75,7 @@ func (l *sessionDeadline) slept(d time.Duration) {
 // interval returns the time between two keep-alives.
 func (l *sessionDeadline) interval() time.Duration { return l.ttl / pingsPerTTL }
 
-// doubtful reports whether a confirmation is overdue at now: about three keep-alives have no answer.
+// doubtful reports whether a confirmation is overdue at now: about three keep-alives have no response.
 func (l *sessionDeadline) doubtful(now time.Time) bool {
 	return l.until.Sub(now) < l.ttl-3*l.interval()
 }

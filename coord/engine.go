@@ -44,11 +44,11 @@ type engine struct {
 	pinged   time.Time     // when the session's last keep-alive was sent
 	held     time.Time     // no requests are sent before this time, because one was refused
 	leaving  time.Time     // deadline for leaving a member that has sent Goaway; otherwise zero
-	failures int           // number of failures since the last answer
+	failures int           // number of failures since the last response
 	lastErr  error         // the last connection error
 	failed   string        // address of the last connection; the next attempt to connect tries it last
 	cluster  uint64        // ID of the cluster at the last connection; 0 before the first one
-	seen     op.Zxid       // the newest position in an answer or event of this cluster
+	seen     op.Zxid       // the newest zxid in a response or event of this cluster
 
 	phase     Phase     // last one sent to states
 	behind    error     // why no member serves the calls and watches; nil if one does
@@ -59,7 +59,7 @@ type engine struct {
 
 	// Only for a session.
 	session op.SessionID
-	nonce   uint64    // of the current attachment; kept until the answer arrives, so that all attempts mean the same attachment
+	nonce   uint64    // of the current attachment; kept until the response arrives, so that all attempts mean the same attachment
 	nonced  time.Time // when nonce was first sent
 	lease   sessionDeadline
 	slept   time.Duration // value of cfg.asleep that the times here already include
@@ -132,9 +132,11 @@ func (e *engine) connect() transport {
 	}
 	var errs []error
 	all := e.cfg.finder.round(e.life, failed)
+	// The member that scout has found comes first.
 	slices.SortStableFunc(all, func(a, b target) int { return last(b, better) - last(a, better) })
 	took := make([]time.Duration, len(all))
 	limit := dialTime
+	// A session must get through several addresses within its timeout.
 	if e.isSession() {
 		limit = min(dialTime, max(e.lease.ttl/6, 500*time.Millisecond))
 	}
@@ -149,6 +151,7 @@ func (e *engine) connect() transport {
 	for a := range race(e.life, len(all), hedgeDelay, dial, transport.close) {
 		t, err := all[a.i], a.err
 		if err == nil {
+			// Dials overlap, but greetings don't: each Hello may open or attach the session.
 			if err = e.greet(a.got, t); err == nil {
 				e.beginVigil(all, took[a.i])
 				return a.got
@@ -254,7 +257,7 @@ func (e *engine) sessionName() string {
 	return e.session.String()
 }
 
-// greet sends Hello and handles the answer.
+// greet sends Hello and handles the response.
 func (e *engine) greet(l transport, t target) error {
 	limit := helloTime
 	if e.isSession() {
@@ -263,6 +266,7 @@ func (e *engine) greet(l transport, t target) error {
 	timer := time.AfterFunc(limit, l.close)
 	defer timer.Stop()
 	defer context.AfterFunc(e.life, l.close)()
+	// Before the write, because the session's deadline must count from no later than the member's does.
 	sent := time.Now()
 	if err := l.write(frame.Append(nil, e.greeting()), limit); err != nil {
 		return err
@@ -271,6 +275,7 @@ func (e *engine) greet(l transport, t target) error {
 	if err != nil {
 		return err
 	}
+	// The timer has closed the connection, although the Welcome has arrived.
 	if !timer.Stop() {
 		return errors.New("it didn't answer in time")
 	}
@@ -295,7 +300,7 @@ func (e *engine) greeting() *frame.Hello {
 	return h
 }
 
-// proveOwn is called after a denial. An earlier attempt whose answer was lost may have replaced the previous session of the
+// proveOwn is called after a denial. An earlier attempt whose response was lost may have replaced the previous session of the
 // identity already, so further attempts prove the new secret. It reports whether they differ from the denied one.
 func (e *engine) proveOwn() bool {
 	e.mu.Lock()
@@ -312,10 +317,11 @@ const clientName = "coord-go"
 func newNonce() uint64 {
 	var b [8]byte
 	rand.Read(b[:])
+	// Never 0, which means that there is none.
 	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
-// welcome waits for the answer to Hello.
+// welcome waits for the response to Hello.
 func (e *engine) welcome(l transport) (*frame.Welcome, error) {
 	message, err := l.read()
 	if err != nil {
@@ -345,15 +351,17 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 	if e.ended != nil {
 		return
 	}
+	// The machine may have slept since Hello was sent.
 	sent = sent.Add(-e.wakeUp())
 	e.link, e.leaving, e.held = l, time.Time{}, time.Time{}
 	e.cfg.counters.connections.Add(1)
 	e.failed = t.addr // tried last after this connection breaks
 	proven := sent
 	if e.nonce != 0 {
-		proven = e.nonced // an earlier attempt may have attached the session, long before this answer
+		proven = e.nonced // an earlier attempt may have attached the session, long before this response
 	}
 	e.nonce, e.pinged = 0, proven // if proven is long ago, a keep-alive is due at once
+	// Before seen and the pipeline take anything from w, because it resets both.
 	e.knowCluster(w)
 	e.seen = max(e.seen, w.Zxid)
 	e.p.attached(w)
@@ -374,7 +382,7 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 }
 
 // knowCluster checks whether the endpoints now belong to another cluster than before. If so, it ends all requests and watches:
-// positions of the old cluster mean nothing in the new one, and waiting for one could last forever.
+// zxids of the old cluster mean nothing in the new one, and waiting for one could last forever.
 func (e *engine) knowCluster(w *frame.Welcome) {
 	before := e.cluster
 	e.cluster = w.Cluster
@@ -397,6 +405,7 @@ func (e *engine) serve(l transport) {
 	err := e.read(l)
 	l.close()
 	quit()
+	// Before detach: the writer must not take requests for this connection after they were put back.
 	helpers.Wait()
 	e.detach(err)
 }
@@ -409,6 +418,7 @@ func (e *engine) detach(err error) {
 		return
 	}
 	e.failures++
+	// If this side has closed the connection, the read error says only that, so the reason replaces it.
 	switch _, told := errors.AsType[*op.Error](err); {
 	case told:
 	case !e.leaving.IsZero():
@@ -434,6 +444,7 @@ func (e *engine) tellPhase() {
 		return
 	}
 	e.phase = state.Phase
+	// This drops a state that nobody has received. Senders hold e.mu, so the send below never blocks.
 	select {
 	case <-e.states:
 	default:
@@ -495,6 +506,7 @@ func (e *engine) expire() {
 	if e.ended != nil {
 		return
 	}
+	// Confirmations move the deadline without touching the timer.
 	if left := time.Until(e.lease.until); left > 0 {
 		e.expiry.Reset(left)
 		return
@@ -503,6 +515,7 @@ func (e *engine) expire() {
 	if e.lastErr != nil {
 		why += fmt.Sprintf(" (%v)", e.lastErr)
 	}
+	// Unknown, because the cluster may still have the session. Close then tries to end it; see gaveUp.
 	e.failLocked(&Error{Code: op.SessionExpired, Outcome: Unknown, Detail: why})
 }
 

@@ -34,7 +34,7 @@ func (e *engine) take(message []byte) error {
 	for e.ended == nil {
 		f, err := d.Next()
 		if err == io.EOF {
-			e.signal() // answers make space for more requests
+			e.signal() // responses make space for more requests
 			return nil
 		}
 		if err == nil {
@@ -82,7 +82,7 @@ func (e *engine) handle(f frame.Frame) error {
 	return nil
 }
 
-// forgetPosition resets e.seen if err says that the cluster was restored from a backup: the old position is no longer valid.
+// forgetPosition resets e.seen if err says that the cluster was restored from a backup: the old zxid is no longer valid.
 func (e *engine) forgetPosition(err *op.Error) {
 	if err != nil && err.Code == op.ClusterChanged {
 		e.seen = 0
@@ -96,7 +96,7 @@ func (e *engine) follow(v verdict, r *op.Result) error {
 		if e.leaving.IsZero() {
 			return e.whyLeaving
 		}
-		return nil // after Goaway, further answers may say that writes had no effect
+		return nil // after Goaway, further responses may say that writes had no effect
 	case pause:
 		e.failures++
 		e.held = time.Now().Add(backoff(e.failures, backoffCap, e.cfg.float))
@@ -156,6 +156,7 @@ func (e *engine) watchFrame(f frame.Frame) error {
 	case *frame.Events:
 		e.seen = max(e.seen, f.Pos)
 		if s := e.p.subs[f.Watch]; s != nil && s.events(f) {
+			// The buffer is full. The watch continues at s.pos when its reader has caught up.
 			e.dropWatch(s)
 			e.p.paused[s] = true
 		}
@@ -171,7 +172,7 @@ func (e *engine) watchFrame(f frame.Frame) error {
 	return nil
 }
 
-// awaited handles the answer to an await, and ends the await. After a temporary error, the await is sent again instead.
+// awaited handles the response to an await, and ends the await. After a temporary error, the await is sent again instead.
 func (e *engine) awaited(s *subscription, f *frame.Reply) error {
 	if err := f.Result.Err; err != nil && transient(err.Code) {
 		e.endWatch(s, s.pos, err)
@@ -195,7 +196,7 @@ func (e *engine) dropWatch(s *subscription) {
 	e.signal()
 }
 
-// endWatch handles a watch that the server has ended. If err is temporary, the watch continues at its last position after a
+// endWatch handles a watch that the server has ended. If err is temporary, the watch continues at its last zxid after a
 // pause. Otherwise it fails.
 func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
 	delete(e.p.subs, s.id)
@@ -206,6 +207,7 @@ func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
 		return
 	}
 	e.fallBehind(err)
+	// The member's zxid may be ahead of the last event, which spares the next watch that part of the history.
 	if s.placed {
 		s.pos = max(s.pos, pos)
 	}

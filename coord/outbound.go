@@ -14,12 +14,14 @@ func (e *engine) write(ctx context.Context, l transport, scout func()) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
+		// One large write must not keep its buffer for the life of the connection.
 		if cap(buf) > 16*batchBytes {
 			buf = nil
 		}
 		message, probe, wait := e.outgoing(buf[:0], scout)
 		buf = message
 		if wait < 0 || probe && l.ping(limit) != nil || len(message) > 0 && l.write(message, limit) != nil {
+			// This makes read fail, after which serve cleans up.
 			l.close()
 			return
 		}
@@ -56,6 +58,7 @@ func (e *engine) outgoing(b []byte, scout func()) (message []byte, probe bool, w
 	until := func(t time.Time) { wait = min(wait, max(t.Sub(now), 0)) }
 	if e.open != nil {
 		e.wakeUp()
+		// Before the checks below: keep-alives go on while requests are held back, or the engine is leaving.
 		b = e.pingSession(b, now)
 		until(e.pinged.Add(e.lease.interval()))
 		e.tellPhase()
@@ -75,6 +78,7 @@ func (e *engine) outgoing(b []byte, scout func()) (message []byte, probe bool, w
 			until(next)
 		}
 	}
+	// After Goaway, no request is sent. The engine waits for open ones, because closing could make their outcome unknown.
 	if !e.leaving.IsZero() {
 		if e.p.idle() || !now.Before(e.leaving) {
 			return nil, false, -1

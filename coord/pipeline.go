@@ -9,10 +9,10 @@ import (
 )
 
 // pipeline has the unanswered requests and the watches of an engine, across connections. It decides what to send and when,
-// and what an answer or a lost connection means. It has no goroutine, lock, clock or connection: the engine has those.
+// and what a response or a lost connection means. It has no goroutine, lock, clock or connection: the engine has those.
 //
 // The writes of a session are ordered. Each has a sequence number. The state machine accepts them only in this order, and
-// stores each answer until the client acknowledges it. The pipeline can therefore send all unanswered writes again on the next
+// stores each response until the client acknowledges it. The pipeline can therefore send all unanswered writes again on the next
 // connection, and each takes effect at most once. Other requests are sent again only if that is harmless: reads, writes with
 // an idempotency key, and requests that weren't sent yet. If the connection breaks after a write with neither number nor key
 // was sent, its outcome is unknown.
@@ -83,7 +83,7 @@ func (p *pipeline) busy() bool {
 	return len(p.ordered)+len(p.free)+len(p.calls)+len(p.subs)+len(p.waiting) > 0
 }
 
-// idle reports whether no answer is expected on this connection.
+// idle reports whether no response is expected on this connection.
 func (p *pipeline) idle() bool { return len(p.calls) == 0 }
 
 // writing returns the size of the unanswered writes on this connection.
@@ -150,6 +150,7 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 	for p.sent < len(p.ordered) && !p.refused && p.sent < window && len(p.calls) < p.room && len(b) < bytes {
 		b = p.sendOrdered(b, p.ordered[p.sent])
 	}
+	// Last, because the end of the session would fail the requests that are still open.
 	if p.bye != nil && p.bye.id == 0 && len(p.ordered)+len(p.free)+len(p.calls) == 0 {
 		p.bye.id = p.id()
 		p.calls[p.bye.id] = p.bye
@@ -165,6 +166,7 @@ func (p *pipeline) sendOrdered(b []byte, c *call) []byte {
 	}
 	before := len(b)
 	b = p.send(b, c)
+	// It was too large, and has its error. next stays, so that the numbers have no gap.
 	if len(b) == before {
 		p.ordered = slices.Delete(p.ordered, p.sent, p.sent+1)
 		return b
@@ -194,7 +196,7 @@ func (p *pipeline) send(b []byte, c *call) []byte {
 	return b
 }
 
-// ack returns the lowest sequence number without an answer.
+// ack returns the lowest sequence number without a response.
 func (p *pipeline) ack(seq uint64) uint64 {
 	if seq == 0 || p.sent == 0 {
 		return seq
@@ -208,7 +210,7 @@ func (c *call) finish(a answer) {
 	}
 }
 
-// verdict is what the engine must do after an answer.
+// verdict is what the engine must do after a response.
 type verdict uint8
 
 const (
@@ -217,7 +219,7 @@ const (
 	move          // continue on another connection: this member can't serve now, or an outcome must be determined
 )
 
-// reply handles an answer.
+// reply handles a response.
 func (p *pipeline) reply(f *frame.Reply) verdict {
 	c := p.calls[f.ID]
 	if c == nil || f.Result == nil {
@@ -271,6 +273,7 @@ func (p *pipeline) replyOrdered(c *call, f *frame.Reply) verdict {
 		a.result.Err.Outcome = Unknown
 	}
 	c.finish(a)
+	// This may have been the last response for which an earlier refusal waits.
 	if p.refused {
 		return p.settle()
 	}
@@ -293,6 +296,7 @@ func (p *pipeline) settle() verdict {
 		return fine
 	}
 	first := under[0].refusal
+	// None of these has used up its number, so the state machine still expects the first one.
 	p.next = under[0].seq
 	p.rejectFrom(0)
 	if transient(first.Code) {
@@ -344,11 +348,13 @@ func (p *pipeline) attached(w *frame.Welcome) {
 		return
 	}
 	p.next, p.floor = w.NextSeq, w.NextSeq
-	decided := 0 // number of requests that are sent again only to get their answers
+	decided := 0 // number of requests that are sent again only to get their responses
 	for decided < len(p.ordered) && p.ordered[decided].seq != 0 && p.ordered[decided].seq < w.NextSeq {
 		p.ordered[decided].refusal = nil
 		decided++
 	}
+	// The new attachment makes the state machine refuse whatever is still on its way from the old one. So the others have had
+	// no effect, and never will.
 	p.rejectFrom(decided)
 }
 
@@ -359,6 +365,7 @@ func (p *pipeline) detached(why error) {
 		c.id = 0
 		switch {
 		case c.ordered, c == p.bye:
+			// They stay in ordered and bye. attached finds out which writes were decided.
 		case c.read != nil || c.key != "":
 			p.free = append(p.free, c)
 		default:
@@ -367,6 +374,7 @@ func (p *pipeline) detached(why error) {
 	}
 	clear(p.calls)
 	p.sent, p.refused = 0, false
+	// Their numbers are safe to reuse, because the next Welcome says where to continue.
 	p.ordered = slices.DeleteFunc(p.ordered, func(c *call) bool { return c.orphan })
 	for _, id := range sortedIDs(p.subs) {
 		s := p.subs[id]
@@ -409,6 +417,7 @@ func (p *pipeline) end(why error) {
 	}
 	last := p.lastID
 	*p = *newPipeline(p.session)
+	// A connection may be in use, and IDs must not repeat on it.
 	p.lastID = last
 }
 

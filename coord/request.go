@@ -55,13 +55,13 @@ func (r *Request) url(e endpoint.Endpoint) string {
 	return e.URL() + r.Path + "?" + r.Query.Encode()
 }
 
-// Answer is the answer to a request of the HTTP API, as the member sent it.
+// Answer is the response to a request of the HTTP API, as the member sent it.
 type Answer struct {
 	Header http.Header
 	Body   []byte
 }
 
-// Zxid returns the position of the state that the answer reflects, or 0 if the answer has no position.
+// Zxid returns the zxid of the state that the response reflects, or 0 if the response has no zxid.
 func (a *Answer) Zxid() (z Zxid) {
 	z.UnmarshalText([]byte(a.Header.Get("Coord-Zxid")))
 	return z
@@ -97,7 +97,7 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 	return a, err
 }
 
-// begin sends a request, and waits for the header of the answer.
+// begin sends a request, and waits for the header of the response.
 func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*http.Response, error) {
 	body := bytes.Clone(r.Body) // net/http may still read it after the call has returned
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.url(e), bytes.NewReader(body))
@@ -149,7 +149,7 @@ func roundTrip(client *http.Client, req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// answerError returns the error that the answer of an endpoint contains.
+// answerError returns the error that the response of an endpoint contains.
 func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []byte) *Error {
 	if expectsTLS(resp, body) {
 		return &Error{Code: op.Unsupported, Detail: at.Authority() + " expects https, not http", Cause: endpoint.NeedsTLS}
@@ -193,7 +193,7 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 	return e
 }
 
-// foreignError returns an error for an answer that isn't from a member. It may be from a proxy.
+// foreignError returns an error for a response that isn't from a member. It may be from a proxy.
 func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error {
 	e := op.Errorf(op.Unsupported, "%s answered %q, which is no answer of coord's%s", at, resp.Status, c.proxy(at))
 	switch status := resp.StatusCode; {
@@ -204,7 +204,7 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 	case status == http.StatusNotFound:
 		e.Code = op.NoMember
 	case status >= 502 && status <= 504:
-		e.Code, e.Outcome = op.NoQuorum, Unknown // a proxy may have lost the member's answer
+		e.Code, e.Outcome = op.NoQuorum, Unknown // a proxy may have lost the member's response
 	case status >= 500:
 		e.Code, e.Outcome = op.Internal, Unknown
 	}

@@ -28,7 +28,7 @@ func newSession(ctx context.Context, c *Client, opts []SessionOption) *Session {
 		o.applySession(open)
 	}
 	if open.Identity != "" && len(open.ProofSecret) != len(open.Secret) {
-		open.ProofSecret = open.Secret // if an answer is lost, the next attempt replaces the session that may be open
+		open.ProofSecret = open.Secret // if a response is lost, the next attempt replaces the session that may be open
 	}
 	e := newEngine(ctx, c.cfg, open)
 	return &Session{tree{e}, new(sync.OnceValue(func() <-chan struct{} { return c.sendOff(e) }))}
@@ -85,7 +85,7 @@ func (s *Session) State() State {
 func (s *Session) States() <-chan State { return s.e.states }
 
 // Close waits until earlier requests have been answered, and then ends the session, which deletes its ephemeral nodes. If
-// there is no answer half a second after ctx has ended, Close returns an error.
+// there is no response half a second after ctx has ended, Close returns an error.
 //
 // Close a Lost session too: the cluster may still have it. Close waits up to 2 s for its end, and returns nil.
 //

@@ -13,7 +13,7 @@ import (
 
 const (
 	// clientSilence is how long a member may send nothing while a Client waits for it. Then the engine sends a ping, and after
-	// the same time without an answer it closes the connection.
+	// the same time without a response it closes the connection.
 	clientSilence = 5 * time.Second
 	// waitingSilence is the time after which the ping is sent if the engine waits for something, and has another member to go to.
 	waitingSilence = 2 * time.Second
@@ -80,8 +80,8 @@ func (e *engine) checkSilence(now time.Time) (probe bool, next time.Time) {
 	end := later(e.probed.Add(limit), heard.Add(2*limit))
 	switch {
 	case now.Before(end):
-		return false, earlier(end, now.Add(ask)) // the answer doesn't wake the writer
-	case now.Sub(end) > pingTime: // this process was paused or idle, and the answer may be unread
+		return false, earlier(end, now.Add(ask)) // the response doesn't wake the writer
+	case now.Sub(end) > pingTime: // this process was paused or idle, and the response may be unread
 		e.probed = now
 		return true, now.Add(ask)
 	}
@@ -97,7 +97,7 @@ func (e *engine) doubt() (from time.Time, why error) {
 		return from, nil
 	}
 	writing := e.p.writing()
-	// A write can delay the answer to a ping: on a narrow link, or while the member waits for its disk. Leaving could also make
+	// A write can delay the response to a ping: on a narrow link, or while the member waits for its disk. Leaving could also make
 	// its outcome unknown.
 	if silent && writing == 0 {
 		return e.probed.Add(e.patience), errSilent
@@ -139,7 +139,7 @@ func (e *engine) scout(ctx context.Context, l transport) {
 			break
 		}
 	}
-	if better == "" || pauseFor(ctx, scoutDelay) != nil { // after a pause of this process, both answers arrive together
+	if better == "" || pauseFor(ctx, scoutDelay) != nil { // after a pause of this process, both responses arrive together
 		return
 	}
 	e.mu.Lock()

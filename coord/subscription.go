@@ -12,7 +12,7 @@ import (
 // subscription is one watch, over all the connections that it needs. It buffers what arrives for its reader.
 //
 // If the buffer is full, the client ends the watch at the server. Once the reader has emptied the buffer, the client
-// starts the watch again at the position reached. A slow reader thus delays neither the connection nor other watches,
+// starts the watch again at the zxid reached. A slow reader thus delays neither the connection nor other watches,
 // and needs limited memory.
 type subscription struct {
 	e *engine
@@ -20,7 +20,7 @@ type subscription struct {
 	// Guarded by e.mu.
 	id      uint64 // on this connection; 0 if it hasn't been requested there
 	want    frame.Watch
-	awaits  op.Op   // read to execute at the first event, whose answer ends the subscription; nil for a watch
+	awaits  op.Op   // read to execute at the first event, whose response ends the subscription; nil for a watch
 	pos     op.Zxid // all events up to here have arrived; valid if placed
 	placed  bool
 	running bool      // a member has confirmed the watch on this connection
@@ -32,8 +32,8 @@ type subscription struct {
 	ready chan struct{} // signalled when there are items or an error; capacity 1
 }
 
-// item is one thing that a watch delivers: an initial state, the events of whole transactions, only a position, or the
-// answer to subscription.awaits.
+// item is one thing that a watch delivers: an initial state, the events of whole transactions, only a zxid, or the
+// response to subscription.awaits.
 type item struct {
 	answer *answer
 	pos    op.Zxid
@@ -57,11 +57,11 @@ func newSubscription(e *engine, want frame.Watch) *subscription {
 	return s
 }
 
-// restarts reports whether the watch begins again with the state, where others continue at their position. A Cache needs that:
+// restarts reports whether the watch begins again with the state, where others continue at their zxid. A Cache needs that:
 // a watch that continues misses changes of rights, and most replayed events have no data.
 func (s *subscription) restarts() bool { return s.want.Types == watch.Copy }
 
-// request returns the frame that starts the watch, or continues it at its position.
+// request returns the frame that starts the watch, or continues it at its zxid.
 func (s *subscription) request() frame.Frame {
 	if s.awaits != nil {
 		return &frame.Await{
@@ -88,6 +88,7 @@ func (s *subscription) watching(f *frame.Watching) {
 
 func (s *subscription) state(f *frame.Initial) {
 	for _, n := range f.Nodes {
+		// The data points into the received message.
 		n.Data = slices.Clone(n.Data)
 		s.initial = append(s.initial, n)
 	}
@@ -100,7 +101,7 @@ func (s *subscription) state(f *frame.Initial) {
 	s.initial = nil
 }
 
-// answered delivers the answer to s.awaits.
+// answered delivers the response to s.awaits.
 func (s *subscription) answered(a answer) { s.put(item{answer: &a}) }
 
 // events adds the events of whole transactions, and reports whether the buffer is now full.
@@ -115,7 +116,7 @@ func (s *subscription) events(f *frame.Events) (full bool) {
 	return s.bytes > bufferBytes && (len(s.items) > 1 || !s.restarts()) // one large value is no reason to read everything again
 }
 
-// bookmark adds a position. If the last item is only a position too, bookmark updates that item. Otherwise the buffer
+// bookmark adds a zxid. If the last item is only a zxid too, bookmark updates that item. Otherwise the buffer
 // of an idle reader would grow with every bookmark.
 func (s *subscription) bookmark(pos op.Zxid) {
 	s.pos = pos
@@ -174,7 +175,7 @@ func (s *subscription) first(ctx context.Context) (item, error) {
 // events implements recipe.Events.
 type events struct{ s *subscription }
 
-// Next returns the events of the next whole transactions, and the position after them.
+// Next returns the events of the next whole transactions, and the zxid after them.
 func (x events) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 	for {
 		it, err := x.s.next(ctx)
