@@ -189,7 +189,11 @@ func (p *pipeline) send(b []byte, c *call) []byte {
 	}
 	if have := len(b) - before; have > p.message {
 		c.id = 0
-		c.finish(answer{err: &Error{Code: op.TooLarge, Limit: int64(p.message), Have: int64(have)}})
+		err := &Error{Code: op.TooLarge, Limit: int64(p.message), Have: int64(have)}
+		if c.maybeLogged && c.read == nil { // an earlier connection had a higher limit, and took it
+			err.Outcome = Unknown
+		}
+		c.finish(answer{err: err})
 		return b[:before]
 	}
 	p.calls[c.id], c.maybeLogged, c.size = c, true, len(b)-before

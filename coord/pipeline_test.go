@@ -191,3 +191,19 @@ func TestAbandonedWriteEnds(t *testing.T) {
 		t.Errorf("it sends %+v, %v", end, err)
 	}
 }
+
+// If the limit on requests was lowered, a write that has taken effect may not fit into the next connection.
+func TestRetryTooLargeIsUnknown(t *testing.T) {
+	x := newPipe(t)
+	x.write("sent")
+	x.sends("sent=1 ack 1")
+	x.p.detached(errDown)
+	x.write("new")
+	x.p.attached(&frame.Welcome{NextSeq: 2, Requests: 100, Message: 1})
+	x.sends("")
+	for name, want := range map[string]Outcome{"sent": Unknown, "new": Refused} {
+		if err := (<-x.calls[name].done).err.(*Error); err.Code != op.TooLarge || err.Outcome != want {
+			t.Errorf("%s has the error %s with the outcome %s, not %s", name, err.Code, err.Outcome, want)
+		}
+	}
+}
