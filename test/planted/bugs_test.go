@@ -241,8 +241,7 @@ var bugs = []bug{
 		{"internal/cluster/replica/core/deadlines.go", `return recorded`, `return false`},
 	}, "internal/cluster/replica/..."},
 	{"deadline-after-attach", "the recorded deadline of a session stays when a client attaches to the session again", []edit{
-		{"fsm/session.go", `a.epoch+1, x.Nonce })
-		m.setDeadline(s, 0)`, `a.epoch+1, x.Nonce })`},
+		{"fsm/session.go", `m.setDeadline(s, 0)`, ``},
 	}, "fsm"},
 	{"deadline-late-report", "a new leader ignores keep-alives that other members received before it led", []edit{
 		{"session/tracker.go", `e.heard -= e.deadline - deadline`, ``},
