@@ -13,7 +13,8 @@
 //
 //	handler    serves the requests that api/spec describes
 //	past       the versions of nodes and older states, from the journal
-//	liveness   the rules for a session that lives on a WebSocket: keep-alives, pings, and its end
+//	liveness   the rules for a session that lives on a WebSocket: keep-alives, pings, and its end; only ws uses it
+//	vitals     what the state lacks: the last hour of measurements, the times of events, lost services, the end of the log
 //
 // Shared with the ZooKeeper port:
 //
@@ -22,7 +23,6 @@
 //	access     checks tokens, refuses unknown callers, and limits rates
 //	audit      the audit log
 //	metrics    the Prometheus metrics
-//	vitals     what the state lacks: the last hour of measurements, the times of events, lost services, the end of the log
 //
 // Garbage decides how often the collector walks the tree. So a write allocates little more than what stays: the new node, the
 // log entry and the stored response (TestGarbage in test/e2e counts the bytes). The rest is reused:

@@ -18,5 +18,5 @@
 // A recipe has no goroutines, timers or clock. It waits only in calls of a Conn, whose implementation therefore
 // controls the time and the end of waiting.
 //
-// This group may import protocol, watch and op.
+// This group may import protocol, watch and op. Only recipetest imports fsm.
 package recipe

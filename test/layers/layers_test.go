@@ -1,3 +1,4 @@
+// Package layers_test checks the structure of the code: what each package may import, the maps for contributors, and rules of style.
 package layers_test
 
 import (
