@@ -26,7 +26,7 @@ func init() {
 		{"kerberos-clock-ahead", "an authenticator from the future is accepted, and so outlives the replay cache", []edit{
 			{exchange, `now.Sub(a.CTime).Abs()`, `now.Sub(a.CTime)`},
 		}, kerberos},
-		{"kerberos-foreign-realm", "a client chooses its own realm", []edit{
+		{"kerberos-foreign-realm", "an authenticator may name another realm than its ticket", []edit{
 			{exchange, ` || a.CRealm != t.CRealm`, ``},
 		}, kerberos},
 		{"kerberos-foreign-service", "a ticket for another service of the keytab is accepted", []edit{
