@@ -316,6 +316,7 @@ func TestNames(t *testing.T) {
 }
 
 // FuzzTokens: no tokens crash the server or change who the client is, and only the client's own last token proves its name.
+// Run it with -fuzzminimizetime 5x, because a token can't be shortened, and the attempts would take all the time.
 func FuzzTokens(f *testing.F) {
 	l := kt.NewLogin(alice, current, now)
 	f.Add(l.Request(), l.Sign(choice))
