@@ -71,6 +71,7 @@ func dump(s *state) string {
 	fmt.Fprintf(&b, "births %v\n", slices.Collect(s.keysByAge.Ascend(keyAge{})))
 	fmt.Fprintf(&b, "due %v\n", slices.Collect(s.due.Ascend(due{})))
 	fmt.Fprintf(&b, "calendar %v\n", slices.Collect(s.calendarDue.Ascend(due{})))
+	fmt.Fprintf(&b, "available %v\n", slices.Collect(s.queues.available.Ascend("")))
 	fmt.Fprintf(&b, "unused %v\n", slices.Collect(s.neverUsed.Ascend(due{})))
 	return b.String()
 }

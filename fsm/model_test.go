@@ -328,7 +328,9 @@ func (m *model) keyed(r *op.Request) op.Result {
 		return m.decided(no(op.WindowFull, ""))
 	}
 	res := m.decideAndStore(r, free)
-	m.keys[id] = modelKey{r.Key.Hash, m.age, client, res}
+	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || m.level < 4 {
+		m.keys[id] = modelKey{r.Key.Hash, m.age, client, res}
+	}
 	return res
 }
 

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -20,9 +21,19 @@ const (
 //
 // Paths aren't validated, except by Check and Rank. An empty path is the root, as in ZooKeeper.
 func (s *state) Read(o op.Op, auth []op.Identity) op.Result {
-	res := s.read(o, auth)
+	res := s.readOutsideLog(o, auth)
 	s.stamp(&res)
 	return res
+}
+
+// readOutsideLog is read, with the answers that members of other releases needn't agree on.
+func (s *state) readOutsideLog(o op.Op, auth []op.Identity) op.Result {
+	if x, ok := o.(*op.Rank); ok {
+		if queue, dir, name := queuenode.Split(x.Path); dir == queuenode.Items && name == "" {
+			return s.rankItems(queue, auth)
+		}
+	}
+	return s.read(o, auth)
 }
 
 // read executes a read, also inside a transaction.

@@ -60,6 +60,7 @@ func (m *machine) insert(path string, n *node) {
 func (m *machine) count(path string, n *node) {
 	n.cacheHash(path)
 	m.schedule(path, n)
+	m.indexQueue(path, n.czxid, true)
 	m.kinds[n.kind]++
 	m.dataBytes += int64(n.dataLen)
 	m.textBytes += int64(len(path))
@@ -69,6 +70,7 @@ func (m *machine) erase(path string, n *node) {
 	m.nodes.Delete(path)
 	m.removeFromDigest(path, n)
 	m.sum.Sub(n.dataHash(path))
+	m.indexQueue(path, n.czxid, false)
 	m.kinds[n.kind]--
 	m.dataBytes -= int64(n.dataLen)
 	m.textBytes -= int64(len(path))

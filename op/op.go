@@ -196,6 +196,9 @@ type GetACL struct{ Path string }
 
 // Rank reads the position of a sequence node among its siblings. In a transaction, Of can name the node instead of
 // Path: it is the number, from 1, of a Create in the same list.
+//
+// Outside a transaction, Path can be the directory of a queue's items. First and Len then describe the items that are neither
+// claimed nor delayed. Members of releases up to 0.3 respond with bad_request. A new verb would break the connection to them.
 type Rank struct {
 	Path string
 	Of   int32

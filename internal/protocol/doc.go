@@ -15,6 +15,7 @@
 //	treefile   a subtree as a YAML or JSON file, and the difference between the two
 //	history    the records of the journal, and how front ends read them
 //	locknode   the names of lock nodes, which the recipes build and the state machine reads
+//	queuenode  the same for the nodes of queues
 //
 // This group may import watch, op and base.
 package protocol

@@ -89,7 +89,9 @@ func (n *Namespace) keyed(r *op.Request) op.Result {
 		return k.answer
 	}
 	res := n.decide(r)
-	n.keys[id] = &kept{r.Key.Hash, n.age, res}
+	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || n.level < 4 {
+		n.keys[id] = &kept{r.Key.Hash, n.age, res}
+	}
 	return res
 }
 

@@ -56,16 +56,16 @@ func within(path string, names ...string) bool {
 }
 
 // The deterministic core: the same input must give the same state on every member, and in a simulation.
-var core = []string{"op", "op/wire", "fsm", "fsm/tree", "fsm/internal/records", "session", "internal/protocol/locknode"}
+var core = []string{"op", "op/wire", "fsm", "fsm/tree", "fsm/internal/records", "session", "internal/protocol/locknode", "internal/protocol/queuenode"}
 
 // TestCoreDependsOnNothing: the core imports only the standard library and inner packages. It uses no clock, files, network
 // or randomness, except for the seed of a hash map, whose order has no effect.
 func TestCoreDependsOnNothing(t *testing.T) {
 	inward := map[string][]string{
-		"op/wire": {}, "fsm/tree": {}, "internal/protocol/locknode": {},
+		"op/wire": {}, "fsm/tree": {}, "internal/protocol/locknode": {}, "internal/protocol/queuenode": {},
 		"op":                   {"op/wire"},
 		"fsm/internal/records": {"op/wire"},
-		"fsm":                  {"fsm/internal/records", "fsm/tree", "internal/protocol/locknode", "op", "op/wire"},
+		"fsm":                  {"fsm/internal/records", "fsm/tree", "internal/protocol/locknode", "internal/protocol/queuenode", "op", "op/wire"},
 		"session":              {"op", "op/wire"},
 	}
 	world := []string{"net", "os", "log", "syscall", "math/rand", "crypto/rand", "io/fs", "io/ioutil", "path/filepath", "runtime"}

@@ -1,0 +1,132 @@
+package fsm
+
+import (
+	"cmp"
+	"iter"
+	"strings"
+
+	"github.com/coord-kv/coord/fsm/tree"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/op"
+)
+
+// queueIndex finds the first available item of a queue without passing over those that are claimed or delayed. An item is
+// available unless the queue's claims have a node with its name, or a push delay with its czxid.
+//
+// The index follows the nodes, whichever client writes them. Keeping delayed items in another directory would need no index,
+// but released clients would never find them.
+//
+// No decision depends on the index, because only reads outside the log use it. It therefore needs no state version.
+type queueIndex struct {
+	available tree.Set[string] // paths of items
+	claims    tree.Set[string] // paths of the claims and delays that have the name of an item
+	pushes    tree.Set[push]   // all items and push delays
+}
+
+// push is a node that a push has created.
+type push struct {
+	czxid op.Zxid
+	path  string
+}
+
+func newQueueIndex() queueIndex {
+	byCzxid := func(a, b push) int { return cmp.Or(cmp.Compare(a.czxid, b.czxid), strings.Compare(a.path, b.path)) }
+	return queueIndex{tree.NewSet(strings.Compare), tree.NewSet(strings.Compare), tree.NewSet(byCzxid)}
+}
+
+// pushed yields the paths with this prefix that were created at czxid.
+func (x *queueIndex) pushed(czxid op.Zxid, prefix string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for p := range x.pushes.Ascend(push{czxid, prefix}) {
+			if p.czxid != czxid || !strings.HasPrefix(p.path, prefix) || !yield(p.path) {
+				return
+			}
+		}
+	}
+}
+
+// delayed reports whether the items that were pushed to the queue at czxid have a push delay.
+func (x *queueIndex) delayed(queue string, czxid op.Zxid) bool {
+	for range x.pushed(czxid, queue+queuenode.Claims+"/"+queuenode.PushDelay) {
+		return true
+	}
+	return false
+}
+
+// indexQueue records that the node at path now exists, or no longer does. Only a deletion looks at other nodes of the tree,
+// which isn't complete while a checkpoint is loaded.
+func (m *machine) indexQueue(path string, czxid op.Zxid, exists bool) {
+	queue, dir, name := queuenode.Split(path)
+	x := &m.queues
+	switch {
+	case dir == queuenode.Items && queuenode.IsItem(name):
+		path = strings.Clone(path)
+		include(&m.epoch, &x.pushes, push{czxid, path}, exists)
+		include(&m.epoch, &x.available, path, exists && x.free(queue, name, czxid))
+	case dir == queuenode.Claims && queuenode.IsItem(name):
+		include(&m.epoch, &x.claims, strings.Clone(path), exists)
+		item, available := queue+queuenode.Items+"/"+name, false
+		if !exists {
+			n, ok := m.nodes.Get(item)
+			available = ok && x.free(queue, name, n.czxid)
+		}
+		include(&m.epoch, &x.available, item, available)
+	case dir == queuenode.Claims && strings.HasPrefix(name, queuenode.PushDelay):
+		before := x.delayed(queue, czxid)
+		include(&m.epoch, &x.pushes, push{czxid, strings.Clone(path)}, exists)
+		if x.delayed(queue, czxid) == before { // or a transaction with many items and delays would take quadratic time
+			return
+		}
+		for item := range x.pushed(czxid, queue+queuenode.Items+"/") {
+			include(&m.epoch, &x.available, item, x.free(queue, op.Base(item), czxid))
+		}
+	}
+}
+
+// free reports whether an item is neither claimed nor delayed.
+func (x *queueIndex) free(queue, name string, czxid op.Zxid) bool {
+	return !x.claims.Has(queue+queuenode.Claims+"/"+name) && !x.delayed(queue, czxid)
+}
+
+// include inserts k into a set, or deletes it.
+func include[K any](e *tree.Epoch, set *tree.Set[K], k K, in bool) {
+	if in {
+		*set, _ = set.Insert(e, k)
+	} else {
+		*set, _ = set.Delete(e, k)
+	}
+}
+
+// span returns the positions in available of the first item of a queue, and after its last one.
+func (x *queueIndex) span(queue string) (from, to int) {
+	return x.available.Rank(queue + queuenode.Items + "/"), x.available.Rank(queue + queuenode.Items + "0") // "0" follows "/"
+}
+
+// rankItems serves a Rank of the directory of a queue's items; see op.Rank.
+func (s *state) rankItems(queue string, auth []op.Identity) op.Result {
+	if _, err := s.node(queue+queuenode.Items, auth, op.Read); err != nil {
+		return op.Result{Err: err}
+	}
+	from, to := s.queues.span(queue)
+	r := &op.RankInfo{Len: int32(to - from)}
+	if from < to {
+		r.First = op.Base(s.queues.available.At(from))
+	}
+	return op.Result{Rank: r}
+}
+
+// Backlog returns the number of available items of the queue at path, and when the oldest one was pushed. It looks only at
+// the first item of each priority.
+func (v *View) Backlog(path string) (items int, oldest op.Time) {
+	s := v.State.(*state)
+	from, to := s.queues.span(path)
+	for i := from; i < to; {
+		first := s.queues.available.At(i)
+		n, _ := s.nodes.Get(first)
+		if i == from || n.ctime < oldest {
+			oldest = n.ctime
+		}
+		i = s.queues.available.Rank(first[:strings.LastIndexByte(first, '-')] + ".") // "." follows "-"
+	}
+	return to - from, oldest
+}
