@@ -183,7 +183,11 @@ func (c *call) requestHash() (h [16]byte) {
 	part(router.SentPath(c.r.URL))
 	part(c.r.URL.RawQuery)
 	for _, name := range [...]string{"If-Match", "If-None-Match", "Coord-Fencing-Token"} {
-		part(strings.Join(c.r.Header[name], ","))
+		value := strings.Join(c.r.Header[name], ",")
+		if name == "Coord-Fencing-Token" && value != "" && handler.KeysIgnoreTokens(c.s.backend) {
+			value = "" // the next holder can repeat the request
+		}
+		part(value)
 	}
 	part(string(c.body))
 	copy(h[:], sum.Sum(nil))

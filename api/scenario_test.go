@@ -37,7 +37,9 @@ func (f *fixture) command(t *testing.T, d *datadriven.TestData) string {
 	case "http":
 		return withNewline(f.exchange(d.Input).show(d.HasArg("whole")))
 	case "upgrade":
-		f.administer(&op.SetLevel{Level: 2})
+		level := 2
+		d.MaybeScanArgs(t, "level", &level)
+		f.administer(&op.SetLevel{Level: uint32(level)})
 	case "pass":
 		dur, err := time.ParseDuration(d.CmdArgs[0].Key)
 		if err != nil {

@@ -2,8 +2,10 @@ package coord
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -23,7 +25,7 @@ type Cache struct {
 	changed func(*Cache, []CacheChange)
 	ctx     context.Context
 	end     context.CancelCauseFunc
-	done    chan struct{}
+	tasks   sync.WaitGroup
 
 	// Only the goroutine that follows changes writes these fields, so it reads them without the lock.
 	mu       sync.RWMutex
@@ -66,14 +68,14 @@ type CacheChange struct {
 // Session ends. ctx limits only the first read.
 //
 // changed may be nil. It is called with the differences between each two states, sorted by path, and with the nodes of the
-// first state before Cache returns. The copy has the new state then, and keeps it until changed returns. changed must not
-// call Close.
+// first state before Cache returns. The copy has the new state then, and keeps it until changed returns. The changes that
+// arrive meanwhile make one new state. changed must not call Close.
 func (t tree) Cache(ctx context.Context, path string, changed func(*Cache, []CacheChange)) (*Cache, error) {
 	if err := op.CheckPath(path); err != nil {
 		return nil, err
 	}
 	c := &Cache{
-		t: t, path: path, changed: changed, done: make(chan struct{}), nodes: map[string]*CachedNode{},
+		t: t, path: path, changed: changed, nodes: map[string]*CachedNode{},
 		children: map[string]map[string]bool{}, asOf: time.Now(),
 	}
 	c.ctx, c.end = context.WithCancelCause(t.e.life)
@@ -90,7 +92,7 @@ func (t tree) Cache(ctx context.Context, path string, changed func(*Cache, []Cac
 	}
 	c.replace(it)
 	running = true
-	go c.run(s)
+	c.tasks.Go(func() { c.run(s) })
 	return c, nil
 }
 
@@ -148,15 +150,47 @@ func (c *Cache) Err() error {
 	return c.err
 }
 
+// OnStale adds a function that is called with the reason when the copy is out of date, and with nil when it is up to date again.
+// The reason is the error of Err, or matches ErrTimeout if AsOf is more than 15 s ago, in an outage or because the callback is
+// that slow. f has a goroutine of its own, and must not call Close. ErrClosed isn't reported.
+func (c *Cache) OnStale(f func(reason error)) {
+	c.tasks.Go(func() {
+		var last error
+		for pauseFor(c.ctx, cachePause) == nil {
+			why := c.staleness()
+			if c.ctx.Err() == nil && ((why == nil) != (last == nil) || codeOf(why) != codeOf(last)) {
+				f(why)
+			}
+			last = why
+		}
+		if why := context.Cause(c.ctx); why != ErrClosed {
+			f(why)
+		}
+	})
+}
+
+// staleness returns why the copy is out of date, or nil.
+func (c *Cache) staleness() error {
+	if err := c.Err(); err != nil || time.Since(c.AsOf()) <= cacheStale {
+		return err
+	}
+	c.t.e.mu.Lock()
+	defer c.t.e.mu.Unlock()
+	why := cmp.Or(c.t.e.behind, errors.New("the callback or the members are too slow"))
+	return &Error{Code: op.Timeout, Path: c.path, Detail: fmt.Sprintf("the cache is more than %s behind: %v", cacheStale, why)}
+}
+
 // Close stops following changes, and waits for a running callback. The copy can still be read.
 func (c *Cache) Close() {
 	c.end(ErrClosed)
-	<-c.done
+	c.tasks.Wait()
 }
 
 const (
 	// cacheCheck is the time between two checks that a Cache is up to date.
 	cacheCheck = 5 * time.Second
+	// cacheStale is the age of AsOf at which a Cache is out of date. It allows for one check that is lost.
+	cacheStale = 3 * cacheCheck
 	// cachePause is how long a Cache waits for missing data, and after an error, before it reads the subtree again.
 	cachePause = time.Second
 )
@@ -169,7 +203,6 @@ func (c *Cache) subscribe() *subscription {
 }
 
 func (c *Cache) run(s *subscription) {
-	defer close(c.done)
 	for loaded := true; ; s, loaded = c.subscribe(), false {
 		err := c.follow(s, loaded)
 		c.t.e.unsubscribe(s)

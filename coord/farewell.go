@@ -26,7 +26,11 @@ func (e *engine) farewell(ctx context.Context) {
 		all := e.cfg.finder.round(ctx, "")
 		try := func(ctx context.Context, i int) (struct{}, error) { return struct{}{}, e.sayBye(ctx, all[i]) }
 		for a := range race(ctx, len(all), hedgeDelay, try, func(struct{}) {}) {
-			if a.err == nil || ends(a.err) || errors.Is(a.err, ErrDenied) || errors.Is(a.err, ErrUnauthenticated) {
+			switch {
+			case a.err == nil || ends(a.err):
+				return
+			case errors.Is(a.err, ErrDenied) || errors.Is(a.err, ErrUnauthenticated):
+				e.cfg.log.Warn("couldn't close a session, which keeps its nodes until it expires", "session", e.sessionName(), "error", a.err)
 				return
 			}
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 // Keeper runs work that outlives a session: when a session is lost, it opens a new one and starts the work again. The
-// functions Keep of the packages discovery, group and election take one. A Keeper needs no closing, and is safe for concurrent
-// use.
+// functions Keep of the packages discovery, group, election and queue take one. A Keeper needs no closing, and is safe for
+// concurrent use.
 type Keeper struct {
 	c      *Client
 	report func(error)
@@ -37,7 +37,9 @@ func (c *Client) Keeper(report func(gap error), opts ...SessionOption) *Keeper {
 //
 // Run begins again, after a random pause of up to 2 s, in these cases:
 //
-//   - The session was lost, whatever work has returned; or its error is ErrSessionExpired.
+//   - The session was lost, or work has closed it, whatever work has returned.
+//   - work has failed with ErrSessionExpired or ErrClusterChanged. After a restore, the Client may reconnect later than the new
+//     session, and a call of the Client then gets the latter.
 //   - work has failed with ErrNodeExists, ErrQuotaExceeded or ErrNoSpace before it has called ready.
 //
 // Otherwise Run returns the cause of ctx if that has ended, or the result of work, or the reason why no session can be opened,
@@ -108,10 +110,14 @@ func use(ctx context.Context, s *Session, work func(context.Context, *Session, f
 	defer cancel(nil)
 	defer context.AfterFunc(s.Context(), func() { cancel(context.Cause(s.Context())) })()
 	err = work(within, s, ready)
-	if state := s.State(); state.Phase == Lost {
-		return true, state.Err
+	state := s.State()
+	switch {
+	case state.Phase != Lost:
+		return errors.Is(err, ErrSessionExpired) || errors.Is(err, ErrClusterChanged), err
+	case state.Err == ErrClosed && err != nil: // the reason why work has closed it
+		return true, err
 	}
-	return errors.Is(err, ErrSessionExpired), err
+	return true, state.Err
 }
 
 func codeOf(err error) op.Code {

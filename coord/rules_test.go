@@ -304,12 +304,15 @@ var rules = []rule{
 	{covers: "queue.Item.Fail", prepare: pushed, use: receiving((*queue.Queue).Receive, func(x *queue.Item, ctx context.Context) error {
 		return x.Fail(ctx, "no database")
 	})},
+	{covers: "queue.Keep", prepare: pushed, check: unusedReceiptIsUndone, use: func(ctx context.Context, x *trial) error {
+		return queue.Keep(ctx, x.keeper(ctx), x.name, func(ctx context.Context, _ *queue.Item) error { <-ctx.Done(); return ctx.Err() })
+	}},
 	{covers: "queue.Queue.Do", prepare: pushed, check: unusedReceiptIsUndone, use: func(ctx context.Context, x *trial) error {
 		return queue.New(x.s, x.name).Do(ctx, func(ctx context.Context, _ *queue.Item) error { return x.do(ctx) })
 	}},
 	{
 		covers: "queue.Queue.Configure queue.Queue.Push queue.Queue.Info queue.Queue.Items queue.Queue.Failed queue.Queue.Retry " +
-			"queue.Queue.Drop queue.Queue.Delete",
+			"queue.Queue.Drop queue.Queue.Cancel queue.Queue.Delete",
 		use: func(ctx context.Context, x *trial) error {
 			q := queue.New(x.s, x.name)
 			missing := func(err error) error {
@@ -326,6 +329,7 @@ var rules = []rule{
 				func() error { return drain(q.Failed(ctx)) },
 				func() error { return missing(q.Retry(ctx, "99-0000000009")) },
 				func() error { return missing(q.Drop(ctx, "99-0000000009")) },
+				func() error { return missing(q.Cancel(ctx, "99-0000000009")) },
 				func() error { return q.Delete(ctx) })
 		},
 	},

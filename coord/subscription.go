@@ -106,21 +106,26 @@ func (s *subscription) answered(a answer) { s.put(item{answer: &a}) }
 
 // events adds the events of whole transactions, and reports whether the buffer is now full.
 func (s *subscription) events(f *frame.Events) (full bool) {
+	behind := s.bytes > 0
 	for i := range f.Events {
 		ev := &f.Events[i]
 		ev.Data = slices.Clone(ev.Data)
 		s.bytes += eventBytes + len(ev.Path) + len(ev.Data)
 	}
 	s.pos = f.Pos
-	s.put(item{pos: f.Pos, events: f.Events})
-	return s.bytes > bufferBytes && (len(s.items) > 1 || !s.restarts()) // one large value is no reason to read everything again
+	if n := len(s.items); s.restarts() && n > 0 && !s.items[n-1].state { // a Cache skips the states that it hasn't read yet
+		s.items[n-1] = item{pos: f.Pos, events: append(s.items[n-1].events, f.Events...)}
+	} else {
+		s.put(item{pos: f.Pos, events: f.Events})
+	}
+	return s.bytes > bufferBytes && (behind || !s.restarts()) // one large value is no reason to read everything again
 }
 
 // bookmark adds a zxid. If the last item is only a zxid too, bookmark updates that item. Otherwise the buffer
 // of an idle reader would grow with every bookmark.
 func (s *subscription) bookmark(pos op.Zxid) {
 	s.pos = pos
-	if n := len(s.items); n > 0 && s.items[n-1].events == nil && !s.items[n-1].state {
+	if n := len(s.items); n > 0 && (s.items[n-1].events == nil || s.restarts()) && !s.items[n-1].state {
 		s.items[n-1].pos = pos
 		return
 	}

@@ -54,11 +54,22 @@ var (
 		Detail:  "An item that was received `max_attempts` times is set aside instead.",
 		Answer:  "Other consumers can receive the item.",
 	})
+	ReleaseItem = newRoute[Receipt, Settled](Info{
+		Method: "POST", Path: "/v1/queues/{id}/items/{item}/release", ID: "releaseItem", Headers: WritingOnce,
+		Summary: "Return an item because its consumer is stopping; the attempt doesn't count",
+		Answer:  "Other consumers can receive the item.",
+	})
 	FailItem = newRoute[Failure, Settled](Info{
 		Method: "POST", Path: "/v1/queues/{id}/items/{item}/fail", ID: "failItem", Headers: WritingOnce,
 		Summary: "Return an item after a failed attempt, with a delay",
 		Detail:  "An item that was received `max_attempts` times is set aside instead.",
 		Answer:  "Consumers can receive the item again after the queue's `retry_delay`.",
+	})
+	CancelItem = newRoute[FailedName, FailedSettled](Info{
+		Method: "POST", Path: "/v1/queues/{id}/items/{item}/cancel", ID: "cancelItem", Headers: WritingOnce,
+		Summary: "Delete an item that is waiting or delayed",
+		Detail:  "If a consumer has the item, the error is `precondition_failed`.",
+		Answer:  "The item is deleted.",
 	})
 	ListFailedItems = newRoute[PageNamed, FailedItems](Info{
 		Method: "GET", Path: "/v1/queues/{id}/failed", ID: "listFailedItems", Headers: Reading,
@@ -131,7 +142,7 @@ type Failure struct {
 	Reason string `json:"reason" doc:"why the attempt has failed; the first 256 bytes are kept"`
 }
 
-// FailedName names an item that was set aside.
+// FailedName names an item that no consumer has, such as one that was set aside.
 type FailedName struct {
 	Named
 	ItemName
@@ -228,7 +239,7 @@ type FailedItem struct {
 	Value
 }
 
-// FailedSettled says what has become of an item that was set aside.
+// FailedSettled says what has become of an item that was set aside, or cancelled.
 type FailedSettled struct {
 	Queue   string `json:"queue"`
 	ID      string `json:"id"`

@@ -17,7 +17,7 @@ import (
 )
 
 // Probe checks the health of an instance once. nil means that the instance is healthy, and an error from Warn that it
-// is usable but needs attention. Any other error is a failure. A Probe must return when ctx ends.
+// is usable but needs attention. Any other error, or a panic, is a failure. A Probe must return when ctx ends.
 type Probe func(ctx context.Context) error
 
 // Check runs a Probe repeatedly, starting at once. Until the first success, it runs the Probe more often: after 0.2 s,
@@ -57,7 +57,7 @@ func (c Check) complete() (Check, error) {
 func (c *Check) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	err := c.Probe(ctx)
+	err := c.probe(ctx)
 	if err != nil && ctx.Err() == context.DeadlineExceeded {
 		err = fmt.Errorf("not finished within %s: %w", c.Timeout, err)
 	}
@@ -65,6 +65,16 @@ func (c *Check) run(ctx context.Context) error {
 		err = fmt.Errorf("%s: %w", c.Name, err)
 	}
 	return err
+}
+
+// probe calls the Probe, whose panic is a failure.
+func (c *Check) probe(ctx context.Context) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	return c.Probe(ctx)
 }
 
 // Warn wraps an error so that the instance gets the status Warning, which keeps it usable.

@@ -24,9 +24,11 @@ var ErrGone = errors.New("discovery: the instance was deregistered or replaced")
 type RegisterOption func(*registering)
 
 type registering struct {
-	checks  []Check
-	replace bool
-	changed func(Status, error)
+	checks   []Check
+	replace  bool
+	changed  func(Status, error)
+	statuses <-chan Status
+	own      *ownStatus
 }
 
 // WithChecks adds health checks. The status of the instance is the worst of all checks and of SetStatus. A check counts
@@ -41,13 +43,21 @@ func WithChecks(checks ...Check) RegisterOption {
 func Replace() RegisterOption { return func(r *registering) { r.replace = true } }
 
 // OnStatus sets a function to call when a check changes the status of the instance, with the result of that check. It
-// is also called with the first result of each check if that is an error. f is called by one goroutine at a time, and
-// must not call methods of the Registration.
+// is also called with the first result of each check if that is an error, and when the status can't be written. f is
+// called by one goroutine at a time, and must not call methods of the Registration.
 func OnStatus(f func(Status, error)) RegisterOption { return func(r *registering) { r.changed = f } }
+
+// StatusFrom sets each status that the channel delivers, like Registration.SetStatus, but in the background. Keep receives from
+// the channel until it returns, and registers the instance with the latest status in each session. An invalid status counts as
+// Critical.
+func StatusFrom(statuses <-chan Status) RegisterOption {
+	return func(r *registering) { r.statuses = statuses }
+}
 
 // Registration is a registered instance. It is safe for concurrent use.
 type Registration struct {
 	at      Instance
+	made    discovery.Instance
 	conn    recipe.Conn
 	r       *discovery.Registry
 	checks  []Check
@@ -55,14 +65,12 @@ type Registration struct {
 	ctx     context.Context
 	end     context.CancelCauseFunc
 	tasks   sync.WaitGroup
-	dirty   chan struct{} // signalled when the status may have changed; has a capacity of 1
+	own     *ownStatus
 	writing chan struct{} // a lock for writing the status, which also protects written; has a capacity of 1
-	written health
+	written health        // zero if the outcome of a write is unknown
 
 	mu       sync.Mutex
-	own      health
 	verdicts []verdict // by index of the check
-	shown    Status    // status in the last call of changed
 }
 
 // Register registers an instance, and runs its checks until the Registration is closed or the session ends. It returns
@@ -71,11 +79,27 @@ type Registration struct {
 //
 // The error is coord.ErrNodeExists if another session has an instance with this id, and a *coord.Error that describes
 // the problem if the instance is invalid.
+//
+// If the instance becomes Critical and that can't be written, clients would continue to use it. The registration then ends, and the
+// instance is deregistered. If that is refused too, the session is closed.
 func Register(ctx context.Context, s *coord.Session, x Instance, opts ...RegisterOption) (*Registration, error) {
-	var o registering
-	for _, f := range opts {
-		f(&o)
+	o := newRegistering(x, opts)
+	r, err := o.register(ctx, s, x)
+	if err == nil {
+		r.tasks.Go(func() { o.own.follow(r.ctx, o.statuses) })
 	}
+	return r, err
+}
+
+func newRegistering(x Instance, opts []RegisterOption) *registering {
+	o := &registering{own: newOwnStatus(health{cmp.Or(x.Status, Passing), x.Reason})}
+	for _, f := range opts {
+		f(o)
+	}
+	return o
+}
+
+func (o *registering) register(ctx context.Context, s *coord.Session, x Instance) (*Registration, error) {
 	for i := range o.checks {
 		var err error
 		if o.checks[i], err = o.checks[i].complete(); err != nil {
@@ -88,14 +112,13 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 		return nil, err
 	}
 	r := &Registration{
-		conn: s.Conn(), r: discovery.New(s.Conn()), checks: o.checks, changed: o.changed, own: health{x.Status, x.Reason},
-		dirty: make(chan struct{}, 1), writing: make(chan struct{}, 1),
+		conn: s.Conn(), r: discovery.New(s.Conn()), checks: o.checks, changed: o.changed, own: o.own,
+		writing: make(chan struct{}, 1),
 	}
 	for range r.checks {
 		r.verdicts = append(r.verdicts, verdict{health: health{status: Critical}})
 	}
 	now := r.healthLocked()
-	r.shown = now.status
 	rec.Status, rec.Reason = discovery.Status(now.status), now.reason
 	made, err := background.Obtain(ctx, r.conn, func(ctx context.Context) (discovery.Instance, error) {
 		return discovery.New(background.Steady(r.conn)).Register(ctx, rec, o.replace)
@@ -108,10 +131,10 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 	if err != nil {
 		return nil, err
 	}
-	r.at, r.written = instance(made), now
+	r.at, r.made, r.written = instance(made), made, now
 	r.ctx, r.end = context.WithCancelCause(s.Context())
 	r.tasks.Go(func() { r.oversee(s) })
-	r.tasks.Go(r.writeAll)
+	r.tasks.Go(func() { r.writeAll(s) })
 	for i := range r.checks {
 		r.tasks.Go(func() { r.check(i) })
 	}
@@ -121,10 +144,17 @@ func Register(ctx context.Context, s *coord.Session, x Instance, opts ...Registe
 // Keep keeps an instance registered until ctx ends, in one session after the other. Then it deregisters the instance, and
 // returns the cause of ctx. While another session has an instance with this id, such as that of a run that has crashed, Keep
 // waits, and k reports coord.ErrNodeExists. Keep returns ErrGone if another client deregisters or replaces the instance, and
-// otherwise the errors of Register and coord.Keeper.Run.
+// otherwise the errors of Register and coord.Keeper.Run. If the instance has left because its status couldn't be written, k
+// reports that, and Keep registers it again.
 func Keep(ctx context.Context, k *coord.Keeper, x Instance, opts ...RegisterOption) error {
+	o := newRegistering(x, opts)
+	following, stop := context.WithCancel(ctx)
+	var follower sync.WaitGroup
+	defer follower.Wait()
+	defer stop()
+	follower.Go(func() { o.own.follow(following, o.statuses) })
 	return k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
-		r, err := Register(ctx, s, x, opts...)
+		r, err := o.register(ctx, s, x)
 		if err != nil {
 			return err
 		}
@@ -135,15 +165,19 @@ func Keep(ctx context.Context, k *coord.Keeper, x Instance, opts ...RegisterOpti
 		case <-ctx.Done():
 		case <-r.ctx.Done():
 		}
-		return context.Cause(r.ctx)
+		err = context.Cause(r.ctx)
+		if errors.Is(err, errUnwritten) {
+			_ = s.Close(following) // Run begins again, and the next session ends this one if necessary
+		}
+		return err
 	})
 }
 
 // Instance returns the instance as it was registered. It doesn't include later changes of the status.
 func (r *Registration) Instance() Instance { return r.at.clone() }
 
-// Context returns a context that ends when the registration ends. Its cause is coord.ErrClosed, ErrGone, or the reason
-// why the session has ended.
+// Context returns a context that ends when the registration ends. Its cause is coord.ErrClosed, ErrGone, the reason why
+// the session has ended, or the error with which the status Critical couldn't be written.
 func (r *Registration) Context() context.Context { return r.ctx }
 
 // Status returns the instance's own status. Other clients may not see it yet, or may see one that an operator has set.
@@ -156,7 +190,7 @@ func (r *Registration) health() health {
 }
 
 func (r *Registration) healthLocked() health {
-	h := r.own
+	h := *r.own.now.Load()
 	for i := range r.verdicts {
 		h = worse(h, r.verdicts[i].health)
 	}
@@ -170,16 +204,13 @@ func (r *Registration) SetStatus(ctx context.Context, s Status) error {
 	if err := s.check(); err != nil {
 		return err
 	}
-	r.mu.Lock()
-	r.own = health{status: s}
-	r.shown = r.healthLocked().status
-	r.mu.Unlock()
+	r.own.now.Store(&health{status: s})
 	if r.ctx.Err() != nil {
 		return context.Cause(r.ctx)
 	}
-	err := r.write(ctx)
+	_, err := r.write(ctx)
 	if err != nil {
-		r.wakeWriter()
+		r.own.wakeWriter()
 	}
 	return err
 }
@@ -230,64 +261,18 @@ func (r *Registration) check(i int) {
 	}
 }
 
-// note processes the result of a check, and returns the status of that check. It always wakes the writer, because the
-// last write may have failed.
+// note processes the result of a check, and returns the status of that check.
 func (r *Registration) note(i int, err error) Status {
 	r.mu.Lock()
-	v := &r.verdicts[i]
+	v, before := &r.verdicts[i], r.healthLocked().status
 	first := v.note(&r.checks[i], err)
 	found, status := v.status, r.healthLocked().status
-	if r.changed != nil && (status != r.shown || first && err != nil) {
+	if r.changed != nil && (status != before || first && err != nil) {
 		r.changed(status, err)
 	}
-	r.shown = status
 	r.mu.Unlock()
-	r.wakeWriter()
+	r.own.wakeWriter()
 	return found
-}
-
-func (r *Registration) wakeWriter() {
-	select {
-	case r.dirty <- struct{}{}:
-	default:
-	}
-}
-
-// writeAll writes the status whenever it has changed. If a write fails, for example because of a quota or a full disk,
-// it is repeated after the next check.
-func (r *Registration) writeAll() {
-	for {
-		select {
-		case <-r.ctx.Done():
-			return
-		case <-r.dirty:
-			_ = r.write(r.ctx)
-		}
-	}
-}
-
-// write writes the current status and reason, unless they are already written.
-func (r *Registration) write(ctx context.Context) error {
-	select {
-	case r.writing <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	defer func() { <-r.writing }()
-	now := r.health()
-	if now == r.written {
-		return nil
-	}
-	r.written = health{} // unknown until the write has succeeded
-	_, err := r.r.SetStatus(ctx, r.at.Service, r.at.ID, discovery.Status(now.status), now.reason, true)
-	if gone(err) {
-		r.end(ErrGone)
-		return ErrGone
-	}
-	if err == nil {
-		r.written = now
-	}
-	return err
 }
 
 // oversee ends the registration when the instance is deleted or replaced. Without permission to read the instance, it
@@ -306,9 +291,12 @@ func (r *Registration) oversee(s *coord.Session) {
 		return res.Stat.EphemeralOwner == conn.Session(), res.Zxid, nil
 	}
 	deleted := watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}
-	for r.ctx.Err() == nil {
-		if _, err := follow.Until(r.ctx, conn, deleted, read, func(mine bool) bool { return !mine }); err == nil {
+	for logged := false; r.ctx.Err() == nil; logged = true {
+		_, err := follow.Until(r.ctx, conn, deleted, read, func(mine bool) bool { return !mine })
+		if err == nil {
 			r.end(ErrGone)
+		} else if !logged && r.ctx.Err() == nil {
+			recipe.Log(conn).Warn("couldn't watch an instance, so its removal may go unnoticed", "path", path, "error", err)
 		}
 		select {
 		case <-r.ctx.Done():

@@ -5,6 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/queue"
@@ -13,43 +17,28 @@ import (
 // The example finds the service through COORD_ENDPOINTS.
 
 func Example() {
-	ctx := context.Background()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer client.Shutdown(ctx)
-	session, err := client.Session(ctx) // what it has received is returned if it ends
-	if err != nil {
-		log.Fatal(err)
+	defer client.Close()
+	resize := func(_ context.Context, item *queue.Item) error {
+		fmt.Printf("attempt %d: %s\n", item.Attempts, item.Data)
+		if item.Attempts == 1 {
+			return errors.New("the disk is full")
+		}
+		stop() // as SIGTERM would
+		return nil
 	}
 
-	jobs := queue.New(session, "jobs")
-	jobs.Push(ctx, []byte("resize cat.png"))
-	jobs.Push(ctx, []byte("page the operator"), queue.Priority(9))
+	queue.New(client, "jobs").Push(ctx, []byte("resize cat.png"), queue.Priority(9))
 
-	tries := 0
-	for {
-		err := jobs.Do(ctx, func(ctx context.Context, item *queue.Item) error {
-			tries++
-			if tries == 2 {
-				return errors.New("the disk is full") // the item is returned
-			}
-			fmt.Printf("%s\n", item.Data)
-			return nil // and is acknowledged
-		})
-		if err != nil {
-			fmt.Println(err)
-		}
-		if info, err := jobs.Info(ctx); err != nil || info.Len == 0 {
-			break
-		}
-	}
-	_, err = jobs.TryReceive(ctx)
-	fmt.Println(errors.Is(err, queue.ErrEmpty))
+	err = queue.Keep(ctx, client.Keeper(nil), "jobs", resize, queue.Parallel(4), queue.JobTimeout(10*time.Minute))
+	fmt.Println(err)
 	// Output:
-	// page the operator
-	// the disk is full
-	// resize cat.png
-	// true
+	// attempt 1: resize cat.png
+	// attempt 2: resize cat.png
+	// context canceled
 }

@@ -3,7 +3,7 @@
 //	jobs := queue.New(session, "jobs")
 //	id, err := jobs.Push(ctx, []byte("resize cat.png"))
 //
-//	err = jobs.Do(ctx, func(ctx context.Context, item *queue.Item) error {
+//	err = queue.Keep(ctx, keeper, "jobs", func(ctx context.Context, item *queue.Item) error {
 //		return resize(ctx, item.Data) // nil acknowledges the item, after an error it is retried
 //	})
 //
@@ -27,13 +27,14 @@
 // while another consumer receives it. Make the work repeatable, or use a fencing token: the Token of a receipt is
 // higher than those of earlier receipts of the item.
 //
-// The queue is meant for hundreds of jobs per second, not for messages, because each receipt reads the stats of all
-// items that consumers have or that are delayed. Each item is a node in the memory of all members. Store large data elsewhere.
+// The queue is meant for hundreds of jobs per second, not for messages. Each item is a node in the memory of all members.
+// Store large data elsewhere.
 //
 // The same queues are available with curl below /v1/queues, and with the command coord queues.
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -101,8 +102,10 @@ func Fenced(t coord.Token) PushOption {
 }
 
 // IdempotencyKey makes it safe to repeat a push: one with the same key, data and options returns the first result, even
-// ErrFull, and adds no item. With other data or options, the error has the code key_mismatch. To repeat a push after a restart or
-// in another process, push with a *coord.Client: the key of a *coord.Session belongs to that session. See coord.IdempotencyKey.
+// ErrFull, and adds no item. With other data or options, the error has the code key_mismatch. The token of Fenced may differ, and
+// a push with a stale token doesn't use up its key, so the next holder of a lock can repeat the pushes of the last one. To repeat
+// a push after a restart or in another process, push with a *coord.Client: the key of a *coord.Session belongs to that session.
+// See coord.IdempotencyKey.
 func IdempotencyKey(key string) PushOption { return func(p *pushing) { p.key = key } }
 
 // keyed gives each write of one push its own key, because a push may have to create the queue first. A repetition gets
@@ -145,9 +148,10 @@ type Item struct {
 	Token    coord.Zxid // identifies this receipt; higher than those of earlier receipts of the item
 	Attempts int        // number of receipts, including this one
 
-	q   *Queue
-	ctx context.Context
-	end context.CancelCauseFunc
+	q       *Queue
+	receipt *queue.Delivery
+	ctx     context.Context
+	end     context.CancelCauseFunc
 }
 
 // Receive receives the first available item, and waits if there is none. The error is ctx's, or the reason why the
@@ -176,14 +180,15 @@ func (q *Queue) receive(ctx context.Context, how receiving) (*Item, error) {
 	if err != nil {
 		return nil, following.Why(c, err)
 	}
-	x := &Item{ID: d.ID, Data: d.Data, Priority: d.Priority, Pushed: d.Pushed.Std(), Token: d.Claim, Attempts: int(d.Attempts), q: q}
+	x := &Item{ID: d.ID, Data: d.Data, Priority: d.Priority, Pushed: d.Pushed.Std(), Token: d.Claim, Attempts: int(d.Attempts), q: q, receipt: d}
 	x.ctx, x.end = context.WithCancelCause(c.Context())
 	return x, nil
 }
 
 // Do receives an item, waits if there is none, and calls f. If f returns nil, Do acknowledges the item. If f returns an
-// error or panics, Do calls Fail with the text of the error, or Return if ctx was cancelled. f's context ends with ctx,
-// and when the session is lost. Another consumer may then receive the item, so f should return soon.
+// error or panics, Do calls Fail with the text of the error. If ctx was cancelled, Do returns the item instead, and the attempt
+// doesn't count. f's context ends with ctx, and when the session is lost. Another consumer may then receive the item, so f should
+// return soon. Keep does this for one item after the other.
 //
 // Do returns f's error. If this consumer has lost the item in the meantime, the error also matches ErrNotHeld or
 // coord.ErrSessionExpired, even if f returned nil, because the item will be processed again.
@@ -196,21 +201,24 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 	defer cancel()
 	failure := errors.New("the consumer panicked")
 	defer func() {
-		if context.Cause(x.ctx) != context.Canceled { // f has neither acknowledged nor returned the item
-			err = errors.Join(err, x.finish(ctx, failure))
+		if !x.settled() {
+			err = errors.Join(err, x.finish(ctx, failure, errors.Is(ctx.Err(), context.Canceled)))
 		}
 	}()
 	failure = f(within, x)
 	return failure
 }
 
-// finish ends the receipt according to the result of the work. A consumer that stops is no reason to delay the item.
-func (x *Item) finish(ctx context.Context, failure error) error {
+// settled reports whether the item was acknowledged or returned.
+func (x *Item) settled() bool { return context.Cause(x.ctx) == context.Canceled }
+
+// finish ends the receipt according to the result of the work. The error of a consumer that is stopping says nothing about the item.
+func (x *Item) finish(ctx context.Context, failure error, stopping bool) error {
 	switch {
 	case failure == nil:
 		return x.Ack(ctx)
-	case errors.Is(ctx.Err(), context.Canceled):
-		return x.Return(ctx)
+	case stopping:
+		return x.settle(ctx, func(q *queue.Queue, ctx context.Context, _ string, _ op.Zxid) error { return q.Undo(ctx, x.receipt) })
 	}
 	return x.Fail(ctx, failure.Error())
 }
@@ -366,15 +374,24 @@ func (q *Queue) Drop(ctx context.Context, id string) error {
 	return q.q.Drop(ctx, id)
 }
 
-// Limits are the limits of a queue. Items that consumers have received count as well.
+// Cancel deletes an item that is waiting or delayed. The error is coord.ErrNoNode if there is no such item, or
+// coord.ErrPreconditionFailed if a consumer has it.
+func (q *Queue) Cancel(ctx context.Context, id string) error {
+	if q.err != nil {
+		return q.err
+	}
+	return q.q.Cancel(ctx, id)
+}
+
+// Limits are the limits of a queue. In each field, 0 means the default. Items that consumers have count as well.
 type Limits struct {
 	Items int64 // 1 to 1,000,000; default: 10,000
 	Bytes int64 // total size of the data, 1 to 1 GiB; default: 64 MiB
 	// Attempts is the number of receipts after which an item that isn't acknowledged becomes a failed item: 1 to
-	// 1,000,000. 0 means the default, 5.
+	// 1,000,000; default: 5.
 	Attempts int64
 	// RetryDelay is how long an item waits after its first failed attempt: whole milliseconds up to 24 hours, or
-	// NoRetryDelay. 0 means the default, a second. The delay doubles with each further attempt, up to 10 minutes.
+	// NoRetryDelay; default: a second. The delay doubles with each further attempt, up to 10 minutes.
 	RetryDelay time.Duration
 }
 
@@ -386,7 +403,9 @@ func (q *Queue) Configure(ctx context.Context, l Limits) error {
 	if q.err != nil {
 		return q.err
 	}
-	return q.q.Configure(ctx, queue.Limits{Items: l.Items, Bytes: l.Bytes, Attempts: l.Attempts, RetryDelay: l.RetryDelay})
+	return q.q.Configure(ctx, queue.Limits{
+		Items: cmp.Or(l.Items, queue.DefaultItems), Bytes: cmp.Or(l.Bytes, queue.DefaultBytes), Attempts: l.Attempts, RetryDelay: l.RetryDelay,
+	})
 }
 
 // Info describes a queue.

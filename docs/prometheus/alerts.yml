@@ -166,6 +166,22 @@ groups:
         annotations:
           summary: "Somebody has waited {{ $value | humanizeDuration }} for a lock."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+      - alert: CoordQueueBacklog
+        expr: >-
+          max without (instance) (coord_queue_oldest_item_seconds) > 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "An item that was pushed {{ $value | humanizeDuration }} ago waits for a consumer."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueuebacklog
+      - alert: CoordQueueItemsFailed
+        expr: >-
+          max without (instance, state) (coord_queue_items{state="failed"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The queues of {{ $labels.job }} have failed items: {{ $value }}."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemsfailed
       - alert: CoordLocksLost
         expr: >-
           sum without (instance, reason) (increase(coord_lock_lost_total[10m])) > 5

@@ -141,6 +141,18 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(1)
 	}},
+	{"QueueBacklog QueueItemsFailed", 1, nil, func(d *scrapedDrill) {
+		var item struct{ ID, Token string }
+		d.send("PUT", "/v1/queues/jobs?max_attempts=1", "")
+		d.send("POST", "/v1/queues/jobs/items?delay=24h", "later")
+		d.send("POST", "/v1/queues/jobs/items", "damaged")
+		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/queues/jobs/receive", "").Body.Bytes(), &item))
+		d.send("POST", "/v1/queues/jobs/items/"+item.ID+"/fail?reason=unreadable&token="+item.Token, "")
+		d.send("POST", "/v1/queues/jobs/items", "waiting")
+		d.pass(77, nil)
+		d.fires()
+		d.resolves(1)
+	}},
 	{"LocksLost StaleHolderFenced", 1, nil, func(d *scrapedDrill) {
 		var lock struct{ Token string }
 		d.pass(7, func() {

@@ -3,6 +3,7 @@ package recipe
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -23,6 +24,27 @@ type Conn interface {
 	Watch(ctx context.Context, f watch.Filter, from op.Zxid) (Events, error)
 	// Context ends when the session is lost or can no longer be confirmed. Its cause is the reason.
 	Context() context.Context
+}
+
+// Logger is a Conn with a log, for failures that no call can return.
+type Logger interface{ Log() *slog.Logger }
+
+// Log returns the log of c, which discards everything unless c is a Logger.
+func Log(c Conn) *slog.Logger {
+	if l, ok := c.(Logger); ok {
+		return l.Log()
+	}
+	return slog.New(slog.DiscardHandler)
+}
+
+// CleanupFailed logs the error of giving something up, for which no caller waits. It logs nothing if err is nil, or if
+// nothing is left because the thing is gone or the session has ended, or if the attempt continues in the background.
+func CleanupFailed(c Conn, err error) {
+	is := func(code op.Code) bool { return errors.Is(err, &op.Error{Code: code}) }
+	harmless := is(op.NotHolder) || is(op.NoNode) || is(op.SessionExpired) || is(op.Superseded) || is(op.OutcomeUnknown)
+	if err != nil && c.Context().Err() == nil && !harmless {
+		Log(c).Error("couldn't clean up; the session may keep a lock, item or place until it ends", "session", c.Session(), "error", err)
+	}
 }
 
 // Keyer is a Conn that can send idempotency keys.

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -78,5 +79,43 @@ func TestMembershipLost(t *testing.T) {
 	c.command("group", "join", "workers", "--id", "w1", "--replace", "--", "true").says(0)
 	r.says(123, `the membership of "w1" in group "workers" was lost while sh ran`)
 	for watch.line() != "- w1" {
+	}
+}
+
+// TestQueueWorker: a worker runs jobs side by side, and outlives a failed job, one that takes too long, and its session. Its stop
+// costs no attempt.
+func TestQueueWorker(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.command("queue", "limits", "jobs", "--attempts", "1").says(0)
+	const script = `job=$(cat); echo $job $COORD_SESSION; case $job in fail) exit 3;; hang) while :; do sleep 0.05; done;; esac`
+	var session string
+	run := func(w *command, jobs ...string) {
+		t.Helper()
+		for _, job := range jobs {
+			c.command("queue", "push", "jobs", job).says(0)
+			got, in, _ := strings.Cut(w.line(), " ")
+			if got != job {
+				t.Fatalf("the job is %q, not %q", got, job)
+			}
+			session = in
+		}
+	}
+	w := c.command("queue", "pop", "jobs", "--keep", "--job-timeout", "1s", "--", "sh", "-c", script)
+	run(w, "fail", "hang", "ok")
+	if code, text, _ := c.members[0].do(t.Context(), "DELETE", "/v1/sessions/"+session, "", nil); code != 200 {
+		t.Fatalf("not ended: %d %s", code, text)
+	}
+	run(w, "again")
+	w.cmd.Process.Signal(syscall.SIGTERM)
+	w.says(0, "sh exited with 3", "sh was stopped: not finished within 1s", "continuing in a new session")
+
+	c.command("queue", "rm", "jobs").says(0)
+	w = c.command("queue", "pop", "jobs", "--keep", "--parallel", "2", "--", "sh", "-c", script)
+	run(w, "hang", "hang")
+	w.cmd.Process.Signal(syscall.SIGTERM)
+	w.says(0)
+	if out, _ := c.command("queue", "pop", "jobs", "--try", "--", "sh", "-c", "echo $COORD_ITEM_ATTEMPTS").ends(); out != "1\n" {
+		t.Errorf("after the stop comes attempt %q", out)
 	}
 }

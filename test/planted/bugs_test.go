@@ -365,6 +365,18 @@ var bugs = []bug{
 	{"queue-early", "an item that is pushed while a consumer looks for one is received before it is due", []edit{
 		{"internal/recipe/queue/receive.go", ` && n.Stat.Czxid <= at`, ``},
 	}, "internal/recipe/queue"},
+	{"queue-index-early", "the index of a queue forgets a push delay when a claim of the item ends", []edit{
+		{"fsm/queue.go", `available = ok && x.free(queue, name, n.czxid)`, `available = ok && n != nil`},
+	}, "fsm"},
+	{"queue-cancel-leaves-delay", "a cancelled item leaves its delay behind", []edit{
+		{"internal/recipe/queue/delay.go", `low = from + 1`, `low = from + 2`},
+	}, "internal/recipe/queue"},
+	{"queue-stop-counts", "the stop of a worker costs its job an attempt", []edit{
+		{"coord/queue/keep.go", `x.finish(ctx, failure, ctx.Err() != nil)`, `x.finish(ctx, failure, false)`},
+	}, "coord/queue"},
+	{"stale-token-uses-key", "a write with a stale token uses up its idempotency key", []edit{
+		{"fsm/once.go", `res.Err.Code != op.StaleToken`, `res.Err.Code != op.OK`},
+	}, "coord/queue"},
 	{"queue-lost-at-once", "the item of a lost consumer is received again at once", []edit{
 		{"internal/recipe/queue/receive.go", `TTL: c.delay, `, ``},
 	}, "internal/recipe/queue"},

@@ -9,6 +9,7 @@
 package background
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -49,15 +50,17 @@ func Obtain[T any](
 }
 
 // Finish calls end, which gives something up, and returns its error or that of ctx. The context of end doesn't end.
+// If end fails after Finish has returned, the error is logged.
 func Finish(ctx context.Context, c recipe.Conn, end func(context.Context) error) error {
 	earlier := abandonedOf(c).all()
-	_, err := run(ctx, c, func(ctx context.Context) (struct{}, error) {
+	type ending struct{ err error } // a result, so that run passes it to undo if no caller gets it
+	got, err := run(ctx, c, func(ctx context.Context) (ending, error) {
 		if earlier != nil {
 			<-earlier
 		}
-		return struct{}{}, end(context.WithoutCancel(ctx))
-	}, nil)
-	return err
+		return ending{end(context.WithoutCancel(ctx))}, nil
+	}, func(_ context.Context, got ending) error { return got.err })
+	return cmp.Or(err, got.err)
 }
 
 func run[T any](
@@ -84,7 +87,7 @@ func run[T any](
 		abandonedOf(c).add(func() {
 			<-done
 			if err == nil && undo != nil {
-				_ = undo(c.Context(), got) // if it fails, the end of the session has the same effect
+				recipe.CleanupFailed(c, undo(c.Context(), got))
 			}
 		})
 	}()

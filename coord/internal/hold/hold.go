@@ -8,6 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -42,7 +43,8 @@ func (h *Hold) Release(ctx context.Context, release func(context.Context) error)
 		return background.Finish(ctx, h.s.Conn(), release)
 	}
 	if h.s.Context().Err() == nil && !errors.Is(lost, &op.Error{Code: op.NotHolder}) {
-		_ = background.Finish(ctx, h.s.Conn(), release) // only the watch has failed, so the session may still have it
+		// Only the watch has failed, so the session may still have it.
+		recipe.CleanupFailed(h.s.Conn(), background.Finish(ctx, h.s.Conn(), release))
 	}
 	return lost
 }

@@ -40,7 +40,9 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 		}
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 		defer cancel()
-		s.Close(limited) // if it fails, the session expires
+		if err := s.Close(limited); err != nil {
+			a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), Reason(err))
+		}
 		done = true
 		stop(nil) // or Run would begin again if the session was lost
 		return nil

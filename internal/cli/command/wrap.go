@@ -71,6 +71,9 @@ func (w *WrapFlags) AddTo(c *cobra.Command, nameFlag, nameHelp string) {
 	f.BoolVar(&w.shell, "shell", false, "run the words after -- as a command line of /bin/sh")
 }
 
+// TTL returns the value of --ttl.
+func (w *WrapFlags) TTL() time.Duration { return w.ttl }
+
 // CheckFlags returns a usage error for invalid flags.
 func (w *WrapFlags) CheckFlags(c *cobra.Command) error {
 	for name, d := range map[string]time.Duration{"wait": w.MaxWait, "grace": w.grace} {

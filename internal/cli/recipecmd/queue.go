@@ -1,7 +1,6 @@
 package recipecmd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/coord/queue"
-	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
 )
@@ -25,8 +22,8 @@ dies, its item goes to another one after a delay. Items come out by priority, hi
 order in which they were pushed. An item that fails repeatedly is moved to the failed items, so that it
 doesn't delay the others: see coord queues failed.`,
 	})
-	c.AddCommand(pushItem(g), popItem(g), listQueues(g), showQueue(g), failedItems(g), retryItems(g), dropItems(g), queueLimits(g),
-		removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queues rm jobs"))
+	c.AddCommand(pushItem(g), popItem(g), listQueues(g), showQueue(g), cancelItems(g), failedItems(g), retryItems(g), dropItems(g),
+		queueLimits(g), removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queues rm jobs"))
 	return c
 }
 
@@ -61,144 +58,6 @@ from standard input.`,
 	c.Flags().StringVar(&key, "idempotency-key", "", "key that makes a retry safe: the item is added only once")
 	c.SetFlagErrorFunc(command.ValueFlagError)
 	return g.WithFlags(c)
-}
-
-// popFlags are the flags of coord queues pop.
-type popFlags struct {
-	command.WrapFlags
-	try bool
-}
-
-func popItem(g *command.Globals) *cobra.Command {
-	o := &popFlags{}
-	c := &cobra.Command{
-		Use:   "pop NAME [--try|--wait 30s] [-- CMD [ARG...]]",
-		Short: "Receive an item from a queue: print it, or run a program with it",
-		Long: `Receive the first item of a queue, and wait if there is none. Without a program, the command prints the
-item and acknowledges it.
-
-With a program, the item is its standard input. If the program ends with 0, the item is acknowledged. Otherwise it can
-be received again after a delay of 1s, which doubles with each attempt. After 5 attempts, it becomes a failed item.
-coord queues limits changes both numbers.
-` + fmt.Sprintf(command.WrapperEnv, "the item") + `
-  COORD_QUEUE           the name of the queue
-  COORD_ITEM            the id of the item
-  COORD_ITEM_TOKEN      a number that increases each time the item is received
-  COORD_ITEM_ATTEMPTS   number of times that the item was received, including this one
-` + fmt.Sprintf(command.WrapperCodes, "an item") + `
-
-Without a program, the exit code is 3 if there was no item with --try, or none before the end of --wait.`,
-		Example: `  coord queues pop jobs --try
-  while coord queues pop jobs -- ./work.sh; do :; done`,
-		RunE: g.AsksForever(o.run),
-	}
-	o.AddTo(c, "consumer", "name of the consumer, for people")
-	c.Flags().BoolVar(&o.try, "try", false, "don't wait")
-	command.Exclusive(c, "try", "wait")
-	return g.MaybeWrapper(c, aName("queue", 0))
-}
-
-func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
-	if err := o.CheckFlags(a.Cmd); err != nil {
-		return err
-	}
-	var x *queue.Item
-	return o.Obtain(ctx, a, command.Claim{
-		Get: func(ctx context.Context, s *coord.Session) (err error) {
-			x, err = o.take(ctx, a, s, args[0])
-			return err
-		},
-		Failed: func(err error) error { return o.notTaken(ctx, args, err) },
-		Use:    func(s *coord.Session) error { return o.use(ctx, a, s, x, args) },
-	})
-}
-
-func (o *popFlags) use(ctx context.Context, a *command.Invocation, s *coord.Session, x *queue.Item, args []string) error {
-	if len(args) == 1 {
-		return printItem(ctx, a, args[0], x)
-	}
-	return o.WrapFlags.RunProgram(ctx, a, s, command.Hold{
-		What: fmt.Sprintf("item %s of queue %q", x.ID, args[0]), See: command.Proposal("queues show", args[0]),
-		Ctx: x.Context(), Stdin: bytes.NewReader(x.Data),
-		Release: func(limited context.Context) error {
-			if ctx.Err() != nil {
-				return x.Return(limited)
-			}
-			return x.Fail(limited, args[1]+" could not be run")
-		},
-		Env: []string{"COORD_QUEUE=" + args[0], "COORD_ITEM=" + x.ID, fmt.Sprintf("COORD_ITEM_TOKEN=%d", x.Token), fmt.Sprintf("COORD_ITEM_ATTEMPTS=%d", x.Attempts)},
-		Ended: func(ctx context.Context, r child.Result) error {
-			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
-			defer cancel()
-			switch {
-			case r.Reason != nil:
-				return x.Fail(limited, fmt.Sprintf("%s was stopped: %v", args[1], r.Reason))
-			case r.Code == 0:
-				return x.Ack(limited)
-			case ctx.Err() != nil: // this command was interrupted, which says nothing about the item
-				return x.Return(limited)
-			}
-			return x.Fail(limited, fmt.Sprintf("%s exited with %d", args[1], r.Code))
-		},
-	}, args[1:])
-}
-
-func (o *popFlags) take(ctx context.Context, a *command.Invocation, s *coord.Session, name string) (*queue.Item, error) {
-	q := queue.New(s, name)
-	if o.try || a.Verbose || command.IsTerminal(a.IO.Err) {
-		limited, cancel := context.WithTimeout(ctx, a.Timeout)
-		defer cancel()
-		if x, err := q.TryReceive(limited); o.try || !errors.Is(err, queue.ErrEmpty) {
-			return x, err
-		}
-		a.Note("waiting for an item of queue %q", name) // otherwise the command seems to hang
-	}
-	limited, cancel := o.Limited(ctx, a)
-	defer cancel()
-	return q.Receive(limited)
-}
-
-// printItem prints the item and acknowledges it. If it can't be printed, it is returned to the queue.
-func printItem(ctx context.Context, a *command.Invocation, name string, x *queue.Item) error {
-	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
-	defer cancel()
-	switch a.Output {
-	case "raw":
-		a.Out.Write(x.Data)
-	case "json":
-		a.Out.Encode(withData(map[string]any{"queue": name, "id": x.ID, "priority": x.Priority}, x.Data))
-	default:
-		a.Out.Value(x.Data)
-	}
-	if err := a.Out.Flush(); err != nil {
-		x.Return(limited)
-		return err
-	}
-	if err := x.Ack(limited); err != nil {
-		return command.ClientFailed(err, "acknowledge item %s of queue %q, which was printed", x.ID, name)
-	}
-	return nil
-}
-
-func (o *popFlags) notTaken(ctx context.Context, args []string, err error) error {
-	name := args[0]
-	switch {
-	case ctx.Err() != nil:
-		return command.Interrupted(ctx, fmt.Sprintf("took nothing from queue %q", name))
-	case !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, queue.ErrEmpty):
-		return command.ClientFailed(err, "take an item from queue %q", name)
-	}
-	e := &command.Error{
-		Child: true, Code: o.NotGot, Err: fmt.Errorf("queue %q has no available item", name), Why: "it is empty, or its items are delayed or with other consumers",
-		Next: command.Proposal("queues show", name),
-	}
-	if o.MaxWait > 0 {
-		e.Why += fmt.Sprintf("; gave up after %s (--wait)", o.MaxWait)
-	}
-	if len(args) == 1 {
-		e.Child, e.Code = false, command.ExitNotFound
-	}
-	return e
 }
 
 func listQueues(g *command.Globals) *cobra.Command {

@@ -61,9 +61,46 @@ func dropItems(g *command.Globals) *cobra.Command {
 	return settleFailed(g, &cobra.Command{
 		Use:     "drop NAME ID...|--all",
 		Short:   "Delete failed items",
-		Long:    "Delete items that were set aside, for good.",
+		Long:    "Delete items that were set aside, for good. For other items, use coord queues cancel.",
 		Example: "  coord queues drop jobs 99-0000000017\n  coord queues drop jobs --all",
 	}, "drop", spec.DropFailedItem)
+}
+
+func cancelItems(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:     "cancel NAME ID...",
+		Short:   "Delete items that are waiting or delayed",
+		Long:    "Delete items that are waiting or delayed, by the ids that coord queues push has printed.\n\nExit code 3: there is no such item. Exit code 4: a consumer has the item.",
+		Example: "  coord queues cancel jobs 99-0000000017",
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				return command.UsageError(c, errors.New("the id of an item is missing"))
+			}
+			return aName("queue", len(args))(c, args)
+		},
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			return settleEach(ctx, a, args[0], args[1:], "cancel", spec.CancelItem, "queues show")
+		}),
+	})
+}
+
+// settleEach sends a request for each item, until one fails. lister is the command that shows such items.
+func settleEach(
+	ctx context.Context, a *command.Invocation, name string, ids []string,
+	what string, r spec.Route[spec.FailedName, spec.FailedSettled], lister string,
+) error {
+	for i, id := range ids {
+		a.Progress("%d of %d items done", i, len(ids))
+		in := &spec.FailedName{Named: spec.Named{Name: name}, ItemName: spec.ItemName{Item: id}}
+		_, answer, err := coord.Ask(ctx, a.Client, r, in)
+		if err != nil {
+			return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, name), command.Proposal(lister, name), op.NoNode, op.PreconditionFailed)
+		}
+		if a.Output == "json" {
+			a.Out.JSON(answer.Body)
+		}
+	}
+	return nil
 }
 
 // settleFailed returns a command that does the same with some or all failed items.
@@ -96,18 +133,7 @@ func settleFailed(
 				break
 			}
 		}
-		for i, id := range ids {
-			a.Progress("%d of %d items done", i, len(ids))
-			in := &spec.FailedName{Named: spec.Named{Name: args[0]}, ItemName: spec.ItemName{Item: id}}
-			_, answer, err := coord.Ask(ctx, a.Client, r, in)
-			if err != nil {
-				return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, args[0]), command.Proposal("queues failed", args[0]), op.NoNode)
-			}
-			if a.Output == "json" {
-				a.Out.JSON(answer.Body)
-			}
-		}
-		return nil
+		return settleEach(ctx, a, args[0], ids, what, r, "queues failed")
 	})
 	c.Flags().BoolVar(&all, "all", false, "all failed items")
 	return g.WithFlags(c)

@@ -61,6 +61,8 @@ URL:
   tcp://host:port          passes if a connection can be opened
   grpc://host:port/NAME    passes if grpc.health.v1 reports SERVING for NAME; without NAME, for the whole server
 
+If the status critical can't be written, the instance leaves the service until it can be registered again.
+
 A program that hangs becomes critical, but continues to run. Restarting it is the task of its supervisor. To limit its
 run time, use timeout(1): -- timeout 1h CMD.
 
@@ -110,7 +112,8 @@ type registering struct {
 	opts []discovery.RegisterOption
 	was  discovery.Status // status in the last note
 
-	unreachable bool // the address was detected, and only this machine can use it
+	refusal     string // the last reason in a note why the instance must be registered again
+	unreachable bool   // the address was detected, and only this machine can use it
 }
 
 // prepare checks the flags. Its errors are usage errors.
@@ -171,7 +174,7 @@ func (r *registering) tell(s discovery.Status, why error) {
 	switch {
 	case why == nil:
 		r.a.Note("%s is %s", r.name(), s)
-	case s != r.was:
+	case s != r.was || errors.As(why, new(*coord.Error)): // the latter: the status couldn't be written
 		r.a.Note("%s is %s: %s", r.name(), s, strings.ReplaceAll(why.Error(), "\n", " "))
 	}
 	r.was = s
@@ -361,7 +364,10 @@ func (r *registering) hold(ctx context.Context, s *coord.Session, first bool) (a
 	case first && reg == nil:
 		return false, r.refused(err)
 	}
-	r.a.Note("%s is to be registered again: %s", r.name(), command.Reason(err))
+	if why := command.Reason(err); reg != nil || why != r.refusal {
+		r.a.Note("%s is to be registered again: %s", r.name(), why)
+		r.refusal = why
+	}
 	return true, nil
 }
 

@@ -131,7 +131,10 @@ Exit code 3: no instance matches.`,
 	return g.WithFlags(c)
 }
 
-func hostPort(x spec.Instance) string { return net.JoinHostPort(x.Address, strconv.Itoa(x.Port)) }
+// hostPort returns the address of an instance as plain text. The zone of an IPv6 address can have any characters.
+func hostPort(x spec.Instance) string {
+	return command.Plain(net.JoinHostPort(x.Address, strconv.Itoa(x.Port)))
+}
 
 func noneMatches(service string, m *spec.Matching) error {
 	e := &command.Error{

@@ -33,9 +33,14 @@ const (
 )
 
 // HasClaims reports whether requests may have a claim, or an epoch without a sequence number.
-func HasClaims(b frontend.Backend) bool {
+func HasClaims(b frontend.Backend) bool { return hasLevel(b, fsm.ClaimLevel) }
+
+// KeysIgnoreTokens reports whether the hash of a request with an idempotency key leaves out its fencing token.
+func KeysIgnoreTokens(b frontend.Backend) bool { return hasLevel(b, fsm.HandoverLevel) }
+
+func hasLevel(b frontend.Backend, level uint32) bool {
 	v, _, err, ok := b.ViewNow(op.ReadOptions{Level: op.Eventual})
-	return ok && err == nil && v.Level() >= fsm.ClaimLevel
+	return ok && err == nil && v.Level() >= level
 }
 
 // NewClaim returns a value for op.Request.Claim, which is 0 before state version 4.

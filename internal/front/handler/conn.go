@@ -46,9 +46,9 @@ type Renewer interface {
 }
 
 var (
-	_ lock.Owner   = (*Conn)(nil)
-	_ lock.Logger  = (*Conn)(nil)
-	_ lock.Adopter = (*Conn)(nil)
+	_ lock.Owner    = (*Conn)(nil)
+	_ recipe.Logger = (*Conn)(nil)
+	_ lock.Adopter  = (*Conn)(nil)
 )
 
 // Log returns the log of the member.

@@ -25,6 +25,8 @@ var (
 	PushItem         = on(queue.New, pushItem)
 	AckItem          = on(queue.New, settleItem("acknowledged", (*queue.Queue).Ack))
 	ReturnItem       = on(queue.New, settleItem("returned", (*queue.Queue).Return))
+	ReleaseItem      = on(queue.New, settleItem("returned", (*queue.Queue).Release))
+	CancelItem       = on(queue.New, cancelItem)
 	FailItem         = on(queue.New, failItem)
 	ListFailedItems  = on(queue.New, listFailed)
 	DropFailedItem   = on(queue.New, moveFailed("dropped", (*queue.Queue).Drop))
@@ -154,6 +156,10 @@ func failItem(ctx context.Context, x Request, q *queue.Queue, in *spec.Failure) 
 	return settleItem("returned", func(q *queue.Queue, ctx context.Context, id string, claim op.Zxid) error {
 		return q.Fail(ctx, id, claim, in.Reason)
 	})(ctx, x, q, &in.Receipt)
+}
+
+func cancelItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.FailedName) (*spec.FailedSettled, error) {
+	return &spec.FailedSettled{Queue: in.Name, ID: in.Item, Settled: "dropped"}, q.Cancel(ctx, in.Item)
 }
 
 func listFailed(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNamed) (*spec.FailedItems, error) {

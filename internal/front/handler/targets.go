@@ -48,10 +48,29 @@ func targetOf(x *discovery.Instance) spec.ScrapeTarget {
 		prefix + "status": string(x.Status),
 		prefix + "tags":   "," + strings.Join(x.Tags, ",") + ",", // so that .*,v1,.* matches at any position
 	}
-	for _, key := range slices.Sorted(maps.Keys(x.Meta)) { // of two keys with the same label, always the same one wins
-		labels[prefix+"meta_"+strings.Map(inLabel, key)] = x.Meta[key]
+	// Of several keys with the same label, the last one in byte order gets it. The others get the next free suffix: _2, _3.
+	var displaced []string
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(x.Meta))) {
+		added := addLabel(labels, prefix+"meta_"+strings.Map(inLabel, key), x.Meta[key])
+		if !added {
+			displaced = append(displaced, key)
+		}
+	}
+	for _, key := range displaced {
+		for n, added := 2, false; !added; n++ {
+			added = addLabel(labels, prefix+"meta_"+strings.Map(inLabel, key)+"_"+strconv.Itoa(n), x.Meta[key])
+		}
 	}
 	return spec.ScrapeTarget{Targets: []string{net.JoinHostPort(x.Address, port)}, Labels: labels}
+}
+
+// addLabel adds a label and returns true, unless the name is taken.
+func addLabel(labels map[string]string, name, value string) bool {
+	_, taken := labels[name]
+	if !taken {
+		labels[name] = value
+	}
+	return !taken
 }
 
 // inLabel replaces a character that the name of a label can't have. Prometheus 2 refuses the whole list for one such name.

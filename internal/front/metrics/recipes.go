@@ -10,17 +10,18 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
 
-// Locks, elections and services are nodes, and a client may run the recipe itself, as ZooKeeper's do. The metrics therefore
+// Locks, elections, queues and services are nodes, and a client may run the recipe itself, as ZooKeeper's do. The metrics therefore
 // come from what the state machine sees, which is the same for every client.
 //
 // The gauges are read from one view at each scrape and are equal on all members. A lock takes constant time, however many
 // clients wait for it. The counters count the lock events of requests that came through this member, so that their sum over
 // all members counts each event once.
 
-// maxCounted limits how many locks, elections and service instances a scrape looks at, of each kind.
+// maxCounted limits how many locks, elections, queues and service instances a scrape looks at, of each kind.
 const maxCounted = 10_000
 
 // everything is the identity that may read all nodes. Clients see only the totals.
@@ -33,6 +34,9 @@ type recipeCounts struct {
 	oldestWait time.Duration
 	elections  int64 // with at least one candidate
 	instances  map[discovery.Status]int64
+
+	waitingItems, failedItems int64
+	oldestItem                time.Duration
 }
 
 func countRecipes(v *fsm.View, now time.Time) recipeCounts {
@@ -54,7 +58,22 @@ func countRecipes(v *fsm.View, now time.Time) recipeCounts {
 		}
 	}
 	c.countInstances(v)
+	c.countItems(v, now)
 	return c
+}
+
+// countItems adds up all queues. A label for each queue would have no bound, and show names to those who may not read them.
+func (c *recipeCounts) countItems(v *fsm.View, now time.Time) {
+	for _, q := range children(v, queue.Dir, false, maxCounted) {
+		items, oldest := v.Backlog(q.Path)
+		if items > 0 {
+			c.waitingItems += int64(items)
+			c.oldestItem = max(c.oldestItem, now.Sub(oldest.Std()))
+		}
+		if failed := v.Read(&op.Exists{Path: q.Path + queue.FailedDir}, everything).Stat; failed != nil {
+			c.failedItems += int64(failed.NumChildren)
+		}
+	}
 }
 
 func (c *recipeCounts) countInstances(v *fsm.View) {
@@ -77,20 +96,22 @@ func children(v *fsm.View, dir string, data bool, limit int) []op.Node {
 	return v.Read(&op.Children{Path: dir, WithData: data, Limit: int32(limit)}, everything).Nodes
 }
 
-type recipeMetrics struct{ held, waiters, oldest, elections, instances *prometheus.Desc }
+type recipeMetrics struct{ held, waiters, oldest, elections, instances, items, oldestItem *prometheus.Desc }
 
 func newRecipeMetrics() recipeMetrics {
 	return recipeMetrics{
-		held:      desc("locks_held", "Holders of locks, by mode.", "mode"),
-		waiters:   desc("lock_waiters", "Clients queued for locks."),
-		oldest:    desc("lock_oldest_waiter_seconds", "Time for which the first waiter of any lock has waited."),
-		elections: desc("elections", "Elections with at least one candidate."),
-		instances: desc("service_instances", "Registered service instances, by health.", "state"),
+		held:       desc("locks_held", "Holders of locks, by mode.", "mode"),
+		waiters:    desc("lock_waiters", "Clients queued for locks."),
+		oldest:     desc("lock_oldest_waiter_seconds", "Time for which the first waiter of any lock has waited."),
+		elections:  desc("elections", "Elections with at least one candidate."),
+		instances:  desc("service_instances", "Registered service instances, by health.", "state"),
+		items:      desc("queue_items", "Items of all queues that wait for a consumer, without delayed ones, or have failed.", "state"),
+		oldestItem: desc("queue_oldest_item_seconds", "Time since the oldest item that waits for a consumer was pushed."),
 	}
 }
 
 func (m recipeMetrics) describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.held, m.waiters, m.oldest, m.elections, m.instances} {
+	for _, d := range []*prometheus.Desc{m.held, m.waiters, m.oldest, m.elections, m.instances, m.items, m.oldestItem} {
 		ch <- d
 	}
 }
@@ -108,6 +129,9 @@ func (m recipeMetrics) collect(ch chan<- prometheus.Metric, c recipeCounts) {
 	gauge(m.waiters, float64(c.waiters))
 	gauge(m.oldest, c.oldestWait.Seconds())
 	gauge(m.elections, float64(c.elections))
+	gauge(m.items, float64(c.waitingItems), "waiting")
+	gauge(m.items, float64(c.failedItems), "failed")
+	gauge(m.oldestItem, c.oldestItem.Seconds())
 }
 
 // lockCounters count lock events.

@@ -2,6 +2,7 @@ package ws
 
 import (
 	"crypto/sha256"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/front/access"
@@ -25,7 +26,7 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.Epoch()
 		r.repeat = w.Seq <= c.session.seq
 	case w.Key != "":
-		req.Key = idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
+		req.Key = c.idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
 	}
 	if err := c.s.guard.Throttle(c.who()); err != nil {
@@ -81,11 +82,28 @@ func (s *Server) reuse(r *request) {
 	s.spareWrites.Put(r)
 }
 
-func idempotencyKey(principal string, w *frame.Write) *op.Key {
-	k := &op.Key{Principal: principal, Key: w.Key}
-	sum := sha256.Sum256(op.AppendOp([]byte("ws"), w.Op)) // the prefix separates these hashes from those of the HTTP API
+func (c *conn) idempotencyKey(principal string, w *frame.Write) *op.Key {
+	k, o := &op.Key{Principal: principal, Key: w.Key}, w.Op
+	if x, ok := o.(*op.Txn); ok && handler.KeysIgnoreTokens(c.s.backend) {
+		o = &op.Txn{If: withoutTokens(x.If), Then: withoutTokens(x.Then), Else: withoutTokens(x.Else)}
+	}
+	sum := sha256.Sum256(op.AppendOp([]byte("ws"), o)) // the prefix separates these hashes from those of the HTTP API
 	copy(k.Hash[:], sum[:])
 	return k
+}
+
+// withoutTokens returns a copy of ops in which all fencing tokens are 0.
+func withoutTokens(ops []op.Op) []op.Op {
+	ops = slices.Clone(ops)
+	for i, o := range ops {
+		switch x := o.(type) {
+		case *op.Holder:
+			ops[i] = &op.Holder{Dir: x.Dir, Rule: x.Rule}
+		case *op.Term:
+			ops[i] = &op.Term{Dir: x.Dir}
+		}
+	}
+	return ops
 }
 
 // checkWrite refuses invalid writes. A client can't send Attach, because hello does that.

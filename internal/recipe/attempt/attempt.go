@@ -60,7 +60,7 @@ func InTurn(ctx context.Context, c recipe.Conn, thing string, plan func() ([]op.
 		if queues && n == crowded {
 			p, err := waitqueue.Enter(c, thing)
 			if err == nil {
-				defer p.Leave()
+				defer func() { recipe.CleanupFailed(c, p.Leave()) }()
 				err = p.First(ctx)
 			}
 			if err != nil {

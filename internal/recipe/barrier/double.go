@@ -105,8 +105,7 @@ func (d *Double) Enter(ctx context.Context) error {
 		err = d.begin(ctx)
 	}
 	if err != nil {
-		// If this fails, the node is deleted at the end of the session.
-		d.leave(d.conn.Context())
+		recipe.CleanupFailed(d.conn, d.leave(d.conn.Context()))
 	}
 	return err
 }

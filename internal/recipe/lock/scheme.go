@@ -94,16 +94,13 @@ func (l *Lock) awaitDowngraded(ctx context.Context, p *queuePosition, wait bool)
 	return nil
 }
 
-// Logger is a Conn with a log, in which a holder reports participants of another scheme.
-type Logger interface{ Log() *slog.Logger }
-
 // awaitLoss waits until the holder's node may have been deleted, and reports whether it saw that. If granted is the zxid at
 // which the holder was the first participant, and errors are logged, it also watches who arrives from then on. Other holders
 // don't, so that an arrival wakes at most one.
 func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.Zxid) (gone bool, err error) {
 	f := watch.Filter{Path: p.path, Types: watch.TypesOf(op.Deleted)}
-	c, logs := l.conn.(Logger)
-	logs = logs && granted != 0 && c.Log().Enabled(ctx, slog.LevelError)
+	log := recipe.Log(l.conn)
+	logs := granted != 0 && log.Enabled(ctx, slog.LevelError)
 	if logs {
 		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: watch.TypesOf(op.Created, op.Deleted)}
 		p.zxid = max(p.zxid, granted)
@@ -113,7 +110,7 @@ func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.
 			gone = gone || ev.Path == p.path && deleted(ev)
 			if logs && !gone && ev.Type == op.Created && l.isStranger(ctx, p, ev) {
 				logs = false
-				c.Log().Error("a client with another naming scheme may hold this lock too; give coord the scheme of that client",
+				log.Error("a client with another naming scheme may hold this lock too; give coord the scheme of that client",
 					"path", l.dir, "node", op.Base(ev.Path), "scheme", locknode.Family(ev.Path))
 			}
 		}

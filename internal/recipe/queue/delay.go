@@ -3,10 +3,12 @@ package queue
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -26,10 +28,31 @@ const (
 	MostPushDelay     = 365 * 24 * time.Hour
 )
 
-// pushDelay is the beginning of the name of a new item's delay. It sorts after the names of items.
-const pushDelay = "due-"
+func delaysPush(n *op.Node) bool { return strings.HasPrefix(op.Base(n.Path), queuenode.PushDelay) }
 
-func delaysPush(n *op.Node) bool { return strings.HasPrefix(op.Base(n.Path), pushDelay) }
+// pushDelay returns the path of the delay that was created at czxid, or "". Sequence numbers and czxids rise together, so a
+// binary search finds it.
+func (q *Queue) pushDelay(ctx context.Context, czxid op.Zxid, o op.ReadOptions) (string, error) {
+	for low, high := int64(0), int64(op.MaxSequence); low <= high; {
+		from := low // of the first read, which usually shows that there is no such delay
+		if low > 0 {
+			from = low + (high-low)/2
+		}
+		after := fmt.Sprintf("%s%010d", queuenode.PushDelay, from-1) // "-1" sorts before all digits
+		res, err := q.conn.Read(ctx, &op.Children{Path: q.claims(), After: after, Limit: 1, WithStat: true}, o)
+		switch {
+		case err != nil:
+			return "", unless(err, op.NoNode)
+		case len(res.Nodes) == 0 || !delaysPush(&res.Nodes[0]) || res.Nodes[0].Stat.Czxid > czxid:
+			high = from - 1
+		case res.Nodes[0].Stat.Czxid < czxid:
+			low = from + 1
+		default:
+			return res.Nodes[0].Path, nil
+		}
+	}
+	return "", nil
+}
 
 // dueOf returns when a delay ends, by the leader's wall clock. It is for people.
 func dueOf(s *op.Stat) op.Time { return s.Mtime + op.Time(s.TTL.Milliseconds()) }

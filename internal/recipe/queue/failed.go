@@ -11,6 +11,9 @@ import (
 
 // Failed items: those that were received too often without being acknowledged.
 
+// FailedDir is their directory, below the node of the queue.
+const FailedDir = "/failed"
+
 // About is stored together with the data of a failed item.
 type About struct {
 	Attempts int64   `json:"attempts"` // number of receipts
@@ -27,7 +30,7 @@ type Failed struct {
 	Since    op.Time
 }
 
-func (q *Queue) failed() string         { return q.dir + "/failed" }
+func (q *Queue) failed() string         { return q.dir + FailedDir }
 func (q *Queue) aside(id string) string { return op.Join(q.failed(), id) }
 func (q *Queue) about(id string) string { return q.aside(id) + "/about" }
 

@@ -20,9 +20,8 @@
 // doesn't delay the others. This happens when it is returned or would be received again.
 //
 // Limitations: an item can be processed twice. If a consumer's session ends without its knowledge, it may still work on
-// the item while another consumer receives it. Use a fencing token, or make the work repeatable. A receipt reads the
-// stats of all claimed and delayed items, and only one waiting consumer at a time looks for an item. The queue is meant for
-// hundreds of jobs per second, not for messages.
+// the item while another consumer receives it. Use a fencing token, or make the work repeatable. Only one waiting
+// consumer at a time looks for an item. The queue is meant for hundreds of jobs per second, not for messages.
 package queue
 
 import (
@@ -34,13 +33,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
 
 // Dir is the directory of all queues.
-const Dir = "/queues"
+const Dir = queuenode.Dir
 
 // MaxPriority is the highest priority, which is received first. The lowest one, and the default, is 0.
 const MaxPriority = 99
@@ -72,8 +73,8 @@ func New(c recipe.Conn, name string) (*Queue, error) {
 // Over returns the same queue with another connection.
 func (q *Queue) Over(c recipe.Conn) *Queue { return &Queue{c, q.dir} }
 
-func (q *Queue) items() string          { return q.dir + "/items" }
-func (q *Queue) claims() string         { return q.dir + "/claims" }
+func (q *Queue) items() string          { return q.dir + queuenode.Items }
+func (q *Queue) claims() string         { return q.dir + queuenode.Claims }
 func (q *Queue) item(id string) string  { return op.Join(q.items(), id) }
 func (q *Queue) claim(id string) string { return op.Join(q.claims(), id) }
 func (q *Queue) count(id string) string { return op.Join(q.dir+"/attempts", id) }
@@ -209,7 +210,7 @@ func (q *Queue) PushWith(ctx context.Context, data []byte, p Pushing) (id string
 	var o op.Op = &op.Create{Path: q.item(fmt.Sprintf("%02d-", MaxPriority-p.Priority)), Data: data, Sequence: true}
 	ops := append(slices.Clip(p.Fences), o)
 	if p.Delay > 0 {
-		ops = append(ops, &op.Create{Path: q.claim(pushDelay), Sequence: true, Kind: op.TTL, TTL: roundUp(p.Delay)})
+		ops = append(ops, &op.Create{Path: q.claim(queuenode.PushDelay), Sequence: true, Kind: op.TTL, TTL: roundUp(p.Delay)})
 	}
 	if len(ops) > 1 {
 		o = &op.Txn{Then: ops}
@@ -301,6 +302,43 @@ func lostClaim(path string) error {
 		Code: op.NotHolder, Outcome: op.Decided, Path: path,
 		Detail: "the claim has ended: the item was acknowledged or returned, or the session has ended",
 	}
+}
+
+// Cancel deletes an item that no consumer has, with its delay. The error is no_node if there is no such item, or
+// precondition_failed if a consumer has it.
+func (q *Queue) Cancel(ctx context.Context, id string) error {
+	if err := recipe.CheckName(id); err != nil {
+		return err
+	}
+	_, err := attempt.Do(ctx, q.conn, func() ([]op.Op, error) { return q.cancelling(ctx, id) })
+	return err
+}
+
+func (q *Queue) cancelling(ctx context.Context, id string) (ops []op.Op, err error) {
+	var item *op.Stat
+	o := op.ReadOptions{Level: op.Linearizable}
+	for _, path := range []string{q.item(id), q.claim(id), q.count(id)} {
+		res, err := q.conn.Read(ctx, &op.Exists{Path: path}, o)
+		switch {
+		case err != nil:
+			return nil, err
+		case res.Stat == nil && item == nil:
+			return nil, attempt.Refuse(&op.Error{Code: op.NoNode, Outcome: op.Decided, Path: path, Detail: "the queue has no item " + id})
+		case res.Stat == nil:
+			ops = append(ops, &op.Check{Path: path, If: op.Cond{Absent: true}})
+		case res.Stat.Kind == op.Ephemeral:
+			detail := fmt.Sprintf("the consumer with session %s has item %s", res.Stat.EphemeralOwner, id)
+			return nil, attempt.Refuse(&op.Error{Code: op.PreconditionFailed, Outcome: op.Decided, Path: q.item(id), Detail: detail})
+		default:
+			ops = append(ops, &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: res.Stat.Mzxid}, Recursive: true})
+		}
+		item, o = cmp.Or(item, res.Stat), op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid}
+	}
+	delay, err := q.pushDelay(ctx, item.Czxid, o)
+	if delay != "" {
+		ops = append(ops, &op.Delete{Path: delay, If: op.Always})
+	}
+	return ops, err
 }
 
 // Delete deletes the queue with all items. The error is no_node if it doesn't exist, or too_large if it has more nodes

@@ -205,6 +205,9 @@ func playSeed(seed uint64) error {
 
 func (r *run) consume(ctx context.Context, conn *recipetest.Conn) {
 	q, err := queue.New(conn, "jobs")
+	if r.w.Chance(2) {
+		q = q.Over(withoutIndex{conn})
+	}
 	for err == nil {
 		var d *queue.Delivery
 		if d, err = q.Receive(ctx); err != nil {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
@@ -99,7 +101,7 @@ func (q *Queue) await(ctx context.Context) (*op.Result, error) {
 	}
 	res, err := q.awaitFirst(ctx, p)
 	if err != nil {
-		p.Leave() // if this fails, the place is deleted at the end of the session
+		recipe.CleanupFailed(q.conn, p.Leave())
 	}
 	return res, err
 }
@@ -195,23 +197,40 @@ func (q *Queue) counting(id string) op.Op {
 	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: attemptsKept, Parents: true, Replace: true}
 }
 
-// maxRecount is the highest number of receipts that Undo corrects. The number is the version of a node, which can only
-// be counted up again from the start.
-const maxRecount = 100
+// recountOps is the number of receipts that one transaction counts again.
+const recountOps = 100
 
-// Undo returns an item that no consumer has seen, so that its receipt doesn't count as an attempt.
+// Release returns an item whose consumer hasn't seen it or is stopping, so that its receipt doesn't count as an attempt. The
+// error is not_holder if the claim has ended.
+func (q *Queue) Release(ctx context.Context, id string, claim op.Zxid) error {
+	if err := recipe.CheckName(id); err != nil {
+		return err
+	}
+	attempts, _, _, err := q.standing(ctx, id, op.ReadOptions{Level: op.Linearizable})
+	if err != nil {
+		return err
+	}
+	return q.Undo(ctx, &Delivery{ID: id, Claim: claim, Attempts: attempts})
+}
+
+// Undo is Release for a caller that has the number of receipts. That number is the version of a node, which can only be
+// counted up again from the start.
 func (q *Queue) Undo(ctx context.Context, d *Delivery) error {
-	ops := []op.Op{exactly(q.claim(d.ID), d.Claim)}
-	if d.Attempts <= maxRecount {
-		ops = append(ops, &op.Delete{Path: q.count(d.ID), If: op.Always})
-		for range d.Attempts - 1 {
-			ops = append(ops, q.counting(d.ID))
+	held := &op.Check{Path: q.claim(d.ID), If: op.Cond{Version: op.AnyVersion, Mzxid: d.Claim}}
+	ops := []op.Op{held, q.counting(d.ID), &op.Delete{Path: q.count(d.ID), If: op.Always}} // a user may have deleted the node
+	for range d.Attempts - 1 {
+		if len(ops) > recountOps {
+			if err := q.end(ctx, d.ID, &op.Txn{Then: ops}); err != nil {
+				return q.Return(ctx, d.ID, d.Claim)
+			}
+			ops = []op.Op{held}
 		}
+		ops = append(ops, q.counting(d.ID))
 	}
-	if err := q.end(ctx, d.ID, &op.Txn{Then: ops}); err == nil {
-		return nil
+	if err := q.end(ctx, d.ID, &op.Txn{Then: append(ops, exactly(q.claim(d.ID), d.Claim))}); err != nil {
+		return q.Return(ctx, d.ID, d.Claim) // for example, the cluster allows fewer operations
 	}
-	return q.Return(ctx, d.ID, d.Claim) // for example, a user has deleted the node of the number
+	return nil
 }
 
 // claimWith calls commit with the operations that claim an item. A transaction may read only Limits.ReadBytes, so a larger
@@ -232,7 +251,8 @@ func (q *Queue) claimWith(ctx context.Context, commit func(claiming func(candida
 	ctx, claim := context.WithoutCancel(ctx), &res.Results[1]
 	item, err := q.conn.Read(ctx, &op.Get{Path: q.item(op.Base(claim.Path))}, op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid})
 	if err != nil {
-		q.conn.Do(ctx, exactly(claim.Path, claim.Stat.Czxid)) // if this fails too, the claim ends with the session
+		_, kept := q.conn.Do(ctx, exactly(claim.Path, claim.Stat.Czxid))
+		recipe.CleanupFailed(q.conn, kept)
 		return nil, err
 	}
 	return &op.Result{Results: slices.Concat([]op.Result{*item}, res.Results[1:])}, nil // a copy, because res may be shared
@@ -255,12 +275,6 @@ func (q *Queue) delivered(res *op.Result, err error) (*Delivery, error) {
 }
 
 func attemptsOf(count *op.Stat) int64 { return int64(count.Version) + 1 }
-
-// isItem reports whether a name is that of an item, and not of a node that a user has created.
-func isItem(id string) bool {
-	_, err := strconv.ParseUint(strings.Replace(id, "-", "", 1), 10, 64)
-	return err == nil && len(id) > 3 && id[2] == '-'
-}
 
 func priorityOf(id string) int {
 	n, err := strconv.Atoi(id[:min(2, len(id))])
@@ -288,10 +302,24 @@ func (q *Queue) next(ctx context.Context, o op.ReadOptions) (c candidate, at op.
 	return c, at, err
 }
 
-// first returns the first item that is neither claimed nor delayed, or "". It reads one more item than there are claims
-// and delays, so at least one of them is available. It skips items that are newer than the claims that it has read,
-// because their delays are too.
+// first returns the first item that is neither claimed nor delayed, or "". The member has an index of those.
 func (q *Queue) first(ctx context.Context, o op.ReadOptions) (string, op.Zxid, error) {
+	res, err := q.conn.Read(ctx, &op.Rank{Path: q.items()}, o)
+	e, _ := errors.AsType[*op.Error](err)
+	switch {
+	case err == nil:
+		return res.Rank.First, res.Zxid, nil
+	case is(err, op.NoNode):
+		return "", e.Zxid, nil
+	case is(err, op.BadRequest):
+		return q.scan(ctx, o)
+	}
+	return "", 0, err
+}
+
+// scan is first for members of releases up to 0.3. It reads one more item than there are claims and delays, so at least one
+// of them is available. It skips items that are newer than the claims that it has read, because their delays are too.
+func (q *Queue) scan(ctx context.Context, o op.ReadOptions) (string, op.Zxid, error) {
 	claimed, delayed, at := map[string]bool{}, map[op.Zxid]bool{}, op.Zxid(0)
 	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, o) {
 		at = cmp.Or(at, n.at)
@@ -309,7 +337,7 @@ func (q *Queue) first(ctx context.Context, o op.ReadOptions) (string, op.Zxid, e
 		if err != nil {
 			return "", 0, err
 		}
-		if id := op.Base(n.Path); isItem(id) && !claimed[id] && !delayed[n.Stat.Czxid] && n.Stat.Czxid <= at {
+		if id := op.Base(n.Path); queuenode.IsItem(id) && !claimed[id] && !delayed[n.Stat.Czxid] && n.Stat.Czxid <= at {
 			return id, at, nil
 		}
 	}

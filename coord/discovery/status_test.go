@@ -1,0 +1,111 @@
+package discovery_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/discovery"
+	"github.com/coord-kv/coord/coord/internal/clustertest"
+	"github.com/coord-kv/coord/op"
+)
+
+// All times in this file are virtual.
+
+var instanceA = discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80}
+
+// allow sets what anyone may do with the service, in addition to reading it.
+func allow(w *clustertest.World, perms op.Perm) {
+	acl := []op.ACL{{Perms: perms | op.Read | op.Admin, Scheme: "world", ID: "anyone"}}
+	clustertest.Must(w.Client.Conn().Do(w.Context(), &op.SetACL{Path: "/services/web", ACL: acl, Version: op.AnyVersion}))
+}
+
+// TestCriticalUnwritten: an instance that can't become critical leaves its service. Its session ends only if nothing else helps.
+func TestCriticalUnwritten(t *testing.T) {
+	for _, perms := range []op.Perm{op.AllPerm &^ op.Write, op.Read} {
+		clustertest.Run(t, 1, func(w *clustertest.World) {
+			var p switched
+			p.set(nil)
+			s, told := w.Session(), make(chan error, 100)
+			r := register(w.T, s, "a", discovery.WithChecks(p.check()), discovery.OnStatus(func(_ discovery.Status, err error) { told <- err }))
+			await(w.T, w.Client, "a passing")
+			allow(w, perms)
+			p.set(errors.New("broken"))
+			time.Sleep(time.Minute)
+			if got, why := resolve(w.T, w.Client), context.Cause(r.Context()); got != "" || !errors.Is(why, coord.ErrDenied) {
+				w.Errorf("the service has %q, and the registration has ended with %v", got, why)
+			}
+			var last error
+			for len(told) > 0 {
+				last = <-told
+			}
+			if closed := s.Context().Err() != nil; closed != (perms == op.Read) || !errors.Is(last, coord.ErrDenied) {
+				w.Errorf("with the rights %v, the session is closed: %t; the last report is %v", perms, closed, last)
+			}
+		})
+	}
+}
+
+// TestPassingUnwritten: an instance that can't stop being critical reports that once, stays, and tries again.
+func TestPassingUnwritten(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		x, statuses, told := instanceA, make(chan discovery.Status), make(chan error, 100)
+		x.Status = discovery.Critical
+		clustertest.Must(discovery.Register(w.Context(), w.Session(), x,
+			discovery.StatusFrom(statuses), discovery.OnStatus(func(_ discovery.Status, err error) { told <- err })))
+		allow(w, op.Read)
+		statuses <- discovery.Passing
+		time.Sleep(time.Minute)
+		if len(told) != 1 || !errors.Is(<-told, coord.ErrDenied) {
+			w.Error("the failed write wasn't reported once")
+		}
+		allow(w, op.AllPerm)
+		await(w.T, w.Client, "a passing")
+	})
+}
+
+// TestKeepStatus: the status from the channel outlasts a session, also if it was sent in an outage. If it can't be written, Keep
+// reports that and registers the instance again.
+func TestKeepStatus(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, stop := context.WithCancel(w.Context())
+		statuses, gaps, result := make(chan discovery.Status), make(chan error, 100), make(chan error)
+		keeper := w.Client.Keeper(func(gap error) { gaps <- gap }, coord.TTL(clustertest.TTL))
+		go func() { result <- discovery.Keep(ctx, keeper, instanceA, discovery.StatusFrom(statuses)) }()
+		await(w.T, w.Client, "a passing")
+		w.Cluster.Kill(0)
+		time.Sleep(time.Minute)
+		statuses <- discovery.Warning
+		w.Cluster.Restart(0)
+		await(w.T, w.Client, "a warning")
+		time.Sleep(time.Minute)
+		for len(gaps) > 0 {
+			<-gaps
+		}
+		register(w.T, w.Session(), "b") // keeps the service and its ACL
+		allow(w, op.AllPerm&^op.Write)
+		statuses <- discovery.Critical
+		if gap := <-gaps; !errors.Is(gap, coord.ErrDenied) || <-gaps != nil {
+			w.Errorf("the gap is %v", gap)
+		}
+		if got := resolve(w.T, w.Client); !strings.HasPrefix(got, "a critical") {
+			w.Errorf("the service has %q", got)
+		}
+		stop()
+		<-result
+	})
+}
+
+// TestProbePanics: a panic is a failure of the check.
+func TestProbePanics(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		register(w.T, w.Session(), "a", discovery.WithChecks(discovery.Check{Probe: func(context.Context) error { panic("nil map") }}))
+		time.Sleep(time.Minute)
+		if x := clustertest.Must(discovery.Resolve(w.Context(), w.Client, "web"))[0]; x.Status != discovery.Critical || x.Reason != "panic: nil map" {
+			w.Errorf("%+v", x)
+		}
+	})
+}

@@ -1,0 +1,169 @@
+package queue_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/clustertest"
+	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/op"
+)
+
+// All times in this file are virtual.
+
+type job = func(context.Context, *queue.Item) error
+
+// keep starts a worker. stop ends it, and returns its result.
+func keep(w *clustertest.World, report func(error), f job, opts ...queue.KeepOption) (stop func() error) {
+	ctx, cancel := context.WithCancel(w.Context())
+	result := make(chan error, 1)
+	go func() {
+		result <- queue.Keep(ctx, w.Client.Keeper(report, coord.TTL(clustertest.TTL)), "jobs", f, opts...)
+	}()
+	return func() error {
+		cancel()
+		return <-result
+	}
+}
+
+// TestKeep: a worker outlives errors, panics, jobs that take too long and an outage, and runs as many jobs at once as it may.
+func TestKeep(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), queue.New(w.Client, "jobs")
+		if err := q.Configure(ctx, queue.Limits{Attempts: 2}); err != nil {
+			t.Fatal(err)
+		}
+		var running, done atomic.Int32
+		var full atomic.Bool
+		stop := keep(w, nil, func(ctx context.Context, x *queue.Item) error {
+			n := running.Add(1)
+			defer running.Add(-1)
+			if n > 3 {
+				t.Errorf("%d jobs run at once", n)
+			} else if n == 3 {
+				full.Store(true)
+			}
+			switch string(x.Data) {
+			case "error":
+				return errors.New("no database")
+			case "panic":
+				panic("nil map")
+			case "hang":
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			time.Sleep(time.Second)
+			done.Add(1)
+			return nil
+		}, queue.Parallel(3), queue.JobTimeout(5*time.Second))
+		for _, data := range strings.Fields("error panic hang a b c d") {
+			clustertest.Must(q.Push(ctx, []byte(data)))
+		}
+		time.Sleep(time.Minute)
+		w.Cluster.Kill(0)
+		time.Sleep(time.Minute)
+		w.Cluster.Restart(0)
+		clustertest.Must(q.Push(ctx, []byte("e")))
+		time.Sleep(time.Minute)
+		if err := stop(); err != context.Canceled || done.Load() != 5 || !full.Load() {
+			t.Errorf("%v after %d jobs; three at once: %t", err, done.Load(), full.Load())
+		}
+		failed := clustertest.Must(failedItems(ctx, q))
+		for i, want := range []string{"no database", "panic: nil map", "not finished within 5s"} {
+			if len(failed) != 3 || !strings.HasPrefix(failed[i].Reason, want) {
+				t.Fatalf("no reason %q: %+v", want, failed)
+			}
+		}
+	})
+}
+
+// TestStopCostsNoAttempt: a job may be slow to stop, and is in its first attempt after any number of stops.
+func TestStopCostsNoAttempt(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), queue.New(w.Session(), "jobs")
+		clustertest.Must(q.Push(ctx, nil))
+		for range 6 {
+			began := make(chan struct{})
+			stop := keep(w, nil, func(ctx context.Context, _ *queue.Item) error {
+				close(began)
+				<-ctx.Done()
+				time.Sleep(3 * time.Second)
+				return ctx.Err()
+			})
+			<-began
+			stop()
+			stopping, cancel := context.WithCancel(ctx)
+			q.Do(stopping, func(context.Context, *queue.Item) error { cancel(); return stopping.Err() })
+			if x := clustertest.Must(q.Info(ctx)); x.Len != 1 || x.Received+x.Delayed != 0 {
+				t.Fatalf("%+v", x)
+			}
+		}
+		if x := clustertest.Must(q.TryReceive(ctx)); x.Attempts != 1 {
+			t.Errorf("attempt %d", x.Attempts)
+		}
+	})
+}
+
+// TestKeepFaults: a worker reports a full quota once and waits for its end. It ends if it may not use the queue.
+func TestKeepFaults(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), queue.New(w.Client, "jobs")
+		setQuota := func(nodes int64) {
+			clustertest.Must(w.Client.Conn().Do(ctx, &op.SetQuota{Path: "/queues/jobs", Quota: op.Quota{HardCount: nodes}}))
+			time.Sleep(time.Minute)
+		}
+		clustertest.Must(q.Push(ctx, nil))
+		setQuota(4)
+		reports := make(chan error, 100)
+		nothing := func(context.Context, *queue.Item) error { return nil }
+		stop := keep(w, func(gap error) { reports <- gap }, nothing)
+		time.Sleep(time.Minute)
+		setQuota(0)
+		stop()
+		if len(reports) != 2 || !errors.Is(<-reports, coord.ErrQuotaExceeded) || <-reports != nil || clustertest.Must(q.Info(ctx)).Len != 0 {
+			t.Error("the worker didn't report the quota and continue")
+		}
+		clustertest.Must(w.Client.Conn().Do(ctx, &op.SetACL{Path: "/queues/jobs", ACL: []op.ACL{{Perms: op.Admin, Scheme: "world", ID: "anyone"}}, Version: op.AnyVersion}))
+		if err := queue.Keep(ctx, w.Client.Keeper(nil), "jobs", nothing); !errors.Is(err, coord.ErrDenied) {
+			t.Errorf("without the right: %v", err)
+		}
+	})
+}
+
+// TestKeyOfNextHolder: the next holder of a lock repeats the pushes of the last one, and each item is in the queue once.
+func TestKeyOfNextHolder(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q, s := w.Context(), queue.New(w.Client, "jobs"), w.Session()
+		push := func(tick string, held *lock.Held) (string, error) {
+			return q.Push(ctx, []byte(tick), queue.Fenced(held.Token()), queue.IdempotencyKey(tick))
+		}
+		old := clustertest.Must(lock.New(s, "scheduler").Lock(ctx))
+		a := clustertest.Must(push("A", old))
+		old.Unlock(ctx)
+		next := clustertest.Must(lock.New(s, "scheduler").Lock(ctx))
+		if _, err := push("B", old); !errors.Is(err, coord.ErrStaleToken) {
+			t.Errorf("with a stale token: %v", err)
+		}
+		again, b := clustertest.Must(push("A", next)), clustertest.Must(push("B", next))
+		if n := clustertest.Must(q.Info(ctx)).Len; again != a || b == a || n != 2 {
+			t.Errorf("%d items: %s, %s and %s", n, a, again, b)
+		}
+	})
+}
+
+// TestZeroLimits: in each field, 0 is the default.
+func TestZeroLimits(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		q := queue.New(w.Client, "jobs")
+		err := q.Configure(w.Context(), queue.Limits{})
+		if got := clustertest.Must(q.Info(w.Context())).Limits; err != nil || got != (queue.Limits{Items: 10_000, Bytes: 64 << 20}) {
+			t.Errorf("%+v, %v", got, err)
+		}
+	})
+}
