@@ -138,6 +138,8 @@ func (r *rightsRow) check(w *world, caller string) string {
 	shows := secret || strings.Contains(body, "mine")
 	var ok bool
 	switch {
+	case slices.Contains(mayUse[r.who], caller) && strings.HasSuffix(r.request, "/standby"): // which this cluster isn't
+		ok = code == "unsupported" || code == "bad_request"
 	case slices.Contains(mayUse[r.who], caller):
 		ok = code == "" && (r.who != "hides" || shows)
 	case r.who == "hides":

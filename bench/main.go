@@ -53,6 +53,7 @@ var experiments = []struct {
 	{hugeID, (*bench).hugeTree},
 	{"import from ZooKeeper", func(b *bench) error { return b.move(b.nodes) }},
 	{hugeID + " from ZooKeeper", func(b *bench) error { return b.move(10 * b.nodes) }},
+	{"cut-over through a standby", (*bench).cutOvers},
 	{"leader killed", (*bench).failover},
 	{"leader frozen", (*bench).frozen},
 	{"leader stopped", (*bench).handover},

@@ -133,6 +133,7 @@ func writeZooKeeperFiles(dir string, nodes int) error {
 		digest += int64(crc32.ChecksumIEEE(append(b, make([]byte, 4+4+8)...)))
 	}
 	node("", 0, false)
+	node("/zookeeper", 0, false)
 	node("/bench", 1, false)
 	for n, i := range rand.Perm(nodes) {
 		node(key(i), int64(i+2), n < loggedWrites)

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -36,6 +37,18 @@ const (
 func (z *zookeeper) dial(i int) (conn, error) { return z.connect(i, 10*time.Second) }
 
 func (z *zookeeper) connect(i int, timeout time.Duration) (*zkConn, error) {
+	return z.resume(i, timeout, new(zkSession))
+}
+
+// zkSession is what a client needs to reconnect. The zero value asks for a new session.
+type zkSession struct {
+	id, zxid uint64
+	password [16]byte
+}
+
+var errExpired = errors.New("the session has expired")
+
+func (z *zookeeper) resume(i int, timeout time.Duration, s *zkSession) (*zkConn, error) {
 	nc, err := dialerOf(i).Dial("tcp", z.addr)
 	if err != nil {
 		return nil, err
@@ -44,18 +57,25 @@ func (z *zookeeper) connect(i int, timeout time.Duration) (*zkConn, error) {
 	c := &zkConn{nc: nc, in: bufio.NewReaderSize(nc, 4096), out: bufio.NewWriterSize(nc, 4096), self: i}
 	var b []byte
 	b = binary.BigEndian.AppendUint32(b, 0) // protocol version
-	b = binary.BigEndian.AppendUint64(b, 0) // last seen zxid
+	b = binary.BigEndian.AppendUint64(b, s.zxid)
 	b = binary.BigEndian.AppendUint32(b, uint32(timeout.Milliseconds()))
-	b = binary.BigEndian.AppendUint64(b, 0) // new session
-	b = zkBytes(b, make([]byte, 16))
+	b = binary.BigEndian.AppendUint64(b, s.id)
+	b = zkBytes(b, s.password[:])
 	b = append(b, 0) // not read-only
 	c.write(b)
 	if err := c.flush(); err != nil {
 		return nil, err
 	}
-	_, err = c.frame()
+	b, err = c.frame()
 	nc.SetDeadline(time.Time{})
-	return c, err
+	switch {
+	case err != nil:
+		return c, err
+	case binary.BigEndian.Uint32(b[4:]) == 0:
+		return c, errExpired
+	}
+	s.id, s.password = binary.BigEndian.Uint64(b[8:]), [16]byte(b[20:])
+	return c, nil
 }
 
 func zkBytes(b, v []byte) []byte {

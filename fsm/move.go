@@ -41,10 +41,7 @@ func Import(zxid op.Zxid, sessions []Session, nodes iter.Seq[*StoredNode], jobs 
 		if s.ID == 0 || op.Zxid(s.ID) > zxid || m.Alive(s.ID) || s.Timeout <= 0 {
 			return nil, fmt.Errorf("impossible session %s", s.ID)
 		}
-		m.putSession(&session{
-			profile:    &profile{id: s.ID, secret: s.Secret, name: s.Name, zooKeeper: true, metadata: s.Metadata, opened: s.Opened},
-			attachment: attachment{epoch: 1, next: 1, low: 1, timeout: s.Timeout.Milliseconds()},
-		})
+		m.putSession(importSession(s))
 	}
 	for x := range nodes {
 		n := m.importNode(x)
@@ -62,6 +59,13 @@ func Import(zxid op.Zxid, sessions []Session, nodes iter.Seq[*StoredNode], jobs 
 		return nil, errors.New("the root node is missing")
 	}
 	return m.exported(), nil
+}
+
+func importSession(s Session) *session {
+	return &session{
+		profile:    &profile{id: s.ID, secret: s.Secret, name: s.Name, zooKeeper: true, metadata: s.Metadata, opened: s.Opened},
+		attachment: attachment{epoch: 1, next: 1, low: 1, timeout: s.Timeout.Milliseconds()},
+	}
 }
 
 func (m *machine) importNode(from *StoredNode) node {

@@ -25,6 +25,7 @@ const (
 	tagAccount
 	tagRule
 	tagMembers
+	tagOrigin
 )
 
 // part is a part of the state: how its records are written to a checkpoint and loaded. The hashes of the records are
@@ -50,6 +51,7 @@ var parts = [...]part{
 	{tagAccount, "accounts", (*state).accountRecords, (*loader).account},
 	{tagRule, "rules", (*state).ruleRecords, (*loader).rule},
 	{tagMembers, "members", (*state).memberRecords, (*loader).members},
+	{tagOrigin, "origin", (*state).originRecords, (*loader).origin},
 }
 
 // recordsOf yields the record of each value.

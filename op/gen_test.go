@@ -120,6 +120,10 @@ func draw(t *rapid.T, x Op) {
 	case *Withdraw:
 	case *ClearHistory:
 		*x = value[ClearHistory](t)
+	case *Replay:
+		*x = value[Replay](t)
+	case *OpenStandby:
+		*x = value[OpenStandby](t)
 	case *Expire:
 		*x = value[Expire](t)
 	case *Reap:

@@ -45,6 +45,8 @@ const (
 	VerbAdopt
 	VerbWithdraw
 	VerbClearHistory
+	VerbReplay
+	VerbOpenStandby
 	numVerbs
 )
 
@@ -60,6 +62,7 @@ var verbNames = [numVerbs]string{
 	VerbSetMember: "set_member", VerbRemoveMember: "remove_member", VerbTakeSeat: "take_seat", VerbInitMembers: "init_members",
 	VerbOpenZooKeeperSession: "open_zookeeper_session", VerbAdopt: "adopt", VerbWithdraw: "withdraw",
 	VerbClearHistory: "clear_history",
+	VerbReplay:       "replay", VerbOpenStandby: "open_standby",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -399,6 +402,10 @@ func newOp(v Verb) Op {
 		return new(Withdraw)
 	case VerbClearHistory:
 		return new(ClearHistory)
+	case VerbReplay:
+		return new(Replay)
+	case VerbOpenStandby:
+		return new(OpenStandby)
 	case VerbExpire:
 		return new(Expire)
 	case VerbReap:

@@ -53,6 +53,8 @@ type Status struct {
 
 	HighSequences uint64 // sequence nodes from HighSequence on, created since the start of this member
 
+	Standby *Standby // nil unless the cluster is a standby that hasn't opened
+
 	History HistoryStatus // from which watches resume
 
 	Staleness time.Duration // upper bound of the state's age; negative if unknown

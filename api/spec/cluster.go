@@ -107,6 +107,8 @@ type Status struct {
 	MemoryLimit int64    `json:"memory_limit" doc:"from this size on, writes are refused unless they delete something; 0 for no limit"`
 	OverQuota   int      `json:"over_quota" doc:"number of subtrees above a soft quota"`
 
+	Standby *op.Standby `json:"standby,omitempty" doc:"absent unless the cluster is a standby of ZooKeeper that hasn't opened"`
+
 	CertificateExpires op.Time `json:"certificate_expires,omitzero" doc:"when the TLS certificate or its CA expires; absent without TLS"`
 
 	LogBytes        int64  `json:"log_bytes"`
@@ -126,7 +128,7 @@ type Status struct {
 // Report returns what the status says about the health of the cluster. Version is the release that the member runs.
 func (s *Status) Report(version string) *health.Report {
 	r := &health.Report{Member: s.Name, Cluster: s.Cluster, Leader: s.Leader, State: health.State{
-		Version: s.StateLevel, MemoryUsed: s.MemoryUsed, MemoryLimit: s.MemoryLimit, OverQuota: s.OverQuota,
+		Version: s.StateLevel, MemoryUsed: s.MemoryUsed, MemoryLimit: s.MemoryLimit, OverQuota: s.OverQuota, Standby: s.Standby,
 	}}
 	if u := s.Upgrade; u != nil {
 		r.State.Upgrade = &health.Upgrade{Level: u.Level, WaitsFor: u.WaitsFor}

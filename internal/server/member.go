@@ -37,23 +37,19 @@ type Member struct {
 	plain string       // second address for clients, without TLS; "" for none
 	certs *certs.Store // nil without TLS
 
+	zkListen   string // where to listen for ZooKeeper's clients, unless ZooKeeper is set; "" for nowhere
 	conditions *condition.List
 }
 
 // configured returns the member that the options describe.
 func (s *server) configured() (m Member, err error) {
 	o := s.Options
-	m = Member{Name: o.Name, Dir: o.DataDir, Listen: o.Listen, DNS: o.DNSListen, Cluster: o.Members()}
+	m = Member{Name: o.Name, Dir: o.DataDir, Listen: o.Listen, DNS: o.DNSListen, Cluster: o.Members(), zkListen: o.ZooKeeper.Listen}
 	if o.TLSDir != "" {
 		if m.certs, err = certs.Open(o.TLSDir, o.Name, s.Log); err != nil {
 			return m, &FileError{"tls-dir", err}
 		}
 		m.plain = o.PlainListen
-	}
-	if o.ZooKeeper.Listen != "" {
-		if m.ZooKeeper, err = net.Listen("tcp", o.ZooKeeper.Listen); err != nil {
-			return m, fmt.Errorf("couldn't listen for ZooKeeper's clients: %w", err)
-		}
 	}
 	if len(m.Cluster) > 1 {
 		if m.Peers, err = net.Listen("tcp", o.PeerListen); err != nil {

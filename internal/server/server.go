@@ -163,7 +163,7 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 	serving, stopServing := context.WithCancel(life)
 	defer stopServing()
 	var g errgroup.Group
-	for _, r := range all {
+	for i, r := range all {
 		g.Go(func() error { return r.serve(serving) })
 		if r.plain != nil {
 			g.Go(func() error { return r.http.Serve(serving, r.plain) })
@@ -171,18 +171,20 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 		if r.admin != nil {
 			g.Go(func() error { return r.http.ServeAdmin(serving, r.admin) })
 		}
-		if r.zk != nil {
-			for _, serve := range r.zk.servers(serving) {
-				g.Go(serve)
+		g.Go(func() error {
+			err := r.serveZooKeeper(serving, s.Members[i])
+			if err != nil {
+				stopServing()
 			}
-		}
+			return err
+		})
 		if r.dns != nil {
 			g.Go(func() error { return r.dns.Run(serving) })
 		}
 	}
 	select {
 	case <-ctx.Done():
-	case <-life.Done():
+	case <-serving.Done():
 	}
 	for _, r := range all {
 		r.http.StartDraining()

@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
+	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
@@ -15,6 +18,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/zk"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -22,6 +26,7 @@ import (
 type zooKeeperPort struct {
 	*zk.Server
 	options       *config.ZooKeeper
+	address       string       // of plain, unless that is given
 	plain, secure net.Listener // either may be nil
 	certs         *certs.Store
 
@@ -32,27 +37,54 @@ type zooKeeperPort struct {
 
 // zooKeeperPort opens the listeners and reads the files. It returns nil if the port is off.
 func (s *server) zooKeeperPort(spec Member) (p *zooKeeperPort, err error) {
-	p = &zooKeeperPort{options: &s.Options.ZooKeeper, plain: spec.ZooKeeper, certs: spec.certs, keytab: keytab{conditions: spec.conditions}}
-	if p.plain == nil && p.options.TLSListen == "" {
+	p = &zooKeeperPort{
+		options: &s.Options.ZooKeeper, address: spec.zkListen, plain: spec.ZooKeeper, certs: spec.certs, keytab: keytab{conditions: spec.conditions},
+	}
+	if p.plain == nil && p.address+p.options.TLSListen == "" {
 		return nil, nil
 	}
 	if err := p.load(); err != nil {
 		return nil, err
 	}
-	if p.options.TLSListen != "" {
-		if p.secure, err = net.Listen("tcp", p.options.TLSListen); err != nil {
-			return nil, fmt.Errorf("couldn't listen for ZooKeeper's clients with TLS: %w", err)
+	if wasStandby(spec) {
+		return p, nil
+	}
+	err = p.listen()
+	if errors.Is(err, syscall.EADDRINUSE) { // which is right for a standby; see serveZooKeeper
+		spec.conditions.Set(condition.ZooKeeperPortTaken, "", err)
+		return p, nil
+	}
+	return p, err
+}
+
+// listen opens all listeners, or none.
+func (p *zooKeeperPort) listen() (err error) {
+	if p.plain == nil && p.address != "" {
+		p.plain, err = net.Listen("tcp", p.address)
+		if err != nil {
+			return fmt.Errorf("couldn't listen for ZooKeeper's clients: %w", err)
 		}
 	}
-	return p, nil
+	if p.options.TLSListen != "" {
+		p.secure, err = net.Listen("tcp", p.options.TLSListen)
+		if err != nil {
+			p.close()
+			return fmt.Errorf("couldn't listen for ZooKeeper's clients with TLS: %w", err)
+		}
+	}
+	return nil
 }
+
+func (p *zooKeeperPort) isBound() bool { return p.plain != nil || p.secure != nil }
 
 // attach makes the server. It shares the pools, the guard and the metrics of the HTTP front end.
 func (p *zooKeeperPort) attach(m zk.Member, spec Member, o *config.Config, c api.Config) {
 	cfg := zk.Config{
 		Options: p.options.Options, Member: m, Guard: c.Guard, Metrics: c.Metrics.Metrics, Limits: frontend.Limits(c.Limits),
 		Log: c.Logger, Conditions: spec.conditions, Name: c.Name, Version: c.Version,
-		Settings: zk.Settings{Port: portOf(p.plain), SecurePort: portOf(p.secure), DataDir: spec.Dir, Tick: o.Tick, MaxFiles: openFiles()},
+		Settings: zk.Settings{
+			Port: portOf(p.plain, p.address), SecurePort: portOf(p.secure, p.options.TLSListen), DataDir: spec.Dir, Tick: o.Tick, MaxFiles: openFiles(),
+		},
 	}
 	if p.options.SASLUsers != "" {
 		cfg.Password = func(name string) (string, bool) {
@@ -69,11 +101,14 @@ func (p *zooKeeperPort) attach(m zk.Member, spec Member, o *config.Config, c api
 	p.Server = zk.New(cfg)
 }
 
-func portOf(ln net.Listener) int {
-	if ln == nil {
-		return 0
+// portOf returns the port of a listener, or of its address while it is nil.
+func portOf(ln net.Listener, address string) int {
+	if ln != nil {
+		address = ln.Addr().String()
 	}
-	return ln.Addr().(*net.TCPAddr).Port
+	_, text, _ := net.SplitHostPort(address)
+	port, _ := strconv.Atoi(text)
+	return port
 }
 
 // load reads the files. If one is invalid, its earlier content stays in use.
@@ -123,23 +158,23 @@ func readClientCAs(file string) ([]*x509.Certificate, error) {
 	return cas, nil
 }
 
-// servers returns a function for each listener, which serves until ctx ends.
-func (p *zooKeeperPort) servers(ctx context.Context) (all []func() error) {
-	add := func(ln net.Listener, secure *tls.Config) {
-		all = append(all, func() error { p.Serve(ctx, ln, secure); return nil })
+// serve serves the open listeners until ctx ends. p may be nil.
+func (p *zooKeeperPort) serve(ctx context.Context) (wait func()) {
+	var all sync.WaitGroup
+	start := func(ln net.Listener, secure *tls.Config) { all.Go(func() { p.Serve(ctx, ln, secure) }) }
+	if p != nil && p.plain != nil {
+		start(p.plain, nil)
 	}
-	if p.plain != nil {
-		add(p.plain, nil)
+	if p != nil && p.secure != nil {
+		start(p.secure, p.certs.ZooKeeper(p.options.ClientAuth == "need", func() []*x509.Certificate { return *p.cas.Load() }))
 	}
-	if p.secure != nil {
-		add(p.secure, p.certs.ZooKeeper(p.options.ClientAuth == "need", func() []*x509.Certificate { return *p.cas.Load() }))
-	}
-	return all
+	return all.Wait
 }
 
-// close is for a port that was never served. p may be nil.
+// close closes the listeners of a port that isn't served. p may be nil.
 func (p *zooKeeperPort) close() {
 	if p != nil {
 		closeAll(p.plain, p.secure)
+		p.plain, p.secure = nil, nil
 	}
 }

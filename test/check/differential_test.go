@@ -37,7 +37,7 @@ func TestAgainstMachine(t *testing.T) {
 }
 
 // untested has the operations that Namespace doesn't implement.
-var untested = map[op.Verb]bool{op.VerbSetACL: true, op.VerbGetACL: true, op.VerbSetDeadlines: true}
+var untested = map[op.Verb]bool{op.VerbSetACL: true, op.VerbGetACL: true, op.VerbSetDeadlines: true, op.VerbReplay: true, op.VerbOpenStandby: true}
 
 func compareMachines(t *testing.T, g *requests, seen map[string]int) {
 	m, ns := fsm.New(), NewNamespace()

@@ -56,17 +56,18 @@ func within(path string, names ...string) bool {
 }
 
 // The deterministic core: the same input must give the same state on every member, and in a simulation.
-var core = []string{"op", "op/wire", "fsm", "fsm/tree", "fsm/internal/records", "session", "internal/protocol/locknode", "internal/protocol/queuenode"}
+var core = []string{"op", "op/wire", "fsm", "fsm/tree", "fsm/internal/records", "session", "internal/protocol/jute", "internal/protocol/locknode", "internal/protocol/queuenode"}
 
 // TestCoreDependsOnNothing: the core imports only the standard library and inner packages. It uses no clock, files, network
 // or randomness, except for the seed of a hash map, whose order has no effect.
 func TestCoreDependsOnNothing(t *testing.T) {
 	inward := map[string][]string{
 		"op/wire": {}, "fsm/tree": {}, "internal/protocol/locknode": {}, "internal/protocol/queuenode": {},
-		"op":                   {"op/wire"},
-		"fsm/internal/records": {"op/wire"},
-		"fsm":                  {"fsm/internal/records", "fsm/tree", "internal/protocol/locknode", "internal/protocol/queuenode", "op", "op/wire"},
-		"session":              {"op", "op/wire"},
+		"op":                     {"op/wire"},
+		"fsm/internal/records":   {"op/wire"},
+		"internal/protocol/jute": {"op", "op/wire"},
+		"fsm":                    {"internal/protocol/jute", "fsm/internal/records", "fsm/tree", "internal/protocol/locknode", "internal/protocol/queuenode", "op", "op/wire"},
+		"session":                {"op", "op/wire"},
 	}
 	world := []string{"net", "os", "log", "syscall", "math/rand", "crypto/rand", "io/fs", "io/ioutil", "path/filepath", "runtime"}
 	all := packages(t)

@@ -16,6 +16,9 @@ func stateLines(s *health.State) (all []string) {
 	if s.MemoryLimit != 0 {
 		all = append(all, fmt.Sprintf("data: %s of the %s that there is memory for", phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit)))
 	}
+	if s.Standby != nil {
+		all = append(all, standbyLines(s.Standby)...)
+	}
 	return all
 }
 

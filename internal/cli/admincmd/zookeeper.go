@@ -29,7 +29,7 @@ func newZooKeeper(g *command.Globals) *cobra.Command {
 		Short: "Move data and sessions from ZooKeeper, and back",
 		Long:  "Move data and sessions from ZooKeeper to coord, and back. docs/zookeeper-move.md has the steps.",
 	}
-	c.AddCommand(newImport(g), newExport(g))
+	c.AddCommand(newImport(g), newFollow(g), newOpen(g), newExport(g))
 	return command.Parent(c)
 }
 
@@ -37,6 +37,7 @@ func newZooKeeper(g *command.Globals) *cobra.Command {
 type importFlags struct {
 	zkmove.Options
 	logDir, digestFile, tlsDir string
+	standby                    bool
 }
 
 func newImport(g *command.Globals) *cobra.Command {
@@ -68,6 +69,7 @@ ephemeral nodes are left out, and containers and TTL nodes become persistent.
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.Running, "check", false, "only report; BACKUP may be left out")
+	flags.BoolVar(&f.standby, "standby", false, "read the running voter whose zoo.cfg is SOURCE, for a cluster that follows ZooKeeper until coord zookeeper open")
 	command.FileVar(flags, &f.logDir, "log-dir", "", "", "ZooKeeper's dataLogDir (default: the one in zoo.cfg, or dataDir)")
 	flags.BoolVar(&f.SnapshotOnly, "snapshot-only", false, "leave out the logs, and with them the latest writes")
 	flags.BoolVar(&f.IgnoreDigest, "ignore-digest", false, "accept a tree that doesn't have ZooKeeper's digest")
@@ -148,6 +150,12 @@ func (f *importFlags) source(a *command.Invocation, text string) (zkmove.Source,
 	if err != nil {
 		return nil, command.UsageError(a.Cmd, err)
 	}
+	if f.standby {
+		if f.logDir+f.digestFile+f.tlsDir != "" || f.SnapshotOnly || f.NoSessions {
+			return nil, command.UsageError(a.Cmd, errors.New("--standby takes everything from zoo.cfg, and needs the logs and the sessions"))
+		}
+		return zkmove.ReadVoter(name)
+	}
 	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) && !strings.Contains(name, ":") || err == nil {
 		if f.digestFile+f.tlsDir != "" {
 			return nil, command.UsageError(a.Cmd, errors.New("--digest-file and --zk-tls-dir are for a running ensemble, but SOURCE names files"))
@@ -202,7 +210,7 @@ func importTarget(source zkmove.Source, text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if dirs, ok := source.(zkmove.Dirs); ok && dirs.Contain(name) {
+	if dirs, ok := source.(interface{ Contain(string) bool }); ok && dirs.Contain(name) {
 		return "", fmt.Errorf("%s is among ZooKeeper's files: choose another directory", name)
 	}
 	if info, err := os.Stat(filepath.Dir(name)); name == "-" || err != nil || !info.IsDir() {

@@ -39,12 +39,34 @@ func (m *Member) addConditions(s *op.Status) {
 	} else {
 		m.changing.Clear()
 	}
+	m.checkStandby(s.Standby)
 	if s.CertificateExpires != 0 {
 		kind, cause := condition.OfCertificate(s.CertificateExpires.Std(), time.Now())
 		m.expiring.Raise(kind, "", cause)
 	}
 	for _, c := range m.conditions.Current() {
 		s.Conditions = append(s.Conditions, health.Export(c))
+	}
+}
+
+// checkStandby raises the condition of a standby, or clears it if s is nil.
+func (m *Member) checkStandby(s *op.Standby) {
+	if s == nil {
+		m.standby.Clear()
+		return
+	}
+	lacking := slices.IndexFunc(s.Servers, func(x op.StandbyServer) bool { return !x.Counts() })
+	switch {
+	case s.State == op.StandbyEnded:
+		m.standby.Raise(condition.StandbyEnded, "", s.Problem)
+	case s.Problem != "":
+		m.standby.Raise(condition.StandbyImpaired, "", s.Problem)
+	case s.Digest == op.DigestDiffers:
+		m.standby.Raise(condition.StandbyImpaired, "", "the tree doesn't have ZooKeeper's digest")
+	case lacking >= 0:
+		m.standby.Raise(condition.StandbyImpaired, "", fmt.Sprintf("server %d: %s", s.Servers[lacking].ID, s.Servers[lacking].State))
+	default:
+		m.standby.Raise(condition.Standby, "", "")
 	}
 }
 

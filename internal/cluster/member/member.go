@@ -108,9 +108,9 @@ type Member struct {
 	changed  chan struct{} // has a token if the members may have changed
 	removed  atomic.Bool   // this member has left the cluster for good
 
-	conditions                  *condition.List
-	serving, changing, expiring condition.Slot // see addConditions
-	survey                      survey
+	conditions                           *condition.List
+	serving, changing, expiring, standby condition.Slot // see addConditions
+	survey                               survey
 
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
@@ -132,7 +132,7 @@ func Open(cfg Config) (*Member, error) {
 		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1), saving: make(chan struct{}, 1),
 	}
 	m.conditions = cmp.Or(cfg.Conditions, condition.NewList(cfg.Logger))
-	m.serving.List, m.changing.List, m.expiring.List = m.conditions, m.conditions, m.conditions
+	m.serving.List, m.changing.List, m.expiring.List, m.standby.List = m.conditions, m.conditions, m.conditions, m.conditions
 	m.survey.askers, m.survey.open = make(chan uint64, maxPeers), map[uint64]*inquiry{}
 	opt := cfg.Disk
 	opt.Dir, opt.Logger, opt.RandomBoot = cfg.Dir, cfg.Logger, true

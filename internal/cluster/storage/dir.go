@@ -28,6 +28,9 @@ const (
 	receiveName  = "incoming.ckp" // only with tempSuffix
 )
 
+// StandbyMark is an empty file that tells a starting member that its cluster was a standby of ZooKeeper when it last ran.
+const StandbyMark = "standby"
+
 var (
 	segmentName    = regexp.MustCompile(`^wal-([0-9]{16})\.log$`)
 	checkpointName = regexp.MustCompile(`^checkpoint-[0-9]{20}-[0-9a-f]{8}\.ckp$`)
@@ -50,7 +53,7 @@ func HasLog(dir string) bool {
 func isOwnFile(name string) bool {
 	name = strings.TrimSuffix(name, tempSuffix)
 	switch name {
-	case lockName, markName, manifestName, reserveName, receiveName:
+	case lockName, markName, manifestName, reserveName, receiveName, StandbyMark:
 		return true
 	}
 	return segmentName.MatchString(name) || checkpointName.MatchString(name)

@@ -66,15 +66,10 @@ func readConfig(name string) (data, logs string, err error) {
 	if fileName.MatchString(filepath.Base(name)) {
 		return "", "", &Error{name, -1, "it is one file of ZooKeeper's data", nameSource}
 	}
-	raw, err := userfile.Read(name, 1<<20)
-	if err != nil && !errors.Is(err, userfile.ErrTooLarge) {
-		return "", "", unreadable(name, err)
+	values, err := readProperties(name)
+	if err != nil {
+		return "", "", err
 	}
-	text, err := userfile.Text(raw)
-	if err != nil { // a comment may be in Latin-1, which is the encoding of Java's properties
-		text, _ = userfile.Text(bytes.ToValidUTF8(raw, []byte("?")))
-	}
-	values := properties(text)
 	if values["dataDir"] == "" {
 		return "", "", &Error{name, -1, "it isn't a zoo.cfg with a line dataDir=", nameSource}
 	}
@@ -82,6 +77,18 @@ func readConfig(name string) (data, logs string, err error) {
 		logs, err = resolve(name, values["dataLogDir"])
 	}
 	return data, logs, err
+}
+
+func readProperties(name string) (map[string]string, error) {
+	raw, err := userfile.Read(name, 1<<20)
+	if err != nil && !errors.Is(err, userfile.ErrTooLarge) {
+		return nil, unreadable(name, err)
+	}
+	text, err := userfile.Text(raw)
+	if err != nil { // a comment may be in Latin-1, which is the encoding of Java's properties
+		text, _ = userfile.Text(bytes.ToValidUTF8(raw, []byte("?")))
+	}
+	return properties(text), nil
 }
 
 var (

@@ -50,6 +50,8 @@ type job struct {
 	changed    func() string // returns a file that has changed since the start, or ""
 	logged     int64         // the highest zxid in the logs
 	lastRecord Error         // where the digest comes from
+	origin     fsm.Origin    // of a standby
+	minZxid    op.Zxid       // of the state
 }
 
 func (j *job) progress(step int, format string) error { return j.Progress.every(j.ctx, step, format) }
@@ -63,6 +65,10 @@ func Import(ctx context.Context, from Source, o Options) (*fsm.Machine, *Report,
 	if err == nil {
 		report = &j.report
 		m, err = j.convert()
+	}
+	if _, live := from.(Ensemble); err == nil && !live { // whose sessions go on to use zxids
+		j.origin.Zxid = report.Zxid
+		m.SetOrigin(j.origin)
 	}
 	switch name := j.changed(); {
 	case ctx.Err() != nil:
@@ -88,13 +94,13 @@ func (j *job) convert() (*fsm.Machine, error) {
 	if !j.report.finish() {
 		return nil, &Error{"", -1, "coord can't hold all of the data", "change or delete in ZooKeeper what the report lists, and import again"}
 	}
-	zxid := op.Zxid(j.zxid) + 1 // at which nodes were left out
+	zxid := max(op.Zxid(j.zxid)+1, j.minZxid) // at which nodes were left out
 	var sessions []fsm.Session
 	for id, timeout := range j.sessions {
 		zxid = max(zxid, op.Zxid(id)) // the state machine takes a higher id for one that it hasn't opened yet
 		sessions = append(sessions, fsm.Session{
 			ID: op.SessionID(id), Secret: jute.HashPassword(password(id)), Timeout: time.Duration(timeout) * time.Millisecond,
-			Name: "zookeeper (imported)", Metadata: jute.ImportMark(op.Zxid(j.zxid)), Opened: op.Time(time.Now().UnixMilli()),
+			Name: jute.ImportedName, Metadata: jute.ImportMark(op.Zxid(j.zxid)), Opened: op.Time(time.Now().UnixMilli()),
 		})
 	}
 	j.owned = nil

@@ -2,11 +2,7 @@ package zkmove
 
 import (
 	"bytes"
-	"hash/crc32"
-	"math"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -39,8 +35,8 @@ const (
 	openACL    = 0
 	unknownACL = -1
 
-	containerOwner = math.MinInt64
-	ttlOwner       = -1 << 56 // plus the TTL in milliseconds
+	containerOwner = jute.ContainerOwner
+	ttlOwner       = jute.TTLOwner
 	ttlBits        = 1<<40 - 1
 
 	configPath = "/zookeeper/config"
@@ -159,42 +155,19 @@ func (n *node) walk(path []byte, visit func(path []byte, n *node) bool) {
 
 func pathBuffer() []byte { return make([]byte, 0, op.MaxPathBytes) }
 
-// digestVersion is the version of ZooKeeper's digest that hasDigest computes. Releases since 3.6 write it.
+// digestVersion is the version of ZooKeeper's digest that jute.Digests computes. Releases since 3.6 write it.
 const digestVersion = 2
 
-// hasDigest reports whether the tree has this digest: the sum of a CRC-32 for each node, over path, data and stat. ZooKeeper
-// encodes the path in the default charset of its JVM, which is ASCII before Java 18 if no locale is set. So three sums count.
-func (t *tree) hasDigest(digest uint64) bool {
-	var sums [3]uint64
-	var stat []byte
-	t.root.walk(pathBuffer(), func(path []byte, n *node) bool {
-		stat = stat[:0]
-		for _, v := range [...]int64{n.czxid, n.mzxid, n.pzxid, n.ctime, n.mtime} {
-			stat = jute.AppendLong(stat, v)
-		}
-		stat = jute.AppendLong(jute.AppendInt(jute.AppendInt(jute.AppendInt(stat, n.version), n.creates), n.aversion), n.owner)
-		var sum uint32
-		for i, highest := range [...]rune{unicode.MaxRune, unicode.MaxLatin1, unicode.MaxASCII} {
-			if i == 0 || utf8.RuneCount(path) < len(path) {
-				sum = crc32.Update(crc32.Update(crc32.ChecksumIEEE(encode(path, highest)), crc32.IEEETable, n.data), crc32.IEEETable, stat)
-			}
-			sums[i] += uint64(sum)
-		}
-		return string(path) != "/zookeeper"
-	})
-	return digest == sums[0] || digest == sums[1] || digest == sums[2]
-}
+func (t *tree) hasDigest(digest uint64) bool { return t.digests().Match(digest) }
 
-// encode converts UTF-8 as Java does to a charset with the characters up to highest.
-func encode(text []byte, highest rune) (b []byte) {
-	if highest == unicode.MaxRune {
-		return text
-	}
-	for _, r := range string(text) {
-		if r > highest {
-			r = '?'
-		}
-		b = append(b, byte(r))
-	}
-	return b
+func (t *tree) digests() *jute.Digests {
+	d := new(jute.Digests)
+	t.root.walk(pathBuffer(), func(path []byte, n *node) bool {
+		d.Add(1, path, n.data, jute.StoredStat{
+			Czxid: n.czxid, Mzxid: n.mzxid, Pzxid: n.pzxid, Ctime: n.ctime, Mtime: n.mtime,
+			Version: n.version, Creates: n.creates, Aversion: n.aversion, Owner: n.owner,
+		})
+		return true
+	})
+	return d
 }

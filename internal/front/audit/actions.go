@@ -68,6 +68,8 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		a.Path, a.Detail = x.Path, entries(x.ACL)
 	case *op.SetQuota:
 		a.Path, a.Detail = x.Path, fields(x.Quota)
+	case *op.OpenStandby:
+		a.Detail = fields(x)
 	case *op.SetLimits:
 		a.Detail = fields(x.Limits)
 	case *op.SetRule:

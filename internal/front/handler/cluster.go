@@ -19,7 +19,7 @@ func ShowCluster(st *op.Status) (*spec.Status, error) {
 		LogBytes: st.LogBytes, CheckpointBytes: st.CheckpointBytes, CheckpointIndex: st.CheckpointIndex,
 		FreeBytes: st.FreeBytes, ReadOnly: st.ReadOnly,
 		Pending: st.Pending, PendingBytes: st.PendingBytes, LeaderChanges: st.LeaderChanges, Sessions: st.Sessions,
-		Uptime: spec.Duration(st.Uptime), CertificateExpires: st.CertificateExpires,
+		Uptime: spec.Duration(st.Uptime), CertificateExpires: st.CertificateExpires, Standby: st.Standby,
 	}
 	if st.Staleness >= 0 {
 		out.Staleness = (*spec.Duration)(&st.Staleness)

@@ -1,11 +1,13 @@
 package zk
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net"
@@ -15,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/socket"
 	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
@@ -195,6 +198,9 @@ func (c *conn) changeSession(ctx context.Context, r *op.Request) (*op.SessionInf
 
 // admit returns a refusal unless the cluster serves this client.
 func (c *conn) admit(ctx context.Context, v *fsm.View, h *hello) *refusal {
+	if err := v.CheckStandby(op.VerbAttach); err != nil { // ZooKeeper may have a session that this state still lacks
+		return refuse(err.Code, notServing, "error", err.Error())
+	}
 	if err := checkLevel(v); err != nil {
 		return refuse(op.Unsupported, noSession, "error", err)
 	}
@@ -211,6 +217,13 @@ func (c *conn) admit(ctx context.Context, v *fsm.View, h *hello) *refusal {
 func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionInfo, *refusal) {
 	s, alive := v.Session(h.id)
 	secret := jute.HashPassword(h.password)
+	// Old files must not revive a lock that the client has released. The first zxid of an epoch belongs to no write. Imports before
+	// state version 4 have their zxid only in the sessions.
+	marked, _ := jute.ImportedAt(s.Metadata)
+	if last := cmp.Or(v.ImportedAt(), marked); last != 0 && h.lastZxid > last && h.lastZxid < v.Floor() && h.lastZxid&math.MaxUint32 != 0 {
+		c.s.Conditions.Raise(condition.ImportMissedWrites, "", fmt.Sprintf("it has seen zxid %#x, and the import ends at %#x", uint64(h.lastZxid), uint64(last)))
+		return nil, refuse(op.SessionExpired, importedTooOld, "client_zxid", h.lastZxid, "imported_zxid", last)
+	}
 	if !alive {
 		return nil, refuse(op.SessionExpired, sessionEnded)
 	}
@@ -222,10 +235,6 @@ func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionIn
 		if no := c.mayStrangerResume(s); no != nil {
 			return nil, no
 		}
-	}
-	// Old files must not revive a lock that the client has released. The first zxid of an epoch belongs to no write.
-	if last, ok := jute.ImportedAt(s.Metadata); ok && h.lastZxid > last && h.lastZxid < v.Floor() && h.lastZxid&math.MaxUint32 != 0 {
-		return nil, refuse(op.SessionExpired, importedTooOld, "client_zxid", h.lastZxid, "imported_zxid", last)
 	}
 	// A client that has given up this attempt may have resumed its session at another member by now, and would lose that connection.
 	if hasHungUp(c.raw) {

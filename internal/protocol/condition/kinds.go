@@ -252,6 +252,40 @@ var (
 	})
 )
 
+// The move from ZooKeeper.
+var (
+	Standby = define(Kind{
+		Name: "standby", Severity: Note, Problem: "this cluster is a standby of ZooKeeper, and takes no writes",
+		Repair: "when it is time to move, stop ZooKeeper and open the cluster", Command: "coord zookeeper open --help",
+	})
+	StandbyImpaired = define(Kind{
+		ID: "standby-impaired", Name: "standby", Severity: Warning, Quiet: 10 * time.Second,
+		Problem: "this cluster is a standby of ZooKeeper, and not fully prepared to open",
+		Repair:  "keep ZooKeeper running, and follow each of its voters", Command: "coord zookeeper follow ZOO_CFG",
+	})
+	StandbyEnded = define(Kind{
+		ID: "standby-ended", Name: "standby", Severity: Critical, Problem: "this cluster was a standby of ZooKeeper, and can never open",
+		Repair: "keep ZooKeeper running; stop the members, empty their directories, and begin again", Command: "coord zookeeper import --help",
+	})
+	StandbyWithoutPort = define(Kind{
+		ID: "standby-without-port", Name: "standby", Severity: Warning, Problem: "this member of a standby has no ZooKeeper port",
+		Repair: "set zk-listen or zk-tls-listen to the address that ZooKeeper's clients use, and restart the member",
+	})
+	StandbyMark = define(Kind{
+		ID: "standby-mark", Name: "standby", Severity: Warning, Problem: "couldn't record whether the next start may bind the ZooKeeper port",
+		Repair: "repair the cause, and restart the member",
+	})
+	ZooKeeperPortTaken = define(Kind{
+		ID: "zookeeper-port-taken", Name: "zookeeper-port", Severity: Warning, Quiet: 10 * time.Second, Problem: "this member can't bind the ZooKeeper port",
+		Repair: "unless the cluster is a standby, stop ZooKeeper on this machine",
+	})
+	ImportMissedWrites = define(Kind{
+		Name: "import", Severity: Critical, Error: true, Lasts: 24 * time.Hour,
+		Problem: "a client has seen writes on ZooKeeper that the import lacks",
+		Repair:  "keep the files of all ZooKeeper servers; import the newest ones into a second cluster, and copy what is missing",
+	})
+)
+
 func certificate(id, severity string, early bool, when string) *Kind {
 	return define(Kind{
 		ID: id, Name: "certificate", Severity: severity, Early: early, Problem: "the TLS certificate or its CA " + when,

@@ -1,5 +1,7 @@
 package health
 
+import "github.com/coord-kv/coord/op"
+
 // State describes the replicated state, which is the same on all members.
 type State struct {
 	Version     uint32   `json:"version,omitempty" doc:"its version"`
@@ -7,6 +9,8 @@ type State struct {
 	MemoryUsed  int64    `json:"memory_used,omitempty" doc:"bytes, estimated"`
 	MemoryLimit int64    `json:"memory_limit,omitempty" doc:"bytes from which on writes are refused; 0 if there is no limit"`
 	OverQuota   int      `json:"over_quota,omitempty" doc:"number of subtrees above a soft quota"`
+
+	Standby *op.Standby `json:"standby,omitempty" doc:"absent unless the cluster is a standby of ZooKeeper that hasn't opened"`
 }
 
 // Upgrade says when the state gets its next version.

@@ -20,6 +20,9 @@ func HashPassword(password []byte) op.Hash {
 	return h
 }
 
+// ImportedName is the name of an imported session.
+const ImportedName = "zookeeper (imported)"
+
 const importMark = "imported from ZooKeeper at zxid 0x%x"
 
 // ImportMark returns the metadata of a session that was imported with ZooKeeper's state at this zxid.

@@ -141,7 +141,8 @@ func (l *keepalives) iterate() {
 	if len(l.pending) > 0 && l.c.lead != 0 && (!l.c.isLeader() || l.c.leading) {
 		l.report()
 	}
-	if !l.c.leading || !l.countTick() {
+	// The tracker of a standby stands still, so every session has its full timeout at the opening.
+	if !l.c.leading || l.c.machine.IsStandby() || !l.countTick() {
 		return
 	}
 	l.tracker.Tick()

@@ -83,7 +83,7 @@ func (r *reaper) finish() {
 // propose proposes what is due, and reports whether that includes any node.
 func (r *reaper) propose() bool {
 	r.pause = reapEvery
-	if r.c.quarantine.halted() {
+	if r.c.quarantine.halted() || r.c.machine.IsStandby() {
 		return false
 	}
 	next := r.c.requests.nextBatch()

@@ -28,6 +28,9 @@ func (c *Core) Status() op.Status {
 	s.Ready, s.Reason = c.serves()
 	s.Readable = c.reads.serving
 	s.Members = c.members()
+	if c.machine.IsStandby() {
+		s.Standby = c.machine.Standby(c.requests.sinceBatch())
+	}
 	s.NextLevel, s.NextLevelIn = c.levels.next()
 	return s
 }

@@ -162,6 +162,31 @@ function Load({ status }) {
     </div>`
 }
 
+const hex = (zxid = '0') => '0x' + BigInt(zxid).toString(16)
+
+/** @type {Column<StandbyServer>[]} */
+const followed = [
+  { title: 'Server', width: '12%', cell: s => html`<b>${s.id}</b>` },
+  { title: 'State', width: 184, cell: s => html`<${Flag} kind=${/^(running|final)$/.test(s.state) ? '' : 'warn'}>${s.state}${s.fenced && ', fenced'}<//>` },
+  { title: 'Last zxid', width: '15%', class: 'm', cell: s => (s.source ? hex(s.zxid) : '–') },
+  { title: 'Log', class: 'm optional', cell: s => html`<${Name} text=${s.source || '–'} />` },
+]
+
+/** @param {{of: Standby}} props */
+function Standby({ of: s }) {
+  const problem = s.problem || (s.digest === 'differs' && 'the digests differ')
+  const verdict = s.state === 'ended' ? `Ended: ${problem}` : problem ? `Can't open: ${problem}` : s.state === 'opening' ? 'Opening' : 'Ready to open'
+  const facts = [
+    { 'Last zxid': html`<code>${hex(s.zxid)}</code>`, Written: date(s.time) },
+    { Behind: plural(s.behind, 'record'), Digest: s.digest },
+    { 'Must stop': `${s.needed} of ${plural(s.servers.length, 'server')}` },
+  ]
+  return html`
+    <${Section} title="Standby of ZooKeeper">${verdict}.<//>
+    <div class="columns">${facts.map(of => html`<${Facts} of=${of} />`)}</div>
+    <${Table} label="Servers of ZooKeeper" columns=${followed} rows=${s.servers} id=${(/** @type {StandbyServer} */ x) => String(x.id)} />`
+}
+
 /** @param {{health: Live<Health>, attention: Attention}} props */
 export function Cluster({ health, attention }) {
   /** @type {Live<Status>} */
@@ -185,6 +210,7 @@ export function Cluster({ health, attention }) {
     ${health.data && html`<${HealthFindings} health=${health.data} members=${status.members} />`}
     ${locks && html`<${LockFindings} page=${locks} />`}
     <${ApplicationFindings} attention=${attention} />
+    ${status.standby && html`<${Standby} of=${status.standby} />`}
     <${Section} title="Members">
       ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. Round trips are from ${status.name}.
     <//>

@@ -1,0 +1,221 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	movingSessions = 30
+	movingTimeout  = 6 * time.Second
+	movingInterval = 30 * time.Millisecond // between the writes of a session
+	coordZxid      = 1 << 56               // no zxid of the ensemble is as high, and none of the standby as low
+)
+
+// cutOvers measures the move through a standby at two sizes.
+func (b *bench) cutOvers() error {
+	if all := b.among("zookeeper"); !slices.Contains(all, "coord") || !slices.Contains(all, "zookeeper") {
+		return nil
+	}
+	return errors.Join(b.cutOver(b.nodes/10), b.cutOver(b.nodes))
+}
+
+// cutOver moves three servers of ZooKeeper to three members of coord, which take over their ports, while clients write.
+func (b *bench) cutOver(nodes int) error {
+	dir, err := os.MkdirTemp(b.dir, "standby")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	both, err := freePorts(6)
+	if err != nil {
+		return err
+	}
+	m := &moving{binary: b.binaries["coord"], dir: dir, zkPorts: both[:3], coordPorts: both[3:]}
+	defer m.zk.stop()
+	defer m.coord.stop()
+	err = m.startZooKeeper(nodes)
+	if err != nil {
+		return err
+	}
+	ctx, stopClients := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stopClients()
+	clients := make([]mover, movingSessions)
+	for i := range clients {
+		clients[i] = mover{to: zookeeper{loopback(m.zkPorts[i%3].client)}, node: i}
+		running.Go(func() { clients[i].run(ctx) })
+	}
+	time.Sleep(2 * time.Second) // the import needs a write of this epoch
+	start := time.Now()
+	err = m.startStandby()
+	if err != nil {
+		return err
+	}
+	prepared := time.Since(start)
+	time.Sleep(3 * time.Second)
+	stopped := time.Now()
+	for _, cmd := range m.zk.cmds {
+		cmd.Process.Signal(syscall.SIGTERM)
+		go cmd.Process.Wait()
+	}
+	err = m.command(0, "zookeeper", "open")
+	if err != nil {
+		return err
+	}
+	time.Sleep(movingTimeout + time.Second) // so that a session that is lost has ended
+	stopClients()
+	running.Wait()
+	var closed time.Duration
+	var ended float64
+	for _, c := range clients {
+		switch {
+		case c.err != nil:
+			return c.err
+		case c.ended:
+			ended++
+		case c.moved.IsZero():
+			return errors.New("a client has never written to coord")
+		}
+		closed = max(closed, c.moved.Sub(stopped))
+	}
+	add := func(what, unit string, value float64) {
+		b.report.add(number(float64(nodes))+" nodes through a standby: "+what, unit, "coord", value)
+	}
+	add("preparation, while ZooKeeper serves", "s", prepared.Seconds())
+	add("port closed", "s", closed.Seconds())
+	add(fmt.Sprintf("sessions ended, of %d", movingSessions), "sessions", ended)
+	return nil
+}
+
+// moving has both sides of a move. The followers count as processes of coord.
+type moving struct {
+	binary, dir         string
+	zkPorts, coordPorts []ports
+	zk, coord           server
+}
+
+func (m *moving) path(side string, i int, below ...string) string {
+	return filepath.Join(append([]string{m.dir, fmt.Sprint(side, i)}, below...)...)
+}
+
+func (m *moving) startZooKeeper(nodes int) error {
+	files := filepath.Join(m.dir, "files")
+	err := writeZooKeeperFiles(files, nodes)
+	for i := range m.zkPorts {
+		err = errors.Join(err, os.Mkdir(m.path("zk", i), 0o700))
+		_, cmd, startErr := member("zookeeper", "", m.path("zk", i), m.zkPorts, i)
+		err = errors.Join(err, startErr, os.CopyFS(m.path("zk", i, "data", "version-2"), os.DirFS(files)))
+		if err != nil {
+			return err
+		}
+		err = m.zk.run(cmd, m.path("zk", i, "log"))
+	}
+	for _, p := range m.zkPorts {
+		z := zookeeper{loopback(p.client)}
+		for start := time.Now(); err == nil; time.Sleep(100 * time.Millisecond) {
+			c, dialErr := z.dial(0)
+			if dialErr == nil {
+				c.close()
+				break
+			}
+			if time.Since(start) > 2*startTime {
+				err = fmt.Errorf("ZooKeeper doesn't serve: %w", dialErr)
+			}
+		}
+	}
+	return err
+}
+
+// startStandby returns when the standby is ready to open.
+func (m *moving) startStandby() error {
+	backup := filepath.Join(m.dir, "imported")
+	_, err := runToEnd(exec.Command(m.binary, "zookeeper", "import", "--standby", m.path("zk", 0, "zoo.cfg"), backup))
+	if err == nil {
+		_, err = runToEnd(exec.Command(m.binary, "restore", backup,
+			"--name", memberName(0), "--data-dir", m.path("coord", 0, "data"), "--cluster", memberList(m.coordPorts, "")))
+	}
+	for i := 0; i < len(m.coordPorts) && err == nil; i++ {
+		_, cmd, _ := member("coord", m.binary, m.path("coord", i), m.coordPorts, i)
+		cmd.Args = append(cmd.Args, "--zk-listen", loopback(m.zkPorts[i].client))
+		err = m.coord.run(cmd, m.path("log", i))
+	}
+	for i := 0; i < len(m.coordPorts) && err == nil; i++ {
+		for start := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+			err = m.command(i, "get", key(0))
+			if err == nil { // the member has the data
+				break
+			}
+			if time.Since(start) > startTime {
+				return err
+			}
+		}
+		follow := exec.Command(m.binary, "zookeeper", "follow", m.path("zk", i, "zoo.cfg"), "-e", m.socket(i))
+		err = m.coord.run(follow, m.path("follow", i))
+	}
+	if err != nil {
+		return err
+	}
+	return m.command(0, "zookeeper", "open", "--check", "--wait", "2m")
+}
+
+func (m *moving) socket(i int) string { return "unix:" + m.path("coord", i, "data", "admin.sock") }
+
+// command runs a command of coord at a member.
+func (m *moving) command(i int, args ...string) error {
+	_, err := runToEnd(exec.Command(m.binary, append(args, "-e", m.socket(i))...))
+	return err
+}
+
+// mover is a client that sets one node, and reconnects without the back-off of a real one.
+type mover struct {
+	to      zookeeper
+	node    int
+	session zkSession
+	version uint32    // after the last acknowledged write
+	moved   time.Time // of the first write that coord has acknowledged
+	ended   bool
+	err     error
+}
+
+func (c *mover) run(ctx context.Context) {
+	for ; ctx.Err() == nil && !c.ended && c.err == nil; time.Sleep(10 * time.Millisecond) {
+		conn, err := c.to.resume(c.node, movingTimeout, &c.session)
+		c.ended = errors.Is(err, errExpired)
+		for err == nil && ctx.Err() == nil {
+			err = c.write(conn)
+			time.Sleep(movingInterval)
+		}
+		if conn != nil {
+			conn.close()
+		}
+	}
+}
+
+func (c *mover) write(conn *zkConn) error {
+	conn.nc.SetDeadline(time.Now().Add(movingTimeout * 2 / 3))
+	conn.send(opSet, c.node)
+	stat, err := conn.call()
+	if err != nil {
+		return err
+	}
+	zxid, version := binary.BigEndian.Uint64(stat[8:]), binary.BigEndian.Uint32(stat[32:])
+	if version <= c.version {
+		c.err = fmt.Errorf("an acknowledged write is lost: %s has version %d after %d", key(c.node), version, c.version)
+	}
+	if zxid >= coordZxid && c.moved.IsZero() {
+		c.moved = time.Now()
+	}
+	c.session.zxid, c.version = zxid, version
+	return c.err
+}

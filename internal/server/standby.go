@@ -1,0 +1,92 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/op"
+)
+
+// A standby leaves the ZooKeeper port to ZooKeeper until it opens. But a member finds out that it belongs to a standby only when it
+// has caught up, and other members should answer four-letter words before that. So a member binds the port at its start if that is
+// free, and a mark in the data directory keeps a standby from doing so again: after a reboot, it would be faster than ZooKeeper.
+
+// standbyInterval is the precision with which a member notices the opening, and that the port is free.
+const standbyInterval = 20 * time.Millisecond
+
+func standbyMark(spec Member) string { return filepath.Join(spec.Dir, storage.StandbyMark) }
+
+func wasStandby(spec Member) bool {
+	_, err := os.Stat(standbyMark(spec))
+	return err == nil && !spec.Memory
+}
+
+// serveZooKeeper serves ZooKeeper's clients until ctx ends, except while the cluster is a standby. It returns an error if another
+// process has the port of a cluster that never was one.
+func (r *running) serveZooKeeper(ctx context.Context, spec Member) error {
+	early, release := context.WithCancel(ctx)
+	defer release()
+	wait := r.zk.serve(early)
+	defer func() { wait() }()
+	var v *fsm.View
+	current := func() bool {
+		v, _, _, _ = r.member.ViewNow(op.ReadOptions{Level: op.Sequential})
+		return v != nil
+	}
+	if !poll(ctx, current) {
+		return nil
+	}
+	if v.IsStandby() {
+		release()
+		wait()
+		r.zk.close()
+		spec.conditions.Clear(condition.ZooKeeperPortTaken, "")
+		if r.zk == nil {
+			spec.conditions.Raise(condition.StandbyWithoutPort, "", "")
+		}
+		spec.conditions.Set(condition.StandbyMark, "", os.WriteFile(standbyMark(spec), nil, 0o600))
+		if !poll(ctx, func() bool { return current() && !v.IsStandby() }) {
+			return nil
+		}
+		spec.conditions.Clear(condition.StandbyWithoutPort, "")
+	}
+	err := os.Remove(standbyMark(spec))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	spec.conditions.Set(condition.StandbyMark, "", err)
+	if r.zk == nil || r.zk.isBound() {
+		return nil
+	}
+	// A server of ZooKeeper that the opening didn't need may still have the port.
+	mayWait := v.Standby(0) != nil
+	poll(ctx, func() bool {
+		err = r.zk.listen()
+		spec.conditions.Set(condition.ZooKeeperPortTaken, "", err)
+		return err == nil || !mayWait
+	})
+	if !mayWait && err != nil {
+		return err
+	}
+	wait = r.zk.serve(ctx)
+	return nil
+}
+
+// poll waits until done returns true, and reports whether that was before the end of ctx.
+func poll(ctx context.Context, done func() bool) bool {
+	for tick := time.Tick(standbyInterval); !done(); {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-tick:
+		}
+	}
+	return true
+}
