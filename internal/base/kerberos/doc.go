@@ -8,6 +8,8 @@
 //	only after that proof: an empty token    a signed offer of security layers, which is "none"
 //	its signed choice                        nothing
 //
+// A failure has no token, although RFC 4120, 3.2.3 and RFC 4121, 4.1 have a KRB_ERROR: ZooKeeper's clients get only AuthFailed.
+//
 // Of the library gokrb5, the package uses only the parsers and ciphers, and with care:
 //
 //   - Its service.VerifyAPREQ takes the client's realm from the authenticator, which the client writes.

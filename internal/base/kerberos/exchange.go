@@ -96,7 +96,7 @@ func (x *Exchange) accept(token []byte, now time.Time) ([]byte, *Error) {
 		return nil, err
 	}
 	x.name, x.key = name, contextKey(req)
-	x.expected = uint64(uint32(a.SeqNumber)) // some clients encode it as a signed number (RFC 4120, 5.2.4)
+	x.expected = uint64(uint32(a.SeqNumber)) // some clients encode it as a signed number (RFC 4120, 5.5.1)
 	if req.APOptions.At(flags.APOptionMutualRequired) == 1 {
 		return x.prove(t.Key, a)
 	}
@@ -115,8 +115,8 @@ func parseRequest(token []byte) (*messages.APReq, *Error) {
 	return &req, nil
 }
 
-// checkTicket makes the checks of RFC 4120, 3.2.3, but one: like ZooKeeper, it ignores the addresses in a ticket, which are wrong
-// behind NAT or a proxy.
+// checkTicket makes the checks of RFC 4120, 3.2.3, but one: it ignores the addresses in a ticket, which are wrong behind NAT or a
+// proxy.
 func checkTicket(t *messages.EncTicketPart, client Principal, now time.Time) *Error {
 	start := t.StartTime
 	if start.IsZero() { // RFC 4120, 5.3
@@ -133,7 +133,7 @@ func checkTicket(t *messages.EncTicketPart, client Principal, now time.Time) *Er
 		return fail(Cipher, "the session key of %q is %s; only AES is supported", client, cipherName(t.Key.KeyType))
 	case len(t.Transited.Contents) > 0 && t.Flags.At(flags.TransitedPolicyChecked) == 0: // RFC 4120, 2.7
 		return fail(Invalid, "the ticket of %q has passed through other realms, and the KDC hasn't checked them", client)
-	case slices.Equal(client.Parts, []string{"WELLKNOWN", "ANONYMOUS"}): // RFC 8062, 3: anybody can get such a ticket
+	case slices.Equal(client.Parts, []string{"WELLKNOWN", "ANONYMOUS"}): // RFC 6112, 3: anybody can get such a ticket
 		return fail(Invalid, "the ticket is anonymous")
 	}
 	return checkRestrictions(t.AuthorizationData, client)
@@ -230,6 +230,7 @@ func (x *Exchange) checksum(data, header []byte, usage uint32) ([]byte, error) {
 
 // finish checks the client's choice of a layer (RFC 4752, 3.2). The rest of the token is a name that the client asks to act as.
 // Clients fill that in as they like, and ZooKeeper replaces it, so it has no effect: a client always acts as its principal.
+// The RFC also demands a buffer size of 0, but older versions of Java send their own.
 func (x *Exchange) finish(token []byte) *Error {
 	switch data := x.unwrap(token); {
 	case len(data) < 4:

@@ -174,6 +174,9 @@ func TestLastToken(t *testing.T) {
 				t.Errorf("rotated by %d: %v", by, err)
 			}
 		}
+		if name, err := logIn(t, l, func([]byte) []byte { return wrap([]byte{noLayer, 1, 0, 0}) }); name != alice {
+			t.Errorf("with the size of a buffer: %v", err)
+		}
 		invalid := [][]byte{wrap([]byte{4, 0, 0, 0}), wrap(choice[:3])}
 		for i := range wrap(choice) {
 			changed := wrap(choice)
@@ -216,7 +219,35 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestRecordingAtAnotherServer: with mutual authentication, a replay fails even without the cache.
+// TestChangedRecording: much of a request isn't encrypted, and no change of it gets a recording past the cache.
+func TestChangedRecording(t *testing.T) {
+	x, request := newExchange(t, new(Replays)), kt.NewLogin(alice, current, now).Request()
+	fresh := *x
+	if _, _, err := x.Step(request, now); err != nil {
+		t.Fatal(err)
+	}
+	for i := range request {
+		changed, again := bytes.Clone(request), fresh
+		changed[i] ^= 0x20 // changes the case of a letter, and the option for mutual authentication
+		if _, _, err := again.Step(changed, now); err == nil {
+			t.Errorf("it is accepted after a change of byte %d", i)
+		}
+	}
+}
+
+// TestPlainTicket: the library fills its field for the decrypted ticket from the request, if that has one more element.
+func TestPlainTicket(t *testing.T) {
+	l := kt.NewLogin(alice, current, now)
+	req, _ := parseRequest(l.Request())
+	req.Ticket.DecryptedEncPart = kt.NewLogin("root@COORD.TEST", current, now).Ticket
+	req.Ticket.DecryptedEncPart.StartTime = now // optional, and not in the real ticket
+	err := newExchange(t, nil).Keys.open(&req.Ticket)
+	if got := req.Ticket.DecryptedEncPart; err != nil || !got.CName.Equal(l.Ticket.CName) || !got.StartTime.IsZero() {
+		t.Errorf("got %v from %v, %v", got.CName, got.StartTime, err)
+	}
+}
+
+// TestRecordingAtAnotherServer: with mutual authentication, a replay fails even without the cache, and even without that option.
 func TestRecordingAtAnotherServer(t *testing.T) {
 	l := kt.NewLogin(alice, current, now)
 	l.Mutual = true
@@ -228,6 +259,12 @@ func TestRecordingAtAnotherServer(t *testing.T) {
 	x.Step(nil, now)
 	if _, name, _ := x.Step(l.Sign(choice), now); name != "" {
 		t.Error("the recording is accepted")
+	}
+	last := l.Sign(choice)
+	l.Mutual, x = false, newExchange(t, new(Replays))
+	x.Step(l.Request(), now)
+	if _, name, _ := x.Step(last, now); name != "" {
+		t.Error("the recording is accepted without mutual authentication")
 	}
 }
 

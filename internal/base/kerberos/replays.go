@@ -17,7 +17,8 @@ const (
 // and it is safe for concurrent use.
 //
 // The cache is in memory. The RFC has a server that has lost its cache refuse all logins for maxSkew, but after each restart that
-// would outlast the sessions of its clients.
+// would outlast the sessions of its clients. It also has servers with the same key share one cache; docs/zookeeper.md advises a key
+// for each member instead.
 type Replays struct {
 	mu       sync.Mutex
 	new, old map[[16]byte]struct{}
@@ -25,7 +26,8 @@ type Replays struct {
 	since    time.Time
 }
 
-// add goes by the cipher text (RFC 4120, 10), because two processes of a principal can log in at the same microsecond.
+// add goes by the cipher text, which nobody can change without the key. The RFC goes by the name and the time, but two processes of
+// a principal can log in at the same microsecond.
 func (r *Replays) add(client Principal, authenticator []byte, now time.Time) *Error {
 	sum := sha256.Sum256(authenticator)
 	id, name := [16]byte(sum[:]), client.String()
