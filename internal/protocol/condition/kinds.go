@@ -243,8 +243,9 @@ var (
 		ID: "zookeeper-limit-near", Name: "zookeeper-limit", Severity: Warning, Problem: "clients have 80 % of a limit at which ZooKeeper's clients must wait or are refused",
 		Repair: "raise NAME, or spread the clients over more members",
 	})
+	// KeytabOutdated is only a note, because anybody can make up such a ticket.
 	KeytabOutdated = define(Kind{
-		Name: "keytab", Severity: Warning, Lasts: 5 * time.Minute, Problem: "Kerberos logins fail, because their tickets name a newer key than the keytab has",
+		Name: "keytab", Severity: Note, Lasts: 5 * time.Minute, Problem: "Kerberos logins fail, because their tickets name a newer key than the keytab has",
 		Repair: "put the service's newest key into the file of zk-keytab; the member needs no signal",
 	})
 	NoAdminSocket = define(Kind{
