@@ -50,5 +50,11 @@ func init() {
 		{"stranger-not-barred", "a client that has lost its admission keeps its locks by reconnecting", []edit{
 			{admission, `c.s.bars[c.id] = b`, `_ = b`},
 		}, port},
+		{"stranger-hangs-up", "a client keeps its locks by hanging up before each login", []edit{
+			{admission, `b.attempts++`, ``},
+		}, port},
+		{"stranger-attempts-add-up", "a login doesn't end the count, so a healthy client on a bad link is barred", []edit{
+			{admission, `delete(c.s.bars, c.id)`, ``},
+		}, port},
 	}...)
 }

@@ -17,13 +17,14 @@ import (
 //
 // A stranger's new session costs one write, and its part of the write that expires it:
 //
-//  1. The state has it with the timeout loginTime, and it gets no keep-alives. So it ends even if this member does.
+//  1. The state has it with the timeout of trialTime, and it gets no keep-alives. So it ends even if this member does.
 //  2. A login sets the timeout that the client was told. Until then, no stranger can resume the session.
 //  3. It counts in Server.strangers for loginTime or until the login, so hanging up doesn't make room for more.
 //
 // A stranger that resumes a session has its password, and so was admitted once. It needs no room, so that a flood of new sessions
-// ends no old one. Resuming extends a session, and clients reconnect for ever. So a member that has turned a stranger away bars the
-// session, which then expires. Ending it at once would punish an operator who corrects a wrong rule within seconds.
+// ends no old one. Resuming extends a session, and clients reconnect for ever. So a member bars the session after a failed login,
+// or after maxAttempts connections in a row without a login, and it then expires. Ending it at once would punish an operator who
+// corrects a wrong rule within seconds. Extending it only at the login would let a client that is told "connected" outlast its locks.
 type admission struct {
 	stranger atomic.Bool
 	giveRoom func() // nil unless a stranger has opened the session; doesn't change after the handshake
@@ -31,18 +32,28 @@ type admission struct {
 
 const (
 	loginTime = 10 * time.Second
+	// maxLoginTime is for a new session. It is ZooKeeper's longest timeout by default.
+	maxLoginTime = 40 * time.Second
 	// maxStrangers is the size of Server.strangers. One address may have half.
 	maxStrangers = 2000
 	// strangerMark is the metadata of a session that a stranger has opened.
 	strangerMark = "opened before the login"
-	// barRounds times the time for a login is how long a bar lasts: until the client has tried all other members too.
-	barRounds = 10
+	// maxAttempts is high, because a healthy client also hangs up before its login if its link is bad or the cluster is slow.
+	maxAttempts = 10
 )
 
-// bar keeps strangers from resuming a session at this member.
+// bar keeps strangers from resuming a session at this member. It is forgotten only at a login here or with the session, and lasts
+// longer after each attempt. Otherwise a client could take turns with the members for ever.
 type bar struct {
-	rules *fsm.Access // any change lifts the bar
-	until time.Duration
+	attempts int         // connections that have ended without a login; a failed login counts as maxAttempts
+	rules    *fsm.Access // any change lifts the bar
+	until    time.Duration
+}
+
+// trialTime is how long the client of a new session has for its login. It asks its KDC only after the handshake, and ZooKeeper
+// would wait for the session's timeout.
+func trialTime(timeout time.Duration) time.Duration {
+	return min(max(loginTime, timeout), maxLoginTime)
 }
 
 // screen decides whether the client of a handshake is a stranger.
@@ -76,7 +87,7 @@ func (c *conn) openForStranger(ctx context.Context, v *fsm.View, o *op.OpenSessi
 		}
 	}
 	timeout := negotiate(v, o.Timeout)
-	o.Timeout, o.Metadata = loginTime, []byte(strangerMark)
+	o.Timeout, o.Metadata = trialTime(time.Duration(timeout)*time.Millisecond), []byte(strangerMark)
 	info, no := c.changeSession(ctx, &op.Request{Op: o})
 	if no == nil {
 		info.Timeout = timeout
@@ -92,19 +103,19 @@ func (c *conn) mayStrangerResume(s fsm.Session) *refusal {
 	rules := c.s.Guard.Current()
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()
-	if c.s.bars[s.ID].rules == rules {
-		return refuse(op.Unauthenticated, notAdmitted, "error", "the session's last login at this member has failed, and the rules haven't changed since")
+	if b := c.s.bars[s.ID]; b.rules == rules && c.s.now() < b.until {
+		return refuse(op.Unauthenticated, notAdmitted, "error", "the session's client has failed to log in at this member, and the rules haven't changed since")
 	}
 	return nil
 }
 
-// onTrial reports whether the session still has the timeout loginTime.
+// onTrial reports whether the session still has the timeout of trialTime.
 func (c *conn) onTrial() bool { return c.giveRoom != nil && c.stranger.Load() }
 
-// timeForLogin is longer for a session that may hold locks, because a client may have to wait for its KDC.
+// timeForLogin has no upper limit for a session that may hold locks.
 func (c *conn) timeForLogin() time.Duration {
 	if c.giveRoom != nil {
-		return loginTime
+		return trialTime(c.timeout)
 	}
 	return max(loginTime, c.timeout)
 }
@@ -118,6 +129,9 @@ func (c *conn) welcome() *op.Error {
 	}
 	c.stranger.Store(false) // first, so that the write below is later than all frames that no leader has confirmed
 	if c.giveRoom == nil {
+		c.s.mu.Lock()
+		defer c.s.mu.Unlock()
+		delete(c.s.bars, c.id)
 		return nil
 	}
 	c.giveRoom()
@@ -130,23 +144,32 @@ func (c *conn) welcome() *op.Error {
 
 // turnAwayStranger is for a closed connection.
 func (c *conn) turnAwayStranger() {
-	if !c.stranger.Load() || !c.ending.denies || c.timeout == 0 { // the last: it has got no session
+	if !c.stranger.Load() || c.timeout == 0 { // the last: it has got no session
 		return
 	}
 	if c.ending.reason == noLogin {
 		c.reportStranger()
 	}
-	if c.giveRoom == nil {
-		b := bar{c.s.Guard.Current(), c.s.now() + barRounds*c.timeForLogin()}
-		c.s.mu.Lock()
-		defer c.s.mu.Unlock()
-		c.s.bars[c.id] = b
+	if c.giveRoom != nil {
+		return
 	}
+	rules := c.s.Guard.Current()
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	b := c.s.bars[c.id]
+	b.attempts++
+	if c.ending.denies {
+		b.attempts = max(b.attempts, maxAttempts)
+	}
+	if b.attempts >= maxAttempts {
+		b.rules, b.until = rules, c.s.now()+time.Duration(b.attempts)*c.timeForLogin()
+	}
+	c.s.bars[c.id] = b
 }
 
-func (s *Server) liftOldBars() {
-	now := s.now()
+// forgetBars removes those of the sessions that have ended.
+func (s *Server) forgetBars(v *fsm.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.bars, func(_ op.SessionID, b bar) bool { return now >= b.until })
+	maps.DeleteFunc(s.bars, func(id op.SessionID, _ bar) bool { return !v.Alive(id) })
 }

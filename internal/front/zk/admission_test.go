@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/base/kerberos/kerberostest"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -112,7 +113,8 @@ func TestKerberosCauses(t *testing.T) {
 			c.expectClosed()
 			w.expectEnded(kerberosReasons[cause], 1)
 		}
-		if all := w.server.Conditions.Current(); len(all) != 1 || all[0].Kind != condition.KeytabOutdated {
+		// Anybody can make up such a ticket, so it must raise no alert.
+		if all := w.server.Conditions.Current(); len(all) != 1 || all[0].Kind != condition.KeytabOutdated || all[0].Severity != condition.Note {
 			w.Errorf("conditions: %v", all)
 		}
 	})
@@ -161,13 +163,97 @@ func TestStrangerCanDoNothing(t *testing.T) {
 	})
 }
 
-// TestStrangerCostsLittle: whatever a stranger does, its session takes two writes, and ends after loginTime.
-func TestStrangerCostsLittle(t *testing.T) {
+// TestStrangerBeforeVersion4: older members would refuse the session, so the port doesn't ask for one.
+func TestStrangerBeforeVersion4(t *testing.T) {
+	runAt(t, fsm.LoginLevel-1, nil, func(w *world) {
+		earlier := w.connect()
+		w.closeCluster()
+		earlier.expectClosed()
+		before := w.server.view().Zxid()
+		for _, s := range []zkclient.Session{{Timeout: timeout}, earlier.Session} {
+			if _, err := w.try(s); !errors.Is(err, io.EOF) || w.server.view().Zxid() != before {
+				w.Errorf("session %v: %v", s.ID, err)
+			}
+		}
+		w.expectEnded(notAdmitted, 2)
+		w.expectLogged("coord upgrade")
+		w.rule("/open", op.Read, "ip", "10.0.0.1")
+		w.resume(earlier.Session)
+	})
+}
+
+// TestSlowKDC: a client asks the KDC for its ticket after the handshake, and sends nothing while it waits.
+func TestSlowKDC(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		w.closeCluster()
+		s := zkclient.Session{Timeout: 30 * time.Second}
+		for range 2 { // a new session, and a resumed one
+			c := w.resume(s)
+			time.Sleep(25 * time.Second)
+			c.logIn(newLogin(alice)).call(jute.NoNode, jute.OpExists, read("/alice", false))
+			c.Close()
+			time.Sleep(25 * time.Second) // the timeout counts from the login
+			s = c.Session
+		}
+	})
+}
+
+// TestCrowdBehindNAT: all clients of one address start at once, and later all resume their sessions before the first has logged in.
+func TestCrowdBehindNAT(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		w.closeCluster()
+		logIn := func(all []*client) {
+			for i, c := range all {
+				if i%100 == 0 { // Kerberos for all would take long
+					c.logIn(newLogin(alice))
+				} else {
+					c.call(jute.OK, jute.OpAuth, digest(token))
+				}
+				c.call(jute.OK, jute.OpWhoAmI, nil)
+			}
+		}
+		var all []*client
+		for range 3 {
+			done := len(all)
+			for range 3000 - done {
+				if c, err := w.try(zkclient.Session{Timeout: timeout}); err == nil {
+					all = append(all, c)
+				}
+			}
+			logIn(all[done:])
+		}
+		if len(all) != 3000 {
+			w.Fatalf("%d clients have a session after three attempts", len(all))
+		}
+		for i, c := range all {
+			c.Close()
+			all[i] = w.resume(c.Session)
+		}
+		logIn(all)
+	})
+}
+
+// TestRepeatedCredentials: each check of the rules that refuses a client asks the leader.
+func TestRepeatedCredentials(t *testing.T) {
 	run(t, nil, func(w *world) {
+		w.closeCluster()
+		c, before := w.connect(), w.lookups.Load()
+		for range 100 {
+			c.call(jute.OK, jute.OpAuth, digest("unknown:user"))
+		}
+		if n := w.lookups.Load() - before; n > 10 {
+			w.Errorf("the rules were checked %d times", n)
+		}
+	})
+}
+
+// TestStrangerCostsLittle: whatever a stranger does, its session takes two writes, and ends after maxLoginTime.
+func TestStrangerCostsLittle(t *testing.T) {
+	run(t, func(c *Config) { c.SessionMax = time.Hour }, func(w *world) {
 		w.closeCluster()
 		for name, behave := range map[string]func(*client){
 			"pings": func(c *client) {
-				if c.keepPinging(loginTime + 2*time.Second) {
+				if c.keepPinging(maxLoginTime + 2*time.Second) {
 					w.Error("the connection stays open")
 				}
 				w.expectEnded(noLogin, 1)
@@ -179,8 +265,8 @@ func TestStrangerCostsLittle(t *testing.T) {
 				}
 			},
 		} {
-			before, end := w.server.view().Zxid(), time.Now().Add(loginTime+2*time.Second)
-			c := w.resume(zkclient.Session{Timeout: 40 * time.Second})
+			before, end := w.server.view().Zxid(), time.Now().Add(maxLoginTime+2*time.Second)
+			c := w.resume(zkclient.Session{Timeout: 2 * maxLoginTime})
 			behave(c)
 			time.Sleep(time.Until(end))
 			if writes := w.server.view().Zxid() - before; w.alive(c) || writes != 2 {
@@ -241,11 +327,46 @@ func TestLostAdmission(t *testing.T) {
 		if w.alive(c) {
 			w.Error("the session doesn't expire")
 		}
-		time.Sleep(barRounds * loginTime)
+		time.Sleep(time.Second)
 		w.server.mu.Lock()
 		defer w.server.mu.Unlock()
 		if len(w.server.bars) != 0 {
 			w.Error("the bar stays in memory")
+		}
+	})
+}
+
+// TestResumeWithoutLogin: a client can't keep its session by hanging up before its login fails, even if it stays away from this
+// member for long. One on a bad link keeps it as long as some of its logins succeed.
+func TestResumeWithoutLogin(t *testing.T) {
+	run(t, withKeytab, func(w *world) {
+		w.closeCluster()
+		c := w.connect().logIn(newLogin(alice))
+		hangUp := func() {
+			if next, err := w.try(c.Session); err == nil {
+				next.Close()
+			}
+			time.Sleep(timeout / 2)
+		}
+		for range 3 {
+			for range maxAttempts - 1 {
+				hangUp()
+			}
+			w.resume(c.Session).logIn(newLogin(alice))
+		}
+		w.admin(&op.RemoveRule{Path: "/alice"})
+		for range maxAttempts {
+			hangUp()
+		}
+		for range 2 * maxAttempts * loginTime / time.Second { // other members extend the session
+			w.admin(&op.Attach{Session: c.Session.ID, Secret: jute.HashPassword(c.Session.Password)})
+			time.Sleep(time.Second)
+		}
+		for range 4 {
+			hangUp()
+		}
+		if w.alive(c) {
+			w.Error("the session doesn't expire")
 		}
 	})
 }

@@ -65,6 +65,10 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 		c.finish(notServing, "error", err)
 		return false
 	}
+	// welcome asks the leader, and a stranger could repeat the same credentials without end.
+	if c.stranger.Load() && slices.Equal(who.Auth, c.who.Auth) {
+		return true
+	}
 	c.s.Guard.Unfollow(c.who)
 	c.mu.Lock()
 	c.who, c.client = who, who.Client
