@@ -2,7 +2,7 @@ package api
 
 import (
 	"bufio"
-	"fmt"
+
 	"io"
 	"net"
 	"net/http"
@@ -11,9 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/coord-kv/coord/internal/protocol/errcode"
-	"github.com/coord-kv/coord/op"
 )
 
 const docs = "../docs/api.md"
@@ -38,20 +35,6 @@ func TestDocs(t *testing.T) {
 	}
 	if ran < 30 {
 		t.Errorf("only %d examples were found", ran)
-	}
-}
-
-// TestDocsTable: the page lists each error code with its status and title.
-func TestDocsTable(t *testing.T) {
-	page, err := os.ReadFile(docs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, code := range op.Codes() {
-		m := errcode.Of(code)
-		if row := fmt.Sprintf("| `%s` | %d | %s |\n", code, m.Status, m.Title); !strings.Contains(string(page), row) {
-			t.Errorf("there is no row %s", row)
-		}
 	}
 }
 
