@@ -75,7 +75,11 @@ func TestWebSocketDocsBrowser(t *testing.T) {
 		t.Skip("this version of node has no WebSocket, so the script of docs/websocket.md is not run")
 	}
 	f := newFixture(t)
-	script := strings.ReplaceAll(blocksOf(t, "js")[0], "localhost:7070", f.addr)
+	example, err := os.ReadFile("../docs/examples/websocket.js")
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := strings.ReplaceAll(string(example), "localhost:7070", f.addr)
 	file := filepath.Join(t.TempDir(), "page.js")
 	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
 		t.Fatal(err)

@@ -11,7 +11,16 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Event is something that happened in a run. docs/lab.md lists the types and their fields.
+// Event is something that happened in a run. Each type uses some of the fields:
+//
+//	step, end       a step of the script begins, or the script ends: text, error
+//	call            an operation begins: id, op, client, member, model, value, command
+//	answer          the operation ends: id, value, zxid, error, took
+//	probe, result   a read is sent or served at one level: id, model, headers, value, zxid, error, age, took
+//	state           a member applies a write of the node: member, value, zxid
+//	message         a message arrives or is lost: kind, member, to, sent, lost
+//	member, client  a role or a fault changes: member, client, role, link, process, clock, command
+//	violation       a guarantee breaks for the first time: model, by, text
 type Event struct {
 	N    int     `json:"n"` // from 1
 	T    float64 `json:"t"` // since the start; all times are in milliseconds

@@ -15,6 +15,13 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
+// A member with an empty directory asks the members on its list for their cluster. A running member writes the new id into the open
+// seat before it responds. Without a seat it refuses the request, and the new member keeps asking.
+//
+// Streams exist only between members that have each other's id. While a stream is missing, a member introduces itself to the other
+// side about once a second, with its id and address. The receiver adds an unknown id, unless a linearizable read shows that it isn't
+// a member. So a member that was away accepts a leader that has joined meanwhile. A removed id gets a response that stops its member.
+
 const (
 	maxPeers       = 2 * op.MaxMembers // above that, introductions add no peers; all members may have been replaced
 	confirmTimeout = time.Second       // for a read that shows whether an unknown id is a member
