@@ -249,31 +249,31 @@ func TestRepeatedCredentials(t *testing.T) {
 
 // TestStrangerCostsLittle: whatever a stranger does, its session takes two writes, and ends after maxLoginTime.
 func TestStrangerCostsLittle(t *testing.T) {
-	run(t, func(c *Config) { c.SessionMax = time.Hour }, func(w *world) {
-		w.closeCluster()
-		for name, behave := range map[string]func(*client){
-			"pings": func(c *client) {
-				if c.keepPinging(maxLoginTime + 2*time.Second) {
-					w.Error("the connection stays open")
-				}
-				w.expectEnded(noLogin, 1)
-			},
-			"hangs up": func(c *client) { c.Close() },
-			"resumes": func(c *client) {
-				if _, err := w.try(c.Session); !errors.Is(err, zkclient.ErrExpired) {
-					w.Errorf("a stranger resumes a session without a login: %v", err)
-				}
-			},
-		} {
+	for name, behave := range map[string]func(*world, *client){
+		"pings": func(w *world, c *client) {
+			if c.keepPinging(maxLoginTime + 2*time.Second) {
+				w.Error("the connection stays open")
+			}
+			w.expectEnded(noLogin, 1)
+		},
+		"hangs up": func(_ *world, c *client) { c.Close() },
+		"resumes": func(w *world, c *client) {
+			if _, err := w.try(c.Session); !errors.Is(err, zkclient.ErrExpired) {
+				w.Errorf("a stranger resumes a session without a login: %v", err)
+			}
+		},
+	} {
+		run(t, func(c *Config) { c.SessionMax = time.Hour }, func(w *world) {
+			w.closeCluster()
 			before, end := w.server.view().Zxid(), time.Now().Add(maxLoginTime+2*time.Second)
 			c := w.resume(zkclient.Session{Timeout: 2 * maxLoginTime})
-			behave(c)
+			behave(w, c)
 			time.Sleep(time.Until(end))
 			if writes := w.server.view().Zxid() - before; w.alive(c) || writes != 2 {
 				w.Errorf("it %s: alive %t after %d writes", name, w.alive(c), writes)
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestRoomForStrangers(t *testing.T) {
