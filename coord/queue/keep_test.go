@@ -98,11 +98,11 @@ func TestStopCostsNoAttempt(t *testing.T) {
 			})
 			<-began
 			stop()
+			if x := clustertest.Must(q.Info(ctx)); x.Len != 1 || x.Received+x.Delayed != 0 {
+				w.Fatalf("%+v", x)
+			}
 			stopping, cancel := context.WithCancel(ctx)
 			q.Do(stopping, func(context.Context, *queue.Item) error { cancel(); return stopping.Err() })
-			if x := clustertest.Must(q.Info(ctx)); x.Len != 1 || x.Received+x.Delayed != 0 {
-				t.Fatalf("%+v", x)
-			}
 		}
 		if x := clustertest.Must(q.TryReceive(ctx)); x.Attempts != 1 {
 			t.Errorf("attempt %d", x.Attempts)

@@ -93,7 +93,10 @@ func BenchmarkReceipt(b *testing.B) {
 // TestCancel: a cancelled item leaves no node behind and takes no other delay with it. A consumer keeps its item.
 func TestCancel(t *testing.T) {
 	w, ctx := recipetest.New(1), context.Background()
-	q := withDelayed(t, w, 40)
+	q := withDelayed(t, w, 20)
+	for range 20 { // these delays have adjacent numbers
+		must(q.PushWith(ctx, nil, queue.Pushing{Delay: time.Hour}))
+	}
 	push(t, q, "received")
 	held := receive(t, q)
 	push(t, q, "waiting")
