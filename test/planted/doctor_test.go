@@ -15,6 +15,15 @@ func init() {
 		{"doctor-hot-paths-stay", "a full table of sampled paths never takes a new path", []edit{
 			{"internal/front/metrics/hotpaths.go", `delete(h.current, path)`, `_ = path`},
 		}, "internal/front/metrics"},
+		{"health-drops-relayed", "status at one member hides the conditions of the others", []edit{
+			{"internal/protocol/health/merge.go", `m.Conditions = s.Conditions`, `m.Conditions = nil`},
+		}, "internal/protocol/health"},
+		{"health-empty-member-counts", "a member on an empty directory counts as a voter that is up", []edit{
+			{"internal/protocol/health/merge.go", `(one.Cluster == r.Cluster || s.Up)`, `true`},
+		}, "internal/cli"},
+		{"doctor-blind-is-fine", "doctor exits with 0 although it has checked no member", []edit{
+			{"internal/cli/admincmd/doctor.go", `return f.Kind == health.KindUnchecked`, `return false`},
+		}, "internal/cli"},
 		{"debug-keeps-debug-log", "the archive has debug messages, which may quote requests", []edit{
 			{"internal/front/vitals/log.go", `(tail, nil)`, `(tail, &slog.HandlerOptions{Level: slog.LevelDebug})`},
 		}, "internal/front/vitals"},

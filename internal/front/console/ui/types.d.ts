@@ -33,15 +33,14 @@ type Health = {
   up: number
   needed: number
   meaning: string[]
-  next?: string
+  findings?: HealthFinding[]
 }
 type Member = { id: string; name: string; peer_addr: string; learner: boolean; self: boolean; leader: boolean; up: boolean; lag: number; rtt: string }
-type Condition = { name: string; severity: string; problem: string; subject?: string; cause?: string; repair: string; since: string }
+type HealthFinding = { check: string; severity: string; problem: string; steps: { advice: string; command?: string[] }[] }
 type StandbyServer = { id: number; state: string; source?: string; zxid: string; fenced: boolean }
 type Standby = { state: string; problem?: string; zxid: string; time: string; behind: number; digest: string; needed: number; servers: StandbyServer[] }
 type Status = {
   standby?: Standby
-  conditions?: Condition[]
   cluster: string
   name: string
   role: string

@@ -50,35 +50,15 @@ export function Verdict({ data, problem, concerns }) {
   </a>`
 }
 
-/** @param {{health: Health, members: Member[]}} props */
-function HealthFindings({ health, members }) {
-  const meaning = health.meaning.slice(health.status === 'healthy' ? 1 : 0)
-  const down = members.filter(m => !m.up)
-  if (!meaning.length) return null
-  // Not restart: if this member is cut off, the others are a healthy majority.
-  const repairs = down.length
-    ? {
-        [`On ${[...new Set(down.map(hostOf))].join(' and ')}, if systemd runs coord`]: 'sudo systemctl start coord',
-        'If it stops again, see why': 'journalctl -u coord -n 30',
-        ...(2 * down.length < members.length && { 'If its machine or data is lost': coord('members', 'replace', down[0].name) }),
-        'Wait until it has caught up': coord('status', '--wait', 'healthy'),
-      }
-    : { 'Causes and repairs': coord('doctor') }
-  const title = down.length ? `${down.map(m => m.name).join(' and ')} ${down.length > 1 ? 'don’t' : 'doesn’t'} answer` : sentence(meaning.shift())
-  return html`<${Finding} kind=${severity(health)} title=${title} repairs=${repairs}>
-    ${meaning.map(text => html`<p class="dim">${sentence(text)}.</p>`)}
-    ${down.length > 0 && html`<p class="dim">If coord is running there, check the network to ${down.map(m => m.peer_addr).join(' and ')}.</p>`}
-    ${health.next && html`<p><b>Next:</b> ${health.next}</p>`}
+/** @param {{of: HealthFinding}} props */
+function HealthFinding({ of: f }) {
+  const line = (/** @type {string[]} */ [program, ...args]) => (program === 'coord' ? coord(...args) : [program, ...args].join(' '))
+  const commands = f.steps.flatMap(s => (s.command ? [[sentence(s.advice), line(s.command)]] : []))
+  return html`<${Finding} kind=${f.severity === 'critical' ? 'bad' : 'warn'} title=${f.problem} repairs=${commands.length > 0 && Object.fromEntries(commands)}>
+    ${f.steps.map(s => !s.command && html`<p class="dim">${sentence(s.advice)}.</p>`)}
+    <p class="note">${f.severity} · ${f.check}</p>
   <//>`
 }
-
-/** @param {{of: Condition}} props */
-const ConditionFinding = ({ of: c }) => html`
-  <${Finding} kind=${c.severity === 'critical' ? 'bad' : 'warn'} title=${sentence(c.problem) + (c.subject ? ` (${c.subject})` : '')}>
-    ${c.cause && html`<p class="dim">${sentence(c.cause)}.</p>`}
-    <p><b>Repair:</b> ${c.repair}</p>
-    <p class="note">${c.severity} · ${c.name} · since ${date(c.since)}</p>
-  <//>`
 
 /** @param {{member: Member, status: Status}} props */
 function IfItFails({ member, status }) {
@@ -200,6 +180,8 @@ export function Cluster({ health, attention }) {
   status.members.sort((a, b) => (a.name < b.name ? -1 : 1)) // as in the verdict
   rememberConsoles(status.members)
   const voters = status.members.filter(m => !m.learner).length
+  const findings = health.data?.findings ?? []
+  const notes = findings.filter(f => f.severity === 'note')
   const facts = [
     { Release: health.data?.members.find(m => m.name === status.name)?.version, 'Running for': duration(milliseconds(status.uptime)), 'State version': count(status.state_level) },
     { Cluster: html`<code>${status.cluster}</code>`, Term: count(status.term), 'Leader changes': count(status.leader_changes) },
@@ -207,7 +189,7 @@ export function Cluster({ health, attention }) {
   ]
   return html`<div class="pane">
     <${Head}>Cluster<//>
-    ${health.data && html`<${HealthFindings} health=${health.data} members=${status.members} />`}
+    ${findings.map(f => f.severity !== 'note' && html`<${HealthFinding} of=${f} />`)}
     ${locks && html`<${LockFindings} page=${locks} />`}
     <${ApplicationFindings} attention=${attention} />
     ${status.standby && html`<${Standby} of=${status.standby} />`}
@@ -215,7 +197,7 @@ export function Cluster({ health, attention }) {
       ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. Round trips are from ${status.name}.
     <//>
     <${Table} label="Members" columns=${columns(status)} rows=${status.members} id=${(/** @type {Member} */ m) => m.name} />
-    ${status.conditions && html`<${Section} title="Conditions of ${status.name}" />${status.conditions.map(c => html`<${ConditionFinding} of=${c} />`)}`}
+    ${notes.length > 0 && html`<${Section} title="Notes" />${notes.map(f => html`<${HealthFinding} of=${f} />`)}`}
     <${Load} key=${status.boot} status=${status} />
     <${Section} title="About ${status.name}" />
     <div class="columns">${facts.map(of => html`<${Facts} of=${of} />`)}</div>
