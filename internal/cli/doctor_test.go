@@ -102,6 +102,11 @@ var doctorDrills = map[string]struct {
 		const found = "critical [empty-member] n3 runs on an empty data directory…2 of 3 voters are up\ncoord members replace n3\nproblems: 1"
 		d.finds(3, found)
 		d.shows(d.shell("coord doctor --ignore backup -e n2:7070"), found)
+		d.nodes[0].halt()
+		d.nodes[0].front.Settings = []api.Setting{{Name: "data-dir", Value: "/srv/n1"}}
+		d.start(d.nodes[0])
+		time.Sleep(time.Minute)
+		d.shows(d.shell("coord doctor --user eve"), "on the machine of n1\ncoord members replace n3 --endpoints unix:/srv/n1/admin.sock")
 		d.shows(d.shell("coord status -e n3:7070"), "could not tell\nn3: this member has an empty data directory…coord members replace n3")
 		d.must("coord members replace n3 --timeout 5m")
 		time.Sleep(time.Minute)
@@ -132,25 +137,6 @@ var doctorDrills = map[string]struct {
 			d.Error("doctor advises to move the leadership off a disk that has recovered")
 		}
 		time.Sleep(6 * time.Minute)
-	}},
-	"preferred-leaders": {3, nil, func(d *drill) {
-		prefer := func(n *drillNode, names ...string) {
-			n.halt()
-			n.cfg.Replica.PreferredLeaders = names
-			n.front.Settings = []api.Setting{{Name: "preferred-leaders", Value: strings.Join(names, ",")}}
-			d.startAll()
-			time.Sleep(time.Minute)
-		}
-		prefer(d.nodes[0], "n1", "m2")
-		d.finds(2, "warning [preferred-leaders] n1: …unknown…: m2\nwarning [preferred-leaders] …different…: m2,n1 on n1; none on n2, n3")
-		for _, n := range d.nodes {
-			prefer(n, "n1", "n2")
-		}
-		d.shows(d.shell("coord members lead n3"), "n3 leads, but only for about 10 s")
-		time.Sleep(time.Minute)
-		if d.nodes[2].Status().Role == "leader" {
-			d.Error("n3 still leads")
-		}
 	}},
 	"clock": {3, nil, func(d *drill) {
 		time.Sleep(time.Minute)
@@ -337,6 +323,25 @@ func TestConditions(t *testing.T) {
 			d.shows(d.shell("curl localhost:7070/metrics"), `coord_conditions{condition="member-change",severity="warning"} 1`)
 			d.must("coord doctor --ignore backup,member-change")
 			d.must("coord members rm n44")
+		}},
+		"preferred-leaders": {nil, func(d *drill) {
+			prefer := func(n *drillNode, names ...string) {
+				n.halt()
+				n.cfg.Replica.PreferredLeaders = names
+				n.front.Settings = []api.Setting{{Name: "preferred-leaders", Value: strings.Join(names, ",")}}
+				d.startAll()
+				time.Sleep(time.Minute)
+			}
+			prefer(d.nodes[0], "n1", "m2")
+			d.finds(2, "warning [preferred-leaders] n1: …unknown…: m2")
+			for _, n := range d.nodes {
+				prefer(n, "n1", "n2")
+			}
+			d.shows(d.shell("coord members lead n3"), "n3 leads, but only for about 10 s")
+			time.Sleep(time.Minute)
+			if d.nodes[2].Status().Role == "leader" {
+				d.Error("n3 still leads")
+			}
 		}},
 		"cut off": {nil, func(d *drill) {
 			d.nodes[2].cutOff.Store(true)

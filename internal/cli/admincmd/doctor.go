@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/doctor"
+	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/internal/server/config"
@@ -140,8 +141,10 @@ func askVitals(ctx context.Context, g *command.Globals, of health.Member) (*doct
 	if every, err := time.ParseDuration(values["backup-every"]); err == nil {
 		m.BackupEvery = every
 	}
-	m.DataDir, m.SpaceMark, m.PreferredLeaders = cfg.DataDir, cfg.SpaceMark, cfg.PreferredLeaders
-	m.ClusterList = values["cluster"]
+	m.DataDir, m.SpaceMark, m.MaxData, m.ClusterList = cfg.DataDir, cfg.SpaceMark, cfg.MaxData, values["cluster"]
+	if dir := values["data-dir"]; dir != "" {
+		m.Socket = dir + "/" + storage.AdminSocket // not by this machine's rules: the member may run on another system
+	}
 	return m, nil
 }
 

@@ -4,6 +4,7 @@ package doctor
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -36,8 +37,9 @@ type Member struct {
 	SpaceMark       int64
 	BackupEvery     time.Duration
 
-	ClusterList      string
-	PreferredLeaders []string
+	ClusterList string
+	Socket      string // path of its administration socket; may be empty
+	MaxData     int64  // 0 for the default
 }
 
 // checks are in the order in which findings of one severity are listed: causes before their effects.
@@ -48,7 +50,7 @@ var checks = []struct {
 	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
 	{"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups},
-	{"preferred-leaders", preferredLeaders}, {"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
+	{"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
 
 // Checks returns the names of all checks: those of package health, and doctor's own.
@@ -71,11 +73,11 @@ func Names() []string {
 // Examine returns the findings of the report and of all checks, the most serious first.
 func Examine(c *Cluster) []health.Finding {
 	c.known = append([]health.Finding{}, c.Health.Findings...)
-	if c.Health.Status == health.Unclear { // there is no one cluster to compare members of
-		return c.known
-	}
 	var added []health.Finding
 	for _, check := range checks {
+		if c.Health.Status == health.Unclear { // there is no one cluster to compare members of
+			break
+		}
 		for _, f := range check.run(c) {
 			f.Check, f.Kind = check.name, cmp.Or(f.Kind, "doctor-"+check.name)
 			added = append(added, f)
@@ -83,14 +85,45 @@ func Examine(c *Cluster) []health.Finding {
 	}
 	all := append(c.known, added...)
 	health.Sort(all)
+	for i := range all {
+		all[i].Steps = slices.Clone(all[i].Steps)
+		for j, s := range all[i].Steps {
+			all[i].Steps[j] = c.permitted(s)
+		}
+	}
 	return all
+}
+
+// permitted returns a step that the caller can really take. Until there are accounts, nobody is an administrator except through a
+// member's socket, and the usual endpoints would deny the most important repairs.
+func (c *Cluster) permitted(s health.Step) health.Step {
+	args := s.Command
+	if len(args) < 2 || args[0] != "coord" || !slices.Contains([]string{"members", "backup", "upgrade"}, args[1]) ||
+		slices.ContainsFunc(args, func(w string) bool { return w == "ls" || w == "--help" || w == "--data-dir" }) {
+		return s
+	}
+	suits := func(m health.Member) bool { return m.Answered() && m.Up && m.Ready }
+	if i := slices.Index(args, "--endpoints"); i >= 0 { // the step is for one of several clusters
+		endpoints := strings.Split(args[i+1], ",")
+		args, suits = args[:i], func(m health.Member) bool { return slices.Contains(endpoints, m.Endpoint) }
+	}
+	for _, m := range c.Members {
+		if !m.Restricted || !slices.ContainsFunc(c.Health.Members, func(h health.Member) bool { return h.Name == m.Name && suits(h) }) {
+			continue
+		}
+		if c.Health.Platform.Isolated() || m.Socket == "" {
+			return step(s.Advice+" (as an administrator, or through a member's admin.sock)", s.Command...)
+		}
+		return step(s.Advice+" (on the machine of "+m.Name+", as root or coord's user)", slices.Concat(args, []string{"--endpoints", "unix:" + m.Socket})...)
+	}
+	return s
 }
 
 // amend calls change for the report's findings of these kinds, and reports whether there are any.
 func (c *Cluster) amend(change func(*health.Finding), kinds ...string) (found bool) {
 	for i := range c.known {
 		if f := &c.known[i]; slices.Contains(kinds, f.Kind) {
-			f.Steps, found = slices.Clone(f.Steps), true
+			f.Steps, found = slices.Clip(f.Steps), true
 			change(f)
 		}
 	}

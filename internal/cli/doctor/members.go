@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -93,20 +92,6 @@ func versions(c *Cluster) []health.Finding {
 	}
 	return []health.Finding{finding(condition.Warning, "the members run different releases: "+byValue(members),
 		c.restartAll("install the same release everywhere"))}
-}
-
-func preferredLeaders(c *Cluster) []health.Finding {
-	members := map[string][]string{}
-	for _, m := range c.Members {
-		names := slices.Compact(slices.Sorted(slices.Values(m.PreferredLeaders)))
-		value := cmp.Or(strings.Join(names, ","), "none")
-		members[value] = append(members[value], m.Name)
-	}
-	if len(members) < 2 {
-		return nil
-	}
-	return []health.Finding{finding(condition.Warning, "the members have different preferred-leaders: "+byValue(members),
-		c.restartAll("set the same names everywhere"))}
 }
 
 // byValue lists values with the members that have them.

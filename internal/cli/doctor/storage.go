@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -75,8 +76,16 @@ func memory(c *Cluster) []health.Finding {
 	if s.MemoryLimit == 0 {
 		return nil
 	}
+	var lowest []string
 	for _, m := range c.Members {
 		growth = max(growth, m.MemoryGrowth)
+		if m.MaxData == s.MemoryLimit {
+			lowest = append(lowest, m.Name)
+		}
+	}
+	limit := size(s.MemoryLimit)
+	if len(lowest) > 0 && len(lowest) < len(c.Health.Members) {
+		limit += ", set on " + strings.Join(lowest, ", ")
 	}
 	when, urgent := forecast(s.MemoryLimit-s.MemoryUsed, growth)
 	find := step("find data that you can delete", "coord", "ls", "/")
@@ -85,7 +94,7 @@ func memory(c *Cluster) []health.Finding {
 	}
 	describe := func(f *health.Finding) {
 		f.Severity = health.CriticalIf(urgent || f.Severity == condition.Critical)
-		f.Problem = fmt.Sprintf("the data takes %d%% of max-data (%s), and writes are refused at 100%%%s", s.MemoryUsed*100/s.MemoryLimit, size(s.MemoryLimit), when)
+		f.Problem = fmt.Sprintf("the data takes %d%% of max-data (%s), and writes are refused at 100%%%s", s.MemoryUsed*100/s.MemoryLimit, limit, when)
 		f.Steps = []health.Step{find, c.restartAll("or add memory and raise max-data")}
 	}
 	if c.amend(describe, condition.MemoryNearlyFull.ID, condition.MemoryFull.ID) || when == "" {

@@ -135,7 +135,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		c := caller{view, auth}
 		v.HotPaths, v.BusyLocks = c.hotPaths(r.Metrics.HotPaths()), c.busyLocks()
 		v.MixedLocks, v.ImportedSessions = c.mixedLocks(), c.importedSessions()
-		v.Largest = c.largest()
+		v.Largest, v.Restricted = c.largest(), !c.administers()
 		v.Tokens, v.TokensHidden = c.tokens()
 		v.OldSubjects = c.oldSubjects(r.Renamed())
 	}

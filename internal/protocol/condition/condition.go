@@ -41,7 +41,7 @@ type Kind struct {
 	Command  string // does the repair; may be empty; NAME stands for the subject
 
 	Early  bool // nothing fails yet, so the cluster still counts as healthy
-	Pooled bool // a report has one finding for all subjects, because there are usually many
+	Pooled bool // members describe one fault, each from its side: a report has one finding for all subjects, with one cause
 
 	Error bool          // log it as an error instead of a warning
 	Quiet time.Duration // log it only if it is raised again after this time, because it is normal for a moment

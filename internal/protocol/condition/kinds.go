@@ -85,7 +85,7 @@ var (
 		Repair: "stop NAME, start it on an empty directory, and replace it", Command: "coord members replace NAME",
 	})
 	SeveralClusters = define(Kind{
-		Name: "several-clusters", Severity: Critical, Error: true,
+		Name: "several-clusters", Severity: Critical, Pooled: true, Error: true,
 		Problem: "the cluster list has members of another cluster, so clients get different data and locks from them",
 		Repair:  "choose the cluster whose data is to stay; stop the other members, start them on empty directories, and add each there",
 		Command: "coord members add --help",
@@ -219,8 +219,9 @@ var (
 		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change the options, and restart the member",
 	})
 	OptionsDiffer = define(Kind{
-		ID: "options-differ", Name: "options", Severity: Warning, Early: true, Problem: "options differ that must be the same on all members",
-		Repair: "set the same values on all members, and restart one after the other",
+		ID: "options-differ", Name: "options", Severity: Warning, Early: true, Pooled: true,
+		Problem: "options differ that must be the same on all members",
+		Repair:  "set the same values on all members, and restart one after the other",
 	})
 	ZooKeeperPortClosed = define(Kind{
 		Name: "zookeeper-port", Severity: Warning, Quiet: 2 * time.Second, Problem: "the ZooKeeper port refuses all clients until the state is upgraded",

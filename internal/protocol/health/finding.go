@@ -1,7 +1,6 @@
 package health
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -98,9 +97,8 @@ func (r *Report) conditions() (all []Finding) {
 			if r.explains(m, c) {
 				continue
 			}
-			kind := condition.Find(c.Kind)
 			at := slices.IndexFunc(groups, func(g []reported) bool {
-				return g[0].Kind == c.Kind && g[0].Problem == c.Problem && (g[0].Subject == c.Subject || kind != nil && kind.Pooled)
+				return g[0].Kind == c.Kind && g[0].Problem == c.Problem && (g[0].Subject == c.Subject || pooled(c.Kind))
 			})
 			if at < 0 {
 				at, groups = len(groups), append(groups, nil)
@@ -114,12 +112,17 @@ func (r *Report) conditions() (all []Finding) {
 	return all
 }
 
+func pooled(kind string) bool {
+	k := condition.Find(kind)
+	return k != nil && k.Pooled
+}
+
 // explains reports whether a condition of m is only the effect of what another finding says.
 func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 	subject := r.member(c.Subject)
 	switch c.Kind {
 	case condition.NotServing.ID:
-		return r.Status == NoQuorum || r.isEmpty(m) || m.Has(condition.JoinRefused, "")
+		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "")
 	case condition.ServesPartly.ID:
 		return r.Status == NoQuorum || m.Has(condition.MemoryFull, "")
 	case condition.JoinRefused.ID, condition.FirstStart.ID:
@@ -133,9 +136,6 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 	}
 	return false
 }
-
-// maxCauses is how many different causes a finding shows.
-const maxCauses = 3
 
 func (r *Report) findingOf(group []reported) Finding {
 	c := group[0]
@@ -158,8 +158,8 @@ func (r *Report) findingOf(group []reported) Finding {
 	switch {
 	case len(causes) == 1:
 		f.Problem += ": " + causes[0]
-	case len(causes) > maxCauses:
-		f.Problem += fmt.Sprintf(": %s; and %d more", strings.Join(owned[:maxCauses], "; "), len(causes)-maxCauses)
+	case len(causes) > 1 && pooled(c.Kind): // the longest usually names the most members
+		f.Problem += ": for example, " + slices.MaxFunc(causes, func(a, b string) int { return len(a) - len(b) })
 	case len(causes) > 1:
 		f.Problem += ": " + strings.Join(owned, "; ")
 	}

@@ -153,8 +153,13 @@ func (r *Report) split(all [][]*Report) Finding {
 
 // isEmpty reports whether a member of the cluster is missing because it runs on an empty directory.
 func (r *Report) isEmpty(m *Member) bool {
-	asked := func(o Member) bool { return o.Has(condition.EmptyMember, m.Name) }
-	return !m.Up && r.Cluster != "" && (m.Has(condition.JoinRefused, "") || slices.ContainsFunc(r.Members, asked))
+	return !m.Up && r.Cluster != "" && (m.Has(condition.JoinRefused, "") || r.anyHas(condition.EmptyMember, m.Name))
+}
+
+func (r *Report) isOlderCopy(m *Member) bool { return r.anyHas(condition.OlderCopy, m.Name) }
+
+func (r *Report) anyHas(k *condition.Kind, subject string) bool {
+	return slices.ContainsFunc(r.Members, func(m Member) bool { return m.Has(k, subject) })
 }
 
 func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
@@ -162,9 +167,7 @@ func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 	wait := NewStep("wait for an election", "coord", "status", "--wait", "healthy")
 	down := strings.Join(r.names(func(m *Member) bool { return !m.Up }), " and ")
 	empty := r.names(func(m *Member) bool { return !m.Learner && r.isEmpty(m) })
-	separated := func(m Member) bool {
-		return m.Answered() && slices.ContainsFunc(r.Members, func(o Member) bool { return o.Has(condition.PeerUnreachable, m.Name) })
-	}
+	separated := func(m Member) bool { return m.Answered() && r.anyHas(condition.PeerUnreachable, m.Name) }
 	switch {
 	case r.Cluster == "" && r.Up < r.Voters:
 		f.Problem = fmt.Sprintf("a new cluster begins once all of its %s have started; missing: %s", phrase.Plural(r.Voters, "member"), down)
@@ -235,6 +238,7 @@ func (r *Report) absences() (all []Finding) {
 		case r.isEmpty(m) && r.Status == NoQuorum && r.Voters-len(r.names(r.isEmpty)) < r.Needed: // no replacement can work
 		case r.isEmpty(m):
 			all = append(all, r.empty(m))
+		case !m.Up && r.isOlderCopy(m): // it runs, and the condition has the repair
 		case !m.Up && r.Cluster != "":
 			all = append(all, r.down(m))
 			down++

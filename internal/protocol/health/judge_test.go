@@ -38,7 +38,16 @@ func TestDistantLinksAreOneNote(t *testing.T) {
 			}
 		}
 	}
-	if r := Judge([]*Report{own}, nil); r.Status != Healthy || len(r.Findings) != 1 || !strings.HasSuffix(r.Findings[0].Problem, "and 17 more") {
+	if r := Judge([]*Report{own}, nil); r.Status != Healthy || len(r.Findings) != 1 || strings.Count(r.Findings[0].Problem, " to n") != 1 {
+		t.Errorf("%v: %+v", r.Status, r.Findings)
+	}
+}
+
+func TestConditionOfAnotherMember(t *testing.T) {
+	own := leaderOf(3)
+	own.Members[1].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.OlderCopy, Subject: "n3"})}
+	own.Members[2].Up = false // it runs, so the advice to start it would be wrong
+	if r := Judge([]*Report{own}, nil); r.Status != Degraded || !slices.Equal(kindsOf(r), []string{condition.OlderCopy.ID}) {
 		t.Errorf("%v: %+v", r.Status, r.Findings)
 	}
 }

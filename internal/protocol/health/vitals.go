@@ -23,6 +23,7 @@ type Vitals struct {
 	HotPaths     []HotPath     `json:"hot_paths,omitempty" doc:"the nodes that were read most in the last one to two minutes"`
 	BusyLocks    []BusyLock    `json:"busy_locks,omitempty" doc:"the locks with the most waiters"`
 	Tokens       []TokenExpiry `json:"tokens,omitempty" doc:"the tokens that have an expiry time"`
+	Restricted   bool          `json:"restricted,omitempty" doc:"the caller is no administrator"`
 	TokensHidden bool          `json:"tokens_hidden,omitempty" doc:"there are accounts, but only administrators see their tokens"`
 	OldSubjects  []OldSubject  `json:"old_subjects,omitempty" doc:"up to 200 entries of rules and ACLs that name a client's certificate only as release 0.2 did"`
 
