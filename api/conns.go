@@ -22,12 +22,12 @@ func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
 		s.metrics.AddConnections(tls, by)
 	}
 	if !tls { // a TLS client would take a plain answer for a port without TLS
-		l.Refuse = refuseConn
+		l.Refuse, l.ReadFirst = refuseConn, true
 	}
 	return l
 }
 
-// refuseConn answers on a connection over the limit, before the client has sent a request.
+// refuseConn answers on a connection over the limit, whatever its request is.
 func refuseConn(conn net.Conn, err error) {
 	p := problem.New(err, false)
 	body := encode.Marshal(p)

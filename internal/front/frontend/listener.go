@@ -23,6 +23,7 @@ type Listener struct {
 	Conns *Pool
 
 	Refuse       func(conn net.Conn, err error) // sends err to a refused client; may be nil
+	ReadFirst    bool                           // Refuse waits for the client's first bytes, see refuse
 	Inspect      func(conn net.Conn, b []byte)  // sees the first bytes that a connection reads; may be nil
 	Count        func(by int)                   // counts open connections; may be nil
 	WriteTimeout time.Duration                  // of each write; 0 for none
@@ -33,6 +34,8 @@ type Listener struct {
 	ready chan accepted
 	open  context.Context // ends when the listener is closed
 	close context.CancelFunc
+
+	refusing atomic.Int32 // refused connections that wait for their first bytes
 
 	mu    sync.Mutex
 	lines map[Client]*line // of the clients that have to wait
@@ -154,11 +157,7 @@ func (l *Listener) accept() (net.Conn, error) {
 		}
 		client := ClientAt(AddrOf(c.RemoteAddr()))
 		if err := l.Conns.Take(client, 1); err != nil {
-			if l.Refuse != nil {
-				c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond)) // a short text fits into the buffer of a new socket
-				l.Refuse(c, err)
-			}
-			c.Close()
+			l.refuse(c, err)
 			continue
 		}
 		l.count(1)
@@ -167,6 +166,35 @@ func (l *Listener) accept() (net.Conn, error) {
 		}
 		return &Conn{Conn: c, Client: client, listener: l}, nil
 	}
+}
+
+// A refused connection waits for its first bytes only briefly, and only while few do: it takes a file descriptor beyond the limit.
+const (
+	refusalWait = 250 * time.Millisecond
+	maxRefusing = 8
+)
+
+// refuse tells a client why it gets no connection, and closes it. Go's HTTP client discards a response that arrives before it has
+// sent its request, so its user would never see the reason.
+func (l *Listener) refuse(c net.Conn, err error) {
+	end := func() {
+		if l.Refuse != nil {
+			c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond)) // a short text fits into the buffer of a new socket
+			l.Refuse(c, err)
+		}
+		c.Close()
+	}
+	if !l.ReadFirst || l.refusing.Load() >= maxRefusing {
+		end()
+		return
+	}
+	l.refusing.Add(1)
+	go func() {
+		defer l.refusing.Add(-1)
+		c.SetReadDeadline(time.Now().Add(refusalWait))
+		c.Read(make([]byte, 4096)) // a silent client gets the reason too
+		end()
+	}()
 }
 
 func (l *Listener) count(by int) {

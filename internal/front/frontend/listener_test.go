@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 )
 
 // TestListener: a client that has too many connections gets a reason, and a closed connection makes room for another.
@@ -56,4 +57,23 @@ func TestListener(t *testing.T) {
 	if u := l.Conns.Usage(); u.Used != 0 || open.Load() != 0 || u.Over != 1 {
 		t.Errorf("in the end: %+v, %d", u, open.Load())
 	}
+}
+
+// TestRefusalFollowsRequest: the reason comes after the client's first bytes, or after a moment if it sends none.
+func TestRefusalFollowsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Listener{ReadFirst: true, Refuse: func(conn net.Conn, err error) { io.WriteString(conn, err.Error()) }}
+		for _, request := range []string{"GET", ""} {
+			client, server := net.Pipe()
+			l.refuse(server, io.ErrShortBuffer)
+			if request != "" {
+				if _, err := io.WriteString(client, request); err != nil {
+					t.Errorf("the connection ended before the request: %v", err)
+				}
+			}
+			if text, _ := io.ReadAll(client); string(text) != io.ErrShortBuffer.Error() {
+				t.Errorf("after %q, the client got %q", request, text)
+			}
+		}
+	})
 }
