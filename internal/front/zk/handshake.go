@@ -176,6 +176,18 @@ func (c *conn) openSession(ctx context.Context, h *hello) (*op.SessionInfo, *ref
 	h.password = make([]byte, jute.PasswordBytes)
 	rand.Read(h.password)
 	o := &op.OpenSession{Secret: jute.HashPassword(h.password), Timeout: h.timeout, Name: "zookeeper " + c.raw.RemoteAddr().String(), ZooKeeper: true}
+	if !c.s.Portable || v.Level() < fsm.LargeLevel { // an older member would refuse a portable session
+		return c.open(ctx, v, o)
+	}
+	o.Secret = jute.Portable
+	info, no := c.open(ctx, v, o)
+	if no == nil {
+		h.password = jute.Password(info.ID)
+	}
+	return info, no
+}
+
+func (c *conn) open(ctx context.Context, v *fsm.View, o *op.OpenSession) (*op.SessionInfo, *refusal) {
 	if c.stranger.Load() {
 		return c.openForStranger(ctx, v, o)
 	}
@@ -217,6 +229,9 @@ func (c *conn) admit(ctx context.Context, v *fsm.View, h *hello) *refusal {
 func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionInfo, *refusal) {
 	s, alive := v.Session(h.id)
 	secret := jute.HashPassword(h.password)
+	if s.Secret == jute.Portable && secret == jute.HashPassword(jute.Password(h.id)) {
+		secret = jute.Portable
+	}
 	// Old files must not revive a lock that the client has released. The first zxid of an epoch belongs to no write. Imports before
 	// state version 4 have their zxid only in the sessions.
 	marked, _ := jute.ImportedAt(s.Metadata)

@@ -20,6 +20,27 @@ func HashPassword(password []byte) op.Hash {
 	return h
 }
 
+// Password returns the only password that ZooKeeper accepts for a session. ZooKeeper doesn't store it: it is the first 16 bytes of a
+// java.util.Random whose seed is the id with a constant.
+func Password(id op.SessionID) (b []byte) {
+	const multiplier, increment = 0x5deece66d, 11
+	seed := uint64(id) ^ 0xb3415c00 ^ multiplier
+	for len(b) < PasswordBytes {
+		seed = seed*multiplier + increment
+		b = append(b, byte(seed>>16), byte(seed>>24), byte(seed>>32), byte(seed>>40))
+	}
+	return b
+}
+
+// Portable is the secret of a session that was opened on coord with ZooKeeper's Password. The hash of that password can't be in the
+// request, because the id is only known afterwards. Nobody can find a password with this hash.
+var Portable = op.Hash([]byte("ZooKeeper computes this password"))
+
+// IsPortable reports whether ZooKeeper accepts the password of a session.
+func IsPortable(id op.SessionID, secret op.Hash) bool {
+	return secret == Portable || secret == HashPassword(Password(id))
+}
+
 // ImportedName is the name of an imported session.
 const ImportedName = "zookeeper (imported)"
 

@@ -40,6 +40,7 @@ func (c *Config) zooKeeperOptions() []Option {
 		shared("zk-kerberos-remove-host", "leave the host of a Kerberos principal out of its SASL name", boolean{&z.Names.RemoveHost}),
 		shared("zk-kerberos-remove-realm", "leave the realm of a Kerberos principal out of its SASL name", boolean{&z.Names.RemoveRealm}),
 		option("zk-require-auth", "serve only ZooKeeper clients that have a token, a certificate or a SASL name", boolean{&z.RequireAuth}),
+		shared("zk-portable-sessions", "give new ZooKeeper sessions passwords that anybody can compute, so that they survive a move back to ZooKeeper", boolean{&z.Portable}),
 		option("zk-words", "four-letter words to allow beyond the default ones, separated by commas; * for all", list{&z.Words, checkWord}),
 		option("zk-session-max", "longest session timeout of a ZooKeeper client", duration{&z.SessionMax, second, 24 * hour}),
 		option("zk-max-frame", "maximum size of a ZooKeeper client's request (default: the limit data_bytes, and at least what ZooKeeper accepts)",
@@ -105,6 +106,9 @@ func (c *Config) warnOfZooKeeper(warn func(format string, args ...any)) {
 	}
 	if z.Keytab == "" && c.origins["zk-kerberos-service"]+c.origins["zk-kerberos-rules"]+c.origins["zk-kerberos-remove-host"]+c.origins["zk-kerberos-remove-realm"] != "" {
 		warn("the options zk-kerberos-* have no effect without zk-keytab")
+	}
+	if z.Portable {
+		warn("with zk-portable-sessions, anybody can end the sessions of ZooKeeper's clients: remove it once you no longer need the way back to ZooKeeper")
 	}
 	if z.TLSListen == "" && c.origins["zk-client-ca"]+c.origins["zk-tls-client-auth"] != "" {
 		warn("zk-client-ca and zk-tls-client-auth have no effect without zk-tls-listen")
