@@ -47,7 +47,16 @@ func TestMoveCommands(t *testing.T) {
 		{"backup --data-dir data last", 0, "saved 13 nodes", 5},
 		{"zookeeper export last zoo.cfg", command.ExitOther, "isn't empty", 5},
 		{"zookeeper export zoo.cfg new", command.ExitOther, "not a backup", 5},
-		{"zookeeper export last new", 0, "exported 13 nodes and 1 session", 6},
+		{"zookeeper export last new", command.ExitOther, "can't hold: 1 TTL node", 5},
+		{"zookeeper export last new --zk-version 4", command.ExitUsage, "3.4 or a later", 5},
+		{"zookeeper export data new --force --check", 0, "checked 13 nodes", 5},
+		{"zookeeper export data last new", command.ExitUsage, "last is no directory", 5},
+		{"zookeeper export data new --force", 0, "exported 13 nodes and 1 session", 6},
+		{"zookeeper import zk zoo.cfg --check", 0, "newest files: zk", 6},
+		{"zookeeper import zk zoo.cfg b --log-dir zk", command.ExitUsage, "only one SOURCE", 6},
+		{"zookeeper extent zookeeper zoo.cfg --name zk1", 0, `{"name":"zk1","id":0,"voters":[0],"needed":1,"last":[48,48]}`, 6},
+		{"zookeeper extent etcd data", command.ExitUsage, "coord or zookeeper", 6},
+		{"zookeeper newest", command.ExitOther, "none of the stopped servers has data", 6},
 	} {
 		var out bytes.Buffer
 		code := Run(t.Context(), strings.Fields(c.line), command.Stdio{In: strings.NewReader(""), Out: &out, Err: &out})

@@ -17,6 +17,15 @@ var moveBugs = []bug{
 		{"internal/cluster/backup/restore.go", `m.RebaseWithSessions(floor)`, `m.Rebase(floor)`},
 	}, "internal/cluster/backup"},
 	{"export-old-zxid", "ZooKeeper starts from an export below the zxids that clients have seen", []edit{
-		{"internal/cluster/zkmove/export.go", `m.Zxid()>>32 + 1`, `m.Zxid() >> 32`},
+		{"internal/cluster/zkmove/export.go", `m.Zxid() + 1<<32`, `m.Zxid() >> 32 << 32`},
+	}, "internal/cluster/zkmove"},
+	{"move-minority", "a move trusts the files of a minority", []edit{
+		{"internal/cluster/zkmove/newest.go", `len(whole) < best.Needed &&`, `len(whole) < best.Needed-1 &&`},
+	}, "internal/cluster/zkmove"},
+	{"import-fuzzy-contradiction", "an import takes a node that was deleted during the snapshot for a contradiction", []edit{
+		{"internal/cluster/zkmove/tree.go", `delete(t.unfit.missing, string(path))`, ``},
+	}, "internal/cluster/zkmove"},
+	{"export-over-newer", "an export replaces what ZooKeeper has written since the import", []edit{
+		{"internal/cluster/zkmove/target.go", `cmp.Or(e.m.ImportedAt(), e.m.Zxid())`, `cmp.Or(e.m.Zxid())`},
 	}, "internal/cluster/zkmove"},
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"path/filepath"
 	"time"
 
@@ -145,9 +144,8 @@ func notBackedUp(err error) error {
 }
 
 func backUpDir(a *command.Invocation, dir string, w io.Writer) (backup.Info, error) {
-	socket := filepath.Join(dir, storage.AdminSocket)
-	if conn, err := net.Dial("unix", socket); err == nil {
-		conn.Close()
+	if backup.InUse(dir) {
+		socket := filepath.Join(dir, storage.AdminSocket)
 		return backup.Info{}, fmt.Errorf("a member is running in %s: use --endpoints %s instead of --data-dir, or stop the member if "+
 			"the majority is lost", dir, command.Pasteable("unix:"+socket))
 	}

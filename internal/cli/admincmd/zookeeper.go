@@ -29,7 +29,7 @@ func newZooKeeper(g *command.Globals) *cobra.Command {
 		Short: "Move data and sessions from ZooKeeper, and back",
 		Long:  "Move data and sessions from ZooKeeper to coord, and back. docs/zookeeper-move.md has the steps.",
 	}
-	c.AddCommand(newImport(g), newFollow(g), newOpen(g), newExport(g))
+	c.AddCommand(newImport(g), newFollow(g), newOpen(g), newExport(g), newExtent(g), newNewest(g), newServes(g))
 	return command.Parent(c)
 }
 
@@ -43,19 +43,20 @@ type importFlags struct {
 func newImport(g *command.Globals) *cobra.Command {
 	var f importFlags
 	c := &cobra.Command{
-		Use:   "import SOURCE BACKUP",
+		Use:   "import SOURCE... BACKUP",
 		Short: "Write ZooKeeper's data and sessions into a backup for coord restore",
 		Long: `Write ZooKeeper's data into a backup for "coord restore". Every node keeps its data, ACL, stat and sequence counter.
 
 SOURCE is the dataDir of a stopped server, its version-2, or its zoo.cfg. Nodes then keep their kinds, sessions go on, and
-ZooKeeper's own digest proves the result. Use the files of the last leader. The command never writes to them.
+ZooKeeper's own digest proves the result. Name the directories of a majority of the servers, or copies of them:
+the command uses the newest, and never writes to them.
 
 SOURCE can also be the addresses of a running ensemble, each HOST:PORT. Nothing may write to it meanwhile. Sessions and
 ephemeral nodes are left out, and containers and TTL nodes become persistent.
 
 --check writes nothing, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data.`,
 		Example: `  coord zookeeper import --check /etc/zookeeper/conf/zoo.cfg
-  coord zookeeper import /var/lib/zookeeper zookeeper.backup
+  coord zookeeper import zk1/data zk2/data zk3/data zookeeper.backup
   coord zookeeper import zk1:2181,zk2:2181 zookeeper.backup --digest-file super.txt`,
 		Args: func(c *cobra.Command, args []string) error {
 			if f.Running && len(args) == 1 {
@@ -72,7 +73,7 @@ ephemeral nodes are left out, and containers and TTL nodes become persistent.
 	flags.BoolVar(&f.standby, "standby", false, "read the running voter whose zoo.cfg is SOURCE, for a cluster that follows ZooKeeper until coord zookeeper open")
 	command.FileVar(flags, &f.logDir, "log-dir", "", "", "ZooKeeper's dataLogDir (default: the one in zoo.cfg, or dataDir)")
 	flags.BoolVar(&f.SnapshotOnly, "snapshot-only", false, "leave out the logs, and with them the latest writes")
-	flags.BoolVar(&f.IgnoreDigest, "ignore-digest", false, "accept a tree that doesn't have ZooKeeper's digest")
+	flags.BoolVar(&f.IgnoreDigest, "ignore-digest", false, "accept a tree that doesn't have ZooKeeper's digest, or that a record contradicts")
 	flags.BoolVar(&f.NoSessions, "no-sessions", false, "leave out sessions and ephemeral nodes")
 	flags.BoolVar(&f.HardQuotas, "hard-quotas", false, "keep hard quotas, as ZooKeeper does with enforceQuota (default: they become soft)")
 	command.FileVar(flags, &f.digestFile, "digest-file", "", "", "file with USER:PASSWORD of the super user of a running ensemble")
@@ -80,25 +81,29 @@ ephemeral nodes are left out, and containers and TTL nodes become persistent.
 	return g.WithFlags(c)
 }
 
-// twoArgs checks that there are the two arguments of the usage line.
+// twoArgs checks that there are at least the two arguments of the usage line.
 func twoArgs(c *cobra.Command, args []string) error {
 	for i, name := range strings.Fields(c.Use)[1:] {
 		if i >= len(args) || args[i] == "" {
-			return command.UsageError(c, fmt.Errorf("%s is missing", name))
+			return command.UsageError(c, fmt.Errorf("%s is missing", strings.TrimSuffix(name, "...")))
 		}
 	}
-	return command.NoArgs(c, args[2:])
+	return nil
 }
 
 func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
 	start := time.Now()
-	source, err := f.source(a, args[0])
+	sources := args[:max(1, len(args)-1)]
+	if last := args[len(args)-1]; f.Running && isZooKeeper(last) {
+		sources = args
+	}
+	source, err := f.sources(a, sources)
 	if err != nil {
 		return err
 	}
 	var file string
-	if len(args) > 1 {
-		if file, err = importTarget(source, args[1]); err != nil {
+	if len(args) > len(sources) {
+		if file, err = importTarget(source, args[len(sources)]); err != nil {
 			return command.UsageError(a.Cmd, err)
 		}
 	}
@@ -142,6 +147,30 @@ func (i interruptible) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return i.w.Write(p)
+}
+
+// isZooKeeper reports whether a name is that of a directory or a zoo.cfg.
+func isZooKeeper(name string) bool {
+	_, missing := os.Stat(name)
+	_, err := zkmove.Locate(name, "")
+	return missing == nil && err == nil
+}
+
+// sources returns one source, or the directories of several servers.
+func (f *importFlags) sources(a *command.Invocation, names []string) (zkmove.Source, error) {
+	var servers zkmove.Servers
+	for _, name := range names {
+		source, err := f.source(a, name)
+		dirs, files := source.(zkmove.Dirs)
+		switch {
+		case err != nil || !files && len(names) == 1:
+			return source, err
+		case !files || f.logDir != "" && len(names) > 1:
+			return nil, command.UsageError(a.Cmd, errors.New("with --standby, --log-dir or addresses, name only one SOURCE"))
+		}
+		servers = append(servers, dirs)
+	}
+	return servers, nil
 }
 
 // source returns the files with this name, or else the ensemble with these addresses.
@@ -222,50 +251,6 @@ func importTarget(source zkmove.Source, text string) (string, error) {
 	return name, nil
 }
 
-func newExport(g *command.Globals) *cobra.Command {
-	var force bool
-	c := &cobra.Command{
-		Use:   "export BACKUP DIR",
-		Short: "Write a backup as a snapshot from which ZooKeeper starts",
-		Long: `Write a backup as a snapshot from which ZooKeeper starts. Nodes keep their data, kinds, ACLs, stats and sequence counters,
-and imported sessions go on. "-" is standard input.
-
-DIR is a dataDir, its version-2, or a zoo.cfg. version-2 must be empty or missing, on every server of the ensemble. Run the
-command as ZooKeeper's user. If ZooKeeper can't hold something, the command lists it, and writes nothing without --force.`,
-		Example: `  coord zookeeper export last.backup /var/lib/zookeeper`,
-		Args:    twoArgs,
-		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			return moveError(a.Cmd, "export the backup", export(ctx, a, args[0], args[1], force))
-		}),
-	}
-	c.Flags().BoolVar(&force, "force", false, "write the snapshot even if ZooKeeper can't hold everything")
-	return g.WithFlags(c)
-}
-
-func export(ctx context.Context, a *command.Invocation, file, dir string, force bool) error {
-	start := time.Now()
-	dir, err := userfile.Path(dir)
-	if err != nil {
-		return command.UsageError(a.Cmd, err)
-	}
-	dirs, err := zkmove.Locate(dir, "")
-	if err != nil {
-		return err
-	}
-	m, _, err := loadBackup(a.Globals, a.Cmd, file)
-	if err != nil {
-		return err
-	}
-	name, report, err := zkmove.Export(ctx, m, dirs, force, a.Progress)
-	if report != nil {
-		printMove(a, "exported", report, time.Since(start))
-	}
-	if err == nil {
-		a.Note("saved %s; next: put it into the empty version-2 of every server, for ZooKeeper's user, and start them", command.Pasteable(name))
-	}
-	return err
-}
-
 // printMove prints the report of an import or export.
 func printMove(a *command.Invocation, did string, r *zkmove.Report, took time.Duration) {
 	defer a.Out.Flush() // before the notes
@@ -278,6 +263,9 @@ func printMove(a *command.Invocation, did string, r *zkmove.Report, took time.Du
 		return
 	}
 	a.Out.Line("%s %s and %s in %s", did, phrase.Plural(r.Nodes, "node"), phrase.Plural(r.Sessions, "session"), took.Round(time.Millisecond))
+	if r.Newest != "" {
+		a.Out.Line("newest files: %s", command.OneLine(r.Newest))
+	}
 	when := ""
 	if !r.Time.IsZero() {
 		when = ", written at " + r.Time.Format(time.DateTime+" MST")

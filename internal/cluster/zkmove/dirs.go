@@ -17,7 +17,10 @@ import (
 )
 
 // Dirs are the directories that contain the files of one ZooKeeper server. They may be the same.
-type Dirs struct{ Snapshots, Logs string }
+type Dirs struct {
+	Snapshots, Logs string
+	config          string // the zoo.cfg that names them; may be empty
+}
 
 // versionDir is the directory that ZooKeeper creates in dataDir and dataLogDir.
 const versionDir = "version-2"
@@ -27,13 +30,14 @@ const nameSource = "name ZooKeeper's dataDir, its version-2, or zoo.cfg"
 // Locate returns the directories that source stands for: dataDir, a directory with ZooKeeper's files, or zoo.cfg. logDir may be
 // empty, or replace the directory of the logs. The directories needn't exist.
 func Locate(source, logDir string) (Dirs, error) {
-	data, logs := source, ""
+	data, logs, config := source, "", ""
 	if info, err := os.Stat(source); err == nil && !info.IsDir() {
+		config = source
 		if data, logs, err = readConfig(source); err != nil {
 			return Dirs{}, err
 		}
 	}
-	return Dirs{filesIn(data), filesIn(cmp.Or(logDir, logs, data))}, nil
+	return Dirs{filesIn(data), filesIn(cmp.Or(logDir, logs, data)), config}, nil
 }
 
 // filesIn returns the directory in which ZooKeeper's files are or belong: dir, or its version-2.

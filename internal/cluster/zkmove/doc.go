@@ -2,6 +2,7 @@
 //
 // An import reads files (files.go) or a running ensemble (live.go) into a copy of ZooKeeper's tree (tree.go). It then reports what
 // coord can't hold (inspect.go), and builds the state (import.go).
+// Of several servers, an import or export uses the newest (newest.go), and only if none of them runs (running.go).
 //
 // Guarantees: an import opens ZooKeeper's files only to read them. No length in a file sizes an allocation before the bytes have
 // arrived. Whatever the files show to be missing or damaged is an error or a warning. The formats are those of ZooKeeper 3.4 to 3.9.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"hash/adler32"
 	"io"
@@ -25,45 +24,71 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Export writes a snapshot into empty directories, and returns its path. It ends the sessions in m that aren't ZooKeeper's. If
-// ZooKeeper can't hold the state and force is false, it returns the report with the error.
-func Export(ctx context.Context, m *fsm.Machine, to Dirs, force bool, progress Progress) (string, *Report, error) {
-	for _, dir := range []string{to.Snapshots, to.Logs} {
-		switch entries, err := os.ReadDir(dir); {
-		case err != nil && !errors.Is(err, os.ErrNotExist):
-			return "", nil, unreadable(dir, err)
-		case len(entries) > 0:
-			return "", nil, &Error{dir, -1, "it isn't empty, and ZooKeeper would mix its old files with the snapshot", "move the directory away, or name another one"}
+// ExportOptions are the options of an export.
+type ExportOptions struct {
+	Check     bool // write nothing
+	Force     bool // accept what ZooKeeper can't hold
+	Replace   bool // rename directories that aren't empty
+	MaxBuffer int  // ZooKeeper's jute.maxbuffer; 0 for its default
+	Minor     int  // of ZooKeeper's release, such as 4 for 3.4; 0 if it is unknown
+
+	Progress Progress
+}
+
+// Export writes a snapshot into the directories of a stopped server, and returns its path. It ends the sessions in m that aren't
+// ZooKeeper's. If ZooKeeper can't hold the state, it returns the report with the error.
+//
+// A standby that hasn't opened has nothing that ZooKeeper lacks. Export then only lets ZooKeeper start again, and returns no report.
+func Export(ctx context.Context, m *fsm.Machine, to Dirs, o ExportOptions) (string, *Report, error) {
+	if m.IsStandby() {
+		if o.Check || !o.Replace {
+			return "", nil, nil
 		}
+		_, err := liftFences(to.Logs, &op.Standby{Floor: m.Floor(), AsOf: math.MaxInt64})
+		return "", nil, err
 	}
-	e := &export{ctx: ctx, m: m, progress: progress, acls: map[uint64][]op.ACL{}}
+	e := &export{ExportOptions: o, ctx: ctx, m: m, to: to, acls: map[uint64][]op.ACL{}}
+	e.ttls = to.enabled("extendedTypesEnabled") && o.Minor != 4
+	if err := e.checkTarget(); err != nil {
+		return "", nil, err
+	}
 	e.inspectSessions()
 	e.inspectSettings()
 	if err := e.inspectNodes(); err != nil {
 		return "", nil, err
 	}
-	e.Zxid = (m.Zxid()>>32 + 1) << 32 // the first one of the next epoch, so that no client has seen a higher one
-	if !e.finish() && !force {
-		return "", &e.Report, &Error{"", -1, "ZooKeeper can't hold all of the data", "accept what the report lists with --force"}
+	// No client has seen a zxid of the next epoch. ZooKeeper takes servers with the same zxid for equal, so that of a later export is higher.
+	e.Zxid = m.Zxid() + 1<<32
+	switch holdsAll := e.finish(); {
+	case !holdsAll && !o.Force:
+		return "", &e.Report, &Error{"", -1, "ZooKeeper can't hold all of the data", "change what the report lists, or accept it with --force"}
+	case o.Check:
+		return "", &e.Report, nil
+	}
+	if err := e.clearTarget(); err != nil {
+		return "", nil, err
 	}
 	name := filepath.Join(to.Snapshots, fmt.Sprintf("snapshot.%x", uint64(e.Zxid)))
 	if err := save(name, e.write); err != nil {
 		return "", nil, unreadable(to.Snapshots, err)
 	}
+	e.finish()
 	return name, &e.Report, nil
 }
 
 // export is one export.
 type export struct {
 	Report
-	ctx      context.Context
-	m        *fsm.Machine
-	progress Progress
-	acls     map[uint64][]op.ACL // by number, without the open ACL
+	ExportOptions
+	ctx  context.Context
+	m    *fsm.Machine
+	to   Dirs
+	ttls bool                // ZooKeeper is known to support TTL nodes
+	acls map[uint64][]op.ACL // by number, without the open ACL
 }
 
 func (e *export) inspectSessions() {
-	var opened int
+	var refused int
 	for s := range e.m.View().Sessions(0) {
 		if !s.ZooKeeper {
 			for path := range s.Ephemerals() {
@@ -73,15 +98,15 @@ func (e *export) inspectSessions() {
 			continue
 		}
 		e.Sessions++
-		if _, imported := jute.ImportedAt(s.Metadata); !imported {
-			opened++
+		if !jute.IsPortable(s.ID, s.Secret) {
+			refused++
 		} else if e.ShortestTimeout == 0 || s.Timeout < e.ShortestTimeout {
 			e.ShortestTimeout = s.Timeout
 		}
 	}
-	if opened > 0 {
-		e.addf(Differs, "%s opened on coord will expire, because ZooKeeper accepts only its own passwords; "+
-			"ephemeral nodes stay for one timeout", phrase.Plural(opened, "session"))
+	if refused > 0 {
+		e.addf(Differs, "%s opened on coord without zk-portable-sessions will expire, because ZooKeeper accepts only its own passwords; "+
+			"ephemeral nodes stay for one timeout", phrase.Plural(refused, "session"))
 	}
 }
 
@@ -98,7 +123,8 @@ func (e *export) inspectSettings() {
 
 func (e *export) inspectNodes() error {
 	const replyBytes = 88 // of getData, besides the data
-	var ttls int
+	maxBuffer := cmp.Or(e.MaxBuffer, jute.DefaultMaxFrame)
+	var kinds [4]int
 	for n := range e.m.Nodes() {
 		list := func(kind Kind, text string) { e.add(kind, text, fmt.Sprintf("%.200q", n.Path)) }
 		if n.ACL.ID != 0 {
@@ -110,21 +136,45 @@ func (e *export) inspectNodes() error {
 		if n.Creates > math.MaxInt32 {
 			list(CannotHold, "sequence counters from 2^31 on; their numbers repeat afterwards")
 		}
-		if len(n.Data)+replyBytes > jute.DefaultMaxFrame {
-			list(Warning, "nodes whose data needs a higher jute.maxbuffer, in ZooKeeper and its clients")
+		if len(n.Data) > maxBuffer {
+			list(CannotHold, "nodes with more data than jute.maxbuffer; ZooKeeper may not start until you raise that, and then give --jute-maxbuffer")
+		} else if len(n.Data)+replyBytes > maxBuffer {
+			list(Warning, "nodes that clients can read only with a higher jute.maxbuffer")
 		}
-		if n.Stat.Kind == op.TTL {
-			ttls++
-		}
+		kinds[n.Stat.Kind]++
 		e.Nodes++
-		if err := e.progress.every(e.ctx, e.Nodes, "checking: %d nodes"); err != nil {
+		if err := e.Progress.every(e.ctx, e.Nodes, "checking: %d nodes"); err != nil {
 			return err
 		}
 	}
-	if ttls > 0 {
-		e.addf(Warning, "set extendedTypesEnabled=true in zoo.cfg, or ZooKeeper deletes %s at its start", phrase.Plural(ttls, "TTL node"))
-	}
+	e.inspectKinds(kinds[op.Container], kinds[op.TTL])
 	return nil
+}
+
+// inspectKinds reports the nodes that ZooKeeper would take for ephemeral nodes of ended sessions, and delete at its start.
+func (e *export) inspectKinds(containers, ttls int) {
+	switch what := phrase.Plural(ttls, "TTL node"); {
+	case ttls == 0 || e.ttls:
+	case e.writes(op.TTL) == op.TTL:
+		e.addf(CannotHold, "%s, which ZooKeeper deletes without extendedTypesEnabled=true; name a zoo.cfg that has it", what)
+	default:
+		e.addf(CannotHold, "%s, without ZooKeeper 3.5 or later and extendedTypesEnabled=true in zoo.cfg; --force makes them persistent", what)
+	}
+	switch what := phrase.Plural(containers, "container"); {
+	case containers == 0 || e.Minor > 4:
+	case e.Minor == 4:
+		e.addf(CannotHold, "%s, which ZooKeeper 3.4 doesn't have; --force makes them persistent", what)
+	case e.oldRelease():
+		e.addf(CannotHold, "%s, if the old files are of ZooKeeper 3.4, which deletes containers; give --zk-version", what)
+	}
+}
+
+// writes returns the kind that a node has in the snapshot.
+func (e *export) writes(kind op.NodeKind) op.NodeKind {
+	if e.Minor == 4 && kind != op.Ephemeral || kind == op.TTL && !e.ttls && e.to.config != "" {
+		return op.Persistent
+	}
+	return kind
 }
 
 // matchesNobody reports whether no client of ZooKeeper can have the identity of an entry.
@@ -147,11 +197,11 @@ func (e *export) write(w io.Writer) error {
 	out.Write(b)
 	done := 0
 	for n := range e.m.Nodes() {
-		b = appendNode(b[:0], n)
+		b = appendNode(b[:0], n, e.writes(n.Stat.Kind))
 		_, err := out.Write(b)
 		done++
 		if err == nil {
-			err = e.progress.every(e.ctx, done, "writing the snapshot: %d nodes")
+			err = e.Progress.every(e.ctx, done, "writing the snapshot: %d nodes")
 		}
 		if err != nil {
 			return err
@@ -163,7 +213,7 @@ func (e *export) write(w io.Writer) error {
 	return out.Flush() // which returns any earlier error too
 }
 
-func appendNode(b []byte, n *fsm.StoredNode) []byte {
+func appendNode(b []byte, n *fsm.StoredNode, kind op.NodeKind) []byte {
 	s := &n.Stat
 	path, acl, owner := n.Path, int64(n.ACL.ID), int64(s.EphemeralOwner)
 	if path == op.Root {
@@ -172,7 +222,7 @@ func appendNode(b []byte, n *fsm.StoredNode) []byte {
 	if acl == 0 {
 		acl = -1
 	}
-	switch s.Kind {
+	switch kind {
 	case op.Container:
 		owner = containerOwner
 	case op.TTL:
@@ -187,9 +237,6 @@ func appendNode(b []byte, n *fsm.StoredNode) []byte {
 // save writes a file, which gets its name only when it is complete and durable.
 func save(name string, write func(io.Writer) error) error {
 	dir := filepath.Dir(name)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
 	f, err := os.CreateTemp(dir, "partial-*") // ZooKeeper would read a name that begins with "snapshot."
 	if err != nil {
 		return err
@@ -201,8 +248,15 @@ func save(name string, write func(io.Writer) error) error {
 	if err = cmp.Or(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), name)
 	}
-	if err == nil && runtime.GOOS != "windows" { // which can't sync a directory
-		err = vfs.OS().SyncDir(dir)
+	if err == nil {
+		err = syncDir(dir)
 	}
 	return err
+}
+
+func syncDir(dir string) error {
+	if runtime.GOOS == "windows" { // which can't
+		return nil
+	}
+	return vfs.OS().SyncDir(dir)
 }

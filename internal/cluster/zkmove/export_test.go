@@ -1,6 +1,7 @@
 package zkmove
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -24,22 +26,23 @@ func apply(t *testing.T, m *fsm.Machine, session op.SessionID, o op.Op) op.Resul
 func TestExportKeepsEverything(t *testing.T) {
 	m, _ := importSample(t, Options{})
 	m.RebaseWithSessions(13<<56 + 7)
-	apply(t, m, 0, &op.Create{Path: "/locks/x/below", Parents: true, Data: make([]byte, 1<<20)})
+	apply(t, m, 0, &op.Create{Path: "/locks/x/below", Parents: true, Data: make([]byte, 1<<20-10)})
 	apply(t, m, 0, &op.SetACL{Path: "/locks/x", ACL: []op.ACL{{Perms: op.Read, Scheme: "sasl", ID: "ann"}}, Version: op.AnyVersion})
 	apply(t, m, 0, &op.OpenSession{ZooKeeper: true, Timeout: time.Minute})
-	dirs := must(Locate(t.TempDir(), ""))
-	name, r, err := Export(t.Context(), m, dirs, false, nil)
-	if err != nil || filepath.Base(name) != "snapshot.d00000100000000" {
+	apply(t, m, 0, &op.OpenSession{ZooKeeper: true, Timeout: time.Minute, Secret: jute.Portable})
+	dirs := configured(t, "extendedTypesEnabled=true")
+	name, r, err := Export(t.Context(), m, dirs, ExportOptions{})
+	if err != nil || filepath.Base(name) != fmt.Sprintf("snapshot.%x", uint64(m.Zxid()+1<<32)) {
 		t.Fatal(name, err, r)
 	}
-	if w := findings(r, Warning); !strings.Contains(w, "jute.maxbuffer") || !strings.Contains(w, "1 TTL node") || !strings.Contains(findings(r, Differs), "1 session") {
+	if !strings.Contains(findings(r, Warning), "jute.maxbuffer") || !strings.Contains(findings(r, Differs), "1 session") {
 		t.Errorf("%+v", r)
 	}
 	back, _, err := Import(t.Context(), dirs, Options{SnapshotOnly: true})
-	if err != nil || !reflect.DeepEqual(nodes(back), nodes(m)) || back.Counts().Sessions != 2 || back.May("/locks/x/below", nil, op.Read) {
+	if err != nil || !reflect.DeepEqual(nodes(back), nodes(m)) || back.Counts().Sessions != 3 || back.May("/locks/x/below", nil, op.Read) {
 		t.Errorf("the import of the export differs: %v", err)
 	}
-	if _, _, err := Export(t.Context(), m, dirs, true, nil); err == nil || !strings.Contains(err.Error(), "isn't empty") {
+	if _, _, err := Export(t.Context(), m, dirs, ExportOptions{Force: true}); err == nil || !strings.Contains(err.Error(), "isn't empty") {
 		t.Errorf("a second export: %v", err)
 	}
 }
@@ -53,7 +56,7 @@ func TestExportListsLosses(t *testing.T) {
 	apply(t, m, 0, &op.SetQuota{Path: "/own", Quota: op.Quota{HardCount: 5}})
 	apply(t, m, 0, &op.SetRule{Path: "/", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "x509", ID: "CN=ann"}}})
 	dirs := must(Locate(t.TempDir(), ""))
-	_, r, err := Export(t.Context(), m, dirs, false, nil)
+	_, r, err := Export(t.Context(), m, dirs, ExportOptions{})
 	for _, want := range []string{"rules", "accounts", "quotas", "2^31", `"/full/held"`} {
 		if !strings.Contains(findings(r, CannotHold), want) {
 			t.Errorf("%s is missing in %+v", want, r)
@@ -62,7 +65,7 @@ func TestExportListsLosses(t *testing.T) {
 	if _, missing := os.Stat(dirs.Snapshots); err == nil || missing == nil {
 		t.Fatalf("without force: %v", err)
 	}
-	if _, _, err := Export(t.Context(), m, dirs, true, nil); err != nil {
+	if _, _, err := Export(t.Context(), m, dirs, ExportOptions{Force: true}); err != nil {
 		t.Fatal(err)
 	}
 	if back, r, err := Import(t.Context(), dirs, Options{SnapshotOnly: true}); err != nil || nodes(back)["/full/held"] != "" || r.Sessions != 1 {
@@ -77,14 +80,91 @@ func TestCertificatesKeepMatching(t *testing.T) {
 	if err != nil || !m.May("/x", []op.Identity{{Scheme: "x509", ID: own}}, op.Read) {
 		t.Fatal(err, nodes(m)["/x"])
 	}
-	name, _, err := Export(t.Context(), m, must(Locate(t.TempDir(), "")), false, nil)
+	name, _, err := Export(t.Context(), m, must(Locate(t.TempDir(), "")), ExportOptions{})
 	if err != nil || !strings.Contains(string(must(os.ReadFile(name))), java) {
 		t.Errorf("the export lacks Java's text: %v", err)
 	}
 	for _, id := range []string{"DNS:web", "URI:spiffe://a/b"} {
 		apply(t, m, 0, &op.SetACL{Path: "/x", ACL: []op.ACL{{Perms: op.Read, Scheme: "x509", ID: id}}, Version: op.AnyVersion})
-		if _, r, err := Export(t.Context(), m, must(Locate(t.TempDir(), "")), false, nil); err == nil {
+		if _, r, err := Export(t.Context(), m, must(Locate(t.TempDir(), "")), ExportOptions{}); err == nil {
 			t.Errorf("%s isn't listed: %+v", id, r)
 		}
+	}
+}
+
+// ZooKeeper deletes nodes of a kind that it doesn't support, and doesn't start with a node that is too large.
+func TestExportFitsTheServer(t *testing.T) {
+	const extended = "extendedTypesEnabled=true"
+	withoutDigest := func() Dirs {
+		d := configured(t, extended)
+		must(0, os.MkdirAll(d.Logs, 0o700))
+		sample{d}.write("log.1", nil)
+		return d
+	}
+	for name, c := range map[string]struct {
+		to             Dirs
+		options        ExportOptions
+		large          bool
+		lists          string
+		ttl, container op.NodeKind // with force
+	}{
+		"all supported":       {configuredSample(t, extended).Dirs, ExportOptions{}, false, "", op.TTL, op.Container},
+		"no extended types":   {configured(t), ExportOptions{}, false, "1 TTL node", op.Persistent, op.Container},
+		"no zoo.cfg":          {must(Locate(t.TempDir(), "")), ExportOptions{}, false, "name a zoo.cfg", op.TTL, op.Container},
+		"release 3.4":         {configured(t, extended), ExportOptions{Minor: 4}, false, "1 container", op.Persistent, op.Persistent},
+		"perhaps release 3.4": {withoutDigest(), ExportOptions{}, false, "--zk-version", op.TTL, op.Container},
+		"release 3.5":         {withoutDigest(), ExportOptions{Minor: 5}, false, "", op.TTL, op.Container},
+		"a large node":        {configured(t, extended), ExportOptions{}, true, "jute.maxbuffer", op.TTL, op.Container},
+		"a large buffer":      {configured(t, extended), ExportOptions{MaxBuffer: 2 << 20}, true, "", op.TTL, op.Container},
+	} {
+		m, _ := importSample(t, Options{})
+		m.RebaseWithSessions(13 << 56)
+		if c.large {
+			apply(t, m, 0, &op.Create{Path: "/large", Data: make([]byte, 1<<20)})
+		}
+		c.options.Replace, c.options.Check = true, true
+		written, r, err := Export(t.Context(), m, c.to, c.options)
+		if written != "" || (err == nil) != (c.lists == "") || !strings.Contains(findings(r, CannotHold), c.lists) {
+			t.Errorf("%s: %v, %+v", name, err, r)
+		}
+		c.options.Force, c.options.Check = true, false
+		if _, _, err := Export(t.Context(), m, c.to, c.options); err != nil {
+			t.Fatal(name, err)
+		}
+		back, _, err := Import(t.Context(), c.to, Options{SnapshotOnly: true})
+		kind := func(path string) op.NodeKind { return back.Read(&op.Get{Path: path}, super).Stat.Kind }
+		if err != nil || kind("/ttl") != c.ttl || kind("/lock") != c.container {
+			t.Errorf("%s: %v, %v", name, err, nodes(back))
+		}
+		if logs, err := os.ReadDir(c.to.Logs); err != nil || len(logs) > 0 && c.to.Logs != c.to.Snapshots {
+			t.Errorf("%s: the directory of the logs must exist, and be empty: %v, %v", name, logs, err)
+		}
+	}
+}
+
+func TestExportKeepsNewerFiles(t *testing.T) {
+	m, _ := importSample(t, Options{})
+	m.RebaseWithSessions(13 << 56)
+	s := configuredSample(t)
+	_, r, err := Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true, Force: true})
+	if kept := must(filepath.Glob(s.Logs + ".*/" + newestLog)); err != nil || len(kept) != 1 {
+		t.Fatal(err, kept)
+	}
+	s.write(fmt.Sprintf("log.%x", uint64(r.Zxid+1)), nil)
+	_, _, err = Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true, Force: true})
+	expectError(t, err, "coord lacks its writes")
+	s = configuredSample(t)
+	s.write("log.31", nil)
+	_, _, err = Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true, Force: true})
+	expectError(t, err, "coord lacks its writes")
+}
+
+func TestExportOfStandbyLiftsItsFences(t *testing.T) {
+	s := configuredSample(t)
+	m := standbyOf(t, must(ReadVoter(s.config)))
+	must(0, placeFence(s.Logs, m.Floor()+5))
+	name, _, err := Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true})
+	if fences := must(filepath.Glob(s.path(fencePrefix + "*"))); err != nil || name != "" || len(fences) > 0 || len(s.file(newestLog)) == 0 {
+		t.Error(err, name, fences)
 	}
 }

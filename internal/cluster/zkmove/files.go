@@ -5,17 +5,28 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 )
 
+// epochFile has the epoch of the last leader that a server has followed. A server without an ensemble has no such file.
+const epochFile = "currentEpoch"
+
 func (d Dirs) read(j *job) error {
+	if !j.Running {
+		if why := d.running(); why != "" {
+			return &Error{d.Snapshots, -1, "ZooKeeper is running, so later writes would be missing: " + why, stopServer}
+		}
+	}
+	j.sessionMax = d.sessionMax()
+	epoch, _ := readNumber(filepath.Join(d.Snapshots, epochFile))
 	snapshots, oddSnapshots, err := list(d.Snapshots, "snapshot")
 	logs, oddLogs, logErr := list(d.Logs, "log")
 	switch {
 	case err != nil:
 		return err
-	case len(snapshots) == 0 && (len(logs) == 0 || j.SnapshotOnly || logs[0].zxid&^(1<<32) != 1):
-		// ZooKeeper 3.4 has no snapshot before its first 50,000 writes or so, and then the logs begin with the first zxid.
+	case len(snapshots) == 0 && (len(logs) == 0 || j.SnapshotOnly || uint32(logs[0].zxid) != 1 || uint64(logs[0].zxid>>32) > max(epoch, 1)):
+		// ZooKeeper 3.4 has no snapshot before its first 50,000 writes or so, and then the logs begin with the first zxid of an epoch.
 		return &Error{d.Snapshots, -1, "there is no snapshot", nameSource}
 	case logErr != nil:
 		return logErr
@@ -40,6 +51,9 @@ func (d Dirs) read(j *job) error {
 		if err := j.replayAll(d, from); err != nil {
 			return err
 		}
+	}
+	if last := uint64(j.zxid >> 32); epoch > last {
+		j.report.addf(Warning, "the server was in epoch %d, but its last write is of epoch %d; if ZooKeeper has served clients since that election, a log is missing", epoch, last)
 	}
 	return j.prove()
 }
@@ -126,28 +140,39 @@ func (j *job) replayAll(d Dirs, from start) error {
 	case err != nil:
 		return err
 	case j.logged < from.highest:
-		return &Error{from.path, -1, fmt.Sprintf("it has changes up to zxid %s, but the logs in %s end at %s", hex(from.highest), d.Logs, hex(j.logged)),
-			"name ZooKeeper's dataLogDir with --log-dir, put the missing log back, or " + useAnother}
+		next := "name ZooKeeper's dataLogDir with --log-dir, put the missing log back, or " + useAnother
+		if from.highest == from.zxid {
+			next += "; if the leader has sent this snapshot and no write has followed, give --snapshot-only"
+		}
+		return &Error{from.path, -1, fmt.Sprintf("it has changes up to zxid %s, but the logs in %s end at %s", hex(from.highest), d.Logs, hex(j.logged)), next}
 	case j.zxid == from.zxid:
 		j.report.addf(Warning, "the logs in %s have no write after the snapshot; if ZooKeeper has served clients since, a log is missing", d.Logs)
 	}
 	return nil
 }
 
-// prove compares the tree with ZooKeeper's digest.
+// prove compares the tree with ZooKeeper's digest. Without one, no record may contradict the tree.
 func (j *job) prove() error {
-	const differs = "the tree doesn't have the digest that ZooKeeper has recorded: a log is missing, or the server's data had diverged"
-	switch {
-	case j.digest == nil:
-		j.report.add(Warning, "the files have no digest of their last state, so the result isn't proved; ZooKeeper records one since 3.6")
-	case j.hasDigest(*j.digest):
+	const cause = ": a log is missing, or the server's data had diverged"
+	fault := j.lastRecord
+	switch unfit := j.unfit.earliest(); {
+	case j.digest != nil && j.hasDigest(*j.digest):
 		j.report.DigestMatches = true
-	case j.IgnoreDigest:
-		j.report.add(Warning, differs)
+		return nil
+	case j.digest != nil:
+		fault.Why = "the tree doesn't have the digest that ZooKeeper has recorded" + cause
+	case unfit != "":
+		fault = Error{File: filepath.Dir(fault.File), Offset: -1, Why: unfit + cause}
 	default:
-		return &Error{j.lastRecord.File, j.lastRecord.Offset, differs, useAnother + ", or accept this tree with --ignore-digest"}
+		j.report.add(Warning, "the files have no digest of their last state, so the result isn't proved; ZooKeeper records one since 3.6")
+		return nil
 	}
-	return nil
+	if j.IgnoreDigest {
+		j.report.add(Warning, fault.Why)
+		return nil
+	}
+	fault.Next = useAnother + ", or accept this tree with --ignore-digest"
+	return &fault
 }
 
 func hex(n int64) string { return fmt.Sprintf("0x%x", uint64(n)) }

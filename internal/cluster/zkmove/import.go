@@ -13,14 +13,14 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Source is what an import reads: Dirs or an Ensemble.
+// Source is what an import reads: Dirs, Servers, a Voter or an Ensemble.
 type Source interface{ read(*job) error }
 
 // Options are the options of an import.
 type Options struct {
 	Running      bool // accept that ZooKeeper changes the data meanwhile
 	SnapshotOnly bool // leave out the logs
-	IgnoreDigest bool // accept a tree that doesn't have ZooKeeper's digest
+	IgnoreDigest bool // accept a tree that doesn't have ZooKeeper's digest, or that a record contradicts
 	NoSessions   bool // leave out sessions and ephemeral nodes
 	HardQuotas   bool // keep hard limits; otherwise all are soft, as in a ZooKeeper without enforceQuota
 
@@ -50,6 +50,7 @@ type job struct {
 	changed    func() string // returns a file that has changed since the start, or ""
 	logged     int64         // the highest zxid in the logs
 	lastRecord Error         // where the digest comes from
+	sessionMax time.Duration // that zoo.cfg allows; 0 if it is unknown
 	origin     fsm.Origin    // of a standby
 	minZxid    op.Zxid       // of the state
 }
@@ -99,7 +100,7 @@ func (j *job) convert() (*fsm.Machine, error) {
 	for id, timeout := range j.sessions {
 		zxid = max(zxid, op.Zxid(id)) // the state machine takes a higher id for one that it hasn't opened yet
 		sessions = append(sessions, fsm.Session{
-			ID: op.SessionID(id), Secret: jute.HashPassword(password(id)), Timeout: time.Duration(timeout) * time.Millisecond,
+			ID: op.SessionID(id), Secret: jute.HashPassword(jute.Password(op.SessionID(id))), Timeout: time.Duration(timeout) * time.Millisecond,
 			Name: jute.ImportedName, Metadata: jute.ImportMark(op.Zxid(j.zxid)), Opened: op.Time(time.Now().UnixMilli()),
 		})
 	}
@@ -162,16 +163,4 @@ func (t *tree) describe(x *fsm.StoredNode, path string, n *node) {
 	case op.TTL:
 		x.Stat.TTL = time.Duration(n.owner&ttlBits) * time.Millisecond
 	}
-}
-
-// password returns the password of a ZooKeeper session. ZooKeeper doesn't store it: it is the first 16 bytes of a java.util.Random
-// whose seed is the id with a constant.
-func password(id int64) (b []byte) {
-	const multiplier, increment = 0x5deece66d, 11
-	seed := uint64(id^0xb3415c00) ^ multiplier
-	for len(b) < jute.PasswordBytes {
-		seed = seed*multiplier + increment
-		b = append(b, byte(seed>>16), byte(seed>>24), byte(seed>>32), byte(seed>>40))
-	}
-	return b
 }

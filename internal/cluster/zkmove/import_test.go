@@ -119,8 +119,8 @@ func TestImport(t *testing.T) {
 		t.Error(nodes(m))
 	}
 	s, _ := m.Session(sampleSession)
-	if at, _ := jute.ImportedAt(s.Metadata); fmt.Sprintf("%x", password(sampleSession)) != samplePassword ||
-		s.Secret != jute.HashPassword(password(sampleSession)) || at != sampleZxid || s.EphemeralCount() != 1 {
+	if at, _ := jute.ImportedAt(s.Metadata); fmt.Sprintf("%x", jute.Password(sampleSession)) != samplePassword ||
+		s.Secret != jute.HashPassword(jute.Password(sampleSession)) || at != sampleZxid || s.EphemeralCount() != 1 {
 		t.Errorf("%+v", s)
 	}
 	if u, _ := m.Usage("/app"); u.Quota != (op.Quota{SoftCount: 50}) {
@@ -178,6 +178,8 @@ func TestBadInput(t *testing.T) {
 		"a partial record":  {change: func(s sample) { s.write("log.31", logOf(record(0x31, jute.OpCreateSession, session)[:20])) }, warns: "log.31, offset 16"},
 		"an unknown record": {change: func(s sample) { s.write("log.31", logOf(record(0x31, 77, nil))) }, fails: "opcode 77"},
 		"no digest":         {change: func(s sample) { s.write("log.31", logOf(record(0x31, jute.OpCreateSession, session))) }, warns: "isn't proved"},
+		"repeated records":  {change: func(s sample) { s.write("log.2d", s.file(newestLog)) }, warns: "repeat records"},
+		"a later epoch":     {change: func(s sample) { s.write(epochFile, []byte("3")) }, warns: "was in epoch 3"},
 		"an epoch without its start": {
 			change: func(s sample) { s.write("log.100000002", logOf(record(1<<32+2, jute.OpCreateSession, session))) }, fails: "gap",
 		},
@@ -330,6 +332,11 @@ func TestFindings(t *testing.T) {
 		{func(t *tree) { t.sessions[127<<56] = 1 }, CannotHold, "--no-sessions"},
 		{func(t *tree) { t.sessions[-1<<56+1] = 1 }, CannotHold, "--no-sessions"},
 		{func(t *tree) { t.sessions[126<<56] = 1 }, Differs, "server 126"},
+		{withNode("/x", node{creates: 1<<31 - 1}), Warning, "repeats numbers"},
+		{withNode("/x", node{owner: containerOwner + 5000}), Differs, "1 TTL node"},
+		{withNode("/x", node{data: make([]byte, 900_000)}), Differs, "near data_bytes"},
+		{withNode("/"+strings.Repeat("x", 60_000), node{}), Differs, "near a fixed limit"},
+		{withACL(entry), Differs, "exists needs the right to read"},
 		{withEphemerals(40), Differs, "data_bytes to 2097152"},
 		{withEphemerals(600), CannotHold, "32 MiB of their paths"},
 	} {

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +32,7 @@ type inspection struct {
 	kinds     [4]int // nodes of each kind that are imported
 	leftOut   int    // ephemeral nodes
 	frame     int64  // the limit data_bytes that the nodes and sessions need
+	private   bool   // not everybody may read all nodes
 	aclUses   []int  // nodes, by index of the ACL
 	aclFaults []string
 	quotas    []op.Op
@@ -83,6 +85,14 @@ func (i *inspection) node(raw []byte, n *node) bool {
 	if n.creates < 0 {
 		refuse("nodes whose sequence counter has overflowed")
 	}
+	if n.creates == math.MaxInt32 {
+		i.report.add(Warning, "these sequence counters have reached 2^31 - 1, where ZooKeeper repeats numbers; coord counts on", fmt.Sprintf("%.200q", path))
+	}
+	if near(len(n.data), op.MaxDataBytes) || near(len(path), op.MaxPathBytes) || near(op.Depth(path), op.MaxDepth) ||
+		n.acl != unknownACL && near(len(i.acls[n.acl].List), op.MaxACLEntries) {
+		i.report.add(Differs, "these nodes are near a fixed limit: 16 MiB of data, 65,535 bytes or 256 segments of a path, 1,024 entries of an ACL", fmt.Sprintf("%.200q", path))
+	}
+	i.private = i.private || n.acl != unknownACL && !op.Permits(i.acls[n.acl].List, nil, op.Read)
 	if len(n.data) > op.MaxDataBytes {
 		refuse("nodes with more than 16 MiB of data")
 	} else {
@@ -103,6 +113,9 @@ func (i *inspection) node(raw []byte, n *node) bool {
 	i.report.Nodes++
 	return true
 }
+
+// near reports whether a size is in the last quarter below a limit.
+func near[T int | int64](size, limit T) bool { return size <= limit && size > limit/4*3 }
 
 // aclFault returns what coord can't hold of an ACL, or "".
 func aclFault(list []op.ACL) string {
@@ -145,8 +158,8 @@ func (i *inspection) checkSessions() {
 		r.ShortestTimeout, longest, highest = min(cmp.Or(r.ShortestTimeout, timeout), timeout), max(longest, timeout), max(highest, id)
 		r.Sessions++
 	}
-	if longest > defaultSessionMax {
-		r.addf(Differs, "sessions have timeouts up to %s; coord shortens them to %s, unless you set --zk-session-max", longest, defaultSessionMax)
+	if longest = max(longest, i.sessionMax); longest > defaultSessionMax || i.sessionMax > 0 && longest < defaultSessionMax {
+		r.addf(Differs, "ZooKeeper grants session timeouts up to %s, and coord up to %s: set zk-session-max to %[1]s", longest, defaultSessionMax)
 	}
 	if r.Sessions > 0 && r.ShortestTimeout < limits.SessionMin {
 		r.addf(Differs, "session timeouts below %s become that long", limits.SessionMin)
@@ -171,12 +184,18 @@ func (i *inspection) differences() {
 			r.add(Differs, "hard quotas become soft; if ZooKeeper runs with enforceQuota, give --hard-quotas")
 		}
 	}
+	if i.private {
+		r.add(Differs, "exists needs the right to read, as in ZooKeeper since 3.8.4; Curator calls it for the ancestors of a node that it creates")
+	}
 	r.add(Differs, configPath+" is empty, and reconfig is refused")
 }
 
 // limits returns a change of the limits if the data exceeds the defaults.
 func (i *inspection) limits() []op.Op {
 	const mebibyte = 1 << 20
+	if near(i.frame, jute.DefaultMaxFrame) {
+		i.report.add(Differs, "the largest node or session is near data_bytes (1 MiB); if your jute.maxbuffer is higher, set that with \"coord limits\"")
+	}
 	if i.frame <= jute.DefaultMaxFrame {
 		return nil
 	}

@@ -43,7 +43,11 @@ func (j *job) replay(name string, r io.Reader, from int64) error {
 		if r.Err() == nil && zxid <= from && j.zxid == from {
 			continue
 		}
-		// The first record of an epoch has the counter 1. Only the digest shows whether the epoch before is complete.
+		if r.Err() == nil && zxid <= j.zxid && zxid>>32 == j.zxid>>32 { // a follower logs records again when it rejoins its leader
+			j.report.add(Warning, "these logs repeat records, which count once", name)
+			continue
+		}
+		// The first record of an epoch has the counter 1. Only the digest or a contradiction shows whether the epoch before is complete.
 		if r.Err() == nil && zxid != j.zxid+1 && (zxid>>32 <= j.zxid>>32 || uint32(zxid) != 1) {
 			return &Error{name, start, "there is a gap: zxid " + hex(zxid) + " follows " + hex(j.zxid), "put the missing log back, or " + useAnother}
 		}
@@ -133,11 +137,15 @@ func (t *tree) change(r *jute.Reader, c change) {
 	case jute.OpDelete, jute.OpDeleteContainer:
 		t.remove(r.Buffer(), c.zxid)
 	case jute.OpSetData, jute.OpReconfig:
-		if n, data, version := t.find(r.Buffer()), r.Buffer(), r.Int(); n != nil {
+		path, data, version := r.Buffer(), r.Buffer(), r.Int()
+		if n := t.changed(c, path); n != nil {
+			t.unfit.expect(version-n.version <= 1, n, c, path, "skips versions of %.200q")
 			n.data, n.version, n.mzxid, n.mtime = bytes.Clone(data), version, c.zxid, c.time
 		}
 	case jute.OpSetACL:
-		if n, acl, version := t.find(r.Buffer()), r.ACL(), r.Int(); n != nil {
+		path, acl, version := r.Buffer(), r.ACL(), r.Int()
+		if n := t.changed(c, path); n != nil {
+			t.unfit.expect(version-n.aversion <= 1, n, c, path, "skips versions of the ACL of %.200q")
 			n.acl, n.aversion = t.internACL(acl), version
 		}
 	case jute.OpCheck:
@@ -154,6 +162,15 @@ func (t *tree) change(r *jute.Reader, c change) {
 	}
 }
 
+// changed returns the node that a record changes, or nil.
+func (t *tree) changed(c change, path []byte) *node {
+	n := t.find(path)
+	if n == nil {
+		t.unfit.lack(c, path)
+	}
+	return n
+}
+
 func (t *tree) create(r *jute.Reader, c change) {
 	path := r.Buffer()
 	n := &node{data: bytes.Clone(r.Buffer()), acl: t.internACL(r.ACL()), czxid: c.zxid, mzxid: c.zxid, pzxid: c.zxid, ctime: c.time, mtime: c.time}
@@ -167,7 +184,14 @@ func (t *tree) create(r *jute.Reader, c change) {
 	case jute.OpCreateTTL:
 		n.owner = ttlOwner | r.Long()
 	}
-	if parent := t.put(path, n); parent != nil && creates > parent.creates {
+	if old := t.find(path); old != nil {
+		t.unfit.expect(false, old, c, path, "creates %.200q, which exists")
+	}
+	parent := t.put(path, n)
+	if parent == nil {
+		t.unfit.lack(c, path[:max(0, bytes.LastIndexByte(path, '/'))])
+	} else if creates > parent.creates {
+		t.unfit.expect(creates-1 == parent.creates, parent, c, path, "skips sequence numbers before %.200q")
 		parent.creates, parent.pzxid = creates, c.zxid
 	}
 }
@@ -178,6 +202,8 @@ func (t *tree) closeSession(r *jute.Reader, c change) {
 		for _, path := range r.Strings() {
 			t.remove([]byte(path), c.zxid)
 		}
+	} else {
+		t.unfit.excuseEphemerals()
 	}
 	for _, path := range t.owned[c.session] {
 		if n := t.find([]byte(path)); n != nil && n.owner == c.session {

@@ -28,8 +28,9 @@ func (e *Error) Error() string {
 
 // Report describes the result of an import or export.
 type Report struct {
-	Zxid     op.Zxid   `json:"zxid"`          // ZooKeeper's last one
-	Time     time.Time `json:"time,omitzero"` // of the last record of the log that was replayed
+	Zxid     op.Zxid   `json:"zxid"`             // ZooKeeper's last one
+	Time     time.Time `json:"time,omitzero"`    // of the last record of the log that was replayed
+	Newest   string    `json:"newest,omitempty"` // of several servers, the one whose files were read
 	Nodes    int       `json:"nodes"`
 	Sessions int       `json:"sessions"`
 	Findings []Finding `json:"findings"`

@@ -1,7 +1,10 @@
 package zkmove
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +14,22 @@ import (
 
 // Runs reports whether a server runs on the directories. It sees the processes of Linux that this user may inspect.
 func (d Dirs) Runs() (bool, error) { return d.process() != "", nil }
+
+// running describes the server that runs on the directories, or returns "". The port shows one in another container or system too.
+func (d Dirs) running() string {
+	if why := d.process(); why != "" {
+		return why
+	}
+	values := d.options()
+	if values["clientPort"] == "" {
+		return ""
+	}
+	addr := net.JoinHostPort(cmp.Or(values["clientPortAddress"], "localhost"), values["clientPort"])
+	if s, _ := Ask(context.Background(), addr, nil); s.Name == "zookeeper" {
+		return "ZooKeeper serves at " + addr + ", the client port in " + d.config
+	}
+	return ""
+}
 
 // process describes the server that runs on the directories, or returns "".
 //

@@ -109,7 +109,7 @@ func readNumber(name string) (uint64, error) {
 
 // epoch returns that of the last leader with which the server has synchronized, or 0 if it has no ensemble.
 func (v *Voter) epoch() (uint64, error) {
-	name := filepath.Join(v.Snapshots, "currentEpoch")
+	name := filepath.Join(v.Snapshots, epochFile)
 	_, err := os.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) && len(v.Voters) == 1 {
 		return 0, nil

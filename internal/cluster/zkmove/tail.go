@@ -151,7 +151,7 @@ func (t *tail) decode(r *jute.Reader, c change) {
 	case jute.OpSetACL:
 		x = op.Replayed{Verb: op.VerbSetACL, Path: r.String(), ACL: certid.Translate(r.ACL()), Version: r.Int()}
 	case jute.OpCreateSession:
-		secret := jute.HashPassword(password(c.session))
+		secret := jute.HashPassword(jute.Password(op.SessionID(c.session)))
 		x = op.Replayed{Verb: op.VerbOpenSession, Session: op.SessionID(c.session), Data: secret[:], TTL: time.Duration(r.Int()) * time.Millisecond}
 	case jute.OpCloseSession:
 		x = op.Replayed{Verb: op.VerbCloseSession, Session: op.SessionID(c.session)}

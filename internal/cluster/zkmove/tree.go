@@ -17,7 +17,8 @@ type tree struct {
 	aclIndex map[string]int32 // by encoding
 	names    strings.Builder  // the latest block of names
 	zxid     int64            // of the last change that is certainly applied
-	digest   *uint64          // what ZooKeeper has computed at zxid; nil if that is unknown
+	unfit    contradictions
+	digest   *uint64 // what ZooKeeper has computed at zxid; nil if that is unknown
 }
 
 // node has 96 bytes. Its name is the key in its parent.
@@ -122,6 +123,7 @@ func (t *tree) keepName(name []byte) string {
 
 // remove deletes a node with all that is below. The parent counts the change even if the node is gone already.
 func (t *tree) remove(path []byte, zxid int64) {
+	delete(t.unfit.missing, string(path))
 	if parent, name := t.parent(path); parent != nil {
 		delete(parent.children, string(name))
 		parent.pzxid = max(parent.pzxid, zxid)
@@ -137,7 +139,7 @@ func (t *tree) kind(n *node) op.NodeKind {
 	case isSession:
 	case n.owner == containerOwner:
 		return op.Container
-	case n.owner&^ttlBits == ttlOwner && n.owner != ttlOwner:
+	case n.owner&^ttlBits == ttlOwner && n.owner != ttlOwner, n.owner&^ttlBits == containerOwner: // the latter in 3.5.3
 		return op.TTL
 	}
 	return op.Ephemeral
