@@ -72,7 +72,7 @@ func TestLargest(t *testing.T) {
 
 	run(late, "backup", backup)
 	cluster.Stop()
-	_, err := try(t, "zookeeper", "export", backup, filepath.Join(dir, "zookeeper"))
+	_, err := try(t, "zookeeper", "export", backup, filepath.Join(dir, "zookeeper"), "--jute-maxbuffer", fmt.Sprint(op.MaxDataBytes))
 	must(t, err)
 	_, err = try(t, "zookeeper", "import", "--snapshot-only", filepath.Join(dir, "zookeeper"), again)
 	must(t, err)

@@ -14,7 +14,7 @@ import (
 // TestPatroni: the primary stays through both moves, which must each be shorter than Patroni's retry_timeout. That depends on the
 // speed of the machine, so the test has a build tag.
 func TestPatroni(t *testing.T) {
-	s := newSite(t, "--election-timeout", "1s") // the default
+	s := newSite(t)
 	z := s.services["zookeeper"]
 	p := servers.Patroni(t, z.Connect())
 	primary := p.Leader()
@@ -33,8 +33,9 @@ func TestPatroni(t *testing.T) {
 			exists("/service/test/members/" + primary.Name).Stat().Version
 	}
 	want, _ := state()
-	for _, step := range [][2]string{{"./move.sh cut-over", "coord"}, {"./move.sh back", "zookeeper"}} {
-		s.move(step[0], step[1])
+	s.run("standby")
+	for _, step := range [][2]string{{"cut-over", "coord"}, {"back", "zookeeper"}} {
+		s.run(step[0])
 		_, before := state()
 		servers.Until(t, "the primary has published its position twice", func() bool {
 			_, err := primary.SQL("create table if not exists t (n int); insert into t values (1)")

@@ -1,16 +1,17 @@
 package move
 
 import (
-	"bufio"
+	"flag"
 	"fmt"
-	"io"
-	"os/exec"
+	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
@@ -18,130 +19,272 @@ import (
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-// client is one of the programs in testdata, which describe their output.
-type client struct {
-	t     *testing.T
-	name  string
-	input io.Closer
+var (
+	rounds = flag.Int("rounds", 2, "number of moves there and back in TestRoundTrip; 10 have a fault at every step")
+	calm   = flag.Bool("calm", false, "run TestRoundTrip without faults, to see the pauses")
+)
 
-	mu    sync.Mutex
-	lines []string
+// steps has a part of each command that the script runs on a machine, by the script's argument.
+var steps = map[string][]string{
+	"standby":  {"import --standby", "--now coord", "systemd-run", "open --check"},
+	"cut-over": {"open --check", "disable --quiet", "stop --no-block", "open --wait", "serves coord"},
+	"import":   {"--now zookeeper", "extent", "coord restore", "--now coord", "serves coord"},
+	"back":     {"--replace --check", "--now coord", "extent", "backup --data-dir", "--replace\n", "--now zookeeper"},
 }
 
-func startClient(t *testing.T, name string, command ...string) *client {
-	c, cmd := &client{t: t, name: name}, exec.Command(command[0], command[1:]...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.StdoutPipe()
-	must(t, err)
-	c.input, err = cmd.StdinPipe()
-	must(t, err)
-	cmd.Stderr = cmd.Stdout
-	must(t, cmd.Start())
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			c.mu.Lock()
-			c.lines = append(c.lines, lines.Text())
-			c.mu.Unlock()
-		}
-	})
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		reading.Wait()
-		cmd.Wait()
-		if t.Failed() {
-			lines := slices.DeleteFunc(c.lines, func(l string) bool { return strings.HasPrefix(l, "created ") || l == "holds" })
-			t.Logf("output of %s:\n%s", name, strings.Join(lines[max(0, len(lines)-40):], "\n"))
-		}
-	})
-	return c
+// faultTime is how long a server is suspended, or down until systemd restarts it.
+const faultTime = 3 * time.Second
+
+// trip is a site with clients, and an operator.
+type trip struct {
+	*site
+	random   *rand.Rand
+	runs     map[string]int // by the script's argument
+	clients  []*client
+	sessions []zkclient.Session // one from each stay on a service; their timeouts are long
 }
 
-// said returns the rest of each line that begins with prefix.
-func (c *client) said(prefix string) (all []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, line := range c.lines {
-		if rest, ok := strings.CutPrefix(line, prefix); ok {
-			all = append(all, rest)
-		}
-	}
-	return all
-}
-
-func (c *client) await(prefix string, n int) {
-	c.t.Helper()
-	servers.Until(c.t, fmt.Sprintf("%s has said %q %d times", c.name, prefix, n), func() bool {
-		if lost := c.said("lost "); len(lost) > 0 {
-			c.t.Fatalf("%s has lost the session of its %s", c.name, lost[0])
-		}
-		return len(c.said(prefix)) >= n
-	})
-}
-
-// TestRoundTrip holds a Curator lock and a kazoo lock under load through ZooKeeper, coord and ZooKeeper again, with the script of
-// docs/zookeeper-move.md. With -v, it shows for how long the clients were disconnected. The cut-over includes
-// the long election timeout of package servers.
+// TestRoundTrip moves there and back while Curator and kazoo take locks and write. Even rounds use a standby, and odd ones the plain
+// import. Each run of the script meets a fault at the next of its steps. If it fails, the test does what its last line says.
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	z := s.services["zookeeper"]
+	x := &trip{site: newSite(t), random: rand.New(rand.NewPCG(*seed, 1)), runs: map[string]int{}}
+	z := x.services["zookeeper"]
 	own := connect(t, z.Members[0].Addr, zkclient.Session{})
-	for _, path := range []string{"/load", "/on-coord", "/back"} {
-		call(t, own, jute.OpCreate, create(path, nil, op.OpenACL, jute.Persistent))
+	for _, path := range []string{"/load", "/Curator", "/kazoo"} {
+		call(t, own, jute.OpCreate, create(path, []byte("0"), op.OpenACL, jute.Persistent))
 	}
-	timeout := fmt.Sprint(sessionTimeout.Milliseconds())
+	if !*calm {
+		x.stopHasNoEffect()
+		x.membersCannotMeet()
+	}
 	curator, _ := filepath.Glob("/usr/share/java/curator-*[a-z].jar")
-	clients := []*client{
-		startClient(t, "Curator", append(servers.Java(append(curator, "/usr/share/java/guava.jar")...), "testdata/Holder.java", z.Connect(), timeout)...),
-		startClient(t, "kazoo", "/usr/bin/python3", "testdata/holder.py", z.Connect(), timeout),
+	x.clients = []*client{
+		startClient(t, "Curator", append(servers.Java(append(curator, "/usr/share/java/guava.jar")...), "testdata/Contenders.java", z.Connect())...),
+		startClient(t, "kazoo", "/usr/bin/python3", "testdata/contenders.py", z.Connect()),
 	}
-	// check changes a node that the clients have watched from the start, and waits for that event and for more writes.
-	check := func(watched string) {
-		t.Helper()
-		own = connect(t, z.Members[0].Addr, own.Session)
-		call(t, own, jute.OpSetData, set(watched, []byte("changed")))
-		for _, c := range clients {
-			c.await("changed "+watched, 1)
-			c.await("created ", len(c.said("created "))+50)
-			c.await("holds", len(c.said("holds"))+2)
-			if len(c.said("acquired")) > 0 {
-				t.Fatalf("the waiter of %s has got the lock", c.name)
+	x.check("zookeeper")
+	x.run("check")
+	for round := range *rounds {
+		if round%2 == 0 {
+			x.reach("coord", "standby", "cut-over")
+		} else {
+			x.reach("coord", "import")
+		}
+		if round == 0 {
+			x.run("check-back")
+		}
+		if round%4 == 1 && !*calm {
+			t.Log("two members fail for good")
+			for _, u := range x.units["coord"][1:] {
+				u.do(u.Kill)
+			}
+		}
+		if round%4 == 3 && !*calm {
+			x.backWithoutAMachine()
+			continue
+		}
+		x.reach("zookeeper", "back")
+	}
+	x.fails("back", "none of the stopped servers has data")
+	x.settle("zookeeper")
+}
+
+// fails runs the script, and expects a failure whose output has this text.
+func (x *trip) fails(args, text string, env ...string) {
+	x.t.Helper()
+	if out, err := x.try(args, env...); err == nil || !strings.Contains(out, text) {
+		x.t.Fatalf("%s: %v; expected a failure with %q", args, err, text)
+	}
+}
+
+// stopHasNoEffect is an import from servers that zkServer.sh has started.
+func (x *trip) stopHasNoEffect() {
+	for _, u := range x.units["zookeeper"] {
+		u.foreign.Store(true)
+		defer u.foreign.Store(false)
+	}
+	x.fails("import", "its server is running")
+	x.settle("zookeeper")
+}
+
+// membersCannotMeet is an import behind a firewall that admits only ZooKeeper's ports.
+func (x *trip) membersCannotMeet() {
+	for _, u := range x.units["coord"] {
+		args := u.Args
+		u.do(func() {
+			u.Args = append(slices.Clip(args), "--peer-listen", fmt.Sprint("127.0.0.1:", servers.FreePort(x.t)))
+		})
+		defer u.do(func() { u.Args = args })
+	}
+	x.fails("import", "has failed: coord has the data", "PATIENCE=2s")
+	x.run("back")
+	x.settle("zookeeper")
+}
+
+// backWithoutAMachine goes back while a machine is down, and then repairs it as the page says.
+func (x *trip) backWithoutAMachine() {
+	machine := x.random.IntN(3)
+	member, server := x.units["coord"][machine], x.units["zookeeper"][machine]
+	x.unreachable[machine].Store(true)
+	member.do(member.Kill)
+	x.fails("back", "has failed: ZooKeeper has the data")
+	x.unreachable[machine].Store(false)
+	x.serve(machine, "disable", []string{"--now", "coord"})
+	must(x.t, os.RemoveAll(member.Dir))
+	must(x.t, os.RemoveAll(filepath.Join(server.Dir, "version-2")))
+	x.serve(machine, "enable", []string{"--now", "zookeeper"})
+	x.settle("zookeeper")
+}
+
+// reach runs the script with these arguments until the service has the data. Only the first attempt has faults.
+func (x *trip) reach(service string, all ...string) {
+	for attempt := 0; ; attempt++ {
+		var last string
+		for _, args := range all {
+			last = x.disturbed(args, attempt == 0 && !*calm)
+			if strings.Contains(last, "has failed") {
+				break
+			}
+		}
+		if strings.Contains(last, "run: ./move.sh open") {
+			last = x.disturbed("open", false)
+		}
+		switch {
+		case strings.Contains(last, "coord serves"), strings.Contains(last, "start only coord"), strings.Contains(last, "coord must run again"):
+			x.settle("coord")
+		case strings.Contains(last, "nothing has changed") && service == "zookeeper":
+			x.settle("coord")
+		default:
+			if left, _ := os.ReadDir(x.units["coord"][0].Dir); service == "coord" && len(left) > 0 {
+				x.run("back") // which removes a standby
+			}
+			x.settle("zookeeper")
+		}
+		if x.units[service][0].active.Load() {
+			return
+		}
+		if attempt == 2 {
+			x.t.Fatalf("the move to %s fails without a fault", service)
+		}
+	}
+}
+
+// disturbed runs the script, and returns its last line.
+func (x *trip) disturbed(args string, withFault bool) string {
+	if withFault {
+		x.plan(args)
+	}
+	out, err := x.try(args)
+	x.before.Store(nil)
+	if err == nil {
+		x.compare(args, out)
+	}
+	for _, units := range x.units {
+		for _, u := range units {
+			u.do(func() {}) // until the fault is over
+		}
+	}
+	return out[strings.LastIndex(strings.TrimSpace(out), "\n")+1:]
+}
+
+// plan chooses a fault for the next run of the script. It hits one server of either service, just before a step.
+func (x *trip) plan(args string) {
+	step := steps[args][(int(*seed)+x.runs[args])%len(steps[args])]
+	x.runs[args]++
+	victim, kind, choice := x.random.IntN(3), []string{"killed", "suspended"}[x.random.IntN(2)], x.random.IntN(60)
+	var once sync.Once
+	before := func(command string) {
+		if strings.Contains(command+"\n", step) {
+			once.Do(func() { x.strike(victim, kind, choice, step) })
+		}
+	}
+	x.before.Store(&before)
+}
+
+// strike hits a service that runs on a machine. If none does, the one that starts next is slow.
+func (x *trip) strike(machine int, kind string, choice int, step string) {
+	names := slices.DeleteFunc([]string{"zookeeper", "coord", "coord-follow"}, func(name string) bool { return !x.units[name][machine].active.Load() })
+	if len(names) == 0 {
+		names, kind = []string{"zookeeper", "coord"}, "slow to start"
+	}
+	name := names[choice%len(names)]
+	u, begun := x.units[name][machine], make(chan struct{})
+	x.t.Logf("fault before %q: %s on machine %d is %s", step, name, machine, kind)
+	u.jobs <- func() {
+		runs := u.active.Load()
+		switch {
+		case runs && kind == "suspended" && u.Runs():
+			u.Pause()
+			defer u.Resume()
+		case runs:
+			u.Kill()
+			defer u.Start()
+		}
+		close(begun)
+		time.Sleep(faultTime)
+	}
+	<-begun
+}
+
+// settle expects that the script has left only this service running, and checks its data.
+func (x *trip) settle(service string) {
+	x.t.Helper()
+	for name, units := range x.units {
+		for i, u := range units {
+			if name != "coord-follow" && (u.active.Load() != (name == service) || u.enabled.Load() != (name == service)) {
+				x.t.Fatalf("%s has the data, but %s on machine %d is active: %t, enabled: %t", service, name, i, u.active.Load(), u.enabled.Load())
 			}
 		}
 	}
-	refused := func(command string) {
-		t.Helper()
-		if out, err := s.try(command); err == nil {
-			t.Fatalf("%s has succeeded:\n%s", command, out)
+	for _, u := range x.units[service] {
+		u.do(u.Start) // a member that has failed for good is repaired
+	}
+	x.check(service)
+}
+
+// check waits until the clients have gone on, and then checks all that they were told.
+func (x *trip) check(service string) {
+	t := x.t
+	t.Helper()
+	for _, u := range x.units[service] {
+		u.WaitReady()
+	}
+	created, counted := []string{}, map[string][]string{}
+	for _, c := range x.clients {
+		enough := len(c.said("counted ")) + 25 // the lock changes hands after 10
+		servers.Until(t, c.name+" goes on", func() bool { return len(c.said("counted ")) >= enough })
+		created, counted[c.name] = append(created, c.said("created ")...), c.said("counted ")
+		t.Logf("on %s, %s has lost %d sessions so far, and was disconnected for: %s", service, c.name, len(c.said("lost")), strings.Join(c.said("disconnected "), ", "))
+		if len(c.said("two holders")) > 0 {
+			t.Fatalf("the lock of %s has had two holders", c.name)
 		}
 	}
-	for _, c := range clients {
-		c.await("ready", 1)
-		c.await("created ", 150)
+	addr := x.units[service][x.random.IntN(3)].Addr
+	for _, s := range x.sessions {
+		connect(t, addr, s)
 	}
-
-	s.run("./move.sh check")
-	refused("./move.sh back")
-	s.move("./move.sh cut-over", "coord")
-	check("/on-coord")
-	refused("./move.sh cut-over")
-	s.move("./move.sh back", "zookeeper")
-	check("/back")
-
-	for _, c := range clients {
-		c.input.Close()
-		c.await("acquired", 1)
-		t.Logf("%s was disconnected for: %s", c.name, strings.Join(c.said("disconnected "), ", "))
-	}
-	created := slices.Concat(clients[0].said("created "), clients[1].said("created "))
+	own := connect(t, addr, zkclient.Session{})
+	call(t, own, jute.OpCreate, create(fmt.Sprint("/session", len(x.sessions)), nil, op.OpenACL, jute.Ephemeral))
+	x.sessions = append(x.sessions, own.Session)
 	nodes, _ := dump(t, own)
-	numbers := map[string]bool{}
+	for i := range x.sessions {
+		created = append(created, fmt.Sprint("/session", i))
+	}
+	seen := map[string]bool{}
 	for _, path := range created {
-		number := path[len(path)-10:]
-		if nodes[path] == "" || numbers[number] {
-			t.Errorf("%s was acknowledged, but is missing or repeats a number", path)
+		if nodes[path] == "" || seen[path] {
+			t.Fatalf("%s was acknowledged, but is missing or was created twice", path)
 		}
-		numbers[number] = true
+		seen[path] = true
+	}
+	for name, values := range counted {
+		now, _ := strconv.Atoi(string(call(t, own, jute.OpGetData, jute.AppendBool(text("/"+name), false)).Body.Buffer()))
+		for _, value := range values {
+			if n, _ := strconv.Atoi(value); n > now || seen[name+value] {
+				t.Fatalf("%s has counted to %d twice, or the counter has gone back to %d", name, n, now)
+			}
+			seen[name+value] = true
+		}
 	}
 }

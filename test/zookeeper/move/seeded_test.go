@@ -19,7 +19,7 @@ import (
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-var seed = flag.Uint64("seed", 1, "seed of the random operations")
+var seed = flag.Uint64("seed", 1, "seed of the random operations and faults")
 
 // randomPath has few values, so that nodes are deleted and created again while a snapshot is written. The names sort differently
 // as paths, and /config has a meaning in coord.
@@ -175,8 +175,7 @@ func TestSeeded(t *testing.T) {
 		return coord(t, "backup", last, "--timeout", "3m", "--endpoints", "unix:"+filepath.Join(m.Dir, "admin.sock")).Zxid == zxid
 	})
 	z.Kill()
-	must(t, os.RemoveAll(filepath.Join(z.Dir, "version-2")))
-	coord(t, "zookeeper", "export", last, z.Dir)
+	coord(t, "zookeeper", "export", last, z.Args[len(z.Args)-1], "--replace")
 	start("-Dznode.container.checkIntervalMs=86400000")
 	c = connect(t, z.Addr, c.Session)
 	got, _ = dump(t, c)

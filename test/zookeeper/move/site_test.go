@@ -2,165 +2,219 @@ package move
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-// site has three machines, on which ZooKeeper runs and coord is installed. It runs the script and the commands of the page. A
-// machine is a directory, and the test stands in for systemd.
+// site has three machines, on which ZooKeeper runs and coord is installed. It runs deploy/zookeeper/move.sh. A machine is a
+// directory, and the test stands in for ssh and systemd.
 type site struct {
 	t        *testing.T
 	dir      string
-	page     string
 	services map[string]*servers.Cluster
-	running  map[*servers.Member]bool
-	systemd  net.Listener
+	units    map[string][]*unit
+
+	before      atomic.Pointer[func(command string)] // is called ahead of each command on a machine
+	unreachable [3]atomic.Bool
 }
 
-// The settings replace those of the page.
-const settings = `
-SERVERS=(0 1 2)
-ZOO_DATA=zookeeper ZOO_LOGS=zookeeper COORD_FILE=coord.yaml COORD_DIR=coord WORK=work
-PORTS=(%d %d %d)
-on() { (cd "$1" && SERVER=$1 bash -c "$2"); }
-srvr() { (exec 3<>"/dev/tcp/127.0.0.1/${PORTS[$1]}" && printf srvr >&3 && cat <&3); }
-`
+// unit is a service on one machine. Like systemd, it runs its jobs one after the other.
+type unit struct {
+	*servers.Member
+	jobs            chan func()
+	active, enabled atomic.Bool
+	foreign         atomic.Bool // the process wasn't started by systemd, so a stop has no effect
+}
 
-const systemctl = `#!/usr/bin/env bash
+// do returns when a job and all earlier ones are done.
+func (u *unit) do(job func()) {
+	done := make(chan struct{})
+	u.jobs <- func() { job(); close(done) }
+	<-done
+}
+
+func (u *unit) start() {
+	if !u.active.Swap(true) {
+		u.Start()
+	}
+}
+
+func (u *unit) stop() {
+	u.active.Store(false)
+	if !u.foreign.Load() {
+		u.Stop()
+	}
+}
+
+// These settings replace those of site.sh. ask sends its arguments to the test, which returns an exit code.
+const (
+	settings = `
+SERVERS=(0 1 2) ZOO_CFG=zoo.cfg COORD_FILE=coord.yaml COORD_DIR=coord WORK=work CLIENT_PORT='$(cat port)' START_TIME=${PATIENCE:-3m}
+on() { (cd "$1" && export SERVER=$1 && ask ssh "${2//$'\n'/ }" && bash -c "$2"); }
+`
+	ask = `#!/usr/bin/env bash
 exec 3<>/dev/tcp/127.0.0.1/%d
-echo "$SERVER $1 ${!#}" >&3
+echo "$SERVER $*" >&3
 read -r code <&3
 exit "$code"
 `
+)
 
-// newSite starts ZooKeeper. flags are further options of coord.
-func newSite(t *testing.T, flags ...string) *site {
+func newSite(t *testing.T) *site {
 	dir, err := os.MkdirTemp("", "site") // short, for coord's Unix socket
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	page, err := os.ReadFile("../../../docs/zookeeper-move.md")
-	must(t, err)
-	s := &site{t: t, dir: dir, page: string(page), running: map[*servers.Member]bool{}}
-	s.systemd, err = net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	t.Cleanup(func() { s.systemd.Close() })
-
+	s := &site{t: t, dir: dir, units: map[string][]*unit{}}
 	ports := []int{servers.FreePort(t), servers.FreePort(t), servers.FreePort(t)}
-	dirs := func(name string) []string {
+	paths := func(name string) []string {
 		return []string{filepath.Join(dir, "0", name), filepath.Join(dir, "1", name), filepath.Join(dir, "2", name)}
 	}
+	flags := append([]string{"--zk-portable-sessions", "--election-timeout", "1s"}, longSessionFlags...)
 	s.services = map[string]*servers.Cluster{
-		"zookeeper": servers.ZooKeeper(t, servers.Options{Members: 3, Ports: ports, Dirs: dirs("zookeeper"), Config: []string{longSessions, "snapCount=200"}}),
-		"coord":     servers.Coord(t, servers.Options{Members: 3, Ports: ports, Dirs: dirs("coord"), Flags: append(flags, longSessionFlags...), Stopped: true}),
+		"zookeeper":    servers.ZooKeeper(t, servers.Options{Members: 3, Ports: ports, Dirs: paths("zookeeper"), Config: []string{longSessions, "snapCount=500"}}),
+		"coord":        servers.Coord(t, servers.Options{Members: 3, Ports: ports, Dirs: paths("coord"), Flags: flags, Stopped: true}),
+		"coord-follow": servers.Coord(t, servers.Options{Members: 3, Stopped: true}), // systemd-run replaces their commands
+	}
+	for name, cluster := range s.services {
+		for _, m := range cluster.Members {
+			u := &unit{Member: m, jobs: make(chan func(), 100)}
+			u.active.Store(name == "zookeeper")
+			u.enabled.Store(name == "zookeeper")
+			s.units[name] = append(s.units[name], u)
+			var worker sync.WaitGroup
+			worker.Go(func() {
+				for job := range u.jobs {
+					job()
+				}
+			})
+			t.Cleanup(func() { close(u.jobs); worker.Wait() })
+		}
 	}
 	for i, m := range s.services["coord"].Members {
-		s.running[s.services["zookeeper"].Members[i]] = true
-		list := m.Args[slices.Index(m.Args, "--cluster")+1]
-		writeFile(t, dirs("coord.yaml")[i], fmt.Sprintf("name: %s\ndata-dir: %s\npeer-listen: %s\ncluster: %s\n", m.Name, m.Dir, m.Peer, list))
+		list, zoo := m.Args[slices.Index(m.Args, "--cluster")+1], s.services["zookeeper"].Members[i].Args
+		writeFile(t, paths("coord.yaml")[i], fmt.Sprintf("name: %s\ndata-dir: %s\npeer-listen: %s\ncluster: %s\n", m.Name, m.Dir, m.Peer, list))
+		writeFile(t, paths("port")[i], m.Addr)
+		must(t, os.Symlink(zoo[len(zoo)-1], paths("zoo.cfg")[i]))
 	}
-	writeFile(t, filepath.Join(dir, "site.sh"), s.block("# site.sh")+fmt.Sprintf(settings, ports[0], ports[1], ports[2]))
-	writeFile(t, filepath.Join(dir, "move.sh"), s.block("#!/usr/bin/env bash"))
-	writeFile(t, filepath.Join(dir, "bin", "systemctl"), fmt.Sprintf(systemctl, s.systemd.Addr().(*net.TCPAddr).Port))
-	writeFile(t, filepath.Join(dir, "bin", "runuser"), "#!/bin/sh\nshift 3\nexec \"$@\"\n")
-	writeFile(t, filepath.Join(dir, "bin", "chown"), "#!/bin/sh\n")
+	writeFile(t, filepath.Join(dir, "site.sh"), s.source("deploy/zookeeper/site.sh")+settings)
+	writeFile(t, filepath.Join(dir, "move.sh"), s.source("deploy/zookeeper/move.sh"))
+	for name, text := range map[string]string{
+		"ask":         fmt.Sprintf(ask, s.listen()),
+		"systemctl":   "#!/bin/sh\nexec ask \"$@\"\n",
+		"systemd-run": "#!/bin/sh\nexec ask run \"$@\"\n",
+		"runuser":     "#!/bin/sh\nshift 3\nexec \"$@\"\n",
+		"chown":       "#!/bin/sh\n",
+	} {
+		writeFile(t, filepath.Join(dir, "bin", name), text)
+	}
 	must(t, os.Symlink(servers.Binary(t), filepath.Join(dir, "bin", "coord")))
 	return s
 }
 
-// block returns the fenced block of the page that begins with this text.
-func (s *site) block(start string) string {
-	m := regexp.MustCompile("(?s)```[^\n]*\n(" + regexp.QuoteMeta(start) + ".*?)```").FindStringSubmatch(s.page)
-	if m == nil {
-		s.t.Fatalf("the page has no block that begins with %q", start)
-	}
-	return m[1]
+func (s *site) source(name string) string {
+	text, err := os.ReadFile("../../../" + name)
+	must(s.t, err)
+	return string(text)
 }
 
-// run runs a command that the page shows, and compares the output with the lines below it, in which "…" matches any text.
-func (s *site) run(command string) {
-	s.t.Helper()
-	_, shown, _ := strings.Cut(s.block("$ "+command+"\n"), "\n")
-	out, err := s.try(command)
-	if err != nil || !regexp.MustCompile("(?s)"+strings.ReplaceAll(regexp.QuoteMeta(shown), "…", ".*")).MatchString(out) {
-		s.t.Fatalf("%s: %v; the page shows\n%s\nbut the output is\n%s", command, err, shown, out)
-	}
-	s.t.Logf("$ %s\n%s", command, out)
-}
-
-// try runs a command, and serves its calls of systemctl.
-func (s *site) try(command string) (string, error) {
-	var out bytes.Buffer
-	cmd := exec.Command("bash", "-c", command)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, &out, &out
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(s.dir, "bin")+":"+os.Getenv("PATH"))
-	ended := make(chan error, 1)
+// listen serves the calls of ask, and returns the port.
+func (s *site) listen() int {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	must(s.t, err)
+	s.t.Cleanup(func() { ln.Close() })
 	go func() {
-		ended <- cmd.Run()
-		if conn, err := net.Dial("tcp", s.systemd.Addr().String()); err == nil {
-			conn.Close()
+		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+			go func() {
+				defer conn.Close()
+				line, _ := bufio.NewReader(conn).ReadString('\n')
+				words := strings.Fields(line)
+				machine, _ := strconv.Atoi(words[0])
+				code := "255\n"
+				if s.serve(machine, words[1], words[2:]) {
+					code = "0\n"
+				}
+				io.WriteString(conn, code)
+			}()
 		}
 	}()
-	for s.serve() {
-	}
-	err := <-ended
-	return out.String(), err
+	return ln.Addr().(*net.TCPAddr).Port
 }
 
-// serve answers one call of systemctl. It returns false for the empty connection that follows the command.
-func (s *site) serve() bool {
-	conn, err := s.systemd.Accept()
-	must(s.t, err)
-	defer conn.Close()
-	var machine, code int
-	var verb, service string
-	if _, err := fmt.Fscanln(bufio.NewReader(conn), &machine, &verb, &service); err != nil {
-		return false
-	}
-	switch m := s.services[service].Members[machine]; verb {
-	case "enable":
-		m.Start()
-		s.running[m] = true
-	case "disable":
-		m.Stop()
-		s.running[m] = false
-	case "is-active":
-		if !s.running[m] {
-			code = 3
+// serve does what ssh, systemd-run or systemctl is asked for, and reports success.
+func (s *site) serve(machine int, verb string, args []string) bool {
+	switch verb {
+	case "ssh":
+		if before := s.before.Load(); before != nil {
+			(*before)(strings.Join(args, " "))
 		}
-	default:
-		s.t.Fatalf("the script calls systemctl %s", verb)
+		return !s.unreachable[machine].Load()
+	case "run":
+		u, command := s.units["coord-follow"][machine], args[slices.Index(args, "coord")+1:]
+		u.do(func() {
+			u.Args = append([]string{"env", "-C", filepath.Join(s.dir, fmt.Sprint(machine)), servers.Binary(s.t)}, command...)
+			u.start()
+		})
+		return true
 	}
-	fmt.Fprintln(conn, code)
+	u, now := s.units[args[len(args)-1]][machine], slices.Contains(args, "--now")
+	switch {
+	case verb == "is-active":
+		return u.active.Load()
+	case verb == "is-enabled":
+		return u.enabled.Load()
+	case verb == "enable" && now:
+		u.enabled.Store(true)
+		u.do(u.start)
+	case verb == "disable":
+		u.enabled.Store(false)
+		if now {
+			u.do(u.stop)
+		}
+	case verb == "stop" && slices.Contains(args, "--no-block"):
+		u.jobs <- u.stop
+	case verb == "stop":
+		u.do(u.stop)
+	default:
+		s.t.Errorf("the script calls systemctl %s %s", verb, args)
+	}
 	return true
 }
 
-// move runs a command of the page, and waits until the service to which it moves is ready.
-func (s *site) move(command, to string) {
-	s.t.Helper()
-	s.run(command)
-	for _, m := range s.services[to].Members {
-		m.WaitReady()
-	}
+// try runs the script, with further environment variables.
+func (s *site) try(args string, env ...string) (string, error) {
+	cmd := exec.Command("bash", "-c", "./move.sh "+args)
+	cmd.Dir, cmd.Env = s.dir, append(append(os.Environ(), env...), "PATH="+filepath.Join(s.dir, "bin")+":"+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	s.t.Logf("$ ./move.sh %s\n%s", args, out)
+	return string(out), err
 }
 
-// With two leaders, the script would move the data of one, and leave the other running.
-func TestScriptNeedsOneLeader(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/zookeeper-move.md")
-	must(t, err)
-	s, dir := &site{t: t, page: string(page)}, t.TempDir()
-	writeFile(t, filepath.Join(dir, "site.sh"), s.block("# site.sh")+"on() { :; }\nsrvr() { echo Mode: leader; }\n")
-	script := writeFile(t, filepath.Join(dir, "move.sh"), s.block("#!/usr/bin/env bash"))
-	if out, err := exec.Command("bash", script, "cut-over").CombinedOutput(); err == nil || !strings.Contains(string(out), "both") {
-		t.Errorf("%v: %s", err, out)
+// run runs the script, and compares its output with the page.
+func (s *site) run(args string) {
+	s.t.Helper()
+	out, err := s.try(args)
+	must(s.t, err)
+	s.compare(args, out)
+}
+
+// compare checks the lines that the page shows below a command, in which "…" matches any text.
+func (s *site) compare(args, out string) {
+	s.t.Helper()
+	shown := regexp.MustCompile(`(?s)\$ \./move\.sh ` + args + "\n(.*?)(```|\\$ )").FindStringSubmatch(s.source("docs/zookeeper-move.md"))
+	if shown != nil && !regexp.MustCompile("(?s)"+strings.ReplaceAll(regexp.QuoteMeta(shown[1]), "…", ".*")).MatchString(out) {
+		s.t.Errorf("for %s, the page shows\n%s", args, shown[1])
 	}
 }

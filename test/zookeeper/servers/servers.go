@@ -40,7 +40,7 @@ type Cluster struct {
 	t        testing.TB
 }
 
-// Member is one server. Its methods are for the goroutine of the test.
+// Member is one server. Its methods are for one goroutine at a time.
 type Member struct {
 	Name string
 	Addr string   // for ZooKeeper's clients
@@ -170,6 +170,16 @@ func (m *Member) WaitReady() {
 		}
 		return m.ready()
 	})
+}
+
+// Runs reports whether the member was started, and hasn't ended.
+func (m *Member) Runs() bool {
+	select {
+	case <-m.ended:
+		return false
+	default:
+		return m.process != nil
+	}
 }
 
 // Kill ends the member with SIGKILL, if it runs.
