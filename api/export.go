@@ -8,6 +8,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -18,19 +19,33 @@ func exportRoute() route {
 	return rt
 }
 
-// export streams a subtree from one state. It walks the subtree twice, because a refusal must come before the status.
+// export streams a subtree from one state.
 func (c *call) export(in *spec.Export) error {
 	v, err := c.view()
 	if err != nil {
 		return err
 	}
 	size, _ := v.Usage(in.Path)
+	if in.At == "" {
+		return c.sendFile(in, size, handler.SubtreeSource(v, in.Path, c.who.Auth))
+	}
+	return c.withPast(v, func(r *past.Reader) error {
+		tree, err := c.treeAt(r, in.Path, true, in.At)
+		if err != nil {
+			return err
+		}
+		size.Bytes = fsm.PageBytes // the old size is unknown
+		return c.sendFile(in, size, tree.Source(c.r.Context()))
+	})
+}
+
+// sendFile walks the subtree twice, because a refusal must come before the status.
+func (c *call) sendFile(in *spec.Export, size fsm.Usage, pages treefile.Source) error {
 	taken, err := c.s.frontend.TakeAnswer(c.who.Client, int(min(size.Bytes+size.Nodes*statBytes, 2*fsm.PageBytes)))
 	if err != nil {
 		return err
 	}
 	defer c.s.frontend.Answers.Give(c.who.Client, taken)
-	pages := handler.SubtreeSource(v, in.Path, c.who.Auth)
 	src := func(after string) (page []treefile.Node, more bool, err error) {
 		c.s.frontend.CatchUp(int(size.Nodes), func() { page, more, err = pages(after) })
 		return page, more, cmp.Or(err, context.Cause(c.r.Context()))

@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/journal"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/session"
 	"github.com/coord-kv/coord/watch"
@@ -19,6 +22,7 @@ type member struct {
 	mu      sync.Mutex
 	machine *fsm.Machine
 	history *watch.History
+	journal *journal.Journal
 	tracker *session.Tracker
 	wall    op.Time
 	age     uint64 // to be added with the next batch
@@ -62,9 +66,12 @@ func newMember() *member {
 		},
 	}
 	m.history = watch.New(watch.Limits{ChunkBytes: 256, TotalBytes: 2048}, nil, 0, 0)
+	m.journal = journal.Open(journal.Options{FS: vfs.NewMem(), Dir: "/journal", Bytes: 1 << 20, Room: func() int64 { return 1 << 30 }}, m.machine, m.wall)
 	m.shown = shown{m.machine.View(), 0}
 	return m
 }
+
+func (m *member) Journal() history.Journal { return m.journal }
 
 // tell changes the member under its mutex.
 func (m *member) tell(f func()) {
@@ -76,7 +83,9 @@ func (m *member) tell(f func()) {
 
 // apply applies requests as one batch and publishes the results.
 func (m *member) apply(rs ...*op.Request) []op.Result {
-	done := m.machine.Apply(&op.Batch{Wall: m.wall, Age: m.age, Requests: rs})
+	batch := &op.Batch{Wall: m.wall, Age: m.age, Requests: rs}
+	done := m.machine.Apply(batch)
+	m.journal.Add(batch, done.Replaced, m.machine)
 	m.age = 0
 	m.wall++
 	for _, s := range done.Sessions {
@@ -137,7 +146,7 @@ func (m *member) Do(ctx context.Context, r *op.Request) *op.Result {
 	if err != nil {
 		panic(err)
 	}
-	news := r.Claim != 0 || r.Seq == 0 && r.Epoch != 0 || r.Op.Verb() == op.VerbAdopt || r.Op.Verb() == op.VerbWithdraw
+	news := r.Claim != 0 || r.Seq == 0 && r.Epoch != 0 || r.Op.Verb() == op.VerbAdopt || r.Op.Verb() == op.VerbWithdraw || r.Op.Verb() == op.VerbClearHistory
 	if news && m.machine.Level() < fsm.ClaimLevel {
 		panic("a member of release 0.3 couldn't decode this " + r.Op.Verb().String())
 	}

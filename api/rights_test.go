@@ -16,6 +16,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/router"
 	"github.com/coord-kv/coord/op"
@@ -166,6 +167,9 @@ type world struct {
 
 func (r *rightsRow) world(t *testing.T, owner string, byACL bool) *world {
 	w := &world{fixture: newClosed(t), byACL: byACL, owner: owner, sessions: map[string]spec.Opened{}, fields: map[string]any{}}
+	if strings.Contains(r.request, "/v1/history") || strings.Contains(r.request, "?at=") {
+		w.administer(&op.SetLevel{Level: fsm.JournalLevel})
+	}
 	w.administer(&op.SetRule{Path: "/public", ACL: op.OpenACL}, &op.Create{Path: "/public"})
 	if byACL {
 		w.administer(&op.SetRule{Path: "/", ACL: append(only("ops"), op.ACL{Perms: op.AllPerm &^ op.Admin, Scheme: "world", ID: "anyone"})})

@@ -13,11 +13,15 @@ var ExportSubtree = newRoute[Export, None](Info{
 type Export struct {
 	NodePath
 	Format string `json:"format" enum:"json,yaml" doc:"json (the default) or yaml"`
+	At     string `json:"at" doc:"export the subtree as it was at this zxid or RFC 3339 time; Coord-Zxid is that of the state"`
 }
 
-// Check reports an unknown format.
+// Check reports an unknown format or an invalid moment.
 func (e *Export) Check(fault func(name, reason string)) {
 	if e.Format != "" && e.Format != "json" && e.Format != "yaml" {
 		fault("format", "must be json or yaml")
+	}
+	if e.At != "" {
+		checkMoment("at", e.At, fault)
 	}
 }

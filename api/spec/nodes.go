@@ -35,6 +35,10 @@ var (
 	ReadQuota = newRoute[NodePath, Usage](Info{
 		Method: "GET", Path: nodePattern, Switch: "quota", Headers: Reading, Summary: "Read the quota and usage of a subtree",
 	})
+	ReadNodeAt = newRoute[NodeAt, OldNode](Info{
+		Method: "GET", Path: nodePattern, Switch: "at", Headers: Reading, Summary: "Read the data that a node had at a zxid or time",
+		Detail: "This requires the permissions admin and read. If the member's journal doesn't reach back that far, the error is `history_gone`.",
+	})
 	PutNode = newRoute[NodeWrite, Written](Info{
 		Method: "PUT", Path: nodePattern, ID: "putNode", Headers: WritingIf, Data: "the node's data",
 		Summary: "Create a node or set its data",

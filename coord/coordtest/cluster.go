@@ -288,6 +288,7 @@ func (n *node) start() {
 	m, err := member.Open(member.Config{
 		Name: n.name, Memory: true, Members: n.c.list()[:max(n.c.voters, n.index+1)], Listener: n.peers.open(), Dial: n.c.net.dialMember(n.index),
 		Logger: log, Observe: metrics.Metrics, Disk: storage.Options{FS: disk, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
+		JournalBytes: 4 << 20,
 	})
 	if err != nil {
 		n.c.t.Fatalf("coordtest: couldn't start member %d: %v", n.index, err)

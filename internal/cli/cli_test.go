@@ -62,7 +62,7 @@ func startMember(t *testing.T) string { return startMemberWith(t, watch.Limits{}
 func startMemberWith(t *testing.T, history watch.Limits) string {
 	log := slog.New(slog.DiscardHandler)
 	m, err := member.Open(member.Config{
-		Name: "n1", Memory: true, Members: []peer.Member{{Name: "n1", Addr: "127.0.0.1:0"}}, Logger: log, History: history,
+		Name: "n1", Memory: true, Members: []peer.Member{{Name: "n1", Addr: "127.0.0.1:0"}}, Logger: log, History: history, JournalBytes: 4 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)

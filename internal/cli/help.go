@@ -14,7 +14,7 @@ import (
 
 // rootGroups has the commands of the root, in the order of the help.
 var rootGroups = []struct{ title, names string }{
-	{"Nodes", "get set create rm ls tree stat watch txn export import"},
+	{"Nodes", "get set create rm ls tree stat watch txn export import history undo"},
 	{"Run a program", "lock elect once barrier"},
 	{"Coordinate", "locks elections queues barriers latches counters groups services config sessions leases"},
 	{"Run members", "dev serve check-config tls restore zookeeper lab"},

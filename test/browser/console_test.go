@@ -302,6 +302,35 @@ func TestFiles(t *testing.T) {
 	p.inspect("large-download")
 }
 
+// TestHistory: a wrong value is undone, and a subtree that was deleted node by node comes back.
+func TestHistory(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.set("/shop/motd", "Welcome\n<b>open</b>\nsince 1999")
+	m.set("/shop/motd", "Welcome\nclosed\nsince 1999")
+	m.set("/shop/prices/tea", "3")
+	p := m.open("tree//shop/motd")
+	p.click("button", "Show versions")
+	p.see("[aria-label=Versions] del", "<b>open</b>")
+	p.inspect("versions")
+	p.click("button", "Undo…")
+	p.confirm("Restore")
+	m.wantData("/shop/motd", "Welcome\n<b>open</b>\nsince 1999")
+
+	for _, path := range []string{"/shop/prices/tea", "/shop/prices", "/shop/motd", "/shop"} {
+		m.do("DELETE", "/nodes"+path, "")
+	}
+	p.visit("tree//shop")
+	p.see("[aria-label=Deletions] li", "4 nodes deleted")
+	p.see("[aria-label=Deletions] .note", "by ip:")
+	p.inspect("deletions")
+	p.click("[aria-label=Deletions] button", "Undo…")
+	p.see("dialog ins", "/shop/prices/tea")
+	p.inspect("undo")
+	p.confirm("Restore")
+	m.wantData("/shop/prices/tea", "3")
+}
+
 // TestValuesMakeVersions: the tree changes the values of a configuration by commits, and other nodes below /config plainly.
 func TestValuesMakeVersions(t *testing.T) {
 	t.Parallel()

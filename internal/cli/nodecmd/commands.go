@@ -12,6 +12,6 @@ import (
 func Commands(g *command.Globals) []*cobra.Command {
 	return []*cobra.Command{
 		newGet(g), newSet(g), newCreate(g), newRm(g), newLs(g), newTree(g), newStat(g), newWatch(g), newTxn(g),
-		newSession(g), newLease(g), newQuotas(g), newACLs(g), newExport(g), newImport(g),
+		newSession(g), newLease(g), newQuotas(g), newACLs(g), newExport(g), newImport(g), newHistory(g), newUndo(g),
 	}
 }

@@ -18,7 +18,8 @@ import (
 )
 
 func newExport(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
+	var at string
+	c := &cobra.Command{
 		Use:   "export PATH [FILE]",
 		Short: "Write a subtree as a YAML or JSON file",
 		Long: `Write a node and everything below it to FILE, or to standard output. The file has the data, access control lists and
@@ -32,8 +33,10 @@ Exit code 3: the node doesn't exist. 6: you may not read all of the subtree.`,
 		Args:              command.PathArgs(1),
 		Annotations:       map[string]string{command.OutputsAnnotation: "yaml"},
 		ValidArgsFunction: pathThenFile(g),
-		RunE:              g.AsksForever(export),
-	})
+		RunE:              g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error { return export(ctx, a, args, at) }),
+	}
+	c.Flags().Var(momentFlag{&at}, "at", "export the subtree as it was at "+momentHelp)
+	return g.WithFlags(c)
 }
 
 // pathThenFile completes the path of a node, and then the name of a file.
@@ -46,23 +49,21 @@ func pathThenFile(g *command.Globals) cobra.CompletionFunc {
 	}
 }
 
-func export(ctx context.Context, a *command.Invocation, args []string) error {
+func export(ctx context.Context, a *command.Invocation, args []string, at string) error {
 	file, err := userfile.Path(append(args, "-")[1])
 	if err != nil || file == "" {
 		return command.UsageError(a.Cmd, errors.Join(errors.New("the name of the file isn't valid"), err))
 	}
-	format := "yaml"
+	format := treefile.YAML
 	if a.Output == "json" || a.Output != "yaml" && strings.EqualFold(filepath.Ext(file), ".json") {
-		format = "json"
+		format = treefile.JSON
 	}
-	r := &coord.Request{
-		Method: spec.ExportSubtree.Method, Path: spec.ExportSubtree.URL(args[0]), Query: url.Values{"format": {format}}, Header: a.ReadHeader(),
+	var text []byte
+	if at == "" {
+		text, err = download(ctx, a, exportRequest(a, args[0], format), args[0])
+	} else {
+		text, err = exportAt(ctx, a, args[0], format, at)
 	}
-	var text []byte // a part of a YAML file would look complete, so nothing is written before the end
-	err = a.Download(ctx, r, args[0], func(body io.Reader) (err error) {
-		text, err = io.ReadAll(body)
-		return err
-	})
 	if err != nil {
 		return command.Failed(err, "export %s", args[0])
 	}
@@ -83,4 +84,19 @@ func export(ctx context.Context, a *command.Invocation, args []string) error {
 	}
 	a.Note("%s is exported to %s", args[0], file)
 	return nil
+}
+
+func exportRequest(a *command.Invocation, root string, format treefile.Format) *coord.Request {
+	return &coord.Request{
+		Method: spec.ExportSubtree.Method, Path: spec.ExportSubtree.URL(root), Query: url.Values{"format": {string(format)}}, Header: a.ReadHeader(),
+	}
+}
+
+// download returns a whole file, because a part of a YAML file would look complete.
+func download(ctx context.Context, a *command.Invocation, r *coord.Request, root string) (text []byte, err error) {
+	err = a.Download(ctx, r, root, func(body io.Reader) (err error) {
+		text, err = io.ReadAll(body)
+		return err
+	})
+	return text, err
 }

@@ -17,11 +17,14 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// importFlags are the flags of coord import.
-type importFlags struct{ dryRun, prune, yes, force bool }
+// importFlags are the flags of coord import and coord undo.
+type importFlags struct {
+	verb                      string // the command
+	dryRun, prune, yes, force bool
+}
 
 func newImport(g *command.Globals) *cobra.Command {
-	o := &importFlags{}
+	o := &importFlags{verb: "import"}
 	c := &cobra.Command{
 		Use:   "import PATH FILE|-",
 		Short: "Show how a subtree differs from a YAML or JSON file, and apply the file",
@@ -49,11 +52,16 @@ since it was compared.`,
 		ValidArgsFunction: pathThenFile(g),
 		RunE:              g.AsksForever(o.run),
 	}
-	c.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only show the difference")
 	c.Flags().BoolVar(&o.prune, "prune", false, "delete or reset what the file doesn't mention")
+	o.addTo(c)
+	return g.WithFlags(c)
+}
+
+// addTo adds the flags that both commands have.
+func (o *importFlags) addTo(c *cobra.Command) {
+	c.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only show the difference")
 	c.Flags().BoolVar(&o.force, "force", false, "also change the nodes of recipes, which can break them")
 	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "don't ask for confirmation")
-	return g.WithFlags(c)
 }
 
 func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
@@ -62,6 +70,11 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	if err != nil {
 		return err
 	}
+	return o.apply(ctx, a, root, plan)
+}
+
+// apply shows a plan, asks, and applies it.
+func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root string, plan *treefile.Plan) error {
 	if err := showPlan(a, plan); err != nil {
 		return err
 	}
@@ -83,7 +96,7 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the answer was not yes"}
 	}
 	for i, s := range steps {
-		a.Progress("importing %s: transaction %d of %d", root, i+1, len(steps))
+		a.Progress("%sing %s: transaction %d of %d", o.verb, root, i+1, len(steps))
 		err := s.Apply(func(txn op.Op) error {
 			return within(ctx, a.Timeout, func(ctx context.Context) error {
 				_, err := a.Client.Conn().Do(ctx, txn)
@@ -91,7 +104,7 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 			})
 		})
 		if err != nil {
-			return notImported(a, root, err, i, len(steps))
+			return o.notApplied(a, root, err, i, len(steps))
 		}
 	}
 	a.Note("%s applied to %s", changes, root)
@@ -111,10 +124,19 @@ func (o *importFlags) plan(ctx context.Context, a *command.Invocation, root, nam
 	if name == "-" {
 		name = "standard input"
 	}
+	return o.compare(ctx, a, root, name, raw)
+}
+
+// compare compares the content of a file with the subtree.
+func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, name string, raw []byte) (*treefile.Plan, error) {
 	wrong := func(err error) error {
+		next := "correct the file; docs/export.md describes the format"
+		if o.verb == "undo" {
+			next = "write it with coord export --at, correct the file, and apply it with coord import --prune"
+		}
 		return &command.Error{
 			Code: command.ExitUsage, Err: fmt.Errorf("%s: %w", name, err), Why: "nothing was changed",
-			Next: "correct the file; docs/export.md describes the format",
+			Next: next,
 		}
 	}
 	a.Progress("reading %s", name)
@@ -152,21 +174,21 @@ func (o *importFlags) checkRecipes(ctx context.Context, a *command.Invocation, r
 	case !ok:
 		return command.Failed(err, "read %s", root)
 	case o.force:
-		a.Note("%v, which this import bypasses (--force)", err)
+		a.Note("%v, which this %s bypasses (--force)", err, o.verb)
 	case o.dryRun:
-		a.Note("%v, so the import would be refused; use %s", err, bypass.Instead)
+		a.Note("%v, so the %s would be refused; use %s", err, o.verb, bypass.Instead)
 	default:
 		return &command.Error{
-			Code: command.ExitUsage, Err: fmt.Errorf("couldn't import %s", root),
-			Why: fmt.Sprintf("%v, which an import would bypass; nothing was changed", err), Next: "use " + bypass.Instead,
+			Code: command.ExitUsage, Err: fmt.Errorf("couldn't %s %s", o.verb, root),
+			Why: fmt.Sprintf("%v, which an %s would bypass; nothing was changed", err, o.verb), Next: "use " + bypass.Instead,
 		}
 	}
 	return nil
 }
 
-// notImported returns the error for a step that failed after others were done.
-func notImported(a *command.Invocation, root string, err error, done, steps int) error {
-	out, _ := errors.AsType[*command.Error](command.Failed(err, "import %s", root))
+// notApplied returns the error for a step that failed after others were done.
+func (o *importFlags) notApplied(a *command.Invocation, root string, err error, done, steps int) error {
+	out, _ := errors.AsType[*command.Error](command.Failed(err, "%s %s", o.verb, root))
 	e, _ := errors.AsType[*op.Error](err)
 	unknown, conflict := e == nil || e.Outcome == op.Unknown, errors.Is(err, treefile.ErrConflict)
 	switch {

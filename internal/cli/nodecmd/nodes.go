@@ -20,6 +20,7 @@ import (
 
 func newGet(g *command.Globals) *cobra.Command {
 	var raw, stat bool
+	var at string
 	c := &cobra.Command{
 		Use:   "get PATH",
 		Short: "Print the data of a node",
@@ -28,23 +29,20 @@ func newGet(g *command.Globals) *cobra.Command {
 If the data is text, a line break is added at the end unless there is one. --raw prints the exact bytes. -o json
 prints the node in the format of /v1/nodes: text as "data", other bytes as "data_base64".`,
 		Example: `  coord get /app/db-url
+  coord get /app/db-url --at 14:02
   coord get /app/logo --raw > logo.png
   coord get /app/db-url -o json --consistency eventual`,
 		Args:              command.PathArgs(0),
 		ValidArgsFunction: g.CompletePath,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			if at != "" {
+				return getAt(ctx, a, args[0], at, raw)
+			}
 			n, answer, err := a.ReadNode(ctx, args[0], a.ReadHeader())
 			if err != nil {
 				return command.Failed(err, "get %s", args[0])
 			}
-			switch {
-			case a.Output == "json":
-				a.Out.JSON(answer.Body)
-			case raw || a.Output == "raw":
-				a.Out.Write(n.Bytes())
-			default:
-				a.Out.Value(n.Bytes())
-			}
+			printData(a, answer.Body, n.Bytes(), raw)
 			if stat && a.Output != "json" {
 				a.Out.Table(statRows(n.Path, &n.Stat))
 			}
@@ -53,7 +51,21 @@ prints the node in the format of /v1/nodes: text as "data", other bytes as "data
 	}
 	c.Flags().BoolVar(&raw, "raw", false, "print the exact bytes, like -o raw")
 	c.Flags().BoolVar(&stat, "stat", false, "also print the stat")
+	c.Flags().Var(momentFlag{&at}, "at", "print the data as it was at "+momentHelp)
+	command.Exclusive(c, "at", "stat")
 	return g.WithFlags(c)
+}
+
+// printData prints the data of a node, or with -o json the whole response.
+func printData(a *command.Invocation, response, data []byte, raw bool) {
+	switch {
+	case a.Output == "json":
+		a.Out.JSON(response)
+	case raw || a.Output == "raw":
+		a.Out.Write(data)
+	default:
+		a.Out.Value(data)
+	}
 }
 
 func newStat(g *command.Globals) *cobra.Command {

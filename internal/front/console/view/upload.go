@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/past"
+	journal "github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -15,6 +18,7 @@ import (
 // The member compares in its own memory, which coord import spares it.
 const (
 	maxUploadBytes = 1 << 20
+	maxUndoBytes   = 8 << 20  // of an older state as a file
 	maxUploadNodes = 100_000  // of the file, and of the subtree before the upload
 	maxUploadPaths = 32 << 20 // bytes of the full paths of the file's nodes
 	maxShown       = 200      // changes and notes
@@ -29,6 +33,7 @@ type Upload struct {
 	File  string `json:"file"`  // its name
 	Prune bool   `json:"prune"` // delete what the file lacks
 	Apply string `json:"apply"` // Difference.Tag of a comparison; without it, nothing changes
+	At    string `json:"at"`    // the zxid of an older state, which takes the place of the file; see Undo
 	spec.Data
 }
 
@@ -68,7 +73,11 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 		return exists && x.State().Access().Allows(path, x.Auth(), op.Read), nil
 	})
 	if bypass, ok := errors.AsType[*treefile.RecipeError](err); ok {
-		return nil, op.Errorf(op.BadRequest, "%v, which an upload would bypass; nothing was changed. Use %s", bypass, bypass.Instead)
+		what := "an upload"
+		if in.At != "" {
+			what = "an undo"
+		}
+		return nil, op.Errorf(op.BadRequest, "%v, which %s would bypass; nothing was changed. Use %s", bypass, what, bypass.Instead)
 	}
 	out, steps := newDifference(plan), plan.Steps()
 	out.Steps = len(steps)
@@ -76,7 +85,7 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 		return out, nil
 	}
 	if in.Apply != out.Tag {
-		return nil, op.Errorf(op.PreconditionFailed, "the subtree has changed since the comparison; nothing was changed, so upload the file again")
+		return nil, op.Errorf(op.PreconditionFailed, "the subtree has changed since the comparison; nothing was changed, so compare again")
 	}
 	for i, s := range steps {
 		err := s.Apply(func(o op.Op) error { _, err := x.Do(ctx, o); return err })
@@ -95,12 +104,44 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	return out, nil
 }
 
+// Undo is Import with the subtree at the zxid in.At as the file.
+func Undo(ctx context.Context, x handler.Request, r *past.Reader, in *Upload) (*Difference, error) {
+	var at journal.Moment
+	if err := cmp.Or(op.CheckPath(in.Path), at.Zxid.UnmarshalText([]byte(in.At))); err != nil {
+		return nil, err
+	}
+	tree, err := r.At(ctx, in.Path, true, at)
+	if err == nil {
+		err = r.Charge(maxUndoBytes)
+	}
+	var file undoFile
+	if err == nil {
+		err = treefile.Write(&file, in.Path, tree.Source(ctx), treefile.JSON)
+	}
+	if err != nil {
+		return nil, err
+	}
+	in.File, in.Bytes, in.Prune = "the old state", file, true
+	return Import(ctx, x, in)
+}
+
+// undoFile is a writer of up to maxUndoBytes.
+type undoFile []byte
+
+func (f *undoFile) Write(p []byte) (int, error) {
+	if len(*f)+len(p) > maxUndoBytes {
+		return 0, op.Errorf(op.TooLarge, "the console restores subtrees of up to 8 MiB; use coord undo")
+	}
+	*f = append(*f, p...)
+	return len(p), nil
+}
+
 func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 	v := x.State()
 	switch below, _ := v.Usage(in.Path); {
 	case !v.Access().Allows(in.Path, x.Auth(), op.Read), below.Nodes > 0 && !v.May(in.Path, x.Auth(), op.Read):
 		return nil, &op.Error{Code: op.Denied, Path: in.Path}
-	case len(in.Bytes) > maxUploadBytes, below.Nodes > maxUploadNodes:
+	case len(in.Bytes) > maxUploadBytes && in.At == "", below.Nodes > maxUploadNodes:
 		return nil, op.Errorf(op.TooLarge, "the console uploads files of up to 1 MiB to subtrees of up to 100,000 nodes; use coord import")
 	}
 	var plan *treefile.Plan

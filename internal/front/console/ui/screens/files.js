@@ -42,7 +42,7 @@ const importing = (path, file, prune, tag = '') => ({
 })
 
 /** @param {{of: Upload}} props */
-function Changes({ of: { counts, changes, notes, extra, steps } }) {
+export function Changes({ of: { counts, changes, notes, extra, steps } }) {
   const total = Object.values(counts).reduce((sum, n) => sum + n, 0)
   const lines = { create: ['ins', '+'], change: ['p', '~'], delete: ['del', '−'] }
   return html`

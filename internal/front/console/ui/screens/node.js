@@ -12,6 +12,7 @@ import { send } from '../socket.js'
 import { Grants } from './access.js'
 import { Code, drafts, Editor, maxLines, saving } from './editor.js'
 import { Files, saveFile, upload } from './files.js'
+import { History } from './history.js'
 import { prune } from './prune.js'
 import { commit, committing, isKey, isValue, useApplication } from './values.js'
 
@@ -63,7 +64,7 @@ async function remove(app, node) {
   const steps = usage && usage.nodes > 10_000 && 'That can take several steps, so others may see the subtree partly deleted. '
   ask({
     ...question, done: answer => (answer.deleted > 1 ? `${plural(answer.deleted, 'node')} deleted` : 'Node deleted'),
-    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}This can’t be undone.${held}`,
+    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}Only the history can bring it back, for as long as it is kept.${held}`,
     command: deleting(node), run: (command, progress) => prune(command, node, usage?.nodes ?? 0, progress),
   })
 }
@@ -119,7 +120,8 @@ function Absent({ path, app, problem }) {
   return html`
     <${Missing} problem=${problem} />
     ${problem?.status === 403 && html`<${Places} />`}
-    ${problem?.status === 404 && html`<div class="tools"><${Action} onClick=${() => create(app, path)}>Create…<//><${Action} onClick=${() => upload(path)}>Upload…<//></div>`}`
+    ${problem?.status === 404 && html`<div class="tools"><${Action} onClick=${() => create(app, path)}>Create…<//><${Action} onClick=${() => upload(path)}>Upload…<//></div>
+      <${History} path=${path} />`}`
 }
 
 export function NodePane({ path = '' }) {
@@ -146,6 +148,7 @@ export function NodePane({ path = '' }) {
     ${!node && html`<${Absent} path=${path} app=${app} problem=${problem} />`}
     ${app === undefined ? null
       : editing ? html`<${Editor} path=${path} node=${node} app=${app} onClose=${closeEditor} />`
-      : node && html`<div class="node"><div><${Viewer} node=${node} app=${app} onEdit=${() => setEditing(true)} /></div><${About} node=${node} /></div>`}
+      : node && html`<div class="node"><div><${Viewer} node=${node} app=${app} onEdit=${() => setEditing(true)} />
+        ${!node.stat.ephemeral_owner && html`<${History} path=${path} node=${node} />`}</div><${About} node=${node} /></div>`}
   </div>`
 }

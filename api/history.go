@@ -1,0 +1,149 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/past"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/op"
+)
+
+// journaling is a Backend that may have a journal.
+type journaling interface{ Journal() history.Journal }
+
+// withPast calls use with a reader of the history up to v, and frees its memory afterwards.
+func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
+	var held int64
+	defer func() { c.s.frontend.Answers.Give(c.who.Client, held) }()
+	r := &past.Reader{View: v, Auth: c.who.Auth, Charge: func(bytes int) error {
+		taken, err := c.s.frontend.TakeAnswer(c.who.Client, bytes)
+		held += taken
+		return err
+	}}
+	if b, ok := c.s.backend.(journaling); ok {
+		r.Journal = b.Journal()
+	}
+	err := use(r)
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.HistoryGone {
+		return &problem.Error{What: e, Hint: "Ask for a later zxid or time, or ask another member: each has its own journal."}
+	}
+	return handler.ReadError(err)
+}
+
+// readPast is withPast for a state that is as fresh as the caller asks.
+func (c *call) readPast(use func(context.Context, *past.Reader) error) error {
+	v, err := c.view()
+	if err != nil {
+		return err
+	}
+	return c.withPast(v, func(r *past.Reader) error { return use(c.r.Context(), r) })
+}
+
+// treeAt returns a node or subtree as it was at a valid zxid or time. The response has that zxid.
+func (c *call) treeAt(r *past.Reader, path string, recursive bool, at string) (*past.Tree, error) {
+	z, t, _ := spec.ParseMoment(at)
+	if now := c.s.now(); t.Std().After(now.Add(time.Minute)) {
+		return nil, op.Errorf(op.BadRequest, "%s is in the future: this member's clock shows %s", t.Append(nil), now.UTC().Format(time.RFC3339))
+	}
+	tree, err := r.At(c.r.Context(), path, recursive, history.Moment{Zxid: z, Time: t})
+	if err == nil {
+		c.setHeader("Coord-Zxid", strconv.FormatUint(uint64(tree.Zxid), 10))
+	}
+	return tree, err
+}
+
+func (c *call) readNodeAt(in *spec.NodeAt) error {
+	return c.readPast(func(ctx context.Context, r *past.Reader) error {
+		tree, err := c.treeAt(r, in.Path, false, in.At)
+		if err != nil {
+			return err
+		}
+		switch n, err := tree.Node(ctx); {
+		case err != nil:
+			return err
+		case in.Raw:
+			c.respondRaw(n.Data)
+		default:
+			c.respondJSON(http.StatusOK, spec.OldNode{Path: in.Path, Zxid: tree.Zxid, OldValue: oldValue(&n)})
+		}
+		return nil
+	})
+}
+
+func oldValue(n *op.Node) spec.OldValue {
+	v := spec.OldValue{Version: n.Stat.Version, Mzxid: n.Stat.Mzxid, Mtime: n.Stat.Mtime, Kind: n.Stat.Kind}
+	if n.Data != nil {
+		v.NodeValue = spec.NodeValue(spec.NewValue(n.Data))
+	}
+	return v
+}
+
+const cursorFormat = "%d.%d"
+
+func (c *call) readHistory(in *spec.HistoryPage) error {
+	l := past.Listing{Path: in.Path, Recursive: in.Recursive, Deleted: in.Deleted, Limit: in.Limit}
+	if in.Since != "" {
+		l.Since.Zxid, l.Since.Time, _ = spec.ParseMoment(in.Since)
+	}
+	_, err := fmt.Sscanf(in.After, cursorFormat, &l.After.Zxid, &l.After.Skip)
+	if in.After != "" && (err != nil || l.After.Skip < 0 || l.After.Skip > op.MaxChangedNodes) {
+		c.q.Faults.Add("after", "must be the next of the previous page")
+	}
+	return c.readPast(func(ctx context.Context, r *past.Reader) error {
+		page, err := r.List(ctx, l)
+		if err != nil {
+			return err
+		}
+		h := page.Horizon
+		out := spec.History{Path: in.Path, Changes: []spec.NodeChange{}, Oldest: spec.Horizon{Zxid: h.Zxid, Time: h.Time, Reason: h.Why}}
+		if page.Next != (past.Cursor{}) {
+			out.Next = fmt.Sprintf(cursorFormat, page.Next.Zxid, page.Next.Skip)
+		}
+		for _, x := range page.Changes {
+			out.Changes = append(out.Changes, nodeChange(x))
+		}
+		c.respondJSON(http.StatusOK, out)
+		return nil
+	})
+}
+
+func nodeChange(x *history.Record) spec.NodeChange {
+	out := spec.NodeChange{Zxid: x.Zxid, Time: x.Time, Type: "history_cleared", Path: x.Path, Caller: x.Caller}
+	if x.Type == history.Cleared {
+		return out
+	}
+	out.Type = x.Type.String()
+	if x.Type != op.Created {
+		out.Old = new(oldValue(&x.Node))
+	}
+	if x.Type == op.ACLChanged {
+		for _, a := range x.ACL {
+			out.Old.ACL = append(out.Old.ACL, spec.ACLEntry{Scheme: a.Scheme, ID: a.ID, Perms: spec.Perms(a.Perms.String())})
+		}
+	}
+	return out
+}
+
+// clearHistory checks the state version first, because members of release 0.3 couldn't decode the request.
+func (c *call) clearHistory(in *spec.NodePath) error {
+	v, err := c.viewFor(op.Linearizable)
+	if err == nil {
+		err = past.Kept(v)
+	}
+	if err == nil {
+		_, err = c.propose(0, &op.ClearHistory{Path: in.Path})
+	}
+	if err == nil {
+		c.respondJSON(http.StatusOK, in)
+	}
+	return err
+}

@@ -1,0 +1,308 @@
+package nodecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/op"
+)
+
+const momentHelp = `a time such as 14:02 or "2026-03-01 14:02", "10m ago", or a zxid`
+
+func newHistory(g *command.Globals) *cobra.Command {
+	in := &spec.HistoryPage{Limit: 100}
+	c := &cobra.Command{
+		Use:   "history PATH",
+		Short: "List who has changed a node or subtree, and the old values",
+		Long: `List the changes of a node, newest first, with the caller and the value that each one has replaced. The node needn't
+exist any more. This requires the permissions admin and read. Ephemeral nodes have no history.
+
+coord get --at prints an old value, and coord undo restores a subtree; see docs/history.md.`,
+		Example:           "  coord history /app/db-url\n  coord history /app -R --since 1h\n  coord history / -R --deleted",
+		Args:              command.PathArgs(0),
+		ValidArgsFunction: g.CompletePath,
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			in.Path = args[0]
+			if err := command.CheckParams(a.Cmd, in); err != nil {
+				return err
+			}
+			return withJournal(ctx, a, in.Path, in.Recursive, func(a *command.Invocation) error { return listHistory(ctx, a, in) })
+		}),
+	}
+	c.Flags().BoolVarP(&in.Recursive, "recursive", "R", false, "include the nodes below the path")
+	c.Flags().Var(momentFlag{&in.Since}, "since", "only changes after "+momentHelp)
+	c.Flags().IntVar(&in.Limit, "limit", in.Limit, "maximum number of changes, up to 1000")
+	command.ParamFlags(c, in)
+	c.AddCommand(newClearHistory(g))
+	return g.WithFlags(c)
+}
+
+func listHistory(ctx context.Context, a *command.Invocation, in *spec.HistoryPage) error {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	page, answer, err := coord.Ask(ctx, a.Client, spec.ReadHistory, in, a.ReadHeader())
+	if err != nil {
+		return pastFailed(err, "read the history of", in.Path)
+	}
+	rows := [][]string{{"TIME", "ZXID", "CALLER", "CHANGE", "PATH", "OLD VALUE"}}
+	for _, c := range page.Changes {
+		old := "-"
+		if c.Old != nil {
+			old = command.Cell(c.Old.Bytes())
+		}
+		rows = append(rows, []string{localTime(c.Time), command.Decimal(c.Zxid), command.Plain(cmp.Or(c.Caller, "(coord)")), c.Type, command.Plain(c.Path), old})
+	}
+	switch {
+	case a.Output == "json":
+		a.Out.JSON(answer.Body)
+	case len(page.Changes) > 0:
+		a.Out.Table(rows)
+	case in.Recursive:
+		a.Note("no changes of %s or below it", in.Path)
+	default:
+		a.Note("no changes of %s; -R includes the nodes below it", in.Path)
+	}
+	a.Out.Flush()
+	h := page.Oldest
+	switch z, t, _ := spec.ParseMoment(cmp.Or(in.Since, "0")); {
+	case page.Next != "":
+		a.NoteMore(page.Next)
+	case z < h.Zxid && t < h.Time:
+		a.Note("the history reaches back to %s (zxid %d): %s", localTime(h.Time), h.Zxid, h.Reason)
+	}
+	return nil
+}
+
+func newClearHistory(g *command.Globals) *cobra.Command {
+	yes := false
+	c := &cobra.Command{
+		Use:   "clear PATH",
+		Short: "Erase the history of a subtree on all members",
+		Long: `Erase the old values of a node and of all nodes below it from the journals of all members, for example a password that
+was written by mistake. Replace or delete the current value first: otherwise its next change records it again. A member
+that is down erases its journal when it catches up. At a terminal, the command asks for confirmation unless you add -y.`,
+		Example:           "  coord history clear /app/db-password",
+		Args:              command.PathArgs(0),
+		ValidArgsFunction: g.CompletePath,
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			path := args[0]
+			if !yes && !command.Confirm(a.IO, fmt.Sprintf("Erase the history of %s and all below it? That can't be undone.", path)) {
+				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was erased"), Why: "the answer was not yes"}
+			}
+			return within(ctx, a.Timeout, func(ctx context.Context) error {
+				_, answer, err := coord.Ask(ctx, a.Client, spec.ClearHistory, &spec.NodePath{Path: path})
+				if err != nil {
+					return command.Failed(err, "erase the history of %s", path)
+				}
+				a.Shown(answer.Body, "erased the history of "+path)
+				return nil
+			})
+		}),
+	}
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask for confirmation")
+	return g.WithFlags(c)
+}
+
+func newUndo(g *command.Globals) *cobra.Command {
+	o, to := &importFlags{verb: "undo", prune: true}, ""
+	c := &cobra.Command{
+		Use:   "undo PATH --to TIME|ZXID",
+		Short: "Restore a node and everything below it to an earlier state",
+		Long: `Show how a subtree differs from its state at a time or zxid, and restore that state: deleted nodes come back, newer
+ones are deleted, and data and access control lists get their old values. At a terminal, the command asks for
+confirmation unless you add -y. The state at a zxid includes the change with that zxid.
+
+This is coord export --at, followed by coord import --prune. So it makes new writes, which can be undone too. Ephemeral
+nodes stay as they are, and the nodes of recipes need --force.
+
+Exit code 3: the node didn't exist then. 4: another client has changed a node since it was compared. 7: the history
+doesn't reach back that far.`,
+		Example:           "  coord undo /app --to 14:02\n  coord undo /app --to '10m ago' --dry-run\n  coord undo /app/db-url --to 4711 -y",
+		Args:              command.PathArgs(0),
+		ValidArgsFunction: g.CompletePath,
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			root := args[0]
+			if to == "" {
+				return &command.Error{
+					Code: command.ExitUsage, Err: errors.New("--to is missing"), Why: "it takes " + momentHelp, Next: "coord history -R " + command.Pasteable(root),
+				}
+			}
+			text, err := exportAt(ctx, a, root, treefile.JSON, to)
+			if err != nil {
+				return err
+			}
+			plan, err := o.compare(ctx, a, root, "the old state", text)
+			if err != nil {
+				return err
+			}
+			return o.apply(ctx, a, root, plan)
+		}),
+	}
+	c.Flags().Var(momentFlag{&to}, "to", "the state to restore: "+momentHelp)
+	o.addTo(c)
+	return g.WithFlags(c)
+}
+
+// getAt prints the data that a node had.
+func getAt(ctx context.Context, a *command.Invocation, path, at string, raw bool) error {
+	return withJournal(ctx, a, path, false, func(a *command.Invocation) error {
+		n, answer, err := coord.Ask(ctx, a.Client, spec.ReadNodeAt, &spec.NodeAt{NodeRead: spec.NodeRead{NodePath: spec.NodePath{Path: path}}, At: at}, a.ReadHeader())
+		if err != nil {
+			return pastFailed(err, "get", path)
+		}
+		a.Note("%s at %s: version %d, written at %s", path, describeMoment(at, n.Zxid), n.Version, localTime(n.Mtime))
+		printData(a, answer.Body, n.Bytes(), raw)
+		return nil
+	})
+}
+
+// exportAt returns the file of a subtree as it was.
+func exportAt(ctx context.Context, a *command.Invocation, root string, format treefile.Format, at string) (text []byte, err error) {
+	err = withJournal(ctx, a, root, true, func(a *command.Invocation) error {
+		r := exportRequest(a, root, format)
+		r.Query.Set("at", at)
+		zxid, t, _ := spec.ParseMoment(at)
+		var unresolved error // it has no details, so the error of the download comes first
+		if t != 0 {          // a download has no headers
+			head := *r
+			head.Method = http.MethodHead
+			unresolved = within(ctx, a.Timeout, func(ctx context.Context) error {
+				answer, err := a.Client.Do(ctx, &head)
+				if err == nil {
+					zxid = answer.Zxid()
+					r.Query.Set("at", command.Decimal(zxid))
+				}
+				return err
+			})
+		}
+		text, err = download(ctx, a, r, root)
+		err = cmp.Or(err, unresolved)
+		if err != nil {
+			return pastFailed(err, "read the old state of", root)
+		}
+		a.Note("%s as it was at %s", root, describeMoment(at, zxid))
+		return nil
+	})
+	return text, err
+}
+
+// pastFailed is command.Failed for a read of the history.
+func pastFailed(err error, what, path string) error {
+	out, _ := errors.AsType[*command.Error](command.Failed(err, "%s %s", what, path))
+	switch e, _ := errors.AsType[*op.Error](err); {
+	case e == nil:
+	case e.Code == op.NoNode:
+		out.Next = "coord history -R " + command.Pasteable(path)
+	case e.Code == op.HistoryGone:
+		out.Next = "use a later time, or name all members in --endpoints: each has its own journal; older states are in backups"
+	}
+	return out
+}
+
+// journalWait is how long the choice of a journal waits for a member that doesn't respond.
+const journalWait = 2 * time.Second
+
+// withJournal calls f with a client of the endpoint whose journal reaches back furthest. A member that has caught up by a
+// snapshot lacks what the others have.
+func withJournal(ctx context.Context, a *command.Invocation, path string, recursive bool, f func(*command.Invocation) error) error {
+	if len(a.Endpoints) == 1 {
+		return f(a)
+	}
+	asking, cancel := context.WithTimeout(ctx, journalWait)
+	defer cancel()
+	nothing := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: recursive, Since: fmt.Sprint(math.MaxInt64)}
+	pages := make([]*spec.History, len(a.Endpoints))
+	var all sync.WaitGroup
+	for i, e := range a.Endpoints {
+		all.Go(func() { pages[i], _ = command.AskMember(asking, a.Globals, e, spec.ReadHistory, nothing) }) // f reports a lasting error
+	}
+	all.Wait()
+	best := -1
+	for i, p := range pages {
+		if p != nil && (best < 0 || p.Oldest.Zxid < pages[best].Oldest.Zxid) {
+			best = i
+		}
+	}
+	if best < 0 {
+		return f(a)
+	}
+	client, err := coord.New(append(a.ClientOptions(), coord.WithEndpoints(a.Endpoints[best]))...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	one := *a
+	one.Client = client
+	return f(&one)
+}
+
+// localTime formats a time so that it can be given to --at.
+func localTime(t op.Time) string { return t.Std().Local().Format("2006-01-02T15:04:05.000Z07:00") }
+
+func describeMoment(at string, zxid op.Zxid) string {
+	if _, t, _ := spec.ParseMoment(at); t != 0 {
+		return fmt.Sprintf("%s (zxid %d)", localTime(t), zxid)
+	}
+	return fmt.Sprintf("zxid %d", zxid)
+}
+
+// momentFlag takes a moment as people write it, and stores it as the API takes it.
+type momentFlag struct{ p *string }
+
+func (f momentFlag) String() string { return *f.p }
+func (f momentFlag) Type() string   { return "time" }
+func (f momentFlag) Set(s string) (err error) {
+	*f.p, err = parseMoment(s, time.Now())
+	return err
+}
+
+// parseMoment reads a zxid, also in hexadecimal as ZooKeeper's shell prints it, an age, or a time. Without a zone, that is in
+// the zone of now. Without a date, it is the latest such time.
+func parseMoment(s string, now time.Time) (string, error) {
+	s = strings.ToLower(strings.Join(strings.Fields(s), " "))
+	digits, base := s, 10
+	if hex, ok := strings.CutPrefix(s, "0x"); ok {
+		digits, base = hex, 16
+	}
+	if z, err := strconv.ParseUint(digits, base, 63); err == nil {
+		return command.Decimal(op.Zxid(z)), nil
+	}
+	format := func(t time.Time) (string, error) { return string(op.Time(t.UnixMilli()).Append(nil)), nil }
+	age, unit := strings.ReplaceAll(strings.TrimSuffix(s, "ago"), " ", ""), time.Duration(1)
+	if days, ok := strings.CutSuffix(age, "d"); ok {
+		age, unit = days+"h", 24
+	}
+	if d, err := time.ParseDuration(age); err == nil && d >= 0 && d < math.MaxInt64/unit {
+		return format(now.Add(-d * unit))
+	}
+	s = strings.Replace(strings.ToUpper(s), "T", " ", 1)
+	for _, clock := range []string{"15:04", "15:04:05", "15:04Z07:00", "15:04:05Z07:00"} {
+		if t, err := time.ParseInLocation("2006-01-02 "+clock, s, now.Location()); err == nil {
+			return format(t)
+		}
+		for days := 1; days >= -2; days-- { // in another zone, it can be another day
+			t, err := time.ParseInLocation("2006-01-02 "+clock, now.AddDate(0, 0, days).Format("2006-01-02 ")+s, now.Location())
+			if err == nil && !t.After(now) {
+				return format(t)
+			}
+		}
+	}
+	if t, err := time.ParseInLocation("2006-01-02", s, now.Location()); err == nil {
+		return format(t)
+	}
+	return "", errors.New("expected " + momentHelp)
+}

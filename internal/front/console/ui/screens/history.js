@@ -1,0 +1,117 @@
+// The versions of a node, what was deleted below it, and undo.
+import { html, useState } from '../shared/preact.js'
+import { useCommands } from '../commands.js'
+import { announce, ask } from '../dialogs.js'
+import { date, plural, size } from '../format.js'
+import { escapePath, eventual, useLive, view } from '../live.js'
+import { Action, Failure, Missing, Section } from '../parts.js'
+import { href } from '../route.js'
+import { send } from '../socket.js'
+import { Changes } from './files.js'
+
+const period = 60_000 // a read can scan much of the journal
+const maxLines = 200
+const historyURL = (path = '') => '/v1/history' + escapePath(path)
+const verbs = { created: 'Created', changed: 'Changed', deleted: 'Deleted', acl_changed: 'ACL changed', history_cleared: 'History erased' }
+
+/** @type {(path: string, at: string, tag?: string) => Command} */
+const undoing = (path, at, tag = '') => ({
+  title: 'Undo', method: 'POST', url: '/ui/views/import?' + new URLSearchParams({ path, at, ...(tag && { apply: tag }) }), coord: ['undo', path, '--to', at],
+})
+
+/** A button that shows how a subtree differs from its state at a zxid, and asks whether to restore that. */
+function Undo({ path = '', at = '', time = '' }) {
+  const [{ busy, problem }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem}} */ ({}))
+  async function compare() {
+    setState({ busy: true })
+    /** @type {Live<Upload>} */
+    const { data, problem } = await send(undoing(path, at))
+    setState({ problem })
+    if (!data) return
+    if (!data.steps && !data.notes) return announce('Nothing to change')
+    ask({
+      title: `Restore ${path}?`, button: 'Restore', done: 'Restored', command: undoing(path, at, data.tag),
+      text: html`The node and all below it get their state from before ${date(time)}, at zxid ${at}.<${Changes} of=${data} />`,
+      retype: data.counts.delete ? path.split('/').at(-1) || 'root' : undefined,
+    })
+  }
+  return html`<${Action} kind="right" disabled=${busy} aria-label="Undo: restore ${path} to zxid ${at}" onClick=${compare}>Undo…<//>
+    ${problem && html`<div role="alert" class="whole"><${Failure} problem=${problem} /></div>`}`
+}
+
+/** @type {(value?: NodeValue) => string[]} */
+const linesOf = value => (value?.data_base64 ? [`(${size(atob(value.data_base64).length)}, not text)`] : value?.data ? value.data.split('\n') : [])
+
+/**
+ * Shows the lines from the first that differs to the last.
+ * @param {{from?: NodeValue, to?: NodeValue}} props
+ */
+function Difference({ from, to }) {
+  const [before, after] = [linesOf(from), linesOf(to)]
+  const text = !from?.data_base64 && !to?.data_base64
+  let [same, end] = [0, 0]
+  while (text && same < Math.min(before.length, after.length) && before[same] === after[same]) same++
+  while (text && same + end < Math.min(before.length, after.length) && before.at(-1 - end) === after.at(-1 - end)) end++
+  const [removed, added] = [before, after].map(lines => lines.slice(same, lines.length - end))
+  const cut = (line = '') => (line.length > 2000 ? line.slice(0, 2000) + '…' : line)
+  return removed.length + added.length > 0 && html`<div class="diff m" tabindex="0" role="group" aria-label="Differences">
+    ${same > 0 && html`<p class="dim">From line ${same + 1}:</p>`}
+    ${removed.slice(0, maxLines).map(line => html`<del>− ${cut(line)}</del>`)}${added.slice(0, maxLines).map(line => html`<ins>+ ${cut(line)}</ins>`)}
+    ${Math.max(removed.length, added.length) > maxLines && html`<p>… and more lines</p>`}
+  </div>`
+}
+
+/** @param {{time: string, caller?: string}} props */
+const Origin = ({ time, caller }) => html`<span class="note">${date(time)}, by <bdi>${caller || 'coord itself'}</bdi></span>`
+
+/** @param {{path: string, node?: TreeNode, page: NodeHistory}} props */
+function Versions({ path, node, page: { changes, next, oldest } }) {
+  // What a change has written is what the next one has replaced.
+  const values = [...changes.map(c => c.old), node && { ...node, mzxid: node.stat.mzxid }]
+  return html`
+    <ol class="entries" aria-label="Versions">
+      ${changes.map((c, i) => {
+        const written = values.at(i - 1)
+        const known = c.type === 'deleted' || (c.type !== 'acl_changed' && written?.mzxid === c.zxid)
+        return html`<li key=${`${c.zxid} ${i}`}>
+          <div class="line wraps"><b>${verbs[c.type]}</b><${Origin} ...${c} />
+            ${c.old && c.type !== 'deleted' && html`<${Undo} path=${path} at=${String(BigInt(c.zxid) - 1n)} time=${c.time} />`}</div>
+          ${known && html`<${Difference} from=${c.old} to=${c.type === 'deleted' ? undefined : written} />`}
+          ${c.old?.acl && html`<p class="note">Before: ${c.old.acl.map(a => `${a.scheme}:${a.id ?? ''}:${a.perms}`).join(' ')}</p>`}
+        </li>`
+      })}
+    </ol>
+    <p class="note">${next ? html`<code>coord history</code> lists older changes.` : `The history reaches back to ${date(oldest.time)}: ${oldest.reason}.`}</p>`
+}
+
+function Deletions({ path = '' }) {
+  /** @type {Live<{rows: Deletion[] | null}>} */
+  const { data, problem } = useLive(view('deletions', { name: path, limit: 20 }), period)
+  if (!data) return html`<${Missing} problem=${problem} />`
+  return data.rows && html`<ol class="entries" aria-label="Deletions">
+    ${data.rows.map(d => html`<li key=${d.path + d.before}><div class="line wraps">
+      <a class="m" href=${href('tree', d.path)}><bdi>${d.path}</bdi></a><span class="tag">${plural(d.nodes, 'node')} deleted</span><${Origin} ...${d} />
+      <${Undo} path=${d.path} at=${d.before} time=${d.time} />
+    </div></li>`)}
+  </ol>`
+}
+
+/** @param {{path: string, node?: TreeNode}} props */
+function Past({ path, node }) {
+  /** @type {Live<NodeHistory>} */
+  const { data, problem } = useLive(eventual(historyURL(path), { limit: 20 }), period)
+  if (!data) return problem ? html`<p class="note">No history: ${problem.detail}.</p>` : html`<${Missing} />`
+  return html`<${Deletions} path=${path} /><${Versions} path=${path} node=${node} page=${data} />`
+}
+
+/**
+ * The history of a missing node shows at once, because that is what its visitor looks for.
+ * @param {{path: string, node?: TreeNode}} props
+ */
+export function History({ path, node }) {
+  const [open, setOpen] = useState(!node)
+  useCommands({ title: 'List its changes', url: historyURL(path), coord: ['history', path] })
+  return html`<${Section} title="History" />
+    ${open ? html`<${Past} key=${node ? node.stat.etag + node.stat.num_children : ''} path=${path} node=${node} />`
+      : html`<button class="btn" onClick=${() => setOpen(true)}>Show versions and deletions</button>`}`
+}
