@@ -40,6 +40,7 @@ func TestHistoryRights(t *testing.T) {
 	f.wantPast("shop", "GET", "/v1/nodes/app/plain"+at, `"data":"old"`)
 	f.wantPast("eve", "GET", "/v1/nodes/app/plain"+at, `"denied"`)
 	f.wantPast("shop", "GET", "/v1/history/app?recursive", `"data":"old"`)
+	f.wantPast("shop", "GET", "/v1/history/app", `"reason":"the cluster kept no history before"`)
 	f.wantPast("shop", "GET", "/v1/export/app"+at, `"denied"`)
 	for _, name := range []string{"ruled", "was-closed", "is-closed"} {
 		f.wantPast("shop", "GET", "/v1/nodes/app/"+name+at, `"denied"`)

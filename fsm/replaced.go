@@ -12,8 +12,9 @@ import (
 // operation that could erase it, and an older release must still be able to use the data directory.
 const JournalLevel uint32 = 4
 
-// Journaled reports whether Applied.Replaced has all changes of a batch that begins and ends in such a state.
-func (s *state) Journaled() bool { return s.level >= JournalLevel }
+// Journaled reports whether Applied.Replaced has all changes of a batch that begins and ends in such a state. The changes
+// of a standby have no zxids, times or callers of this cluster.
+func (s *state) Journaled() bool { return s.level >= JournalLevel && !s.IsStandby() }
 
 // Replaced is a change of a node, with what it has replaced. It stays valid after later batches, and any goroutine may read
 // it. Ephemeral nodes have none.

@@ -79,7 +79,7 @@ type OldValue struct {
 // OldNode is a node as it was.
 type OldNode struct {
 	Path string  `json:"path"`
-	Zxid op.Zxid `json:"zxid" doc:"of the state; for a time, the one before the next change of the node"`
+	Zxid op.Zxid `json:"zxid" doc:"of the state; for a time, the one before the next change in the top-level directory"`
 	OldValue
 }
 

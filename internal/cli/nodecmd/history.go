@@ -37,9 +37,6 @@ coord get --at prints an old value, and coord undo restores a subtree; see docs/
 		ValidArgsFunction: g.CompletePath,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			in.Path = args[0]
-			if err := command.CheckParams(a.Cmd, in); err != nil {
-				return err
-			}
 			return withJournal(ctx, a, in.Path, in.Recursive, func(a *command.Invocation) error { return listHistory(ctx, a, in) })
 		}),
 	}

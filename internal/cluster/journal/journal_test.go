@@ -325,3 +325,13 @@ func TestAddDoesNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations for a batch", perBatch)
 	}
 }
+
+// The journal doesn't see what a standby replays, so it must not reach back before the latest batch.
+func TestStandbyHasNoHistory(t *testing.T) {
+	r := newRig(t, 1<<20)
+	r.m.SetOrigin(fsm.Origin{Voters: []uint64{1}, Needed: 1})
+	r.apply(&op.Batch{Wall: 5000, Requests: []*op.Request{{Op: &op.Replay{Server: 1}, Auth: []op.Identity{op.Super}}}})
+	if _, h := r.scan("/"); h.Time != 5000 || h.Zxid != r.m.Zxid() {
+		t.Errorf("at zxid %d, the horizon is %+v", r.m.Zxid(), h)
+	}
+}

@@ -45,7 +45,7 @@ type Horizon struct {
 
 // Max returns the horizon that holds for the records of both.
 func (h Horizon) Max(o Horizon) Horizon {
-	if o.Zxid >= h.Zxid {
+	if o.Zxid > h.Zxid || h.Why == "" {
 		h.Why = o.Why
 	}
 	return Horizon{h.Moment.Max(o.Moment), h.Why}
