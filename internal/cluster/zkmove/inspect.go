@@ -158,7 +158,8 @@ func (i *inspection) checkSessions() {
 		r.ShortestTimeout, longest, highest = min(cmp.Or(r.ShortestTimeout, timeout), timeout), max(longest, timeout), max(highest, id)
 		r.Sessions++
 	}
-	if longest = max(longest, i.sessionMax); longest > defaultSessionMax || i.sessionMax > 0 && longest < defaultSessionMax {
+	longest = max(longest, i.sessionMax)
+	if longest > defaultSessionMax || i.sessionMax > 0 && longest < defaultSessionMax {
 		r.addf(Differs, "ZooKeeper grants session timeouts up to %s, and coord up to %s: set zk-session-max to %[1]s", longest, defaultSessionMax)
 	}
 	if r.Sessions > 0 && r.ShortestTimeout < limits.SessionMin {
