@@ -98,13 +98,15 @@ func (x *trip) fails(args, text string, env ...string) {
 	}
 }
 
-// stopHasNoEffect is an import from servers that zkServer.sh has started.
+// stopHasNoEffect tries both moves from servers that zkServer.sh has started.
 func (x *trip) stopHasNoEffect() {
 	for _, u := range x.units["zookeeper"] {
 		u.foreign.Store(true)
 		defer u.foreign.Store(false)
 	}
 	x.fails("import", "its server is running")
+	x.run("standby")
+	x.fails("cut-over", "has failed: ZooKeeper serves", "STOP_TIME_OF_TEST=1s")
 	x.settle("zookeeper")
 }
 
@@ -117,7 +119,7 @@ func (x *trip) membersCannotMeet() {
 		})
 		defer u.do(func() { u.Args = args })
 	}
-	x.fails("import", "has failed: coord has the data", "PATIENCE=2s")
+	x.fails("import", "has failed: coord has the data", "START_TIME_OF_TEST=2s")
 	x.run("back")
 	x.settle("zookeeper")
 }

@@ -62,7 +62,8 @@ func (u *unit) stop() {
 // These settings replace those of site.sh. ask sends its arguments to the test, which returns an exit code.
 const (
 	settings = `
-SERVERS=(0 1 2) ZOO_CFG=zoo.cfg COORD_FILE=coord.yaml COORD_DIR=coord WORK=work CLIENT_PORT='$(cat port)' START_TIME=${PATIENCE:-3m}
+SERVERS=(0 1 2) ZOO_CFG=zoo.cfg COORD_FILE=coord.yaml COORD_DIR=coord WORK=work CLIENT_PORT='$(cat port)'
+START_TIME=${START_TIME_OF_TEST:-3m} STOP_TIME=${STOP_TIME_OF_TEST:-30s}
 on() { (cd "$1" && export SERVER=$1 && ask ssh "${2//$'\n'/ }" && bash -c "$2"); }
 `
 	ask = `#!/usr/bin/env bash
