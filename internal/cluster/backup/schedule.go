@@ -51,6 +51,9 @@ type Schedule struct {
 	checked map[fileVersion]error // files that needn't be read again, with the result
 	readAt  time.Time             // when these were last forgotten
 	readFor time.Duration         // how long Verify has taken
+
+	// Bytes since the last backup: the most that one has lacked, and those of the files that were deleted for it.
+	lacked, deleted int64
 }
 
 // verifyInterval is the time after which the newest backup is read again. A disk damages a file without changing its size
@@ -135,6 +138,7 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		if err := os.Remove(files[len(files)-1].name); err != nil {
 			return fmt.Errorf("couldn't delete an old backup to make room: %w", err)
 		}
+		s.deleted += files[len(files)-1].size
 		files = files[:len(files)-1]
 		info, err = s.write(ctx, name, status, now)
 	}
@@ -147,6 +151,7 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		return err
 	}
 	s.newest.Store(info.Time.Unix())
+	s.lacked, s.deleted = 0, 0
 	s.Conditions.Clear(condition.BackupUnusable, "")
 	s.Log.Info("wrote a backup", "file", name, "zxid", info.Zxid, "bytes", info.Bytes)
 	for _, f := range files[min(s.Keep-1, len(files)):] {
@@ -158,7 +163,8 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 }
 
 // deletingHelps reports whether a backup has failed for lack of space that the old files can provide. The first of them, the newest
-// valid one, always stays. If something else has filled the volume, all stay: they would be lost for nothing.
+// valid one, always stays. If something else has filled the volume, all stay: they would be lost for nothing. Snapshots or a
+// quota can make deleting useless too, so it stops at one backup more than should have been enough.
 func (s *Schedule) deletingHelps(err error, files []file) bool {
 	if len(files) < 2 {
 		return false
@@ -175,7 +181,8 @@ func (s *Schedule) deletingHelps(err error, files []file) bool {
 	for _, f := range files[1:] {
 		old += f.size
 	}
-	return old >= missing
+	s.lacked = max(s.lacked, missing)
+	return old >= missing && s.deleted < s.lacked+files[0].size
 }
 
 // periodStart returns when the last backup was due. The offset depends on the name, so that members don't all write at

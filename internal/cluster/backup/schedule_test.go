@@ -113,6 +113,27 @@ func TestFullVolume(t *testing.T) {
 	}
 }
 
+// On a volume with snapshots, deleting a file frees nothing.
+func TestDeletingThatFreesNothingStops(t *testing.T) {
+	status, disk := source{}.Status(), volumes{free: map[string]int64{}}
+	s := &Schedule{Source: source{}, Dir: t.TempDir(), Every: time.Hour, Keep: 7, Log: slog.New(slog.DiscardHandler), fs: disk}
+	s.DataDir, disk.free[s.Dir] = s.Dir, math.MaxInt32
+	now := noon
+	for hour := range 12 {
+		if hour == s.Keep {
+			disk.free[s.Dir] = sample().View().Size() - 1
+		}
+		now = now.Add(time.Hour)
+		err := s.step(t.Context(), status, now)
+		if (err != nil) != (hour >= s.Keep) {
+			t.Fatalf("hour %d: error %v", hour, err)
+		}
+	}
+	if files := must(s.list(status, now)); len(files) != 5 {
+		t.Errorf("%d of 7 backups are left, want 5", len(files))
+	}
+}
+
 // smallVolume has only the files of one directory.
 type smallVolume struct {
 	vfs.FS
