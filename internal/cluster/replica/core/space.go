@@ -141,6 +141,8 @@ func frees(o op.Op) bool {
 	switch o := o.(type) {
 	case *op.Delete, *op.CloseSession, *op.Attach, *op.Adopt, *op.Withdraw, *op.SetTimeout, *op.SetLimits, *op.SetQuota, *op.ClearHistory:
 		return true
+	case *op.OpenStandby: // ZooKeeper stays fenced until the attempt is cancelled
+		return true
 	case *op.Txn:
 		return concludes(o.Then) && concludes(o.Else)
 	}

@@ -20,6 +20,7 @@ func TestFrees(t *testing.T) {
 		{&op.Create{Path: "/a"}, false},
 		{&op.OpenSession{}, false},
 		{&op.CloseSession{}, true},
+		{&op.OpenStandby{}, true},
 		{&op.SetLimits{}, true},
 		{&op.SetQuota{}, true},
 		{txn(&op.SetQuota{}), true},
