@@ -47,7 +47,7 @@ func TestStandby(t *testing.T) {
 				v, _, err := x.View(t.Context(), op.ReadOptions{Level: op.Linearizable})
 				must(t, err)
 				got := fmt.Sprint(v.Standby(0).State, " ", v.Counts().Sessions, " ", slices.Collect(v.ChildNames("/")))
-				if got != want || v.ImportedAt() != zxid || x.Status().Differed > 0 {
+				if got != want || v.ImportedAt() != zxid || v.Journaled() == v.IsStandby() || x.Status().Differed > 0 {
 					t.Fatalf("%s has %s at %x, want %s at %x", x.cfg.Name, got, v.ImportedAt(), want, zxid)
 				}
 			}

@@ -1,0 +1,113 @@
+package e2e
+
+import (
+	"encoding/hex"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/zkclient"
+)
+
+// A standby follows the files of a real server, whose process and port are simulated.
+func TestStandby(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	data := t.TempDir()
+	files, config, backup := filepath.Join(data, "version-2"), filepath.Join(data, "zoo.cfg"), filepath.Join(data, "backup")
+	check(os.CopyFS(files, os.DirFS("../../internal/cluster/zkmove/testdata")))
+	check(os.Remove(filepath.Join(files, "snapshot.2a")))
+	check(os.Rename(filepath.Join(files, "log.2c"), filepath.Join(data, "later")))
+	check(os.WriteFile(config, []byte("dataDir="+data), 0o600))
+	start := func(args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+		_, err := cmd.StdinPipe()
+		check(err)
+		check(cmd.Start())
+		return cmd
+	}
+	server := start("sh", "-c", "read line", "org.apache.zookeeper.server.ZooKeeperServerMain", config)
+
+	c := &cluster{t: t, prepare: withZooKeeperPort(t)}
+	p := c.add(t)
+	address := p.flags[slices.Index(p.flags, "--zk-listen")+1]
+	run := func(code int, want string, args ...string) {
+		t.Helper()
+		cmd := exec.Command(binary, append(args, "-e", "unix:"+filepath.Join(p.dir, "admin.sock"))...)
+		out, _ := cmd.CombinedOutput()
+		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
+			t.Fatalf("%q: exit code %d\n%s", args, cmd.ProcessState.ExitCode(), out)
+		}
+	}
+	run(0, "last zxid: 0x2b", "zookeeper", "import", "--standby", config, backup)
+	p.restoreFrom(t, backup)
+	port, err := net.Listen("tcp", address)
+	check(err)
+	defer func() { port.Close() }()
+	c.start(p)
+	t.Cleanup(c.stop)
+	c.waitReady(p)
+	run(4, "server 0: not followed", "zookeeper", "open", "--check", "--wait", "1ms")
+	run(1, "standby of ZooKeeper", "create", "/early")
+	follow := start(binary, "zookeeper", "follow", config, "-e", "unix:"+filepath.Join(p.dir, "admin.sock"))
+	run(0, "ready to open", "zookeeper", "open", "--check", "--wait", slowest.String())
+	run(4, "1 of ZooKeeper's servers must stop", "zookeeper", "open", "--wait", "100ms")
+
+	// The member restarts while the port is free, and leaves it so.
+	pollUntil(t, "the mark", func() bool { _, err := os.Stat(filepath.Join(p.dir, "standby")); return err == nil })
+	p.kill()
+	port.Close()
+	c.start(p)
+	c.waitReady(p)
+	port, err = net.Listen("tcp", address)
+	check(err)
+
+	check(os.Rename(filepath.Join(data, "later"), filepath.Join(files, "log.2c")))
+	server.Process.Kill()
+	server.Wait()
+	run(0, "last zxid 0x30", "zookeeper", "open", "--wait", slowest.String())
+	check(follow.Wait())
+	if fences, _ := filepath.Glob(filepath.Join(files, "log.+*")); len(fences) != 1 {
+		t.Errorf("fences: %q", fences)
+	}
+	port.Close()
+	session := zkclient.Session{ID: 0x10000cf6d470000, Timeout: slowest, LastZxid: 0x30}
+	session.Password, _ = hex.DecodeString("eba904dd9cacde864172b48b455409e2")
+	callZK(t, p.connectZK(t, session), jute.OpSetData, zkSet("/app", 31))
+
+	// A client whose session began in writes that the import lacks.
+	session.ID, session.LastZxid = session.ID+1, 0x35
+	_, err = p.dialZK(t, session)
+	status, _ := p.must(t, "GET", "/v1/cluster", "", nil)
+	if err != zkclient.ErrExpired || !strings.Contains(status, "it has seen zxid 0x35, and the import ends at 0x30") || strings.Contains(status, `"standby"`) {
+		t.Errorf("%v: %s", err, status)
+	}
+}
+
+// Only a standby waits for its port.
+func TestZooKeeperPortInUse(t *testing.T) {
+	t.Parallel()
+	c := &cluster{t: t, prepare: withZooKeeperPort(t)}
+	p := c.add(t)
+	port, err := net.Listen("tcp", p.flags[slices.Index(p.flags, "--zk-listen")+1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Close()
+	c.start(p)
+	t.Cleanup(c.stop)
+	p.cmd.Wait()
+	if p.cmd.ProcessState.ExitCode() != 1 || !strings.Contains(p.log.String(), "another process listens there") {
+		t.Errorf("exit code %d", p.cmd.ProcessState.ExitCode())
+	}
+}
