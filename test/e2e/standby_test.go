@@ -25,7 +25,7 @@ func TestStandby(t *testing.T) {
 	}
 	data := t.TempDir()
 	files, config, backup := filepath.Join(data, "version-2"), filepath.Join(data, "zoo.cfg"), filepath.Join(data, "backup")
-	check(os.CopyFS(files, os.DirFS("../../internal/cluster/zkmove/testdata")))
+	check(os.CopyFS(files, os.DirFS("../../internal/cluster/zkmove/testdata/version-2")))
 	check(os.Remove(filepath.Join(files, "snapshot.2a")))
 	check(os.Rename(filepath.Join(files, "log.2c"), filepath.Join(data, "later")))
 	check(os.WriteFile(config, []byte("dataDir="+data), 0o600))
@@ -43,7 +43,7 @@ func TestStandby(t *testing.T) {
 	address := p.flags[slices.Index(p.flags, "--zk-listen")+1]
 	run := func(code int, want string, args ...string) {
 		t.Helper()
-		cmd := exec.Command(binary, append(args, "-e", "unix:"+filepath.Join(p.dir, "admin.sock"))...)
+		cmd := exec.Command(binary, append(args, "--endpoints", "unix:"+filepath.Join(p.dir, "admin.sock"))...)
 		out, _ := cmd.CombinedOutput()
 		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
 			t.Fatalf("%q: exit code %d\n%s", args, cmd.ProcessState.ExitCode(), out)
@@ -61,7 +61,8 @@ func TestStandby(t *testing.T) {
 	run(1, "standby of ZooKeeper", "create", "/early")
 	follow := start(binary, "zookeeper", "follow", config, "-e", "unix:"+filepath.Join(p.dir, "admin.sock"))
 	run(0, "ready to open", "zookeeper", "open", "--check", "--wait", slowest.String())
-	run(4, "1 of ZooKeeper's servers must stop", "zookeeper", "open", "--wait", "100ms")
+	run(0, "server 0: running", "status")
+	run(4, "0 of ZooKeeper's servers stopped", "zookeeper", "open", "--wait", "100ms")
 
 	// The member restarts while the port is free, and leaves it so.
 	pollUntil(t, "the mark", func() bool { _, err := os.Stat(filepath.Join(p.dir, "standby")); return err == nil })

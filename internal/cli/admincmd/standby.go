@@ -203,7 +203,7 @@ func (f *openFlags) open(ctx context.Context, c standbyClient) error {
 	why, next := f.obstacle(s), "start ZooKeeper"
 	if why == "" {
 		final := slices.DeleteFunc(slices.Clone(last.Servers), func(x op.StandbyServer) bool { return x.State != op.ServerFinal })
-		why = fmt.Sprintf("%d of ZooKeeper's servers must stop and deliver their logs, and %d did within %s", s.Needed, len(final), f.Within)
+		why = fmt.Sprintf("%d of ZooKeeper's servers stopped and delivered their logs within %s, and the opening needs %d", len(final), f.Within, s.Needed)
 	}
 	if ids := fenced(s); len(ids) > 0 {
 		next = "run coord zookeeper follow again on server " + strings.Join(ids, " and ") + ", which may still be fenced; start ZooKeeper"

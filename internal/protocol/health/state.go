@@ -27,6 +27,9 @@ func (s *State) merge(o *State, byLeader bool) {
 		s.Upgrade = o.Upgrade
 	}
 	s.MemoryUsed, s.OverQuota = max(s.MemoryUsed, o.MemoryUsed), max(s.OverQuota, o.OverQuota)
+	if o.Standby != nil && (s.Standby == nil || o.Standby.AsOf > s.Standby.AsOf) {
+		s.Standby = o.Standby
+	}
 	if o.MemoryLimit != 0 && (s.MemoryLimit == 0 || o.MemoryLimit < s.MemoryLimit) {
 		s.MemoryLimit = o.MemoryLimit
 	}
