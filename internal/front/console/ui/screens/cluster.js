@@ -164,7 +164,8 @@ function Standby({ of: s }) {
   return html`
     <${Section} title="Standby of ZooKeeper">${verdict}.<//>
     <div class="columns">${facts.map(of => html`<${Facts} of=${of} />`)}</div>
-    <${Table} label="Servers of ZooKeeper" columns=${followed} rows=${s.servers} id=${(/** @type {StandbyServer} */ x) => String(x.id)} />`
+    <${Section} title="Voters of ZooKeeper" />
+    <${Table} label="Voters of ZooKeeper" columns=${followed} rows=${s.servers} id=${(/** @type {StandbyServer} */ x) => String(x.id)} />`
 }
 
 /** @param {{health: Live<Health>, attention: Attention}} props */
