@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
 )
 
 func newCheckConfig(io command.Stdio) *cobra.Command {
@@ -65,6 +66,9 @@ func checkStart(io command.Stdio, file string, cfg *config.Config) error {
 	fmt.Fprintf(io.Out, "%s: ok\n", file)
 	for _, name := range cfg.Missing() {
 		fmt.Fprintf(io.Out, "%s is required and not in the file: set --%[1]s or %s\n", name, config.EnvName(name))
+	}
+	for _, warning := range cfg.Warnings(op.DefaultLimits().SessionMin) {
+		fmt.Fprintf(io.Err, "warning: %s\n", warning)
 	}
 	for _, line := range lines {
 		fmt.Fprintf(io.Err, "warning: a start on this machine would fail: %s\n", line)
