@@ -17,13 +17,15 @@ func TestTLSOptions(t *testing.T) {
 		exposed:                    `^clients connect to :1 .*tls-dir.*\nmembers connect to :2 .*insecure`,
 		exposed + "insecure: true": `^$`,
 		exposed + "tls-dir: d":     `^$`,
-		exposed + "tls-dir: d\ntls-peers: optional": `^members .*remove tls-peers`,
-		exposed + "tls-dir: d\nplain-listen: ':3'":  `^clients connect to :3 .*remove plain-listen.*$`,
-		exposed + "tls-dir: d\nplain-listen: ':1'":  `also the address of listen`,
-		"tls-peers: required":                       `requires tls-dir`,
-		"plain-listen: ':3'":                        `requires tls-dir`,
-		"cluster: a=h:1,A=h:2,c=h:3":                `^$`,
-		"cluster: a=h:1,A=h:2,c=h:3\ntls-dir: d":    `names a and A`,
+		exposed + "tls-dir: d\ntls-peers: optional":                `^members .*remove tls-peers`,
+		exposed + "tls-dir: d\nplain-listen: ':3'":                 `^clients connect to :3 .*remove plain-listen.*$`,
+		exposed + "tls-dir: d\nplain-listen: ':1'":                 `also the address of listen`,
+		"zk-keytab: k\nzk-kerberos-rules: " + `RULE:[1:$0](A\\.B)`: `^zk-kerberos-rules has \\\\,`,
+		"zk-keytab: k\nzk-kerberos-rules: " + `RULE:[1:$0](A\.B)`:  `^$`,
+		"tls-peers: required":                                      `requires tls-dir`,
+		"plain-listen: ':3'":                                       `requires tls-dir`,
+		"cluster: a=h:1,A=h:2,c=h:3":                               `^$`,
+		"cluster: a=h:1,A=h:2,c=h:3\ntls-dir: d":                   `names a and A`,
 	} {
 		c := New()
 		c.Name, c.DataDir, c.File = "a", "data", filepath.Join(t.TempDir(), "coord.yaml")

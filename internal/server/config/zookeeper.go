@@ -107,6 +107,9 @@ func (c *Config) warnOfZooKeeper(warn func(format string, args ...any)) {
 	if z.Keytab == "" && c.origins["zk-kerberos-service"]+c.origins["zk-kerberos-rules"]+c.origins["zk-kerberos-remove-host"]+c.origins["zk-kerberos-remove-realm"] != "" {
 		warn("the options zk-kerberos-* have no effect without zk-keytab")
 	}
+	if strings.Contains(z.Names.Rules.String(), `\\`) {
+		warn(`zk-kerberos-rules has \\, which stands for a backslash in a name: write \ once where zoo.cfg has it twice`)
+	}
 	if z.Portable {
 		warn("with zk-portable-sessions, anybody can end the sessions of ZooKeeper's clients: remove it once you no longer need the way back to ZooKeeper")
 	}
