@@ -19,6 +19,7 @@ func (d Dirs) read(j *job) error {
 		}
 	}
 	j.sessionMax = d.sessionMax()
+	d.reportLogins(&j.report)
 	epoch, _ := readNumber(filepath.Join(d.Snapshots, epochFile))
 	snapshots, oddSnapshots, err := list(d.Snapshots, "snapshot")
 	logs, oddLogs, logErr := list(d.Logs, "log")

@@ -1,0 +1,61 @@
+package zkmove
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/base/kerberos"
+)
+
+// reportLogins translates the settings of zoo.cfg that decide who gets in, and under which name. ZooKeeper puts "zookeeper." before
+// these keys itself, so a key that already begins with it has no effect.
+func (d Dirs) reportLogins(r *Report) {
+	values := d.options()
+	option := func(line string) {
+		r.add(Access, "for the logins that zoo.cfg sets up, give each member these options; look for more such settings among ZooKeeper's -D flags", line)
+	}
+	quoted := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" } // for YAML
+
+	var superUsers []string
+	for key, value := range values {
+		switch {
+		case strings.HasPrefix(key, "authProvider.") && strings.HasSuffix(value, ".SASLAuthenticationProvider"):
+			r.add(Access, "zoo.cfg turns on SASL: see the section Server of ZooKeeper's JAAS file, and give coord its keyTab as zk-keytab, or its passwords in zk-sasl-users")
+		case (key == "superUser" || strings.HasPrefix(key, "superUser.")) && value != "":
+			superUsers = append(superUsers, "sasl:"+value)
+		}
+	}
+	for _, name := range superUsers {
+		if len(superUsers) == 1 {
+			option("super: " + quoted(name))
+		} else {
+			r.add(Access, "the option super takes one name, so grant admin to these super users in the rule of /", fmt.Sprintf("%.200q", name))
+		}
+	}
+
+	// ZooKeeper accepts no other spelling of true for these two.
+	if values["kerberos.removeHostFromPrincipal"] == "true" {
+		option("zk-kerberos-remove-host: true")
+	}
+	if values["kerberos.removeRealmFromPrincipal"] == "true" {
+		option("zk-kerberos-remove-realm: true")
+	}
+	if text := values["security.auth_to_local"]; text != "" {
+		rules, err := kerberos.ParseRules(text)
+		if err != nil {
+			r.addf(Access, "security.auth_to_local %v; rewrite it for zk-kerberos-rules", err)
+		} else {
+			option("zk-kerberos-rules: " + quoted(rules.String()))
+		}
+	}
+
+	schemes := strings.Fields(strings.ReplaceAll(values["enforce.auth.schemes"], ",", " "))
+	unverified := slices.ContainsFunc(schemes, func(s string) bool { return s != "sasl" && s != "x509" })
+	switch enforced := d.enabled("enforce.auth.enabled"); {
+	case d.enabled("sessionRequireClientSASLAuth"), enforced && !unverified:
+		option("zk-require-auth: true")
+	case enforced:
+		r.add(Access, "zoo.cfg requires a login, but zk-require-auth would refuse the clients that have no token, certificate or SASL name; admit them with rules")
+	}
+}
