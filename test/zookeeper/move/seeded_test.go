@@ -175,7 +175,8 @@ func TestSeeded(t *testing.T) {
 		return coord(t, "backup", last, "--timeout", "3m", "--endpoints", "unix:"+filepath.Join(m.Dir, "admin.sock")).Zxid == zxid
 	})
 	z.Kill()
-	coord(t, "zookeeper", "export", last, z.Args[len(z.Args)-1], "--replace")
+	must(t, os.RemoveAll(filepath.Join(z.Dir, "version-2"))) // it has writes from after the import, which an export doesn't replace
+	coord(t, "zookeeper", "export", last, z.Args[len(z.Args)-1])
 	start("-Dznode.container.checkIntervalMs=86400000")
 	c = connect(t, z.Addr, c.Session)
 	got, _ = dump(t, c)
