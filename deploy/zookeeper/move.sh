@@ -153,10 +153,10 @@ plain_import() {
   arrive start coord "${reached[@]}"
 }
 
-# export_on FLAG SERVER... exports the backup on these servers, and shows the report of the chosen one.
+# export_on FLAG SERVER... exports the backup on these servers, and shows the reports of the chosen one and of failures.
 export_on() {
-  INPUT=$tmp/backup each "[ @SERVER@ = $chosen ] || exec >/dev/null
-    $as_zookeeper coord zookeeper export - $ZOO_CFG --replace$flags $1" "${@:2}"
+  INPUT=$tmp/backup each "report=\$($as_zookeeper coord zookeeper export - $ZOO_CFG --replace$flags $1 2>&1) || { echo \"@SERVER@: \$report\" >&2; exit 1; }
+    [ @SERVER@ != $chosen ] || echo \"\$report\"" "${@:2}"
 }
 
 download() {

@@ -98,9 +98,11 @@ func TestExportFitsTheServer(t *testing.T) {
 	withoutDigest := func() Dirs {
 		d := configured(t, extended)
 		must(0, os.MkdirAll(d.Logs, 0o700))
-		sample{d}.write("log.1", nil)
+		sample{d}.write("log.1", logOf(record(1, jute.OpCreateSession, jute.AppendInt(nil, 5000))))
 		return d
 	}
+	onlyLogs := configuredSample(t, extended)
+	must(0, os.RemoveAll(onlyLogs.Snapshots))
 	for name, c := range map[string]struct {
 		to             Dirs
 		options        ExportOptions
@@ -108,14 +110,15 @@ func TestExportFitsTheServer(t *testing.T) {
 		lists          string
 		ttl, container op.NodeKind // with force
 	}{
-		"all supported":       {configuredSample(t, extended).Dirs, ExportOptions{}, false, "", op.TTL, op.Container},
-		"no extended types":   {configured(t), ExportOptions{}, false, "1 TTL node", op.Persistent, op.Container},
-		"no zoo.cfg":          {must(Locate(t.TempDir(), "")), ExportOptions{}, false, "name a zoo.cfg", op.TTL, op.Container},
-		"release 3.4":         {configured(t, extended), ExportOptions{Minor: 4}, false, "1 container", op.Persistent, op.Persistent},
-		"perhaps release 3.4": {withoutDigest(), ExportOptions{}, false, "--zk-version", op.TTL, op.Container},
-		"release 3.5":         {withoutDigest(), ExportOptions{Minor: 5}, false, "", op.TTL, op.Container},
-		"a large node":        {configured(t, extended), ExportOptions{}, true, "jute.maxbuffer", op.TTL, op.Container},
-		"a large buffer":      {configured(t, extended), ExportOptions{MaxBuffer: 2 << 20}, true, "", op.TTL, op.Container},
+		"all supported":          {configuredSample(t, extended).Dirs, ExportOptions{}, false, "", op.TTL, op.Container},
+		"no snapshot of its own": {onlyLogs.Dirs, ExportOptions{}, false, "", op.TTL, op.Container},
+		"no extended types":      {configured(t), ExportOptions{}, false, "1 TTL node", op.Persistent, op.Container},
+		"no zoo.cfg":             {must(Locate(t.TempDir(), "")), ExportOptions{}, false, "name a zoo.cfg", op.TTL, op.Container},
+		"release 3.4":            {configured(t, extended), ExportOptions{Minor: 4}, false, "1 container", op.Persistent, op.Persistent},
+		"perhaps release 3.4":    {withoutDigest(), ExportOptions{}, false, "--zk-version", op.TTL, op.Container},
+		"release 3.5":            {withoutDigest(), ExportOptions{Minor: 5}, false, "", op.TTL, op.Container},
+		"a large node":           {configured(t, extended), ExportOptions{}, true, "jute.maxbuffer", op.TTL, op.Container},
+		"a large buffer":         {configured(t, extended), ExportOptions{MaxBuffer: 2 << 20}, true, "", op.TTL, op.Container},
 	} {
 		m, _ := importSample(t, Options{})
 		m.RebaseWithSessions(13 << 56)

@@ -1,17 +1,17 @@
 package zkmove
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -61,25 +61,31 @@ func (e *export) clearTarget() error {
 	return nil
 }
 
-// oldRelease reports whether ZooKeeper's files from before the move exist, and lack the digest that 3.6 and later add to a snapshot.
+// oldRelease reports whether most records in ZooKeeper's newest log lack the digest that 3.6 and later append. Snapshots don't tell:
+// the only one may be an earlier export.
 func (e *export) oldRelease() bool {
-	snapshots, _, _ := list(e.to.Snapshots, "snapshot")
 	logs, _, _ := list(e.to.Logs, "log")
-	snapshots = slices.DeleteFunc(snapshots, func(f file) bool { return op.Zxid(f.zxid) >= e.m.Floor() }) // earlier exports
-	return len(snapshots)+len(logs) > 0 && !slices.ContainsFunc(snapshots, hasTrailer)
-}
-
-// hasTrailer reports whether something follows the first seal of a snapshot; see snapshot.go.
-func hasTrailer(snapshot file) bool {
-	const slash = "\x00\x00\x00\x01/"
-	end := make([]byte, len(slash)+sealBytes)
-	f, err := os.Open(snapshot.path)
-	if err != nil {
+	if len(logs) == 0 {
 		return false
 	}
-	defer f.Close()
-	_, err = f.ReadAt(end, snapshot.size-int64(len(end)))
-	return err == nil && !bytes.HasPrefix(end, []byte(slash)) // compression came with 3.6 too
+	name, lacking := logs[len(logs)-1].path, 0
+	withFile(name, func(r io.Reader) error { // damaged old files mustn't block the way back
+		s := newStream(name, r)
+		s.upTo(headerBytes)
+		for body, _ := s.record(); body != nil && s.offset < 4<<20; body, _ = s.record() {
+			head := jute.NewReader(body)
+			_, _, _, _, kind := head.Long(), head.Int(), head.Long(), head.Long(), jute.Opcode(head.Int())
+			switch {
+			case kind == jute.OpError: // which never has one
+			case head.Len() >= digestBytes && jute.NewReader(body[len(body)-digestBytes:]).Int() == digestVersion:
+				lacking--
+			default:
+				lacking++
+			}
+		}
+		return nil
+	})
+	return lacking > 0
 }
 
 // enabled reports whether zoo.cfg sets an option to true.

@@ -29,7 +29,7 @@ var steps = map[string][]string{
 	"standby":  {"import --standby", "--now coord", "systemd-run", "open --check"},
 	"cut-over": {"open --check", "disable --quiet", "stop --no-block", "open --wait", "serves coord"},
 	"import":   {"--now zookeeper", "extent", "coord restore", "--now coord", "serves coord"},
-	"back":     {"--replace --check", "--now coord", "extent", "backup --data-dir", "--replace\n", "--now zookeeper"},
+	"back":     {"--replace --check", "--now coord", "extent", "backup --data-dir", "--replace 2>", "--now zookeeper"},
 }
 
 // faultTime is how long a server is suspended, or down until systemd restarts it.
@@ -197,7 +197,7 @@ func (x *trip) plan(args string) {
 	victim, kind, choice := x.random.IntN(3), []string{"killed", "suspended"}[x.random.IntN(2)], x.random.IntN(60)
 	var once sync.Once
 	before := func(command string) {
-		if strings.Contains(command+"\n", step) {
+		if strings.Contains(command, step) {
 			once.Do(func() { x.strike(victim, kind, choice, step) })
 		}
 	}
