@@ -19,6 +19,11 @@ import (
 // Cache is a copy of a subtree in memory, which follows its changes. The copy always equals the subtree at one zxid, without
 // the nodes that the caller may not read and their descendants. It may skip states, but never goes back to an older one of
 // the same cluster. It stays usable while no member can be reached. A Cache is safe for concurrent use.
+//
+// A Cache costs one read every 5 s. It reads the whole subtree again after a lost connection, a change of ACLs or rules in the
+// subtree, or a replaced cluster, and if it falls behind. To cache a part of a recipe, begin at the recipe's own node, such as
+// /config/shop. Further below, a change of that node's ACL is noticed only if it has hidden or revealed the Cache's own path
+// at the next of those reads.
 type Cache struct {
 	t       tree
 	path    string

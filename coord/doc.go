@@ -20,6 +20,9 @@
 //     [ErrHistoryGone]. While no member serves it, [Client.State] or [Session.State] is Suspended.
 //   - A Session's Context ends before the cluster can end the session because of its timeout, by the local monotonic
 //     clock. [Session.Context] describes two exceptions, and [Fenced] protects against them.
+//   - Recipes give back whatever arrives after their call has returned: a lock, term, run, queue item, membership, instance
+//     or place in a barrier. A release goes on in the background, and later calls of recipes in the same Session wait for it.
+//     Close of the Client stops this work, and the sessions then expire. So does a session whose opening was interrupted.
 //   - After Close of the Client, no goroutine of the Client or its sessions is left.
 //
 // # Errors
@@ -34,8 +37,23 @@
 // are sent together. Each Client and each Session has one goroutine, and a second one while it is connected. A Client
 // connects only when it has something to send. A Session reconnects until it ends.
 //
+// # Connections
+//
+// The client resolves host names for each attempt, and tries each address of a name. Between attempts it waits for a random
+// time: first up to 10 ms, then up to a limit that doubles from 100 ms to 2 s. TLS settings, proxies and dialers apply both
+// to the WebSocket and to [Ask].
+//
+// A client that waits for something sends a ping after 2 s of silence; every received byte ends the silence. If the response
+// takes more than half a second and another member responds first, the client continues there. A Session does the same if a
+// keep-alive stays unconfirmed for two fifths of its timeout, but at least 5 s. With only one address, or while a write is in
+// progress, the client reconnects after 10 s of silence, and a Session after two fifths of its timeout if that is shorter.
+//
+// If the cluster is replaced or restored, watches and requests in progress end with [ErrClusterChanged]. The Client continues
+// with the new cluster.
+//
 // # Limitations
 //
 // If the context of a call has no deadline, the call waits for a majority of the members, however long that takes. A watch
-// WithInitial holds the whole initial state in memory for a short time. The data of a node is limited to 1 MiB.
+// WithInitial holds the whole initial state in memory for a short time. The data of a node is limited to 1 MiB by
+// default; the cluster's limit data_bytes can raise that to 16 MiB.
 package coord

@@ -24,7 +24,8 @@ type Keeper struct {
 // Keeper returns a Keeper whose sessions have these options.
 //
 // report may be nil. It gets nil each time the work has what it needs, such as its registration. It gets the reason when a gap
-// begins, and when the gap continues for another reason. The goroutine that has called Run calls report.
+// begins, and when the gap continues for another reason. A gap also begins if the first session isn't open after 10 s. The
+// goroutine that has called Run calls report.
 func (c *Client) Keeper(report func(gap error), opts ...SessionOption) *Keeper {
 	if report == nil {
 		report = func(error) {}

@@ -10,7 +10,7 @@
 // without instances is NXDOMAIN. If there are no records to return, for example because no instance is passing, the
 // response is an empty NOERROR. A response over UDP has at most 1232 bytes, and the TC flag if that isn't enough. Over
 // TCP it is complete, up to 500 instances, which are selected at random if there are more. Services that not everyone
-// may read aren't returned.
+// may read aren't returned. Without EDNS, UDP has 512 bytes. The SRV record of an instance with a host name has that name.
 //
 // Limitations: reads are eventually consistent. Without Config.Stale, there is no limit to the age of the state.
 // Resolvers may cache responses for the TTL of one second. Each query reads all instances of its service. There is no

@@ -2,6 +2,8 @@
 //
 // Metrics of what happens (requests, syncs, lock grants) are counters and histograms that the member and its front ends
 // update. Metrics of the current state (nodes, sessions, positions in the log) are read from the member at each scrape.
+// The member that has received a request counts its events; the leader counts expired sessions and the locks lost with them.
+// A watch is a cursor into the history, so it has no queue to measure. The state's file has no fragmentation.
 //
 // Guarantees: label values come from closed sets, never from a path, a session or anything else that a client chooses. So
 // the number of series is limited. Names, types and labels don't change, because dashboards and alerts depend on them:
