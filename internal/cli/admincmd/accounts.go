@@ -210,9 +210,15 @@ func tokensCell(tokens []spec.AccountToken) string {
 func setAccount(g *command.Globals) *cobra.Command {
 	var in spec.AccountSettings
 	c := &cobra.Command{
-		Use:     "set ACCOUNT --rate N",
-		Short:   "Limit the writes of an account",
-		Long:    "Limit the writes of an account. Further writes get rate_limited; commands and the Go client then wait and retry.",
+		Use:   "set ACCOUNT --rate N",
+		Short: "Limit the writes of an account",
+		Long: `Limit the writes of an account. Further writes get rate_limited; commands and the Go client then wait and retry.
+
+Opening a session and a request to a recipe's route count as one write. The Go client runs recipes itself, so each of its
+writes counts. Keep-alives, renewals, releases and resuming a session don't count.
+
+A transaction counts once for each write in its branch with more writes, and a configuration once for each changed key.
+Such a request is accepted whole, and the account's next writes are refused until the rate has made up for it.`,
 		Example: "  coord accounts set shop --rate 500",
 		Args:    positional("name of the account"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {

@@ -14,7 +14,8 @@ import (
 // them, each member estimates its cost: how long a commit would take if it were the leader.
 //
 // Slowness is always judged by comparing costs, never by a fixed limit. If all members are slow alike, no cost stands out,
-// and the election timeouts grow instead. All times are in milliseconds.
+// and the election timeouts grow instead. A leader hands over if, for 3 s, its cost is 100 ms above three times that of another
+// member. A follower with a slow link keeps its clients, because they may be as far away as it is. All times are in milliseconds.
 type latency struct {
 	c     *Core
 	syncs samples
