@@ -49,7 +49,7 @@ var bugs = []bug{
 	// The journal.
 	{"journal-failed-txn", "the journal keeps the changes of a transaction that has failed", []edit{
 		{"fsm/machine.go", `m.done.Replaced[:replaced]`, `m.done.Replaced[:max(replaced, len(m.done.Replaced))]`},
-	}, ""},
+	}, "internal/cluster/journal"},
 	{"journal-over-snapshot", "the journal continues across a snapshot", []edit{
 		{"internal/cluster/replica/core/checkpoints.go", `c.journal.Reset(c.machine.State, c.now.Wall)`, ``},
 	}, ""},
@@ -58,10 +58,10 @@ var bugs = []bug{
 	}, ""},
 	{"journal-ahead-of-view", "a query takes changes that its view doesn't have yet", []edit{
 		{"internal/cluster/journal/scan.go", ` && x.Zxid <= s.q.UpTo`, ``},
-	}, ""},
+	}, "internal/cluster/journal"},
 	{"journal-not-erased", "an erasure leaves the files of the journal as they are", []edit{
 		{"internal/cluster/journal/lane.go", `f.WriteAt(content[:s.written], 0)`, `f.WriteAt(nil, 0)`},
-	}, ""},
+	}, "internal/cluster/journal"},
 	{"journal-no-sync", "a checkpoint doesn't sync the journal", []edit{
 		{"internal/cluster/journal/index.go", `dirty, s.dirty = append(dirty, ref{lane: &j.lanes[i], segment: s}), false`, `s.dirty = false`},
 	}, "internal/cluster/journal"},

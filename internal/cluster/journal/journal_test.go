@@ -341,3 +341,16 @@ func TestStandbyHasNoHistory(t *testing.T) {
 		t.Errorf("at zxid %d, the horizon is %+v", r.m.Zxid(), h)
 	}
 }
+
+func TestScanEndsAtItsView(t *testing.T) {
+	r := newRig(t, 1<<20)
+	r.fill("/a", 3)
+	var got []op.Zxid
+	r.Scan(t.Context(), history.Query{Path: "/a", UpTo: 2}, func(x *history.Record, _ history.Ref) bool {
+		got = append(got, x.Zxid)
+		return true
+	})
+	if !slices.Equal(got, []op.Zxid{2, 1}) {
+		t.Errorf("the changes up to zxid 2 are %v", got)
+	}
+}
