@@ -54,6 +54,20 @@ func TestHistoryRights(t *testing.T) {
 	f.wantPast("ops", "GET", "/v1/nodes/app/plain"+at, `"data":"old"`)
 }
 
+// A directory that the caller couldn't list still hides its nodes after its deletion.
+func TestHistoryOfDeletedDirectory(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: fsm.JournalLevel}, &op.SetRule{Path: "/app", ACL: only("shop")},
+		&op.Create{Path: "/app/plain", Parents: true}, &op.Create{Path: "/app/closed", ACL: only("ops")}, &op.Create{Path: "/app/closed/SECRET"},
+		&op.Delete{Path: "/app/closed/SECRET", If: op.Always})
+	after := fmt.Sprintf("&after=%d.0", f.m.machine.Zxid())
+	f.administer(&op.Delete{Path: "/app/closed", If: op.Always})
+	for _, query := range []string{"", after} {
+		f.wantPast("shop", "GET", "/v1/history/app?recursive"+query, "/app/plain")
+		f.wantPast("ops", "GET", "/v1/history/app?recursive"+query, "SECRET")
+	}
+}
+
 // An export at an older zxid equals the export that was made then.
 func TestExportAt(t *testing.T) {
 	f := newClosed(t)

@@ -33,11 +33,12 @@ func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Dele
 	open := map[string]*Deletion{} // by path
 	newestFirst := func(a, b *Deletion) int { return cmp.Compare(b.last, a.last) }
 	q := history.Query{Path: path, Recursive: true, UpTo: r.View.Zxid()}
+	visible := r.filter(path)
 	_, err := r.Journal.Scan(ctx, q, func(x *history.Record, _ history.Ref) bool {
 		if x.Type == op.Created { // an earlier deletion of this path is another one
 			delete(open, x.Path)
 		}
-		if x.Type != op.Deleted || !r.mayRead(x, path) {
+		if !visible(x) || x.Type != op.Deleted {
 			return true
 		}
 		if d := joined(open, x); d != nil {

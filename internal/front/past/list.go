@@ -53,7 +53,8 @@ func (r *Reader) List(ctx context.Context, l Listing) (*Page, error) {
 			all, older = all[:need], all[need-1].zxid
 		}
 	}
-	q := history.Query{Path: l.Path, Recursive: l.Recursive, After: l.Since, UpTo: cmp.Or(min(l.After.Zxid, r.View.Zxid()), r.View.Zxid())}
+	q := history.Query{Path: l.Path, Recursive: l.Recursive, After: l.Since, UpTo: r.View.Zxid()}
+	visible, newest := r.filter(l.Path), cmp.Or(l.After.Zxid, q.UpTo)
 	h, err := r.Journal.Scan(ctx, q, func(x *history.Record, ref history.Ref) bool {
 		switch {
 		case x.Zxid <= older:
@@ -63,7 +64,7 @@ func (r *Reader) List(ctx context.Context, l Listing) (*Page, error) {
 				erased = erased.Max(erasure(x))
 				return false
 			}
-		case (x.Type == op.Deleted || !l.Deleted) && r.mayRead(x, l.Path):
+		case visible(x) && x.Zxid <= newest && (x.Type == op.Deleted || !l.Deleted):
 			all = append(all, found{x.Zxid, ref})
 			if len(all) == need || len(all) == 2*need {
 				trim()

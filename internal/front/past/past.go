@@ -70,6 +70,27 @@ func (r *Reader) mayRead(x *history.Record, root string) bool {
 	return r.administers(x.Path) && (x.Type == history.Cleared || op.Permits(x.ACL, r.Auth, op.Read))
 }
 
+// filter returns mayRead for a scan, in which a deleted node hides those below it too. It must get all records up to the view: then
+// the deletion of a node comes before those of its descendants.
+func (r *Reader) filter(root string) func(*history.Record) bool {
+	hidden := map[string]bool{}
+	return func(x *history.Record) bool {
+		for dir := op.Parent(x.Path); dir != "" && len(hidden) > 0; dir = op.Parent(dir) {
+			if hidden[dir] {
+				return false
+			}
+		}
+		may := r.mayRead(x, root)
+		switch {
+		case x.Type == op.Created:
+			delete(hidden, x.Path)
+		case x.Type == op.Deleted && !may && !op.Permits(x.ACL, r.Auth, op.Read):
+			hidden[x.Path] = true
+		}
+		return may
+	}
+}
+
 // mask takes the hashes of passwords out of a record's ACL, unless that has let the caller see them.
 func (r *Reader) mask(x *history.Record) {
 	if !r.View.Access().Administers(r.Auth) && !op.Permits(x.ACL, r.Auth, op.Admin) {
