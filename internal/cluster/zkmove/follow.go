@@ -130,6 +130,9 @@ func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err erro
 	if next.Floor != s.Floor {
 		return false, final{&Error{"", -1, "the cluster was replaced by another one", "run the command again"}}
 	}
+	if next.AsOf < s.AsOf { // from a member that is behind, whose attempt to open may be cancelled by now
+		return false, nil
+	}
 	if next.State == op.StandbyOpen && r.Matches && f.placed != next.Attempt {
 		err = placeFence(f.Voter.Logs, next.Attempt) // the cluster didn't need this server, which mustn't come back either
 		if err != nil {

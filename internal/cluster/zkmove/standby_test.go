@@ -592,3 +592,30 @@ func TestStandbyNeedsAWriteInTheEpoch(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// lagging is a member whose state is out of date.
+type lagging struct {
+	*trial
+	old *op.Standby
+}
+
+func (l lagging) Standby(context.Context) (*op.Standby, error) { return l.old, nil }
+
+// Once the cluster shows no fence, the operator starts ZooKeeper.
+func TestLaggingMemberBringsNoFenceBack(t *testing.T) {
+	x := newTrial(t, 1)
+	s := x.servers[0]
+	x.settle(x.servers...)
+	x.open()
+	opening := x.m.Standby(0)
+	x.do(&op.OpenStandby{})
+	s.running = false
+	x.settle(s)
+	s.follower.Cluster = lagging{x, opening}
+	for range 4 {
+		x.step(s)
+		if s.fenced() {
+			t.Fatal("a cancelled attempt has fenced the server")
+		}
+	}
+}
