@@ -1,6 +1,7 @@
 package zkmove
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -14,6 +15,39 @@ import (
 
 // Runs reports whether a server runs on the directories. It sees the processes of Linux that this user may inspect.
 func (d Dirs) Runs() (bool, error) { return d.process() != "", nil }
+
+// Runs reports whether the voter runs. Its port also shows a server within another program that hasn't written since its start.
+func (v *Voter) Runs() (bool, error) {
+	if listens(v.ports[v.ID]) {
+		return true, nil
+	}
+	return v.Dirs.Runs()
+}
+
+// listens reports whether a socket of this machine listens at a TCP port. A connection wouldn't tell: a proxy may accept it, or a
+// firewall delay it while the service is down.
+func listens(port int) bool {
+	return slices.ContainsFunc([]string{"/proc/net/tcp", "/proc/net/tcp6"}, func(table string) bool {
+		f, err := os.Open(table)
+		if err != nil { // not Linux, or no IPv6
+			return false
+		}
+		defer f.Close()
+		const listening = "0A"
+		rows := bufio.NewScanner(f)
+		rows.Scan() // the heading
+		for rows.Scan() {
+			row := strings.Fields(rows.Text())
+			if len(row) < 4 || row[3] != listening { // the listeners come first, and thousands of connections may follow
+				break
+			}
+			if strings.HasSuffix(row[1], fmt.Sprintf(":%04X", port)) {
+				return true
+			}
+		}
+		return false
+	})
+}
 
 // running describes the server that runs on the directories, or returns "". The port shows one in another container or system too.
 func (d Dirs) running() string {

@@ -1,6 +1,8 @@
 package zkmove
 
 import (
+	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -50,6 +52,20 @@ func TestRuns(t *testing.T) {
 		stop()
 		if must(s.Runs()) {
 			t.Errorf("%s: after the end, %s", name, s.process())
+		}
+	}
+}
+
+// A server within another program has neither ZooKeeper's command line nor, before its first write, an open log.
+func TestEmbeddedVoterRuns(t *testing.T) {
+	for _, line := range []string{"h:1:%d", "[::1]:1:%d:participant;2181", "h:1:%d|h2:1:2"} {
+		ln := must(net.Listen("tcp", "127.0.0.1:0"))
+		v := &Voter{ID: 2, ports: map[uint64]int{}}
+		err := v.addServers(map[string]string{"server.1": "h:1:2", "server.2": fmt.Sprintf(line, ln.Addr().(*net.TCPAddr).Port)})
+		before := must(v.Runs())
+		ln.Close()
+		if after := must(v.Runs()); err != nil || !before || after {
+			t.Errorf("%s: %v; it runs: %t, and after its stop: %t", line, err, before, after)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,8 @@ type Voter struct {
 	Voters  []uint64 // sorted
 	Needed  int      // so many of them overlap every quorum
 	highest uint64   // myid, including observers
+
+	ports map[uint64]int // by myid, one at which the server listens whenever it runs
 }
 
 // ReadVoter reads a zoo.cfg, and the files that it refers to.
@@ -36,7 +39,7 @@ func ReadVoter(config string) (*Voter, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &Voter{Config: config}
+	v := &Voter{Config: config, ports: map[uint64]int{}}
 	v.Dirs, err = Locate(config, "")
 	if err != nil {
 		return nil, err
@@ -61,6 +64,7 @@ func ReadVoter(config string) (*Voter, error) {
 	switch {
 	case len(v.Voters) == 1 && v.highest == v.Voters[0]: // which needs no myid
 		v.ID = v.highest
+		v.ports[v.ID], _ = strconv.Atoi(v.options()["clientPort"]) // it holds no elections
 	case err != nil:
 		return nil, err
 	case !slices.Contains(v.Voters, v.ID):
@@ -68,6 +72,9 @@ func ReadVoter(config string) (*Voter, error) {
 	}
 	return v, nil
 }
+
+// electionPort matches the end of the first address in a line such as host:2888:3888:participant|host2:2888:3888.
+var electionPort = regexp.MustCompile(`:\d+:(\d+)(?::[a-zA-Z]+)?\s*(?:\||$)`)
 
 func (v *Voter) addServers(values map[string]string) error {
 	groups := false
@@ -82,7 +89,11 @@ func (v *Voter) addServers(values map[string]string) error {
 			return &Error{v.Config, -1, fmt.Sprintf("%s has no id from 0 to %d", key, highestServer), "use the import without --standby"}
 		}
 		v.highest = max(v.highest, id)
-		if addresses, _, _ := strings.Cut(value, ";"); !strings.Contains(strings.ToLower(addresses)+"|", ":observer|") {
+		addresses, _, _ := strings.Cut(value, ";")
+		if m := electionPort.FindStringSubmatch(addresses); m != nil {
+			v.ports[id], _ = strconv.Atoi(m[1])
+		}
+		if !strings.Contains(strings.ToLower(addresses)+"|", ":observer|") {
 			v.Voters = append(v.Voters, id)
 		}
 	}

@@ -284,7 +284,8 @@ var (
 	ImportMissedWrites = define(Kind{
 		Name: "import", Severity: Critical, Error: true, Lasts: 24 * time.Hour,
 		Problem: "a client has seen writes on ZooKeeper that the import lacks",
-		Repair:  "keep the files of all ZooKeeper servers; import the newest ones into a second cluster, and copy what is missing",
+		Repair: "keep the files of all ZooKeeper servers; import the newest ones into a second cluster, and copy what is missing; " +
+			"if the client in the log belongs to another ensemble, restart this member",
 	})
 )
 
