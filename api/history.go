@@ -111,6 +111,15 @@ func (c *call) readHistory(in *spec.HistoryPage) error {
 		for _, x := range page.Changes {
 			out.Changes = append(out.Changes, nodeChange(x))
 		}
+		if in.Deleted && in.Recursive && in.After == "" {
+			all, err := r.Deletions(ctx, in.Path, in.Limit)
+			if err != nil {
+				return err
+			}
+			for _, d := range all {
+				out.Subtrees = append(out.Subtrees, spec.DeletedSubtree{Path: d.Path, Nodes: d.Nodes, Before: d.Before, Zxid: d.Last})
+			}
+		}
 		c.respondJSON(http.StatusOK, out)
 		return nil
 	})

@@ -89,6 +89,16 @@ type History struct {
 	Changes []NodeChange `json:"changes"`
 	Next    string       `json:"next,omitempty" doc:"there are older changes: send this as after"`
 	Oldest  Horizon      `json:"oldest"`
+
+	Subtrees []DeletedSubtree `json:"subtrees,omitempty" doc:"with deleted and recursive, on the first page: the latest deleted subtrees, regardless of since"`
+}
+
+// DeletedSubtree is a subtree that one caller has deleted, perhaps with many requests.
+type DeletedSubtree struct {
+	Path   string  `json:"path"`
+	Nodes  int     `json:"nodes"`
+	Before op.Zxid `json:"before" doc:"zxid of the last state with all its nodes"`
+	Zxid   op.Zxid `json:"zxid" doc:"of the last request"`
 }
 
 // NodeChange is one change of a node.

@@ -62,7 +62,10 @@ func export(ctx context.Context, a *command.Invocation, args []string, at string
 	if at == "" {
 		text, err = download(ctx, a, exportRequest(a, args[0], format), args[0])
 	} else {
-		text, err = exportAt(ctx, a, args[0], format, at)
+		err = withJournal(ctx, a, args[0], true, func(a *command.Invocation) (err error) {
+			text, _, err = exportAt(ctx, a, args[0], format, at)
+			return err
+		})
 	}
 	if err != nil {
 		return command.Failed(err, "export %s", args[0])

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,12 +14,11 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
-
-const momentHelp = `a time such as 14:02 or "2026-03-01 14:02", "10m ago", or a zxid`
 
 func newHistory(g *command.Globals) *cobra.Command {
 	in := &spec.HistoryPage{Limit: 100}
@@ -53,7 +50,7 @@ func listHistory(ctx context.Context, a *command.Invocation, in *spec.HistoryPag
 	defer cancel()
 	page, answer, err := coord.Ask(ctx, a.Client, spec.ReadHistory, in, a.ReadHeader())
 	if err != nil {
-		return pastFailed(err, "read the history of", in.Path)
+		return pastFailed(err, "read the history of", in.Path, "")
 	}
 	rows := [][]string{{"TIME", "ZXID", "CALLER", "CHANGE", "PATH", "OLD VALUE"}}
 	for _, c := range page.Changes {
@@ -81,6 +78,12 @@ func listHistory(ctx context.Context, a *command.Invocation, in *spec.HistoryPag
 	case z < h.Zxid && t < h.Time:
 		a.Note("the history reaches back to %s (zxid %d): %s", localTime(h.Time), h.Zxid, h.Reason)
 	}
+	// The zxid before that of the newest row isn't the one to go back to, if the deletion took several requests.
+	if in.After == "" && len(page.Changes) > 0 && page.Changes[0].Type == op.Deleted.String() {
+		if all := deletedSubtrees(ctx, a, in.Path, 1); len(all) > 0 && all[0].Zxid == page.Changes[0].Zxid {
+			a.Note("to bring back %s: %s", phrase.Plural(all[0].Nodes, "node"), undoOf(all[0]))
+		}
+	}
 	return nil
 }
 
@@ -101,11 +104,17 @@ that is down erases its journal when it catches up. At a terminal, the command a
 				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was erased"), Why: "the answer was not yes"}
 			}
 			return within(ctx, a.Timeout, func(ctx context.Context) error {
+				// A mistyped path must not look like an erased secret. It is erased anyway: another member may have older records.
+				page, _, unread := coord.Ask(ctx, a.Client, spec.ReadHistory, &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: true, Limit: 1})
 				_, answer, err := coord.Ask(ctx, a.Client, spec.ClearHistory, &spec.NodePath{Path: path})
 				if err != nil {
 					return command.Failed(err, "erase the history of %s", path)
 				}
 				a.Shown(answer.Body, "erased the history of "+path)
+				a.Out.Flush()
+				if unread == nil && len(page.Changes) == 0 {
+					a.Note("this member had no changes of %s or below it: is the path right?", path)
+				}
 				return nil
 			})
 		}),
@@ -138,15 +147,7 @@ doesn't reach back that far.`,
 					Code: command.ExitUsage, Err: errors.New("--to is missing"), Why: "it takes " + momentHelp, Next: "coord history -R " + command.Pasteable(root),
 				}
 			}
-			text, err := exportAt(ctx, a, root, treefile.JSON, to)
-			if err != nil {
-				return err
-			}
-			plan, err := o.compare(ctx, a, root, "the old state", text)
-			if err != nil {
-				return err
-			}
-			return o.apply(ctx, a, root, plan)
+			return o.undo(ctx, a, root, to)
 		}),
 	}
 	c.Flags().Var(momentFlag{&to}, "to", "the state to restore: "+momentHelp)
@@ -154,12 +155,46 @@ doesn't reach back that far.`,
 	return g.WithFlags(c)
 }
 
+// undo restores a subtree. It warns of the two ways in which that brings back only a part of what was deleted.
+func (o *importFlags) undo(ctx context.Context, a *command.Invocation, root, to string) error {
+	var text []byte
+	var notes []string
+	err := withJournal(ctx, a, root, true, func(a *command.Invocation) (err error) {
+		var zxid op.Zxid
+		text, zxid, err = exportAt(ctx, a, root, treefile.JSON, to)
+		if err != nil {
+			return err
+		}
+		for _, d := range deletedSubtrees(ctx, a, root, 100) {
+			if d.Before < zxid && zxid < d.Zxid {
+				notes = append(notes, fmt.Sprintf("at zxid %d, %s was already partly deleted; for all %s: %s", zxid, d.Path, phrase.Plural(d.Nodes, "node"), undoOf(d)))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	plan, err := o.compare(ctx, a, root, "the old state", text)
+	if err != nil {
+		return err
+	}
+	if root != op.Root {
+		res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: op.Parent(root)}, op.Eventual)
+		if err == nil && res.Stat == nil { // the steps report a lasting error
+			notes = append(notes, op.Parent(root)+" is missing too: it is created without its old data and ACL, unless you undo it instead")
+		}
+	}
+	plan.Notes = append(plan.Notes, notes...)
+	return o.apply(ctx, a, root, plan)
+}
+
 // getAt prints the data that a node had.
 func getAt(ctx context.Context, a *command.Invocation, path, at string, raw bool) error {
 	return withJournal(ctx, a, path, false, func(a *command.Invocation) error {
 		n, answer, err := coord.Ask(ctx, a.Client, spec.ReadNodeAt, &spec.NodeAt{NodeRead: spec.NodeRead{NodePath: spec.NodePath{Path: path}}, At: at}, a.ReadHeader())
 		if err != nil {
-			return pastFailed(err, "get", path)
+			return pastFailed(err, "get", path, at)
 		}
 		a.Note("%s at %s: version %d, written at %s", path, describeMoment(at, n.Zxid), n.Version, localTime(n.Mtime))
 		printData(a, answer.Body, n.Bytes(), raw)
@@ -167,39 +202,61 @@ func getAt(ctx context.Context, a *command.Invocation, path, at string, raw bool
 	})
 }
 
-// exportAt returns the file of a subtree as it was.
-func exportAt(ctx context.Context, a *command.Invocation, root string, format treefile.Format, at string) (text []byte, err error) {
-	err = withJournal(ctx, a, root, true, func(a *command.Invocation) error {
-		r := exportRequest(a, root, format)
-		r.Query.Set("at", at)
-		zxid, t, _ := spec.ParseMoment(at)
-		var unresolved error // it has no details, so the error of the download comes first
-		if t != 0 {          // a download has no headers
-			head := *r
-			head.Method = http.MethodHead
-			unresolved = within(ctx, a.Timeout, func(ctx context.Context) error {
-				answer, err := a.Client.Do(ctx, &head)
-				if err == nil {
-					zxid = answer.Zxid()
-					r.Query.Set("at", command.Decimal(zxid))
-				}
-				return err
-			})
-		}
-		text, err = download(ctx, a, r, root)
-		err = cmp.Or(err, unresolved)
-		if err != nil {
-			return pastFailed(err, "read the old state of", root)
-		}
-		a.Note("%s as it was at %s", root, describeMoment(at, zxid))
-		return nil
-	})
-	return text, err
+// exportAt returns the file of a subtree as it was, and the zxid of that state. a must be a client of one journal.
+func exportAt(ctx context.Context, a *command.Invocation, root string, format treefile.Format, at string) ([]byte, op.Zxid, error) {
+	r := exportRequest(a, root, format)
+	r.Query.Set("at", at)
+	zxid, t, _ := spec.ParseMoment(at)
+	var unresolved error // it has no details, so the error of the download comes first
+	if t != 0 {          // a download has no headers
+		head := *r
+		head.Method = http.MethodHead
+		unresolved = within(ctx, a.Timeout, func(ctx context.Context) error {
+			answer, err := a.Client.Do(ctx, &head)
+			if err == nil {
+				zxid = answer.Zxid()
+				r.Query.Set("at", command.Decimal(zxid))
+			}
+			return err
+		})
+	}
+	text, err := download(ctx, a, r, root)
+	err = cmp.Or(err, unresolved)
+	if err != nil {
+		return nil, 0, pastFailed(err, "read the old state of", root, at)
+	}
+	a.Note("%s as it was at %s", root, describeMoment(at, zxid))
+	return text, zxid, nil
 }
 
-// pastFailed is command.Failed for a read of the history.
-func pastFailed(err error, what, path string) error {
-	out, _ := errors.AsType[*command.Error](command.Failed(err, "%s %s", what, path))
+// deletedSubtrees returns the latest deletions at and below a path. They only serve for advice, so an error is a note.
+func deletedSubtrees(ctx context.Context, a *command.Invocation, path string, limit int) []spec.DeletedSubtree {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	in := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: true, Deleted: true, Since: afterAll, Limit: limit}
+	page, _, err := coord.Ask(ctx, a.Client, spec.ReadHistory, in, a.ReadHeader())
+	if err != nil {
+		a.Note("couldn't look for deleted subtrees: %s", command.Reason(err))
+		return nil
+	}
+	return page.Subtrees
+}
+
+// afterAll is the Since of a request that needs no changes.
+var afterAll = command.Decimal(op.Zxid(math.MaxInt64))
+
+// undoOf returns the command that restores a subtree.
+func undoOf(d spec.DeletedSubtree) string {
+	return fmt.Sprintf("coord undo %s --to %d", command.Pasteable(d.Path), d.Before)
+}
+
+// pastFailed is command.Failed for a read of the history. It names the time that was asked for, because 14:02 can be yesterday.
+func pastFailed(err error, what, path, at string) error {
+	when := ""
+	if _, t, ok := spec.ParseMoment(at); ok && t != 0 {
+		when = " at " + localTime(t)
+	}
+	out, _ := errors.AsType[*command.Error](command.Failed(err, "%s %s%s", what, path, when))
 	switch e, _ := errors.AsType[*op.Error](err); {
 	case e == nil:
 	case e.Code == op.NoNode:
@@ -221,7 +278,7 @@ func withJournal(ctx context.Context, a *command.Invocation, path string, recurs
 	}
 	asking, cancel := context.WithTimeout(ctx, journalWait)
 	defer cancel()
-	nothing := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: recursive, Since: fmt.Sprint(math.MaxInt64)}
+	nothing := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: recursive, Since: afterAll}
 	pages := make([]*spec.History, len(a.Endpoints))
 	var all sync.WaitGroup
 	for i, e := range a.Endpoints {
@@ -255,51 +312,4 @@ func describeMoment(at string, zxid op.Zxid) string {
 		return fmt.Sprintf("%s (zxid %d)", localTime(t), zxid)
 	}
 	return fmt.Sprintf("zxid %d", zxid)
-}
-
-// momentFlag takes a moment as people write it, and stores it as the API takes it.
-type momentFlag struct{ p *string }
-
-func (f momentFlag) String() string { return *f.p }
-func (f momentFlag) Type() string   { return "time" }
-func (f momentFlag) Set(s string) (err error) {
-	*f.p, err = parseMoment(s, time.Now())
-	return err
-}
-
-// parseMoment reads a zxid, also in hexadecimal as ZooKeeper's shell prints it, an age, or a time. Without a zone, that is in
-// the zone of now. Without a date, it is the latest such time.
-func parseMoment(s string, now time.Time) (string, error) {
-	s = strings.ToLower(strings.Join(strings.Fields(s), " "))
-	digits, base := s, 10
-	if hex, ok := strings.CutPrefix(s, "0x"); ok {
-		digits, base = hex, 16
-	}
-	if z, err := strconv.ParseUint(digits, base, 63); err == nil {
-		return command.Decimal(op.Zxid(z)), nil
-	}
-	format := func(t time.Time) (string, error) { return string(op.Time(t.UnixMilli()).Append(nil)), nil }
-	age, unit := strings.ReplaceAll(strings.TrimSuffix(s, "ago"), " ", ""), time.Duration(1)
-	if days, ok := strings.CutSuffix(age, "d"); ok {
-		age, unit = days+"h", 24
-	}
-	if d, err := time.ParseDuration(age); err == nil && d >= 0 && d < math.MaxInt64/unit {
-		return format(now.Add(-d * unit))
-	}
-	s = strings.Replace(strings.ToUpper(s), "T", " ", 1)
-	for _, clock := range []string{"15:04", "15:04:05", "15:04Z07:00", "15:04:05Z07:00"} {
-		if t, err := time.ParseInLocation("2006-01-02 "+clock, s, now.Location()); err == nil {
-			return format(t)
-		}
-		for days := 1; days >= -2; days-- { // in another zone, it can be another day
-			t, err := time.ParseInLocation("2006-01-02 "+clock, now.AddDate(0, 0, days).Format("2006-01-02 ")+s, now.Location())
-			if err == nil && !t.After(now) {
-				return format(t)
-			}
-		}
-	}
-	if t, err := time.ParseInLocation("2006-01-02", s, now.Location()); err == nil {
-		return format(t)
-	}
-	return "", errors.New("expected " + momentHelp)
 }

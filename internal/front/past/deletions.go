@@ -17,8 +17,7 @@ type Deletion struct {
 	Caller string  `json:"caller"`
 	Time   op.Time `json:"time"`   // of the first request
 	Before op.Zxid `json:"before"` // the last state with all nodes
-
-	last op.Zxid
+	Last   op.Zxid `json:"-"`      // of the last request
 }
 
 // deletionPause is the longest time between two requests of one deletion, in milliseconds.
@@ -31,7 +30,7 @@ func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Dele
 	}
 	var all []*Deletion
 	open := map[string]*Deletion{} // by path
-	newestFirst := func(a, b *Deletion) int { return cmp.Compare(b.last, a.last) }
+	newestFirst := func(a, b *Deletion) int { return cmp.Compare(b.Last, a.Last) }
 	q := history.Query{Path: path, Recursive: true, UpTo: r.View.Zxid()}
 	visible := r.filter(path)
 	_, err := r.Journal.Scan(ctx, q, func(x *history.Record, _ history.Ref) bool {
@@ -45,8 +44,8 @@ func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Dele
 			d.Nodes, d.Time, d.Before = d.Nodes+1, x.Time, x.Zxid-1
 			return true
 		}
-		d := &Deletion{Path: x.Path, Nodes: 1, Caller: x.Caller, Time: x.Time, Before: x.Zxid - 1, last: x.Zxid}
-		at, _ := slices.BinarySearchFunc(all, &Deletion{last: x.Zxid - 1}, newestFirst)
+		d := &Deletion{Path: x.Path, Nodes: 1, Caller: x.Caller, Time: x.Time, Before: x.Zxid - 1, Last: x.Zxid}
+		at, _ := slices.BinarySearchFunc(all, &Deletion{Last: x.Zxid - 1}, newestFirst)
 		if at == limit { // it is too old for the list, but older records may still belong to those in it
 			return slices.ContainsFunc(all, func(d *Deletion) bool { return d.Time-x.Time <= deletionPause })
 		}
