@@ -80,8 +80,10 @@ confirm() {
   return 1
 }
 
+zookeeper_serves() { any "coord zookeeper serves zookeeper $CLIENT_PORT >/dev/null"; }
+
 check() {
-  any "coord zookeeper serves zookeeper $CLIENT_PORT >/dev/null" || chosen=${SERVERS[0]}
+  zookeeper_serves || chosen=${SERVERS[0]}
   on "$chosen" "coord zookeeper import --check $ZOO_CFG$flags"
 }
 
@@ -100,17 +102,32 @@ retire() {
 
 standby() {
   prepare
-  any "coord zookeeper serves zookeeper $CLIENT_PORT >/dev/null"
+  zookeeper_serves
   advise "ZooKeeper goes on serving" "retire ${SERVERS[*]}"
   import "$chosen" --standby
   all "systemctl enable --quiet --now coord"
   all "systemctl stop coord-follow 2>/dev/null
     systemd-run --quiet --collect --unit coord-follow -p Restart=on-abnormal coord zookeeper follow $ZOO_CFG $member"
-  on "$chosen" "coord zookeeper open --check --wait $START_TIME $member$(digest_flag)"
+  # Each member is asked: a majority is enough to open, but one that can't join would leave its clients without a server.
+  all "[ @SERVER@ = $chosen ] || exec >/dev/null
+    coord zookeeper open --check --wait $START_TIME $member$(digest_flag)" ||
+    { echo "the standby is ready only on: ${ok[*]:-no server}" >&2 && false; }
   advise "the standby is ready; next: $0 cut-over"
 }
 
 digest_flag() { [[ $flags != *--ignore-digest* ]] || echo " --ignore-digest"; }
+
+# ready fails unless ZooKeeper may be stopped. The first member that knows decides.
+ready() {
+  local server code
+  for server in "${SERVERS[@]}"; do
+    on "$server" "[ -S $COORD_DIR/admin.sock ] || { echo coord is not running on $server >&2; exit 1; }
+      coord zookeeper open --check $member$(digest_flag)" </dev/null && return || code=$?
+    if [ "$code" = 4 ]; then break; fi
+  done
+  if zookeeper_serves 2>/dev/null; then advice="nothing has changed, and ZooKeeper serves; to begin again: $0 standby"; fi
+  return 1
+}
 
 # The leader stops last, because an election would end the standby. Nothing else depends on who leads.
 open() {
@@ -186,8 +203,8 @@ back() {
 case ${1:-} in
 check) check ;;
 standby) standby ;;
-cut-over) any "coord zookeeper open --check $member$(digest_flag)"; open ;;
-open) open ;;
+cut-over) ready; open ;;
+open) if zookeeper_serves 2>/dev/null; then ready; fi; open ;;
 import) plain_import ;;
 check-back) download; export_on --check "$chosen" ;;
 back) back ;;

@@ -55,6 +55,8 @@ func TestRoundTrip(t *testing.T) {
 		call(t, own, jute.OpCreate, create(path, []byte("0"), op.OpenACL, jute.Persistent))
 	}
 	if !*calm {
+		x.fails("open", "has failed: nothing has changed, and ZooKeeper serves") // there is no standby
+		x.oneMemberCannotJoin()
 		x.stopHasNoEffect()
 		x.membersCannotMeet()
 	}
@@ -110,14 +112,26 @@ func (x *trip) stopHasNoEffect() {
 	x.settle("zookeeper")
 }
 
+// oneMemberCannotJoin is a standby with a member that the others don't reach.
+func (x *trip) oneMemberCannotJoin() {
+	defer x.isolate(x.units["coord"][2])()
+	x.fails("standby", "has failed: ZooKeeper goes on serving", "START_TIME_OF_TEST=5s")
+	x.settle("zookeeper")
+}
+
+// isolate lets a member listen at another port than its peers expect, from its next start until repair is called.
+func (x *trip) isolate(u *unit) (repair func()) {
+	args := u.Args
+	u.do(func() {
+		u.Args = append(slices.Clip(args), "--peer-listen", fmt.Sprint("127.0.0.1:", servers.FreePort(x.t)))
+	})
+	return func() { u.do(func() { u.Args = args }) }
+}
+
 // membersCannotMeet is an import behind a firewall that admits only ZooKeeper's ports.
 func (x *trip) membersCannotMeet() {
 	for _, u := range x.units["coord"] {
-		args := u.Args
-		u.do(func() {
-			u.Args = append(slices.Clip(args), "--peer-listen", fmt.Sprint("127.0.0.1:", servers.FreePort(x.t)))
-		})
-		defer u.do(func() { u.Args = args })
+		defer x.isolate(u)()
 	}
 	x.fails("import", "has failed: coord has the data", "START_TIME_OF_TEST=2s")
 	x.run("back")
