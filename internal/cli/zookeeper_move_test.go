@@ -47,7 +47,7 @@ func TestMoveCommands(t *testing.T) {
 		{"backup --data-dir data last", 0, "saved 13 nodes", 5},
 		{"zookeeper export last zoo.cfg", command.ExitOther, "isn't empty", 5},
 		{"zookeeper export zoo.cfg new", command.ExitOther, "not a backup", 5},
-		{"zookeeper export last new", command.ExitOther, "can't hold: 1 TTL node", 5},
+		{"zookeeper export last new", command.ExitOther, "can't hold: TTL nodes", 5},
 		{"zookeeper export last new --zk-version 4", command.ExitUsage, "3.4 or a later", 5},
 		{"zookeeper export data new --force --check", 0, "checked 13 nodes", 5},
 		{"zookeeper export data last new", command.ExitUsage, "last is no directory", 5},

@@ -124,7 +124,8 @@ func (e *export) inspectSettings() {
 func (e *export) inspectNodes() error {
 	const replyBytes = 88 // of getData, besides the data
 	maxBuffer := cmp.Or(e.MaxBuffer, jute.DefaultMaxFrame)
-	var kinds [4]int
+	var containers int
+	var ttls []string
 	for n := range e.m.Nodes() {
 		list := func(kind Kind, text string) { e.add(kind, text, fmt.Sprintf("%.200q", n.Path)) }
 		if n.ACL.ID != 0 {
@@ -141,24 +142,29 @@ func (e *export) inspectNodes() error {
 		} else if len(n.Data)+replyBytes > maxBuffer {
 			list(Warning, "nodes that clients can read only with a higher jute.maxbuffer")
 		}
-		kinds[n.Stat.Kind]++
+		switch n.Stat.Kind {
+		case op.Container:
+			containers++
+		case op.TTL:
+			ttls = append(ttls, fmt.Sprintf("%.200q", n.Path))
+		}
 		e.Nodes++
 		if err := e.Progress.every(e.ctx, e.Nodes, "checking: %d nodes"); err != nil {
 			return err
 		}
 	}
-	e.inspectKinds(kinds[op.Container], kinds[op.TTL])
+	e.inspectKinds(containers, ttls)
 	return nil
 }
 
 // inspectKinds reports the nodes that ZooKeeper would take for ephemeral nodes of ended sessions, and delete at its start.
-func (e *export) inspectKinds(containers, ttls int) {
-	switch what := phrase.Plural(ttls, "TTL node"); {
-	case ttls == 0 || e.ttls:
+func (e *export) inspectKinds(containers int, ttls []string) {
+	switch {
+	case len(ttls) == 0 || e.ttls:
 	case e.writes(op.TTL) == op.TTL:
-		e.addf(CannotHold, "%s, which ZooKeeper deletes without extendedTypesEnabled=true; name a zoo.cfg that has it", what)
+		e.add(CannotHold, "TTL nodes, which ZooKeeper deletes without extendedTypesEnabled=true; name a zoo.cfg that has it", ttls...)
 	default:
-		e.addf(CannotHold, "%s, without ZooKeeper 3.5 or later and extendedTypesEnabled=true in zoo.cfg; --force makes them persistent", what)
+		e.add(CannotHold, "TTL nodes, without ZooKeeper 3.5 or later and extendedTypesEnabled=true in zoo.cfg; --force makes them persistent", ttls...)
 	}
 	switch what := phrase.Plural(containers, "container"); {
 	case containers == 0 || e.Minor > 4:

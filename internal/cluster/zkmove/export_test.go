@@ -112,7 +112,7 @@ func TestExportFitsTheServer(t *testing.T) {
 	}{
 		"all supported":          {configuredSample(t, extended).Dirs, ExportOptions{}, false, "", op.TTL, op.Container},
 		"no snapshot of its own": {onlyLogs.Dirs, ExportOptions{}, false, "", op.TTL, op.Container},
-		"no extended types":      {configured(t), ExportOptions{}, false, "1 TTL node", op.Persistent, op.Container},
+		"no extended types":      {configured(t), ExportOptions{}, false, `"/ttl"`, op.Persistent, op.Container},
 		"no zoo.cfg":             {must(Locate(t.TempDir(), "")), ExportOptions{}, false, "name a zoo.cfg", op.TTL, op.Container},
 		"release 3.4":            {configured(t, extended), ExportOptions{Minor: 4}, false, "1 container", op.Persistent, op.Persistent},
 		"perhaps release 3.4":    {withoutDigest(), ExportOptions{}, false, "--zk-version", op.TTL, op.Container},
