@@ -59,10 +59,21 @@ func TestStandby(t *testing.T) {
 	c.waitReady(p)
 	run(4, "server 0: not followed", "zookeeper", "open", "--check", "--wait", "1ms")
 	run(1, "standby of ZooKeeper", "create", "/early")
-	follow := start(binary, "zookeeper", "follow", config, "-e", "unix:"+filepath.Join(p.dir, "admin.sock"))
+	startFollow := func() *exec.Cmd {
+		return start(binary, "zookeeper", "follow", config, "-e", "unix:"+filepath.Join(p.dir, "admin.sock"))
+	}
+	follow := startFollow()
+	run(0, "ready to open", "zookeeper", "open", "--check", "--wait", slowest.String())
+	check(follow.Process.Signal(os.Interrupt))
+	follow.Wait()
+	if code := follow.ProcessState.ExitCode(); code != 130 {
+		t.Errorf("an interrupted follow has the exit code %d", code)
+	}
+	follow = startFollow()
 	run(0, "ready to open", "zookeeper", "open", "--check", "--wait", slowest.String())
 	run(0, "server 0: running", "status")
 	run(4, "0 of ZooKeeper's servers stopped", "zookeeper", "open", "--wait", "100ms")
+	run(4, "next: ZooKeeper still runs", "zookeeper", "open", "--wait", "100ms")
 
 	// The member restarts while the port is free, and leaves it so.
 	pollUntil(t, "the mark", func() bool { _, err := os.Stat(filepath.Join(p.dir, "standby")); return err == nil })

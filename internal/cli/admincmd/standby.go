@@ -79,6 +79,9 @@ The exit code is 0 when the cluster has opened, and 1 if the standby has ended, 
 		},
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			err := follow(ctx, a, args[0])
+			if errors.Is(err, context.Canceled) {
+				return command.Interrupted(ctx, "stopped following ZooKeeper")
+			}
 			if _, ours := errors.AsType[*zkmove.Error](err); ours {
 				return moveError(a.Cmd, "follow ZooKeeper", err)
 			}
@@ -162,7 +165,11 @@ func (f *openFlags) checkReady(ctx context.Context, c standbyClient) error {
 	}
 	printStandby(c.Invocation, s)
 	if why := f.obstacle(s); why != "" {
-		return notOpen("the standby isn't ready", why, "keep ZooKeeper running, with coord zookeeper follow on every voter", s)
+		next := "keep ZooKeeper running"
+		if s.State != op.StandbyEnded {
+			next += ", with coord zookeeper follow on every voter"
+		}
+		return notOpen("the standby isn't ready", why, next, s)
 	}
 	return nil
 }
@@ -204,6 +211,9 @@ func (f *openFlags) open(ctx context.Context, c standbyClient) error {
 	if why == "" {
 		final := slices.DeleteFunc(slices.Clone(last.Servers), func(x op.StandbyServer) bool { return x.State != op.ServerFinal })
 		why = fmt.Sprintf("%d of ZooKeeper's servers stopped and delivered their logs within %s, and the opening needs %d", len(final), f.Within, s.Needed)
+	}
+	if !slices.ContainsFunc(s.Servers, func(x op.StandbyServer) bool { return x.State != op.ServerRunning }) {
+		next = "ZooKeeper still runs; to move, stop its servers and run the command again"
 	}
 	if ids := fenced(s); len(ids) > 0 {
 		next = "run coord zookeeper follow again on server " + strings.Join(ids, " and ") + ", which may still be fenced; start ZooKeeper"
@@ -258,6 +268,9 @@ func standbyLines(s *op.Standby) []string {
 	}
 	for _, server := range s.Servers {
 		line := fmt.Sprintf("  server %d: %s", server.ID, server.State)
+		if s.State == op.StandbyOpen && server.State != op.ServerFinal {
+			line = fmt.Sprintf("  server %d: not needed for the opening", server.ID)
+		}
 		if server.Source != "" {
 			line += fmt.Sprintf(", at 0x%x in %s", uint64(server.Zxid), command.OneLine(server.Source))
 		}
