@@ -241,7 +241,7 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 		c.id, c.maybeLogged = 0, c.maybeLogged && c.key != "" // an earlier attempt with this key may have taken effect
 		p.free = append(p.free, c)
 		return again(err)
-	case err != nil && err.Outcome == op.Unknown && c.key != "":
+	case err != nil && err.Outcome == op.Unknown && c.key != "" && !lasting(err.Code):
 		c.id = 0
 		p.free = append(p.free, c)
 		return move
@@ -336,6 +336,12 @@ func behind(c op.Code) bool { return c == op.OutOfOrder || c == op.Superseded }
 func transient(c op.Code) bool {
 	retry := errcode.Of(c).Retry
 	return retry == errcode.AtOnce || retry == errcode.Later
+}
+
+// lasting reports whether c is a reason that neither a retry nor another member removes. A write with a key gets even such a
+// refusal with an unknown outcome, because the member can't tell whether the key was used before.
+func lasting(c op.Code) bool {
+	return !transient(c) && !behind(c) && c != op.OutcomeUnknown && c != op.Internal
 }
 
 func again(err *op.Error) verdict {

@@ -207,3 +207,26 @@ func TestRetryTooLargeIsUnknown(t *testing.T) {
 		}
 	}
 }
+
+// A member reports each refusal of a write with a key as unknown, because it can't tell whether the key was used before.
+// The write is sent again only if that can help.
+func TestKeyedWriteReportsLastingRefusal(t *testing.T) {
+	for code, want := range map[op.Code]verdict{
+		op.NoSpace: fine, op.WindowFull: fine, op.TooLarge: fine, op.Denied: fine, op.BadRequest: fine,
+		op.OutcomeUnknown: move, op.Internal: move, op.Superseded: move, op.NoLeader: move, op.Overloaded: move,
+	} {
+		t.Run(code.String(), func(t *testing.T) {
+			x := newPipe(t)
+			x.calls["a"] = &call{o: &op.Delete{Path: "/a"}, key: "k", done: make(chan answer, 1)}
+			x.p.add(x.calls["a"])
+			x.sends("a=0 ack 0")
+			x.replies("a", want, &op.Error{Code: code, Outcome: op.Unknown})
+			if want == move {
+				x.sends("a=0 ack 0")
+				return
+			}
+			x.answered("a", code)
+			x.sends("")
+		})
+	}
+}
