@@ -49,6 +49,7 @@ func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 		bypass := &RecipeError{c.Path, fmt.Sprintf("the %s %.200s", r.what, names[2]), r.instead}
 		// A delay finds its item by their common czxid, so in a copy it would delay all items.
 		if names[1] == "queues" && c.Old == nil && strings.HasPrefix(c.Path, node+"/claims/due-") {
+			bypass.Instead = "a file without the nodes claims/due-*, because delays can't be copied; their items are then due at once"
 			return bypass
 		}
 		if plain[node] || c.Old == nil && op.Within(mark, c.Path) && c.Path == node {

@@ -364,6 +364,8 @@ func TestRecipes(t *testing.T) {
 		err = p.CheckRecipes(func(path string) (bool, error) { _, ok := c.m.View().Usage(path); return ok, nil })
 		if e, _ := errors.AsType[*RecipeError](err); (err == nil) != (want == "") || e != nil && e.Recipe != want {
 			t.Errorf("%s: %v", text, err)
+		} else if e != nil && strings.Contains(e.Instead, "delays") != strings.Contains(text, "due-") {
+			t.Errorf("%s: the advice is %q", text, e.Instead)
 		}
 	}
 }
