@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -100,6 +101,12 @@ func (o *popFlags) use(ctx context.Context, a *command.Invocation, s *coord.Sess
 
 // work is the worker of --keep.
 func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []string) error {
+	// CheckFlags looks only for programs in PATH. A worker is restarted when it fails, and would use up the attempts of all items.
+	if shell, _ := a.Cmd.Flags().GetBool("shell"); len(args) > 1 && !shell {
+		if _, err := exec.LookPath(args[1]); err != nil {
+			return command.CannotRun(args[1], err)
+		}
+	}
 	var failure error
 	last := "" // the reason in the last note
 	err := a.InSessions(ctx, o.Holder, o.TTL(), func(s *coord.Session) (again bool) {
