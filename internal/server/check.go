@@ -27,6 +27,12 @@ func Check(o *config.Config) map[string]error {
 	return found
 }
 
+// CheckRestart is Check for a member that runs with other options, in a cluster of that size. It also finds the options that
+// don't fit its data, and new ports that are taken.
+func CheckRestart(running, next *config.Config, members int) map[string]error {
+	return (&nextStart{running: running, members: func() int { return members }}).compare(next)
+}
+
 // faults has errors by option.
 type faults map[string]error
 

@@ -1,16 +1,21 @@
 package servecmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/server"
@@ -29,7 +34,8 @@ The command also tries the directories, certificates and addresses that the file
 would stop a start, and data-dir has a member's data, the exit code is 1. Without such data, the file may be meant for
 another machine, so there is only a warning.
 
-Run it as the member's user. It doesn't see the flags and environment variables that override the file.`,
+Run it as the member's user, before you stop the member: only a running member tells whether the name, the cluster list and
+the ports fit. It doesn't see other flags and environment variables that override the file.`,
 		Example: `  coord check-config /etc/coord.yaml`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -42,14 +48,59 @@ Run it as the member's user. It doesn't see the flags and environment variables 
 			if err != nil {
 				return command.ConfigError(c, err)
 			}
-			return checkStart(io, args[0], cfg)
+			return checkStart(io, args[0], cfg, faultsOf(cfg))
 		},
 	}
 }
 
-func checkStart(io command.Stdio, file string, cfg *config.Config) error {
+// faultsOf returns what would stop a start, by option.
+func faultsOf(cfg *config.Config) map[string]error {
+	settings, members, err := askRunning(cfg.DataDir)
+	if err != nil { // usually, no member runs there
+		return server.Check(cfg)
+	}
+	running := config.New()
+	next := cfg.Options()
+	for i, o := range running.Options() {
+		at := slices.IndexFunc(settings, func(s spec.Setting) bool { return s.Name == o.Name && s.Value != "" })
+		if at < 0 || o.Name != "name" && o.Name != "cluster" && !strings.HasSuffix(o.Name, "listen") {
+			continue
+		}
+		s := settings[at]
+		o.Value.Set(s.Value) // the default stays if this release can't read the value
+		if s.From == "--"+s.Name || s.From == config.EnvName(s.Name) {
+			next[i].Value.Set(s.Value) // it overrides the file at the next start too
+		}
+	}
+	running.DataDir = cfg.DataDir
+	return server.CheckRestart(running, cfg, members)
+}
+
+// askRunning returns the options of the member that runs in a directory, and the size of its cluster.
+func askRunning(dir string) ([]spec.Setting, int, error) {
+	if dir == "" {
+		return nil, 0, fs.ErrNotExist
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	client, err := coord.New(coord.WithEndpoints("unix:"+filepath.Join(dir, storage.AdminSocket)), coord.WithSingleAttempt())
+	if err != nil {
+		return nil, 0, err
+	}
+	defer client.Close()
+	settings, _, err := coord.Ask(ctx, client, spec.ShowSettings, &spec.None{})
+	if err != nil {
+		return nil, 0, err
+	}
+	cluster, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})
+	if err != nil {
+		return nil, 0, err
+	}
+	return settings.Settings, len(cluster.Members), nil
+}
+
+func checkStart(io command.Stdio, file string, cfg *config.Config, faults map[string]error) error {
 	var lines []string
-	faults := server.Check(cfg)
 	for _, option := range slices.Sorted(maps.Keys(faults)) {
 		lines = append(lines, fmt.Sprintf("%s: %v", option, faults[option]))
 	}
@@ -69,6 +120,9 @@ func checkStart(io command.Stdio, file string, cfg *config.Config) error {
 	}
 	for _, warning := range cfg.Warnings(op.DefaultLimits().SessionMin) {
 		fmt.Fprintf(io.Err, "warning: %s\n", warning)
+	}
+	if cfg.DataDir != "" && !storage.HasLog(cfg.DataDir) {
+		fmt.Fprintf(io.Err, "note: data-dir %s has no log on this machine; that is right only for a new member\n", cfg.DataDir)
 	}
 	for _, line := range lines {
 		fmt.Fprintf(io.Err, "warning: a start on this machine would fail: %s\n", line)
