@@ -4,11 +4,13 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -32,12 +34,23 @@ func backupRoute() route {
 	return rt
 }
 
+// backupLevel returns the consistency of a backup. A member that has lost its directory soon stops confirming reads. If it is the
+// only voter, its memory has the last copy of the data, with every acknowledged write.
+func backupLevel(st op.Status) op.Level {
+	otherVoter := func(m op.MemberStatus) bool { return !m.Self && !m.Learner }
+	moved := func(c op.MemberCondition) bool { return c.Kind == condition.DirectoryMoved.ID }
+	if st.Leader == st.Member && !slices.ContainsFunc(st.Members, otherVoter) && slices.ContainsFunc(st.Conditions, moved) {
+		return op.Eventual
+	}
+	return op.Linearizable
+}
+
 func (c *call) sendBackup() error {
 	backend, ok := c.s.backend.(BackupWriter)
 	if !ok {
 		return op.Errorf(op.Unsupported, "this service doesn't support backups")
 	}
-	v, err := c.viewFor(op.Linearizable)
+	v, err := c.viewFor(backupLevel(c.s.backend.Status()))
 	if err != nil {
 		return err
 	}

@@ -154,6 +154,9 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 	if expectsTLS(resp, body) {
 		return &Error{Code: op.Unsupported, Detail: at.Authority() + " expects https, not http", Cause: endpoint.NeedsTLS}
 	}
+	if resp.StatusCode == http.StatusServiceUnavailable && bytes.HasSuffix(body, []byte("\nreadyz failed\n")) {
+		return op.Errorf(op.NoQuorum, "%s: %s", at, failedChecks(string(body)))
+	}
 	p := struct {
 		Code, Outcome, Path, Detail, Operation, Hint string
 		Zxid, Oldest                                 Zxid
@@ -191,6 +194,17 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 		e.Detail += ", says " + member
 	}
 	return e
+}
+
+// failedChecks returns the failures and conditions in the response of a probe, which is plain text.
+func failedChecks(body string) string {
+	var failed []string
+	for line := range strings.Lines(body) {
+		if mark, text, _ := strings.Cut(strings.TrimSpace(line), " "); mark == "[-]" || mark == "[!]" {
+			failed = append(failed, text)
+		}
+	}
+	return strings.Join(failed, "; ")
 }
 
 // foreignError returns an error for a response that isn't from a member. It may be from a proxy.

@@ -39,26 +39,35 @@ const (
 	maxSentCause      = 500
 )
 
-// Survey asks the other members that are up for their conditions, and waits for them until ctx ends. It returns the conditions by
-// member id, and the members that haven't responded. Members of older releases are in neither.
+// Survey asks the other members for their conditions, and waits for them until ctx ends. It returns the conditions by member id,
+// and the members that are up but haven't responded. Members of older releases are in neither.
 func (m *Member) Survey(ctx context.Context) (reported map[uint64][]op.MemberCondition, silent []uint64) {
-	asked := map[uint64]*inquiry{}
+	// A member whose disk has stalled counts as down, but can say why. A frozen one looks the same, so the wait is short.
+	briefly, cancel := context.WithTimeout(ctx, surveyRetry)
+	defer cancel()
+	asked, up := map[uint64]*inquiry{}, map[uint64]bool{}
 	for _, x := range m.Status().Members {
-		if !x.Self && x.Up && x.Speaks >= surveyLevel {
-			asked[x.ID] = m.inquire(x.ID)
+		if !x.Self && x.Speaks >= surveyLevel {
+			asked[x.ID], up[x.ID] = m.inquire(x.ID), x.Up
 		}
 	}
 	reported = map[uint64][]op.MemberCondition{}
 	for id, q := range asked {
+		wait := briefly
+		if up[id] {
+			wait = ctx
+		}
 		select {
 		case <-q.done:
-		case <-ctx.Done():
+		case <-wait.Done():
 		}
 		select {
 		case <-q.done:
 			reported[id] = q.conditions
 		default:
-			silent = append(silent, id)
+			if up[id] {
+				silent = append(silent, id)
+			}
 		}
 	}
 	return reported, silent

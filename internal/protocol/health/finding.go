@@ -122,7 +122,9 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 	subject := r.member(c.Subject)
 	switch c.Kind {
 	case condition.NotServing.ID:
-		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "")
+		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "") || m.Has(condition.DirectoryMoved, "")
+	case condition.SlowDisk.ID: // the member holds the write back
+		return m.Has(condition.DirectoryMoved, "")
 	case condition.ServesPartly.ID:
 		return r.Status == NoQuorum || m.Has(condition.MemoryFull, "")
 	case condition.JoinRefused.ID, condition.FirstStart.ID:

@@ -141,11 +141,17 @@ func (r *Report) split(all [][]*Report) Finding {
 		parts = append(parts, reports[0].Cluster+" has "+strings.Join(who, ", "))
 	}
 	f.Problem = "the endpoints belong to different clusters: " + strings.Join(parts, "; ")
-	if f.Steps == nil {
+	const unite = "each grants the same locks: back up all, keep one, and add the other members on empty directories"
+	help := []string{"coord", "members", "add", "--help"}
+	listed := func(f Finding) bool { return f.Kind == condition.SeveralClusters.ID }
+	switch {
+	case f.Steps != nil:
+	case slices.ContainsFunc(r.conditions(), listed):
+		f.Steps = []Step{NewStep("by their cluster list, they are meant to be one, but "+unite, help...)}
+	default:
 		f.Steps = []Step{
 			NewStep("if these clusters are meant to be separate, give --endpoints of only one"),
-			NewStep("if they are meant to be one, each grants the same locks: back up all, keep one, and add the other members on empty directories",
-				"coord", "members", "add", "--help"),
+			NewStep("if they are meant to be one, "+unite, help...),
 		}
 	}
 	return f
@@ -193,7 +199,9 @@ func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 			NewStep("start or reconnect "+down+", and "+wait.Advice, wait.Command...),
 			NewStep("only if a majority is lost for good, restore from a survivor", "coord", "restore", "--help"),
 		}
-	// In the next two cases, the repair is that of the conditions.
+	// In the next three cases, the repair is that of the conditions.
+	case slices.ContainsFunc(causes, func(f Finding) bool { return f.Kind == condition.DirectoryMoved.ID }):
+		f.Problem = "no majority can store writes, because of the data directories below"
 	case slices.ContainsFunc(causes, func(f Finding) bool { return f.Kind == condition.SlowDisk.ID }):
 		f.Problem = "no majority answers in time, probably because of the disks below"
 	case slices.ContainsFunc(r.Members, separated):
@@ -288,6 +296,9 @@ func (r *Report) down(m *Member) Finding {
 	switch {
 	case m.Replaced:
 		f.Steps = []Step{NewStep("see what its replacement waits for", "coord", "members", "ls")}
+		return f
+	case m.Code == Relayed: // its conditions have the repair
+		f.Problem, f.Steps = m.Name+" runs, but counts as down", []Step{r.ReadLog(m.Name)}
 		return f
 	case len(silent) > 0 && !slices.ContainsFunc(silent, func(s Silent) bool { return s.Code != endpoint.Timeout }):
 		f.Steps = []Step{NewStep(m.Name+" is frozen or cut off: check its machine and the network; if only the process hangs, restart it", r.Platform.Restart(m.Name)...)}

@@ -104,3 +104,25 @@ func TestOldReleases(t *testing.T) {
 		}
 	}
 }
+
+// A member that holds its writes back counts as down. The advice to start it, or to check its disk, would be wrong.
+func TestMovedDirectoryOfAnotherMember(t *testing.T) {
+	own := leaderOf(3)
+	own.Members[2].Up = false
+	for _, k := range []*condition.Kind{condition.DirectoryMoved, condition.SlowDisk, condition.NotServing} {
+		own.Members[2].Conditions = append(own.Members[2].Conditions, Export(condition.Condition{Kind: k}))
+	}
+	r := Judge([]*Report{own}, nil)
+	if !slices.Equal(kindsOf(r), []string{condition.DirectoryMoved.ID, KindDown}) || strings.Contains(fmt.Sprint(r.Findings), "start n3") {
+		t.Errorf("%+v", r.Findings)
+	}
+}
+
+func TestClustersOfOneList(t *testing.T) {
+	a, b := leaderOf(1), leaderOf(1)
+	b.Cluster, b.Member, b.Members[0].Name = "c-2", "n2", "n2"
+	b.Members[0].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.SeveralClusters})}
+	if r := Judge([]*Report{a, b}, nil); !strings.Contains(r.Next, "coord members add") {
+		t.Errorf("next: %s", r.Next)
+	}
+}

@@ -92,6 +92,8 @@ func (r *Report) addUnseen(unseen map[string]*Member, silent []Silent) {
 		}
 		m.Name, m.Learner, m.Replaced, m.Lag, m.Up, m.Code = s.Name, s.Learner, s.Replaced, s.Lag, s.Up, s.Code
 		switch {
+		case !s.Up && s.Code == Relayed && s.Has(condition.NotServing, ""):
+			m.State, m.Conditions = "runs, but doesn't serve, as others see it", s.Conditions
 		case !s.Up:
 			m.Code = Down
 		case s.Code == Relayed:

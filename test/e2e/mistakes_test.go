@@ -1,0 +1,69 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// deleteLog deletes the log of a running member, and waits until a write has stalled it.
+func (p *process) deleteLog(t *testing.T) {
+	files, _ := filepath.Glob(filepath.Join(p.dir, "wal-*.log"))
+	for _, file := range files {
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pollUntil(t, "the member to stall", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		p.do(ctx, "PUT", "/v1/nodes/later", "x", nil)
+		_, text, _ := p.do(t.Context(), "GET", "/readyz", "", nil)
+		return strings.Contains(text, "has stalled")
+	})
+}
+
+// The memory of the only member has the last copy of the data.
+func TestBackupAfterDeletedLog(t *testing.T) {
+	t.Parallel()
+	p, file := startCluster(t, 1).members[0], filepath.Join(t.TempDir(), "b")
+	p.must(t, "PUT", "/v1/nodes/kept", "x", nil)
+	p.deleteLog(t)
+	expectOutput(t, 1, "data directory was moved", nil, binary, "check", "--member", "-e", p.http)
+	p.admin(t, "backup", file)
+	expectOutput(t, 0, "/kept", nil, binary, "backup", "show", file, "/kept")
+}
+
+func TestDeletedLogOfAnotherMember(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	n1 := c.members[0]
+	c.members[2].deleteLog(t)
+	pollUntil(t, "n1 to count n3 as down, and to know why", func() bool {
+		_, body, _ := n1.do(t.Context(), "GET", "/v1/cluster/health", "", nil)
+		return strings.Contains(body, `"kind":"down"`) && strings.Contains(body, `"kind":"data-dir"`)
+	})
+}
+
+func TestCheckConfigOfRunningMember(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2)
+	n1, file := c.members[0], filepath.Join(t.TempDir(), "coord.yaml")
+	for _, x := range []struct {
+		options string
+		code    int
+		want    string
+	}{
+		{"data-dir: " + n1.dir + "\nname: other", 0, "ok"}, // a flag overrides the name
+		{"data-dir: " + n1.dir + "\nzk-listen: " + c.members[1].http, 1, "already in use"},
+		{"data-dir: " + n1.dir + "-typo", 0, "has no log"},
+	} {
+		if err := os.WriteFile(file, []byte(x.options+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expectOutput(t, x.code, x.want, nil, binary, "check-config", file)
+	}
+}
