@@ -91,7 +91,8 @@ func (d *fuzzedServer) ask(t *testing.T, wire []byte) {
 	w := httptest.NewRecorder()
 	d.s.Handler().ServeHTTP(w, req)
 	resp := w.Result()
-	if resp.StatusCode == 500 || resp.StatusCode == 501 {
+	needsUpgrade := strings.Contains(w.Body.String(), "coord upgrade") // this server has the first state version
+	if resp.StatusCode == 500 || resp.StatusCode == 501 && !needsUpgrade {
 		t.Fatalf("%q is answered %d:\n%s", wire, resp.StatusCode, w.Body)
 	}
 	req.Body = nil

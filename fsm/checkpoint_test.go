@@ -77,7 +77,10 @@ func joined(records [][]byte) []byte { return append([]byte(magic), bytes.Join(r
 
 func TestCheckpointHasEveryPart(t *testing.T) {
 	seen := map[byte]int{}
-	for _, r := range splitRecords(t, checkpoint(t, rich(t))) {
+	m := rich(t)
+	m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: MaxLevel}}}})
+	m.setOrigin(Origin{Zxid: 7})
+	for _, r := range splitRecords(t, checkpoint(t, m)) {
 		seen[r[0]]++
 	}
 	for _, p := range parts {

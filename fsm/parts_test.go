@@ -17,6 +17,7 @@ var changes = map[string][]*op.Request{
 	"floor":    nil, // Rebase
 	"age":      nil, // changed by a batch with an Age
 	"calendar": nil, // changed by batches with bounds of their time
+	"origin":   nil, // SetOrigin
 	"level":    {{Op: &op.SetLevel{Level: 1}}},
 	"limits":   {{Op: &op.SetLimits{Limits: func() op.Limits { l := op.DefaultLimits(); l.TxnOps++; return l }()}}},
 	"lastACL":  {{Op: &op.Create{Path: "/x", ACL: readWrite}}, {Op: &op.Delete{Path: "/x", If: op.Always}}},
@@ -74,6 +75,10 @@ func testPart(t *testing.T, name string, requests []*op.Request) {
 	case "floor":
 		m.floor = 1
 		m.view = nil
+	case "origin":
+		m.level = LargeLevel
+		before, file = m.Digest(), checkpoint(t, m)
+		m.setOrigin(Origin{Zxid: 7, Time: 8, Checksum: 9, Voters: []uint64{1, 2, 3}, Needed: 2})
 	case "age":
 		m.Apply(&op.Batch{Age: 5})
 	case "calendar":
@@ -113,6 +118,8 @@ func fieldText(m *machine, name string) string {
 		return fmt.Sprint(reflect.ValueOf(m.state).FieldByName(name).Uint())
 	case "calendar":
 		return fmt.Sprint(m.calendar)
+	case "origin":
+		return fmt.Sprint(m.origin)
 	case "limits":
 		return fmt.Sprint(m.limits)
 	}

@@ -106,7 +106,7 @@ var frozenStat = Stat{
 var frozenResult = &Result{
 	Zxid: 300, Path: "/a", Stat: &frozenStat, Data: []byte("x"), Nodes: []Node{{"/b", nil, frozenStat}}, More: true, ACL: OpenACL,
 	Count: 2, Rank: &RankInfo{1, 2, 3, 4, "p", "w", "f"}, Session: &SessionInfo{300, 2, 3, 10_000}, Else: true,
-	Err:     &Error{BadVersion, Decided, "/a", 300, 1, &frozenStat, 2, 3, 4, "why"},
+	Err:     &Error{BadVersion, Decided, "/a", 300, 1, &frozenStat, 2, 3, 4, "why", nil},
 	Results: []Result{{Path: "/c"}, {Err: &Error{Code: NoNode, Outcome: Decided}}},
 }
 

@@ -85,7 +85,7 @@ type Status struct {
 
 	Ready  bool        `json:"ready" doc:"it serves requests"`
 	Reason string      `json:"reason,omitempty" doc:"why it isn't ready, or what is wrong although it is"`
-	Code   health.Code `json:"code,omitempty" enum:"ok,limited,stale,not_ready" doc:"limited: ready, but refuses some requests; stale: not ready, but serves eventual reads"`
+	Code   health.Code `json:"readiness,omitempty" enum:"ok,limited,stale,not_ready" doc:"limited: ready, but refuses some requests; stale: not ready, but serves eventual reads"`
 
 	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"what is wrong, would stop the next start, or is unfinished"`
 

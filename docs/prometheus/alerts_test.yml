@@ -428,3 +428,27 @@ tests:
             exp_annotations:
               summary: "n1 has the condition next-start; coord doctor shows its cause and repair."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcondition
+  - name: no consumer takes an item, and another one has failed
+    interval: 1m
+    input_series:
+      - {series: 'coord_queue_oldest_item_seconds{job="coord", instance="n1"}', values: "3000+60x40"}
+      - {series: 'coord_queue_items{job="coord", instance="n1", state="failed"}', values: "0x20 1x20"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: []
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: CoordQueueBacklog
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "An item that was pushed 1h 20m 0s ago waits for a consumer."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueuebacklog
+      - eval_time: 30m
+        alertname: CoordQueueItemsFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "The queues of coord have failed items: 1."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemsfailed

@@ -317,8 +317,10 @@ func TestLostAdmission(t *testing.T) {
 			w.Error("the session isn't barred after one attempt")
 		}
 		w.rule("/alice", op.AllPerm, "sasl", alice)
-		if !reconnect() || !reconnect() {
-			w.Error("the session stays barred")
+		for range 2 {
+			if !reconnect() {
+				w.Error("the session stays barred")
+			}
 		}
 		w.admin(&op.RemoveRule{Path: "/alice"})
 		for range 2 * timeout / time.Second {
