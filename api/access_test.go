@@ -81,7 +81,7 @@ func (f *fixture) dialAs(account string) *websocket.Conn {
 	return conn
 }
 
-// TestScenariosInClosedCluster runs the scenarios over TLS with the token of an administrator. The answers are the same, except
+// TestScenariosInClosedCluster runs the scenarios over TLS with the token of an administrator. The responses are the same, except
 // for the name of the caller. A scenario ends where it turns to other callers or to ACLs, which don't stop an administrator.
 func TestScenariosInClosedCluster(t *testing.T) {
 	caller := regexp.MustCompile(`"(by|author)": ?"[^"]*",?|by (ops|127\.0\.0\.1)| \| Bearer .*|\{"identities".*`)
@@ -147,7 +147,7 @@ func TestRevocation(t *testing.T) {
 				t.Errorf("the last message is %s", last)
 			}
 			if all := <-ended + <-ended + <-ended; !strings.Contains(all, `"status":401`) || revoke == nil && !strings.Contains(all, "expired at") {
-				t.Errorf("the answers are %s", all)
+				t.Errorf("the responses are %s", all)
 			}
 		})
 	}
@@ -285,7 +285,7 @@ func TestAudit(t *testing.T) {
 	})
 }
 
-// TestAuditOfAbandonedWrites: a caller without rights doesn't escape the limit of the audit log by not waiting for answers.
+// TestAuditOfAbandonedWrites: a caller without rights doesn't escape the limit of the audit log by not waiting for responses.
 func TestAuditOfAbandonedWrites(t *testing.T) {
 	var log lockedBuffer
 	f := newClosed(t, func(c *Config) { c.Audit = &log })

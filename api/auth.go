@@ -82,7 +82,7 @@ func (c *call) findSession(id op.SessionID, at op.Level) (fsm.Session, error) {
 	return fsm.Session{}, op.Errorf(op.SessionExpired, "session %s has ended, or never was", id)
 }
 
-// viewFor returns a state for checks. The headers of the answer don't describe it.
+// viewFor returns a state for checks. The headers of the response don't describe it.
 func (c *call) viewFor(level op.Level) (*fsm.View, error) {
 	if v, _, err, ok := c.s.backend.ViewNow(op.ReadOptions{Level: level}); ok && err == nil {
 		return v, nil

@@ -72,7 +72,7 @@ func (c *call) sendBackup() error {
 	return nil
 }
 
-// download writes an answer of any length: WriteTimeout applies to each piece.
+// download writes a response of any length: WriteTimeout applies to each piece.
 type download struct{ c *call }
 
 func (d download) Write(p []byte) (int, error) {

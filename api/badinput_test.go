@@ -94,7 +94,7 @@ func TestBadInput(t *testing.T) {
 			default:
 				t.Errorf("answered %d", status)
 			}
-			eventually(t, "an answer to the next one", func() bool { // which is too late itself if the machine pauses
+			eventually(t, "a response to the next one", func() bool { // which is too late itself if the machine pauses
 				return f.raw("GET /livez HTTP/1.1\r\n"+host+"\r\n") == http.StatusOK
 			})
 		})
@@ -105,7 +105,7 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// byNetHTTP has the answers that net/http gives by itself.
+// byNetHTTP has the responses that net/http gives by itself.
 var byNetHTTP = map[string]int{
 	"HTTP/9.9": 505, "h2c preface": 505, "length and chunks": 501,
 	"folded header": 200, // as RFC 9112 allows: the fold is a space
@@ -115,7 +115,7 @@ func jsonRequest(body string) string {
 	return fmt.Sprintf("POST /v1/txn HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 }
 
-// raw sends bytes as they are and returns the status of the answer, 0 if there is none.
+// raw sends bytes as they are and returns the status of the response, 0 if there is none.
 func (f *fixture) raw(wire string) int {
 	f.t.Helper()
 	conn, err := net.Dial("tcp", f.addr)
@@ -129,7 +129,7 @@ func (f *fixture) raw(wire string) int {
 	for {
 		resp, err := http.ReadResponse(br, nil)
 		if os.IsTimeout(err) {
-			f.t.Error("neither an answer nor the end of the connection")
+			f.t.Error("neither a response nor the end of the connection")
 		}
 		if err != nil {
 			return 0

@@ -46,10 +46,10 @@ type call struct {
 	waited     time.Duration
 	bodyOver   bool // the body was read to its end, or timed out
 	replied    bool
-	broken     bool  // the request failed after its answer had begun
-	overBudget error // why the answer didn't fit into the memory budget
+	broken     bool  // the request failed after its response had begun
+	overBudget error // why the response didn't fit into the memory budget
 
-	values    [6]string // of the answer's headers, see setHeader
+	values    [6]string // of the response's headers, see setHeader
 	ownValues int       // number of values in use
 }
 
@@ -258,8 +258,8 @@ func (c *call) readBody() error {
 	return err
 }
 
-// unreadBodyTime is how long an answer waits for a body that the server doesn't read. Clients often send the whole body before
-// they read the answer, so net/http first reads up to 256 KiB of it. Without a deadline, it could wait for ever.
+// unreadBodyTime is how long a response waits for a body that the server doesn't read. Clients often send the whole body before
+// they read the response, so net/http first reads up to 256 KiB of it. Without a deadline, it could wait for ever.
 const unreadBodyTime = time.Second
 
 // limitUnreadBody sets this deadline. net/http sets a new one for the next request.
@@ -355,13 +355,13 @@ func tooLarge(have, limit int64) error {
 	return &op.Error{Code: op.TooLarge, Have: have, Limit: limit}
 }
 
-// respond writes the whole answer.
+// respond writes the whole response.
 func (c *call) respond(status int, contentType string, body []byte) {
 	c.write(status, []string{contentType}, body)
 }
 
-// respondBytes writes an answer that is JSON already. If the memory budget has no space for a large answer to a GET request, the
-// request fails. The answer to a write is always sent, because the write has been done.
+// respondBytes writes a response that is JSON already. If the memory budget has no space for a large response to a GET request, the
+// request fails. The response to a write is always sent, because the write has been done.
 func (c *call) respondBytes(status int, body []byte) {
 	if c.route.lasts && c.r.Method == http.MethodGet && c.revoked() != nil {
 		return // serveWhileAdmitted answers

@@ -12,7 +12,7 @@ import (
 )
 
 // holder returns a function that sends requests with a certificate that has these common names and the DNS name web. It fails
-// the test unless the answer contains want.
+// the test unless the response contains want.
 func (f *fixture) holder(commonNames ...string) func(method, target, body, want string) {
 	c := &x509.Certificate{DNSNames: []string{"web"}}
 	for _, name := range commonNames {

@@ -67,7 +67,7 @@ func (c *call) ifMatch(path, list string) op.Cond {
 
 // weakTagHint is the hint if a condition failed because of a weak ETag.
 const weakTagHint = "If-Match has a weak ETag (W/), which never matches. A proxy that compresses answers makes them weak: " +
-	"switch that off, or send the etag of the answer's body."
+	"switch that off, or send the etag of the response's body."
 
 // refuseConditions refuses HTTP conditions on a write that doesn't check them. If the server ignored them, the write could do
 // what the client wanted to prevent. If-Unmodified-Since has no meaning next to If-Match (RFC 9110, 13.1.4).
@@ -91,7 +91,7 @@ func (c *call) createOnly() bool {
 }
 
 // testRead checks the conditions of a read against the node that was read. done reports that it has answered with 304:
-// If-None-Match has the ETag of the answer, so the client has the answer already. This comparison ignores whether the ETag is
+// If-None-Match has the ETag of the response, so the client has the response already. This comparison ignores whether the ETag is
 // weak, because a proxy may have made it weak.
 func (c *call) testRead(s *op.Stat, f spec.Format) (done bool, err error) {
 	if len(c.r.Header["If-Match"])+len(c.r.Header["If-None-Match"]) == 0 {

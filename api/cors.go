@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Cross-origin requests (Fetch standard, 3.3). A browser shows an answer to a page only if the answer names the page's origin.
+// Cross-origin requests (Fetch standard, 3.3). A browser shows a response to a page only if the response names the page's origin.
 // Before the browser sends a request that a plain HTML form couldn't send, it asks for permission with OPTIONS.
 
-// vary declares that the answer depends on a header of the request.
+// vary declares that the response depends on a header of the request.
 func (c *call) vary(header string) {
 	if before := c.w.Header()["Vary"]; len(before) > 0 {
 		header = before[0] + ", " + header
@@ -16,7 +16,7 @@ func (c *call) vary(header string) {
 	c.setHeader("Vary", header)
 }
 
-// allowOrigin allows pages of the allowed origins to read the answer. If there are no allowed origins, no answer depends on the
+// allowOrigin allows pages of the allowed origins to read the response. If there are no allowed origins, no response depends on the
 // origin.
 func (c *call) allowOrigin() {
 	if len(c.s.pages) == 0 {

@@ -42,7 +42,7 @@ func TestReadiness(t *testing.T) {
 	}
 }
 
-// TestUnwantedBody: an answer doesn't wait for a body that nobody will read.
+// TestUnwantedBody: a response doesn't wait for a body that nobody will read.
 func TestUnwantedBody(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.BodyTimeout = wsPatience })
 	for request, want := range map[string]int{

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// FuzzRequest sends arbitrary requests. Each answer must match the OpenAPI document, a 5xx must be retryable, and the member
+// FuzzRequest sends arbitrary requests. Each response must match the OpenAPI document, a 5xx must be retryable, and the member
 // must keep working.
 func FuzzRequest(f *testing.F) {
 	for _, s := range []string{

@@ -75,7 +75,7 @@ func (f *fixture) close() {
 	f.served <- nil
 }
 
-// response is an answer with its whole body.
+// response is a response with its whole body.
 type response struct {
 	*http.Response
 	body []byte
@@ -104,7 +104,7 @@ func (f *fixture) exchange(text string) *response {
 	}
 	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
 	if err != nil {
-		f.t.Fatalf("no answer to %s: %v", firstLine(text), err)
+		f.t.Fatalf("no response to %s: %v", firstLine(text), err)
 	}
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
@@ -166,7 +166,7 @@ var openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
 	return doc, doc.Validate(context.Background(), openapi3.IsOpenAPI31OrLater())
 })
 
-// conform validates an answer against the OpenAPI document, and also the request unless it was refused.
+// conform validates a response against the OpenAPI document, and also the request unless it was refused.
 func conform(t testing.TB, s *Server, req *http.Request, reqBody []byte, resp *http.Response, body []byte) {
 	t.Helper()
 	doc, err := openAPIDoc()
@@ -189,7 +189,7 @@ func conform(t testing.TB, s *Server, req *http.Request, reqBody []byte, resp *h
 		Options: input.Options,
 	})
 	if err != nil && req.Method != http.MethodHead {
-		t.Errorf("the answer to %s %s is not as described: %v\n%s", req.Method, req.URL, err, body)
+		t.Errorf("the response to %s %s is not as described: %v\n%s", req.Method, req.URL, err, body)
 	}
 }
 
@@ -237,7 +237,7 @@ func pathParam(path string) string {
 	return url.PathEscape(strings.TrimPrefix(path, "/"))
 }
 
-// checkProblem validates the answer to a request that matches no route.
+// checkProblem validates the response to a request that matches no route.
 func checkProblem(t testing.TB, doc *openapi3.T, resp *http.Response, body []byte) {
 	t.Helper()
 	if resp.Header.Get("Content-Type") != "application/problem+json" || len(body) == 0 {
@@ -256,7 +256,7 @@ func checkProblem(t testing.TB, doc *openapi3.T, resp *http.Response, body []byt
 
 // How scenarios show answers.
 
-// commonHeaders are headers that are the same in every answer. TestEveryAnswer checks them.
+// commonHeaders are headers that are the same in every response. TestEveryAnswer checks them.
 var commonHeaders = []string{
 	"Date", "Content-Length", "Coord-Served-By", "Coord-Leader", "Cache-Control", "X-Content-Type-Options", "Connection",
 }
@@ -271,7 +271,7 @@ var masks = []struct {
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f-]{22}`), `…`},
 }
 
-// show writes an answer for a scenario; whole leaves stats in.
+// show writes a response for a scenario; whole leaves stats in.
 func (r *response) show(whole bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", r.Status)

@@ -86,7 +86,7 @@ func (c *call) refuseFence(why string) {
 // readOptions returns how fresh the state must be for the caller: Coord-Consistency or ?consistency=, and Coord-Min-Zxid.
 //
 // A sequential read must not be older than what the caller has seen. HTTP clients send the zxid of that in Coord-Min-Zxid.
-// Without this header the read is linearizable, which is stronger, and the answer says so.
+// Without this header the read is linearizable, which is stronger, and the response says so.
 func (c *call) readOptions() op.ReadOptions {
 	var o op.ReadOptions
 	if s := c.header("Coord-Min-Zxid"); s != "" && o.MinZxid.UnmarshalText([]byte(s)) != nil {
@@ -196,7 +196,7 @@ func (c *call) requestHash() (h [16]byte) {
 
 // Answer headers.
 
-// setHeader sets a header, whose name must be in canonical form. An answer has about six headers, so their values are stored in
+// setHeader sets a header, whose name must be in canonical form. A response has about six headers, so their values are stored in
 // an array of the call, which saves allocations.
 func (c *call) setHeader(name, value string) {
 	if c.ownValues == len(c.values) {
@@ -216,7 +216,7 @@ func (c *call) setZxid(z op.Zxid) {
 	}
 }
 
-// setFreshness sets the headers that show how fresh the answer is.
+// setFreshness sets the headers that show how fresh the response is.
 func (c *call) setFreshness(info op.ReadInfo) {
 	c.weak = info.Level != op.Linearizable
 	c.setHeader("Coord-Consistency", info.Level.String())

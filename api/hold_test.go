@@ -19,7 +19,7 @@ type holder struct {
 	in   *bufio.Reader
 }
 
-// follow sends a request and returns it with its answer still coming.
+// follow sends a request and returns it with its response still coming.
 func (f *fixture) follow(t *testing.T, target string) *holder { return f.followed(t, "POST", target) }
 
 func (f *fixture) followed(t *testing.T, method, target string) *holder {
@@ -77,7 +77,7 @@ func (h *holder) want(event string) {
 	}
 }
 
-// until polls a lock or election until the answer contains the text.
+// until polls a lock or election until the response contains the text.
 func (f *fixture) until(t *testing.T, target, text string) {
 	t.Helper()
 	var r *response

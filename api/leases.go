@@ -78,7 +78,7 @@ type renewal struct {
 	err error
 }
 
-// renew sends a keep-alive for each session, and waits for all answers. They count in the client's share until then, even if
+// renew sends a keep-alive for each session, and waits for all responses. They count in the client's share until then, even if
 // the request ends earlier, because the member can't take a keep-alive back.
 func (c *call) renew(ids []op.SessionID) ([]renewal, error) {
 	pool, client, n := c.s.frontend.Renewals, c.who.Client, int64(len(ids))

@@ -10,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 )
 
-// sendJSON returns the status and the body of the answer.
+// sendJSON returns the status and the body of the response.
 func (b *bubble) sendJSON(request string, in any) string {
 	body, _ := json.Marshal(in)
 	conn := b.connect()

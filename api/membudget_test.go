@@ -13,8 +13,8 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// TestAnswerBudget: unread answers stay within the memory budget. Beyond it, large answers are refused and small ones are sent.
-// Reading an answer frees its memory.
+// TestAnswerBudget: unread responses stay within the memory budget. Beyond it, large responses are refused and small ones are sent.
+// Reading a response frees its memory.
 func TestAnswerBudget(t *testing.T) {
 	inBubble(t, Limits{AnswerBytes: 2 * frontend.LargeAnswer}, func(b *bubble) {
 		b.write(set("/app/large", strings.Repeat("x", frontend.LargeAnswer)), set("/app/small", "x"))
@@ -46,7 +46,7 @@ func TestAnswerBudget(t *testing.T) {
 	})
 }
 
-// TestAnswerBudgetOfSockets: on a WebSocket connection, an answer that exceeds the budget becomes an error, and the connection
+// TestAnswerBudgetOfSockets: on a WebSocket connection, a response that exceeds the budget becomes an error, and the connection
 // stays open. Sent answers free their memory.
 func TestAnswerBudgetOfSockets(t *testing.T) {
 	f := newFixture(t)

@@ -92,7 +92,7 @@ func (c *call) list(o op.Op) (err error) {
 	return err
 }
 
-// statBytes is the approximate length of an answer without its path and data.
+// statBytes is the approximate length of a response without its path and data.
 const statBytes = 448
 
 func (c *call) appendRead(o op.Op, res *op.Result) []byte {
@@ -181,7 +181,7 @@ func (c *call) newCreate(path string, in *spec.Creation) *op.Create {
 	return o
 }
 
-// appendWritten appends the answer to a write of one node.
+// appendWritten appends the response to a write of one node.
 func appendWritten(b []byte, path string, s *op.Stat) []byte {
 	b = encode.AppendString(append(b, `{"path":`...), path)
 	b = encode.AppendStat(append(b, `,"stat":`...), s)

@@ -37,7 +37,7 @@ func inOutage(t *testing.T, name string, test func(o *outage)) {
 	})
 }
 
-// reply has the fields of the answers that these tests need. It also identifies a session.
+// reply has the fields of the responses that these tests need. It also identifies a session.
 type reply struct {
 	status          int
 	ID              any
@@ -74,7 +74,7 @@ func (o *outage) want(status int, in *reply, request string) *reply {
 	return r
 }
 
-// stay sends a request to the bad member, and stays connected until hangUp. first has the first line of the answer.
+// stay sends a request to the bad member, and stays connected until hangUp. first has the first line of the response.
 func (o *outage) stay(in *reply, request string) (first *reply, hangUp func()) {
 	ctx, cancel := context.WithCancel(o.Context())
 	first = new(reply)
@@ -240,7 +240,7 @@ func TestMovedClientKeepsGrant(t *testing.T) {
 				o.pass(length)
 				o.want(409, s, request+"?wait=1m")
 				o.recover()
-				if request == lock { // the answer has said that the session holds it
+				if request == lock { // the response has said that the session holds it
 					o.want(200, s, lock+"/renew")
 				} else {
 					o.want(201, s, request)

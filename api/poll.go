@@ -15,9 +15,9 @@ import (
 )
 
 // waitFor returns how long a request waits: ?wait=30s, Prefer: wait=30 (RFC 7240), or def. If a preference is above the
-// server's limit, the limit applies, and the answer shows the wait in use. A ?wait above the limit is refused.
+// server's limit, the limit applies, and the response shows the wait in use. A ?wait above the limit is refused.
 //
-// HEAD doesn't wait, because its answer doesn't depend on the event.
+// HEAD doesn't wait, because its response doesn't depend on the event.
 func (c *call) waitFor(p *spec.Patience, def time.Duration) time.Duration {
 	if c.r.Method == http.MethodHead {
 		return 0
@@ -105,10 +105,10 @@ func (w *watching) await() ([]op.Event, error) {
 	}
 }
 
-// complete returns an error if the initial state doesn't fit into one answer.
+// complete returns an error if the initial state doesn't fit into one response.
 func (w *watching) complete() error {
 	if w.page.More {
-		return op.Errorf(op.TooLarge, "the state has too many nodes for one answer; watch it with Accept: text/event-stream")
+		return op.Errorf(op.TooLarge, "the state has too many nodes for one response; watch it with Accept: text/event-stream")
 	}
 	return nil
 }
@@ -141,11 +141,11 @@ func (w *watching) coalesce(events []op.Event) []op.Event {
 	return append(events, more...)
 }
 
-// pacer delays the answers to clients that poll more than 20 times a second, so that each answer has more events. It has a fixed
-// number of slots. If two clients share a slot, their answers are at most 50 ms late.
+// pacer delays the responses to clients that poll more than 20 times a second, so that each response has more events. It has a fixed
+// number of slots. If two clients share a slot, their responses are at most 50 ms late.
 type pacer struct {
 	seed maphash.Seed
-	last [1024]atomic.Int64 // time of the last answer, in Unix nanoseconds
+	last [1024]atomic.Int64 // time of the last response, in Unix nanoseconds
 }
 
 const pollInterval = 50 * time.Millisecond
@@ -154,7 +154,7 @@ func (p *pacer) place(who string) *atomic.Int64 {
 	return &p.last[maphash.String(p.seed, who)%uint64(len(p.last))]
 }
 
-// pause returns how long to delay the next answer to the client.
+// pause returns how long to delay the next response to the client.
 func (p *pacer) pause(who string, now time.Time) time.Duration {
 	since := time.Duration(now.UnixNano() - p.place(who).Load())
 	return pollInterval - max(since, 0)

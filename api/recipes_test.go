@@ -42,7 +42,7 @@ func TestWaiting(t *testing.T) {
 	done := make(chan *response, 2)
 	go func() { done <- f.send("GET", "/v1/barriers/upgrade?wait=10m", "") }()
 	go func() { done <- f.send("GET", "/v1/latches/loaded?wait=10m", "") }()
-	time.Sleep(10 * time.Millisecond) // so that they usually wait; the answer is the same if not
+	time.Sleep(10 * time.Millisecond) // so that they usually wait; the response is the same if not
 	f.must("DELETE", "/v1/barriers/upgrade", "")
 	f.must("POST", "/v1/latches/loaded?id=a", "")
 	for range 2 {
@@ -161,7 +161,7 @@ func TestOnceLease(t *testing.T) {
 	f.until(t, "/v1/sessions", `"sessions":[]`)
 }
 
-// Every answer has a Content-Length, from this package or from net/http.
+// Every response has a Content-Length, from this package or from net/http.
 func TestContentLength(t *testing.T) {
 	f := newFixture(t)
 	for _, n := range []int{0, 1, countedBody - 1, countedBody, countedBody + 1, 3 * countedBody} {

@@ -131,7 +131,7 @@ func (r *rightsRow) test(t *testing.T) {
 
 var varying = regexp.MustCompile(`"(zxid|instance)":"[^"]*"|_c_[^"]*|/s-\w+`)
 
-// check sends the request as a caller, and returns the answer without what differs each time.
+// check sends the request as a caller, and returns the response without what differs each time.
 func (r *rightsRow) check(w *world, caller string) string {
 	before := w.tree()
 	code, body := w.ask(caller, r.request)
@@ -201,7 +201,7 @@ func (r *rightsRow) world(t *testing.T, owner string, byACL bool) *world {
 
 func (w *world) tree() string { return fmt.Sprint(w.m.try(&op.Subtree{Path: "/"}).Nodes) }
 
-// ask returns the answer to a request, with its error code.
+// ask returns the response to a request, with its error code.
 func (w *world) ask(caller, request string) (code, body string) {
 	words := strings.Fields(os.Expand(request, func(name string) string { return fmt.Sprint(w.fields[name]) }))
 	if words[0] == "WS" {

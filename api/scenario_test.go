@@ -11,7 +11,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// TestScenarios runs conversations: requests as they go over the wire, and the answers. Commands besides "http":
+// TestScenarios runs conversations: requests as they go over the wire, and the responses. Commands besides "http":
 //
 //	http [whole]        one request; whole shows stats too
 //	upgrade             the state gets version 2

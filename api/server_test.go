@@ -52,7 +52,7 @@ func leftovers() string {
 	return strings.Join(left, "\n\n")
 }
 
-// TestEveryAnswer: what all answers have in common.
+// TestEveryAnswer: what all responses have in common.
 func TestEveryAnswer(t *testing.T) {
 	f := newFixture(t)
 	for _, target := range []string{"/v1/nodes/", "/v1/nodes/nope", "/v1/cluster", "/nonsense", "/readyz", "/v1/nodes//", "/metrics"} {
@@ -345,7 +345,7 @@ func (p panicking) View(context.Context, op.ReadOptions) (*fsm.View, op.ReadInfo
 	panic("a bug")
 }
 
-// TestPanic: a bug ends one request with an answer, and the server goes on.
+// TestPanic: a bug ends one request with a response, and the server goes on.
 func TestPanic(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Backend = panicking{c.Backend.(*member)} })
 	if r := f.send("GET", "/v1/nodes/", ""); r.StatusCode != 500 || r.code() != "internal" || strings.Contains(string(r.body), "a bug") {

@@ -9,7 +9,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// instancesIn returns the instances of an answer, as "id status".
+// instancesIn returns the instances of a response, as "id status".
 func instancesIn(answer string) (all []string) {
 	for _, part := range strings.Split(answer, `"service":"web","id":"`)[1:] {
 		id, rest, _ := strings.Cut(part, `"`)

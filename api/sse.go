@@ -22,7 +22,7 @@ import (
 
 // serveEvents writes messages until the client disconnects, the server drains or is stale, or the history no longer has the
 // position. If the stream can't continue from the position that the client has sent, lost is the reason. serveEvents sends it in a
-// message, because an EventSource doesn't show the status of an answer to its page.
+// message, because an EventSource doesn't show the status of a response to its page.
 func (w *watching) serveEvents(lost error) error {
 	h := w.c.w.Header()
 	h["Content-Type"] = []string{string(eventFormat)}
@@ -45,7 +45,7 @@ func (w *watching) serveEvents(lost error) error {
 const eventFormat spec.Format = "text/event-stream"
 
 // isEventSource reports whether the client is an EventSource of a browser, or a library that follows the HTML standard. These
-// prefer event streams, and forbid cached answers.
+// prefer event streams, and forbid cached responses.
 func isEventSource(h http.Header) bool {
 	cache := h.Get("Cache-Control")
 	return (strings.Contains(cache, "no-cache") || strings.Contains(cache, "no-store")) &&

@@ -78,14 +78,14 @@ type conversation struct {
 	in   *bufio.Reader
 }
 
-// ask sends a request; the answer is read by answer.
+// ask sends a request; the response is read by answer.
 func (b *bubble) ask(target string, headers ...string) *conversation {
 	conn := b.connect()
 	go io.WriteString(conn, onWire(strings.Join(append([]string{"GET " + target}, headers...), "\n")+"\n\n"))
 	return &conversation{b: b, conn: conn, in: bufio.NewReader(conn)}
 }
 
-// head reads the head of the answer.
+// head reads the head of the response.
 func (c *conversation) head() *conversation {
 	c.b.Helper()
 	resp, err := http.ReadResponse(c.in, nil)
@@ -96,7 +96,7 @@ func (c *conversation) head() *conversation {
 	return c
 }
 
-// body reads the whole answer and ends the conversation.
+// body reads the whole response and ends the conversation.
 func (c *conversation) body() string {
 	c.b.Helper()
 	c.head()
@@ -385,7 +385,7 @@ func TestLongPoll(t *testing.T) {
 	})
 }
 
-// TestPacing: a client that polls more than 20 times a second gets several changes in one answer. Slower clients aren't
+// TestPacing: a client that polls more than 20 times a second gets several changes in one response. Slower clients aren't
 // delayed.
 func TestPacing(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {

@@ -71,7 +71,7 @@ func (w *watching) serve(sse bool) error {
 	return w.servePoll()
 }
 
-// lastEventID is the header in which an EventSource sends its position when it reconnects.
+// lastEventID is the header in which an EventSource sends its zxid when it reconnects.
 const lastEventID = "Last-Event-ID"
 
 // newWatching reads the parameters of a watch. Last-Event-ID takes precedence over the URL, because an EventSource reconnects
@@ -96,7 +96,7 @@ func (c *call) newWatching(in *spec.Watching, sse bool) *watching {
 	return w
 }
 
-// begin determines the first position, and opens the stream.
+// begin determines the first zxid, and opens the stream.
 func (w *watching) begin() error {
 	v, err := w.view()
 	if err != nil {
@@ -124,7 +124,7 @@ func (w *watching) begin() error {
 }
 
 // view returns the state at which the watch begins. For a new watch, it is as fresh as the caller asks. To continue a watch, it
-// must have reached the position of the watch. This also detects a position from another cluster, or from before a restore.
+// must have reached the zxid of the watch. This also detects a zxid from another cluster, or from before a restore.
 func (w *watching) view() (*fsm.View, error) {
 	o := w.c.readOptions()
 	if err := w.c.q.Done(); err != nil {
@@ -145,7 +145,7 @@ func (w *watching) readPage(after string) (*op.Result, error) {
 	return handler.ReadInitial(w.state, &w.filter, after)
 }
 
-// eventWriter encodes the events of one answer.
+// eventWriter encodes the events of one response.
 type eventWriter struct {
 	w    *watching
 	data handler.EventData
@@ -184,7 +184,7 @@ func (w *watching) after(z op.Zxid) *fsm.View {
 	return v
 }
 
-// setPosition sets the headers with the position to continue from.
+// setPosition sets the headers with the zxid to continue from.
 func (w *watching) setPosition() {
 	w.c.w.Header()["Coord-Watch-Position"] = []string{strconv.FormatUint(uint64(w.pos), 10)}
 	w.c.setZxid(w.pos)

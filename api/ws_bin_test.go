@@ -66,7 +66,7 @@ func TestWebSocketPipelining(t *testing.T) {
 	}
 }
 
-// TestWebSocketResumeAsksAgain: if the connection breaks before the answers arrive, the client resumes its session and
+// TestWebSocketResumeAsksAgain: if the connection breaks before the responses arrive, the client resumes its session and
 // sends the requests again with the same numbers. Those that had taken effect get their first result, and the others
 // take effect now.
 func TestWebSocketResumeAsksAgain(t *testing.T) {
@@ -77,7 +77,7 @@ func TestWebSocketResumeAsksAgain(t *testing.T) {
 	first := next[*frame.Reply](b).Result.Path
 	f.m.tell(func() { f.m.silent = true })
 	b.send(&frame.Write{ID: 3, Seq: 2, Ack: 2, Op: sequence("/a-")}, &frame.Unwatch{ID: 4})
-	next[*frame.Reply](b) // the answer to unwatch: the write before it was submitted
+	next[*frame.Reply](b) // the response to unwatch: the write before it was submitted
 	b.ws.NetConn().Close()
 	f.m.tell(func() { f.m.silent = false })
 
@@ -216,7 +216,7 @@ func TestWebSocketPongTimeout(t *testing.T) {
 	})
 }
 
-// TestWebSocketKeepsAlive: each frame keeps the session alive, even the answer to a WebSocket ping.
+// TestWebSocketKeepsAlive: each frame keeps the session alive, even the response to a WebSocket ping.
 func TestWebSocketKeepsAlive(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		c := b.wsDial(frame.Subprotocol)
@@ -405,7 +405,7 @@ func TestWebSocketDrain(t *testing.T) {
 		}
 		f.m.tell(func() { f.m.silent = true })
 		b.send(&frame.Write{ID: 3, Seq: 2, Op: put("/a", "2")}, &frame.Unwatch{ID: 4})
-		next[*frame.Reply](b) // the answer to unwatch
+		next[*frame.Reply](b) // the response to unwatch
 		f.stop()
 		if r := next[*frame.Reply](b); r.ID != 3 || r.Result.Err.Outcome != op.Unknown {
 			t.Errorf("a request in progress: %+v", r)

@@ -15,7 +15,7 @@ import (
 const wsDocs = "../docs/websocket.md"
 
 // TestWebSocketDocs runs the conversations of docs/websocket.md, each on its own connection. Lines after → are sent,
-// and the answers must be the lines after ←, where "…" matches any text. Lines after "$ " are run like those of
+// and the responses must be the lines after ←, where "…" matches any text. Lines after "$ " are run like those of
 // docs/api.md.
 func TestWebSocketDocs(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Bookmark = time.Hour })

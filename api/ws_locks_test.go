@@ -65,7 +65,7 @@ func (c *jsonConn) next() said {
 	return s
 }
 
-// ask sends a request and returns its answer. It skips progress messages.
+// ask sends a request and returns its response. It skips progress messages.
 func (c *jsonConn) ask(message string) said {
 	c.t.Helper()
 	c.send(message)

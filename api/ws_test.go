@@ -20,11 +20,11 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// TestWebSocketScenarios runs conversations in JSON. Each shows the messages that are sent and the answers, up to that
+// TestWebSocketScenarios runs conversations in JSON. Each shows the messages that are sent and the responses, up to that
 // of a final ping. There are these commands, in addition to those of TestScenarios:
 //
 //	connect a                        open the connection a
-//	send a                           send the messages, one per line, and wait for each answer
+//	send a                           send the messages, one per line, and wait for each response
 //	request a                        send the messages without waiting
 //	read a n                         read the next n messages
 //	events a n                       read the next n events, in any number of messages

@@ -152,7 +152,7 @@ func (c *coordConn) send(o operation, i int) error {
 
 func (c *coordConn) close() { c.ws.Close() }
 
-// receive decodes only as much of an answer as shows that it is no error, like the clients for ZooKeeper and HTTP.
+// receive decodes only as much of a response as shows that it is no error, like the clients for ZooKeeper and HTTP.
 func (c *coordConn) receive() error {
 	kind, body, rest, err := c.peek()
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 	echoNotify  // like echoDurable
 )
 
-// echoBytes is the size of a request and its answer: about that of coord's for a node with 100 bytes.
+// echoBytes is the size of a request and its response: about that of coord's for a node with 100 bytes.
 const echoBytes = 128
 
 func (e *echo) name() string { return "echo" }

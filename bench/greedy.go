@@ -81,7 +81,7 @@ func beGreedy(addr string) error {
 	return nil
 }
 
-// grab sends a request on one new connection after the other, and reads no answers.
+// grab sends a request on one new connection after the other, and reads no responses.
 func grab(ctx context.Context, addr, request string) {
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 2, 1)}}
 	for range greedyConns {

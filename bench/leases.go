@@ -49,7 +49,7 @@ func (l *httpLease) ask(request string, in, out any) error {
 	return nil
 }
 
-// The number of connections that the leases share: if keep-alives can overlap on one, and if each waits for its answer.
+// The number of connections that the leases share: if keep-alives can overlap on one, and if each waits for its response.
 const leaseConns, singleLeaseConns = 20, 200
 
 func (s *service) lease(n int) (held, error) {

@@ -30,9 +30,9 @@ type conn interface {
 	// send adds an operation to the buffer. i determines its key.
 	send(o operation, i int) error
 	flush() error
-	// receive waits for the next answer.
+	// receive waits for the next response.
 	receive() error
-	// waiting reports whether at least a part of an answer has already arrived.
+	// waiting reports whether at least a part of a response has already arrived.
 	waiting() bool
 	// lock acquires and releases the lock of this connection.
 	lock() error
@@ -208,7 +208,7 @@ func closedLoop(dial func(i int) (conn, error), w workload, in window) result {
 	return in.measure(w.conns, func(i int, until time.Time) result { return loop(conns[i], w, i, until) })
 }
 
-// loop keeps the number of requests in progress constant: it reads all answers that have arrived, and sends as many new
+// loop keeps the number of requests in progress constant: it reads all responses that have arrived, and sends as many new
 // requests in one write. It waits for the last answers, because leaving them out would cost a slow system more than a fast one.
 func loop(c conn, w workload, self int, until time.Time) (r result) {
 	if w.op == opLock {

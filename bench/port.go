@@ -140,7 +140,7 @@ func (b *bench) storm() error {
 	return nil
 }
 
-// readSteadily sends a read every millisecond, without waiting for replies. A latency counts from when the read was due.
+// readSteadily sends a read every millisecond, without waiting for responses. A latency counts from when the read was due.
 func (c *zkConn) readSteadily(watch byte, start time.Time, done func() bool) (r result) {
 	sent := make(chan time.Time, 100_000)
 	go func() {

@@ -104,7 +104,7 @@ func (s *server) start(name, binary, dir string, members int) error {
 		}
 	}
 	text, _ := os.ReadFile(s.logs[0])
-	return fmt.Errorf("no answer: %w\n%s", err, text)
+	return fmt.Errorf("no response: %w\n%s", err, text)
 }
 
 // leading returns the leader, or the only member.

@@ -15,7 +15,7 @@ type idler interface {
 	idle(i int, timeout time.Duration) (idleSession, error)
 }
 
-// idleSession is an idle session. ping sends a keep-alive, and receive waits for the answer.
+// idleSession is an idle session. ping sends a keep-alive, and receive waits for the response.
 type idleSession interface {
 	ping() error
 	receive() error
@@ -136,7 +136,7 @@ func rush(sessions []idleSession, d time.Duration) (r result) {
 
 // keepAlive sends one keep-alive for each session in every period. They are spread evenly, like those of independent clients.
 func keepAlive[S idleSession](sessions []S, period time.Duration, until time.Time) error {
-	waiting := min(200, len(sessions)) // unanswered keep-alives; an answer may take two ticks of the leader
+	waiting := min(200, len(sessions)) // unanswered keep-alives; a response may take two ticks of the leader
 	for due := time.Now(); due.Before(until); {
 		for i := range len(sessions) + waiting {
 			if i >= waiting {

@@ -89,7 +89,7 @@ func (c *zkConn) write(b []byte) {
 	c.out.Write(b)
 }
 
-// frame reads the next answer. It is valid until the next call.
+// frame reads the next response. It is valid until the next call.
 func (c *zkConn) frame() ([]byte, error) {
 	var n [4]byte
 	if _, err := io.ReadFull(c.in, n[:]); err != nil {
@@ -145,7 +145,7 @@ func (c *zkConn) receive() error {
 	return err
 }
 
-// answer returns the body of the next answer.
+// answer returns the body of the next response.
 func (c *zkConn) answer() ([]byte, error) {
 	b, err := c.frame()
 	if err != nil {

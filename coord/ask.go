@@ -16,7 +16,7 @@ import (
 )
 
 // Ask sends a request of the HTTP API to any member. Package spec describes the routes with their parameters and
-// answers. Ask returns the answer decoded, and as the member sent it. headers must be headers of the route, such as
+// answers. Ask returns the response decoded, and as the member sent it. headers must be headers of the route, such as
 // Coord-Consistency.
 //
 // If a member can't be reached or can't serve the request now, Ask tries the next one, until ctx ends. If ctx has a
@@ -47,7 +47,7 @@ func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []h
 		return a, err
 	}
 	if err := json.Unmarshal(a.Body, out); err != nil {
-		return nil, &Error{Code: op.Unsupported, Outcome: Unknown, Detail: fmt.Sprintf("the answer is not one of coord: %v", err)}
+		return nil, &Error{Code: op.Unsupported, Outcome: Unknown, Detail: fmt.Sprintf("the response is not one of coord: %v", err)}
 	}
 	return a, nil
 }

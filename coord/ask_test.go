@@ -66,7 +66,7 @@ func trouble(status int, code op.Code, outcome op.Outcome) http.HandlerFunc {
 	}
 }
 
-// hangUp takes the request and closes the connection: the answer is lost.
+// hangUp takes the request and closes the connection: the response is lost.
 func hangUp(w http.ResponseWriter, _ *http.Request) {
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err == nil {
@@ -169,7 +169,7 @@ func TestPlainOnce(t *testing.T) {
 	}
 }
 
-// TestOutcomes: the outcome of a write follows from the answers to all its attempts.
+// TestOutcomes: the outcome of a write follows from the responses to all its attempts.
 func TestOutcomes(t *testing.T) {
 	for _, test := range []struct {
 		name    string
@@ -198,7 +198,7 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// TestReadIsNeverUnknown: a read that gets no answer has done nothing.
+// TestReadIsNeverUnknown: a read that gets no response has done nothing.
 func TestReadIsNeverUnknown(t *testing.T) {
 	c := newClient(t, newEndpoint(t, hangUp, trouble(403, op.Denied, op.Refused)).URL)
 	if _, err := c.Do(t.Context(), readRequest()); !isCode(err, op.Denied) {
@@ -206,7 +206,7 @@ func TestReadIsNeverUnknown(t *testing.T) {
 	}
 }
 
-// TestNotCoord: an answer that isn't from coord names the endpoint, and a redirect isn't followed.
+// TestNotCoord: a response that isn't from coord names the endpoint, and a redirect isn't followed.
 func TestNotCoord(t *testing.T) {
 	for _, answer := range []http.HandlerFunc{
 		http.NotFound,
@@ -352,7 +352,7 @@ func TestTimeOver(t *testing.T) {
 			}
 			return lost()
 		},
-		"outcome_unknown: it was sent, and the answer was lost; in the end: http://a:7070: no answer in time": func(
+		"outcome_unknown: it was sent, and the response was lost; in the end: http://a:7070: no response in time": func(
 			int) (net.Conn, error) {
 			return silent()
 		},

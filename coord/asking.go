@@ -33,7 +33,7 @@ func (e *engine) want(n int) {
 	e.signal()
 }
 
-// do sends a request, waits for the answer, and counts it in the statistics.
+// do sends a request, waits for the response, and counts it in the statistics.
 func (e *engine) do(ctx context.Context, c *call) answer {
 	began := time.Now()
 	a := e.await(ctx, c)
@@ -108,7 +108,7 @@ func (e *engine) closeSession(ctx context.Context) error {
 	}
 }
 
-// position returns the newest position in an answer or event.
+// position returns the newest position in a response or event.
 func (e *engine) position() op.Zxid {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -118,7 +118,7 @@ func (e *engine) position() op.Zxid {
 // subscribe starts a watch.
 func (e *engine) subscribe(want frame.Watch) *subscription { return e.subscribeTo(want, nil) }
 
-// subscribeTo starts a watch. If o is not nil, it starts an await instead, which ends with the answer to o; see frame.Await.
+// subscribeTo starts a watch. If o is not nil, it starts an await instead, which ends with the response to o; see frame.Await.
 func (e *engine) subscribeTo(want frame.Watch, o op.Op) *subscription {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -15,7 +15,7 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return c.Download(ctx, &Request{Method: spec.TakeBackup.Method, Path: spec.TakeBackup.Path})
 }
 
-// Download is like Do for an answer of any length, such as that of spec.ExportSubtree: it returns the body unread. ctx
+// Download is like Do for a response of any length, such as that of spec.ExportSubtree: it returns the body unread. ctx
 // limits only the wait for a member that answers; Close ends the download, also during a Read.
 func (c *Client) Download(ctx context.Context, r *Request) (io.ReadCloser, error) {
 	var body io.ReadCloser

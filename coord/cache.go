@@ -282,7 +282,7 @@ func (c *Cache) follow(s *subscription, loaded bool) error {
 }
 
 // check returns the current position of the cluster, and whether the caller can read the top node there. ok is false if there
-// is no answer in time, or if the watch has ended, because the position may then be one of another cluster.
+// is no response in time, or if the watch has ended, because the position may then be one of another cluster.
 func (c *Cache) check(s *subscription) (at Zxid, visible, ok bool) {
 	ctx, cancel := context.WithTimeout(c.ctx, cacheCheck)
 	defer cancel()

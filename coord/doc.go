@@ -7,15 +7,15 @@
 //
 // # Guarantees
 //
-//   - A call returns when its answer is known, when its context ends, or when the Client or Session is closed or lost. If a
+//   - A call returns when its response is known, when its context ends, or when the Client or Session is closed or lost. If a
 //     member is down, an election is in progress or the connection is lost, the call waits and retries. The only exception
 //     is a write that can't be retried safely (see the next point). Calls that have to clean up, such as those of recipes,
 //     return up to half a second after their context has ended, and do the rest in the background.
 //   - No write takes effect twice. The client retries reads, writes of a Session and writes with an [IdempotencyKey]
-//     until it gets an answer. It doesn't retry other writes that it has already sent: if the answer is lost, the error is
+//     until it gets a response. It doesn't retry other writes that it has already sent: if the response is lost, the error is
 //     [ErrOutcomeUnknown].
 //   - Writes of a Session without an IdempotencyKey take effect in the order of the calls, if each call began after the
-//     one before it. The client sends them without waiting for earlier answers.
+//     one before it. The client sends them without waiting for earlier responses.
 //   - A watch yields every change after its position, exactly once and in order, or ends with an error, such as
 //     [ErrHistoryGone]. While no member serves it, [Client.State] or [Session.State] is Suspended.
 //   - A Session's Context ends before the cluster can end the session because of its timeout, by the local monotonic

@@ -56,7 +56,7 @@ var ErrClosed = errors.New("coord: closed")
 // ErrUnreachable is in the chain of an error of Ask if no endpoint accepts connections.
 var ErrUnreachable = errors.New("coord: no endpoint accepts connections")
 
-// interrupted is the error of a call that stopped waiting for its answer. It wraps two errors: what is an *Error with
+// interrupted is the error of a call that stopped waiting for its response. It wraps two errors: what is an *Error with
 // the outcome of the request, and why is the reason that ended the wait (the context's error, ErrClosed or the end of
 // the session).
 type interrupted struct {
@@ -72,7 +72,7 @@ func (e *interrupted) Unwrap() []error { return []error{e.what, e.why} }
 func interrupt(path string, unknown bool, why, trouble error) error {
 	e := &Error{Code: op.Timeout, Path: path, Detail: fmt.Sprintf("not done: %v", why)}
 	if unknown {
-		e.Code, e.Outcome, e.Detail = op.OutcomeUnknown, Unknown, fmt.Sprintf("no answer before it ended: %v", why)
+		e.Code, e.Outcome, e.Detail = op.OutcomeUnknown, Unknown, fmt.Sprintf("no response before it ended: %v", why)
 	}
 	if lost := (*Error)(nil); errors.As(why, &lost) && (lost.Code == op.SessionExpired || lost.Code == op.ClusterChanged) {
 		e.Code = lost.Code

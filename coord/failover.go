@@ -222,7 +222,7 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 		if f.answer != nil {
 			e.Path, silent = f.answer.Path, f.answer.Error()
 		}
-		e.Detail = "it was sent, and the answer was lost; in the end: " + silent
+		e.Detail = "it was sent, and the response was lost; in the end: " + silent
 		return e
 	case f.answer != nil:
 		return f.answer
@@ -262,7 +262,7 @@ func why(err error) string {
 	case errors.Is(err, errNoConnection):
 		return errNoConnection.Error()
 	case errors.Is(err, context.DeadlineExceeded):
-		return "no answer in time"
+		return "no response in time"
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err

@@ -47,7 +47,7 @@ func disturb(cluster *coordtest.Cluster, done chan struct{}) {
 	}
 }
 
-// Members are killed, paused and cut off. Writes of a session take effect once and in order, even if an answer is lost. Writes
+// Members are killed, paused and cut off. Writes of a session take effect once and in order, even if a response is lost. Writes
 // with a key take effect once. A watch sees all of them in order.
 func TestFailover(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) { testFailover(t, cluster, 200) })

@@ -51,7 +51,7 @@ type fakeWatch struct {
 	l     *fakeLink
 	id    uint64
 	pos   op.Zxid
-	await bool // it ends with an answer
+	await bool // it ends with a response
 }
 
 func newService(seed uint64) *service {
@@ -391,7 +391,7 @@ func (s *service) answer(w *fakeWatch) {
 	s.watches = slices.DeleteFunc(s.watches, func(x *fakeWatch) bool { return x == w })
 	res := &op.Result{Zxid: s.zxid, Stat: &op.Stat{}}
 	if s.chance(s.lag) {
-		res = &op.Result{Err: op.Errorf(op.Overloaded, "no room for the answer")}
+		res = &op.Result{Err: op.Errorf(op.Overloaded, "no room for the response")}
 	}
 	w.l.send(&frame.Reply{ID: w.id, Info: op.ReadInfo{Zxid: s.zxid}, Result: res})
 }

@@ -214,7 +214,7 @@ func TestAwaitMissesNothing(t *testing.T) {
 		defer cancel()
 		_, err := conn{c.tree}.Await(ctx, watch.Filter{Path: "/"}, 100+changes, &op.Get{Path: "/"})
 		if err != ctx.Err() {
-			t.Errorf("nothing happens, and the answer is %v", err)
+			t.Errorf("nothing happens, and the response is %v", err)
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 )
 
-// lossyConn loses the first hello of a client, or the answer to it. That is the second write, after the upgrade to a WebSocket.
+// lossyConn loses the first hello of a client, or the response to it. That is the second write, after the upgrade to a WebSocket.
 type lossyConn struct {
 	net.Conn
 	writes  *atomic.Int32 // on all connections
@@ -38,7 +38,7 @@ func (c *lossyConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// TestIdentityWithLostHello: the previous session is replaced, whether or not an attempt without an answer has taken effect.
+// TestIdentityWithLostHello: the previous session is replaced, whether or not an attempt without a response has taken effect.
 func TestIdentityWithLostHello(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		ctx := w.Context()

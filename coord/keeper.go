@@ -83,7 +83,7 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 }
 
 // successors returns an option with which each session ends the one before it. They all have the same secret, because the
-// client can't know whether an attempt without an answer has opened a session.
+// client can't know whether an attempt without a response has opened a session.
 func successors() SessionOption {
 	identity := "keeper " + rand.Text()
 	var secret []byte

@@ -59,11 +59,11 @@ func (x *pipe) sends(want string) {
 func (x *pipe) replies(name string, want verdict, err *op.Error) {
 	x.t.Helper()
 	if v := x.p.reply(&frame.Reply{ID: x.ids[name], Result: &op.Result{Err: err}}); v != want {
-		x.t.Errorf("after the answer to %s it says %d, not %d", name, v, want)
+		x.t.Errorf("after the response to %s it says %d, not %d", name, v, want)
 	}
 }
 
-// answered checks whether a call has its answer, and which.
+// answered checks whether a call has its response, and which.
 func (x *pipe) answered(name string, code op.Code) {
 	x.t.Helper()
 	select {
@@ -72,7 +72,7 @@ func (x *pipe) answered(name string, code op.Code) {
 			x.t.Errorf("%s is answered %v, not %s", name, a.err, code)
 		}
 	default:
-		x.t.Errorf("%s has no answer", name)
+		x.t.Errorf("%s has no response", name)
 	}
 }
 

@@ -125,7 +125,7 @@ func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) 
 	case err != nil:
 		return nil, err
 	case len(body) > maxMessage:
-		return nil, fmt.Errorf("the answer is longer than %d bytes", maxMessage)
+		return nil, fmt.Errorf("the response is longer than %d bytes", maxMessage)
 	case resp.StatusCode >= 300:
 		err = c.answerError(e, resp, body)
 	}
@@ -209,7 +209,7 @@ func failedChecks(body string) string {
 
 // foreignError returns an error for a response that isn't from a member. It may be from a proxy.
 func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error {
-	e := op.Errorf(op.Unsupported, "%s answered %q, which is no answer of coord's%s", at, resp.Status, c.proxy(at))
+	e := op.Errorf(op.Unsupported, "%s answered %q, which is no response of coord's%s", at, resp.Status, c.proxy(at))
 	switch status := resp.StatusCode; {
 	case status == http.StatusUnauthorized:
 		e.Code = op.Unauthenticated

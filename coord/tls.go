@@ -18,7 +18,7 @@ func handshakeFailed(err error) bool {
 	return unverified || errors.Is(err, http.ErrSchemeMismatch)
 }
 
-// expectsTLS reports whether this is the answer of a TLS port to a plain request.
+// expectsTLS reports whether this is the response of a TLS port to a plain request.
 func expectsTLS(resp *http.Response, body []byte) bool {
 	return resp.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte("HTTP request to an HTTPS server"))
 }

@@ -132,7 +132,7 @@ func TestImpossibleStates(t *testing.T) {
 		"limits of nothing":       func(m *machine) { m.limits.TxnOps = 0 },
 		"a session from tomorrow": func(m *machine) { s := session(m); s.id = op.SessionID(m.zxid + 1); m.putSession(s) },
 		"a session without end":   func(m *machine) { s := session(m); s.timeout = -1; m.putSession(s) },
-		"a session that lacks an answer": func(m *machine) {
+		"a session that lacks a response": func(m *machine) {
 			m.changeAttachment(m.byID.At(0), func(a *attachment) { a.next++ })
 		},
 		"a session from below its low": func(m *machine) {
@@ -140,7 +140,7 @@ func TestImpossibleStates(t *testing.T) {
 			m.changeAttachment(m.byID.At(0), func(a *attachment) { a.next, a.low = 0, 0 })
 		},
 		"two sessions of one identity": func(m *machine) { a, b := session(m), session(m); b.id--; m.putSession(a); m.putSession(b) },
-		"an answer that isn't one":     func(m *machine) { m.putKey(keyID{"p", "k"}, &answer{encoded: "?"}) },
+		"a response that isn't one":    func(m *machine) { m.putKey(keyID{"p", "k"}, &answer{encoded: "?"}) },
 		"a result that isn't one": func(m *machine) {
 			id := m.byID.At(0)
 			m.putResult(m.mutableSession(id), "?")

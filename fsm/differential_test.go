@@ -165,7 +165,7 @@ func (d *differ) count(o op.Op, res *op.Result) {
 			list = x.Else
 		}
 		if len(list) != len(res.Results) {
-			return // the stored answer to another request with the same number
+			return // the stored response to another request with the same number
 		}
 		for i := range res.Results {
 			d.count(list[i], &res.Results[i])

@@ -10,7 +10,7 @@ import (
 )
 
 // model is the simplest implementation of the state machine: maps and slices that are searched, counted and copied as a
-// whole. It shares only the types of op with the real one, and the bounds for the size of answers.
+// whole. It shares only the types of op with the real one, and the bounds for the size of responses.
 type model struct {
 	zxid     op.Zxid
 	age      uint64

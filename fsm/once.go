@@ -163,7 +163,7 @@ func appendNumber(b []byte, id op.SessionID, seq uint64) []byte {
 func decoded(encoded string) *op.Result {
 	res, err := op.DecodeResult(bytesOf(encoded))
 	if err != nil {
-		panic("fsm: a kept answer can't be read: " + err.Error())
+		panic("fsm: a kept response can't be read: " + err.Error())
 	}
 	return res
 }

@@ -21,7 +21,7 @@ func closed(tb testing.TB, ops ...op.Op) *machine {
 	return m
 }
 
-// A caller without rights gets the same answer to every operation, whichever nodes exist.
+// A caller without rights gets the same response to every operation, whichever nodes exist.
 func TestRefusalsRevealNothing(t *testing.T) {
 	const p = "/a/b"
 	ops := []op.Op{

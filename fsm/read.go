@@ -26,7 +26,7 @@ func (s *state) Read(o op.Op, auth []op.Identity) op.Result {
 	return res
 }
 
-// readOutsideLog is read, with the answers that members of other releases needn't agree on.
+// readOutsideLog is read, with the responses that members of other releases needn't agree on.
 func (s *state) readOutsideLog(o op.Op, auth []op.Identity) op.Result {
 	if x, ok := o.(*op.Rank); ok {
 		if queue, dir, name := queuenode.Split(x.Path); dir == queuenode.Items && name == "" {

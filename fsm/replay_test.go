@@ -28,7 +28,7 @@ func decode(t testing.TB, p []byte) *op.Batch {
 	return b
 }
 
-// Members that apply the same history give the same answers and have the same state. Their hash seeds differ, and only
+// Members that apply the same history give the same responses and have the same state. Their hash seeds differ, and only
 // one of them calls View after each batch.
 func TestMembersAgree(t *testing.T) {
 	for seed := range uint64(20) {

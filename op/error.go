@@ -109,7 +109,7 @@ type Outcome uint8
 const (
 	// Refused: the request never entered the log. It had no effect and can be sent again unchanged.
 	Refused Outcome = iota
-	// Decided: the state machine rejected the request. It had no effect, and a retry gets the same answer.
+	// Decided: the state machine rejected the request. It had no effect, and a retry gets the same response.
 	Decided
 	// Unknown: the request may have taken effect, or may still do so. Retry it with the same sequence number or
 	// idempotency key.
@@ -132,7 +132,7 @@ type Error struct {
 	Stat    *Stat  // the node's current stat, if a condition on it failed
 	Limit   int64  // the limit that was exceeded, if any
 	Have    int64  // the value that exceeds Limit
-	Oldest  Zxid   // the oldest position in the event history, with HistoryGone
+	Oldest  Zxid   // the oldest zxid in the event history, with HistoryGone
 	Detail  string // the reason, for people; never stored, so the state machine never sets it
 	Cause   error  // set by the Go client if the endpoint itself is at fault; neither stored nor sent
 }
@@ -154,7 +154,7 @@ func (e *Error) Error() string {
 	case e.Code == BadVersion && e.Stat != nil:
 		s += fmt.Sprintf(": the node is at %s", e.Stat.ETag())
 	case e.Code == HistoryGone:
-		s += fmt.Sprintf(": the oldest position kept is %d", e.Oldest)
+		s += fmt.Sprintf(": the oldest zxid kept is %d", e.Oldest)
 	}
 	return s
 }

@@ -5,7 +5,7 @@ import "time"
 // Limits that never change, because encodings or clients depend on them.
 const (
 	MaxDepth     = 256
-	MaxPathBytes = 1<<16 - 1        // every event, log line and stored answer about a node repeats its path
+	MaxPathBytes = 1<<16 - 1        // every event, log line and stored response about a node repeats its path
 	HighSequence = 1 << 31 / 10 * 9 // members report higher sequence numbers: ZooKeeper clients store them in 32 bits
 	MaxSequence  = 9_999_999_999    // ten digits: sequence numbers must sort as text
 	MaxTextOps   = 10_000           // operations of a transaction in JSON, where a few bytes can stand for much memory

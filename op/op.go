@@ -175,7 +175,7 @@ type Get struct{ Path string }
 // Exists reads a node's stat. If the node is missing, the result has no Stat, but isn't an error.
 type Exists struct{ Path string }
 
-// Children lists up to Limit children (0: as many as fit into a reply) after the name After, in byte order.
+// Children lists up to Limit children (0: as many as fit into a response) after the name After, in byte order.
 type Children struct {
 	Path     string
 	After    string

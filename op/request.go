@@ -4,7 +4,7 @@ package op
 // without it, a restarted member could return the result to the wrong client.
 type Tag struct{ Member, Boot, Call uint64 }
 
-// Key is an idempotency key, chosen by the client: a retry with the same key gets the first answer. Hash is that of the
+// Key is an idempotency key, chosen by the client: a retry with the same key gets the first response. Hash is that of the
 // request, so that using the key for another request is detected (key_mismatch).
 type Key struct {
 	Principal, Key string
@@ -18,7 +18,7 @@ type Request struct {
 	Session SessionID // of the caller; 0 for none
 	Epoch   uint64    // of the attachment that sent the request; without Seq, it is optional and needs state version 4
 	Seq     uint64    // sequence number, from 1; 0 for none
-	Ack     uint64    // the lowest sequence number without an answer; lower results are no longer stored
+	Ack     uint64    // the lowest sequence number without a response; lower results are no longer stored
 	Key     *Key
 	Auth    []Identity // identities that the caller has proven; "world" is implied
 	Op      Op
@@ -59,7 +59,7 @@ type RankInfo struct {
 	First       string // name of the first node
 }
 
-// Result is the answer to a request or to one operation of a transaction.
+// Result is the response to a request or to one operation of a transaction.
 type Result struct {
 	Zxid    Zxid   // of the decision
 	Err     *Error // nil for success

@@ -5,9 +5,9 @@ import "github.com/coord-kv/coord/op"
 // This file has the methods of History that move the cursors of its streams. Except for Subscribe, seek, advance and
 // close, the caller must hold h.mu.
 
-// Subscribe opens a stream of the events after the position from that match the filter. The error is an *op.Error:
+// Subscribe opens a stream of the events after the zxid from that match the filter. The error is an *op.Error:
 // bad_path; denied if the rules hide everything that the filter covers;
-// cluster_changed for a position below the floor; future_zxid for a position above the current one;
+// cluster_changed for a zxid below the floor; future_zxid for a zxid above the current one;
 // history_gone, with Oldest, if some events after from are no longer stored; overloaded if too many streams are open.
 func (h *History) Subscribe(f Filter, from op.Zxid) (*Stream, error) {
 	if err := f.check(); err != nil {
@@ -35,9 +35,9 @@ func (h *History) admit(from op.Zxid) error {
 	open := h.streams[Exact] + h.streams[Children] + h.streams[Subtree]
 	switch {
 	case from < h.floor:
-		return op.Errorf(op.ClusterChanged, "position %d is from before the restore that began at %d", from, h.floor)
+		return op.Errorf(op.ClusterChanged, "zxid %d is from before the restore that began at %d", from, h.floor)
 	case from > h.current:
-		return op.Errorf(op.FutureZxid, "position %d is ahead of this member, which is at %d", from, h.current)
+		return op.Errorf(op.FutureZxid, "zxid %d is ahead of this member, which is at %d", from, h.current)
 	case from < h.chunks.oldest:
 		return h.historyGone()
 	case open >= h.limits.MaxStreams:
@@ -50,7 +50,7 @@ func (h *History) historyGone() error {
 	return &op.Error{Code: op.HistoryGone, Oldest: h.chunks.oldest}
 }
 
-// seek returns the next page that the stream has to read, or nil if it has read everything, and the stream's position.
+// seek returns the next page that the stream has to read, or nil if it has read everything, and the stream's zxid.
 func (h *History) seek(s *Stream) (*page, op.Zxid, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -77,7 +77,7 @@ func (h *History) markGone(s *Stream) {
 	}
 }
 
-// advance records that the stream has delivered all matching events before next, and returns its new position.
+// advance records that the stream has delivered all matching events before next, and returns its new zxid.
 func (h *History) advance(s *Stream, next op.Zxid) op.Zxid {
 	h.mu.Lock()
 	defer h.mu.Unlock()

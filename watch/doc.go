@@ -19,8 +19,8 @@
 //   - Reliable: no event is missing between two others. If the stream is too slow and the events that it needs are
 //     deleted, it gets history_gone and nothing more.
 //   - Atomic: one call returns all matching events of a transaction, however many there are.
-//   - Resumable: a stream that begins at the position of another one, on any member, continues exactly there.
-//   - Bookmarkable: if a call returns position p, the stream has returned all matching events up to p. The position
+//   - Resumable: a stream that begins at the zxid of another one, on any member, continues exactly there.
+//   - Bookmarkable: if a call returns zxid p, the stream has returned all matching events up to p. The zxid
 //     also advances while no event matches.
 //
 // A stream without matching events never falls behind the history, however long it isn't read.
@@ -45,6 +45,6 @@
 //   - An event says that a node has changed, but doesn't include its data.
 //   - Only one reader at a time may use a stream.
 //   - Chunks don't have the ACL before a change. A stream that unpacks such an event judges it by the new ACL alone.
-//   - Callers without permission to read a node still see the position advance.
+//   - Callers without permission to read a node still see the zxid advance.
 //   - Events that aren't in memory are read from disk by the goroutine of the reader.
 package watch

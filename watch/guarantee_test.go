@@ -178,7 +178,7 @@ func TestBookmarkable(t *testing.T) {
 	}
 }
 
-// A stream without matching events keeps its position, although the events since its start have long been deleted.
+// A stream without matching events keeps its zxid, although the events since its start have long been deleted.
 func TestQuietStreamsDoNotFallOff(t *testing.T) {
 	h := New(Limits{ChunkBytes: 50, MemoryBytes: 200}, nil, 0, 0)
 	quiet := subscribe(t, h, Filter{Path: "/quiet"}, 0)

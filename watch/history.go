@@ -39,7 +39,7 @@ type History struct {
 	rules   atomic.Pointer[ruleSet] // never nil
 
 	mu      sync.Mutex // guards the following fields and some of each Stream; never held during I/O or decoding
-	floor   op.Zxid    // lower positions belong to another history of the cluster
+	floor   op.Zxid    // lower zxids belong to another history of the cluster
 	chunks  chunks     // closed and contiguous
 	open    []op.Event // events after the chunks, up to current; append-only, so readers can share the slice
 	wanted  bool       // a reader has seen open, or it has more than its packed form; otherwise its array is reused
@@ -52,7 +52,7 @@ type History struct {
 	gone    uint64
 }
 
-// New returns an empty History that begins after the position start. Positions below floor get cluster_changed. The
+// New returns an empty History that begins after the zxid start. Positions below floor get cluster_changed. The
 // archive may be nil.
 func New(limits Limits, archive Archive, floor, start op.Zxid) *History {
 	h := &History{limits: limits.withDefaults(), archive: archive, floor: floor}
@@ -62,7 +62,7 @@ func New(limits Limits, archive Archive, floor, start op.Zxid) *History {
 	return h
 }
 
-// start sets the closed chunks, with upTo as the current position.
+// start sets the closed chunks, with upTo as the current zxid.
 func (h *History) start(c chunks, upTo op.Zxid) {
 	h.chunks, h.current = c, upTo
 	h.open, h.pages = nil, nil
@@ -70,8 +70,8 @@ func (h *History) start(c chunks, upTo op.Zxid) {
 	h.trim()
 }
 
-// Publish appends the events of a batch, in order, and advances the position to upTo, which may be later than the last
-// event. It panics if the position would go back, or if an event has no ACL.
+// Publish appends the events of a batch, in order, and advances the zxid to upTo, which may be later than the last
+// event. It panics if the zxid would go back, or if an event has no ACL.
 func (h *History) Publish(events []op.Event, upTo op.Zxid) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -86,14 +86,14 @@ func (h *History) Publish(events []op.Event, upTo op.Zxid) {
 		h.append(ev)
 	}
 	if upTo < h.current {
-		panic("watch: a batch moves the position back")
+		panic("watch: a batch moves the zxid back")
 	}
 	h.current = upTo
 	h.sealIfFull(upTo)
 	h.trim()
 }
 
-// check panics unless an event can follow one at the zxid last, in a batch that advances the position from from to
+// check panics unless an event can follow one at the zxid last, in a batch that advances the zxid from from to
 // upTo.
 func check(ev *op.Event, from, last, upTo op.Zxid) {
 	switch {
@@ -131,7 +131,7 @@ func (h *History) seal(last op.Zxid) {
 	h.packed.reset(last + 1)
 }
 
-// Cut closes the open chunk at the current position, so that the closed chunks have the complete history. It must be
+// Cut closes the open chunk at the current zxid, so that the closed chunks have the complete history. It must be
 // called for every checkpoint, because a restarted member replays only the events after the checkpoint.
 func (h *History) Cut() {
 	h.mu.Lock()
@@ -142,14 +142,14 @@ func (h *History) Cut() {
 	}
 }
 
-// Oldest returns the lowest position after which all events are stored.
+// Oldest returns the lowest zxid after which all events are stored.
 func (h *History) Oldest() op.Zxid {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.chunks.oldest
 }
 
-// Current returns the current position.
+// Current returns the current zxid.
 func (h *History) Current() op.Zxid {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The model is a list of all events, and a position for each stream. The history is closed into chunks of any size,
+// The model is a list of all events, and a zxid for each stream. The history is closed into chunks of any size,
 // archived, deleted, restored and replaced. Whatever happens, a stream must return exactly the matching events of the
-// list between its old and new position.
+// list between its old and new zxid.
 type model struct {
 	limits  Limits
 	disk    *disk
@@ -20,7 +20,7 @@ type model struct {
 	events  []op.Event
 	current op.Zxid
 	streams []*modelStream
-	saved   op.Zxid // position of the checkpoint
+	saved   op.Zxid // zxid of the checkpoint
 }
 
 type modelStream struct {
@@ -146,7 +146,7 @@ func (m *model) unseen(s *modelStream, at op.Zxid) bool {
 		})
 }
 
-// between returns the matching events after one position, up to another.
+// between returns the matching events after one zxid, up to another.
 func (m *model) between(f *Filter, after, upTo op.Zxid) []op.Event {
 	var out []op.Event
 	for _, ev := range m.events {
@@ -198,7 +198,7 @@ func (m *model) restart(t *rapid.T) {
 }
 
 // install replaces the history by one from another member, whose chunks are divided differently and begin at a random
-// position.
+// zxid.
 func (m *model) install(t *rapid.T) {
 	from := op.Zxid(rapid.Uint64Range(0, uint64(m.current)).Draw(t, "from"))
 	ahead := op.Zxid(rapid.IntRange(0, 3).Draw(t, "ahead"))

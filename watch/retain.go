@@ -11,7 +11,7 @@ import (
 type chunks struct {
 	list    []Chunk
 	evicted int     // number of chunks that aren't in memory; they are the oldest ones
-	oldest  op.Zxid // position after which all events are stored
+	oldest  op.Zxid // zxid after which all events are stored
 	seq     uint64  // highest number of a chunk so far
 	durable uint64  // chunks up to this number are in the archive
 	total   int     // size in bytes
@@ -109,7 +109,7 @@ func (h *History) Durable(seq uint64) {
 	h.trim()
 }
 
-// Restore returns the History of a member that starts from a checkpoint at position upTo. stored has the chunks of its
+// Restore returns the History of a member that starts from a checkpoint at zxid upTo. stored has the chunks of its
 // archive by rising Seq; older ones may have no Bytes. Restore uses the contiguous chunks that end exactly at upTo.
 // Later ones aren't needed, because replaying the log creates their events again. Earlier ones, before a gap, can't be
 // used. Sealed(0) returns the chunks in use; the others can be deleted. The error means that a chunk is damaged or
@@ -125,8 +125,8 @@ func Restore(limits Limits, archive Archive, floor op.Zxid, stored []Chunk, upTo
 }
 
 // Replace replaces the history by that of an installed snapshot. The rules for the chunks are those of Restore, and
-// they must already be durable. Each stream continues at its position. If the new history doesn't have all events after
-// that position, or ends before it, the stream gets history_gone. After an error, nothing has changed.
+// they must already be durable. Each stream continues at its zxid. If the new history doesn't have all events after
+// that zxid, or ends before it, the stream gets history_gone. After an error, nothing has changed.
 func (h *History) Replace(floor op.Zxid, stored []Chunk, upTo op.Zxid) error {
 	c, err := h.load(stored, upTo)
 	if err != nil {

@@ -85,7 +85,7 @@ func TestDeletionWithoutRight(t *testing.T) {
 	wantCode(t, err, op.HistoryGone)
 }
 
-// TestNoPositionWithoutRight: a caller can't move its position past hidden changes, so it gets them when the right is back.
+// TestNoPositionWithoutRight: a caller can't move its zxid past hidden changes, so it gets them when the right is back.
 func TestNoPositionWithoutRight(t *testing.T) {
 	h, f := New(Limits{}, nil, 0, 0), Filter{Path: "/a", Scope: Children}
 	h.SetRules(&readable{map[string]bool{"/b": true}})

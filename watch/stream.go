@@ -54,8 +54,8 @@ func (s *Stream) OnReady(f func()) {
 	f()
 }
 
-// Take returns the next matching events and the stream's new position, which is at least the zxid of the last event. It
-// doesn't wait: if there are no events, none match up to the position. It stops after maxEvents, but always at the end
+// Take returns the next matching events and the stream's new zxid, which is at least the zxid of the last event. It
+// doesn't wait: if there are no events, none match up to the zxid. It stops after maxEvents, but always at the end
 // of a transaction, so it can return more. It also stops after reading a lot of history without a match. In both cases,
 // Ready gets a signal again. The caller owns the events.
 //

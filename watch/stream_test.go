@@ -61,7 +61,7 @@ func TestTakeIsBounded(t *testing.T) {
 	s2 := subscribe(t, h, everything, 0)
 	fill(h, 3*takeChunks)
 	publish(h, "/b")
-	want(t, first(s.Take(1)), "49 /b") // the stream was waiting, so the change set its position
+	want(t, first(s.Take(1)), "49 /b") // the stream was waiting, so the change set its zxid
 
 	s = subscribe(t, h, Filter{Path: "/b"}, 0)
 	for i := range 3 {

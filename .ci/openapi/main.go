@@ -115,5 +115,5 @@ func examples(ctx context.Context, c *client.ClientWithResponses) error {
 }
 
 func failed(what string, answer []byte) error {
-	return fmt.Errorf("couldn't %s: the answer is %s", what, answer)
+	return fmt.Errorf("couldn't %s: the response is %s", what, answer)
 }

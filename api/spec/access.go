@@ -59,7 +59,7 @@ var (
 		Headers: Headers{administering.Request, writeAnswer, true}, ManualKey: true, OptionalBody: true,
 		Summary: "Give an account another token",
 		Detail:  "Only a hash of the token is stored. To repeat the request safely, or to change the expiry, send the token yourself.",
-		Status:  201, Answer: "The token. No other answer has it.",
+		Status:  201, Answer: "The token. No other response has it.",
 	})
 	DeleteToken = newRoute[TokenName, DeletedName](Info{
 		Method: "DELETE", Path: "/v1/accounts/{id}/tokens/{name}", ID: "deleteToken", Needs: Administrator, Headers: administering,

@@ -19,7 +19,7 @@ var (
 		Method: "GET", Path: "/v1/cluster/health", ID: "showHealth", Needs: SignedIn,
 		Summary: "Show whether the cluster works, what is wrong, and what that means",
 		Detail: "This is the verdict of `coord status`, from what this member knows, with the conditions of all members. A linearizable read proves that there is a quorum. " +
-			"The status of the answer is always 200; load balancers need `/readyz`.",
+			"The status of the response is always 200; load balancers need `/readyz`.",
 		Answer: "The verdict, and the reasons for it.",
 	})
 	ShowMembers = newRoute[None, Members](Info{
@@ -68,7 +68,7 @@ var (
 	})
 )
 
-// None is for requests without parameters, and for answers that aren't JSON.
+// None is for requests without parameters, and for responses that aren't JSON.
 type None struct{}
 
 // HealthWait has the parameter of ShowHealth.
@@ -212,8 +212,8 @@ type Limits struct {
 	Ephemerals      int64    `json:"ephemerals,omitempty" in:"body" min:"1" doc:"ephemeral nodes of one session"`
 	Sessions        int64    `json:"sessions,omitempty" in:"body" min:"1" doc:"sessions and leases that are alive"`
 	SeqWindow       int64    `json:"seq_window,omitempty" in:"body" min:"1" doc:"how far the numbers of a session's requests may be ahead of its lowest unanswered one"`
-	SessionResults  int64    `json:"session_results,omitempty" in:"body" min:"1" doc:"size of the answers kept for retries of one session"`
-	AllResults      int64    `json:"all_results,omitempty" in:"body" min:"1" doc:"size of all answers kept for retries"`
+	SessionResults  int64    `json:"session_results,omitempty" in:"body" min:"1" doc:"size of the responses kept for retries of one session"`
+	AllResults      int64    `json:"all_results,omitempty" in:"body" min:"1" doc:"size of all responses kept for retries"`
 	PrincipalKeys   int64    `json:"principal_keys,omitempty" in:"body" min:"1" doc:"idempotency keys kept for one principal"`
 	KeyWindow       Duration `json:"key_window,omitempty" in:"body" doc:"how long an idempotency key is kept"`
 	SessionMin      Duration `json:"session_min,omitempty" in:"body" doc:"shortest timeout of a session"`

@@ -5,7 +5,7 @@ import "github.com/coord-kv/coord/op"
 // The parts of the OpenAPI document that routes share.
 
 const overview = `A tree of nodes, replicated to every member of a cluster. Writes are linearizable. A read has the consistency
-that it requests, and its answer reports that level and the zxid.
+that it requests, and its response reports that level and the zxid.
 
 Zxids number the decisions of the cluster. In JSON they are decimal strings, because JavaScript loses precision above 2^53.
 Durations have Go's format ("15s", "1h30m"), and times that of RFC 3339. Bytes are in "data" if they are UTF-8 text or null,
@@ -48,14 +48,14 @@ var sharedParameters = object{
 	"inSession":     header("Coord-Session", ref("schemas", "SessionID"), "the session of the request"),
 	"sessionSecret": header("Coord-Session-Secret", text, "the session's secret"),
 	"idempotencyKey": header("Idempotency-Key", object{"type": "string", "minLength": 1, "maxLength": 255},
-		"makes a retry safe: the same request with the same key gets the first answer, and another request gets 422. The key "+
+		"makes a retry safe: the same request with the same key gets the first response, and another request gets 422. The key "+
 			"belongs to the session, otherwise to the caller's identity. Anonymous callers share their keys"),
 	"fencingToken": header("Coord-Fencing-Token", text, "`name=token`: write only if the exclusive lock /locks/name is held with that token. "+
 		"`term:name=token`: only if the leader of that term of /elections/name still leads. A name that begins with a slash is "+
 		"the directory itself. Commas separate several tokens. Names may be percent-encoded"),
 	"ifTag": header("If-Match", text, "the required ETag, or `*` for any"),
 	"unlessTag": header("If-None-Match", text,
-		"for a read, ETags that the client has: the answer is 304 if one of them is current. For a write, `*`: only create"),
+		"for a read, ETags that the client has: the response is 304 if one of them is current. For a write, `*`: only create"),
 	"preferWait":  header("Prefer", text, "`wait=30`: the wait in seconds (RFC 7240)"),
 	"lastEventID": header("Last-Event-ID", text, "the id of the last message that the client has received"),
 	"subprotocols": header("Sec-WebSocket-Protocol", text, "the client's subprotocols. A browser, which can't set Authorization, "+
@@ -69,9 +69,9 @@ var answerHeaders = map[string]struct {
 	schema   object
 	doc      string
 }{
-	"Zxid": {"Coord-Zxid", true, zxid, "the state that the answer reflects. Send it as Coord-Min-Zxid to see nothing older"},
+	"Zxid": {"Coord-Zxid", true, zxid, "the state that the response reflects. Send it as Coord-Min-Zxid to see nothing older"},
 	"MinZxid": {"Coord-Min-Zxid", false, zxid,
-		"the header to send with the next request, if this request names a consistency model that needs a position"},
+		"the header to send with the next request, if this request names a consistency model that needs a zxid"},
 	"Consistency": {"Coord-Consistency", false,
 		object{"type": "string", "enum": []string{"linearizable", "sequential", "bounded", "eventual"}}, "the consistency of the read"},
 	"Staleness": {"Coord-Staleness", false, matching(`[0-9]+\.[0-9]{3}`), "upper bound of the state's age in seconds, if it is known"},
@@ -80,7 +80,7 @@ var answerHeaders = map[string]struct {
 	"ETag": {"ETag", false, matching(`"` + etagPattern + `"`), "the node's mzxid and version, and the format unless it is JSON. " +
 		"It is never reused for this path. If-Match accepts the ETag of any format"},
 	"Location":          {"Location", true, text, "the URL of what was created"},
-	"IdempotencyWindow": {"Coord-Idempotency-Window", false, matching("[0-9]+"), "seconds for which the answer is kept for retries"},
+	"IdempotencyWindow": {"Coord-Idempotency-Window", false, matching("[0-9]+"), "seconds for which the response is kept for retries"},
 	"WatchPosition":     {"Coord-Watch-Position", true, zxid, "the same as `next`; for a stream, where it begins"},
 	"PreferenceApplied": {"Preference-Applied", false, text, "the wait in use, if the request has Prefer"},
 	"RetryAfter":        {"Retry-After", false, matching("[0-9]+"), "with 429 and 503, the seconds to wait before a retry"},

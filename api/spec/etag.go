@@ -7,7 +7,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Format is a media type of an answer. If a URL has several, each has its own ETags: a cache could otherwise return the wrong
+// Format is a media type of a response. If a URL has several, each has its own ETags: a cache could otherwise return the wrong
 // one. A write accepts any of them as its condition, because they change together.
 type Format string
 

@@ -49,11 +49,11 @@ type Readiness struct {
 	Leader  bool `json:"leader" doc:"also check that this member is the leader, so that writes need no forwarding"`
 }
 
-// Profile has the parameters of TakeProfile. The maximum of Seconds is below the server's time limit for answers.
+// Profile has the parameters of TakeProfile. The maximum of Seconds is below the server's time limit for responses.
 type Profile struct {
 	Name    string `json:"profile" path:"profile" doc:"profile (CPU), heap, allocs, goroutine, block, mutex, threadcreate, trace or cmdline"`
 	Seconds int    `json:"seconds" min:"1" max:"60" doc:"duration of the profile (default for CPU: 30)"`
-	Debug   int    `json:"debug" min:"0" max:"2" doc:"above 0, answer with text"`
+	Debug   int    `json:"debug" min:"0" max:"2" doc:"above 0, respond with text"`
 	GC      int    `json:"gc" min:"0" max:"1" doc:"1 to collect garbage first"`
 }
 

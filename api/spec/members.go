@@ -49,7 +49,7 @@ type NextLeader struct {
 type Members struct {
 	Members    []Seat  `json:"members" doc:"during a replacement, the old and the new member have the same name"`
 	WaitingFor string  `json:"waiting_for,omitempty" doc:"what the change in progress waits for; absent if there is none"`
-	Zxid       op.Zxid `json:"zxid" doc:"the answer reflects all requests up to here"`
+	Zxid       op.Zxid `json:"zxid" doc:"the response reflects all requests up to here"`
 }
 
 // Seat is a member with its current and its desired role. An open seat has no id.

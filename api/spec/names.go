@@ -12,7 +12,7 @@ type Named struct {
 // Called returns the name.
 func (n Named) Called() string { return n.Name }
 
-// Names is a page of names. The answer of each recipe has the same fields as this one, under the name of the recipe.
+// Names is a page of names. The response of each recipe has the same fields as this one, under the name of the recipe.
 type Names struct {
 	Names []string `json:"names"`
 	Next  string   `json:"next,omitempty" doc:"there are more names: send this as after"`

@@ -15,7 +15,7 @@ var (
 	ReadNode = newRoute[NodeRead, Node](Info{
 		Method: "GET", Path: nodePattern, ID: "readNode", Headers: ReadingIf,
 		Summary: "Read the data and stat of a node",
-		Detail:  "With `raw`, or `Accept: application/octet-stream`, the answer is only the data.",
+		Detail:  "With `raw`, or `Accept: application/octet-stream`, the response is only the data.",
 		Answer:  "What was read.", Formats: []string{string(Raw)},
 		Also: Response{Status: 304, Answer: "The client has this state of the node already."},
 	})
@@ -43,7 +43,7 @@ var (
 		Method: "PUT", Path: nodePattern, ID: "putNode", Headers: WritingIf, Data: "the node's data",
 		Summary: "Create a node or set its data",
 		Detail: "`If-None-Match: *` only creates; `If-Match` and `version` only set. If the node exists, it must match `acl`, `ttl`, " +
-			"`ephemeral` and `container`. Otherwise the answer is 409.",
+			"`ephemeral` and `container`. Otherwise the response is 409.",
 		Answer: "The node was changed.", Also: Response{Status: 201, Answer: "The node was created.", Out: Written{}}, Location: true,
 	})
 	PutACL = newRoute[ACLWrite, Written](Info{
@@ -79,7 +79,7 @@ type NodePath struct {
 // NodeRead has the parameters of ReadNode.
 type NodeRead struct {
 	NodePath
-	Raw bool `json:"raw" doc:"answer with only the data"`
+	Raw bool `json:"raw" doc:"respond with only the data"`
 }
 
 // NodePage has the parameters of a list of nodes.

@@ -187,7 +187,7 @@ func joinOperation(i *Info, o, schemas object) {
 	content["schema"] = object{"oneOf": one}
 }
 
-// responseOf describes an answer whose JSON is of the type out.
+// responseOf describes a response whose JSON is of the type out.
 func responseOf(i *Info, status int, answer string, out reflect.Type, schemas object) object {
 	headers, content := headerRefs(i.Headers.Answer...), object{}
 	if i.Location && status == 201 {

@@ -37,8 +37,8 @@ func TestPage(t *testing.T) {
 		p.line("\n### %s operation", spec.Verb(o))
 		p.table("parameter", spec.Fields(reflect.TypeOf(o).Elem()))
 	}
-	p.line("\n## Answers\n\nThe answer to a request that fails is a %s.", p.typeName(reflect.TypeFor[spec.Problem]()))
-	for n := 0; n < len(p.order); n++ { // the fields of an answer add more
+	p.line("\n## Responses\n\nThe response to a request that fails is a %s.", p.typeName(reflect.TypeFor[spec.Problem]()))
+	for n := 0; n < len(p.order); n++ { // the fields of a response add more
 		p.answer(p.order[n])
 	}
 	p.errorCodes()
@@ -82,10 +82,10 @@ func (p *page) route(i *spec.Info) {
 		p.line("\nThe body is %s.", i.Data)
 	}
 	if i.Out.Kind() != reflect.Struct || i.Out.NumField() == 0 {
-		p.line("\nAnswer: %s", i.Answer)
+		p.line("\nResponse: %s", i.Answer)
 		return
 	}
-	p.line("\nAnswer: %s", p.typeName(i.Out))
+	p.line("\nResponse: %s", p.typeName(i.Out))
 }
 
 func (p *page) answer(t reflect.Type) {

@@ -16,9 +16,9 @@ type Problem struct {
 	RetryAfter  int          `json:"retry_after,omitempty" doc:"in seconds"`
 	Path        string       `json:"path,omitempty" doc:"the node"`
 	Operation   string       `json:"operation,omitempty" doc:"the operation of a transaction that failed, such as ops[2]"`
-	Zxid        op.Zxid      `json:"zxid,omitempty" doc:"the position of the decision"`
+	Zxid        op.Zxid      `json:"zxid,omitempty" doc:"the zxid of the decision"`
 	Current     *Current     `json:"current,omitempty" doc:"the node or configuration whose condition failed, or which exists already"`
-	Oldest      op.Zxid      `json:"oldest,omitempty" doc:"the oldest position from which a watch can continue"`
+	Oldest      op.Zxid      `json:"oldest,omitempty" doc:"the oldest zxid from which a watch can continue"`
 	Limit       int64        `json:"limit,omitempty" doc:"the limit that was exceeded"`
 	Have        int64        `json:"have,omitempty" doc:"the value that exceeds the limit"`
 	Leader      string       `json:"leader,omitempty"`

@@ -32,7 +32,7 @@ var (
 		Method: "PUT", Path: "/v1/services/{name}/instances/{id}", ID: "registerInstance", Message: "register", Headers: WritingOnce,
 		Summary: "Register an instance, or change one of the same session",
 		Detail: "The instance lives as long as the session of `Coord-Session`. Without one, `ttl` makes a lease for it, whose ID and secret " +
-			"are in the answer. Keep it alive with `PUT /v1/leases/{id}/keepalive`, and change the instance with the lease as " +
+			"are in the response. Keep it alive with `PUT /v1/leases/{id}/keepalive`, and change the instance with the lease as " +
 			"`Coord-Session`. With an `Idempotency-Key`, a retry finds the same lease. With `hold`, the instance lives as long as the connection.",
 		Answer: "The instance was registered before, and has changed.",
 		Also:   Response{Status: 201, Answer: "The instance is new.", Out: Instance{}}, Location: true, Event: "registered",
@@ -98,7 +98,7 @@ type Registration struct {
 	TTL     time.Duration     `json:"ttl" in:"body" only:"http" doc:"timeout of the lease that is made for the instance"`
 	Secret  string            `json:"secret" in:"body" only:"http" doc:"secret of that lease: 16 random bytes as base64url without padding (default: one of the server)"`
 	Replace bool              `json:"replace" doc:"take the ID over from another session, such as that of an earlier run of the program"`
-	Hold    bool              `json:"hold" only:"http" doc:"hold it as long as the connection lives, and answer with a stream of events"`
+	Hold    bool              `json:"hold" only:"http" doc:"hold it as long as the connection lives, and respond with a stream of events"`
 }
 
 // InstanceStatus has the parameters of UpdateInstance.

@@ -46,7 +46,7 @@ func newSessionRoutes(path, noun, open, read, update, end, keepAlive string) Ses
 		Open: newRoute[OpenSession, Opened](Info{
 			Method: "POST", Path: path, ID: open, Headers: Headers{[]string{"idempotencyKey"}, writeAnswer, false},
 			Summary: "Open a " + noun,
-			Detail: "Only this answer has the secret. To make a retry safe, send an `Idempotency-Key` and a `secret` of your own.\n\n" +
+			Detail: "Only this response has the secret. To make a retry safe, send an `Idempotency-Key` and a `secret` of your own.\n\n" +
 				"With `identity`, the live session of the same identity ends at the same time. This needs its secret, or the credentials " +
 				"that opened it. So a program that restarts needn't wait until its old session expires.",
 			Status: 201, Answer: "The " + noun + " is open.", Location: true,
@@ -184,7 +184,7 @@ type LeaseSecrets struct {
 	Leases map[string]string `json:"leases" in:"body" required:"true" doc:"the secrets of up to 1000 leases, by their IDs"`
 }
 
-// LeasesAlive is the answer of KeepLeasesAlive.
+// LeasesAlive is the response of KeepLeasesAlive.
 type LeasesAlive struct {
 	Alive []Alive        `json:"alive"`
 	Ended []op.SessionID `json:"ended" doc:"the leases that have ended, or never existed"`

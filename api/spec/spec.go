@@ -1,11 +1,11 @@
 // Package spec describes each route of the HTTP API once, as Go structures: one for the parameters of a request and one
-// for its answer. The server reads requests with these structures, and the OpenAPI document, the reference page, the
+// for its response. The server reads requests with these structures, and the OpenAPI document, the reference page, the
 // flags of the command line and its client are made from them. A request that can also be sent over WebSocket has the
 // same parameters there.
 //
 // The tags of a field say the rest:
 //
-//	json      the name; an answer always has a field without omitempty or omitzero
+//	json      the name; a response always has a field without omitempty or omitzero
 //	doc       what the field means, as a phrase; it is also the help text of the flag
 //	in        "body" if the parameter is a field of a JSON object in the body, and not in the query
 //	path      the variable of the URL path that has this parameter; over WebSocket it is a normal field
@@ -13,7 +13,7 @@
 //	default   the value of a number that is not given
 //	required  "true": a request must have the parameter
 //	only      "http" or "ws", if only HTTP or WebSocket has this field
-//	http      "always": an answer over HTTP always has this field, although it has omitempty for WebSocket
+//	http      "always": a response over HTTP always has this field, although it has omitempty for WebSocket
 //	enum      the values of a text, separated by commas, or "true" or "false" for a flag that is always the same
 //	schema    the name of the field's schema in the components of the OpenAPI document, if its type doesn't say it
 //
@@ -34,7 +34,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Info is the description of a route, except for its parameters and its answer.
+// Info is the description of a route, except for its parameters and its response.
 type Info struct {
 	Method, Path string // such as "POST" and "/v1/locks/{id}"
 	Switch       string // the parameter that selects this route if another one has the same method and path
@@ -51,9 +51,9 @@ type Info struct {
 	Status       int           // of success
 	Answer       string        // what success means
 	Also         Response      // another kind of success
-	Formats      []string      // content types of the answer besides JSON
-	Location     bool          // an answer with status 201 has the URL of what was created
-	Event        string        // the first event of an answer with hold
+	Formats      []string      // content types of the response besides JSON
+	Location     bool          // a response with status 201 has the URL of what was created
+	Event        string        // the first event of a response with hold
 	Wait         time.Duration // how long requests wait that don't say it
 
 	In  []Field
@@ -63,7 +63,7 @@ type Info struct {
 // Route is a route whose parameters are an In and whose answer is an Out.
 type Route[In, Out any] struct{ *Info }
 
-// Field is one parameter of a request, or one field of an answer.
+// Field is one parameter of a request, or one field of a response.
 type Field struct {
 	Name     string
 	Tag      reflect.StructTag
@@ -73,7 +73,7 @@ type Field struct {
 	Min, Max int64
 	Default  int64
 	Required bool
-	Optional bool // an answer may omit this field
+	Optional bool // a response may omit this field
 }
 
 // Doc returns what the field means, as a phrase.
@@ -85,7 +85,7 @@ func (f *Field) InQuery() bool { return f.Arg == 0 && !f.Only("ws") && f.Tag.Get
 // Only reports whether only that protocol, "http" or "ws", has this field.
 func (f *Field) Only(protocol string) bool { return f.Tag.Get("only") == protocol }
 
-// Headers are those that a request can have and its answer has, by their names in the components of the OpenAPI document.
+// Headers are those that a request can have and its response has, by their names in the components of the OpenAPI document.
 type Headers struct {
 	Request, Answer []string
 	Repeatable      bool // a write with these headers can be repeated without harm
@@ -294,7 +294,7 @@ const PollWait = 30 * time.Second
 
 // Poll has the parameters of requests that can wait for a change.
 type Poll struct {
-	Since *op.Zxid `json:"since" doc:"wait for a change after this: next of an earlier answer; of an election, the term of its leader, or 0"`
+	Since *op.Zxid `json:"since" doc:"wait for a change after this: next of an earlier response; of an election, the term of its leader, or 0"`
 	Patience
 }
 
@@ -319,7 +319,7 @@ func (p *Poll) Polling() *Poll { return p }
 // Claim has the parameters of a request that waits for something and holds it then.
 type Claim struct {
 	TTL  time.Duration `json:"ttl" only:"http" doc:"timeout of the session that is made if the request has none (default: 15s)"`
-	Hold bool          `json:"hold" only:"http" doc:"hold it as long as the connection lives, and answer with a stream of events"`
+	Hold bool          `json:"hold" only:"http" doc:"hold it as long as the connection lives, and respond with a stream of events"`
 
 	// OwnSession is set by the server if the request acts in a session that it has named.
 	OwnSession bool `json:"-"`

@@ -17,11 +17,11 @@ var (
 		},
 		Summary: "Wait for changes, by long poll or as an event stream",
 		Detail: "A watch delivers every change after `since` once and in order, with all changes of a transaction together. If the " +
-			"history no longer has that position, the error is `history_gone`. An event has the node's data unless the node has " +
+			"history no longer has that zxid, the error is `history_gone`. An event has the node's data unless the node has " +
 			"changed again.\n\n" +
-			"A long poll answers with the next changes, or after `wait` with none.\n\n" +
-			"With `Accept: text/event-stream`, the answer is a stream of messages whose ids are zxids: `change` (one transaction), " +
-			"`bookmark` (the position, after 5 s without events), `initial` (the state) and `reset` (the watch can't continue, and the " +
+			"A long poll responds with the next changes, or after `wait` with none.\n\n" +
+			"With `Accept: text/event-stream`, the response is a stream of messages whose ids are zxids: `change` (one transaction), " +
+			"`bookmark` (the zxid, after 5 s without events), `initial` (the state) and `reset` (the watch can't continue, and the " +
 			"stream ends). `Last-Event-ID` overrides `since`.",
 		Answer: "The events; none if the wait is over.", Formats: []string{"text/event-stream"},
 	})
@@ -37,7 +37,7 @@ var (
 // Watching has the parameters of Watch.
 type Watching struct {
 	NodePath
-	Since     *op.Zxid `json:"since" doc:"continue after this position (default: begin now)"`
+	Since     *op.Zxid `json:"since" doc:"continue after this zxid (default: begin now)"`
 	Initial   bool     `json:"initial" doc:"send the state first, and then its changes without a gap"`
 	Recursive *bool    `json:"recursive" doc:"false to watch only the node (default: also everything below it)"`
 	Children  *bool    `json:"children" doc:"watch only the node and its children"`
@@ -65,7 +65,7 @@ func (w *Watching) Scope() watch.Scope {
 	return watch.Exact
 }
 
-// Events is the answer to a long poll.
+// Events is the response to a long poll.
 type Events struct {
 	Nodes  []Node  `json:"nodes,omitempty" doc:"with initial, the state"`
 	Events []Event `json:"events"`

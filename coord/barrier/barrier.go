@@ -91,7 +91,7 @@ func (l *Latch) Set(ctx context.Context, n int) error {
 
 // CountDown counts for this id, and returns the number of counts that are still missing. Nothing changes if the id has
 // already counted or the latch is open. With the id "", each call counts; if such a call through a coord.Client fails
-// because the answer was lost, it may have counted. The error is ErrNotSet if the latch doesn't exist.
+// because the response was lost, it may have counted. The error is ErrNotSet if the latch doesn't exist.
 func (l *Latch) CountDown(ctx context.Context, id string) (left int, err error) {
 	if l.err != nil {
 		return 0, l.err

@@ -219,7 +219,7 @@ func healthRequest(service string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(msg))), msg...)
 }
 
-// maxHealth is the maximum length of an answer. A valid one has seven bytes.
+// maxHealth is the maximum length of a response. A valid one has seven bytes.
 const maxHealth = 4 << 10
 
 var healthStatus = map[uint64]string{0: "UNKNOWN", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
@@ -239,14 +239,14 @@ func healthAnswer(res *http.Response) error {
 			cmp.Or(res.Trailer.Get("Grpc-Message"), res.Header.Get("Grpc-Message")))
 	}
 	if len(msg) < 5 || msg[0] != 0 || int(binary.BigEndian.Uint32(msg[1:])) != len(msg)-5 {
-		return errors.New("the answer isn't a gRPC health status")
+		return errors.New("the response isn't a gRPC health status")
 	}
 	status := uint64(0) // protobuf leaves out a field with this value
 	if len(msg) > 5 {
 		n := 0
 		status, n = binary.Uvarint(msg[6:])
 		if msg[5] != 1<<3 || n <= 0 {
-			return errors.New("the answer isn't a gRPC health status")
+			return errors.New("the response isn't a gRPC health status")
 		}
 	}
 	if status != 1 {

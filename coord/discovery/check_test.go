@@ -118,7 +118,7 @@ func TestTCP(t *testing.T) {
 
 // healthServer implements the part of grpc.health.v1.Health that GRPC uses.
 type healthServer struct {
-	message []byte // gRPC message of the answer
+	message []byte // gRPC message of the response
 	status  string // gRPC status
 	asked   []byte
 }
@@ -144,7 +144,7 @@ func TestGRPC(t *testing.T) {
 	s.Start()
 	defer s.Close()
 	addr := s.Listener.Addr().String()
-	const nonsense = "the answer isn't a gRPC health status"
+	const nonsense = "the response isn't a gRPC health status"
 	for _, test := range []struct {
 		message string
 		status  string

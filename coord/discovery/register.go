@@ -215,7 +215,7 @@ func (r *Registration) SetStatus(ctx context.Context, s Status) error {
 	return err
 }
 
-// Close stops the checks and deregisters the instance. If ctx ends before the answer arrives, the client goes on
+// Close stops the checks and deregisters the instance. If ctx ends before the response arrives, the client goes on
 // trying. Later calls do nothing.
 func (r *Registration) Close(ctx context.Context) error {
 	first := r.ctx.Err() == nil

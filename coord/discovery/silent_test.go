@@ -51,7 +51,7 @@ func TestSilentInstance(t *testing.T) {
 					continue
 				}
 				if body, err := io.ReadAll(res.Body); string(body) != "hello" {
-					t.Errorf("the answer is %q, %v", body, err)
+					t.Errorf("the response is %q, %v", body, err)
 				}
 				res.Body.Close()
 			}

@@ -193,7 +193,7 @@ func (t *Term) Token() coord.Token { return t.token }
 func (t *Term) Context() context.Context { return t.hold.Context() }
 
 // Resign ends the context and the term, and withdraws the candidate. If the term was already lost, the error is
-// ErrNotLeader or coord.ErrSessionExpired. If ctx ends before the answer arrives, the error is ctx's. The client then
+// ErrNotLeader or coord.ErrSessionExpired. If ctx ends before the response arrives, the error is ctx's. The client then
 // goes on trying to resign, and the term ends with the session at the latest.
 func (t *Term) Resign(ctx context.Context) error {
 	return t.hold.Release(ctx, t.won.Resign)

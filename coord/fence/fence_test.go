@@ -19,7 +19,7 @@ import (
 	"github.com/coord-kv/coord/coord/fence"
 )
 
-// TestHandler: the answers to a sequence of requests.
+// TestHandler: the responses to a sequence of requests.
 func TestHandler(t *testing.T) {
 	guard := fence.New("nightly", new(fence.Memory))
 	served := 0
@@ -101,7 +101,7 @@ type broken struct{}
 
 func (broken) Pass(context.Context, coord.Zxid) error { return errors.New("no connection to 10.0.0.1") }
 
-// TestStoreFails: if the store fails, the request is refused, and the answer doesn't contain the store's error.
+// TestStoreFails: if the store fails, the request is refused, and the response doesn't contain the store's error.
 func TestStoreFails(t *testing.T) {
 	h := fence.New("x", broken{}).Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("it was served") }))
 	r := httptest.NewRequest("POST", "/", nil)

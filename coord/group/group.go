@@ -8,7 +8,7 @@
 //
 //   - An id is in a group only once. A member is removed exactly when its session ends, in the same transaction, unless
 //     it leaves or another client removes it before.
-//   - Members returns one state of the group if it fits into one answer (10,000 members, 1 MiB). Otherwise it reads
+//   - Members returns one state of the group if it fits into one response (10,000 members, 1 MiB). Otherwise it reads
 //     several pages, none of which is older than the first.
 //   - Watch yields the current members first, and always the latest state in the end.
 //
@@ -151,7 +151,7 @@ func (m *Membership) SetData(ctx context.Context, data []byte) error {
 }
 
 // Leave ends the context and removes the member from the group. If the member was already removed, the error is
-// ErrNotMember or coord.ErrSessionExpired; a newer member with the same id stays. If ctx ends before the answer
+// ErrNotMember or coord.ErrSessionExpired; a newer member with the same id stays. If ctx ends before the response
 // arrives, the client goes on trying to remove the member, which leaves with the session at the latest.
 func (m *Membership) Leave(ctx context.Context) error {
 	return m.hold.Release(ctx, func(ctx context.Context) error { return m.g.Quit(ctx, m.at) })

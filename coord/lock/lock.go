@@ -224,7 +224,7 @@ func (h *Held) Token() coord.Token { return h.token }
 func (h *Held) Context() context.Context { return h.hold.Context() }
 
 // Unlock ends the context and releases the lock. If the lock was already lost, the error is ErrNotHeld or
-// coord.ErrSessionExpired; a later holder isn't affected. If ctx ends before the answer arrives, the error is ctx's.
+// coord.ErrSessionExpired; a later holder isn't affected. If ctx ends before the response arrives, the error is ctx's.
 // The client then goes on trying to release the lock, which expires with the session at the latest.
 func (h *Held) Unlock(ctx context.Context) error {
 	return h.hold.Release(ctx, h.grant.Release)

@@ -118,7 +118,7 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 func (r *Run) Context() context.Context { return r.s.Context() }
 
 // End finishes the run and stores the status, of up to 512 bytes. The job isn't started again in this period. If ctx
-// ends before the answer arrives, the client goes on trying.
+// ends before the response arrives, the client goes on trying.
 func (r *Run) End(ctx context.Context, status string) error { return r.end(ctx, status, false) }
 
 // Fail is like End, but the next client starts the job again, also in this period.

@@ -228,7 +228,7 @@ func (x *Item) finish(ctx context.Context, failure error, stopping bool) error {
 func (x *Item) Context() context.Context { return x.ctx }
 
 // Ack acknowledges the item, which deletes it. If this consumer no longer has the item, the error is ErrNotHeld or
-// coord.ErrSessionExpired. Another consumer then receives the item. If ctx ends before the answer arrives, the client
+// coord.ErrSessionExpired. Another consumer then receives the item. If ctx ends before the response arrives, the client
 // goes on trying, as it does for Return.
 func (x *Item) Ack(ctx context.Context) error { return x.settle(ctx, (*queue.Queue).Ack) }
 

@@ -298,7 +298,7 @@ func TestManyFailedItems(t *testing.T) {
 		if err := q.Configure(ctx, queue.Limits{Items: 2000, Bytes: 64 << 20, Attempts: 1}); err != nil {
 			t.Fatal(err)
 		}
-		// The size of an answer ends the first pages, and the number of items the next one.
+		// The size of a response ends the first pages, and the number of items the next one.
 		var want, got []string
 		for _, size := range append(slices.Repeat([]int{1 << 20}, 10), make([]int, 1100)...) {
 			want = append(want, clustertest.Must(q.Push(ctx, make([]byte, size))))

@@ -25,9 +25,9 @@ func TestIncompleteDownload(t *testing.T) {
 		timeout string
 		code    int
 	}{
-		"a proxy ends the answer": {func(*http.Request) {}, "2m", command.ExitOther},
-		"the connection breaks":   {func(*http.Request) { panic(http.ErrAbortHandler) }, "2m", command.ExitUnavailable},
-		"the member stands still": {func(r *http.Request) { <-r.Context().Done() }, "100ms", command.ExitUnavailable},
+		"a proxy ends the response": {func(*http.Request) {}, "2m", command.ExitOther},
+		"the connection breaks":     {func(*http.Request) { panic(http.ErrAbortHandler) }, "2m", command.ExitUnavailable},
+		"the member stands still":   {func(r *http.Request) { <-r.Context().Done() }, "100ms", command.ExitUnavailable},
 	} {
 		member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Write(whole.Bytes()[:whole.Len()/2])

@@ -210,7 +210,7 @@ func words(line string) (all []string) {
 	return all
 }
 
-// TestNotCoord: if an answer isn't from coord, its HTTP status determines the exit code.
+// TestNotCoord: if a response isn't from coord, its HTTP status determines the exit code.
 func TestNotCoord(t *testing.T) {
 	for status, want := range map[int]int{401: 6, 403: 6, 404: 3, 405: 1, 500: 1} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
@@ -307,7 +307,7 @@ func TestHistoryGone(t *testing.T) {
 	}
 	for _, more := range [][]string{nil, {"--exec", "true"}} {
 		r := execute(t.Context(), "", append([]string{"watch", "/x", "--since", "1", "-e", url}, more...)...)
-		if r.code != command.ExitHistoryGone || !strings.Contains(r.err, "oldest position kept is ") {
+		if r.code != command.ExitHistoryGone || !strings.Contains(r.err, "oldest zxid kept is ") {
 			t.Errorf("%v: %+v", more, r)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// client has the positions of one client. They begin at the write of the initial value. The mutex of the record guards it.
+// client has the zxids of one client. They begin at the write of the initial value. The mutex of the record guards it.
 type client struct {
 	wrote, read, told op.Zxid
 	busy              string // ID of its operation in progress
@@ -23,7 +23,7 @@ func (c *client) causes() op.Zxid { return max(c.seen(), c.told) }
 // call is an operation that has begun.
 type call struct {
 	answer                // valid after done
-	done   chan struct{}  // closed when the answer is recorded
+	done   chan struct{}  // closed when the response is recorded
 	local  sync.WaitGroup // the requests of a read that the member can answer alone
 }
 
@@ -36,7 +36,7 @@ func (r *run) open(e Event) (*check.Operation, error) {
 	c := r.clients[e.Client]
 	switch {
 	case c.busy != "":
-		return nil, fmt.Errorf("client %s still waits for the answer to %s; use another client, or repair the fault", e.Client, c.busy)
+		return nil, fmt.Errorf("client %s still waits for the response to %s; use another client, or repair the fault", e.Client, c.busy)
 	case len(r.events) == maxEvents:
 		return nil, errFull
 	}
@@ -47,10 +47,10 @@ func (r *run) open(e Event) (*check.Operation, error) {
 	return o, nil
 }
 
-// finish records the answer to an operation, advances the client's position, and judges the run.
+// finish records the response to an operation, advances the client's zxid, and judges the run.
 func (r *run) finish(o *check.Operation, member string, k *call) {
 	defer close(k.done)
-	r.cluster.Reach(r.ctx, member, k.zxid) // the member's new state is recorded before the answer that shows it
+	r.cluster.Reach(r.ctx, member, k.zxid) // the member's new state is recorded before the response that shows it
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.clients[o.Client]
@@ -91,7 +91,7 @@ func (r *run) onNode(member, method, body string, headers ...string) request {
 	return request{member, method, "/v1/nodes" + r.scenario.Path, body, headers}
 }
 
-// read begins a read at every level at once. The client sees only the answer at its own level; the others are probes.
+// read begins a read at every level at once. The client sees only the response at its own level; the others are probes.
 func (r *run) read(who, member string, level guarantee) (*call, error) {
 	settled := r.cluster.Settled()
 	r.mu.Lock()
@@ -128,7 +128,7 @@ func (r *run) read(who, member string, level guarantee) (*call, error) {
 	return k, nil
 }
 
-// tell sends a message with the sender's position to another client. Only causal reads use that position.
+// tell sends a message with the sender's zxid to another client. Only causal reads use that zxid.
 func (r *run) tell(from, to string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -23,17 +23,17 @@ type guarantee struct {
 
 const (
 	bound        = 2 * time.Second
-	positionCost = "It costs nothing unless the member is behind this position. Then the read waits."
+	positionCost = "It costs nothing unless the member is behind this zxid. Then the read waits."
 )
 
 // models are the consistency models. Their IDs are values of Coord-Consistency.
 var models = []guarantee{{
 	ID: "linearizable", Name: "Linearizable", Also: "strong", check: check.Linearizability, Breach: "missed an earlier write",
 	Promise: "A read sees every write that was acknowledged before the read began.",
-	Cost:    "This is the default. It costs a round trip to a majority. Without a majority there is no answer.",
+	Cost:    "This is the default. It costs a round trip to a majority. Without a majority there is no response.",
 }, {
 	ID: "sequential", Name: "Sequential", check: check.SequentialConsistency, Breach: "went back in the order",
-	Promise: "One order of all operations explains every answer, and keeps each client's own order. It needn't be the order in time. " +
+	Promise: "One order of all operations explains every response, and keeps each client's own order. It needn't be the order in time. " +
 		"Messages between clients don't count.",
 	Cost: positionCost, position: (*client).seen,
 }, {
@@ -59,7 +59,7 @@ var models = []guarantee{{
 	Cost:    "It costs nothing if the leader has confirmed the member's state within 2 s. Otherwise it costs a round trip to a majority.",
 }, {
 	ID: "eventual", Name: "Eventual", check: check.EventualConsistency, Breach: "did not converge",
-	Promise: "Each answer was true at some time. Once the members have caught up, all give the newest answer.",
+	Promise: "Each response was true at some time. Once the members have caught up, all give the newest answer.",
 	Cost:    "It costs nothing, and works at a member that is alone.",
 }}
 

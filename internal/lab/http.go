@@ -59,7 +59,7 @@ func fail(w http.ResponseWriter, status int, err error) {
 	reply(w, status, map[string]string{"detail": err.Error()})
 }
 
-// change returns the handler of a request that changes the lab. Its answer is the run without events.
+// change returns the handler of a request that changes the lab. Its response is the run without events.
 func change[In any](l *Lab, do func(*http.Request, In) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In

@@ -20,7 +20,7 @@ type request struct {
 	headers                    []string // "Name: value"
 }
 
-// answer has the parts of all answers that the lab uses.
+// answer has the parts of all responses that the lab uses.
 type answer struct {
 	Code, Outcome string // of an error
 	Data          string

@@ -30,11 +30,11 @@ type variant struct {
 
 const readsAre = "The clients’ reads are"
 
-// levels returns the variants of a scenario about reads. The second one reads at the level of a model with a position.
+// levels returns the variants of a scenario about reads. The second one reads at the level of a model with a zxid.
 func levels(position string) []variant {
 	return []variant{
 		{ID: "eventual", Name: "Eventual", Level: "eventual"},
-		{ID: "position", Name: "With position", Level: position},
+		{ID: "position", Name: "With zxid", Level: position},
 		{ID: "linearizable", Name: "Linearizable", Level: "linearizable"},
 	}
 }
@@ -52,7 +52,7 @@ var scenarios = []*scenario{{
 	Why: "A write is committed once a majority has stored it. n1 and n2 are a majority, so they don't wait for n3. " +
 		"An eventual read returns the member's own state, without contacting another member.",
 	Remedy: "With `Coord-Consistency: linearizable`, the default, n3 must ask the leader first. " +
-		"With the position of the write in `Coord-Min-Zxid`, n3 waits until it has that write. Only A has this position, so it doesn't help B.",
+		"With the zxid of the write in `Coord-Min-Zxid`, n3 waits until it has that write. Only A has this zxid, so it doesn't help B.",
 	Cost: "A linearizable read takes a round trip to a majority, about 20 ms here. At a member that is cut off, it waits or fails.",
 }, {
 	ID: "two-writers", Name: "Two writers, one value", Path: "/count", initial: "5", Clients: 2, Focus: noLostUpdate.ID,
@@ -81,20 +81,20 @@ var scenarios = []*scenario{{
 	Look: "The write takes 3 s to reach n3. The read of A arrives there first.",
 	Why: "A member applies a write before it acknowledges the write. A client that stays at one member therefore sees its own writes. " +
 		"A load balancer can choose a member that is behind.",
-	Remedy: "Every answer has its position in `Coord-Zxid`. Send it back as `Coord-Min-Zxid`, with `Coord-Consistency: read-your-writes`. " +
-		"The Go client keeps the position for you.",
-	Cost: "The client has to keep one number, for example in a cookie. A read waits only while its member is behind that position.",
+	Remedy: "Every response has its zxid in `Coord-Zxid`. Send it back as `Coord-Min-Zxid`, with `Coord-Consistency: read-your-writes`. " +
+		"The Go client keeps the zxid for you.",
+	Cost: "The client has to keep one number, for example in a cookie. A read waits only while its member is behind that zxid.",
 }, {
 	ID: "causal-chain", Name: "Causal chain over two clients", Path: "/order", initial: "unpaid", Clients: 2, Focus: "causal",
 	Question: "Client A marks an order as paid, and tells B to ship it. Does B see the payment?",
 	Choice:   readsAre, Variants: levels("causal"), steps: causalChain,
-	Look: "The message from A to B overtakes the write on its way to n3. Compare the answers at the causal level and the session level.",
-	Why: "The message travels outside of coord. B has read and written nothing, so its own position is old. " +
+	Look: "The message from A to B overtakes the write on its way to n3. Compare the responses at the causal level and the session level.",
+	Why: "The message travels outside of coord. B has read and written nothing, so its own zxid is old. " +
 		"Sequential and session consistency are kept, because they know no messages: for them, B may have read before A wrote. " +
 		"Sequential implies causal only if clients communicate through coord alone.",
-	Remedy: "A puts its position into the message. B sends it as `Coord-Min-Zxid`, with `Coord-Consistency: causal`. " +
+	Remedy: "A puts its zxid into the message. B sends it as `Coord-Min-Zxid`, with `Coord-Consistency: causal`. " +
 		"In Go, `SendPosition` and `ReceivePosition` pass it on.",
-	Cost: "Every message between services has to carry the position. Where that is impossible, pay the round trip of a linearizable read.",
+	Cost: "Every message between services has to carry the zxid. Where that is impossible, pay the round trip of a linearizable read.",
 }, {
 	ID: "time-goes-back", Name: "Time goes back", Path: "/score", initial: "0:0", Clients: 2, Focus: "monotonic-reads",
 	Question: "Client B sees a goal at n1, and reloads the page at n3. Can the goal disappear?",
@@ -104,17 +104,17 @@ var scenarios = []*scenario{{
 		"A client that changes members can land in the past.",
 	Remedy: "Keep the `Coord-Zxid` of the last read. Send it as `Coord-Min-Zxid`, with `Coord-Consistency: monotonic-reads`. " +
 		"Staying at one member works too, until that member fails.",
-	Cost: "A read waits only while its member is behind the last read. The answer can still be stale.",
+	Cost: "A read waits only while its member is behind the last read. The response can still be stale.",
 }, {
 	ID: "only-eventually", Name: "Only eventually", Path: "/price", initial: "10", Clients: 2, Focus: "bounded",
-	Question: "A price changes while n3 is cut off. What does eventual consistency promise about the answers?",
+	Question: "A price changes while n3 is cut off. What does eventual consistency promise about the responses?",
 	Choice:   readsAre, steps: onlyEventually,
 	Variants: []variant{{ID: "eventual", Name: "Eventual", Level: "eventual"}, {ID: "bounded", Name: "Bounded, 2 s", Level: "bounded"}},
-	Look:     "Seven models break, and eventual consistency is kept: each answer was true at some time, and R4 gets the newest one.",
+	Look:     "Seven models break, and eventual consistency is kept: each response was true at some time, and R4 gets the newest one.",
 	Why: "Eventual consistency promises that the members agree once they reach each other and writes stop. It doesn't say when. " +
-		"Until then, an answer can be of any age, older than the last one, or without the client's own write.",
-	Remedy: "`Coord-Consistency: bounded; max=2s` limits the age. A position in `Coord-Min-Zxid` keeps a client from going back. " +
-		"With eventual reads, `Coord-Staleness` says how old an answer may be.",
+		"Until then, a response can be of any age, older than the last one, or without the client's own write.",
+	Remedy: "`Coord-Consistency: bounded; max=2s` limits the age. A zxid in `Coord-Min-Zxid` keeps a client from going back. " +
+		"With eventual reads, `Coord-Staleness` says how old a response may be.",
 	Cost: "Each further promise makes a member that is cut off wait or fail. Use eventual reads where an old answer is better than none.",
 }, {
 	ID: "majority-lost", Name: "Majority lost", Path: "/door", initial: "open", Clients: 2,
@@ -123,7 +123,7 @@ var scenarios = []*scenario{{
 	Look: "The write waits until a second member is back. Select R1 to see which levels answer in the meantime.",
 	Why: "n1 can't distinguish dead members from a network partition. The other two could have elected a leader and accepted writes. " +
 		"So n1 commits nothing, and can't confirm that its state is current.",
-	Remedy: "No level allows writes without a majority. Eventual reads still work, and so do reads with a position that n1 has. " +
+	Remedy: "No level allows writes without a majority. Eventual reads still work, and so do reads with a zxid that n1 has. " +
 		"A cluster of five members tolerates the loss of two.",
 	Cost: "coord gives up availability to keep its guarantees. After a timeout, the outcome of a write can be unknown, so retry it with an `Idempotency-Key`.",
 }, {

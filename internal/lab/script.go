@@ -96,7 +96,7 @@ func (s *script) settle() {
 	s.check(s.r.cluster.Settle(s.ctx))
 }
 
-// wait returns the answer to a call.
+// wait returns the response to a call.
 func (s *script) wait(k *call) answer {
 	select {
 	case <-k.done:
@@ -106,7 +106,7 @@ func (s *script) wait(k *call) answer {
 	return k.answer
 }
 
-// must returns the answer to a call that has to succeed.
+// must returns the response to a call that has to succeed.
 func (s *script) must(k *call) answer {
 	a := s.wait(k)
 	if a.Code != "" {
@@ -124,7 +124,7 @@ func (s *script) read(who, member string) *call {
 	return k
 }
 
-// readAll reads, and waits for the answers at all levels.
+// readAll reads, and waits for the responses at all levels.
 func (s *script) readAll(who, member string) answer {
 	k := s.read(who, member)
 	s.r.drain(s.ctx)

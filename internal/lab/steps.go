@@ -17,13 +17,13 @@ func staleRead(s *script) {
 	s.step("A shuts the door at n1. n1 and n2 are a majority, so the write is acknowledged.")
 	s.must(s.write("A", "n1", "shut"))
 	s.step("B reads at n3 and gets “open”. This is the stale read.",
-		"B reads at n3 and gets “open”. The position of B is older than the write, so n3 may answer.",
+		"B reads at n3 and gets “open”. The zxid of B is older than the write, so n3 may answer.",
 		"B reads at n3. n3 can't reach the leader, so B waits.")
 	s.read("B", "n3")
 	s.sleep(bound - s.pace) // the next read is beyond the bound; a longer wait changes nothing
 	s.step("A reads at n3 too, and doesn't see its own write.",
-		"A reads at n3 with the position of its write. n3 is behind that position, so A waits.",
-		"A waits too. Without a majority there is no answer.")
+		"A reads at n3 with the zxid of its write. n3 is behind that zxid, so A waits.",
+		"A waits too. Without a majority there is no response.")
 	s.read("A", "n3")
 	s.step("The link is repaired, and n3 catches up.")
 	s.link("n3", cluster.Joined)
@@ -76,12 +76,12 @@ func loadBalancer(s *script) {
 	s.step("A writes “blue” at n1.")
 	s.must(s.write("A", "n1", "blue"))
 	s.step("The load balancer sends the read of A to n3, which answers “red”.",
-		"A reads at n3 with the position of its write. n3 waits for that write.",
-		"A reads at n3. n3 asks the leader for its position, and waits until it has caught up.")
+		"A reads at n3 with the zxid of its write. n3 waits for that write.",
+		"A reads at n3. n3 asks the leader for its zxid, and waits until it has caught up.")
 	s.read("A", "n3")
 	s.settle()
-	s.step("The write has arrived, but R1 missed it. Choose “With position” above to prevent that.",
-		"A saw its own write. Now that n3 has caught up, the position costs nothing.",
+	s.step("The write has arrived, but R1 missed it. Choose “With zxid” above to prevent that.",
+		"A saw its own write. Now that n3 has caught up, the zxid costs nothing.",
 		"A saw its own write. Each read costs a round trip, even now that n3 has caught up.")
 	s.readAll("A", "n3")
 }
@@ -92,13 +92,13 @@ func causalChain(s *script) {
 	s.must(s.write("A", "n1", "paid"))
 	s.check(s.r.tell("A", "B"))
 	s.step("B reads at n3 and gets “unpaid”: the effect has arrived before its cause.",
-		"B reads at n3 with the position from the message. n3 waits for the payment.",
-		"B reads at n3. n3 asks the leader for its position, and waits until it has caught up.")
+		"B reads at n3 with the zxid from the message. n3 waits for the payment.",
+		"B reads at n3. n3 asks the leader for its zxid, and waits until it has caught up.")
 	s.read("B", "n3")
 	s.settle()
-	s.step("The payment has arrived, but R1 missed it. Choose “With position” above to prevent that.",
-		"B saw the payment, because the position travelled with the message.",
-		"B saw the payment without a position. Each read costs a round trip instead.")
+	s.step("The payment has arrived, but R1 missed it. Choose “With zxid” above to prevent that.",
+		"B saw the payment, because the zxid travelled with the message.",
+		"B saw the payment without a zxid. Each read costs a round trip instead.")
 	s.readAll("B", "n3")
 }
 
@@ -108,11 +108,11 @@ func timeGoesBack(s *script) {
 	s.must(s.write("A", "n1", "1:0"))
 	s.readAll("B", "n1")
 	s.step("B reads again, at n3. The goal has disappeared.",
-		"B reads at n3 with the position of its last read. n3 waits for that position.",
-		"B reads at n3. n3 asks the leader for its position, and waits until it has caught up.")
+		"B reads at n3 with the zxid of its last read. n3 waits for that zxid.",
+		"B reads at n3. n3 asks the leader for its zxid, and waits until it has caught up.")
 	s.read("B", "n3")
 	s.settle()
-	s.step("The goal is back, but R2 was older than R1. Choose “With position” above to prevent that.",
+	s.step("The goal is back, but R2 was older than R1. Choose “With zxid” above to prevent that.",
 		"The score never went back. B waited only while n3 was behind.",
 		"The score never went back. Each read costs a round trip.")
 	s.readAll("B", "n3")
@@ -124,7 +124,7 @@ func onlyEventually(s *script) {
 	s.must(s.write("A", "n1", "12"))
 	s.readAll("B", "n1")
 	s.sleep(bound - s.pace) // with the pause before the next step, the bound has passed
-	s.step("Seconds later, B reads 10 at n3. Nothing limits the age of an answer, or keeps it from going back.",
+	s.step("Seconds later, B reads 10 at n3. Nothing limits the age of a response, or keeps it from going back.",
 		"Seconds later, B reads at n3. n3 can't confirm that its state is less than 2 s old, so B waits.")
 	s.read("B", "n3")
 	s.step("A reads 10 too. Eventual consistency doesn't promise a client its own write.", "A waits too.")
@@ -133,7 +133,7 @@ func onlyEventually(s *script) {
 	s.link("n3", cluster.Joined)
 	s.settle()
 	s.step("Now all members agree, and that is the whole promise: eventual consistency is kept, and all other models are broken.",
-		"No answer was older than 2 s. The price: both clients waited until the link was repaired.")
+		"No response was older than 2 s. The price: both clients waited until the link was repaired.")
 	s.readAll("B", "n3")
 }
 
@@ -144,7 +144,7 @@ func majorityLost(s *script) {
 	s.step("A writes at n1. No majority can store the write, so A waits.")
 	s.write("A", "n1", "shut")
 	s.step("B reads “open” at n1. That is correct: the write isn't acknowledged.",
-		"B reads “open” at n1, which has the position of B.",
+		"B reads “open” at n1, which has the zxid of B.",
 		"B reads at n1. No majority can confirm the state, so B waits too.")
 	s.read("B", "n1")
 	s.step("n2 and n3 restart from their disks, and the waiting requests finish.")

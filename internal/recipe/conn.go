@@ -15,7 +15,7 @@ type Conn interface {
 	// Session returns the session to which everything belongs. It never changes.
 	Session() op.SessionID
 	// Do executes o at most once, in the name of the session, even if connections break. Every result except success is
-	// an *op.Error: refused, rejected, or unknown if ctx ended before the answer arrived. After success, a Read with
+	// an *op.Error: refused, rejected, or unknown if ctx ended before the response arrived. After success, a Read with
 	// this Conn includes the effect.
 	Do(ctx context.Context, o op.Op) (*op.Result, error)
 	// Read executes a read operation on one state that is as fresh as ro requires.

@@ -12,7 +12,7 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// TestWatchdog: systemd receives one message for each answer of the member's loop, and only if it watches this process.
+// TestWatchdog: systemd receives one message for each response of the member's loop, and only if it watches this process.
 func TestWatchdog(t *testing.T) {
 	systemd, err := net.ListenPacket("unixgram", filepath.Join(testenv.SocketDir(t), "notify"))
 	if err != nil {

@@ -7,10 +7,10 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Answers checks every answer against the decision for the same attempt when the log is replayed. A repetition that
-// isn't in the log, because its member knew the answer, must have the first answer. An attempt may be in the log
-// several times if its member has sent it again, because a snapshot replaced the entry with the answer. All its answers
-// must then be that of the first, unless the answer is no longer kept, for example because the session has ended.
+// Answers checks every response against the decision for the same attempt when the log is replayed. A repetition that
+// isn't in the log, because its member knew the response, must have the first response. An attempt may be in the log
+// several times if its member has sent it again, because a snapshot replaced the entry with the response. All its responses
+// must then be that of the first, unless the response is no longer kept, for example because the session has ended.
 func Answers(h *History) error {
 	byTag, first := answers(h)
 	for _, c := range h.Calls {
@@ -67,7 +67,7 @@ func answered(c *Call, a Attempt, byTag map[op.Tag][]*Decision, first map[onceID
 	decided := byTag[a.Tag]
 	refused := a.Result.Err != nil && a.Result.Err.Outcome == op.Refused
 	if id, _ := idOf(c.Request); !refused && first[id] != nil && !slices.ContainsFunc(decided, inLiveSession) {
-		decided = append(slices.Clip(decided), first[id]) // the member may have taken the answer from a snapshot
+		decided = append(slices.Clip(decided), first[id]) // the member may have taken the response from a snapshot
 	}
 	if len(decided) == 0 && !refused {
 		return fmt.Errorf("%v was answered with zxid %d, but is not in the log", c, a.Result.Zxid)

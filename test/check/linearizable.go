@@ -45,7 +45,7 @@ func Linearizable(h *History) error {
 		}
 		switch porcupine.CheckOperationsTimeout(registers, byPath[path], searchTime) {
 		case porcupine.Illegal:
-			return fmt.Errorf("no order of what was done to %s explains the answers%s", path, deadEnd(byPath[path]))
+			return fmt.Errorf("no order of what was done to %s explains the responses%s", path, deadEnd(byPath[path]))
 		case porcupine.Unknown:
 			return fmt.Errorf("%w of what was done to %s", ErrSearchTime, path)
 		}

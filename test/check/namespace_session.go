@@ -18,12 +18,12 @@ type session struct {
 	nonce     uint64
 	next, low uint64 // sequence numbers: the next one, and the lowest one whose answer is kept
 	answers   map[uint64]op.Result
-	zooKeeper bool // its answers aren't kept
+	zooKeeper bool // its responses aren't kept
 }
 
 type keyID struct{ principal, key string }
 
-// kept is the answer to a request with a key.
+// kept is the response to a request with a key.
 type kept struct {
 	hash   [16]byte
 	born   uint64

@@ -7,7 +7,7 @@ import (
 )
 
 // Once checks that nothing is done twice. A request without a sequence number or key is in the log at most once. For a
-// request with one, every attempt gets the same answer. A request that was finally refused has no effect.
+// request with one, every attempt gets the same response. A request that was finally refused has no effect.
 func Once(h *History) error {
 	inLog, done := map[op.Tag]int{}, map[op.Tag]int{}
 	for d := range h.Replay(NewNamespace()) {

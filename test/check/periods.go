@@ -33,7 +33,7 @@ func (r *Run) String() string {
 	return fmt.Sprintf("client %d in %v, told that it runs %s with the token %d", r.Client, r.Session, r.Of.Dir, r.Token)
 }
 
-// Skip is the answer that there is nothing to do, based on the state at Zxid.
+// Skip is the response that there is nothing to do, based on the state at Zxid.
 type Skip struct {
 	Of      *Schedule
 	Client  int
@@ -59,7 +59,7 @@ func (r *ran) counts(s *Schedule) bool { return r.ended && !r.failed || s.AtMost
 //   - a client that was told to have started a run has done so, in its session, and no other client was told the same
 //     before the run ended or the first client considered its session lost,
 //   - the reported result is recorded,
-//   - the answer that there is nothing to do was right in the state on which it is based.
+//   - the response that there is nothing to do was right in the state on which it is based.
 func Periods(h *History) error {
 	runs, skips := map[string][]*ran{}, map[op.Zxid][]*Skip{}
 	schedules := map[string]*Schedule{}
@@ -121,7 +121,7 @@ func (n *Namespace) ends(runs []*ran, events []op.Event, record string) {
 	}
 }
 
-// skips checks an answer that there is nothing to do, in the state on which it is based.
+// skips checks a response that there is nothing to do, in the state on which it is based.
 func (n *Namespace) skips(s *Skip, runs []*ran) error {
 	running := !n.missing(s.Of.Dir + "/run")
 	what := fmt.Sprintf("client %d was told at zxid %d that %s", s.Client, s.Zxid, s.Of.Dir)

@@ -10,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// These types record what clients of the smaller recipes were told. Each answer is based on the state at its Zxid, and
+// These types record what clients of the smaller recipes were told. Each response is based on the state at its Zxid, and
 // must be correct there.
 
 // Receipt is an item that a consumer has received.

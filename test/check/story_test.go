@@ -26,7 +26,7 @@ func (s *story) now() Moment {
 	return Moment{s.order, time.Duration(s.order) * time.Second}
 }
 
-// attempt sends the request of a call again, and returns the answer without passing it to the client.
+// attempt sends the request of a call again, and returns the response without passing it to the client.
 func (s *story) attempt(c *Call) *op.Result {
 	s.calls++
 	r := *c.Request
@@ -60,7 +60,7 @@ func (s *story) end(c *Call, res *op.Result) {
 	c.End = s.now()
 }
 
-// do sends a request and passes the answer to the client.
+// do sends a request and passes the response to the client.
 func (s *story) do(client int, r *op.Request) *Call {
 	c := s.begin(client, r)
 	s.end(c, s.attempt(c))

@@ -20,7 +20,7 @@ func Zxids(h *History) error {
 			ended = ended[1:]
 		}
 		if last != nil && c.Decided() && behind(c, last) {
-			return fmt.Errorf("%v has zxid %d, but began after the answer to %v, which has %d", c, zxidOf(c), last, zxidOf(last))
+			return fmt.Errorf("%v has zxid %d, but began after the response to %v, which has %d", c, zxidOf(c), last, zxidOf(last))
 		}
 	}
 	return uniqueZxids(h.Calls)

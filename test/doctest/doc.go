@@ -18,7 +18,7 @@
 //
 // `go get` installs this checkout as the latest release of coord.
 //
-// If an answer has a status of 400 or above, a comment must begin with this status ("# 412: …"), and each such comment
-// needs an answer. `curl -N` is stopped after it has printed something, or all lines that the page shows. After an
+// If a response has a status of 400 or above, a comment must begin with this status ("# 412: …"), and each such comment
+// needs a response. `curl -N` is stopped after it has printed something, or all lines that the page shows. After an
 // answer with a secret, $ID, $SESSION and $SECRET are set to its fields id, session and secret.
 package doctest

@@ -321,7 +321,7 @@ func (p *page) await(url string) {
 		}
 		select {
 		case <-ctx.Done():
-			p.t.Fatalf("no answer from %s: %v", url, err)
+			p.t.Fatalf("no response from %s: %v", url, err)
 		case <-time.After(20 * time.Millisecond): // polls another process
 		}
 	}

@@ -215,7 +215,7 @@ func (p *process) insist(ctx context.Context, method, path, body string, header 
 	}
 }
 
-// do sends one request. It returns the code 0 if there was no answer.
+// do sends one request. It returns the code 0 if there was no response.
 func (p *process) do(ctx context.Context, method, path, body string, header map[string]string) (int, string, http.Header) {
 	scheme, client := "http://", http.DefaultClient
 	if p.https != nil {

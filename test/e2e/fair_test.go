@@ -94,7 +94,7 @@ func (o *ordinary) work(rounds int) (took []time.Duration) {
 		o.must("PUT", "/v1/nodes/ordinary", fmt.Sprint(i))
 		o.must("GET", "/v1/nodes/ordinary", "")
 		took = append(took, time.Since(start))
-		o.must("PUT", "/v1/sessions/"+o.session.ID+"/keepalive", "") // the answer comes with the next tick
+		o.must("PUT", "/v1/sessions/"+o.session.ID+"/keepalive", "") // the response comes with the next tick
 	}
 	slices.Sort(took)
 	return took
@@ -131,7 +131,7 @@ func (g *greedy) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext(ctx, "tcp", g.p.http)
 }
 
-// repeat sends a request again and again, whatever the answer is.
+// repeat sends a request again and again, whatever the response is.
 func (g *greedy) repeat(method, path, body string) {
 	client := &http.Client{Transport: &http.Transport{DialContext: g.dial}}
 	defer client.CloseIdleConnections()

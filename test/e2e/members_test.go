@@ -23,7 +23,7 @@ func (p *process) members(t *testing.T, code int, want, args string) {
 	}
 }
 
-// shows waits until the answer to a GET contains a text.
+// shows waits until the response to a GET contains a text.
 func (p *process) shows(t *testing.T, path, want string) {
 	t.Helper()
 	pollUntil(t, want, func() bool {

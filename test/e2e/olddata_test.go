@@ -242,7 +242,7 @@ var oldQuestions = []string{
 	"GET /v1/config/NAME/history",
 }
 
-// recordOldData runs a release, and stores its data directory, its backup and its answers.
+// recordOldData runs a release, and stores its data directory, its backup and its responses.
 func recordOldData(t *testing.T, r release) {
 	if err := os.MkdirAll(filepath.Dir(r.backup()), 0o755); err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func (p *process) connectZK(t *testing.T, s zkclient.Session) (c *zkclient.Conn)
 	return c
 }
 
-// callZK sends a request that must succeed. It describes the notifications before the reply as "type path".
+// callZK sends a request that must succeed. It describes the notifications before the response as "type path".
 func callZK(t *testing.T, c *zkclient.Conn, o jute.Opcode, body []byte) (zkclient.Reply, []string) {
 	t.Helper()
 	reply, notifications, err := c.Call(o, body)

@@ -97,7 +97,7 @@ func writeDuring(t *testing.T, writers []*pipeliner, fault func()) {
 
 const inFlight = 200
 
-// run doesn't wait for replies, so that new writes can overtake those that are lost with a leader.
+// run doesn't wait for responses, so that new writes can overtake those that are lost with a leader.
 func (w *pipeliner) run(stop *atomic.Bool) error {
 	xids := make(chan int32, inFlight)
 	go func() {
@@ -122,7 +122,7 @@ func (w *pipeliner) run(stop *atomic.Bool) error {
 		case reply.Xid != xid || reply.Code != jute.OK:
 			return fmt.Errorf("xid %d with code %d, want xid %d", reply.Xid, reply.Code, xid)
 		case notified.Zxid != reply.Zxid:
-			return fmt.Errorf("the notification before the reply with zxid %d has zxid %d", reply.Zxid, notified.Zxid)
+			return fmt.Errorf("the notification before the response with zxid %d has zxid %d", reply.Zxid, notified.Zxid)
 		}
 		w.zxids = append(w.zxids, reply.Zxid)
 		read, err := w.conn.Receive()
@@ -182,7 +182,7 @@ func TestZooKeeperSessionMoves(t *testing.T) {
 	expect := func(o jute.Opcode, body []byte, want ...string) {
 		t.Helper()
 		if _, events := callZK(t, client, o, body); !slices.Equal(events, want) {
-			t.Errorf("before the reply to %s: %q, want %q", o, events, want)
+			t.Errorf("before the response to %s: %q, want %q", o, events, want)
 		}
 	}
 	expect(jute.OpSetWatches2, body, zkEvent(jute.NodeDataChanged, "/changed"), zkEvent(jute.NodeDeleted, "/deleted"),

@@ -82,10 +82,10 @@ var bugs = []bug{
 	{"zk-watch-after-close", "the cursor sets a watch for a connection that has ended", []edit{
 		{"internal/front/zk/fence.go", `c.state.Load() == closed`, `false`},
 	}, "internal/front/zk"},
-	{"zk-reply-first", "the reply to a write overtakes its notification", []edit{
+	{"zk-reply-first", "the response to a write overtakes its notification", []edit{
 		{"internal/front/zk/submit.go", `!c.catchUp(res.Zxid) || !c.notify(res.Zxid) || `, ``},
 	}, "internal/front/zk"},
-	{"zk-notification-first", "a notification overtakes the reply to an earlier write", []edit{
+	{"zk-notification-first", "a notification overtakes the response to an earlier write", []edit{
 		{"internal/front/zk/conn.go", `c.queue.empty() && c.state.Load() < flushing`, `c.state.Load() < flushing`},
 	}, "internal/front/zk"},
 	{"zk-unsequenced", "writes have no sequence numbers", []edit{
@@ -151,7 +151,7 @@ var bugs = []bug{
 	}, ""},
 
 	// Requests.
-	{"resend-plain-snapshot", "a plain write is sent again although a snapshot has replaced its answer", []edit{
+	{"resend-plain-snapshot", "a plain write is sent again although a snapshot has replaced its response", []edit{
 		{"internal/cluster/replica/core/requests.go", `case k.resendable():`, `case true:`},
 	}, ""},
 	{"abandon-refused", "a write that was sent and then given up is reported as refused instead of unknown", []edit{
@@ -181,7 +181,7 @@ var bugs = []bug{
 			}
 			c.requests.answer(r.Tag.Call, &done.Results[j])`},
 	}, ""},
-	{"boot-ignored", "the answer to a request from before a member's restart goes to a new call", []edit{
+	{"boot-ignored", "the response to a request from before a member's restart goes to a new call", []edit{
 		{"internal/cluster/replica/core/apply.go", ` && tag.Boot == c.cfg.Boot`, ``},
 	}, ""},
 	{"client-resend", "the Go client sends a plain write again after its connection broke", []edit{
@@ -427,7 +427,7 @@ var bugs = []bug{
 	{"shares-early", "clients are told apart before all members know how", []edit{
 		{"fsm/shares.go", `return s.level >= 2`, `return s.level >= 1`},
 	}, "fsm"},
-	{"answers-taken", "one client may take all the room for kept answers", []edit{
+	{"answers-taken", "one client may take all the room for kept responses", []edit{
 		{"fsm/shares.go", `return limit - (total-own)/2`, `return 2*limit - (total - own)`},
 	}, "fsm"},
 	{"memory-own", "a member with less memory than the others is given more data than it can hold", []edit{

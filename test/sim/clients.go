@@ -259,7 +259,7 @@ func (c *client) read() {
 	}
 }
 
-// ask reads at the client's current member. It returns nil if there was no answer.
+// ask reads at the client's current member. It returns nil if there was no response.
 func (c *client) ask(what op.Op, o op.ReadOptions) *op.Result {
 	l := c.at.serving()
 	if l == nil {

@@ -38,7 +38,7 @@ type member struct {
 
 	level uint32 // highest state version that it supports before its upgrade; 0 after that
 
-	corrupted bool // its state is wrong, at least in memory, so its answers don't count
+	corrupted bool // its state is wrong, at least in memory, so its responses don't count
 
 	entries map[uint64]*raftpb.Entry // all entries in its log, also those that were deleted later
 }

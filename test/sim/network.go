@@ -223,7 +223,7 @@ func (s *stream) launch(f *frame) {
 	s.deliverArrived()
 }
 
-// breakIfSilent breaks the stream when its ends have waited in vain for a ping and its answer, if the cause still exists.
+// breakIfSilent breaks the stream when its ends have waited in vain for a ping and its response, if the cause still exists.
 func (s *stream) breakIfSilent(still func() bool) {
 	w, incarnation := s.n.w, s.incarnation
 	w.after(w.between(silence*4/5, silence), func() {

@@ -99,7 +99,7 @@ func (w *world) victims() []*member {
 	return []*member{pick(w, w.members)}
 }
 
-// overload sends values of that size to members, at a rate in bytes per second that doesn't depend on the answers.
+// overload sends values of that size to members, at a rate in bytes per second that doesn't depend on the responses.
 func (w *world) overload(at []*member, rate, size int, lasts time.Duration) {
 	w.note("%v get %d bytes of writes a second for %v", at, rate, lasts)
 	w.spawn(func(t *task) {

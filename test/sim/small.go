@@ -126,7 +126,7 @@ func (s *conn) passBarrier() {
 	defer cancel()
 	err := d.Enter(ctx)
 	p.Over = true
-	if !s.waited(err, op.NodeExists) { // the client's earlier entry is still there, because it gave up without an answer
+	if !s.waited(err, op.NodeExists) { // the client's earlier entry is still there, because it gave up without a response
 		return
 	}
 	p.Round = d.Round()

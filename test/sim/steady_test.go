@@ -24,7 +24,7 @@ type steady struct {
 
 	at   *process // nil while there is no connection
 	left *member  // tried last
-	wake func()   // ends the wait for an answer
+	wake func()   // ends the wait for a response
 
 	session *op.SessionInfo // nil if there is none
 	seq     uint64
@@ -116,7 +116,7 @@ func (s *steady) write(size int) error {
 	return err
 }
 
-var errNoAnswer = op.Errorf(op.NoQuorum, "no answer in time")
+var errNoAnswer = op.Errorf(op.NoQuorum, "no response in time")
 
 func (s *steady) read() error {
 	var abandon func() bool

@@ -48,7 +48,7 @@ func (r *round) expect(p protocol, e *op.Error) {
 	}
 }
 
-// callTime is how long a client waits for an answer. It is longer than the members' request-timeout.
+// callTime is how long a client waits for a response. It is longer than the members' request-timeout.
 const callTime = 3 * time.Second
 
 // drift is the part of its timeout on which a client doesn't rely, like the Go client: members count in whole milliseconds.
@@ -56,7 +56,7 @@ const drift = shortTTL / 100
 
 // client uses the cluster through one protocol. It has the addresses of all machines.
 type client interface {
-	// do makes a read, or a write if ro is nil. The result is nil if there was no answer. If the protocol's front end
+	// do makes a read, or a write if ro is nil. The result is nil if there was no response. If the protocol's front end
 	// puts a write into the log in another form, do changes o to that.
 	do(o op.Op, ro *op.ReadOptions) (*op.Result, op.ReadInfo)
 	// open opens a session for the later calls. It returns 0 if that fails.

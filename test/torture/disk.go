@@ -154,7 +154,7 @@ type volume struct {
 	server   *exec.Cmd // nil for tmpfs
 	commands io.Writer
 	answers  io.Reader
-	delayed  int // the last answer
+	delayed  int // the last response
 }
 
 func (v *volume) create(caching bool) (err error) {

@@ -154,7 +154,7 @@ func logged(c *check.Call, d *check.Decision) {
 	}
 }
 
-// dateEntries sets the time at which each entry was applied to the latest possible one: when a client first had an answer with a
+// dateEntries sets the time at which each entry was applied to the latest possible one: when a client first had a response with a
 // zxid of that entry or a later one.
 func (r *record) dateEntries(after []op.Zxid) {
 	h := &r.History

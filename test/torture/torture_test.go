@@ -13,7 +13,7 @@ import (
 	"github.com/coord-kv/coord/test/check"
 )
 
-// story returns a record in which one client creates a node and sets it. It loses the answer to a second change, which happens too.
+// story returns a record in which one client creates a node and sets it. It loses the response to a second change, which happens too.
 // Then another client reads the node.
 func story() *record {
 	r, ns, order := &record{Number: 1, Protocols: []protocol{httpProtocol, zooKeeper}}, check.NewNamespace(), int64(0)

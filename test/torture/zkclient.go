@@ -36,7 +36,7 @@ type zooKeeperClient struct {
 	watchedAt int64
 }
 
-// link is a connection, with the calls that wait for their replies.
+// link is a connection, with the calls that wait for their responses.
 type link struct {
 	*zkclient.Conn
 	waiting chan pending
@@ -115,7 +115,7 @@ func (c *zooKeeperClient) receive(l *link) {
 			p = <-l.waiting
 		}
 		if p.xid != got.Xid {
-			c.r.violate("a ZooKeeper client has got the reply to xid %d instead of %d", got.Xid, p.xid)
+			c.r.violate("a ZooKeeper client has got the response to xid %d instead of %d", got.Xid, p.xid)
 			return
 		}
 		if e, known := zooKeeperErrors[got.Code]; known {
@@ -224,7 +224,7 @@ func (c *zooKeeperClient) open(ttl time.Duration) op.SessionID {
 	return c.session.ID
 }
 
-// keepAlive relies on two thirds of the timeout: after that time without a reply, ZooKeeper's clients give up their connection.
+// keepAlive relies on two thirds of the timeout: after that time without a response, ZooKeeper's clients give up their connection.
 func (c *zooKeeperClient) keepAlive() time.Time {
 	for range 2 {
 		sent := time.Now()
@@ -269,8 +269,8 @@ func (c *zooKeeperClient) lock() (token, at op.Zxid, unlock func() bool) {
 	return 0, 0, nil
 }
 
-// watchOnce sets one watch after the other, and reads until it fires. Each reply before the notification says that the register
-// hasn't changed up to its zxid. The first reply after it must have a newer version. If the other clients have moved on to
+// watchOnce sets one watch after the other, and reads until it fires. Each response before the notification says that the register
+// hasn't changed up to its zxid. The first response after it must have a newer version. If the other clients have moved on to
 // other registers, it changes the register itself.
 func (a *actor) watchOnce() {
 	c := a.client.(*zooKeeperClient)

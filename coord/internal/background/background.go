@@ -100,7 +100,7 @@ func run[T any](
 			f()
 		case <-late.Done():
 			var none T
-			unknown := &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown, Detail: "no answer yet; the client cleans up in the background"}
+			unknown := &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown, Detail: "no response yet; the client cleans up in the background"}
 			return none, fmt.Errorf("%w: %w", unknown, context.Cause(ctx))
 		}
 	}
@@ -125,7 +125,7 @@ func InCaller(ctx context.Context, f func(int)) func(int) {
 	}
 }
 
-// Steady returns a Conn that begins no write after the end of its context, but waits for the answer to one that it has
+// Steady returns a Conn that begins no write after the end of its context, but waits for the response to one that it has
 // begun. It is for a get whose recipe doesn't do that itself.
 func Steady(c recipe.Conn) recipe.Conn { return steady{c} }
 

@@ -50,7 +50,7 @@ type Exchange struct {
 	offered        bool
 }
 
-// Step takes the client's next token. It returns a reply, or after the last token the client's name.
+// Step takes the client's next token. It returns a response, or after the last token the client's name.
 func (x *Exchange) Step(token []byte, now time.Time) (reply []byte, name string, err *Error) {
 	defer func() {
 		if recover() != nil {

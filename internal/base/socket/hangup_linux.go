@@ -7,7 +7,7 @@ import (
 )
 
 // HungUp reports whether the other side has closed the connection, even if unread input is left. It may have closed only its
-// own direction, and still wait for a reply. HungUp doesn't wait, and returns false if the system can't tell.
+// own direction, and still wait for a response. HungUp doesn't wait, and returns false if the system can't tell.
 func HungUp(conn net.Conn) (closed bool) {
 	if raw := Of(conn); raw != nil {
 		raw.Control(func(fd uintptr) {

@@ -188,7 +188,7 @@ func (b *bench) loop(ctx context.Context, start func(ctx context.Context, cl *co
 	return &all, nil
 }
 
-// worker sends requests until the time is over, and waits for the last answer.
+// worker sends requests until the time is over, and waits for the last response.
 func (b *bench) worker(ctx context.Context, ask askOne, self int, until time.Time) (t tally) {
 	for i, start := self, time.Now(); i == self || start.Before(until); i, start = i+b.connections*b.inFlight, time.Now() {
 		err := ask(ctx, self, i)

@@ -75,8 +75,8 @@ func askEnough(ctx context.Context, g *command.Globals, limit time.Duration) *an
 	}
 }
 
-// askAll asks all endpoints at the same time. Each one waits for the proof of a quorum, and has limit for its answer, but only
-// patience after the first answer of another one.
+// askAll asks all endpoints at the same time. Each one waits for the proof of a quorum, and has limit for its response, but only
+// patience after the first response of another one.
 func askAll(ctx context.Context, g *command.Globals, wait, patience, limit time.Duration) *answers {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -104,7 +104,7 @@ func askAll(ctx context.Context, g *command.Globals, wait, patience, limit time.
 			a.reports = append(a.reports, reports[i])
 		case errors.Is(errs[i], context.Canceled) && ctx.Err() == nil:
 			a.abandoned++
-			a.silent = append(a.silent, health.Silent{Endpoint: e, Reason: "no answer in time", Code: endpoint.Timeout})
+			a.silent = append(a.silent, health.Silent{Endpoint: e, Reason: "no response in time", Code: endpoint.Timeout})
 		default:
 			a.silent = append(a.silent, health.Silent{Endpoint: e, Reason: shortReason(e, errs[i]), Code: endpoint.FailureOf(errs[i])})
 		}

@@ -99,7 +99,7 @@ func askForMajority(ctx context.Context, a *command.Invocation) *spec.Members {
 	answers := make(chan *spec.Members, len(a.Endpoints))
 	for _, endpoint := range a.Endpoints {
 		go func() {
-			ms, _ := command.AskMember(ctx, a.Globals, endpoint, spec.ShowMembers, &spec.None{}) // the first answer stands then
+			ms, _ := command.AskMember(ctx, a.Globals, endpoint, spec.ShowMembers, &spec.None{}) // the first response stands then
 			answers <- ms
 		}()
 	}

@@ -64,7 +64,7 @@ func NewGlobals(io Stdio) *Globals {
 	f.StringVarP(&g.context, "context", "c", "", "context to use instead of the current one; see coord contexts")
 	f.StringVar(&g.User, "user", "", "user name for the password in COORD_PASSWORD; accounts use COORD_TOKEN instead")
 	PathVar(f, &g.tokenFile, "token-file", "", "", "file with the token of an account; it is read again when the token is replaced")
-	f.DurationVar(&g.Timeout, "timeout", 10*time.Second, "maximum time to wait for an answer")
+	f.DurationVar(&g.Timeout, "timeout", 10*time.Second, "maximum time to wait for a response")
 	f.StringVarP(&g.Output, "output", "o", "table", "output format: table, json or raw")
 	f.StringVar(&g.Consistency, "consistency", "", "consistency of reads: "+models+" (default: linearizable)")
 	f.Uint64Var(&g.minZxid, "min-zxid", 0, "oldest state that may be read")

@@ -61,7 +61,7 @@ func (p *Printer) Flush() error {
 // Line writes a formatted line.
 func (p *Printer) Line(format string, args ...any) { fmt.Fprintf(p, format+"\n", args...) }
 
-// JSON writes an answer of the server on one line, otherwise unchanged.
+// JSON writes a response of the server on one line, otherwise unchanged.
 func (p *Printer) JSON(body []byte) {
 	p.Write(bytes.TrimRight(body, "\n"))
 	p.WriteByte('\n')

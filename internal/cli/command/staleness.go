@@ -27,7 +27,7 @@ const PollWait = 5 * time.Second
 // Polling is called before each long poll. last is the error of the previous one, or nil. The time until the note is
 // enough for a poll that begins again at another member.
 func (s *Staleness) Polling(last error) {
-	why := "no answer"
+	why := "no response"
 	if last != nil {
 		why = Reason(last)
 	}

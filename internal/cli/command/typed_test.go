@@ -12,7 +12,7 @@ import (
 
 // A command that may have been done is proposed again with its key, if it takes one.
 func TestProposeAgain(t *testing.T) {
-	unknown := &op.Error{Code: op.OutcomeUnknown, Detail: "no answer"}
+	unknown := &op.Error{Code: op.OutcomeUnknown, Detail: "no response"}
 	for line, want := range map[string]string{
 		"set /x 1 -e h:1":                           "coord set /x 1 -e h:1 --idempotency-key k-1",
 		"set /x --idempotency-key=k-1 -- -5":        "coord set /x --idempotency-key k-1 -- -5",

@@ -98,7 +98,7 @@ Exit code 4: the condition isn't met.`,
 				return command.Failed(err, "set the ACL of %s", args[0])
 			}
 			if warned && !yes && !command.Confirm(a.IO, fmt.Sprintf("Set the ACL of %s?", args[0])) {
-				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the answer was not yes"}
+				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
 			}
 			ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 			defer cancel()

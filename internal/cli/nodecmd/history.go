@@ -101,7 +101,7 @@ that is down erases its journal when it catches up. At a terminal, the command a
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			path := args[0]
 			if !yes && !command.Confirm(a.IO, fmt.Sprintf("Erase the history of %s and all below it? That can't be undone.", path)) {
-				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was erased"), Why: "the answer was not yes"}
+				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was erased"), Why: "the response was not yes"}
 			}
 			return within(ctx, a.Timeout, func(ctx context.Context) error {
 				// A mistyped path must not look like an erased secret. It is erased anyway: another member may have older records.

@@ -93,7 +93,7 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 		a.Note("%s; none was applied (--dry-run)", changes)
 		return nil
 	case !o.yes && !command.Confirm(a.IO, fmt.Sprintf("Apply %s to %s?", changes, root)):
-		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the answer was not yes"}
+		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
 	}
 	for i, s := range steps {
 		a.Progress("%sing %s: transaction %d of %d", o.verb, root, i+1, len(steps))

@@ -39,7 +39,7 @@ warning in "coord quotas ls", in the log and in "coord status". Writes that woul
 	})
 }
 
-// showQuotas prints quotas as a table, or the answer that has them.
+// showQuotas prints quotas as a table, or the response that has them.
 func showQuotas(a *command.Invocation, answer *coord.Answer, list ...spec.QuotaUse) {
 	if a.Output == "json" {
 		a.Out.JSON(answer.Body)

@@ -37,7 +37,7 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 				return command.UsageError(a.Cmd, errors.New("/ is built in and can't be deleted"))
 			}
 			if recursive && !yes && !command.Confirm(a.IO, "Delete "+path+" and everything below it?") {
-				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was deleted"), Why: "the answer was not yes"}
+				return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was deleted"), Why: "the response was not yes"}
 			}
 			n, err := remove(ctx, a, path, recursive, w.VersionCondition(a.Cmd), w.WriteOptions(a.Cmd))
 			if err != nil {

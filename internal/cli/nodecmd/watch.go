@@ -35,7 +35,7 @@ func newWatch(g *command.Globals) *cobra.Command {
 needn't exist.
 
 If the connection breaks, the command reconnects to any endpoint without missing a change. When you interrupt the
-command, it prints its position. With --since, a later watch continues there on any member, if the history still goes
+command, it prints its zxid. With --since, a later watch continues there on any member, if the history still goes
 back that far.
 
 -o json prints one event per line, and -o raw the new data of nodes. An event includes the node's data, unless the
@@ -46,7 +46,7 @@ arguments. Its environment has:
 
   COORD_EVENT_TYPE   created, changed, deleted or acl_changed
   COORD_EVENT_PATH   the node
-  COORD_ZXID         the position of the event; --since continues after it
+  COORD_ZXID         the zxid of the event; --since continues after it
 
 If the program fails, the watch ends, and the command prints how to continue.
 
@@ -139,7 +139,7 @@ func (o *watchFlags) watch(ctx context.Context, a *command.Invocation, args []st
 	return command.Failed(ctx.Err(), "watch %s", args[0])
 }
 
-// from returns the same command with --since, to continue after a position.
+// from returns the same command with --since, to continue after a zxid.
 func from(a *command.Invocation, pos op.Zxid) string {
 	since := strconv.FormatUint(uint64(pos), 10)
 	return cmp.Or(command.Typed(a.Cmd).Again("since", since), "--since "+since)

@@ -137,7 +137,7 @@ code, so store the assignments in a variable first, as in the example.`,
 	return g.WithFlags(c)
 }
 
-// unwritten reports whether x is the answer for an application without a configuration.
+// unwritten reports whether x is the response for an application without a configuration.
 func unwritten(x *appConfig) bool { return x.Version == 0 && len(x.Values) == 0 }
 
 // noConfig returns the error if there is no configuration. The name may be misspelt, so it looks for similar ones.
@@ -466,7 +466,7 @@ Exit code 3: the version is no longer stored.`,
 	return g.WithFlags(c)
 }
 
-// appConfig is a configuration at one version, with the answer that contained it.
+// appConfig is a configuration at one version, with the response that contained it.
 type appConfig struct {
 	*coord.Answer
 	*spec.Config

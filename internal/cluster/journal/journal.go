@@ -6,7 +6,7 @@
 // application doesn't push out a quiet one.
 //
 // A lane has no gaps. Whatever it loses, by its limit, a failed write, damage or a snapshot, it also gives up everything older,
-// and moves its horizon. So the journal never has to stop the member, and an answer is exact or refused.
+// and moves its horizon. So the journal never has to stop the member, and a response is exact or refused.
 //
 // Each checkpoint has an index of the segments as they were at its zxid, which is named after the digest of the state. A start
 // keeps only what the index of its checkpoint lists, and the replay of the log adds the rest again. Without that index, as after a

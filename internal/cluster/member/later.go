@@ -8,7 +8,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Methods for front ends that don't wait for the answer.
+// Methods for front ends that don't wait for the response.
 
 // DoLater sends a request; see replica.Replica.Submit.
 func (m *Member) DoLater(req *op.Request, done func(*op.Result)) (abandon func() bool) {

@@ -14,7 +14,7 @@ import (
 // TestPing: a member is alive without a cluster and without a majority, but not while its disk hangs.
 func TestPing(t *testing.T) {
 	if !new(Member).Ping(t.Context()) {
-		t.Error("no answer before the member has a cluster")
+		t.Error("no response before the member has a cluster")
 	}
 	c := newCluster(t, 2)
 	x := c.nodes[0]
@@ -34,10 +34,10 @@ func TestPing(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if x.Ping(ctx) {
-		t.Error("an answer while the disk hangs")
+		t.Error("a response while the disk hangs")
 	}
 	close(resume)
 	if !x.Ping(t.Context()) {
-		t.Error("no answer without a majority")
+		t.Error("no response without a majority")
 	}
 }

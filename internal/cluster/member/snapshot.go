@@ -374,7 +374,7 @@ func (a *arriving) history() ([]watch.Chunk, error) {
 		}
 	}
 	if n := len(chunks); left > 0 || n > 0 && chunks[n-1].Last != op.Zxid(a.info.Zxid) {
-		return nil, errors.New("its history doesn't end at the position of its state")
+		return nil, errors.New("its history doesn't end at the zxid of its state")
 	}
 	return chunks, a.in.Stage(batch)
 }

@@ -55,7 +55,7 @@ func TestFullVolume(t *testing.T) {
 	}
 }
 
-// TestAnswersAreSynced checks that the log is synced between the arrival of a write and its answer.
+// TestAnswersAreSynced checks that the log is synced between the arrival of a write and its response.
 func TestAnswersAreSynced(t *testing.T) {
 	x := newCluster(t, 1).nodes[0]
 	var syncs atomic.Int64

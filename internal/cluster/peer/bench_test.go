@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// BenchmarkRoundTrip sends a small frame and an answer over TCP on loopback, like a heartbeat.
+// BenchmarkRoundTrip sends a small frame and a response over TCP on loopback, like a heartbeat.
 func BenchmarkRoundTrip(b *testing.B) {
 	tcp := newLoopback()
 	back := make(chan struct{}, 1)

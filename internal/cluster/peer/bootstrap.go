@@ -22,12 +22,12 @@ type BootstrapConfig struct {
 	// JoinOnly makes Bootstrap wait for an existing cluster, even if all members are fresh.
 	JoinOnly bool
 
-	// Announce is called with the answer that Handler.PeerInfo has to return from now on: once before the first member
+	// Announce is called with the response that Handler.PeerInfo has to return from now on: once before the first member
 	// is contacted, and whenever the id of another one becomes known. The other members wait for these ids. Only one
 	// goroutine calls it.
 	Announce func(PeerInfo)
 
-	// Waiting is called after each answer or failed attempt, with what Bootstrap waits for. Only one goroutine calls
+	// Waiting is called after each response or failed attempt, with what Bootstrap waits for. Only one goroutine calls
 	// it. It must not block.
 	Waiting func(Wait)
 
@@ -125,7 +125,7 @@ func newBootstrap(cfg BootstrapConfig) *bootstrap {
 	}
 }
 
-// ask repeatedly asks one member, because its answer may change until all members have decided. The first requests
+// ask repeatedly asks one member, because its response may change until all members have decided. The first requests
 // follow each other quickly. Members that start together need two rounds: one to learn the ids, and one to see that all
 // members know them.
 func (b *bootstrap) ask(ctx context.Context, m Member) {
@@ -186,7 +186,7 @@ func (b *bootstrap) metCluster() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(b.answers)), func(in PeerInfo) bool { return !in.Fresh })
 }
 
-// learn processes an answer. If a member doesn't answer any more, its last answer counts. It may have decided since
+// learn processes a response. If a member doesn't answer any more, its last response counts. It may have decided since
 // then, but based on the ids that both had agreed on, so the result is the same. If this member has learned another id
 // in the meantime, they don't agree, and it waits.
 func (b *bootstrap) learn(h meetResult) {

@@ -22,7 +22,7 @@ type handshakeError struct{ error }
 
 func (e handshakeError) Unwrap() error { return e.error }
 
-// isLinkError reports whether a connection ended without an answer. A proxy or a tunnel accepts connections that it can't carry,
+// isLinkError reports whether a connection ended without a response. A proxy or a tunnel accepts connections that it can't carry,
 // so that says nothing about the member behind it.
 func isLinkError(err error) bool {
 	return slices.ContainsFunc([]error{io.EOF, io.ErrUnexpectedEOF, os.ErrDeadlineExceeded, syscall.ECONNRESET, syscall.EPIPE},

@@ -27,7 +27,7 @@ func (id Identity) String() string {
 type Class uint8
 
 const (
-	Urgent Class = 1 + iota // small frames that must not be delayed: heartbeats, votes, their answers, keep-alives and their confirmations
+	Urgent Class = 1 + iota // small frames that must not be delayed: heartbeats, votes, their responses, keep-alives and their confirmations
 	Bulk                    // large frames: log entries, forwarded requests
 )
 
@@ -137,7 +137,7 @@ type Config struct {
 	MaxPending       int           // accepted connections that haven't identified themselves, default 256; above that, the oldest one is closed
 	DialTimeout      time.Duration // default 2 s; see dialTimeout
 	HandshakeTimeout time.Duration // for the whole handshake, default 5 s
-	WriteTimeout     time.Duration // for an answer to a ping or a snapshot, default 5 s; data has none, see wire
+	WriteTimeout     time.Duration // for a response to a ping or a snapshot, default 5 s; data has none, see wire
 	PingInterval     time.Duration // default 1 s
 	SilenceTimeout   time.Duration // a connection without any data for that long is closed, default 5 s, at least 3 pings; see wire
 	MinBackoff       time.Duration // shortest pause between attempts to connect, default 50 ms; it doubles each time, with jitter

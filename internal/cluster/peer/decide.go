@@ -27,7 +27,7 @@ func ClusterID(members []Member) uint64 {
 	return max(1, binary.BigEndian.Uint64(sum[:]))
 }
 
-// verdict is the conclusion from the answers so far: the membership, an error because the member must not start, or
+// verdict is the conclusion from the responses so far: the membership, an error because the member must not start, or
 // what it waits for.
 type verdict struct {
 	membership *Membership
@@ -35,7 +35,7 @@ type verdict struct {
 	waiting    []string
 }
 
-// decide draws a conclusion from the answers of the other members, which are indexed by name. self has the member's own
+// decide draws a conclusion from the responses of the other members, which are indexed by name. self has the member's own
 // id and those learned so far.
 //
 //   - The votes of a member are recorded in its directory. If a member on the list may have a directory with a cluster,

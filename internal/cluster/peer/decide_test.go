@@ -220,11 +220,11 @@ func TestClusterIDTellsListsApart(t *testing.T) {
 type world struct {
 	members []*founder
 	lastID  uint64
-	flying  map[[2]int]PeerInfo // the answer of one member to another, as it was when it was sent
+	flying  map[[2]int]PeerInfo // the response of one member to another, as it was when it was sent
 }
 
 type founder struct {
-	in      PeerInfo            // its answer to others
+	in      PeerInfo            // its response to others
 	answers map[string]PeerInfo // received so far
 	decided *Membership         // not durable yet
 	durable *Membership
@@ -279,7 +279,7 @@ func (f *founder) conclude() {
 	f.decided, f.failed = v.membership, v.failure != nil
 }
 
-// hear processes an answer like the loop around decide.
+// hear processes a response like the loop around decide.
 func (f *founder) hear(from int, answer PeerInfo) {
 	f.answers[answer.Name] = answer
 	f.in.Members = slices.Clone(f.in.Members)
@@ -314,7 +314,7 @@ func (w *world) step(t *rapid.T, n int, wipes bool) {
 		if _, asked := w.flying[pair]; !asked && f.waits() {
 			w.flying[pair] = w.members[j].in
 		}
-	case action < 14: // receive an answer
+	case action < 14: // receive a response
 		answer, asked := w.flying[pair]
 		delete(w.flying, pair)
 		if asked && f.waits() {

@@ -1,7 +1,7 @@
 // Package peer sends frames between the members of a cluster over TCP.
 //
 // A [Network] keeps one outgoing stream of each [Class] to every other member: Urgent for frames that must not wait
-// behind data (heartbeats, votes and their answers), and Bulk for data. The other member does the same, so there are
+// behind data (heartbeats, votes and their responses), and Bulk for data. The other member does the same, so there are
 // four connections between two members, and a large frame can't delay a heartbeat. A snapshot uses a connection of its
 // own. The package checks who has sent a frame and that it is undamaged. The [Handler] interprets the content.
 //

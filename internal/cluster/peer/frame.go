@@ -21,7 +21,7 @@ const frameHeader = 9
 
 // Kinds of frames that the package itself uses, above MaxKind.
 const (
-	kindPing    = 0xF0 + iota // 8 bytes, which the answer repeats
+	kindPing    = 0xF0 + iota // 8 bytes, which the response repeats
 	kindPong                  // the 8 bytes of the ping; empty if only to show that data is arriving
 	kindOffer                 // a snapshot's size and header
 	kindResume                // the offset at which the receiver wants the transfer to start

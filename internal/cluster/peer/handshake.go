@@ -59,7 +59,7 @@ func (p *peer) connectTo(ctx context.Context, addr string, r role, size packetSi
 	return conn, theirs, stop, nil
 }
 
-// dialHandshake is the dialler's part of the handshake. It sends both identities, and accepts only an answer with the
+// dialHandshake is the dialler's part of the handshake. It sends both identities, and accepts only a response with the
 // same two.
 func (p *peer) dialHandshake(conn net.Conn, r role) (Identity, error) {
 	if err := conn.SetDeadline(time.Now().Add(p.net.cfg.HandshakeTimeout)); err != nil {

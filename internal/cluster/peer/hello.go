@@ -30,12 +30,12 @@ const (
 // Types of openings.
 const (
 	openGreeting = 1 + iota // from the dialler: both identities and the role
-	openWelcome             // the answer: the same from the other side's view
-	openRefusal             // the answer: the reason
-	openMeet                // from a member that starts for the first time or introduces itself, and the answer
+	openWelcome             // the response: the same from the other side's view
+	openRefusal             // the response: the reason
+	openMeet                // from a member that starts for the first time or introduces itself, and the response
 	openConfirm             // from the dialler after an accepted welcome, without a body; frames follow
-	openRemoved             // the answer to the openMeet of a removed member, without a body
-	openLevel               // from a restored member, with its name; the answer has the highest state version in 8 bytes
+	openRemoved             // the response to the openMeet of a removed member, without a body
+	openLevel               // from a restored member, with its name; the response has the highest state version in 8 bytes
 )
 
 // role is the purpose of a connection.
@@ -61,7 +61,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return "refused: " + e.Reason }
 
-// ErrRemoved is the answer to a member whose id has left the cluster for good.
+// ErrRemoved is the response to a member whose id has left the cluster for good.
 var ErrRemoved = errors.New("this member was removed from the cluster")
 
 type opening struct {
@@ -112,11 +112,11 @@ func expect(r io.Reader, kind uint8) ([]byte, error) {
 	case o.kind == openRefusal:
 		return nil, &RefusedError{Reason: clip(string(o.body))}
 	case o.version != protocolVersion:
-		return nil, fmt.Errorf("peer: the answer has protocol version %d, but this member supports %d", o.version, protocolVersion)
+		return nil, fmt.Errorf("peer: the response has protocol version %d, but this member supports %d", o.version, protocolVersion)
 	case o.kind == openRemoved:
 		return nil, ErrRemoved
 	case o.kind != kind:
-		return nil, fmt.Errorf("peer: the answer has type %d instead of %d", o.kind, kind)
+		return nil, fmt.Errorf("peer: the response has type %d instead of %d", o.kind, kind)
 	}
 	return o.body, nil
 }

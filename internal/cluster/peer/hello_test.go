@@ -87,9 +87,9 @@ func TestAnswerOtherThanExpected(t *testing.T) {
 		"refusal in another version":   {opening{version: 9, kind: openRefusal, body: []byte("because")}, "refused: because"},
 		"refusal that is not text":     {opening{version: 9, kind: openRefusal, body: []byte("\xff\n")}, "refused: ?\n"},
 		"refusal of many words":        {opening{version: 1, kind: openRefusal, body: bytes.Repeat([]byte("x"), 2*maxReason)}, "refused: " + strings.Repeat("x", maxReason)},
-		"welcome in another version":   {opening{version: 9, kind: openWelcome}, "peer: the answer has protocol version 9, but this member supports 1"},
-		"greeting instead of welcome":  {opening{version: protocolVersion, kind: openGreeting}, "peer: the answer has type 1 instead of 2"},
-		"introduction where none fits": {opening{version: protocolVersion, kind: openMeet}, "peer: the answer has type 4 instead of 2"},
+		"welcome in another version":   {opening{version: 9, kind: openWelcome}, "peer: the response has protocol version 9, but this member supports 1"},
+		"greeting instead of welcome":  {opening{version: protocolVersion, kind: openGreeting}, "peer: the response has type 1 instead of 2"},
+		"introduction where none fits": {opening{version: protocolVersion, kind: openMeet}, "peer: the response has type 4 instead of 2"},
 	} {
 		body, err := expect(bytes.NewReader(row.answer.encode()), openWelcome)
 		if row.want == "" && (err != nil || string(body) != "body") || row.want != "" && (err == nil || err.Error() != row.want) {

@@ -20,7 +20,7 @@ import (
 const (
 	testBytes = 16 << 10 // more than a packet has, also with jumbo frames
 
-	// A stream stands still if it gets no answer for this many pings. Members up to 0.3 confirm data after two.
+	// A stream stands still if it gets no response for this many pings. Members up to 0.3 confirm data after two.
 	stillPings = 3
 
 	// A round trip is long if that many checks in a row have found it so. Single ones are long on any busy machine.
@@ -123,7 +123,7 @@ func (o *outgoing) backlog() time.Duration {
 // age returns the time since the start of this Network. It is never 0.
 func (n *Network) age() time.Duration { return time.Since(n.began) + 1 }
 
-// ping returns a frame with the Network's age, which the answer repeats. The round-trip time can therefore be computed without
+// ping returns a frame with the Network's age, which the response repeats. The round-trip time can therefore be computed without
 // storing anything.
 func (n *Network) ping() Frame {
 	return Frame{Kind: kindPing, Payload: binary.BigEndian.AppendUint64(nil, uint64(n.age()))}

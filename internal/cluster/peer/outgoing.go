@@ -26,7 +26,7 @@ type outgoing struct {
 	idle    *idleStream // nil while send can't write
 
 	// Times as the Network's age.
-	heard    atomic.Int64 // of the last answer; 0 without a stream
+	heard    atomic.Int64 // of the last response; 0 without a stream
 	answered atomic.Int64 // at which the last answered ping was queued
 
 	// Only run uses these fields.
@@ -117,7 +117,7 @@ func (o *outgoing) connectAndServe(ctx context.Context) (time.Duration, error) {
 	return time.Since(stood), fmt.Errorf("stream broke: %w", err)
 }
 
-// serve writes queued frames and reads the answers until one of them fails. It returns the first error.
+// serve writes queued frames and reads the responses until one of them fails. It returns the first error.
 func (o *outgoing) serve(conn net.Conn) error {
 	w := o.peer.wire(conn)
 	w.stall = 0
@@ -218,7 +218,7 @@ func (o *outgoing) drain(w *bufio.Writer, batch []Frame, ping <-chan time.Time) 
 	}
 }
 
-// listen reads the answers of the other member. An outgoing stream receives nothing else.
+// listen reads the responses of the other member. An outgoing stream receives nothing else.
 func (o *outgoing) listen(conn *wire) error {
 	frames := newFrameReader(conn, 8)
 	for {
@@ -227,7 +227,7 @@ func (o *outgoing) listen(conn *wire) error {
 		case err != nil:
 			return err
 		case f.Kind != kindPong:
-			return fmt.Errorf("peer: frame of kind %#x as an answer", f.Kind)
+			return fmt.Errorf("peer: frame of kind %#x as a response", f.Kind)
 		case len(f.Payload) == 8:
 			o.measure(time.Duration(binary.BigEndian.Uint64(f.Payload)))
 		}

@@ -92,7 +92,7 @@ func boolByte(b bool) byte {
 	return 0
 }
 
-// Meet sends mine to the member at addr and returns the answer. It takes up to 5 s.
+// Meet sends mine to the member at addr and returns the response. It takes up to 5 s.
 func Meet(ctx context.Context, dial Dial, addr string, mine PeerInfo) (PeerInfo, error) {
 	if err := mine.validate(); err != nil {
 		return PeerInfo{}, err
@@ -104,12 +104,12 @@ func Meet(ctx context.Context, dial Dial, addr string, mine PeerInfo) (PeerInfo,
 	return decodePeerInfo(body)
 }
 
-// Meet introduces this member to one that needn't be a peer, and returns the answer.
+// Meet introduces this member to one that needn't be a peer, and returns the response.
 func (n *Network) Meet(ctx context.Context, other Member) (PeerInfo, error) {
 	return Meet(ctx, n.cfg.TLS.dialer(n.cfg.Dial, other.Name), other.Addr, n.cfg.Introduction())
 }
 
-// ask sends one opening on a new connection, and returns the body of the answer, which has the same type.
+// ask sends one opening on a new connection, and returns the body of the response, which has the same type.
 func ask(ctx context.Context, dial Dial, addr string, kind uint8, question []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, meetTimeout)
 	defer cancel()
@@ -128,7 +128,7 @@ func ask(ctx context.Context, dial Dial, addr string, kind uint8, question []byt
 	}
 	body, err := expect(conn, kind)
 	if err != nil {
-		return nil, fmt.Errorf("couldn't get an answer from %s: %w", addr, err)
+		return nil, fmt.Errorf("couldn't get a response from %s: %w", addr, err)
 	}
 	return body, nil
 }

@@ -591,7 +591,7 @@ func TestServeWaitsForTheHandler(t *testing.T) {
 	})
 }
 
-// A dialler that never reads the answers loses its stream.
+// A dialler that never reads the responses loses its stream.
 func TestDiallerThatNeverListens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := newSimnet()
@@ -620,7 +620,7 @@ func TestDiallerThatNeverListens(t *testing.T) {
 func TestRoundTripsAreMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := newSimnet()
-		sim.rate = 17_000 // a ping and its answer have 17 bytes each
+		sim.rate = 17_000 // a ping and its response have 17 bytes each
 		var observed time.Duration
 		cfg := config(1, 1, 2)
 		cfg.RoundTrip = func(id uint64, d time.Duration) { observed = d }

@@ -71,7 +71,7 @@ func (r *Replica) abandon(k *Call, ch chan *op.Result) *op.Result {
 		return res
 	default:
 	}
-	return &op.Result{Err: core.Unknown("no answer in time")}
+	return &op.Result{Err: core.Unknown("no response in time")}
 }
 
 // slabs have free space for encoded requests. These are answered at about the same time, so they can share an allocation. Small

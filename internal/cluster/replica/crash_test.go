@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// TestPowerLossAtAnswers simulates a power failure at the moment of a reply, many times. After each restart, everything
+// TestPowerLossAtAnswers simulates a power failure at the moment of a response, many times. After each restart, everything
 // that was acknowledged must still be there.
 func TestPowerLossAtAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -246,7 +246,7 @@ func TestDriverMeetsADiskThatFails(t *testing.T) {
 	})
 }
 
-// TestManyDrive: many goroutines make requests, some of them without waiting. Each request gets one answer.
+// TestManyDrive: many goroutines make requests, some of them without waiting. Each request gets one response.
 func TestManyDrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, stop, _ := startReplica(t, &gatedDisk{})

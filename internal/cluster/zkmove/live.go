@@ -21,7 +21,7 @@ type Ensemble struct {
 	Addrs   []string      // the first one that grants a session is read
 	Digest  string        // user:password; may be empty
 	TLS     *tls.Config   // nil without TLS
-	Timeout time.Duration // of each answer
+	Timeout time.Duration // of each response
 }
 
 // read reads all nodes, and then their stats again. If none has changed, they are the tree of the moment between the two passes.
@@ -120,7 +120,7 @@ func (l *live) readTwice() error {
 	return l.ask(all, l.compare, jute.OpExists)
 }
 
-// add adds a node from the reply to getData, and reports whether the node outlasts its session.
+// add adds a node from the response to getData, and reports whether the node outlasts its session.
 func (l *live) add(path string, r *jute.Reader, acl []op.ACL) (lasting bool, err error) {
 	if slices.ContainsFunc(acl, func(a op.ACL) bool { return a.Scheme == "digest" && strings.HasSuffix(a.ID, ":x") }) {
 		return false, &Error{l.addr, -1, fmt.Sprintf("it hides the ACL of %.200q from this user", path), beSuper}
@@ -144,7 +144,7 @@ func nodeOf(s op.Stat) *node {
 	}
 }
 
-// compare compares a node with the reply to exists. Its ephemeral children may have ended.
+// compare compares a node with the response to exists. Its ephemeral children may have ended.
 func (l *live) compare(path string, replies []*jute.Reader) error {
 	if n := l.find([]byte(path)); n != nil && replies != nil {
 		now := nodeOf(replies[0].Stat())
@@ -160,7 +160,7 @@ func (l *live) compare(path string, replies []*jute.Reader) error {
 	return &Error{l.addr, -1, fmt.Sprintf("%.200q has changed during the import", path), "stop the applications that write, and try again"}
 }
 
-// ask sends requests about each path, many at a time. use gets their replies, or nil if the node doesn't exist.
+// ask sends requests about each path, many at a time. use gets their responses, or nil if the node doesn't exist.
 func (l *live) ask(paths []string, use func(path string, replies []*jute.Reader) error, requests ...jute.Opcode) error {
 	for batch := range slices.Chunk(paths, 256) {
 		for _, path := range batch {
@@ -174,7 +174,7 @@ func (l *live) ask(paths []string, use func(path string, replies []*jute.Reader)
 		}
 		flushed := make(chan error, 1)
 		l.conn.SetDeadline(time.Now().Add(l.Timeout))
-		go func() { flushed <- l.conn.Flush() }() // the server may stop reading until its replies are read
+		go func() { flushed <- l.conn.Flush() }() // the server may stop reading until its responses are read
 		for _, path := range batch {
 			if err := l.receive(path, len(requests), use); err != nil {
 				l.conn.Close()

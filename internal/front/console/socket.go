@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A message is one line of JSON, a request or an answer, followed by the body.
+// A message is one line of JSON, a request or a response, followed by the body.
 
 type request struct {
 	ID            uint64 `json:"id"`
@@ -25,7 +25,7 @@ type request struct {
 	Authorization string `json:"authorization"`
 	IfMatch       string `json:"if_match"`
 	IfNoneMatch   string `json:"if_none_match"`
-	Unless        string `json:"unless"` // tag of an earlier answer; the same body isn't sent again
+	Unless        string `json:"unless"` // tag of an earlier response; the same body isn't sent again
 }
 
 type answer struct {
@@ -143,7 +143,7 @@ func (s *Socket) serve(in *request, r *http.Request) {
 	}
 }
 
-// response sends each Write as a message; the API writes a whole answer at once. It doesn't buffer, so an answer counts
+// response sends each Write as a message; the API writes a whole response at once. It doesn't buffer, so a response counts
 // against the client's share of memory until it is sent.
 type response struct {
 	socket *Socket

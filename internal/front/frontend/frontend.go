@@ -41,7 +41,7 @@ type Config struct {
 	ZooKeeperWatches  int   // 0 for as many as the memory allows
 	PipelinedRequests int   // requests in progress on connections that have many, beyond the first of each
 	BodyBytes         int64 // requests in memory; at most a sixteenth of the memory for all clients
-	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
+	AnswerBytes       int64 // large responses in memory that clients haven't read; at most a sixteenth likewise
 	ConnRate          int   // new connections of one client each second while others are connected; 0 for no limit
 	ConnsPerIP        int   // connections of one client even if more are free; 0 for no such limit
 
@@ -104,7 +104,7 @@ func New(c Config) *Frontend {
 		Pipelined: &Pool{Name: "ws_requests", Unit: "pipelined requests", Total: count(c.PipelinedRequests)},
 		Renewals:  &Pool{Name: "lease_keepalives", Unit: "unconfirmed keep-alives of leases", Total: count(c.PipelinedRequests)},
 		Bodies:    &Pool{Name: "body_bytes", Unit: "bytes of request bodies", Option: "max-body-memory", Total: bytes(c.BodyBytes)},
-		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of answers that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
+		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of responses that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
 		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
 
 		ZooKeeperWatches: &Pool{Name: "zk_watches", Unit: "watches of ZooKeeper clients", Option: "zk-max-watches",
@@ -130,10 +130,10 @@ func (f *Frontend) Pools() []*Pool {
 	}
 }
 
-// LargeAnswer is the size from which an answer is counted. The number of requests limits the memory of smaller ones.
+// LargeAnswer is the size from which a response is counted. The number of requests limits the memory of smaller ones.
 const LargeAnswer = 64 << 10
 
-// TakeAnswer counts an answer of n bytes until the client has read it. Otherwise, clients that request much and read nothing
+// TakeAnswer counts a response of n bytes until the client has read it. Otherwise, clients that request much and read nothing
 // would fill the memory. It returns the bytes to give back to Answers.
 func (f *Frontend) TakeAnswer(c Client, n int) (taken int64, err error) {
 	if n < LargeAnswer {

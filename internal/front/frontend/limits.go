@@ -12,7 +12,7 @@ type Limits struct {
 	Requests          int   // requests in progress without those that wait, and as many whose body hasn't arrived
 	Watches           int   // long polls, event streams, and requests that wait for a lock
 	BodyBytes         int64 // bodies of requests, and messages, in memory; at most a sixteenth of the memory for all clients
-	AnswerBytes       int64 // large answers in memory that clients haven't read; at most a sixteenth likewise
+	AnswerBytes       int64 // large responses in memory that clients haven't read; at most a sixteenth likewise
 	Subscriptions     int   // watches on WebSocket connections, and as many on ZooKeeper connections; with 0, the memory limits those
 	PipelinedRequests int   // requests in progress on those connections; beyond that, a connection has one at a time. As many leases may wait for renewal
 
@@ -26,7 +26,7 @@ type Limits struct {
 	BodyTimeout    time.Duration // to read the body
 	IdleTimeout    time.Duration // of a kept-alive connection
 	RequestTimeout time.Duration // to decide a write or reach a consistency level
-	WriteTimeout   time.Duration // to write an answer, or one message of a stream
+	WriteTimeout   time.Duration // to write a response, or one message of a stream
 	PollMax        time.Duration // maximum wait of a long poll
 	Bookmark       time.Duration // without events, after which an event stream sends its position
 	DrainTimeout   time.Duration // for requests in progress when the server stops

@@ -7,7 +7,7 @@ import "net"
 type line struct {
 	waiting []net.Conn // oldest first
 
-	// hungUp has connections whose client has sent its last byte. Most of these clients are gone, but some wait for a reply, as
+	// hungUp has connections whose client has sent its last byte. Most of these clients are gone, but some wait for a response, as
 	// "echo ruok | nc" does. They get the turns that no other connection needs.
 	hungUp []net.Conn
 }
@@ -28,7 +28,7 @@ func (q *line) next(hasHungUp func(net.Conn) bool, keep int) (c net.Conn) {
 	switch last := len(q.waiting) - 1; {
 	case last < 0:
 		c, q.hungUp = q.hungUp[0], q.hungUp[1:]
-	case impatient: // the oldest one is about to give up too, and would do so before its reply
+	case impatient: // the oldest one is about to give up too, and would do so before its response
 		c, q.waiting = q.waiting[last], q.waiting[:last]
 	default:
 		c, q.waiting = q.waiting[0], q.waiting[1:]

@@ -80,8 +80,8 @@ func TestRate(t *testing.T) {
 	})
 }
 
-// TestImpatientClients: clients that give up after a second and try again all get in, at about the rate, although a reply takes
-// time. A client that has only closed its own direction gets its reply too.
+// TestImpatientClients: clients that give up after a second and try again all get in, at about the rate, although a response takes
+// time. A client that has only closed its own direction gets its response too.
 func TestImpatientClients(t *testing.T) {
 	hungUp = func(c net.Conn) bool { return c.(*Conn).Conn.(pipeFrom).gone.Load() }
 	defer func() { hungUp = socket.HungUp }()

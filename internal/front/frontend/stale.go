@@ -12,7 +12,7 @@ type staleReporter interface {
 }
 
 // Stale returns why the member can't serve current data, or nil if it can. Clients can retry after that error at another
-// member. changed is closed when the answer may be another one. Stale never waits.
+// member. changed is closed when the response may be another one. Stale never waits.
 //
 // An election doesn't make a member stale. Neither do the first seconds after its start, in which reads wait.
 func (f *Frontend) Stale() (why *op.Error, changed <-chan struct{}) {

@@ -11,8 +11,8 @@ import (
 // What front ends send to watches.
 
 const (
-	TakeEvents  = 1000    // events of one answer, unless a transaction has more
-	AnswerData  = 4 << 20 // bytes of node data in one answer; events beyond come without
+	TakeEvents  = 1000    // events of one response, unless a transaction has more
+	AnswerData  = 4 << 20 // bytes of node data in one response; events beyond come without
 	initialPage = 1000    // nodes in one message of an initial state
 )
 
@@ -45,7 +45,7 @@ func PositionLost(err error) bool {
 		errors.Is(err, &op.Error{Code: op.FutureZxid})
 }
 
-// EventData finds the data of nodes that one answer sends with their events, up to a limit. If a node has changed again, its
+// EventData finds the data of nodes that one response sends with their events, up to a limit. If a node has changed again, its
 // data comes with the later event.
 type EventData struct {
 	View *fsm.View // nil if no data is shown

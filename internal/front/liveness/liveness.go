@@ -105,7 +105,7 @@ func (s *Session) Start(k *KeepAlive, now time.Duration) {
 }
 
 // Finish records the result of k, and leaves in k.Pings those that may now be answered. After a failure, the pings wait for the
-// next keep-alive. If the session has expired, they get no answer, because the end of the session is reported instead.
+// next keep-alive. If the session has expired, they get no response, because the end of the session is reported instead.
 func (s *Session) Finish(k *KeepAlive, err error) {
 	s.inFlight = false
 	switch {

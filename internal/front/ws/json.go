@@ -164,7 +164,7 @@ func readWatch(id uint64, o *bind.Object) frame.Frame {
 	f.Data = o.Flag("data") || f.Data
 	switch {
 	case hasSince && initial:
-		o.Fault("initial", "begins with the state as it is, and since with a position; only one can be given")
+		o.Fault("initial", "begins with the state as it is, and since with a zxid; only one can be given")
 	case hasSince:
 		f.Start = frame.FromSince
 	case initial:
@@ -176,7 +176,7 @@ func readWatch(id uint64, o *bind.Object) frame.Frame {
 func readAwait(id uint64, o *bind.Object) frame.Frame {
 	f := &frame.Await{ID: id, Path: o.Path("path"), Scope: o.Scope(), Types: o.Types("types")}
 	if !o.Has("since") {
-		o.Fault("since", "is required: the position, or the zxid of an answer, after which to wait for a change")
+		o.Fault("since", "is required: the zxid of a response, after which to wait for a change")
 	}
 	f.Since = o.Zxid("since")
 	raw := o.Take("read")

@@ -319,7 +319,7 @@ func (c *conn) tooLate(r *request, surely bool, stale *op.Error) *op.Error {
 	case !isWrite:
 		return op.Errorf(op.Timeout, "no state was fresh enough before the timeout")
 	case !surely:
-		return &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown, Detail: "no answer before the timeout"}
+		return &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown, Detail: "no response before the timeout"}
 	case c.s.leader() == "":
 		return op.Errorf(op.NoLeader, "no leader was elected before the timeout; a majority of the members must be up and connected")
 	}

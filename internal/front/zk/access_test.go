@@ -201,7 +201,7 @@ func TestWords(t *testing.T) {
 		c := w.resume(zkclient.Session{Timeout: 40 * time.Second}) // without half-closed connections, each word takes a second
 		c.call(jute.OK, jute.OpCreate, newNode("/e", jute.Ephemeral))
 		c.call(jute.OK, jute.OpExists, read("/e", true))
-		synctest.Wait() // a reply is counted after it is sent
+		synctest.Wait() // a response is counted after it is sent
 		for _, test := range [][2]string{
 			{"srvr\n", `Zookeeper version: ` + version + summary},
 			{"stat\r\n", `Zookeeper version: ` + version + `Clients:\n /10\.0\.0\.1:1234\[1\]\(queued=0,recved=3,sent=3\)\n\n` + summary},

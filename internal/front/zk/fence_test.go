@@ -22,8 +22,8 @@ type step struct {
 	version int32
 }
 
-// TestQueuedReads: clients send random writes and reads, some with a watch, without waiting. The replies to all writes give the log.
-// Each client must have seen what a server shows that executes one request at a time, each read at the zxid of its reply.
+// TestQueuedReads: clients send random writes and reads, some with a watch, without waiting. The responses to all writes give the log.
+// Each client must have seen what a server shows that executes one request at a time, each read at the zxid of its response.
 func TestQueuedReads(t *testing.T) {
 	paths := []string{"/a", "/b", "/c"}
 	for seed := range uint64(8) {
@@ -149,7 +149,7 @@ func TestWritesPassReads(t *testing.T) {
 	})
 }
 
-// TestFenceInSnapshot: if the member doesn't apply the write behind a read itself, the read has no view, and gets no reply.
+// TestFenceInSnapshot: if the member doesn't apply the write behind a read itself, the read has no view, and gets no response.
 func TestFenceInSnapshot(t *testing.T) {
 	for _, watch := range []bool{false, true} {
 		run(t, nil, func(w *world) {

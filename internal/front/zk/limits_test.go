@@ -86,7 +86,7 @@ func TestWatchersOfOnePath(t *testing.T) {
 	})
 }
 
-// TestBurstBehindOneAddress: the notifications of one large request are limited by the member's memory, not by the share for replies.
+// TestBurstBehindOneAddress: the notifications of one large request are limited by the member's memory, not by the share for responses.
 func TestBurstBehindOneAddress(t *testing.T) {
 	const events = uncountedNotes + 5000
 	burst := func(w *world) (watchers []*client) {

@@ -14,7 +14,7 @@ import (
 )
 
 // TestOrder: clients send random writes and reads of one node without waiting. Each has a persistent watch on it, so the number of
-// its notifications says which version a reply must show.
+// its notifications says which version a response must show.
 func TestOrder(t *testing.T) {
 	for seed := range uint64(4) {
 		run(t, nil, func(w *world) {
@@ -256,7 +256,7 @@ func TestSetWatches(t *testing.T) {
 		c := w.connect()
 		reply, got := c.call(jute.OK, jute.OpSetWatches2, body)
 		if reply.Zxid != since {
-			w.Errorf("the reply moves the client's zxid from %d to %d", since, reply.Zxid)
+			w.Errorf("the response moves the client's zxid from %d to %d", since, reply.Zxid)
 		}
 		if !slices.Equal(got, []string{"changed /changed", "deleted /deleted", "created /parent/child", "children /parent"}) {
 			w.Errorf("missed events: %q", got)

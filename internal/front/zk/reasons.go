@@ -83,7 +83,7 @@ var (
 	frameTooLarge    = limit("frame_too_large", "a request is larger than this member takes")
 	overRate         = limit("rate", "a write waits for the rate of the client's account (coord accounts set --rate)")
 	noBodyMemory     = limit("body_memory", "a request waits for the client's share of max-body-memory")
-	noAnswerMemory   = limit("answer_memory", "a reply waits for the client's share of max-answer-memory")
+	noAnswerMemory   = limit("answer_memory", "a response waits for the client's share of max-answer-memory")
 	evicted          = limit("stalled", "the client stands still, and another one of its address or account needs its part of max-body-memory or max-answer-memory")
 	notesUnread      = limit("unread_notifications", "the client's unread notifications exceed their limit, or its share of the member's memory")
 	// tooManyWatches has conditions of its own.

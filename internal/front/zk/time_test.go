@@ -81,7 +81,7 @@ func (c *client) pingAlways() {
 	})
 }
 
-// TestSlowLink: the pings of a client count while replies wait for its link. A write among these replies doesn't time out.
+// TestSlowLink: the pings of a client count while replies wait for its link. A write among these responses doesn't time out.
 func TestSlowLink(t *testing.T) {
 	const reads = 400
 	run(t, nil, func(w *world) {
@@ -101,7 +101,7 @@ func TestSlowLink(t *testing.T) {
 			}
 			time.Sleep(w.server.Limits.RequestTimeout * 2 / reads)
 			if used := w.server.pools.Answers.Usage().Used; used > 250_000 {
-				w.Fatalf("its replies take %d bytes", used)
+				w.Fatalf("its responses take %d bytes", used)
 			}
 		}
 	})

@@ -70,7 +70,7 @@ func MonotonicReads(ops []*Operation) *Violation {
 	return judge(ops, func(a, b *Operation) bool { return a.Kind == b.Kind && programOrder(a, b) }, (*search).ownSequences)
 }
 
-// EventualConsistency requires that all clients see the same value at a position, and the newest value once the members have
+// EventualConsistency requires that all clients see the same value at a zxid, and the newest value once the members have
 // settled.
 func EventualConsistency(ops []*Operation) *Violation {
 	if stale := staleReads(ops, func(o, r *Operation) bool { return r.Settled && o.before(r) }); len(stale) > 0 {
@@ -80,7 +80,7 @@ func EventualConsistency(ops []*Operation) *Violation {
 		if o.Kind != Read && o.Kind != Write || o.Zxid != r.Zxid || o.Value == r.Value {
 			return ""
 		}
-		return fmt.Sprintf("The value at position %d was %q for %s, but %q for %s.", r.Zxid, o.Value, o.Client, r.Value, r.Client)
+		return fmt.Sprintf("The value at zxid %d was %q for %s, but %q for %s.", r.Zxid, o.Value, o.Client, r.Value, r.Client)
 	})
 }
 
@@ -125,7 +125,7 @@ func staleReads(ops []*Operation, precedes order) (stale []*Violation) {
 		if o.Kind == Write {
 			verb = "wrote"
 		}
-		stale = append(stale, &Violation{o, r, fmt.Sprintf("%s %s %q (position %d), and %.1f s later %s read %q (position %d).",
+		stale = append(stale, &Violation{o, r, fmt.Sprintf("%s %s %q (zxid %d), and %.1f s later %s read %q (zxid %d).",
 			o.Client, verb, o.Value, o.Zxid, (r.Start.At - o.End.At).Seconds(), r.Client, r.Value, r.Zxid)})
 	}
 	return stale

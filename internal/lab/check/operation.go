@@ -6,7 +6,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Moment is a time, and a position in the order of the lab's events.
+// Moment is a time, and a zxid in the order of the lab's events.
 type Moment struct {
 	Order int64         // from 1, or 0 for never
 	At    time.Duration // since the start

@@ -23,7 +23,7 @@ const anyWrite = -1
 func (x *step) writes() bool { return x.Kind != Read }
 func (x *step) reads() bool  { return x.Kind == Read && !x.ignored }
 
-// stepsOf returns the steps of a history. A write without an answer precedes nothing, so it may come last, where it has no
+// stepsOf returns the steps of a history. A write without a response precedes nothing, so it may come last, where it has no
 // effect. So may a write from outside of the lab, which is known only from the reads that have returned it.
 func stepsOf(ops []*Operation, precedes order) (steps []step) {
 	all := slices.DeleteFunc(slices.Clone(ops), func(o *Operation) bool {

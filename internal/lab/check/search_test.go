@@ -12,7 +12,7 @@ import (
 )
 
 // randomHistory returns n operations of three clients on a cluster that has one log, and serves reads from any of its last
-// entries. Operations overlap, and some writes get no answer.
+// entries. Operations overlap, and some writes get no response.
 func randomHistory(rng *rand.Rand, n, values, lag int) []*Operation {
 	log := []*Operation{{Kind: Initial, Value: "0", Zxid: 1}}
 	ops, open := slices.Clone(log), map[string]*Operation{}
@@ -59,7 +59,7 @@ func describe(ops []*Operation) (s string) {
 }
 
 // anySequence tries the permutations of rest. One must keep the order, and each read in it must accept the latest write. Writes
-// without an answer may be left out.
+// without a response may be left out.
 func anySequence(rest []*Operation, latest *Operation, precedes order, accepts func(read, write *Operation) bool) bool {
 	for i, o := range rest {
 		next := latest

@@ -150,7 +150,7 @@ func (c *Cluster) State(member string) State {
 	return c.nodes[member].state
 }
 
-// Reach waits until the State of a member shows position z, or the member doesn't run.
+// Reach waits until the State of a member shows zxid z, or the member doesn't run.
 func (c *Cluster) Reach(ctx context.Context, member string, z op.Zxid) error {
 	s := &c.nodes[member].state
 	return c.await(ctx, func() bool { return s.Zxid >= z || s.Process != Running })

@@ -25,7 +25,7 @@ func latency(rng *rand.Rand) time.Duration {
 const (
 	Append    = "append"     // log entries with writes
 	Forward   = "forward"    // writes for the leader
-	ReadIndex = "read_index" // the question for the leader's commit index, or its answer
+	ReadIndex = "read_index" // the question for the leader's commit index, or its response
 	vote      = "vote"
 )
 

@@ -28,7 +28,7 @@ type Info struct {
 type Retry uint8
 
 const (
-	Never      Retry = iota // the answer stays the same
+	Never      Retry = iota // the response stays the same
 	AtOnce                  // another member may accept it now
 	Later                   // the member is busy: after a pause
 	Eventually              // once somebody has released or freed something. Clients report the error instead of retrying
@@ -78,7 +78,7 @@ var table = map[op.Code]Info{
 		Title: "The zxid is ahead of everything that this cluster has decided", Status: 400, Exit: 2,
 		HTTP:    "Send a Coord-Zxid that this cluster has answered.",
 		Command: "use a zxid that this cluster has answered; is it another cluster?",
-		Go:      "Check that the position comes from this cluster.",
+		Go:      "Check that the zxid comes from this cluster.",
 	},
 	op.Unauthenticated: {
 		Title: "The credentials are missing or wrong", Status: 401, Exit: 6, ZooKeeper: -115,
@@ -165,7 +165,7 @@ var table = map[op.Code]Info{
 		Go:      "Stop acting in this session: another connection has taken it over.",
 	},
 	op.HistoryGone: {
-		Title: "The position is older than the history kept", Status: 410, Exit: 7, ZooKeeper: -112,
+		Title: "The zxid is older than the history kept", Status: 410, Exit: 7, ZooKeeper: -112,
 		HTTP:    "Read the current state and watch from the Coord-Zxid of that answer, or watch with ?initial=true.",
 		Command: "read the current state, then watch without --since",
 		Go:      "Start a new watch with WithInitial, which begins with the current state.",
@@ -177,7 +177,7 @@ var table = map[op.Code]Info{
 		Go:      "Open a new session and create its ephemeral nodes again.",
 	},
 	op.ClusterChanged: {
-		Title: "The position is from before the cluster was restored from a backup", Status: 410, Exit: 7, ZooKeeper: -112,
+		Title: "The zxid is from before the cluster was restored from a backup", Status: 410, Exit: 7, ZooKeeper: -112,
 		HTTP:    "Discard what you read before the restore, and read the current state.",
 		Command: "discard what you read before the restore, and read the current state",
 		Go:      "Discard what you read before the cluster was restored or replaced, and read it again.",

@@ -9,7 +9,7 @@ import (
 )
 
 // Frames from clients. ID is the client's number for the request. It must be above 0 and not in use for another
-// unanswered request. The answer has the same ID.
+// unanswered request. The response has the same ID.
 
 // Hello is the first frame of a connection, and must not be repeated. It may open or resume a session.
 type Hello struct {
@@ -20,7 +20,7 @@ type Hello struct {
 	Resume      *Resume // not together with Open
 }
 
-// Open requests a new session. If the answer is lost, the client repeats the request with Secret also as ProofSecret.
+// Open requests a new session. If the response is lost, the client repeats the request with Secret also as ProofSecret.
 // With an Identity, the new session then replaces the one that may already be open.
 type Open struct {
 	Secret      []byte        // 16 random bytes that only the owner knows
@@ -45,7 +45,7 @@ type Resume struct {
 type Write struct {
 	ID  uint64
 	Seq uint64 // next sequence number of the session, from 1; 0 for none
-	Ack uint64 // with Seq: the lowest sequence number without an answer; the server deletes lower results
+	Ack uint64 // with Seq: the lowest sequence number without a response; the server deletes lower results
 	Key string // idempotency key, not together with Seq; may be empty
 	Op  op.Op
 }
@@ -81,8 +81,8 @@ type Watch struct {
 }
 
 // Await requests a read operation that is answered after the next matching change since Since, with a state that
-// includes the change. The answer may also come without a change, but never too late. The client can end it like a
-// watch, and then gets an answer that says so.
+// includes the change. The response may also come without a change, but never too late. The client can end it like a
+// watch, and then gets a response that says so.
 type Await struct {
 	ID    uint64
 	Path  string

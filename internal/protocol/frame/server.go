@@ -9,12 +9,12 @@ import (
 
 // Frames from servers.
 
-// Welcome is the answer to Hello. Without a session, Session, Epoch, NextSeq and TTL are 0.
+// Welcome is the response to Hello. Without a session, Session, Epoch, NextSeq and TTL are 0.
 type Welcome struct {
 	ID        uint64
 	Session   op.SessionID
 	Epoch     uint64        // of this attachment
-	NextSeq   uint64        // requests with a lower number are decided; a retry gets the first answer
+	NextSeq   uint64        // requests with a lower number are decided; a retry gets the first response
 	TTL       time.Duration // timeout of the session, counted from the first attempt to send Hello
 	Zxid      op.Zxid       // of the server's state
 	Oldest    op.Zxid       // position from which watches can resume
@@ -27,14 +27,14 @@ type Welcome struct {
 	Endpoints []string      // URLs of members that the server knows
 }
 
-// Reply is the answer to Write, Read, Unwatch and Bye.
+// Reply is the response to Write, Read, Unwatch and Bye.
 type Reply struct {
 	ID     uint64
 	Info   op.ReadInfo // of a read; a write sets only its Zxid
 	Result *op.Result  // has an Err if the request was refused or rejected, or if its outcome is unknown
 }
 
-// Watching is the answer to Watch: all matching events after Pos will follow. With FromInitial, Pos is the position of
+// Watching is the response to Watch: all matching events after Pos will follow. With FromInitial, Pos is the position of
 // the state, whose Initial frames follow.
 type Watching struct {
 	Watch uint64

@@ -116,7 +116,7 @@ func (r *Reader) ACL() []op.ACL {
 	return list
 }
 
-// Stat decodes the stat of a reply.
+// Stat decodes the stat of a response.
 func (r *Reader) Stat() op.Stat {
 	return op.Stat{
 		Czxid: op.Zxid(r.Long()), Mzxid: op.Zxid(r.Long()), Ctime: op.Time(r.Long()), Mtime: op.Time(r.Long()),
@@ -172,7 +172,7 @@ func AppendACL(b []byte, list []op.ACL) []byte {
 	return b
 }
 
-// AppendStat appends the stat of a reply.
+// AppendStat appends the stat of a response.
 func AppendStat(b []byte, s *op.Stat) []byte {
 	b = AppendLong(AppendLong(AppendLong(AppendLong(b, s.Czxid), s.Mzxid), s.Ctime), s.Mtime)
 	b = AppendLong(AppendInt(AppendInt(AppendInt(b, s.Version), s.Cversion), s.Aversion), s.EphemeralOwner)

@@ -9,7 +9,7 @@ type Opcode int32
 const (
 	OpCloseSession         Opcode = -11
 	OpCreateSession        Opcode = -10 // only in the log
-	OpError                Opcode = -1  // only in the log, and in the reply to a multi
+	OpError                Opcode = -1  // only in the log, and in the response to a multi
 	OpCreate               Opcode = 1
 	OpDelete               Opcode = 2
 	OpExists               Opcode = 3
@@ -67,7 +67,7 @@ const (
 	XidSetWatches   int32 = -8
 )
 
-// Code is the error code of a reply.
+// Code is the error code of a response.
 type Code int32
 
 // The codes that coord sends or expects. A code that a client doesn't know can end it: kazoo 2.8 hangs after -125, which is

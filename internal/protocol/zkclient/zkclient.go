@@ -78,7 +78,7 @@ func (c *Conn) frame() (*jute.Reader, error) {
 	}
 	n := jute.NewReader(head[:]).Int()
 	if n < 0 || n > maxFrame {
-		return nil, fmt.Errorf("the answer begins with %q, which isn't ZooKeeper's protocol", head[:])
+		return nil, fmt.Errorf("the response begins with %q, which isn't ZooKeeper's protocol", head[:])
 	}
 	b := bytes.NewBuffer(make([]byte, 0, min(n, 1<<20)+bytes.MinRead))
 	if _, err := io.CopyN(b, c.in, int64(n)); err != nil {
@@ -112,7 +112,7 @@ func (c *Conn) Flush() error {
 	return err
 }
 
-// Reply is the reply to a request, or a notification.
+// Reply is the response to a request, or a notification.
 type Reply struct {
 	Xid  int32
 	Zxid op.Zxid
@@ -120,7 +120,7 @@ type Reply struct {
 	Body *jute.Reader
 }
 
-// Receive waits for the next reply or notification.
+// Receive waits for the next response or notification.
 func (c *Conn) Receive() (Reply, error) {
 	r, err := c.frame()
 	if err != nil {
@@ -129,7 +129,7 @@ func (c *Conn) Receive() (Reply, error) {
 	return Reply{Xid: r.Int(), Zxid: op.Zxid(r.Long()), Code: jute.Code(r.Int()), Body: r}, r.Err()
 }
 
-// Call sends a request while no other one is in progress. It returns the reply, and the notifications that came before it.
+// Call sends a request while no other one is in progress. It returns the response, and the notifications that came before it.
 func (c *Conn) Call(o jute.Opcode, body []byte) (reply Reply, notifications []Reply, err error) {
 	xid := c.Send(o, body)
 	for err = c.Flush(); err == nil; notifications = append(notifications, reply) {
@@ -137,7 +137,7 @@ func (c *Conn) Call(o jute.Opcode, body []byte) (reply Reply, notifications []Re
 			break
 		}
 		if reply.Xid != jute.XidNotification {
-			return reply, notifications, fmt.Errorf("the reply to %s has xid %d instead of %d", o, reply.Xid, xid)
+			return reply, notifications, fmt.Errorf("the response to %s has xid %d instead of %d", o, reply.Xid, xid)
 		}
 	}
 	return reply, notifications, err

@@ -1,6 +1,6 @@
 // Package attempt has the loop of recipes that read something, decide, and write on condition that it hasn't changed.
 //
-// Some connections answer a repeated write with the stored answer to the first attempt, because the HTTP request has an
+// Some connections answer a repeated write with the stored response to the first attempt, because the HTTP request has an
 // idempotency key. Two things follow. Everything that a recipe returns must be in the result of its transaction. And if
 // the current state doesn't allow the write, that may be the effect of the first attempt.
 package attempt
@@ -157,7 +157,7 @@ func Repeats(c recipe.Conn) bool {
 	return ok && r.Repeating()
 }
 
-// never is a transaction that always fails. A Conn that stores earlier answers returns those instead.
+// never is a transaction that always fails. A Conn that stores earlier responses returns those instead.
 var never = []op.Op{&op.Check{Path: op.Root, If: op.Cond{Absent: true}}}
 
 func isNever(err error) bool {

@@ -54,7 +54,7 @@ type Options struct {
 	Scheme string `json:"scheme" max:"32" enum:"curator-mutex,curator-rw,kazoo" doc:"share the lock with a ZooKeeper library: curator-mutex (InterProcessMutex), curator-rw (InterProcessReadWriteLock) or kazoo"`
 }
 
-// Label has the texts that a participant stores for people who look at the lock. The answers about participants have the
+// Label has the texts that a participant stores for people who look at the lock. The responses about participants have the
 // same fields.
 type Label struct {
 	Metadata string `json:"metadata,omitempty" max:"4096" doc:"text for people who look at the lock"`

@@ -2,7 +2,7 @@
 // states that are as old as their options allow. Tests can end sessions and stop programs.
 //
 // Programs run as coroutines, one at a time. They pause whenever they use their connection: before a request takes
-// effect, and between its effect and its answer. The seed determines which program continues, so each seed is one
+// effect, and between its effect and its response. The seed determines which program continues, so each seed is one
 // schedule.
 package recipetest
 

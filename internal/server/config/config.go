@@ -154,7 +154,7 @@ func (c *Config) memberOptions() []Option {
 		shared("auto-replace", "let a member that comes back with an empty directory replace its old self, without coord members replace",
 			boolean{&c.AutoReplace}),
 		option("auto-replace-after", "how long the old member must have been silent for auto-replace", duration{&c.AutoReplaceAfter, second, 24 * hour}),
-		option("fast-http", "answer simple HTTP/1.1 requests for nodes, transactions, sessions and leases without Go's net/http; "+
+		option("fast-http", "serve simple HTTP/1.1 requests for nodes, transactions, sessions and leases without Go's net/http; "+
 			"turn it off if a client or proxy has trouble with it", boolean{&c.FastHTTP}),
 		option("log-level", "minimum level of log messages", choice{&c.LogLevel, []string{"debug", "info", "warn", "error"}}),
 		option("log-format", "format of the log on standard error", choice{&c.LogFormat, []string{"text", "json"}}),
@@ -221,7 +221,7 @@ func (c *Config) limitOptions() []Option {
 		option("max-watches", "maximum number of long polls and event streams of one client", number{&l.Watches, 1, 1_000_000}),
 		option("max-body-memory", "memory for the request bodies of one client, at most 1/32 of all memory",
 			size[int64]{&l.BodyBytes, 2 << 20, 64 << 30}),
-		option("max-answer-memory", "memory for large replies that one client hasn't received yet, at most 1/32 of all memory",
+		option("max-answer-memory", "memory for large responses that one client hasn't received yet, at most 1/32 of all memory",
 			size[int64]{&l.AnswerBytes, 8 << 20, 64 << 30}),
 		option("max-header-size", "maximum size of a request's header", size[int]{&l.HeaderBytes, 4 << 10, 1 << 20}),
 		option("header-timeout", "maximum time for a client to send a header", duration{&l.HeaderTimeout, second / 10, hour}),
@@ -229,10 +229,10 @@ func (c *Config) limitOptions() []Option {
 		option("idle-timeout", "time after which an unused connection is closed", duration{&l.IdleTimeout, second, 24 * hour}),
 		option("request-timeout", "maximum time for a write, or for a read to reach its consistency level",
 			duration{&l.RequestTimeout, second / 10, hour}),
-		option("write-timeout", "maximum time for a client to receive a reply or one message of a stream, and to be noticed as lost",
+		option("write-timeout", "maximum time for a client to receive a response or one message of a stream, and to be noticed as lost",
 			duration{&l.WriteTimeout, second / 10, hour}),
 		option("max-poll", "maximum wait that a long poll may request", duration{&l.PollMax, second, 24 * hour}),
-		option("bookmark-interval", "interval after which an idle event stream sends its position",
+		option("bookmark-interval", "interval after which an idle event stream sends its zxid",
 			duration{&l.Bookmark, second / 10, hour}),
 	}
 }

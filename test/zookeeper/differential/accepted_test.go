@@ -13,7 +13,7 @@ import (
 // This file has all differences that the comparison accepts. Besides, the tests stay within coord's limits, write no quota nodes,
 // and don't keep containers and TTL nodes until they are due.
 
-// blur removes what may differ from the replies to a batch.
+// blur removes what may differ from the responses to a batch.
 func (p *pair) blur(s *side, replies []reply) {
 	for i := range replies {
 		r := &replies[i]
@@ -40,7 +40,7 @@ func (p *pair) blur(s *side, replies []reply) {
 			r.Stat.Version = 0
 		}
 
-		// 3.8 has no zxid in a notification. decode has checked coord's against the replies around it.
+		// 3.8 has no zxid in a notification. decode has checked coord's against the responses around it.
 		if p.before39 && r.Kind == notification {
 			r.Zxid = 0
 		}
@@ -51,7 +51,7 @@ func (p *pair) blur(s *side, replies []reply) {
 		sortRuns(replies, func(a, b reply) bool { return a.Kind == notification && b.Kind == notification }, reply.String)
 	}
 
-	// A ping reads nothing, so its reply needn't wait for notifications, and its zxid says nothing. It keeps its place among the
+	// A ping reads nothing, so its response needn't wait for notifications, and its zxid says nothing. It keeps its place among the
 	// other replies.
 	for i := range replies {
 		if replies[i].Xid == jute.XidPing {
@@ -145,7 +145,7 @@ func (p *pair) claimModes(client int, r request) bool {
 	return !r.Watch || claim(r.Path, oneShot)
 }
 
-// endsBatch reports whether the next request waits for the reply to r. ZooKeeper checks a request against its own prediction of
+// endsBatch reports whether the next request waits for the response to r. ZooKeeper checks a request against its own prediction of
 // what the pending ones will do. That is wrong for these requests, so the result would depend on chance.
 func endsBatch(r request) bool {
 	return r.Op == jute.OpSetACL || anywhere(r, func(r request) bool { return isCreate(r) && !modeFits(r) })

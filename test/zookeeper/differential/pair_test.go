@@ -1,7 +1,7 @@
-// Package differential sends the same requests to ZooKeeper and to coord, and compares all replies and notifications.
+// Package differential sends the same requests to ZooKeeper and to coord, and compares all responses and notifications.
 //
 // One client acts at a time, with several requests in flight. Each server therefore has one correct answer, and the notifications
-// of the other clients must precede their next reply.
+// of the other clients must precede their next response.
 package differential
 
 import (
@@ -24,7 +24,7 @@ import (
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-var patience = flag.Duration("patience", servers.Slowest, "maximum time for a reply")
+var patience = flag.Duration("patience", servers.Slowest, "maximum time for a response")
 
 // longTimeout is in milliseconds. No session expires, and no connection is silent for too long, whatever the machine does.
 const longTimeout = 3_600_000
@@ -162,7 +162,7 @@ func (p *pair) compare(b batch, frames [2][][]byte) (replies []reply, difference
 
 func some[T any](list []T) []T { return list[:min(len(list), 3)] }
 
-// fence is a read without effects. All notifications that are due precede its reply.
+// fence is a read without effects. All notifications that are due precede its response.
 var fence = request{Op: jute.OpGetChildren, Path: "/zookeeper/quota"}
 
 func (p *pair) connected(client int) bool { return p.modes[client] != nil }

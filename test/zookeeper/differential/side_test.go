@@ -46,14 +46,14 @@ type client struct {
 	in       *bufio.Reader
 	session  op.SessionID
 	password []byte
-	seen     op.Zxid // the highest zxid of a reply
+	seen     op.Zxid // the highest zxid of a response
 }
 
 func newSide(addr string) *side {
 	return &side{addr: addr, clients: map[int]*client{}, sessions: map[op.SessionID]op.SessionID{}}
 }
 
-// exchange sends a batch, and returns the frames up to its last reply. A frame that is nil is the end of the connection.
+// exchange sends a batch, and returns the frames up to its last response. A frame that is nil is the end of the connection.
 func (s *side) exchange(b batch) (frames [][]byte, err error) {
 	var out []byte
 	due := len(b.requests)
@@ -69,7 +69,7 @@ func (s *side) exchange(b batch) (frames [][]byte, err error) {
 		out = jute.EndFrame(r.appendTo(jute.AppendInt(jute.AppendInt(jute.BeginFrame(out), r.xid(i)), r.Op), c.seen), start)
 	}
 	c.conn.SetDeadline(time.Now().Add(*patience))
-	go c.conn.Write(out) // a server may stop reading until its replies are taken; an error shows when reading
+	go c.conn.Write(out) // a server may stop reading until its responses are taken; an error shows when reading
 	for due > 0 || len(out) == 0 {
 		frame, err := c.read()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -188,7 +188,7 @@ const noZxid = ^op.Zxid(0)
 // take as many in both.
 type relativeZxids struct {
 	highest op.Zxid
-	skip    bool  // the next reply is that of the first read after a handshake
+	skip    bool  // the next response is that of the first read after a handshake
 	gaps    []gap // ascending
 }
 

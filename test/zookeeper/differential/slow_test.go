@@ -14,7 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 )
 
-// TestDistant compares the replies at a follower whose leader is far away. Many requests are then in progress at once.
+// TestDistant compares the responses at a follower whose leader is far away. Many requests are then in progress at once.
 func TestDistant(t *testing.T) {
 	t.Parallel()
 	p := startPair(t, 3, 10*time.Millisecond)
@@ -132,7 +132,7 @@ func pingsLate(c *zkclient.Conn, addr string) error {
 	return err
 }
 
-// readsSlowly asks for more than it can take within its timeout, and pings meanwhile. The replies have the order of
+// readsSlowly asks for more than it can take within its timeout, and pings meanwhile. The responses have the order of
 // the requests, so those to the pings come last.
 func readsSlowly(c *zkclient.Conn, _ string) error {
 	const reads, pause = 400, time.Second

@@ -137,7 +137,7 @@ func decodeHandshake(frame []byte) (r reply, password []byte) {
 	return r, password
 }
 
-// decodeReply decodes a notification, the reply to a ping, or the reply to a request with opcode o.
+// decodeReply decodes a notification, the response to a ping, or the response to a request with opcode o.
 func decodeReply(frame []byte, o jute.Opcode) reply {
 	in := jute.NewReader(frame)
 	r := reply{Kind: o.String(), Xid: in.Int(), Zxid: op.Zxid(in.Long()), Code: jute.Code(in.Int())}

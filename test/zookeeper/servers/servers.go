@@ -216,7 +216,7 @@ func (m *Member) lastLines() string {
 	return text[max(0, len(text)-4000):]
 }
 
-// Word returns the answer to a four-letter word, or "" if there is none within a few seconds.
+// Word returns the response to a four-letter word, or "" if there is none within a few seconds.
 func (m *Member) Word(word string) string {
 	conn, err := net.DialTimeout("tcp", m.Addr, askTime)
 	if err != nil {

@@ -28,7 +28,7 @@ func newLagging(t *testing.T) lagging {
 	return c
 }
 
-// read returns what a client of member id reads of /x, or "" if the read has to wait. later then gets the answer.
+// read returns what a client of member id reads of /x, or "" if the read has to wait. later then gets the response.
 func (c lagging) read(id uint64, o op.ReadOptions) (now string, later *string) {
 	c.t.Helper()
 	value := func(v *fsm.View) string { return string(v.Read(&op.Get{Path: "/x"}, nil).Data) }

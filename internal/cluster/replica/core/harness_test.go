@@ -373,7 +373,7 @@ func (c *cluster) do(id uint64, o op.Op) *op.Result {
 	res := c.submit(id, &op.Request{Op: o})
 	c.run()
 	if *res == nil {
-		c.t.Fatalf("no answer to a %s at %d", o.Verb(), id)
+		c.t.Fatalf("no response to a %s at %d", o.Verb(), id)
 	}
 	return *res
 }

@@ -31,7 +31,7 @@ func (c *cluster) change(o op.Op, refusal string) {
 	res := c.submit(1, asAdmin(o))
 	c.run()
 	if *res == nil {
-		c.t.Fatalf("no answer to %+v", o)
+		c.t.Fatalf("no response to %+v", o)
 	}
 	if err := (*res).Err; (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
 		c.t.Fatalf("%+v: got %v, want %q", o, err, refusal)

@@ -393,7 +393,7 @@ func kindOf(t *testing.T, m Message) string {
 	return strings.TrimPrefix(msg.GetType().String(), "Msg")
 }
 
-// submit sends a request, and shows the answer when it comes.
+// submit sends a request, and shows the response when it comes.
 func (s *scenario) submit(id uint64, what string, r *op.Request, then func(*op.Result)) {
 	done := false
 	k := &Call{Request: r, Body: r.AppendBody(nil), Done: func(res *op.Result) {

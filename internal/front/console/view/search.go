@@ -58,7 +58,7 @@ type position struct {
 }
 
 // find lists the nodes whose name contains the filter; with a slash, their path must contain all of it. It visits only nodes
-// that the caller could list, and about maxSearched of them. If there are more, the answer says where to continue.
+// that the caller could list, and about maxSearched of them. If there are more, the response says where to continue.
 func find(_ context.Context, x handler.Request, q *Query) (any, error) {
 	out := struct {
 		Rows     []link    `json:"rows"`

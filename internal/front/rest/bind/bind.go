@@ -1,7 +1,7 @@
 // Package bind reads the parameters of requests, from a query, headers or a JSON object.
 //
 // It is stricter than net/url and encoding/json: a request that says something else than its client believes must not take
-// effect. Unknown, repeated and contradictory parameters are errors, and one answer reports all of them.
+// effect. Unknown, repeated and contradictory parameters are errors, and one response reports all of them.
 package bind
 
 import (

@@ -43,7 +43,7 @@ func ParseFence(s string) (op.Op, string) {
 }
 
 // NextPosition returns the Coord-Min-Zxid for the next request of a client whose request r was answered at zxid z. It returns
-// false unless r names a consistency model that needs a position.
+// false unless r names a consistency model that needs a zxid.
 func NextPosition(r *http.Request, z op.Zxid) (op.Zxid, bool) {
 	name := ""
 	if v := r.Header["Coord-Consistency"]; len(v) > 0 {

@@ -65,7 +65,7 @@ func describe(r *http.Request) string {
 		r.ContentLength, r.TransferEncoding, r.Close, body, err)
 }
 
-// mirror answers with a description of the request. Parameters change the answer, or become its headers.
+// mirror answers with a description of the request. Parameters change the response, or become its headers.
 func mirror(w http.ResponseWriter, r *http.Request) {
 	body, status := describe(r), http.StatusOK
 	for name, values := range r.URL.Query() {
@@ -98,7 +98,7 @@ func newServer(t *testing.T, h http.HandlerFunc) *http.Server {
 	return s
 }
 
-// answers reads all answers until the connection ends.
+// answers reads all responses until the connection ends.
 func answers(c net.Conn) (all []string) {
 	for in := bufio.NewReader(c); ; {
 		r, err := http.ReadResponse(in, nil)
@@ -198,7 +198,7 @@ func TestTimeouts(t *testing.T) {
 		deaf := dial(get)
 		time.Sleep(6 * time.Minute)
 		if got := answers(deaf); len(got) > 0 {
-			t.Errorf("an answer waited beyond the write timeout: %s", got)
+			t.Errorf("a response waited beyond the write timeout: %s", got)
 		}
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// response is an http.ResponseWriter that sends an answer with one write. If the handler has set Content-Length, a long body is
+// response is an http.ResponseWriter that sends a response with one write. If the handler has set Content-Length, a long body is
 // sent at once instead of being copied: the handler counts its memory only until Write returns.
 type response struct {
 	to     io.Writer
@@ -21,7 +21,7 @@ type response struct {
 	second int64 // of date
 }
 
-// draft is the unsent part of an answer. Connections share drafts, which therefore stay in the processor's cache.
+// draft is the unsent part of a response. Connections share drafts, which therefore stay in the processor's cache.
 type draft struct {
 	header     http.Header
 	fields     []field
@@ -124,7 +124,7 @@ func (w *response) flush() error {
 	return w.failed
 }
 
-// finish sends the rest of the answer, and reports whether another one may follow.
+// finish sends the rest of the response, and reports whether another one may follow.
 func (w *response) finish() bool {
 	w.WriteHeader(http.StatusOK)
 	if !w.framed {

@@ -75,7 +75,7 @@ func Detail(e *op.Error) string {
 	case e.Stat != nil:
 		return fmt.Sprintf("%s is at version %d, ETag %q", e.Path, e.Stat.Version, e.Stat.ETag())
 	case e.Code == op.HistoryGone:
-		return fmt.Sprintf("the oldest position kept is %d", e.Oldest)
+		return fmt.Sprintf("the oldest zxid kept is %d", e.Oldest)
 	case e.Path != "":
 		return fmt.Sprintf("%s: %s", e.Path, strings.ToLower(errcode.Of(e.Code).Title))
 	}

@@ -22,7 +22,7 @@ func TestProblems(t *testing.T) {
 			spec.Problem{Status: 412, Code: "bad_version", Outcome: "decided", Path: "/a", Zxid: 12, Current: &spec.Current{ETag: "9.3", Version: 3, Zxid: 9},
 				Detail: `/a is at version 3, ETag "9.3"`}},
 		{&op.Error{Code: op.HistoryGone, Oldest: 5},
-			spec.Problem{Status: 410, Code: "history_gone", Outcome: "refused", Oldest: 5, Detail: "the oldest position kept is 5"}},
+			spec.Problem{Status: 410, Code: "history_gone", Outcome: "refused", Oldest: 5, Detail: "the oldest zxid kept is 5"}},
 		{&op.Error{Code: op.TooLarge, Limit: 10, Have: 11},
 			spec.Problem{Status: 413, Code: "too_large", Outcome: "refused", Limit: 10, Have: 11, Detail: "it comes to 11, the limit is 10"}},
 		{&op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown},
