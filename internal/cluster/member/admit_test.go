@@ -85,6 +85,7 @@ func TestAllOthersChangedMeanwhile(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1).start()
 	n1, n2 := c.nodes[0], c.add()
+	c.until("the state has its members", func() bool { return n1.membership().Seat("n1") != nil })
 	n1.halt()
 	n1.start()
 	n2.start()
