@@ -21,6 +21,8 @@ const (
 	coordZxid      = 1 << 56               // no zxid of the ensemble is as high, and none of the standby as low
 )
 
+var sessionsEnded = fmt.Sprintf("sessions ended, of %d", movingSessions)
+
 // cutOvers measures the move through a standby at two sizes.
 func (b *bench) cutOvers() error {
 	if all := b.among("zookeeper"); !slices.Contains(all, "coord") || !slices.Contains(all, "zookeeper") {
@@ -94,7 +96,7 @@ func (b *bench) cutOver(nodes int) error {
 	}
 	add("preparation, while ZooKeeper serves", "s", prepared.Seconds())
 	add("port closed", "s", closed.Seconds())
-	add(fmt.Sprintf("sessions ended, of %d", movingSessions), "sessions", ended)
+	add(sessionsEnded, "sessions", ended)
 	return nil
 }
 

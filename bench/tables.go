@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 )
@@ -57,24 +58,35 @@ var (
 	}}
 )
 
-// writer returns a function that writes the table. A system that wasn't measured has a dash.
+// writeMove writes the pauses of a move from ZooKeeper.
+func (r *report) writeMove(out io.Writer) {
+	t := newTable(true, "nodes", "standby: the port is closed for", "sessions of 6 s that end", "plain import, on one member")
+	t.out = out
+	for _, nodes := range []string{"100,000", "1,000,000"} {
+		standby := nodes + " nodes through a standby: "
+		t.row(nodes, r.row(standby+"port closed").text("coord"), cmp.Or(cell(r.row(standby+sessionsEnded).values, "coord"), "–"),
+			r.row(nodes+" nodes from ZooKeeper: import, restore and start").text("coord"))
+	}
+	t.flush()
+}
+
+// text returns a system's figure with its unit, or a dash if it wasn't measured.
+func (x *row) text(system string) string {
+	text := cell(x.values, system)
+	if text == "" || x.unit == perSecond {
+		return cmp.Or(text, "–")
+	}
+	return text + " " + x.unit
+}
+
+// writer returns a function that writes the table.
 func (r *report) writer(s selection) func(io.Writer) {
 	return func(out io.Writer) {
 		t := newTable(true, s.title, "coord", "ZooKeeper", "etcd")
 		t.out = out
 		for _, named := range s.rows {
-			x, cells := r.row(named.what), []string{named.name}
-			for _, system := range []string{"coord", "zookeeper", "etcd"} {
-				switch text := cell(x.values, system); {
-				case text == "":
-					cells = append(cells, "–")
-				case x.unit == perSecond || x.unit == "":
-					cells = append(cells, text)
-				default:
-					cells = append(cells, text+" "+x.unit)
-				}
-			}
-			t.row(cells...)
+			x := r.row(named.what)
+			t.row(named.name, x.text("coord"), x.text("zookeeper"), x.text("etcd"))
 		}
 		t.flush()
 		if len(r.failures) > 0 {
