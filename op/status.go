@@ -67,16 +67,16 @@ type Status struct {
 
 // MemberCondition is something that is wrong with a member, would stop its next start, or is unfinished.
 type MemberCondition struct {
-	Kind     string   `json:"kind,omitempty" doc:"identifies it for programs, whatever its texts say; absent up to release 0.3"`
-	Name     string   `json:"name" doc:"shared by related kinds, such as peer-link"`
-	Severity string   `json:"severity" enum:"critical,warning,note"`
-	Early    bool     `json:"early,omitempty" doc:"nothing fails yet, and the cluster counts as healthy"`
-	Problem  string   `json:"problem" doc:"a fixed text, which is also the message in the log"`
-	Subject  string   `json:"subject,omitempty" doc:"the member or option that it is about"`
-	Cause    string   `json:"cause,omitempty"`
-	Repair   string   `json:"repair"`
-	Command  []string `json:"command,omitempty" doc:"the command with which the repair ends, as a program and its arguments"`
-	Since    Time     `json:"since" doc:"when the member noticed it, by its clock"`
+	Kind     string `json:"kind,omitempty" doc:"identifies it for programs, whatever its texts say; absent up to release 0.3"`
+	Name     string `json:"name" doc:"shared by related kinds, such as peer-link"`
+	Severity string `json:"severity" enum:"critical,warning,note"`
+	Early    bool   `json:"early,omitempty" doc:"nothing fails yet, and the cluster counts as healthy"`
+	Problem  string `json:"problem" doc:"a fixed text, which is also the message in the log"`
+	Subject  string `json:"subject,omitempty" doc:"the member or option that it is about"`
+	Cause    string `json:"cause,omitempty"`
+	Repair   string `json:"repair"`
+	Command  string `json:"command,omitempty" doc:"the command with which the repair ends"`
+	Since    Time   `json:"since" doc:"when the member noticed it, by its clock"`
 }
 
 // HistoryStatus describes the event history of a member.

@@ -77,7 +77,7 @@ var table = map[op.Code]Info{
 	op.FutureZxid: {
 		Title: "The zxid is ahead of everything that this cluster has decided", Status: 400, Exit: 2,
 		HTTP:    "Send a Coord-Zxid that this cluster has answered.",
-		Command: "use a zxid that this cluster has answered; is it another cluster?",
+		Command: "use a zxid from a response of this cluster; is it another cluster?",
 		Go:      "Check that the zxid comes from this cluster.",
 	},
 	op.Unauthenticated: {

@@ -68,9 +68,7 @@ func Export(c condition.Condition) op.MemberCondition {
 	x := op.MemberCondition{
 		Kind: c.ID, Name: c.Name, Severity: c.Severity, Early: c.Early, Problem: c.Problem, Subject: c.Subject, Cause: c.Cause, Repair: c.Advice(),
 	}
-	for word := range strings.FieldsSeq(c.Command) {
-		x.Command = append(x.Command, strings.ReplaceAll(word, "NAME", c.Subject))
-	}
+	x.Command = strings.ReplaceAll(c.Command, "NAME", c.Subject)
 	if !c.Since.IsZero() {
 		x.Since = op.Time(c.Since.UnixMilli())
 	}
@@ -169,7 +167,7 @@ func (r *Report) findingOf(group []reported) Finding {
 		f.Problem += "; since " + c.Since.Std().Format(time.DateTime) + " UTC"
 	}
 	// Repair ends with the command, for clients that have no field for it.
-	f.Steps = []Step{{strings.TrimSuffix(c.Repair, ": "+strings.Join(c.Command, " ")), c.Command}}
+	f.Steps = []Step{{strings.TrimSuffix(c.Repair, ": "+c.Command), strings.Fields(c.Command)}}
 	if c.Name == condition.NotServing.Name {
 		f.Steps = append(f.Steps, r.ReadLog(c.by))
 	}

@@ -72,7 +72,7 @@ func modernize(old *Report, now time.Time) *Report {
 			c.Kind = k.ID
 		}
 		if _, args, ok := strings.Cut(c.Repair, ": coord "); ok {
-			c.Command = strings.Fields("coord " + args)
+			c.Command = "coord " + args
 		}
 		m.Conditions = append(m.Conditions, c)
 	}
