@@ -79,7 +79,7 @@ func interrupt(path string, unknown bool, why, trouble error) error {
 	}
 	if trouble != nil && trouble != why {
 		e.Detail += fmt.Sprintf(" (%v)", trouble)
-		e.Cause = endpoint.FailureOf(trouble)
+		e.WithCause(endpoint.FailureOf(trouble))
 	}
 	return &interrupted{e, why}
 }

@@ -227,7 +227,8 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 	case f.answer != nil:
 		return f.answer
 	}
-	e := &unanswered{interrupted{what: &Error{Code: op.NoQuorum, Detail: silent, Cause: f.cause()}, why: ctx.Err()}}
+	what := &Error{Code: op.NoQuorum, Detail: silent}
+	e := &unanswered{interrupted{what: what.WithCause(f.cause()), why: ctx.Err()}}
 	if f.unconnected() && !errors.Is(e.why, context.Canceled) {
 		e.why = ErrUnreachable
 	}

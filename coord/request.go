@@ -152,7 +152,8 @@ func roundTrip(client *http.Client, req *http.Request) (*http.Response, error) {
 // answerError returns the error that the response of an endpoint contains.
 func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []byte) *Error {
 	if expectsTLS(resp, body) {
-		return &Error{Code: op.Unsupported, Detail: at.Authority() + " expects https, not http", Cause: endpoint.NeedsTLS}
+		e := &Error{Code: op.Unsupported, Detail: at.Authority() + " expects https, not http"}
+		return e.WithCause(endpoint.NeedsTLS)
 	}
 	if resp.StatusCode == http.StatusServiceUnavailable && bytes.HasSuffix(body, []byte("\nreadyz failed\n")) {
 		return op.Errorf(op.NoQuorum, "%s: %s", at, failedChecks(string(body)))
@@ -185,7 +186,7 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 	}
 	if resp.StatusCode == http.StatusMisdirectedRequest && p.Hint != "" { // the hint for the code is about permissions
 		e.Detail += ". " + strings.TrimSuffix(p.Hint, ".")
-		e.Cause = endpoint.HostName
+		e.WithCause(endpoint.HostName)
 	}
 	if p.Operation != "" {
 		e.Detail += " (" + p.Operation + ")"

@@ -134,11 +134,18 @@ type Error struct {
 	Have    int64  // the value that exceeds Limit
 	Oldest  Zxid   // the oldest zxid in the event history, with HistoryGone
 	Detail  string // the reason, for people; never stored, so the state machine never sets it
-	Cause   error  // set by the Go client if the endpoint itself is at fault; neither stored nor sent
+
+	cause error // not exported, so that programs can encode an Error with gob or JSON
 }
 
-// Unwrap returns the cause, which is usually nil.
-func (e *Error) Unwrap() error { return e.Cause }
+// WithCause sets the error that Unwrap returns, and returns e. The cause is neither stored nor sent.
+func (e *Error) WithCause(cause error) *Error {
+	e.cause = cause
+	return e
+}
+
+// Unwrap returns the cause, which the Go client sets if the endpoint itself is at fault. It is usually nil.
+func (e *Error) Unwrap() error { return e.cause }
 
 // Error returns the code, the path and the known details.
 func (e *Error) Error() string {

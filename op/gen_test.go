@@ -23,7 +23,6 @@ var valueConfig = rapid.MakeConfig{
 		reflect.TypeFor[[]Expiry]():      rapid.SliceOfN(anyExpiry, 0, 3).AsAny(),
 		reflect.TypeFor[[]string]():      rapid.SliceOfN(anyString, 0, 3).AsAny(),
 	},
-	Fields: map[reflect.Type]map[string]*rapid.Generator[any]{reflect.TypeFor[Error](): {"Cause": nil}}, // which is never encoded
 }
 
 var (
