@@ -92,7 +92,10 @@ func (e *engine) forgetPosition(err *op.Error) {
 func (e *engine) follow(v verdict, r *op.Result) error {
 	switch v {
 	case move:
-		e.whyLeaving = fmt.Errorf("%w: %w", errLeft, r.Err)
+		e.whyLeaving = errLeft
+		if r.Err != nil { // a success can be the last response that an earlier refusal has waited for
+			e.whyLeaving = fmt.Errorf("%w: %w", errLeft, r.Err)
+		}
 		if e.leaving.IsZero() {
 			return e.whyLeaving
 		}

@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -228,5 +229,13 @@ func TestKeyedWriteReportsLastingRefusal(t *testing.T) {
 			x.answered("a", code)
 			x.sends("")
 		})
+	}
+}
+
+// The reason for leaving ends up in the errors of calls, so it must not wrap a nil *Error.
+func TestLeavingAfterSuccess(t *testing.T) {
+	err := new(engine).follow(move, &op.Result{})
+	if _, wraps := errors.AsType[*Error](err); wraps || !errors.Is(err, errLeft) {
+		t.Errorf("the reason is %#v", err)
 	}
 }
