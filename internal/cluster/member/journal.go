@@ -18,8 +18,9 @@ const memoryJournal = 4 << 20
 // OpenJournal sets d.Journal for a member that starts with the state s. mark is the free space below which writes are refused.
 func (d *Disk) OpenJournal(bytes, mark int64, boot uint64, s fsm.State, now op.Time) {
 	fsys, dir := d.Store.JournalDir()
-	// Free counts the journal as free. The margin is for what the log writes until the journal has given way.
-	room := func() int64 { return max(d.Free(), 0) - mark - mark/2 }
+	// Free counts the journal and the reserve as free, but the log can't wait for either. So the journal leaves the size of a
+	// second reserve, which holds the log's next files, and half a mark for what the log writes until the journal has given way.
+	room := func() int64 { return max(d.Free(), 0) - 2*d.Reserve - mark - mark/2 }
 	d.Journal = journal.Open(journal.Options{FS: fsys, Dir: dir, Boot: boot, Bytes: bytes, Room: room}, s, now)
 }
 
