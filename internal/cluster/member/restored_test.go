@@ -109,6 +109,7 @@ func (s *rack) restart(i int) {
 	x.cfg.Listener = p
 	s.mu.Lock()
 	s.ports[x.cfg.Name] = p
+	s.t.Cleanup(func() { p.Close() }) // ends the calls of Hand, if the member stops before it accepts
 	s.mu.Unlock()
 	m, err := Open(x.cfg)
 	must(s.t, err)
