@@ -143,7 +143,7 @@ func (l *loader) end(digest []byte) error {
 			return fmt.Errorf("results of session %s are missing", id)
 		}
 	}
-	// Loading has computed the digest anew from the records, so this also finds a part that wasn't written.
+	// Loading has recomputed the digest from the records, so this also finds a part that wasn't written.
 	if d := l.m.Digest(); !bytes.Equal(d[:], digest) {
 		return fmt.Errorf("%w: %s, not %x", errDigest, d, digest)
 	}

@@ -72,7 +72,7 @@ func (j *Journal) Reset(s fsm.State, now op.Time) {
 	j.begin(s, max(now, s.Latest()), "this member has caught up by a snapshot")
 }
 
-// begin makes the journal begin anew at s, whose last change was no later than t.
+// begin empties the journal, which then starts at s, whose last change was no later than t.
 func (j *Journal) begin(s fsm.State, t op.Time, why string) {
 	q, h := &j.queue, history.Horizon{Moment: history.Moment{Zxid: s.Zxid(), Time: t}, Why: why}
 	clear(q.entries)

@@ -134,7 +134,7 @@ func (s *Store) recover() (*Recovered, error) {
 }
 
 func (s *Store) openManifest(files listing) error {
-	// A manifest that is missing beside a log was lost, with the member's id and boot number. It must not be created anew.
+	// A manifest that is missing beside a log was lost, with the member's id and boot number. It must not be recreated.
 	empty := len(files.segments) == 0 && len(files.checkpoints) == 0 && !files.mark
 	m, err := s.opt.Manifest(s.dir, empty)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -21,7 +21,7 @@ type Extent struct {
 	Cluster uint64   `json:"cluster,omitempty"` // coord only
 	ID      uint64   `json:"id"`
 	Voters  []uint64 `json:"voters"` // empty if they are unknown
-	Needed  int      `json:"needed"` // so many voters overlap every quorum
+	Needed  int      `json:"needed"` // how many voters must stop, so that no quorum can form without one of them
 
 	// Of two servers, the one with the higher value has everything that both have committed. It is a member's last term and index,
 	// or ZooKeeper's last zxid and the last one in its logs. The latter prefers logs to a snapshot that came from the leader.

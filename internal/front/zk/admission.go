@@ -24,7 +24,8 @@ import (
 // A stranger that resumes a session has its password, and so was admitted once. It needs no room, so that a flood of new sessions
 // ends no old one. Resuming extends a session, and clients reconnect for ever. So a member bars the session after a failed login,
 // or after maxAttempts connections in a row without a login, and it then expires. Ending it at once would punish an operator who
-// corrects a wrong rule within seconds. Extending it only at the login would let a client that is told "connected" outlast its locks.
+// corrects a wrong rule within seconds. Resuming has to extend the session even before the login: after the handshake, the
+// client counts itself as connected, and relies on its locks.
 type admission struct {
 	stranger atomic.Bool
 	giveRoom func() // nil unless a stranger has opened the session; doesn't change after the handshake

@@ -90,7 +90,7 @@ func NewLogin(client string, k Key, now time.Time) *Login {
 
 var mechanism = must(asn1.Marshal(gssapi.OIDKRB5.OID()))
 
-// Request returns the first token. Each call encrypts anew, so its result is no replay.
+// Request returns the first token. Each call encrypts it again, so it doesn't count as a replay.
 func (l *Login) Request() []byte {
 	name, realm := types.ParseSPNString(l.Key.Principal)
 	secret := must(crypto.GetEncryptedData(asn1tools.AddASNAppTag(must(asn1.Marshal(l.Ticket)), 3), l.SealedWith, 2, l.Key.Version))
