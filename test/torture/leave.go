@@ -35,10 +35,15 @@ func (r *round) takeLock() {
 
 // giveUp waits for the lock until it loses its patience or is sent away. It keeps its session until it has left the wait queue.
 func (a *actor) giveUp() {
-	r, ended := a.r, a.r.ended.Load()
+	r, ended, old := a.r, a.r.ended.Load(), a.r.old.Load()
 	ctx, cancel := context.WithTimeout(r.ctx, rand.N(8*time.Second))
 	defer cancel()
 	a.client.(waiter).wait(ctx)
+	// A request that began before state version 4 has no claim, even if the upgrade has been finished since. Its member can't
+	// remove it after an outage.
+	if old && a.protocol != goProtocol {
+		return
+	}
 	r.note(func(*check.History) { r.leaving[a.session] = a.protocol })
 	defer r.note(func(*check.History) { delete(r.leaving, a.session) })
 	observer := newHTTPClient(r)

@@ -38,6 +38,7 @@ type summary struct {
 	Setup              string
 	Violations         []violation
 	chart
+	faults []string // in the order in which they happened
 }
 
 //go:embed report.html
@@ -73,7 +74,7 @@ func (p *report) add(r *record) error {
 	}
 	p.Unfinished = r.More
 	p.Seed, p.Skipped, p.Operations, p.length = r.Seed, r.Skipped, p.counts[operationsCount], r.Began+r.History.Recovery.End.At
-	p.Rounds = append(p.Rounds, &summary{r.Number, counts[operationsCount], r.Setup, violations, newChart(r)})
+	p.Rounds = append(p.Rounds, &summary{r.Number, counts[operationsCount], r.Setup, violations, newChart(r), names})
 	fmt.Printf("round %d: %s: %s operations in %.0f s, judged in %.1f s\n", r.Number, strings.Join(names, ", "),
 		number(counts[operationsCount]), r.History.Recovery.End.At.Seconds(), time.Since(began).Seconds())
 	var page bytes.Buffer
@@ -146,6 +147,9 @@ func (p *report) conclude() int {
 	for _, s := range p.Rounds {
 		for _, v := range s.Violations {
 			fmt.Printf("VIOLATION in round %d, %s: %s\n", s.Number, v.Checker, v.Text)
+		}
+		if len(s.Violations) > 0 { // again, because a CI may show only the last lines
+			fmt.Printf("round %d of seed %d had these faults: %s\n", s.Number, p.Seed, strings.Join(s.faults, ", "))
 		}
 	}
 	page, _ := filepath.Abs(reportFile())
