@@ -25,6 +25,12 @@ func init() {
 		{"catch-up-large-probes", "each repetition of a probe has all its entries", []edit{
 			{core + "/checkpoints.go", `m.Entries = nil`, ``},
 		}, core},
+		{"forward-latest-probe", "only the response to the latest probe repairs the chain of forwarded requests", []edit{
+			{core + "/forward.go", `number < f.last`, `number < f.number`},
+		}, core},
+		{"forward-stale-response", "a response from before the repair breaks the chain of forwarded requests again", []edit{
+			{core + "/forward.go", ` || number <= f.stale`, ``},
+		}, core},
 		{"log-shared-limit", "other messages displace audit records", []edit{
 			{"internal/server/spool/spool.go", `w.bytes[w.from]+len(p)`, `w.bytes[Log]+w.bytes[Audit]+len(p)`},
 		}, "internal/server/spool"},

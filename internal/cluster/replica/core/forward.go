@@ -27,6 +27,7 @@ type forwarder struct {
 	number uint64  // number of the last frame or probe; numbers grow over all boots
 	chain  []taken // frames of this term that the leader may not have accepted, oldest first
 	last   uint64  // number of the last frame in the chain, 0 for none
+	stale  uint64  // responses up to this number are about the chain before its last repair
 	broken bool
 	wait   bool // the stream's queue was full; wait for the next tick
 	clock  leaderClock
@@ -43,6 +44,7 @@ type taken struct {
 func (f *forwarder) init(q *requests) {
 	f.q = q
 	f.number = q.c.firstNumber()
+	f.stale = f.number
 	f.heads = map[uint64]uint64{}
 	f.clock.c = q.c
 }
@@ -234,7 +236,7 @@ func (f *forwarder) reply(to, number uint64) {
 func (f *forwarder) replyFrame(from uint64, payload []byte) error {
 	r := wire.NewReader(payload)
 	term, number, last := r.Uint(), r.Uint(), r.Uint()
-	if err := r.Done(); err != nil || from != f.q.c.lead || term != f.q.c.term {
+	if err := r.Done(); err != nil || from != f.q.c.lead || term != f.q.c.term || number <= f.stale {
 		return err
 	}
 	var back []uint64
@@ -247,11 +249,11 @@ func (f *forwarder) replyFrame(from uint64, payload []byte) error {
 	})
 	f.q.markUnsent(back)
 	f.wait = true
-	// Frames and probes after the one that the leader responds to may still be on their way. Only the response to the latest
-	// one tells where the chain continues.
-	f.broken = number != f.number
+	// A response tells where the chain continues only if no later frame is on its way. Later probes don't matter: if a round trip
+	// takes longer than a tick, there always are some.
+	f.broken = number < f.last
 	if !f.broken {
-		f.last = last
+		f.last, f.stale = last, f.number
 	}
 	return nil
 }
