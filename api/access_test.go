@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"reflect"
 	"regexp"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -334,6 +336,31 @@ func TestZooKeeperEntries(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		if r := f.must("GET", "/v1/nodes/"+name+"?acl", "", as("ops")); !strings.Contains(string(r.body), list) {
 			t.Errorf("%s", r.body)
+		}
+	}
+}
+
+// TestRightsOfSuper: the test of a rule gives the result that the identity in the option super gets.
+func TestRightsOfSuper(t *testing.T) {
+	digest := frontend.Digest("root", "toor")
+	for _, c := range []struct {
+		option, who string
+		super       bool
+	}{
+		{"sasl:hbase", "sasl:hbase", true},
+		{"sasl:hbase", "sasl:kafka", false},
+		{"sasl:shop", "shop", false},
+		{digest, "digest:" + digest, true},
+		{digest, "digest:" + frontend.Digest("root", "wrong"), false},
+		{"", "anyone", false},
+	} {
+		f := newClosed(t, func(cfg *Config) { cfg.Super = c.option })
+		want := `"administrator":false,"perms":""}`
+		if c.super {
+			want = `"administrator":true,"super":true,"perms":"cdrwa"}`
+		}
+		if r := f.must("GET", "/v1/rules/app?for="+url.QueryEscape(c.who), "", as("ops")); !strings.Contains(string(r.body), want) {
+			t.Errorf("%+v: %s", c, r.body)
 		}
 	}
 }

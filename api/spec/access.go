@@ -226,6 +226,7 @@ type Rights struct {
 	Path          string `json:"path"`
 	Rule          *Rule  `json:"rule,omitempty" doc:"the nearest rule at or above the path; absent if there are no rules"`
 	Administrator bool   `json:"administrator" doc:"the identity may do everything everywhere"`
+	Super         bool   `json:"super,omitempty" doc:"it is an administrator by the option super of the member that responds"`
 	Perms         string `json:"perms" doc:"what the rules allow, as letters of cdrwa"`
 	DeniedByACL   string `json:"denied_by_acl,omitempty" doc:"those of the letters rwa that the existing node's own ACL takes away"`
 }

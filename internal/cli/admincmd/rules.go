@@ -156,6 +156,8 @@ func testRule(g *command.Globals) *cobra.Command {
 func describeRights(r *spec.Rights) string {
 	why := "there are no rules"
 	switch {
+	case r.Super:
+		return "may do everything everywhere: administrator by this member's option super"
 	case r.Administrator:
 		return "may do everything everywhere: administrator by rule /"
 	case r.Rule != nil:

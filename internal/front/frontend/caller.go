@@ -64,21 +64,31 @@ func (f *Frontend) Login(user, password string) []op.Identity {
 
 // LoginText is Login for the text that a ZooKeeper client sends, which needn't have a colon.
 func (f *Frontend) LoginText(text string) []op.Identity {
-	id := digestOf(text)
-	all := []op.Identity{{Scheme: "digest", ID: id}}
-	if f.super != "" && subtle.ConstantTimeCompare([]byte(id), []byte(f.super)) == 1 {
-		all = append(all, op.Identity{Scheme: "super"})
-	}
-	return all
+	return f.proven(op.Identity{Scheme: "digest", ID: digestOf(text)})
 }
 
 // LoginSASL returns the identities of a client that has proven a SASL name.
 func (f *Frontend) LoginSASL(name string) []op.Identity {
-	all := []op.Identity{{Scheme: "sasl", ID: name}}
-	if f.super == "sasl:"+name {
-		all = append(all, op.Super)
+	return f.proven(op.Identity{Scheme: "sasl", ID: name})
+}
+
+// proven returns the identities of a caller that has proven id.
+func (f *Frontend) proven(id op.Identity) []op.Identity {
+	if f.IsSuper(id) {
+		return []op.Identity{id, op.Super}
 	}
-	return all
+	return []op.Identity{id}
+}
+
+// IsSuper reports whether the option super names an identity.
+func (f *Frontend) IsSuper(id op.Identity) bool {
+	switch id.Scheme {
+	case "digest":
+		return f.super != "" && subtle.ConstantTimeCompare([]byte(id.ID), []byte(f.super)) == 1
+	case "sasl":
+		return f.super == "sasl:"+id.ID
+	}
+	return false
 }
 
 // Digest returns the id of ZooKeeper's digest scheme. Access control lists contain it, so it has to be SHA-1 as in ZooKeeper.

@@ -39,8 +39,12 @@ func ReadRule(_ context.Context, x Request, in *spec.RuleQuery) (*spec.Rights, e
 		own, aliases := names.Identities(v.Level())
 		who = append(own, aliases...)
 	}
+	super := x.IsSuper(who[0])
+	if super {
+		who = append(who, op.Super)
+	}
 	allowed, denied := RightsAt(v, in.Path, who)
-	out := &spec.Rights{Path: in.Path, Administrator: a.Administers(who), Perms: allowed.String(), DeniedByACL: denied.String()}
+	out := &spec.Rights{Path: in.Path, Administrator: a.Administers(who), Super: super, Perms: allowed.String(), DeniedByACL: denied.String()}
 	if a.HasRules() {
 		out.Rule = newRule(a.RuleFor(in.Path))
 	}
