@@ -191,6 +191,7 @@ func (c *Config) origin(option string) string {
 func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	c.warnOfPlainPorts(warn)
+	c.warnOfSecrets(warn)
 	c.warnOfBackups(warn)
 	c.warnOfZooKeeper(warn)
 	if least := 8 * c.ElectionTimeout; least > minSession {
