@@ -48,16 +48,16 @@ the ports fit. It doesn't see other flags and environment variables that overrid
 			if err != nil {
 				return command.ConfigError(c, err)
 			}
-			return checkStart(io, args[0], cfg, faultsOf(cfg))
+			return checkStart(io, args[0], cfg)
 		},
 	}
 }
 
-// faultsOf returns what would stop a start, by option.
-func faultsOf(cfg *config.Config) map[string]error {
+// faultsOf returns what would stop a start, by option, and whether a running member has responded.
+func faultsOf(cfg *config.Config) (faults map[string]error, asked bool) {
 	settings, members, err := askRunning(cfg.DataDir)
 	if err != nil { // usually, no member runs there
-		return server.Check(cfg)
+		return server.Check(cfg), false
 	}
 	running := config.New()
 	next := cfg.Options()
@@ -73,7 +73,7 @@ func faultsOf(cfg *config.Config) map[string]error {
 		}
 	}
 	running.DataDir = cfg.DataDir
-	return server.CheckRestart(running, cfg, members)
+	return server.CheckRestart(running, cfg, members), true
 }
 
 // askRunning returns the options of the member that runs in a directory, and the size of its cluster.
@@ -99,7 +99,8 @@ func askRunning(dir string) ([]spec.Setting, int, error) {
 	return settings.Settings, len(cluster.Members), nil
 }
 
-func checkStart(io command.Stdio, file string, cfg *config.Config, faults map[string]error) error {
+func checkStart(io command.Stdio, file string, cfg *config.Config) error {
+	faults, asked := faultsOf(cfg)
 	var lines []string
 	for _, option := range slices.Sorted(maps.Keys(faults)) {
 		lines = append(lines, fmt.Sprintf("%s: %v", option, faults[option]))
@@ -121,8 +122,13 @@ func checkStart(io command.Stdio, file string, cfg *config.Config, faults map[st
 	for _, warning := range cfg.Warnings(op.DefaultLimits().SessionMin) {
 		fmt.Fprintf(io.Err, "warning: %s\n", warning)
 	}
-	if cfg.DataDir != "" && !storage.HasLog(cfg.DataDir) {
+	switch {
+	case cfg.DataDir == "":
+	case !storage.HasLog(cfg.DataDir):
 		fmt.Fprintf(io.Err, "note: data-dir %s has no log on this machine; that is right only for a new member\n", cfg.DataDir)
+	case !asked:
+		fmt.Fprintf(io.Err, "note: no member responds at %s, so this check couldn't tell whether the name, the cluster list and the ports fit\n",
+			filepath.Join(cfg.DataDir, storage.AdminSocket))
 	}
 	for _, line := range lines {
 		fmt.Fprintf(io.Err, "warning: a start on this machine would fail: %s\n", line)
