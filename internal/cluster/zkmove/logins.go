@@ -21,7 +21,8 @@ func (d Dirs) reportLogins(r *Report) {
 	for key, value := range values {
 		switch {
 		case strings.HasPrefix(key, "authProvider.") && strings.HasSuffix(value, ".SASLAuthenticationProvider"):
-			r.add(Access, "zoo.cfg turns on SASL: see the section Server of ZooKeeper's JAAS file, and give coord its keyTab as zk-keytab, or its passwords in zk-sasl-users")
+			r.add(Access, "zoo.cfg turns on SASL: open the JAAS file that ZooKeeper's flag -Djava.security.auth.login.config names; "+
+				"from its section Server, give coord the keyTab as zk-keytab, or the passwords in zk-sasl-users")
 		case (key == "superUser" || strings.HasPrefix(key, "superUser.")) && value != "":
 			superUsers = append(superUsers, "sasl:"+value)
 		}

@@ -8,7 +8,7 @@ import (
 // TestLoginSettings: the report has coord's options for the settings that ZooKeeper obeys, even if no ACL has a SASL name.
 func TestLoginSettings(t *testing.T) {
 	for _, c := range []struct{ config, want, not string }{
-		{"authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider", "keyTab", "these options"},
+		{"authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider", "-Djava.security.auth.login.config", "these options"},
 		{"kerberos.removeHostFromPrincipal=true\nkerberos.removeRealmFromPrincipal=true", "[zk-kerberos-remove-host: true zk-kerberos-remove-realm: true]", ""},
 		{"kerberos.removeHostFromPrincipal=True\nzookeeper.superUser=ann", "", "zoo.cfg"},
 		{`security.auth_to_local=RULE:[1:$1@$0](o'b@A\\.B)s/@.*//\nDEFAULT`, `[zk-kerberos-rules: 'RULE:[1:$1@$0](o''b@A\.B)s/@.*// DEFAULT']`, ""},
