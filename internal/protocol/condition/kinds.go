@@ -53,7 +53,7 @@ var (
 	})
 	PeerUnreachable = define(Kind{
 		ID: "peer-unreachable", Name: "peer-link", Severity: Warning, Problem: "no stream to peer",
-		Repair: "if NAME runs, repair the link to it: check routes, firewalls, certificates, and its peer-listen",
+		Repair: "start NAME; if it runs, repair the link to it: check routes, firewalls, certificates, and its peer-listen",
 	})
 	PeerRefuses = define(Kind{
 		ID: "peer-refuses", Name: "peer-link", Severity: Warning, Problem: "the handshake with a peer fails",
@@ -74,7 +74,7 @@ var (
 	PeerDistant = define(Kind{
 		ID: "peer-distant", Name: "slow-link", Severity: Note, Pooled: true,
 		Problem: "a round trip to a peer takes more than half of the election timeout",
-		Repair:  "check the network, unless the distance is intended; only above 300 ms, raise election-timeout on all members to twice the round trip",
+		Repair:  "check the network; if the distance is intended and the round trip is above 300 ms, raise election-timeout on all members to twice the round trip",
 	})
 	PeerPort = define(Kind{
 		ID: "peer-port", Name: "peer-link", Severity: Warning, Error: true, Lasts: 10 * time.Second, Problem: "couldn't accept connections from other members",

@@ -154,11 +154,15 @@ func (r *Report) findingOf(group []reported) Finding {
 	f.Problem = strings.Join(f.Members, ", ") + ": " + c.Problem
 	if c.Subject != "" {
 		f.Problem += " (" + c.Subject + ")"
+	} else if c.Kind == condition.PeerDistant.ID {
+		f.Problem += r.distant(group)
 	}
+	subject := r.member(c.Subject)
+	down := c.Kind == condition.PeerUnreachable.ID && subject != nil && !subject.Up // all links to it fail alike
 	switch {
 	case len(causes) == 1:
 		f.Problem += ": " + causes[0]
-	case len(causes) > 1 && pooled(c.Kind): // the longest usually names the most members
+	case len(causes) > 1 && (pooled(c.Kind) || down): // the longest usually names the most members
 		f.Problem += ": for example, " + slices.MaxFunc(causes, func(a, b string) int { return len(a) - len(b) })
 	case len(causes) > 1:
 		f.Problem += ": " + strings.Join(owned, "; ")
@@ -172,6 +176,31 @@ func (r *Report) findingOf(group []reported) Finding {
 		f.Steps = append(f.Steps, r.ReadLog(c.by))
 	}
 	return f
+}
+
+// distant names the few members to which all slow links lead, or returns "" if that would take over half of the members. Both ends
+// report a link, so one distant member makes all members report one.
+func (r *Report) distant(links []reported) string {
+	links = slices.Clone(links)
+	var ends []string
+	for len(links) > 0 {
+		count, most := map[string]int{}, ""
+		for _, l := range links {
+			for _, name := range []string{l.Subject, l.by} {
+				count[name]++
+				if count[name] > count[most] {
+					most = name
+				}
+			}
+		}
+		ends = append(ends, most)
+		links = slices.DeleteFunc(links, func(l reported) bool { return l.by == most || l.Subject == most })
+	}
+	if 2*len(ends) > len(r.Members) {
+		return ""
+	}
+	slices.Sort(ends)
+	return " (all such links end at " + list(ends, "or") + ")"
 }
 
 // ReadLog returns the step that shows the log of a member.

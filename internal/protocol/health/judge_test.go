@@ -126,3 +126,48 @@ func TestClustersOfOneList(t *testing.T) {
 		t.Errorf("next: %s", r.Next)
 	}
 }
+
+// Both ends report a slow link, so the members that report the note aren't the distant ones.
+func TestDistantMembersAreNamed(t *testing.T) {
+	for far, want := range map[string]string{"n4": " (all such links end at n4)", "n4 n5": " (all such links end at n4 or n5)", "n1 n2 n3 n4 n5 n6 n7": ""} {
+		own := leaderOf(7)
+		for i, from := range own.Members {
+			for _, to := range own.Members {
+				if to.Name != from.Name && (strings.Contains(far, from.Name) || strings.Contains(far, to.Name)) {
+					own.Members[i].Conditions = append(own.Members[i].Conditions, Export(condition.Condition{Kind: condition.PeerDistant, Subject: to.Name}))
+				}
+			}
+		}
+		if r := Judge([]*Report{own}, nil); !strings.HasSuffix(r.Findings[0].Problem, condition.PeerDistant.Problem+want) {
+			t.Errorf("%s: %s", far, r.Findings[0].Problem)
+		}
+	}
+}
+
+// All links to a member that is down fail for one reason. If it is up, each broken link has its own.
+func TestLinksToOneMember(t *testing.T) {
+	for up, want := range map[bool]int{false: 1, true: 6} {
+		own := leaderOf(7)
+		own.Members[6].Up = up
+		for i, m := range own.Members[:6] {
+			c := condition.Condition{Kind: condition.PeerUnreachable, Subject: "n7", Cause: m.Name + " couldn't dial"}
+			own.Members[i].Conditions = []op.MemberCondition{Export(c)}
+		}
+		if r := Judge([]*Report{own}, nil); strings.Count(fmt.Sprint(r.Findings), "couldn't dial") != want {
+			t.Errorf("up is %v: %+v", up, r.Findings)
+		}
+	}
+}
+
+func TestNextStepForMembersThatAreDown(t *testing.T) {
+	own := leaderOf(7)
+	own.Members[6].Up = false
+	own.Members[0].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.PeerUnreachable, Subject: "n7"})}
+	if r := Judge([]*Report{own}, nil); !strings.HasPrefix(r.Next, "start n7") {
+		t.Errorf("one is down: %s", r.Next)
+	}
+	own.Unconfirmed, own.Members[3].Up, own.Members[4].Up, own.Members[5].Up = "no leader", false, false, false
+	if r := Judge([]*Report{own}, nil); !strings.Contains(r.Next, "n4, n5, n6 and n7") {
+		t.Errorf("four are down: %s", r.Next)
+	}
+}
