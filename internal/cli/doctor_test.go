@@ -107,7 +107,7 @@ var doctorDrills = map[string]struct {
 		d.start(d.nodes[0])
 		time.Sleep(time.Minute)
 		d.shows(d.shell("coord doctor --user eve"), "on the machine of n1\ncoord members replace n3 --endpoints unix:/srv/n1/admin.sock")
-		d.shows(d.shell("coord status -e n3:7070"), "could not tell\nn3: this member has an empty data directory…coord members replace n3")
+		d.shows(d.shell("coord status -e n3:7070"), "could not tell\nn3: this member has an empty data directory…coord members replace n3…admin.sock\nn1 …up, as others see it")
 		d.must("coord members replace n3 --timeout 5m")
 		time.Sleep(time.Minute)
 	}},

@@ -152,8 +152,12 @@ func change(ctx context.Context, r *replica.Replica, o op.Op) error {
 	if err == nil {
 		err = r.Do(ctx, &op.Request{Op: o, Auth: auth}).Err
 	}
-	if err != nil {
-		return errors.New(cmp.Or(err.Detail, err.Error()))
+	if err == nil {
+		return nil
 	}
-	return nil
+	text := cmp.Or(err.Detail, err.Error())
+	if _, joins := o.(*op.TakeSeat); joins && err.Code == op.NoMember { // the text ends with a command for administrators
+		text += " with an administrator's token, or on another member's machine with -e unix:DATA_DIR/" + storage.AdminSocket
+	}
+	return errors.New(text)
 }

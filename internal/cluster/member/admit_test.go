@@ -128,9 +128,10 @@ func TestWhoIsAdmitted(t *testing.T) {
 	n1.settled(3)
 	cluster := n1.Status().Cluster
 	for want, in := range map[string]peer.PeerInfo{
-		"coord members add n9":     {Name: "n9", Member: 2, Fresh: true},
-		"coord members replace n2": {Name: "n2", Member: 2, Fresh: true}, // n2 isn't silent
-		"belongs to n2":            {Name: "n3", Member: n2.id, Cluster: cluster},
+		"coord members add n9":        {Name: "n9", Member: 2, Fresh: true},
+		"coord members replace n2":    {Name: "n2", Member: 2, Fresh: true}, // n2 isn't silent
+		"-e unix:DATA_DIR/admin.sock": {Name: "n8", Member: 2, Fresh: true},
+		"belongs to n2":               {Name: "n3", Member: n2.id, Cluster: cluster},
 	} {
 		if _, err := (handler{n1.Member}).PeerInfo(t.Context(), in); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", in, err, want)

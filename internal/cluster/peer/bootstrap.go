@@ -40,7 +40,7 @@ type BootstrapConfig struct {
 // Wait says what a first start waits for.
 type Wait struct {
 	Why      []string // descriptions for people: which answers are missing, and which are incomplete
-	Answered []string // names of the members that answered the last request
+	Answered []string // names of the members that answered or refused the last request
 	Refused  bool     // Why has the reasons for which other members refuse this one
 }
 
@@ -233,8 +233,10 @@ func (b *bootstrap) reportWaiting(w Wait) {
 	if b.cfg.Waiting == nil {
 		return
 	}
-	for _, m := range others(b.mine, b.answers) {
-		if b.failures[m.Name] == nil {
+	for _, m := range byName(b.mine.Members) {
+		_, answered := b.answers[m.Name]
+		_, refused := errors.AsType[*RefusedError](b.failures[m.Name])
+		if refused || answered && b.failures[m.Name] == nil {
 			w.Answered = append(w.Answered, m.Name)
 		}
 	}
