@@ -24,6 +24,9 @@ func init() {
 		{"doctor-blind-is-fine", "doctor exits with 0 although it has checked no member", []edit{
 			{"internal/cli/admincmd/doctor.go", `return f.Kind == health.KindUnchecked`, `return false`},
 		}, "internal/cli"},
+		{"secret-behind-link-is-public", "a link to a key in a private directory causes a warning", []edit{
+			{"internal/server/config/secrets.go", `name, err = filepath.EvalSymlinks(name)`, `_, err = filepath.EvalSymlinks(name)`},
+		}, "internal/server/config"},
 		{"debug-keeps-debug-log", "the archive has debug messages, which may quote requests", []edit{
 			{"internal/front/vitals/log.go", `(tail, nil)`, `(tail, &slog.HandlerOptions{Level: slog.LevelDebug})`},
 		}, "internal/front/vitals"},
