@@ -154,3 +154,32 @@ func TestRelease(t *testing.T) {
 		}
 	}
 }
+
+// outrun is a connection that lets another consumer go first before each write.
+type outrun struct {
+	recipe.Conn
+	faster func()
+}
+
+func (c outrun) Do(ctx context.Context, o op.Op) (*op.Result, error) {
+	c.faster()
+	return c.Conn.Do(ctx, o)
+}
+
+// TestSlowConsumer: losing many races for the first item is no error.
+func TestSlowConsumer(t *testing.T) {
+	w, ctx := recipetest.New(1), context.Background()
+	q, left, last := open(t, w.Open()), 1100, ""
+	for range left {
+		last = must(q.Push(ctx, nil, 0))
+	}
+	slow := q.Over(outrun{w.Open(), func() {
+		if left > 1 {
+			left--
+			must(q.TryReceive(ctx))
+		}
+	}})
+	if d, err := slow.Receive(ctx); err != nil || d.ID != last {
+		t.Errorf("received %+v, not %s: %v", d, last, err)
+	}
+}

@@ -40,15 +40,28 @@ var ErrEmpty error = &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: "no
 func (q *Queue) TryReceive(ctx context.Context) (*Delivery, error) {
 	return q.deliver(ctx, func() (*op.Result, error) {
 		return q.claimWith(ctx, func(claiming func(candidate) []op.Op) (*op.Result, error) {
-			return attempt.Do(context.WithoutCancel(ctx), q.conn, func() ([]op.Op, error) {
-				c, _, err := q.next(ctx, op.ReadOptions{Level: op.Linearizable})
-				if err == nil && c.id == "" {
-					return nil, attempt.Refuse(ErrEmpty)
+			for { // a slow consumer may lose more races than attempt.Do allows
+				var first, last string
+				res, err := attempt.Do(context.WithoutCancel(ctx), q.conn, func() ([]op.Op, error) {
+					c, _, err := q.next(ctx, op.ReadOptions{Level: op.Linearizable})
+					if err == nil && c.id == "" {
+						return nil, attempt.Refuse(ErrEmpty)
+					}
+					first, last = cmp.Or(first, c.id), c.id
+					return claiming(c), err
+				})
+				if first == last || !q.taken(err, last) { // failing at the same item every time is no race
+					return res, err
 				}
-				return claiming(c), err
-			})
+			}
 		})
 	})
+}
+
+// taken reports whether a claim has failed because another consumer has received the item first.
+func (q *Queue) taken(err error, id string) bool {
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && (e.Code == op.NodeExists && e.Path == q.claim(id) || e.Code == op.NoNode && e.Path == q.item(id))
 }
 
 // Receive is like TryReceive, but waits for an item. The error is that of ctx, or session_expired.
@@ -119,8 +132,7 @@ func (q *Queue) awaitFirst(ctx context.Context, p *waitqueue.Place) (*op.Result,
 			res, err := q.claimWith(ctx, func(claiming func(candidate) []op.Op) (*op.Result, error) {
 				return q.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: append(claiming(c), p.Leaving())})
 			})
-			e, failed := errors.AsType[*op.Error](err)
-			if !failed || !(e.Code == op.NodeExists && e.Path == q.claim(id) || e.Code == op.NoNode && e.Path == q.item(id)) {
+			if !q.taken(err, id) {
 				return res, err
 			}
 			o = op.ReadOptions{Level: op.Linearizable} // a consumer that doesn't wait in the queue was faster
