@@ -89,7 +89,7 @@ func Hint(err error) string {
 	e, ok := errors.AsType[*Error](err)
 	switch {
 	case ok:
-		return errcode.Of(e.Code).Go
+		return errcode.For(e).Go
 	case errors.Is(err, context.DeadlineExceeded):
 		return errcode.Of(op.Timeout).Go
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -134,8 +135,8 @@ func TestLimits(t *testing.T) {
 		}
 		clustertest.Must(q.Push(ctx, []byte("a")))
 		clustertest.Must(q.Push(ctx, []byte("b"), queue.Priority(queue.MaxPriority)))
-		if _, err := q.Push(ctx, nil); !errors.Is(err, queue.ErrFull) {
-			t.Errorf("%v", err)
+		if _, err := q.Push(ctx, nil); !errors.Is(err, queue.ErrFull) || !strings.Contains(coord.Hint(err), "Configure") {
+			t.Errorf("%v: %s", err, coord.Hint(err))
 		}
 		if _, err := q.Push(ctx, nil, queue.Priority(queue.MaxPriority+1)); err == nil {
 			t.Error("pushed with a priority above the maximum")

@@ -21,7 +21,7 @@ func Failed(err error, what string, args ...any) error {
 	}
 	out := &Error{Code: ExitOther, Err: fmt.Errorf("couldn't "+what, args...), Why: Reason(err), Next: "coord status"}
 	if e, ok := errors.AsType[*op.Error](err); ok {
-		info := errcode.Of(e.Code)
+		info := errcode.For(e)
 		out.Code, out.Next, out.unknown = info.Exit, nextFor(e.Path, info.Command), e.Code == op.OutcomeUnknown
 		if e.Code == op.NoNode {
 			out.no = e.Path
@@ -44,6 +44,9 @@ func nextFor(path, next string) string {
 	parent := "/"
 	if p := op.Parent(path); op.CheckPath(path) == nil && p != "" {
 		parent = p
+	}
+	if strings.Contains(next, "{base}") {
+		return strings.ReplaceAll(next, "{base}", Pasteable(op.Base(path)))
 	}
 	next = strings.ReplaceAll(next, "{parent}", Pasteable(parent))
 	return strings.TrimRight(strings.ReplaceAll(next, "{path}", Pasteable(path)), " ")

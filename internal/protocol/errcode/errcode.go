@@ -5,6 +5,7 @@ package errcode
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -17,7 +18,8 @@ type Info struct {
 	ZooKeeper int // the code that a ZooKeeper client gets; 0 if it has none
 	Retry     Retry
 
-	// What to do next, in the terms of each interface. {path} and {parent} are the node that the error is about and its parent.
+	// What to do next, in the terms of each interface. {path} and {parent} are the node that the error is about and its parent,
+	// and {base} is the name of that node.
 	HTTP    string // URLs; in the recipes' hints {name} stays as it is
 	Command string // a command line, or words
 	Go      string // names of package coord
@@ -40,6 +42,22 @@ func Of(c op.Code) Info {
 		return i
 	}
 	return table[op.Internal]
+}
+
+// QueueFull begins the detail of a quota_exceeded error whose cause is a limit of the queue at the error's path.
+const QueueFull = "the queue is full"
+
+// For returns what an error means. That is what its code means, except for a full queue: a quota enforces the limits of a
+// queue, but users change them elsewhere.
+func For(e *op.Error) Info {
+	i := Of(e.Code)
+	if e.Code == op.QuotaExceeded && strings.HasPrefix(e.Detail, QueueFull) {
+		i.HTTP = "Try again after consumers have acknowledged items, or raise max_items or max_bytes with PUT /v1/queues/{base}, " +
+			"which resets the limits that it omits."
+		i.Command = "wait for consumers, or raise --items or --bytes with coord queues limits {base}"
+		i.Go = "Try again after consumers have acknowledged items, or raise the queue's Limits with Configure."
+	}
+	return i
 }
 
 // Explain adds a detail to an error that has this code and no detail yet. Others stay as they are.

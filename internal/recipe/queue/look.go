@@ -2,7 +2,6 @@ package queue
 
 import (
 	"context"
-	"path"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -111,7 +110,7 @@ func (q *Queue) Items(ctx context.Context, p Page, o op.ReadOptions) (list []Ite
 		}
 	}
 	last := list[len(list)-1].ID
-	for n, err := range q.children(ctx, op.Children{Path: path.Dir(q.count(last)), After: p.After}, o) {
+	for n, err := range q.children(ctx, op.Children{Path: q.counts(), After: p.After}, o) {
 		if err != nil {
 			return nil, false, 0, err
 		}

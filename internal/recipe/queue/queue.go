@@ -33,6 +33,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
@@ -75,9 +77,10 @@ func (q *Queue) Over(c recipe.Conn) *Queue { return &Queue{c, q.dir} }
 
 func (q *Queue) items() string          { return q.dir + queuenode.Items }
 func (q *Queue) claims() string         { return q.dir + queuenode.Claims }
+func (q *Queue) counts() string         { return q.dir + "/attempts" }
 func (q *Queue) item(id string) string  { return op.Join(q.items(), id) }
 func (q *Queue) claim(id string) string { return op.Join(q.claims(), id) }
-func (q *Queue) count(id string) string { return op.Join(q.dir+"/attempts", id) }
+func (q *Queue) count(id string) string { return op.Join(q.counts(), id) }
 func is(err error, code op.Code) bool   { return errors.Is(err, &op.Error{Code: code}) }
 func exactly(path string, z op.Zxid) op.Op {
 	return &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: z}}
@@ -226,17 +229,26 @@ func (q *Queue) PushWith(ctx context.Context, data []byte, p Pushing) (id string
 		id = op.Base(res.Path)
 		return nil
 	})
-	return id, q.full(err)
+	return id, q.full(ctx, err)
 }
 
-// full adds to a quota_exceeded error that the queue is full, if that is the reason.
-func (q *Queue) full(err error) error {
+// full adds to a quota_exceeded error that the queue is full, if that is the reason, and which limit it has reached.
+func (q *Queue) full(ctx context.Context, err error) error {
 	e, ok := errors.AsType[*op.Error](err)
 	if !ok || e.Code != op.QuotaExceeded || e.Path != q.items() {
 		return err
 	}
 	out := *e
-	out.Path, out.Detail, out.Limit, out.Have = q.dir, "the queue is full", 0, 0
+	out.Path, out.Detail, out.Limit, out.Have = q.dir, errcode.QueueFull, 0, 0
+	// The error has the limit of the quota, but not its unit.
+	if dir, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, op.ReadOptions{Level: op.Eventual, MinZxid: e.Zxid}); err == nil {
+		switch l := limitsOf(dir.Data); e.Limit {
+		case l.Items + 1:
+			out.Detail += ": its limit is " + phrase.Plural(int(l.Items), "item")
+		case l.Bytes:
+			out.Detail += ": its limit is " + phrase.Plural(int(l.Bytes), "byte")
+		}
+	}
 	return &out
 }
 
@@ -339,6 +351,13 @@ func (q *Queue) cancelling(ctx context.Context, id string) (ops []op.Op, err err
 		ops = append(ops, &op.Delete{Path: delay, If: op.Always})
 	}
 	return ops, err
+}
+
+// Contents returns the directories of a queue, in an order in which they can be deleted in steps. The items come first,
+// because an item whose claim or delay is deleted becomes available.
+func Contents(name string) []string {
+	q := &Queue{dir: op.Join(Dir, name)}
+	return []string{q.items(), q.claims(), q.counts(), q.failed()}
 }
 
 // Delete deletes the queue with all items. The error is no_node if it doesn't exist, or too_large if it has more nodes

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -34,7 +35,7 @@ const OwnHint = "This session already holds it; GET shows the token. Release it 
 func New(err error, keyed bool) *spec.Problem {
 	h := Of(err)
 	e, status := h.What, h.Status
-	m := errcode.Of(e.Code)
+	m := errcode.For(e)
 	if status == 0 {
 		status = m.Status
 	}
@@ -87,11 +88,12 @@ func WithURLs(hint, path string) string {
 	if !strings.Contains(hint, "{") {
 		return hint
 	}
-	url, parent := NodesURL+"/{path}", NodesURL+"/{parent}"
+	hint = strings.ReplaceAll(hint, "{base}", url.PathEscape(op.Base(path)))
+	node, parent := NodesURL+"/{path}", NodesURL+"/{parent}"
 	if path != "" && op.CheckPath(path) == nil {
-		url, parent = spec.ReadNode.URL(path), spec.ReadNode.URL(cmp.Or(op.Parent(path), op.Root))
+		node, parent = spec.ReadNode.URL(path), spec.ReadNode.URL(cmp.Or(op.Parent(path), op.Root))
 	}
-	return strings.ReplaceAll(strings.ReplaceAll(hint, NodesURL+"{path}", url), NodesURL+"{parent}", parent)
+	return strings.ReplaceAll(strings.ReplaceAll(hint, NodesURL+"{path}", node), NodesURL+"{parent}", parent)
 }
 
 // NodesURL is the URL path of nodes.

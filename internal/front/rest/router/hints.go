@@ -48,7 +48,6 @@ var recipeHints = map[string]map[op.Code]string{
 		op.NoNode:         "GET /v1/queues lists the queues. POST /v1/queues/{id}/items pushes an item, and creates the queue.",
 		op.NotHolder:      "Stop processing the item: another consumer gets it. POST /v1/queues/{id}/receive returns the next item.",
 		op.SessionExpired: "Its items go to other consumers. Receive an item with POST /v1/queues/{id}/receive, without Coord-Session or in a new session.",
-		op.QuotaExceeded:  "Push again after consumers have taken items, or raise the limit with PUT /v1/queues/{id}?max_items=N.",
 	},
 	"/v1/groups": {
 		op.NoNode:         "GET /v1/groups/{id} lists the members. PUT /v1/groups/{id}/members/NAME adds one.",
