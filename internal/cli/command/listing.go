@@ -22,6 +22,7 @@ func (a *Invocation) Listing(
 ) error {
 	var bodies [][]byte
 	for {
+		a.Progress(waitingForCluster)
 		body, next, more, err := one(p)
 		if err != nil {
 			return err

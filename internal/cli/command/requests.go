@@ -72,6 +72,14 @@ func (a *Invocation) ReadNode(ctx context.Context, path string, h ...http.Header
 	return coord.Ask(ctx, a.Client, spec.ReadNode, &spec.NodeRead{NodePath: spec.NodePath{Path: path}}, h...)
 }
 
+// Ask sends a request, and waits for its response for at most --timeout. It is for commands whose number of requests grows
+// with the data.
+func Ask[In, Out any](ctx context.Context, a *Invocation, r spec.Route[In, Out], in *In, h ...http.Header) (*Out, *coord.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	return coord.Ask(ctx, a.Client, r, in, h...)
+}
+
 // AskMember sends a request once, to one endpoint. It doesn't fail over, because the caller examines that member.
 func AskMember[In, Out any](ctx context.Context, g *Globals, endpoint string, r spec.Route[In, Out], in *In) (*Out, error) {
 	cl, err := coord.New(append(g.ClientOptions(), coord.WithEndpoints(endpoint), coord.WithSingleAttempt())...)

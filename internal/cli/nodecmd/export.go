@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -68,7 +69,7 @@ func export(ctx context.Context, a *command.Invocation, args []string, at string
 		})
 	}
 	if err != nil {
-		return command.Failed(err, "export %s", args[0])
+		return exportFailed(a, err, args[0])
 	}
 	if len(text) > treefile.MaxBytes {
 		a.Note("coord import takes files of up to %d MiB, and this one is larger; export the children one by one", treefile.MaxBytes>>20)
@@ -87,6 +88,16 @@ func export(ctx context.Context, a *command.Invocation, args []string, at string
 	}
 	a.Note("%s is exported to %s", args[0], file)
 	return nil
+}
+
+// exportFailed proposes a longer timeout if the members were silent, because a large subtree looks like an outage.
+func exportFailed(a *command.Invocation, err error, root string) error {
+	failed := command.Failed(err, "export %s", root)
+	if e, ok := errors.AsType[*command.Error](failed); ok && errors.Is(err, context.DeadlineExceeded) {
+		e.Why += "; a member reads the whole subtree before it responds"
+		e.Next, e.Again = cmp.Or(command.Typed(a.Cmd).Again("timeout", (10*a.Timeout).String()), "raise --timeout"), true
+	}
+	return failed
 }
 
 func exportRequest(a *command.Invocation, root string, format treefile.Format) *coord.Request {

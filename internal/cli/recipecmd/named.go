@@ -55,7 +55,7 @@ func listNamed[T any](g *command.Globals, of, short string, r spec.Route[spec.Pa
 		Short:   short,
 		Example: "  coord " + of + " ls",
 		Args:    command.NoArgs,
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			return listNames(ctx, a, r, names, p)
 		}),
 	}
@@ -70,7 +70,7 @@ func addPage(c *cobra.Command, p *spec.Page) {
 
 func listNames[T any](ctx context.Context, a *command.Invocation, r spec.Route[spec.Page, T], names func(T) spec.Names, p spec.Page) error {
 	return a.Listing(r.Tag(), p, [][]string{{"NAME"}}, func(p spec.Page) ([]byte, string, [][]string, error) {
-		l, answer, err := coord.Ask(ctx, a.Client, r, &p, a.ReadHeader())
+		l, answer, err := command.Ask(ctx, a, r, &p, a.ReadHeader())
 		if err != nil {
 			return nil, "", nil, command.Failed(err, "list the %s", r.Tag())
 		}

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,7 +26,7 @@ order in which they were pushed. An item that fails repeatedly is moved to the f
 doesn't delay the others: see coord queues failed.`,
 	})
 	c.AddCommand(pushItem(g), popItem(g), listQueues(g), showQueue(g), cancelItems(g), failedItems(g), retryItems(g), dropItems(g),
-		queueLimits(g), removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queues rm jobs"))
+		queueLimits(g), removeQueue(g))
 	return c
 }
 
@@ -68,7 +71,7 @@ func listQueues(g *command.Globals) *cobra.Command {
 		Long:    "List the queues, with the number of items, of those that consumers have, are delayed or have failed. -o raw prints names.",
 		Example: "  coord queues ls",
 		Args:    maybeName("queue"),
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if len(args) == 0 {
 				return printQueues(ctx, a, p)
 			}
@@ -87,7 +90,7 @@ func showQueue(g *command.Globals) *cobra.Command {
 		Long:    "Show the items of a queue, in the order in which they are received. -o raw prints their ids.",
 		Example: "  coord queues show jobs",
 		Args:    aName("queue", 0),
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			return printItems(ctx, a, args[0], p)
 		}),
 	}
@@ -98,33 +101,52 @@ func showQueue(g *command.Globals) *cobra.Command {
 func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error {
 	rows := [][]string{{"QUEUE", "ITEMS", "TAKEN", "DELAYED", "FAILED"}}
 	return a.Listing("queues", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
-		l, answer, err := coord.Ask(ctx, a.Client, spec.ListQueues, &p, a.ReadHeader())
+		l, answer, err := command.Ask(ctx, a, spec.ListQueues, &p, a.ReadHeader())
 		if err != nil {
 			return nil, "", nil, command.Failed(err, "list the queues")
 		}
-		var rows [][]string
-		for _, name := range l.Names {
-			row := []string{command.Plain(name), "", "", "", ""}
-			if a.Output == "table" {
-				q, _, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.ReadHeader())
-				if errors.Is(err, &op.Error{Code: op.NoNode}) {
-					continue // it was deleted in the meantime
-				}
-				if err != nil {
-					return nil, "", nil, command.Failed(err, "look at queue %q", name)
-				}
-				row[1], row[2], row[3], row[4] = fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Delayed), fmt.Sprint(q.Failed)
-			}
-			rows = append(rows, row)
-		}
-		return answer.Body, l.Next, rows, nil
+		rows, err := queueRows(ctx, a, l.Names)
+		return answer.Body, l.Next, rows, err
 	})
+}
+
+// lookups is the number of queues that are read at once.
+const lookups = 16
+
+// queueRows returns a row for each of these queues that still exists. Only a table has the numbers.
+func queueRows(ctx context.Context, a *command.Invocation, names []string) ([][]string, error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	rows, running := make([][]string, len(names)), make(chan struct{}, lookups)
+	var all sync.WaitGroup
+	for i, name := range names {
+		if a.Output != "table" {
+			rows[i] = []string{command.Plain(name)}
+			continue
+		}
+		running <- struct{}{}
+		a.Progress("%d of %d queues read", i, len(names))
+		all.Go(func() {
+			q, _, err := command.Ask(ctx, a, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.ReadHeader())
+			if err == nil {
+				rows[i] = []string{command.Plain(name), fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Delayed), fmt.Sprint(q.Failed)}
+			} else if !errors.Is(err, &op.Error{Code: op.NoNode}) {
+				stop(command.Failed(err, "look at queue %q", name))
+			}
+			<-running
+		})
+	}
+	all.Wait()
+	if err := context.Cause(ctx); err != nil {
+		return nil, command.Failed(err, "list the queues")
+	}
+	return slices.DeleteFunc(rows, func(row []string) bool { return row == nil }), nil
 }
 
 func printItems(ctx context.Context, a *command.Invocation, name string, p spec.Page) error {
 	rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "DUE", "LAST FAILURE", "ITEM"}}
 	return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
-		l, answer, err := coord.Ask(ctx, a.Client, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
+		l, answer, err := command.Ask(ctx, a, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
 		if err != nil {
 			return nil, "", nil, withNextStep(command.Failed(err, "list queue %q", name), "coord queues ls", op.NoNode)
 		}
@@ -141,4 +163,38 @@ func printItems(ctx context.Context, a *command.Invocation, name string, p spec.
 		}
 		return answer.Body, l.Next, rows, nil
 	})
+}
+
+func removeQueue(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:     "rm NAME",
+		Short:   "Remove a queue, with all that is in it",
+		Example: "  coord queues rm jobs",
+		Args:    aName("queue", 0),
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			answer, err := deleteQueue(ctx, a, args[0])
+			if err != nil {
+				return withNextStep(command.Failed(err, "remove queue %q", args[0]), a.Cmd.Parent().CommandPath()+" ls", op.NoNode)
+			}
+			a.Shown(answer.Body, args[0]+" is removed")
+			return nil
+		}),
+	})
+}
+
+// deleteQueue deletes a queue in one transaction. While it is too large for that, its directories are deleted in steps.
+func deleteQueue(ctx context.Context, a *command.Invocation, name string) (*coord.Answer, error) {
+	a.Progress("removing %s", name)
+	for i, dirs := 0, queue.Contents(name); ; i++ {
+		_, answer, err := command.Ask(ctx, a, spec.DeleteQueue, &spec.Named{Name: name})
+		if !errors.Is(err, &op.Error{Code: op.TooLarge}) || i == len(dirs) {
+			return answer, err
+		}
+		if i == 0 {
+			a.Note("%s is too large for one request: it is deleted in steps, not at once", name)
+		}
+		if _, err := a.DeleteInSteps(ctx, dirs[i], spec.If{}, ""); err != nil {
+			return nil, err
+		}
+	}
 }

@@ -26,10 +26,10 @@ being acknowledged. coord queues retry puts failed items back, and coord queues 
 ids.`,
 		Example: "  coord queues failed jobs",
 		Args:    aName("queue", 0),
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "SET ASIDE", "LAST FAILURE", "ITEM"}}
 			return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
-				l, answer, err := coord.Ask(ctx, a.Client, spec.ListFailedItems, &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: p}, a.ReadHeader())
+				l, answer, err := command.Ask(ctx, a, spec.ListFailedItems, &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: p}, a.ReadHeader())
 				if err != nil {
 					return nil, "", nil, command.Failed(err, "list what queue %q has set aside", args[0])
 				}
@@ -78,7 +78,7 @@ func cancelItems(g *command.Globals) *cobra.Command {
 			}
 			return aName("queue", len(args))(c, args)
 		},
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			return settleEach(ctx, a, args[0], args[1:], "cancel", spec.CancelItem, "queues show")
 		}),
 	})
@@ -92,7 +92,7 @@ func settleEach(
 	for i, id := range ids {
 		a.Progress("%d of %d items done", i, len(ids))
 		in := &spec.FailedName{Named: spec.Named{Name: name}, ItemName: spec.ItemName{Item: id}}
-		_, answer, err := coord.Ask(ctx, a.Client, r, in)
+		_, answer, err := command.Ask(ctx, a, r, in)
 		if err != nil {
 			return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, name), command.Proposal(lister, name), op.NoNode, op.PreconditionFailed)
 		}
@@ -117,11 +117,11 @@ func settleFailed(
 		}
 		return nil
 	}
-	c.RunE = g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+	c.RunE = g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 		ids := args[1:]
 		for after := ""; all; {
 			in := &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: spec.Page{After: after}}
-			l, _, err := coord.Ask(ctx, a.Client, spec.ListFailedItems, in, a.ReadHeader())
+			l, _, err := command.Ask(ctx, a, spec.ListFailedItems, in, a.ReadHeader())
 			if err != nil {
 				return command.Failed(err, "list what queue %q has set aside", args[0])
 			}

@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/op"
+)
+
+type slowConn struct {
+	net.Conn
+	delay time.Duration
+}
+
+func (c slowConn) Write(p []byte) (int, error) {
+	time.Sleep(c.delay)
+	return c.Conn.Write(p)
+}
+
+// slowly runs a command whose requests each take this long to reach the member.
+func (d *drill) slowly(delay time.Duration, args ...string) result {
+	dialer := coord.WithDialer(func(_ context.Context, _, addr string) (net.Conn, error) {
+		c, err := d.dial(nil, addr)
+		return slowConn{c, delay}, err
+	})
+	return execute(command.WithClientOptions(d.Context(), dialer), "", args...)
+}
+
+// TestQueuesOnSlowNetwork: --timeout limits each response, not the sum of them.
+func TestQueuesOnSlowNetwork(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		const queues, items = 100, 5
+		for i := range queues {
+			d.send("POST", fmt.Sprintf("/v1/queues/q%02d/items", i), "x")
+		}
+		cancel := []string{"queues", "cancel", "q07"}
+		for range items {
+			cancel = append(cancel, strings.TrimSpace(d.must("coord queues push q07 x")))
+		}
+		d.shows(d.slowly(3*time.Second, "queues", "ls"), "q00 1 0\nq07 6 0\nq99 1 0")
+		if r := d.slowly(3*time.Second, cancel...); r.code != 0 {
+			t.Errorf("cancel: %s", r.err)
+		}
+		d.shows(d.shell("coord queues ls"), "q07 1 0")
+	})
+}
+
+// TestRemoveLargeQueue removes a queue that is too large for one transaction. No delayed item becomes due meanwhile.
+func TestRemoveLargeQueue(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.must("coord limits changed_nodes=10000")
+		d.must("coord queues limits jobs --items 10000")
+		push := &op.Txn{}
+		for range 500 {
+			push.Then = append(push.Then, &op.Create{Path: "/queues/jobs/items/99-", Sequence: true},
+				&op.Create{Path: "/queues/jobs/claims/due-", Sequence: true, Kind: op.TTL, TTL: time.Hour})
+		}
+		for range 11 {
+			d.do(push)
+		}
+		popped := make(chan result)
+		go func() { popped <- d.shell("coord queues pop jobs --wait 2m") }()
+		d.shows(d.slowly(time.Second, "queues", "rm", "jobs"), "jobs is removed\nin steps")
+		if r := <-popped; r.code != command.ExitNotFound {
+			t.Errorf("a consumer: %+v", r)
+		}
+		d.shows(d.shell("coord queues show jobs"), "there is no queue jobs")
+	})
+}
+
+// TestFullQueue: the error names the limit and the command that changes it. A real quota stays a quota.
+func TestFullQueue(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.must("coord queues limits jobs --items 1 --bytes 5")
+		d.shows(d.shell("coord queues push jobs 123456"), "the queue is full: its limit is 5 bytes\ncoord queues limits jobs")
+		d.must("coord queues push jobs 1")
+		d.shows(d.shell("coord queues push jobs 2"), "the queue is full: its limit is 1 item\ncoord queues limits jobs")
+		d.shows(d.shell("curl n1:7070/v1/queues/jobs/items -X POST -d 2"), "limit is 1 item…PUT /v1/queues/jobs")
+
+		d.must("coord quotas set /queues --hard-count 5")
+		d.shows(d.shell("coord queues push mails 1"), "have the quota raised")
+		d.shows(d.shell("curl n1:7070/v1/queues/mails/items -X POST -d 2"), "raise the quota")
+	})
+}
+
+// TestExportTimeout: a member reads the whole subtree before it responds, so the remedy can be a longer timeout.
+func TestExportTimeout(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.shows(d.slowly(2*time.Second, "export", "/", "--timeout", "1s"), "no response in time\ncoord export / --timeout 10s")
+	})
+}
