@@ -8,11 +8,15 @@ import { DetailsHead, ListScreen } from '../table.js'
 
 const urlOf = (name = '') => '/v1/queues/' + encodeURIComponent(name)
 
-/** @type {Record<'push' | 'retry' | 'drop', (name: string, item: string) => Command>} */
+/** @type {Record<'push' | 'cancel' | 'retry' | 'drop', (name: string, item: string) => Command>} */
 const commands = {
   push: (name, body) => ({
     title: 'Push an item', method: 'POST', url: `${urlOf(name)}/items`, body, coord: ['queues', 'push', '--', name, body],
     go: golang`id, err := queue.New(client, ${name}).Push(ctx, []byte(${body}))`,
+  }),
+  cancel: (name, id) => ({
+    title: 'Cancel an item', method: 'POST', url: `${urlOf(name)}/items/${encodeURIComponent(id)}/cancel`, coord: ['queues', 'cancel', '--', name, id],
+    go: golang`err := queue.New(client, ${name}).Cancel(ctx, ${id})`,
   }),
   retry: (name, id) => ({
     title: 'Retry a failed item', method: 'POST', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}/return`, coord: ['queues', 'retry', '--', name, id],
@@ -27,7 +31,7 @@ const commands = {
 /** @param {{time: string}} props */
 const Due = ({ time }) => html`<span class="tag" title=${date(time)}>due in ${duration(Date.parse(time) - clock.use() + 999)}</span>`
 
-/** @param {{title: string, items: Item[], total: number, actions?: (id: string) => Content}} props */
+/** @param {{title: string, items: Item[], total: number, actions: (id: string) => Content}} props */
 const Items = ({ title, items, total, actions }) => html`
   <${Section} title=${title}>${items.length < total && `The first ${items.length} of `}${count(total)}<//>
   <ol class="entries" aria-label=${title}>
@@ -36,7 +40,7 @@ const Items = ({ title, items, total, actions }) => html`
       ${i.reason && html`<p class="dim">Last failure: <bdi>${i.reason}</bdi></p>`}
       <div class="line">
         <p class="note">${i.id}${i.priority > 0 && `, priority ${i.priority}`}${i.attempts && `, ${plural(i.attempts, 'attempt')}`}${i.session && ', received by '}<${SessionLink} id=${i.session} /></p>
-        ${actions?.(i.id)}
+        ${!i.session && actions(i.id)}
       </div>
     </li>`)}
   </ol>`
@@ -56,12 +60,14 @@ function Details({ name = '' }) {
   const push = () => ask({ title: `Push an item to ${name}`, text: 'A consumer may receive it at once.', fields: ['Data'], button: 'Push', done: 'Item pushed', command: v => commands.push(name, v.Data) })
   const retry = (id = '') => ask({ title: `Retry ${id}?`, text: 'The item goes back into the queue.', button: 'Retry', done: 'Item returned', command: commands.retry(name, id) })
   const drop = (id = '') => ask({ title: `Drop ${id}?`, text: 'The item is deleted. This can’t be undone.', button: 'Drop', done: 'Item dropped', command: commands.drop(name, id) })
+  const cancel = (id = '') => ask({ title: `Cancel ${id}?`, text: 'The item is deleted. This can’t be undone.', button: 'Delete the item', done: 'Item cancelled', command: commands.cancel(name, id) })
+  const cancelAction = (id = '') => html`<${Action} kind="right danger" onClick=${() => cancel(id)}>Cancel…<//>`
   const actions = (id = '') => html`<${Action} kind="right" onClick=${() => retry(id)}>Retry…<//><${Action} kind="danger" onClick=${() => drop(id)}>Drop…<//>`
   return html`
     <${DetailsHead} name=${name}><${Action} onClick=${push}>Push…<//><//>
     <p class="dim">Up to ${plural(data.info.max_items, 'item')}. An item fails after ${plural(data.info.max_attempts ?? 5, 'attempt')}. ${data.info.max_attempts !== 1 && retries(data.info)}</p>
     ${failed && html`<${Items} title="Failed" items=${data.failed} total=${data.info.failed} actions=${actions} />`}
-    <${Items} title="Items" items=${data.items} total=${data.info.length} />`
+    <${Items} title="Items" items=${data.items} total=${data.info.length} actions=${cancelAction} />`
 }
 
 /** @type {import('../table.js').List<Queue>} */
