@@ -56,11 +56,11 @@ type origin struct {
 
 // followed is the last report about a voter.
 type followed struct {
-	id                                      uint64
-	source                                  string // "" before the first report
-	zxid                                    op.Zxid
-	at                                      uint64 // cluster clock
-	matches, running, proven, fenced, final bool
+	id                                            uint64
+	source                                        string // "" before the first report
+	zxid                                          op.Zxid
+	at                                            uint64 // cluster clock
+	matches, running, proven, fenced, final, lags bool
 }
 
 func (o *origin) waits() bool { return o != nil && o.state != "" && o.state != op.StandbyOpen }
@@ -213,7 +213,7 @@ func (m *machine) report(o *origin, x *op.Replay) op.Result {
 	old, opening := o.servers[i], o.state == op.StandbyOpening
 	proven := x.Matches && x.Running || old.proven && old.source == x.Source
 	o.servers[i] = followed{
-		id: x.Server, source: x.Source, zxid: x.Zxid, at: m.age, matches: x.Matches, running: x.Running, proven: proven,
+		id: x.Server, source: x.Source, zxid: x.Zxid, at: m.age, matches: x.Matches, running: x.Running, proven: proven, lags: x.Lags,
 		fenced: x.Fenced || opening && proven,
 		final:  opening && x.Final == o.attempt && proven && x.Matches && x.Zxid <= o.zxid,
 	}
@@ -238,11 +238,13 @@ func (s *state) Standby(extra uint64) *op.Standby {
 		Checksum: o.checksum, Parts: o.parts, Attempt: o.attempt, Floor: s.floor, AsOf: s.zxid,
 	}
 	var lacking []string
+	lags := false
 	for _, f := range o.servers {
 		server := op.StandbyServer{ID: f.id, State: f.state(s.age + extra), Source: f.source, Zxid: f.zxid, Fenced: f.fenced}
 		out.Servers = append(out.Servers, server)
 		if server.Counts() {
 			out.Behind = max(out.Behind, uint64(f.zxid-min(f.zxid, o.zxid)))
+			lags = lags || f.lags && f.zxid > o.zxid
 		} else {
 			lacking = append(lacking, fmt.Sprintf("server %d: %s", f.id, server.State))
 		}
@@ -252,8 +254,8 @@ func (s *state) Standby(extra uint64) *op.Standby {
 		out.Problem = o.ended
 	case counting < out.Needed:
 		out.Problem = fmt.Sprintf("it needs %d of ZooKeeper's servers, and has %d (%s)", out.Needed, counting, strings.Join(lacking, "; "))
-	case out.Behind > maxBehind:
-		out.Problem = fmt.Sprintf("it is more than %d records behind", maxBehind)
+	case lags || out.Behind > maxBehind:
+		out.Problem = fmt.Sprintf("it is catching up with ZooKeeper's log, and at least %d records behind", out.Behind)
 	}
 	return out
 }
@@ -288,7 +290,7 @@ func (o *origin) record() (b []byte) {
 	b = wire.Bool(b, o.ignoreDigest)
 	for _, f := range o.servers {
 		b = wire.Uint(wire.Uint(wire.String(wire.Uint(b, f.id), f.source), uint64(f.zxid)), f.at)
-		b = appendFlags(b, f.matches, f.running, f.proven, f.fenced, f.final)
+		b = appendFlags(b, f.matches, f.running, f.proven, f.fenced, f.final, f.lags)
 	}
 	return b
 }
@@ -309,7 +311,7 @@ func (l *loader) origin(r *wire.Reader) {
 	o.time, o.digest, o.state, o.ended, o.ignoreDigest = op.Time(r.Int()), r.String(), r.String(), r.String(), r.Bool()
 	for r.Len() > 0 && r.Err() == nil {
 		f := followed{id: r.Uint(), source: r.String(), zxid: op.Zxid(r.Uint()), at: r.Uint()}
-		l.flags(r, &f.matches, &f.running, &f.proven, &f.fenced, &f.final)
+		l.flags(r, &f.matches, &f.running, &f.proven, &f.fenced, &f.final, &f.lags)
 		o.servers = append(o.servers, f)
 	}
 	if l.m.origin != nil || l.m.level < LargeLevel {

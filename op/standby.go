@@ -15,6 +15,7 @@ type Replay struct {
 	Matches bool   // the log has had a record that the cluster has too; otherwise Changes and End have no effect
 	Running bool
 	Fenced  bool   // the server can't start
+	Lags    bool   // the follower reads records faster than it can deliver them
 	Final   Zxid   // the attempt to open in which the server was fenced, then found stopped, and then read to the end; or 0
 	End     string // why the standby can't go on; or ""
 	Changes []Replayed
@@ -111,7 +112,7 @@ func (*OpenStandby) Verb() Verb { return VerbOpenStandby }
 
 func (x *Replay) append(b []byte) []byte {
 	b = wire.Uint(wire.String(wire.Uint(b, x.Server), x.Source), uint64(x.Zxid))
-	b = wire.Bool(wire.Bool(wire.Bool(b, x.Matches), x.Running), x.Fenced)
+	b = wire.Bool(wire.Bool(wire.Bool(wire.Bool(b, x.Matches), x.Running), x.Fenced), x.Lags)
 	b = wire.Uint(wire.String(wire.Uint(b, uint64(x.Final)), x.End), uint64(len(x.Changes)))
 	for i := range x.Changes {
 		b = x.Changes[i].append(b)
@@ -121,7 +122,7 @@ func (x *Replay) append(b []byte) []byte {
 
 func (x *Replay) decode(d *decoder) {
 	x.Server, x.Source, x.Zxid = d.Uint(), d.String(), Zxid(d.Uint())
-	x.Matches, x.Running, x.Fenced = d.Bool(), d.Bool(), d.Bool()
+	x.Matches, x.Running, x.Fenced, x.Lags = d.Bool(), d.Bool(), d.Bool(), d.Bool()
 	x.Final, x.End = Zxid(d.Uint()), d.String()
 	x.Changes = make([]Replayed, d.Count(14))
 	for i := range x.Changes {

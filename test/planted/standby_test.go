@@ -26,6 +26,9 @@ func init() {
 		{"standby-damage", "damage in the log of a stopped server is taken for its end", []edit{
 			{follow, `f.tail.read(stopped)`, `f.tail.read(false)`},
 		}, zkmove},
+		{"standby-backlog", "a standby is ready although its followers can't keep up", []edit{
+			{follow, ` || now.Sub(f.whole) > maxLag`, ``},
+		}, zkmove},
 		{"standby-observer-votes", "observers count as voters", []edit{
 			{"internal/cluster/zkmove/standby.go", `":observer|"`, `":nobody|"`},
 		}, zkmove},

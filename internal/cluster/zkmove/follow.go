@@ -33,12 +33,15 @@ type Follower struct {
 	report  op.Replay
 	placed  op.Zxid   // the attempt whose fence is durable
 	sent    time.Time // the last report
+	failed  bool      // the last request
+	whole   time.Time // the last report with all records of the log
 }
 
 const (
 	pollInterval    = 50 * time.Millisecond
 	openingInterval = 10 * time.Millisecond
 	reportInterval  = time.Second
+	maxLag          = 2 * time.Second // for which a backlog is no obstacle to the opening
 	maxReportBytes  = 256 << 10
 )
 
@@ -111,10 +114,18 @@ func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err erro
 	}
 	due := now.Sub(f.sent) >= reportInterval
 	before := *r
-	err = f.examine(due)
+	atEnd, err := f.examine(due)
 	if err != nil {
 		return false, err
 	}
+	if f.failed { // a small report gets through, and its response shows what other followers have delivered meanwhile
+		r.Changes = nil
+	}
+	if atEnd && len(r.Changes) == len(f.tail.changes) {
+		f.whole = now
+	}
+	// The number of records says little: they may be large, the network may be slow, and the tail reads only so far ahead.
+	r.Lags = !atEnd || now.Sub(f.whole) > maxLag
 	changed := r.Matches != before.Matches || r.Running != before.Running || r.Final != 0 || r.End != "" || r.Fenced != f.self().Fenced
 	var next *op.Standby
 	if !due && !changed && len(r.Changes) == 0 {
@@ -124,6 +135,7 @@ func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err erro
 		f.sent = now
 		next, err = f.Cluster.Replay(ctx, r)
 	}
+	f.failed = err != nil
 	if err != nil {
 		return false, refusal(err)
 	}
@@ -181,9 +193,10 @@ func (f *Follower) self() op.StandbyServer {
 	return f.standby.Servers[slices.Index(f.Voter.Voters, f.Voter.ID)]
 }
 
-// examine brings the report up to date. The order matters: the fence, the process, the log, the epoch. A server that is found stopped
-// after it was fenced writes nothing more, and one that has truncated its log for a new leader has recorded the epoch before it serves.
-func (f *Follower) examine(due bool) (err error) {
+// examine brings the report up to date, and reports whether it has read the whole log. The order matters: the fence, the process, the
+// log, the epoch. A server that is found stopped after it was fenced writes nothing more, and one that has truncated its log for a new
+// leader has recorded the epoch before it serves.
+func (f *Follower) examine(due bool) (atEnd bool, err error) {
 	s, r := f.standby, &f.report
 	r.Final = 0
 	opening := s.State == op.StandbyOpening && f.self().Source == r.Source && f.self().Counts()
@@ -193,23 +206,23 @@ func (f *Follower) examine(due bool) (err error) {
 	if err == nil && opening && !r.Running && f.placed != s.Attempt {
 		err = placeFence(f.Voter.Logs, s.Attempt)
 		if err != nil {
-			return err
+			return false, err
 		}
 		f.placed, r.Fenced = s.Attempt, true
 		r.Running, err = f.Running()
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	r.Fenced = r.Fenced || opening // as the cluster assumes
 	stopped := opening && !r.Running
-	atEnd, err := f.tail.read(stopped)
+	atEnd, err = f.tail.read(stopped)
 	if err != nil {
-		return err
+		return false, err
 	}
 	snapshots, _, err := list(f.Voter.Snapshots, "snapshot")
 	if err != nil {
-		return err
+		return false, err
 	}
 	r.Zxid = op.Zxid(f.tail.highest)
 	if len(snapshots) > 0 { // a server that has lost its log gets a snapshot from the leader
@@ -220,7 +233,7 @@ func (f *Follower) examine(due bool) (err error) {
 		err = f.match()
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	r.End = f.tail.end
 	epoch = max(epoch, uint64(r.Zxid)>>32)
@@ -228,13 +241,13 @@ func (f *Follower) examine(due bool) (err error) {
 		r.End = fmt.Sprintf("ZooKeeper has elected a leader: server %d is in epoch %d, and the standby in %d", r.Server, epoch, ours)
 	}
 	if r.End != "" && !r.Matches {
-		return final{&Error{f.Voter.Logs, -1, "it has no record of the cluster, and " + r.End, "check that this is the right ensemble; if so, " + PrepareAgain}}
+		return false, final{&Error{f.Voter.Logs, -1, "it has no record of the cluster, and " + r.End, "check that this is the right ensemble; if so, " + PrepareAgain}}
 	}
 	r.Changes = f.next()
 	if stopped && atEnd {
 		r.Final = s.Attempt
 	}
-	return nil
+	return atEnd, nil
 }
 
 // match compares the records that are read with the cluster's last one, and drops those that the cluster has.
@@ -271,7 +284,8 @@ func (f *Follower) next() []op.Replayed {
 	size := 0
 	for i := range all {
 		size += changeBytes(&all[i])
-		if size > maxReportBytes && i > 0 {
+		trailer := all[i].Verb == 0 && all[i].Part > 0 // too small for a round trip of its own
+		if size > maxReportBytes && i > 0 && !trailer {
 			return all[:i]
 		}
 	}

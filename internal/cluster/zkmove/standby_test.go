@@ -288,6 +288,9 @@ func TestStandbySeeds(t *testing.T) {
 			x.lossy = false
 			if x.m.IsStandby() {
 				for _, s := range x.servers {
+					if !s.fenced() { // a new follower needs the cluster's last record in its log
+						x.log(s, len(x.records), 0)
+					}
 					s.running = false
 				}
 				x.open()
@@ -618,4 +621,55 @@ func TestLaggingMemberBringsNoFenceBack(t *testing.T) {
 			t.Fatal("a cancelled attempt has fenced the server")
 		}
 	}
+}
+
+// writeLarge makes n records, each of which needs its own report.
+func (x *trial) writeLarge(n int) {
+	for range n {
+		c := change{kind: jute.OpSetData, zxid: firstZxid + int64(len(x.records))}
+		txn := jute.AppendInt(jute.AppendBuffer(jute.AppendString(nil, "/"), make([]byte, maxReportBytes)), x.model.root.version+1)
+		x.model.apply(jute.NewReader(txn), c)
+		x.append(c, c.kind, txn)
+	}
+	x.write(0)
+}
+
+// A few large records can take longer than ZooKeeper may be down.
+func TestStandbyWithBacklogIsNotReady(t *testing.T) {
+	for _, c := range []struct{ records, steps int }{{maxUnsent/maxReportBytes + 1, 1}, {10, 6}} {
+		x := newTrial(t, 1)
+		x.settle(x.servers...)
+		x.step(x.servers[0])
+		x.writeLarge(c.records)
+		for range c.steps {
+			x.step(x.servers[0])
+		}
+		x.expect(x.m.Standby(0), op.StandbyFollowing, "catching up")
+		for range 2 {
+			x.settle(x.servers[1:]...)
+		}
+		x.expect(x.settle(x.servers[1:]...), op.StandbyFollowing, "")
+	}
+}
+
+// narrow is a member whose link to the leader is too slow for large reports.
+type narrow struct{ *trial }
+
+func (n narrow) Replay(ctx context.Context, r *op.Replay) (*op.Standby, error) {
+	if len(op.AppendOp(nil, r)) > maxReportBytes {
+		return nil, &op.Error{Code: op.Timeout}
+	}
+	return n.trial.Replay(ctx, r)
+}
+
+func TestFollowerSkipsWhatOthersHaveDelivered(t *testing.T) {
+	x := newTrial(t, 1)
+	a, b := x.servers[0], x.servers[1]
+	x.settle(a, b)
+	b.follower.Cluster = narrow{x}
+	x.writeLarge(2)
+	x.settle(b, a)
+	a.running, b.running = false, false
+	x.open()
+	x.expect(x.settle(a, b), op.StandbyOpen, "")
 }
