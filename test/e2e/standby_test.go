@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 )
@@ -97,12 +98,21 @@ func TestStandby(t *testing.T) {
 	session.Password, _ = hex.DecodeString("eba904dd9cacde864172b48b455409e2")
 	callZK(t, p.connectZK(t, session), jute.OpSetData, zkSet("/app", 31))
 
-	// A client whose session began in writes that the import lacks.
-	session.ID, session.LastZxid = session.ID+1, 0x35
-	_, err = p.dialZK(t, session)
-	status, _ := p.must(t, "GET", "/v1/cluster", "", nil)
-	if err != zkclient.ErrExpired || !strings.Contains(status, "it has seen zxid 0x35, and the import ends at 0x30") || strings.Contains(status, `"standby"`) {
-		t.Errorf("%v: %s", err, status)
+	// Only the owner of an imported session proves that the import lacks writes.
+	stray, guess := session, session
+	stray.ID, guess.Password = session.ID+1, make([]byte, jute.PasswordBytes)
+	for _, c := range []struct {
+		zkclient.Session
+		warns, proves bool
+	}{{guess, false, false}, {stray, true, false}, {session, true, true}} {
+		c.LastZxid = 0x35
+		_, err = p.dialZK(t, c.Session)
+		status, _ := p.must(t, "GET", "/v1/cluster", "", nil)
+		if err != zkclient.ErrExpired || strings.Contains(status, `"standby"`) ||
+			strings.Contains(status, "has seen zxid 0x35, and the import ends at 0x30") != c.warns ||
+			strings.Contains(status, condition.ImportMissedWrites.Problem) != c.proves {
+			t.Errorf("%+v: %v: %s", c, err, status)
+		}
 	}
 }
 

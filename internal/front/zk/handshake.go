@@ -232,19 +232,20 @@ func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionIn
 	if s.Secret == jute.Portable && secret == jute.HashPassword(jute.Password(h.id)) {
 		secret = jute.Portable
 	}
-	// Old files must not revive a lock that the client has released. The first zxid of an epoch belongs to no write. Imports before
-	// state version 4 have their zxid only in the sessions.
-	marked, _ := jute.ImportedAt(s.Metadata)
-	if last := cmp.Or(v.ImportedAt(), marked); last != 0 && h.lastZxid > last && h.lastZxid < v.Floor() && h.lastZxid&math.MaxUint32 != 0 {
-		c.s.Conditions.Raise(condition.ImportMissedWrites, "", fmt.Sprintf("it has seen zxid %#x, and the import ends at %#x", uint64(h.lastZxid), uint64(last)))
-		return nil, refuse(op.SessionExpired, importedTooOld, "client_zxid", h.lastZxid, "imported_zxid", last)
-	}
 	if !alive {
-		return nil, refuse(op.SessionExpired, sessionEnded)
+		// The session may have begun in writes that the import lacks, but a client of another ensemble looks the same: its epoch can
+		// be ours, and every ensemble derives the same password from an id.
+		return nil, cmp.Or(c.checkImport(v, h, v.ImportedAt(), condition.ImportInDoubt), refuse(op.SessionExpired, sessionEnded))
 	}
 	if subtle.ConstantTimeCompare(secret[:], s.Secret[:]) != 1 {
 		c.s.Metrics.AuthFailed("bad_session_secret")
 		return nil, refuse(op.SessionExpired, wrongPassword)
+	}
+	// Old files must not revive a lock that the client has released. Imports before state version 4 have their zxid only in the sessions.
+	if marked, imported := jute.ImportedAt(s.Metadata); imported {
+		if no := c.checkImport(v, h, cmp.Or(v.ImportedAt(), marked), condition.ImportMissedWrites); no != nil {
+			return nil, no
+		}
 	}
 	if c.stranger.Load() {
 		if no := c.mayStrangerResume(s); no != nil {
@@ -264,6 +265,16 @@ func (c *conn) resume(ctx context.Context, v *fsm.View, h *hello) (*op.SessionIn
 		info.Timeout = changed.Timeout // not its epoch, which may be that of a later connection
 	}
 	return info, no
+}
+
+// checkImport raises a condition and returns a refusal if the client has seen a write of ZooKeeper after the last imported one.
+func (c *conn) checkImport(v *fsm.View, h *hello, last op.Zxid, kind *condition.Kind) *refusal {
+	if last == 0 || h.lastZxid <= last || h.lastZxid >= v.Floor() || h.lastZxid&math.MaxUint32 == 0 { // an epoch begins without a write
+		return nil
+	}
+	c.s.Conditions.Raise(kind, "", fmt.Sprintf("%s (session %s) has seen zxid %#x, and the import ends at %#x",
+		c.raw.RemoteAddr(), h.id, uint64(h.lastZxid), uint64(last)))
+	return refuse(op.SessionExpired, importedTooOld, "client_zxid", h.lastZxid, "imported_zxid", last)
 }
 
 // hasHungUp is a variable for tests, whose connections have no sockets.

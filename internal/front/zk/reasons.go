@@ -54,7 +54,7 @@ var (
 	otherProtocol  = problem("other_protocol", "the client speaks another protocol, such as HTTP or TLS")
 	futureZxid     = problem("future_zxid", "the client has seen a higher zxid than this cluster: it comes from another one. Import that one's data, or restart the client")
 	wrongPassword  = problem("wrong_password", "the password of the session is wrong, so the client is told that the session has expired")
-	importedTooOld = problem("import_missed_writes", "the import has missed writes that the client has seen, so its session counts as expired")
+	importedTooOld = problem("import_missed_writes", "the client has seen writes that the import lacks, so its session counts as expired")
 	noSession      = problem("no_session", "this member couldn't open or resume the session")
 )
 

@@ -285,7 +285,13 @@ var (
 		Name: "import", Severity: Critical, Error: true, Lasts: 24 * time.Hour,
 		Problem: "a client has seen writes on ZooKeeper that the import lacks",
 		Repair: "keep the files of all ZooKeeper servers; import the newest ones into a second cluster, and copy what is missing; " +
-			"if the client in the log belongs to another ensemble, restart this member",
+			"this report ends after a day, or when the member restarts",
+	})
+	ImportInDoubt = define(Kind{
+		ID: "import-in-doubt", Name: "import", Severity: Warning, Lasts: time.Hour,
+		Problem: "a client with an unknown session comes from another ensemble, or has seen writes that the import lacks",
+		Repair: "if it was a client of the imported ensemble, keep the files of all ZooKeeper servers, and compare their last zxids; " +
+			"this report ends after an hour",
 	})
 )
 
