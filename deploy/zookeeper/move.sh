@@ -111,7 +111,7 @@ standby() {
   # Each member is asked: a majority is enough to open, but one that can't join would leave its clients without a server.
   all "[ @SERVER@ = $chosen ] || exec >/dev/null
     coord zookeeper open --check --wait $START_TIME $member$(digest_flag)" ||
-    { echo "the standby is ready only on: ${ok[*]:-no server}" >&2 && false; }
+    { echo "after START_TIME ($START_TIME), the standby is ready only on: ${ok[*]:-no server}" >&2 && false; }
   advise "the standby is ready; next: $0 cut-over"
 }
 
@@ -119,13 +119,13 @@ digest_flag() { [[ $flags != *--ignore-digest* ]] || echo " --ignore-digest"; }
 
 # ready fails unless ZooKeeper may be stopped. The first member that knows decides.
 ready() {
-  local server code
+  local server code next="to begin again: $0 standby"
   for server in "${SERVERS[@]}"; do
     on "$server" "[ -S $COORD_DIR/admin.sock ] || { echo coord is not running on $server >&2; exit 1; }
       coord zookeeper open --check $member$(digest_flag)" </dev/null && return || code=$?
-    if [ "$code" = 4 ]; then break; fi
+    if [ "$code" = 4 ]; then next="once the standby is ready: $0 cut-over; to remove it: $0 back" && break; fi
   done
-  if zookeeper_serves 2>/dev/null; then advice="nothing has changed, and ZooKeeper serves; to begin again: $0 standby"; fi
+  if zookeeper_serves 2>/dev/null; then advice="nothing has changed, and ZooKeeper serves; $next"; fi
   return 1
 }
 
