@@ -120,13 +120,24 @@ func (t *tree) apply(r *jute.Reader, c change) {
 		return // which changes nothing, and has no digest
 	}
 	t.change(r, c)
-	t.digest = nil
-	if r.Len() >= digestBytes && r.Int() == digestVersion {
-		t.digest = new(uint64(r.Long()))
-	}
+	t.digest = readDigest(r)
 }
 
 const digestBytes = 4 + 8
+
+// readDigest returns the digest at the end of a record, or nil.
+func readDigest(r *jute.Reader) *uint64 {
+	if r.Len() < digestBytes || r.Int() != digestVersion {
+		return nil
+	}
+	return new(uint64(r.Long()))
+}
+
+// listsPaths reports whether the record of a closed session lists its nodes. It does since 3.6, unless an option turns that off. No
+// list of two paths is as short as a digest.
+func listsPaths(r jute.Reader) bool {
+	return r.Len() > 0 && (r.Len() != digestBytes || r.Int() != digestVersion)
+}
 
 // change applies one operation. The tree may have it already, and later ones too. That does no harm, because a record has results
 // instead of differences, and the later records follow: a create replaces the node, and the counters of its parent never go back.
@@ -156,7 +167,7 @@ func (t *tree) change(r *jute.Reader, c change) {
 	case jute.OpCloseSession:
 		t.closeSession(r, c)
 	case jute.OpMulti:
-		t.multi(r, c)
+		readMulti(r, c, t.change)
 	default:
 		r.Fail()
 	}
@@ -197,8 +208,7 @@ func (t *tree) create(r *jute.Reader, c change) {
 }
 
 func (t *tree) closeSession(r *jute.Reader, c change) {
-	// Since 3.6, the record lists the paths, unless an option turns that off. No list of two paths is as short as a digest.
-	if ahead := *r; r.Len() > 0 && (r.Len() != digestBytes || ahead.Int() != digestVersion) {
+	if listsPaths(*r) {
 		for _, path := range r.Strings() {
 			t.remove([]byte(path), c.zxid)
 		}
@@ -214,8 +224,8 @@ func (t *tree) closeSession(r *jute.Reader, c change) {
 	delete(t.sessions, c.session)
 }
 
-// multi applies all operations of a multi, or none if one is an error.
-func (t *tree) multi(r *jute.Reader, c change) {
+// readMulti calls each for all operations of a multi, or for none if one is an error.
+func readMulti(r *jute.Reader, c change, each func(*jute.Reader, change)) {
 	again, failed := *r, false
 	for range r.Count(8) {
 		kind, _ := jute.Opcode(r.Int()), r.Buffer()
@@ -227,7 +237,7 @@ func (t *tree) multi(r *jute.Reader, c change) {
 	for n := again.Count(8); n > 0 && !failed && r.Err() == nil; n-- {
 		c.kind = jute.Opcode(again.Int())
 		one := jute.NewReader(again.Buffer())
-		t.change(one, c)
+		each(one, c)
 		if one.Err() != nil {
 			r.Fail()
 		}

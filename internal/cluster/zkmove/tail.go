@@ -112,8 +112,8 @@ func (t *tail) add(body []byte) bool {
 	first, last := len(t.changes), op.Replayed{Checksum: uint64(adler32.Checksum(body))}
 	if kind != jute.OpError {
 		t.decode(r, change{kind, session, zxid, at})
-		if r.Len() >= digestBytes && r.Int() == digestVersion {
-			last.Digest, last.HasDigest = uint64(r.Long()), true
+		if digest := readDigest(r); digest != nil {
+			last.Digest, last.HasDigest = *digest, true
 		}
 	}
 	if r.Err() != nil {
@@ -155,11 +155,11 @@ func (t *tail) decode(r *jute.Reader, c change) {
 		x = op.Replayed{Verb: op.VerbOpenSession, Session: op.SessionID(c.session), Data: secret[:], TTL: time.Duration(r.Int()) * time.Millisecond}
 	case jute.OpCloseSession:
 		x = op.Replayed{Verb: op.VerbCloseSession, Session: op.SessionID(c.session)}
-		if ahead := *r; r.Len() > 0 && (r.Len() != digestBytes || ahead.Int() != digestVersion) { // see tree.closeSession
+		if listsPaths(*r) {
 			r.Strings()
 		}
 	case jute.OpMulti:
-		t.decodeMulti(r, c)
+		readMulti(r, c, t.decode)
 		return
 	case jute.OpCheck:
 		r.Buffer()
@@ -174,24 +174,4 @@ func (t *tail) decode(r *jute.Reader, c change) {
 		t.end = cmp.Or(t.end, fmt.Sprintf("%.200q has changed, which configures ZooKeeper", x.Path))
 	}
 	t.changes = append(t.changes, x)
-}
-
-// decodeMulti appends all operations of a multi, or none if one is an error.
-func (t *tail) decodeMulti(r *jute.Reader, c change) {
-	again, failed := *r, false
-	for range r.Count(8) {
-		kind, _ := jute.Opcode(r.Int()), r.Buffer()
-		failed = failed || kind == jute.OpError
-		if kind == jute.OpMulti {
-			r.Fail()
-		}
-	}
-	for n := again.Count(8); n > 0 && !failed && r.Err() == nil; n-- {
-		c.kind = jute.Opcode(again.Int())
-		one := jute.NewReader(again.Buffer())
-		t.decode(one, c)
-		if one.Err() != nil {
-			r.Fail()
-		}
-	}
 }
