@@ -17,7 +17,7 @@ type Deletion struct {
 	Caller string  `json:"caller"`
 	Time   op.Time `json:"time"`   // of the first request
 	Before op.Zxid `json:"before"` // the last state with all nodes
-	Last   op.Zxid `json:"-"`      // of the last request
+	Last   op.Zxid `json:"zxid"`   // of the last request
 }
 
 // deletionPause is the longest time between two requests of one deletion, in milliseconds.

@@ -87,7 +87,7 @@ type NodeHistory = {
   next?: string
   oldest: { time: string; reason: string }
 }
-type Deletion = { path: string; nodes: number; caller: string; time: string; before: string }
+type Deletion = { path: string; nodes: number; caller: string; time: string; before: string; zxid: string }
 type Upload = {
   tag: string
   counts: Record<string, number>

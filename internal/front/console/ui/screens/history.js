@@ -64,8 +64,12 @@ function Difference({ from, to }) {
 /** @param {{time: string, caller?: string}} props */
 const Origin = ({ time, caller }) => html`<span class="note">${date(time)}, by <bdi>${caller || 'coord itself'}</bdi></span>`
 
-/** @param {{path: string, node?: TreeNode, page: NodeHistory}} props */
-function Versions({ path, node, page: { changes, next, oldest } }) {
+/** @param {{of: Deletion}} props */
+const Deleted = ({ of: d }) => html`<span class="tag">${plural(d.nodes, 'node')}</span><${Origin} ...${d} />
+  <${Undo} path=${d.path} at=${d.before} time=${d.time} />`
+
+/** @param {{path: string, node?: TreeNode, changes: NodeHistory['changes'], deletions: Deletion[]}} props */
+function Versions({ path, node, changes, deletions }) {
   // What a change has written is what the next one has replaced.
   const values = [...changes.map(c => c.old), node && { ...node, mzxid: node.stat.mzxid }]
   return html`
@@ -73,35 +77,38 @@ function Versions({ path, node, page: { changes, next, oldest } }) {
       ${changes.map((c, i) => {
         const written = values.at(i - 1)
         const known = c.type === 'deleted' || (c.type !== 'acl_changed' && written?.mzxid === c.zxid)
+        const deletion = c.type === 'deleted' && deletions.find(d => d.zxid === c.zxid)
         return html`<li key=${`${c.zxid} ${i}`}>
-          <div class="line wraps"><b>${verbs[c.type]}</b><${Origin} ...${c} />
+          <div class="line wraps"><b>${verbs[c.type]}</b>${deletion ? html`<${Deleted} of=${deletion} />` : html`<${Origin} ...${c} />`}
             ${c.old && c.type !== 'deleted' && html`<${Undo} path=${path} at=${String(BigInt(c.zxid) - 1n)} time=${c.time} />`}</div>
           ${known && html`<${Difference} from=${c.old} to=${c.type === 'deleted' ? undefined : written} />`}
           ${c.old?.acl && html`<p class="note">Before: ${c.old.acl.map(a => `${a.scheme}:${a.id ?? ''}:${a.perms}`).join(' ')}</p>`}
         </li>`
       })}
-    </ol>
-    <p class="note">${next ? html`<code>coord history</code> lists older changes.` : `The history reaches back to ${date(oldest.time)}: ${oldest.reason}.`}</p>`
+    </ol>`
 }
 
-function Deletions({ path = '' }) {
-  /** @type {Live<{rows: Deletion[] | null}>} */
-  const { data, problem } = useLive(view('deletions', { name: path, limit: 20 }), period)
-  if (!data) return html`<${Missing} problem=${problem} />`
-  return data.rows && html`<ol class="entries" aria-label="Deletions">
-    ${data.rows.map(d => html`<li key=${d.path + d.before}><div class="line wraps">
-      <a class="m" href=${href('tree', d.path)}><bdi>${d.path}</bdi></a><span class="tag">${plural(d.nodes, 'node')} deleted</span><${Origin} ...${d} />
-      <${Undo} path=${d.path} at=${d.before} time=${d.time} />
-    </div></li>`)}
-  </ol>`
-}
+/** @param {{rows: Deletion[]}} props */
+const Deletions = ({ rows }) => rows.length > 0 && html`<ol class="entries" aria-label="Deletions">
+  ${rows.map(d => html`<li key=${d.path + d.before}><div class="line wraps">
+    <b>Deleted</b><a class="m" href=${href('tree', d.path)}><bdi>${d.path}</bdi></a><${Deleted} of=${d} />
+  </div></li>`)}
+</ol>`
 
 /** @param {{path: string, node?: TreeNode}} props */
 function Past({ path, node }) {
   /** @type {Live<NodeHistory>} */
   const { data, problem } = useLive(eventual(historyURL(path), { limit: 20 }), period)
+  /** @type {Live<{rows: Deletion[] | null}>} */
+  const deletions = useLive(view('deletions', { name: path, limit: 20 }), period)
   if (!data) return problem ? html`<p class="note">No history: ${problem.detail}.</p>` : html`<${Missing} />`
-  return html`<${Deletions} path=${path} /><${Versions} path=${path} node=${node} page=${data} />`
+  const { changes, next, oldest } = data
+  const rows = deletions.data?.rows ?? []
+  // A deletion of the node itself shows among its versions, unless it is older than those.
+  const own = rows.filter(d => d.path === path && changes.some(c => c.zxid === d.zxid))
+  return html`<${Versions} path=${path} node=${node} changes=${changes} deletions=${own} />
+    ${deletions.data ? html`<${Deletions} rows=${rows.filter(d => !own.includes(d))} />` : html`<${Missing} problem=${deletions.problem} />`}
+    <p class="note">${next ? html`<code>coord history</code> lists older changes.` : `The history reaches back to ${date(oldest.time)}: ${oldest.reason}.`}</p>`
 }
 
 /**
