@@ -58,6 +58,7 @@ var experiments = []struct {
 	{"leader frozen", (*bench).frozen},
 	{"leader stopped", (*bench).handover},
 	{"many leases and watches", (*bench).growth},
+	{journalID, (*bench).journalCost},
 	{greedyID, (*bench).greedy},
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
@@ -69,7 +70,7 @@ func main() {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
 	flag.StringVar(&b.systems, "systems", "", "which systems, of "+allSystems+","+secured+",coord-zk,coord-old,coord-tmpfs (default: all but the last two)")
-	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all but "+hugeID+")")
+	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all but "+hugeID+" and "+journalID+")")
 	port := flag.Bool("port", false, "measure only the rows of coord's ZooKeeper port, beside ZooKeeper")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 600*time.Millisecond, "duration of each window")
@@ -105,7 +106,7 @@ func main() {
 }
 
 func (b *bench) wants(id string) bool {
-	return b.only == "" && !strings.HasPrefix(id, hugeID) || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
+	return b.only == "" && !strings.HasPrefix(id, hugeID) && id != journalID || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
 		return part != "" && strings.Contains(id+"$", part)
 	})
 }
