@@ -57,13 +57,19 @@ var bugs = []bug{
 		{"internal/cluster/journal/lane.go", `h.Moment = h.Moment.Max(s.last)`, ``},
 	}, ""},
 	{"journal-ahead-of-view", "a query takes changes that its view doesn't have yet", []edit{
-		{"internal/cluster/journal/scan.go", ` && x.Zxid <= s.q.UpTo`, ``},
+		{"internal/cluster/journal/scan.go", ` && h.Zxid <= s.q.UpTo`, ``},
+	}, "internal/cluster/journal"},
+	{"journal-deeper-lanes", "a query of a subtree leaves out the lanes below it", []edit{
+		{"internal/cluster/journal/group.go", ` || recursive && op.Within(l.dir, path)`, ``},
+	}, ""},
+	{"journal-lanes-unordered", "the changes of one zxid in several lanes have no order", []edit{
+		{"internal/cluster/journal/lane.go", `j.latest.place++`, ``},
 	}, "internal/cluster/journal"},
 	{"journal-not-erased", "an erasure leaves the files of the journal as they are", []edit{
 		{"internal/cluster/journal/lane.go", `f.WriteAt(content[:s.written], 0)`, `f.WriteAt(nil, 0)`},
 	}, "internal/cluster/journal"},
 	{"journal-no-sync", "a checkpoint doesn't sync the journal", []edit{
-		{"internal/cluster/journal/index.go", `dirty, s.dirty = append(dirty, ref{lane: &j.lanes[i], segment: s}), false`, `s.dirty = false`},
+		{"internal/cluster/journal/index.go", `dirty, s.dirty = append(dirty, ref{lane: l, segment: s}), false`, `s.dirty = false`},
 	}, "internal/cluster/journal"},
 	{"journal-erasure-no-sync", "an erasure from before a restart is never synced", []edit{
 		{"internal/cluster/journal/index.go", `readMoment(r), true, true`, `readMoment(r), true, false`},

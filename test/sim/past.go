@@ -44,6 +44,9 @@ func (c *client) readPast() {
 			continue
 		}
 		read := check.PastRead{Member: l.m.id, Path: pick(c.w, []string{"/", "/queue", "/locks", "/history", c.somePath()}), Now: r.View.Zxid()}
+		if read.Now%2 == 0 {
+			read.Path = changedDir(r, read.Path)
+		}
 		switch err := c.readAt(r, &read); {
 		case err == nil:
 			c.w.count.PastReads++
@@ -54,6 +57,18 @@ func (c *client) readPast() {
 			c.w.fail("%v can't read the past of %s: %v", l.m, read.Path, err)
 		}
 	}
+}
+
+// changedDir returns the directory of a recent change below root, or else root. Its records can be in several lanes.
+func changedDir(r *past.Reader, root string) string {
+	page, err := r.List(context.Background(), past.Listing{Path: root, Recursive: true, Limit: 10})
+	if err != nil || len(page.Changes) == 0 {
+		return root
+	}
+	if oldest := page.Changes[len(page.Changes)-1]; op.Depth(oldest.Path) > 2 {
+		return op.Parent(oldest.Path)
+	}
+	return root
 }
 
 // readAt lists the changes of a subtree, and reads it at a moment that is often close to the horizon.

@@ -17,19 +17,20 @@ import (
 	"github.com/coord-kv/coord/op/wire"
 )
 
-// index lists the lanes as they were at a checkpoint. Its content is a checksum, and then the horizon and the segments of each lane.
+// index lists the lanes as they were at a checkpoint. Its content is a checksum, and then each group: the directory,
+// horizon and segments of its lanes.
 type index struct {
 	name    string
 	content []byte
 }
 
 // indexName has the version of the format, so a release that changes it begins with an empty journal.
-func indexName(d fsm.Digest) string { return fmt.Sprintf("index-1-%x", d[:]) }
+func indexName(d fsm.Digest) string { return fmt.Sprintf("index-2-%x", d[:]) }
 
 // Open returns the journal for the state that a member starts with, and deletes all files that don't belong to that. It can't fail:
 // Work reports the faults.
 func Open(opt Options, s fsm.State, now op.Time) *Journal {
-	j := &Journal{opt: opt, files: make(chan struct{}, 1), scanning: make(chan struct{}, 1)}
+	j := &Journal{opt: opt, files: make(chan struct{}, 1), scanning: make(chan struct{}, 1), tailBytes: maxTail}
 	j.queue = queue{limit: queueBytes, recording: s.Journaled(), state: s.Size(), wake: make(chan struct{}, 1)}
 	sizes := j.list()
 	j.index = indexName(s.Digest())
@@ -84,17 +85,23 @@ func (j *Journal) load(size int64, files map[string]int64) bool {
 		return false
 	}
 	r := wire.NewReader(content[4:])
-	for i := range j.lanes {
-		l := &j.lanes[i]
-		l.horizon = history.Horizon{Moment: readMoment(r), Why: r.String()}
-		for range r.Count(4) {
-			s := newSegment(r.String())
-			// The previous process may have erased records without a sync. Replaying the erasure wouldn't find them.
-			s.written, s.last, s.closed, s.dirty = int(r.Uint()), readMoment(r), true, true
-			j.adopt(l, s, files)
+	for i := range j.groups {
+		for range r.Count(5) {
+			j.groups[i] = append(j.groups[i], j.loadLane(r, files))
 		}
 	}
 	return true
+}
+
+func (j *Journal) loadLane(r *wire.Reader, files map[string]int64) *lane {
+	l := &lane{dir: r.String(), horizon: history.Horizon{Moment: readMoment(r), Why: r.String()}}
+	for range r.Count(4) {
+		s := newSegment(r.String())
+		// The previous process may have erased records without a sync. Replaying the erasure wouldn't find them.
+		s.written, s.last, s.closed, s.dirty = int(r.Uint()), readMoment(r), true, true
+		j.adopt(l, s, files)
+	}
+	return l
 }
 
 // adopt adds a segment of the index to its lane, without the records after the checkpoint.
@@ -117,16 +124,19 @@ func (j *Journal) adopt(l *lane, s *segment, files map[string]int64) {
 // cutIndex writes all tails, and makes the index of the lanes as they are now.
 func (j *Journal) cutIndex(d fsm.Digest) {
 	b := make([]byte, 4)
-	for i := range j.lanes {
-		l := &j.lanes[i]
-		l.flush(j)
-		b = wire.Uint(wire.String(appendMoment(b, l.horizon.Moment), l.horizon.Why), uint64(len(l.segments)))
-		for _, s := range l.segments {
-			b = appendMoment(wire.Uint(wire.String(b, s.name), uint64(s.written)), s.last)
+	for _, g := range j.groups {
+		b = wire.Uint(b, uint64(len(g)))
+		for _, l := range g {
+			l.flush(j)
+			b = wire.String(appendMoment(wire.String(b, l.dir), l.horizon.Moment), l.horizon.Why)
+			b = wire.Uint(b, uint64(len(l.segments)))
+			for _, s := range l.segments {
+				b = appendMoment(wire.Uint(wire.String(b, s.name), uint64(s.written)), s.last)
+			}
 		}
 	}
 	binary.LittleEndian.PutUint32(b, crc32.Checksum(b[4:], castagnoli))
-	j.cut = &index{indexName(d), b}
+	j.cut, j.tailBytes = &index{indexName(d), b}, maxTail
 }
 
 // Checkpoint makes the journal durable up to the Cut of the state with that digest, and then calls commit, which makes that
@@ -156,10 +166,10 @@ func (j *Journal) save(name string) error {
 	j.drain()
 	cut := j.cut
 	var dirty []ref
-	for i := range j.lanes {
-		for _, s := range j.lanes[i].segments {
+	for l := range j.lanes() {
+		for _, s := range l.segments {
 			if s.dirty {
-				dirty, s.dirty = append(dirty, ref{lane: &j.lanes[i], segment: s}), false
+				dirty, s.dirty = append(dirty, ref{lane: l, segment: s}), false
 			}
 		}
 	}

@@ -1,9 +1,9 @@
 // Package journal keeps on disk who has changed a node, when, and what the node was before. It isn't part of the replicated state.
 //
 // The core puts pointers to the replaced nodes into a queue, and never waits. Whoever takes the lock of the files first empties
-// the queue: the member's job, a query, or a checkpoint. Each record goes to one of 64 lanes, by a hash of its top-level
-// directory. A lane is a list of segments, which are files. The largest lane loses its oldest segment first, so a busy
-// application doesn't push out a quiet one.
+// the queue: the member's job, a query, or a checkpoint. Each record goes to one of 64 groups, by a hash of its top-level
+// directory. A group begins with one lane, and gets another for each subtree that turns out to be busy. A lane is a list of segments,
+// which are files. The largest lane loses its oldest segment first, so a busy subtree doesn't push out a quiet one.
 //
 // A lane has no gaps. Whatever it loses, by its limit, a failed write, damage or a snapshot, it also gives up everything older,
 // and moves its horizon. So the journal never has to stop the member, and a response is exact or refused.
@@ -42,7 +42,7 @@ type Journal struct {
 	scanning chan struct{} // a lock: one scan runs at a time
 
 	files   chan struct{} // a lock for the fields below, and for all segments
-	lanes   [lanes]lane
+	groups  [groups]group
 	size    int64 // of all lanes
 	room    int64 // the latest result of Options.Room
 	seq     int   // of the last segment
@@ -52,6 +52,10 @@ type Journal struct {
 	garbage []string // files that couldn't be removed yet
 	fault   error    // the first one since the last call of Work
 	spare   []entry
+	latest  order // of the last change
+
+	tails     int // memory of all tails
+	tailBytes int // the size at which a tail is written
 }
 
 // Wake returns a channel that has a value when Work should run. It must also run every second or so.

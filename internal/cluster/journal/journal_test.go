@@ -14,6 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/op"
 )
@@ -182,6 +183,96 @@ func TestBusySubtreeLeavesQuietOne(t *testing.T) {
 	}
 }
 
+// beat sets the children of a directory in turn.
+func (r *rig) beat(dir string, n int) {
+	for i := range n {
+		r.do(put(fmt.Sprint(dir, "/", i%50), strings.Repeat("x", 200)))
+	}
+}
+
+func TestBusySubtreeLeavesQuietSibling(t *testing.T) {
+	for _, app := range []string{"/app", "/prod/eu/app"} {
+		r := newRig(t, 256<<10)
+		r.do(put(app+"/config/a", "1"), put(app+"/config/a", "2"), put(app+"/config/b", "3"))
+		r.beat(app+"/heartbeats", 2000)
+		r.do(&op.Delete{Path: app + "/config/b", If: op.Always})
+		r.save()
+		r.beat(app+"/offsets", 2000)
+		r.Work(t.Context())
+		r.restart()
+		r.beat(app+"/heartbeats", 2000)
+		r.has(app+"/config", "1", "3")
+
+		reader := &past.Reader{Journal: r.Journal, View: r.m.View(), Auth: []op.Identity{op.Super}}
+		then := history.Moment{Time: 1500}
+		tree, err := reader.At(t.Context(), app+"/config/b", false, then)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n, err := tree.Node(t.Context()); string(n.Data) != "3" {
+			t.Errorf("the deleted node had %q: %v", n.Data, err)
+		}
+		for _, busy := range []string{app, app + "/heartbeats/7"} {
+			if _, err := reader.At(t.Context(), busy, true, then); !errors.Is(err, &op.Error{Code: op.HistoryGone}) {
+				t.Errorf("reading %s: %v", busy, err)
+			}
+		}
+	}
+}
+
+// A scan has the order of the changes, whichever lanes they are in, and no record that a lost one would have come before.
+func TestScanMergesLanes(t *testing.T) {
+	r := newRig(t, 256<<10)
+	r.beat("/app/a", 100)
+	r.beat("/app/b", 100)
+	want := []string{"/app/b/1", "/app/c", "/app/a/1", "/app/b/2", "/app/a/2", "/app/d"}
+	txn := &op.Txn{}
+	for _, path := range want {
+		txn.Then = append(txn.Then, put(path, ""))
+	}
+	r.do(txn, &op.ClearHistory{Path: "/app/a/none"})
+	all, _ := r.scan("/app")
+	var got []string
+	for _, x := range all[len(all)-len(want)-1:] {
+		got = append(got, x.Path)
+	}
+	if !slices.Equal(got, append(want, "/app/a/none")) {
+		t.Errorf("the last changes are those of %v", got)
+	}
+	r.beat("/app/a", 2000)
+	all, h := r.scan("/app/a")
+	if all[0].Zxid != h.Zxid+1 {
+		t.Errorf("the oldest record has zxid %d, and the horizon is %+v", all[0].Zxid, h)
+	}
+}
+
+// Many busy subtrees take neither more memory, nor the space of another top-level directory.
+func TestManyBusySubtrees(t *testing.T) {
+	r := newRig(t, 64<<20)
+	value := strings.Repeat("x", 16<<10)
+	for i := range 40 * 20 {
+		r.do(put(fmt.Sprint("/app/", i/20), value))
+		r.Work(t.Context())
+		tails := 0
+		for l := range r.lanes() {
+			for _, s := range l.segments {
+				tails += cap(s.tail)
+			}
+		}
+		if tails > allTails || tails != r.tails {
+			t.Fatalf("the tails have %d bytes, and %d are counted", tails, r.tails)
+		}
+	}
+	if n := len(r.groups[groupOf("/app")]); n != maxLanes {
+		t.Errorf("/app has %d lanes", n)
+	}
+	r.free = 8 << 20
+	for i := range 150 {
+		r.do(put(fmt.Sprint("/other/", i%75), value))
+	}
+	r.has("/other", slices.Repeat([]string{value}, 75)...)
+}
+
 func TestGivesUpSpace(t *testing.T) {
 	r := newRig(t, 1<<20)
 	r.fill("/a", 500)
@@ -297,8 +388,9 @@ func TestStalledDisk(t *testing.T) {
 func TestErase(t *testing.T) {
 	for seed := range uint64(20) {
 		r := newRig(t, 1<<20)
-		r.do(put("/app/other", "1"), put("/app/other", "2"), put("/app/keys/NAME", "SECRET"), put("/app/keys/NAME", "SECRET"))
-		r.save(put("/app/keys/NAME", "new"))
+		r.beat("/app/keys/busy", 200*int(seed%4/2)) // then the secret is in a lane below the erased path
+		r.do(put("/app/other", "1"), put("/app/other", "2"), put("/app/keys/busy/NAME", "SECRET"), put("/app/keys/busy/NAME", "SECRET"))
+		r.save(put("/app/keys/busy/NAME", "new"))
 		r.do(&op.ClearHistory{Path: "/app/keys"})
 		if seed%2 == 1 { // the replay up to the next checkpoint then finds nothing to erase
 			r.do(&op.ClearHistory{Path: "/app"})

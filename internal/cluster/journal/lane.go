@@ -4,23 +4,25 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
-	"strings"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/op"
 )
 
+// A write costs much more than its bytes, so a tail waits until it is large. With many busy lanes, the tails have to be smaller.
 const (
-	lanes     = 64
-	tailBytes = 32 << 10 // of a lane that wait in memory for a write
+	maxTail  = 256 << 10
+	allTails = 2 << 20
 )
 
-// lane has the records of some top-level directories.
+// lane has the records of a subtree, except for those that have gone to deeper lanes.
 type lane struct {
+	dir      string
 	segments []*segment // oldest first; only the last one has a tail
 	size     int64
 	horizon  history.Horizon
+	traffic  traffic
 }
 
 // segment is a file of records. A record never moves, and only an erasure changes it.
@@ -41,24 +43,6 @@ func newSegment(name string) *segment {
 
 func (s *segment) size() int { return s.written + len(s.tail) }
 
-// laneOf returns the number of a path's lane, by FNV-1a. Indexes on disk depend on it.
-func laneOf(path string) int {
-	top, _, _ := strings.Cut(path[1:], "/")
-	h := uint32(2166136261)
-	for i := range len(top) {
-		h = (h ^ uint32(top[i])) * 16777619
-	}
-	return int((h ^ h>>16) % lanes)
-}
-
-// lanesOf returns the lanes that have the records of a node or subtree.
-func (j *Journal) lanesOf(path string, recursive bool) []lane {
-	if path == op.Root && recursive {
-		return j.lanes[:]
-	}
-	return j.lanes[laneOf(path):][:1]
-}
-
 // segmentBytes returns the size at which a segment is closed. Each one also counts with overhead, for its last block.
 func (j *Journal) segmentBytes() int { return int(min(j.opt.Bytes/256, 1<<20)) }
 func (j *Journal) overhead() int     { return j.segmentBytes() / 256 }
@@ -72,37 +56,82 @@ func (j *Journal) grow(l *lane, bytes int) {
 func (j *Journal) store(e *entry) {
 	if j.guessed {
 		j.guessed = false
-		for i := range j.lanes { // a replayed change can be older than the start, and the unknown ones are older still
-			j.lanes[i].horizon.Time = min(j.lanes[i].horizon.Time, e.time)
+		for l := range j.lanes() { // a replayed change can be older than the start, and the unknown ones are older still
+			l.horizon.Time = min(l.horizon.Time, e.time)
 		}
 	}
 	if e.Type == 0 {
 		j.erase(e.Path)
 	}
-	l := &j.lanes[laneOf(e.Path)]
-	if len(l.segments) == 0 || l.segments[len(l.segments)-1].closed {
-		j.seq++
-		l.segments = append(l.segments, newSegment(fmt.Sprintf("%016x-%06d", j.opt.Boot, j.seq)))
-		j.grow(l, j.overhead())
+	if e.Zxid != j.latest.zxid {
+		j.latest = order{zxid: e.Zxid}
 	}
-	s := l.segments[len(l.segments)-1]
+	j.latest.place++
+	g := &j.groups[groupOf(e.Path)]
+	l := g.laneOf(e.Path)
+	s := l.open(j)
 	at := len(s.tail)
-	s.tail = appendRecord(s.tail, e)
-	s.frame(s.tail[at:], s.written+at)
+	j.setTail(s, appendRecord(s.tail, e, j.latest.place))
+	raw := s.tail[at:]
+	s.frame(raw, s.written+at)
 	s.last, s.closed = s.last.Max(e.moment()), s.size() >= j.segmentBytes()
-	j.grow(l, len(s.tail)-at)
+	j.grow(l, len(raw))
+	g.count(l, e.Path, len(raw), j.segmentBytes())
 	j.trim()
-	if s.closed || len(s.tail) >= tailBytes {
+	if s.closed || len(s.tail) >= j.tailBytes {
 		l.flush(j)
+	}
+	if j.tails > allTails {
+		j.shrinkTails()
+	}
+}
+
+// newest returns the last segment, or nil.
+func (l *lane) newest() *segment {
+	if len(l.segments) == 0 {
+		return nil
+	}
+	return l.segments[len(l.segments)-1]
+}
+
+// open returns the segment that takes the next record.
+func (l *lane) open(j *Journal) *segment {
+	last := l.newest()
+	if last != nil && !last.closed {
+		return last
+	}
+	j.seq++
+	s := newSegment(fmt.Sprintf("%016x-%06d", j.opt.Boot, j.seq))
+	if last != nil {
+		s.tail, last.tail = last.tail, nil // only its memory is left
+	}
+	l.segments = append(l.segments, s)
+	j.grow(l, j.overhead())
+	return s
+}
+
+func (j *Journal) setTail(s *segment, tail []byte) {
+	j.tails += cap(tail) - cap(s.tail)
+	s.tail = tail
+}
+
+// shrinkTails frees all tails, and halves their size until the next checkpoint.
+func (j *Journal) shrinkTails() {
+	j.tailBytes /= 2
+	for l := range j.lanes() {
+		l.flush(j)
+		if s := l.newest(); s != nil {
+			j.setTail(s, nil)
+		}
 	}
 }
 
 // flush writes the tail of a lane.
 func (l *lane) flush(j *Journal) {
-	if len(l.segments) == 0 || len(l.segments[len(l.segments)-1].tail) == 0 {
+	s := l.newest()
+	if s == nil || len(s.tail) == 0 {
 		return
 	}
-	s := l.segments[len(l.segments)-1]
 	err := j.with(s.name, s.written == 0, func(f vfs.File) error {
 		_, err := f.WriteAt(s.tail, int64(s.written))
 		return err
@@ -113,8 +142,8 @@ func (l *lane) flush(j *Journal) {
 	}
 	j.written.Add(int64(len(s.tail)))
 	s.written, s.tail, s.dirty = s.size(), s.tail[:0], true
-	if s.closed || cap(s.tail) > 2*tailBytes {
-		s.tail = nil
+	if cap(s.tail) > 2*maxTail {
+		j.setTail(s, nil)
 	}
 }
 
@@ -135,17 +164,11 @@ func (j *Journal) read(s *segment, offset, end int, buf []byte) ([]byte, error) 
 // trim makes the journal fit into its limit and onto the disk.
 func (j *Journal) trim() {
 	for j.size > max(0, min(j.opt.Bytes, j.room)) {
-		largest := &j.lanes[0]
-		for i := range j.lanes {
-			if j.lanes[i].size > largest.size {
-				largest = &j.lanes[i]
-			}
-		}
 		why := "the journal has reached journal-size"
 		if j.room < j.opt.Bytes {
 			why = "the disk of this member was nearly full"
 		}
-		largest.lose(j, 1, history.Horizon{Why: why})
+		j.largest().lose(j, 1, history.Horizon{Why: why})
 	}
 }
 
@@ -156,7 +179,8 @@ func (l *lane) lose(j *Journal, n int, h history.Horizon) {
 		j.grow(l, -s.size()-j.overhead())
 		j.written.Add(-int64(s.written))
 		j.remove(s.name)
-		s.lost, s.tail = true, nil
+		j.setTail(s, nil)
+		s.lost = true
 	}
 	l.segments, l.horizon = slices.Delete(l.segments, 0, n), l.horizon.Max(h)
 }
@@ -171,10 +195,11 @@ func (l *lane) fail(j *Journal, s *segment, err error) {
 
 // empty gives up all records. The new horizon can be lower than the old one, if a wrong state was replaced.
 func (j *Journal) empty(h history.Horizon) {
-	for i := range j.lanes {
-		l := &j.lanes[i]
+	for l := range j.lanes() {
 		l.lose(j, len(l.segments), h)
-		l.horizon = h
+	}
+	for i := range j.groups {
+		j.groups[i] = group{{dir: op.Root, horizon: h}}
 	}
 	j.guessed = true
 }
@@ -183,16 +208,18 @@ func (j *Journal) empty(h history.Horizon) {
 // a crash, a record is as before, erased or damaged, and the replay of the log erases again.
 func (j *Journal) erase(dir string) {
 	var buf []byte
-	all := j.lanesOf(dir, true)
-	for i := range all {
-		for _, s := range slices.Clone(all[i].segments) {
+	for _, l := range slices.Concat(j.groupsOf(dir, true)...) {
+		if !l.mayHave(dir, true) {
+			continue
+		}
+		for _, s := range slices.Clone(l.segments) {
 			var err error
 			buf, err = j.read(s, 0, s.size(), buf)
 			if err == nil {
 				err = j.eraseIn(s, buf, dir)
 			}
 			if err != nil {
-				all[i].fail(j, s, err)
+				l.fail(j, s, err)
 			}
 		}
 	}
@@ -200,10 +227,10 @@ func (j *Journal) erase(dir string) {
 
 func (j *Journal) eraseIn(s *segment, content []byte, dir string) error {
 	found := false
-	err := s.each(content, func(x *history.Record, raw []byte, offset int) {
-		if op.Within(x.Path, dir) {
+	err := s.each(content, func(h *head, raw []byte, offset int) {
+		if op.Within(h.path, dir) {
 			clear(raw)
-			appendHead(raw[:0], x.Moment, history.Erased, dir) // fits, because dir is no longer than the path
+			appendHead(raw[:0], &head{h.Moment, h.place, history.Erased, dir}) // fits, because dir is no longer than the path
 			s.frame(raw, offset)
 			found = true
 		}
@@ -223,15 +250,15 @@ func (j *Journal) eraseIn(s *segment, content []byte, dir string) error {
 }
 
 // each calls f with the head of each record in the content of a segment, oldest first.
-func (s *segment) each(content []byte, f func(head *history.Record, raw []byte, offset int)) error {
-	var head history.Record
+func (s *segment) each(content []byte, f func(h *head, raw []byte, offset int)) error {
+	var h head
 	for offset := 0; offset < len(content); {
 		raw := s.first(content[offset:], offset)
 		if raw == nil {
 			return fmt.Errorf("%w at offset %d", errDamaged, offset)
 		}
-		readHead(raw, &head)
-		f(&head, raw, offset)
+		h.read(raw)
+		f(&h, raw, offset)
 		offset += len(raw)
 	}
 	return nil

@@ -32,7 +32,7 @@ type entry struct {
 func (e *entry) moment() history.Moment { return history.Moment{Zxid: e.Zxid, Time: e.time} }
 
 const (
-	wakeBytes  = 256 << 10 // waking the job for each write would slow down single writes
+	wakeBytes  = 512 << 10 // waking the job for each write would slow down single writes
 	queueBytes = 32 << 20  // only a disk that stalls fills the queue
 	maxSpare   = 1 << 13   // entries whose memory is kept for the next ones
 )
@@ -90,18 +90,18 @@ func (j *Journal) Cut(s fsm.State) {
 	}
 }
 
-// shed drops the changes of the lane that has the most in the queue, and reports whether there were any. The lane loses its
+// shed drops the changes of the group that has the most in the queue, and reports whether there were any. The group loses its
 // records at the place of the first one, so that no index in between has a gap.
 func (j *Journal) shed() bool {
 	q := &j.queue
-	var bytes [lanes]int64
+	var bytes [groups]int64
 	for i := range q.entries {
 		if e := &q.entries[i]; e.Type != 0 {
-			bytes[laneOf(e.Path)] += e.Size()
+			bytes[groupOf(e.Path)] += e.Size()
 		}
 	}
 	n := slices.Index(bytes[:], slices.Max(bytes[:]))
-	dropped := func(e entry) bool { return e.Type != 0 && laneOf(e.Path) == n }
+	dropped := func(e entry) bool { return e.Type != 0 && groupOf(e.Path) == n }
 	first := slices.IndexFunc(q.entries, dropped)
 	if first < 0 {
 		return false
@@ -113,7 +113,9 @@ func (j *Journal) shed() bool {
 		}
 	}
 	q.entries[first] = entry{step: func() {
-		j.lanes[n].lose(j, len(j.lanes[n].segments), h)
+		for _, l := range j.groups[n] {
+			l.lose(j, len(l.segments), h)
+		}
 		j.guessed = false
 	}}
 	q.entries, q.bytes = slices.DeleteFunc(q.entries, dropped), q.bytes-bytes[n]

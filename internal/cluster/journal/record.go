@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"math"
 	"strings"
 	"time"
 
@@ -12,8 +13,8 @@ import (
 	"github.com/coord-kv/coord/op/wire"
 )
 
-// A record has a checksum and its length, of four bytes each, then a head with the zxid, time, type and path, and then the rest.
-// The checksum also covers the record's place, so a record that was written elsewhere is damage too.
+// A record has a checksum and its length, of four bytes each, then a head with the zxid, time, place, type and path, and then the rest.
+// The checksum also covers the record's offset, so a record that was written elsewhere is damage too.
 const frameBytes = 8
 
 var (
@@ -43,9 +44,23 @@ func (s *segment) first(b []byte, offset int) []byte {
 	return b[:n]
 }
 
-func appendHead(b []byte, at history.Moment, t op.EventType, path string) []byte {
-	b = append(b, make([]byte, frameBytes)...)
-	return wire.String(append(appendMoment(b, at), byte(t)), path)
+// head is the part of a record that a scan needs.
+type head struct {
+	history.Moment
+	place int32 // among the records of its zxid, which can be in several lanes
+	typ   op.EventType
+	path  string
+}
+
+// order sorts the records of different lanes.
+type order struct {
+	zxid  op.Zxid
+	place int32
+}
+
+func appendHead(b []byte, h *head) []byte {
+	b = appendMoment(append(b, make([]byte, frameBytes)...), h.Moment)
+	return wire.String(append(wire.Int(b, int64(h.place)), byte(h.typ)), h.path)
 }
 
 func appendMoment(b []byte, m history.Moment) []byte {
@@ -57,11 +72,11 @@ func readMoment(r *wire.Reader) history.Moment {
 }
 
 // appendRecord appends a record, which still needs frame.
-func appendRecord(b []byte, e *entry) []byte {
-	if e.Type == 0 {
-		return appendCaller(appendHead(b, e.moment(), history.Cleared, e.Path), e.auth)
+func appendRecord(b []byte, e *entry, place int32) []byte {
+	if e.Type == 0 { // it has the zxid of the change before it
+		return appendCaller(appendHead(b, &head{e.moment(), math.MaxInt32, history.Cleared, e.Path}), e.auth)
 	}
-	b = appendCaller(appendHead(b, e.moment(), e.Type, e.Path), e.auth)
+	b = appendCaller(appendHead(b, &head{e.moment(), place, e.Type, e.Path}), e.auth)
 	data, stat, inherited := e.Node()
 	if e.Type == op.Created {
 		data = nil
@@ -93,17 +108,18 @@ func appendCaller(b []byte, auth []op.Identity) []byte {
 	return b
 }
 
-// readHead sets the fields of the head in x, and returns the rest of the record.
-func readHead(raw []byte, x *history.Record) wire.Reader {
+// read sets the fields of h, and returns the rest of the record.
+func (h *head) read(raw []byte) wire.Reader {
 	r := *wire.NewReader(raw[frameBytes:])
-	x.Moment, x.Type, x.Path = readMoment(&r), op.EventType(r.Byte()), r.StringLike(x.Path)
+	h.Moment, h.place, h.typ, h.path = readMoment(&r), r.Int32(), op.EventType(r.Byte()), r.StringLike(h.path)
 	return r
 }
 
 // decode returns a record whose checksum holds. Its data is a part of raw.
 func decode(raw []byte) *history.Record {
-	x := new(history.Record)
-	r := readHead(raw, x)
+	var h head
+	r := h.read(raw)
+	x := &history.Record{Moment: h.Moment, Type: h.typ, Node: op.Node{Path: h.path}}
 	if x.Type == history.Erased {
 		return x
 	}

@@ -1,8 +1,10 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"syscall"
 
@@ -22,9 +24,9 @@ func (j *Journal) Scan(ctx context.Context, q history.Query, f func(*history.Rec
 	j.drain()
 	j.unlock()
 	s := scan{j: j, q: q, f: f}
-	all := j.lanesOf(q.Path, q.Recursive)
+	all := j.groupsOf(q.Path, q.Recursive)
 	for i := range all {
-		reached, err := s.lane(ctx, &all[i])
+		reached, err := s.group(ctx, &all[i])
 		if err != nil {
 			return h, err
 		}
@@ -35,50 +37,102 @@ func (j *Journal) Scan(ctx context.Context, q history.Query, f func(*history.Rec
 
 // scan is a call of Scan.
 type scan struct {
-	j     *Journal
-	q     history.Query
-	f     func(*history.Record, history.Ref) bool
-	buf   []byte
-	found []ref
+	j *Journal
+	q history.Query
+	f func(*history.Record, history.Ref) bool
 }
 
-// lane scans a lane, and returns its horizon.
-func (s *scan) lane(ctx context.Context, l *lane) (history.Horizon, error) {
+// cursor goes through a lane, from the newest record.
+type cursor struct {
+	lane     *lane
+	horizon  history.Horizon
+	segments []*segment // that it hasn't read yet
+	buf      []byte     // the segment that it has read last
+	found    []match    // what is left of that
+}
+
+type match struct {
+	order
+	ref
+}
+
+// next returns the order of the next record, or an upper bound if that isn't known yet.
+func (c *cursor) next() order {
+	switch {
+	case len(c.found) > 0:
+		return c.found[len(c.found)-1].order
+	case len(c.segments) > 0:
+		return order{c.segments[len(c.segments)-1].last.Zxid, math.MaxInt32}
+	}
+	return order{zxid: math.MaxInt64}
+}
+
+func compareCursors(a, b *cursor) int {
+	x, y := a.next(), b.next()
+	return cmp.Or(cmp.Compare(x.zxid, y.zxid), cmp.Compare(x.place, y.place))
+}
+
+// cursors returns a cursor for each lane of a group that can have records of the query, and their horizon.
+func (s *scan) cursors(g group) (all []*cursor, h history.Horizon) {
+	early := func(x *segment) bool { return x.last.Zxid <= s.q.After.Zxid || x.last.Time <= s.q.After.Time }
+	for _, l := range g {
+		if l.mayHave(s.q.Path, s.q.Recursive) {
+			all = append(all, &cursor{lane: l, horizon: l.horizon, segments: slices.DeleteFunc(slices.Clone(l.segments), early)})
+			h = h.Max(l.horizon)
+		}
+	}
+	return all, h
+}
+
+// group merges the lanes of a group, and returns their horizon.
+func (s *scan) group(ctx context.Context, g *group) (history.Horizon, error) {
 	if err := s.j.lock(ctx); err != nil {
 		return history.Horizon{}, err
 	}
-	h, after := l.horizon, s.q.After
-	segments := slices.DeleteFunc(slices.Clone(l.segments), func(x *segment) bool { return x.last.Zxid <= after.Zxid || x.last.Time <= after.Time })
+	open, h := s.cursors(*g)
 	s.j.unlock()
-	for _, seg := range slices.Backward(segments) {
-		if err := s.segment(ctx, l, seg); err != nil {
-			if lost, ok := errors.AsType[lostError](err); ok {
-				return h.Max(lost.Horizon), nil
-			}
-			return h, err
-		}
-		for _, r := range slices.Backward(s.found) {
-			if !s.f(decode(s.buf[r.offset:r.end]), r) {
+	var ended []*cursor
+	for len(open) > 0 {
+		switch c := slices.MaxFunc(open, compareCursors); {
+		case len(c.found) > 0:
+			r := c.found[len(c.found)-1].ref
+			c.found = c.found[:len(c.found)-1]
+			x := decode(c.buf[r.offset:r.end])
+			// Another lane may have lost a later change of the node, or the deletion of an ancestor whose ACL hides it.
+			if slices.ContainsFunc(ended, func(e *cursor) bool { return x.Zxid <= e.horizon.Zxid && op.Within(x.Path, e.lane.dir) }) {
+				h.Moment = h.Moment.Max(x.Moment)
+			} else if !s.f(x, r) {
 				return h, nil
 			}
+		case len(c.segments) > 0:
+			err := s.read(ctx, c)
+			if lost, ok := errors.AsType[lostError](err); ok {
+				c.horizon, c.segments, c.found = c.horizon.Max(lost.Horizon), nil, nil
+			} else if err != nil {
+				return h, err
+			}
+		default:
+			open = slices.DeleteFunc(open, func(o *cursor) bool { return o == c })
+			ended, h = append(ended, c), h.Max(c.horizon)
 		}
 	}
 	return h, nil
 }
 
-// segment reads a segment into buf, and sets found.
-func (s *scan) segment(ctx context.Context, l *lane, seg *segment) error {
+// read moves a cursor to its next segment.
+func (s *scan) read(ctx context.Context, c *cursor) error {
+	l, seg := c.lane, c.segments[len(c.segments)-1]
+	c.segments = c.segments[:len(c.segments)-1]
 	err := s.j.use(ctx, l, seg, func() (err error) {
-		s.buf, err = s.j.read(seg, 0, seg.size(), s.buf)
+		c.buf, err = s.j.read(seg, 0, seg.size(), c.buf)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	s.found = s.found[:0]
-	damage := seg.each(s.buf, func(x *history.Record, raw []byte, offset int) {
-		if x.Zxid > s.q.After.Zxid && x.Time > s.q.After.Time && x.Zxid <= s.q.UpTo && s.q.Concerns(x.Type, x.Path) {
-			s.found = append(s.found, ref{s.j, l, seg, int32(offset), int32(offset + len(raw))})
+	damage := seg.each(c.buf, func(h *head, raw []byte, offset int) {
+		if h.Zxid > s.q.After.Zxid && h.Time > s.q.After.Time && h.Zxid <= s.q.UpTo && s.q.Concerns(h.typ, h.path) {
+			c.found = append(c.found, match{order{h.Zxid, h.place}, ref{s.j, l, seg, int32(offset), int32(offset + len(raw))}})
 		}
 	})
 	if damage == nil {

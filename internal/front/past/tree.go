@@ -38,7 +38,7 @@ const (
 )
 
 // At returns a node or a subtree as it was at a zxid, or at a time if that isn't 0. A time means the state before the first later
-// change in the top-level directory, so that people can use the zxid for the nodes around it too.
+// change that the journal has of the top-level directory, so that people can use the zxid for the nodes around it too.
 func (r *Reader) At(ctx context.Context, path string, recursive bool, at history.Moment) (*Tree, error) {
 	if err := r.check(path); err != nil {
 		return nil, err
@@ -69,17 +69,22 @@ func (r *Reader) At(ctx context.Context, path string, recursive bool, at history
 }
 
 func (r *Reader) zxidAt(ctx context.Context, q history.Query, t op.Time) (op.Zxid, error) {
+	q.After.Time = t
 	zxid, top := q.UpTo, q
 	for op.Depth(top.Path) > 1 {
 		top.Path = op.Parent(top.Path)
 	}
-	top.Recursive, top.After.Time = q.Recursive || q.Path != op.Root, t
-	h, err := r.Journal.Scan(ctx, top, func(x *history.Record, _ history.Ref) bool {
+	top.Recursive = q.Recursive || q.Path != op.Root
+	earliest := func(x *history.Record, _ history.Ref) bool {
 		if x.Type != history.Cleared {
 			zxid = min(zxid, x.Zxid-1)
 		}
 		return true
-	})
+	}
+	h, err := r.Journal.Scan(ctx, top, earliest)
+	if err == nil && t < h.Time && q != top { // the lost changes may be those of a busy neighbour
+		h, err = r.Journal.Scan(ctx, q, earliest)
+	}
 	if err == nil && t < h.Time {
 		err = gone(q, h)
 	}
