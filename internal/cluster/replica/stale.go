@@ -34,7 +34,10 @@ func (r *Replica) Stale() (why *op.Error, changed <-chan struct{}) {
 	return s.why, s.changed
 }
 
-var errStalled = op.Errorf(op.Starting, "this member has stalled, probably because of its disk; ask another member")
+var (
+	errStalled  = op.Errorf(op.Starting, "this member has stalled, probably because of its disk; ask another member")
+	errApplying = op.Errorf(op.Starting, "this member is still reading and applying its log; ask another member")
+)
 
 // stallCheck is the interval of watchForStall, and the time that it leaves the core to give a better reason.
 const stallCheck = 500 * time.Millisecond
@@ -48,8 +51,12 @@ func (r *Replica) watchForStall(ctx context.Context) {
 		case <-tick:
 		}
 		now, p := r.opt.Now().Mono, r.pub.Load()
-		if p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds()) {
+		late := p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds())
+		switch {
+		case late && p.Serving:
 			r.setStale(errStalled)
+		case late: // after a start, a long log keeps a healthy driver busy
+			r.setStale(errApplying)
 		}
 	}
 }

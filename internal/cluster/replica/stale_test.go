@@ -3,26 +3,30 @@ package replica
 import (
 	"testing"
 	"testing/synctest"
+
+	"github.com/coord-kv/coord/op"
 )
 
-// A member whose driver is blocked becomes stale, although its core publishes nothing.
+// A member whose driver is blocked becomes stale, although its core publishes nothing. One that is starting doesn't blame its disk.
 func TestStalledMemberIsStale(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, stop, _ := startReplica(t, &gatedDisk{})
-		defer stop()
-		r.driver.lock()
-		defer r.driver.unlock()
-		p := *r.Published()
-		p.CurrentUntil = r.after(0) // as if the cluster had other voters
-		r.pub.Store(&p)
-		why, changed := r.Stale()
-		if why != nil {
-			t.Fatal(why)
-		}
-		<-changed
-		why, _ = r.Stale()
-		if why != errStalled {
-			t.Errorf("the reason is %v", why)
-		}
-	})
+	for serving, want := range map[bool]*op.Error{true: errStalled, false: errApplying} {
+		synctest.Test(t, func(t *testing.T) {
+			r, stop, _ := startReplica(t, &gatedDisk{})
+			defer stop()
+			r.driver.lock()
+			defer r.driver.unlock()
+			p := *r.Published()
+			p.Serving, p.CurrentUntil = serving, r.after(0) // as if the cluster had other voters
+			r.pub.Store(&p)
+			why, changed := r.Stale()
+			if why != nil {
+				t.Fatal(why)
+			}
+			<-changed
+			why, _ = r.Stale()
+			if why != want {
+				t.Errorf("serving: %v; the reason is %v", serving, why)
+			}
+		})
+	}
 }
