@@ -84,6 +84,9 @@ func TestFailedItems(t *testing.T) {
 			if x, err := q.Info(ctx, op.ReadOptions{}); err != nil || x.Failed != 1 || x.Len != 0 {
 				t.Errorf("%+v, %v", x, err)
 			}
+			if err := q.Cancel(ctx, bad); !errors.Is(err, &op.Error{Code: op.NoNode}) || !strings.Contains(err.Error(), "drop it") {
+				t.Errorf("cancelling a failed item: %v", err)
+			}
 			if err := q.Retry(ctx, bad); err != nil {
 				t.Fatal(err)
 			}

@@ -335,7 +335,7 @@ func (q *Queue) cancelling(ctx context.Context, id string) (ops []op.Op, err err
 		case err != nil:
 			return nil, err
 		case res.Stat == nil && item == nil:
-			return nil, attempt.Refuse(&op.Error{Code: op.NoNode, Outcome: op.Decided, Path: path, Detail: "the queue has no item " + id})
+			return nil, attempt.Refuse(q.noItem(ctx, id))
 		case res.Stat == nil:
 			ops = append(ops, &op.Check{Path: path, If: op.Cond{Absent: true}})
 		case res.Stat.Kind == op.Ephemeral:
@@ -351,6 +351,16 @@ func (q *Queue) cancelling(ctx context.Context, id string) (ops []op.Op, err err
 		ops = append(ops, &op.Delete{Path: delay, If: op.Always})
 	}
 	return ops, err
+}
+
+// noItem returns the error for an item that can't be cancelled because it has left the queue.
+func (q *Queue) noItem(ctx context.Context, id string) error {
+	e := &op.Error{Code: op.NoNode, Outcome: op.Decided, Path: q.item(id), Detail: "the queue has no item " + id}
+	res, err := q.conn.Read(ctx, &op.Exists{Path: q.aside(id)}, op.ReadOptions{Level: op.Linearizable})
+	if err == nil && res.Stat != nil {
+		e.Detail = "item " + id + " is among the failed items; drop it instead"
+	}
+	return e
 }
 
 // Contents returns the directories of a queue, in an order in which they can be deleted in steps. The items come first,
