@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	_ "embed"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -236,29 +234,9 @@ func (p *page) move(text string) string {
 
 func (p *page) port(shown string) int {
 	if p.ports[shown] == 0 {
-		p.ports[shown] = freePort(p.t)
+		p.ports[shown] = testenv.FreePort(p.t)
 	}
 	return p.ports[shown]
-}
-
-// nextPort is the next port to try. It is below those that the system uses for outgoing connections, because one of
-// these could take the port in the meantime. Each process starts with another port, because several may run this test.
-var nextPort = func() *atomic.Int64 {
-	n := new(atomic.Int64)
-	n.Store(12_000 + int64(os.Getpid())*40%18_000)
-	return n
-}()
-
-func freePort(t *testing.T) int {
-	for range 1000 {
-		port := int(nextPort.Add(1))
-		if ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-			ln.Close()
-			return port
-		}
-	}
-	t.Fatal("there is no free port")
-	return 0
 }
 
 // serve starts the first member of the page.

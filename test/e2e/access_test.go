@@ -19,6 +19,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // admin runs a command on the member's administration socket, which it finds by COORD_DATA_DIR.
@@ -171,7 +172,7 @@ func TestGoClientWithToken(t *testing.T) {
 // TestRulesHideOldEventsAndDNS: a restarted member applies its rules to the history. DNS answers only what anyone may read.
 func TestRulesHideOldEventsAndDNS(t *testing.T) {
 	t.Parallel()
-	addr := freeAddr(t)
+	addr := testenv.FreeAddr(t)
 	c, p, ops, shop := startClosed(t, "COORD_DNS_LISTEN="+addr)
 	p.admin(t, "rules", "set", "/services/public", "anyone=read")
 	for _, name := range []string{"public", "private"} {

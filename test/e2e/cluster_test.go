@@ -8,8 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,7 +15,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -104,33 +101,13 @@ func (c *cluster) startMembers(t *testing.T, n int) *cluster {
 
 // add adds a member, but doesn't start it. Unless it gets a list of members, it is a cluster of its own.
 func (c *cluster) add(t *testing.T) *process {
-	p := &process{name: fmt.Sprintf("n%d", len(c.members)+1), program: c.program, http: freeAddr(t), peers: freeAddr(t), log: new(bytes.Buffer)}
+	p := &process{name: fmt.Sprintf("n%d", len(c.members)+1), program: c.program, http: testenv.FreeAddr(t), peers: testenv.FreeAddr(t), log: new(bytes.Buffer)}
 	if c.prepare != nil {
 		c.prepare(p)
 	}
 	p.dir, p.list = filepath.Join(testenv.SocketDir(t), p.name), p.name+"="+p.peers
 	c.members = append(c.members, p)
 	return p
-}
-
-// handedOut has the results of freeAddr. They look free until their members start.
-var handedOut sync.Map
-
-// freeAddr returns a free loopback address. Its port is below those that the kernel uses for outgoing connections, so
-// none of them can take it while its member is down.
-func freeAddr(t *testing.T) string {
-	for range 1000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000))
-		if _, taken := handedOut.LoadOrStore(addr, true); taken {
-			continue
-		}
-		if ln, err := net.Listen("tcp", addr); err == nil {
-			ln.Close()
-			return addr
-		}
-	}
-	t.Fatal("there is no free port")
-	return ""
 }
 
 func (c *cluster) start(p *process) {

@@ -10,13 +10,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestConfigFile: options come from a file, environment variables override the file, and flags override both.
 func TestConfigFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := &process{name: "n1", http: freeAddr(t), log: new(bytes.Buffer)}
+	p := &process{name: "n1", http: testenv.FreeAddr(t), log: new(bytes.Buffer)}
 	file := filepath.Join(dir, "coord.yaml")
 	text := fmt.Sprintf("name: other\ndata-dir: %s/nowhere\nlisten: %s\nmax-poll: 2s\n", dir, p.http)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -69,7 +71,7 @@ func TestRefusedConfigurations(t *testing.T) {
 		{append(alone, "--cluster", "n2=a:1,n3=b:1"), 2, "doesn't have this member's name, n1 (--name)"},
 		{append(alone, "--tick", "0s"), 2, "10ms to 1s"},
 		{append(alone, "--listen", port), 1, "another process listens there"},
-		{append(alone, "--listen", freeAddr(t), "--peer-listen", port, "--cluster", "n1="+port+",n2=127.0.0.1:1"), 1,
+		{append(alone, "--listen", testenv.FreeAddr(t), "--peer-listen", port, "--cluster", "n1="+port+",n2=127.0.0.1:1"), 1,
 			"another process listens there"},
 		{append(alone, "--listen", "192.0.2.1:7070"), 1, "this machine has no such address"},
 	} {

@@ -111,7 +111,7 @@ type controlPlane struct {
 }
 
 func startControlPlane(t *testing.T) *controlPlane {
-	address, etcd := freeAddr(t), "http://"+freeAddr(t)
+	address, etcd := testenv.FreeAddr(t), "http://"+testenv.FreeAddr(t)
 	c := &controlPlane{kubectl: newKubectl(t), dir: t.TempDir(), url: "https://" + address, token: rand.Text(), running: map[string]string{}}
 	c.control = c.command
 	orPanic(0, os.CopyFS(c.dir, os.DirFS("../../deploy/kubernetes")))
@@ -130,7 +130,7 @@ users: [{name: u, user: {token: %q}}]`, c.url, c.ca+"/ca.crt", c.token),
 	}
 	_, port, _ := net.SplitHostPort(address)
 	cert, key := c.tls+"/tls.crt", c.tls+"/tls.key"
-	c.spawn("etcd", "--data-dir=etcd", "--unsafe-no-fsync", "--listen-client-urls="+etcd, "--advertise-client-urls="+etcd, "--listen-peer-urls=http://"+freeAddr(t))
+	c.spawn("etcd", "--data-dir=etcd", "--unsafe-no-fsync", "--listen-client-urls="+etcd, "--advertise-client-urls="+etcd, "--listen-peer-urls=http://"+testenv.FreeAddr(t))
 	log, _ := c.spawn("kube-apiserver", "--etcd-servers="+etcd, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port="+port,
 		"--endpoint-reconciler-type=none", "--tls-cert-file="+cert, "--tls-private-key-file="+key, "--token-auth-file=tokens",
 		"--service-account-key-file="+cert, "--service-account-signing-key-file="+key, "--service-account-issuer="+c.url,

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // broken returns the write end of a pipe whose read end is closed.
@@ -28,7 +30,7 @@ func TestServeHangup(t *testing.T) {
 		{"serve", "--name", "n1", "--data-dir", filepath.Join(t.TempDir(), "n1"), "--log-level", "debug"},
 		{"dev", "--memory", "--log-level", "debug"},
 	} {
-		p := &process{http: freeAddr(t)}
+		p := &process{http: testenv.FreeAddr(t)}
 		if command[0] == "serve" {
 			command = append(command, "--listen", p.http)
 		} else {

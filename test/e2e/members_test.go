@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // members runs coord members on the administration socket of p.
@@ -79,7 +80,7 @@ func TestMembersReplace(t *testing.T) {
 			w.advance()
 			n[0].members(t, 4, "with n2 down", "remove n3")
 
-			addr := freeAddr(t)
+			addr := testenv.FreeAddr(t)
 			n[1].list, n[1].peers = strings.Replace(n[1].list, n[1].peers, addr, 1), addr
 			c.start(n[1])
 			n[1].shows(t, "/readyz", "coord members replace n2")

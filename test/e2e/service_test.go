@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestEphemeralGoesWithItsSession creates an ephemeral node in a session without keep-alives, and waits until another
@@ -144,7 +146,7 @@ func TestRefusedDirectories(t *testing.T) {
 func serveAlone(t *testing.T, name, dir string) (string, int) {
 	ctx, cancel := context.WithTimeout(t.Context(), slowest)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary, "serve", "--name", name, "--data-dir", dir, "--listen", freeAddr(t))
+	cmd := exec.CommandContext(ctx, binary, "serve", "--name", name, "--data-dir", dir, "--listen", testenv.FreeAddr(t))
 	out, _ := cmd.CombinedOutput()
 	return string(out), cmd.ProcessState.ExitCode()
 }

@@ -146,7 +146,7 @@ func TestTLSCluster(t *testing.T) {
 		expectOutput(t, 5, "--cacert", env, binary, "set", "/b", "2", "--tls-dir", foreign)
 		expectOutput(t, 5, "use a client certificate", env, binary, "set", "/b", "2", "--tls-dir", foreign+"/ops", "--cacert", ca)
 		expectOutput(t, 1, `needs the DNS name "n1.member.coord"`, nil,
-			binary, "serve", "--data-dir", t.TempDir(), "--listen", freeAddr(t), "--tls-dir", dir+"/n2")
+			binary, "serve", "--data-dir", t.TempDir(), "--listen", testenv.FreeAddr(t), "--tls-dir", dir+"/n2")
 	})
 
 	t.Run("peer port", func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestSwitchToTLS follows docs/tls.md under load: a plain cluster switches to TLS, and then to another CA.
@@ -38,7 +39,7 @@ func TestSwitchToTLS(t *testing.T) {
 
 	for _, p := range c.members {
 		p.flags = []string{"--tls-dir", filepath.Join(dir, p.name), "--tls-peers", "optional", "--plain-listen", p.http}
-		p.http, p.https = freeAddr(t), httpsClient(clientConfig(trust))
+		p.http, p.https = testenv.FreeAddr(t), httpsClient(clientConfig(trust))
 		restart(p)
 	}
 	pollUntil(t, "the plain client in the metrics", func() bool {

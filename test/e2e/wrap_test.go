@@ -451,7 +451,7 @@ func TestLockDelay(t *testing.T) {
 func TestNobodyAnswers(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
-	r := c.talking("lock", "x", "--endpoints", "http://"+freeAddr(t), "--", "true")
+	r := c.talking("lock", "x", "--endpoints", "http://"+testenv.FreeAddr(t), "--", "true")
 	if said := r.line(); !strings.HasPrefix(said, "no member answers yet") {
 		t.Errorf("the command printed %q", said)
 	}

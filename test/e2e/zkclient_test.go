@@ -10,11 +10,14 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // withZooKeeperPort opens the ZooKeeper port of a new member.
 func withZooKeeperPort(t *testing.T) func(*process) {
-	return func(p *process) { p.flags = append(p.flags, "--zk-session-max", "1h", "--zk-listen", freeAddr(t)) }
+	return func(p *process) {
+		p.flags = append(p.flags, "--zk-session-max", "1h", "--zk-listen", testenv.FreeAddr(t))
+	}
 }
 
 // withoutPings is a session that lasts for a whole test.

@@ -157,7 +157,7 @@ func startLinkedCluster(t *testing.T) (c *cluster, cut *atomic.Pointer[process])
 		c.add(t)
 	}
 	for _, from := range c.members {
-		from.list = from.name + "=" + freeAddr(t) // a member announces this address, so it must lead nowhere
+		from.list = from.name + "=" + testenv.FreeAddr(t) // a member announces this address, so it must lead nowhere
 		for _, to := range c.others(from) {
 			from.list += "," + to.name + "=" + link(t, to.peers, func() bool { return cut.Load() == from || cut.Load() == to })
 		}

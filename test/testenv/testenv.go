@@ -1,5 +1,5 @@
-// Package testenv skips tests that the machine can't run, and hides differences between Linux and macOS. Tests may assume
-// only Go and the POSIX shell and utilities.
+// Package testenv skips tests that the machine can't run, reserves ports, and hides differences between Linux and macOS. Tests
+// may assume only Go and the POSIX shell and utilities.
 package testenv
 
 import (

@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // plan changes the desired members.
@@ -113,7 +114,7 @@ func TestMove(t *testing.T) {
 	n1, n3 := c.nodes[0], c.nodes[2]
 	n1.settled(3)
 	n3.halt()
-	n3.addr, c.list = freeAddr(t), slices.Clone(c.list)
+	n3.addr, c.list = testenv.FreeAddr(t), slices.Clone(c.list)
 	c.list[2].Addr = n3.addr
 	n3.start()
 	c.until("the state has the address", func() bool { return n1.membership().Seat("n3").Addr == n3.addr })
@@ -159,7 +160,7 @@ func TestStrangerIsTrustedWithoutAMajority(t *testing.T) {
 	n1.settled(2)
 	n1.create("/a")
 	c.nodes[1].halt()
-	joined := peer.PeerInfo{Name: "n3", Member: 2, Cluster: n1.Status().Cluster, Members: []peer.Member{{Name: "n3", Addr: freeAddr(t)}}}
+	joined := peer.PeerInfo{Name: "n3", Member: 2, Cluster: n1.Status().Cluster, Members: []peer.Member{{Name: "n3", Addr: testenv.FreeAddr(t)}}}
 	if _, err := (handler{n1.Member}).PeerInfo(t.Context(), joined); err != nil || n1.nameOf(2) != "n3" {
 		t.Errorf("%v, known as %q", err, n1.nameOf(2))
 	}

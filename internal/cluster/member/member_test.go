@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -26,6 +25,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -86,7 +86,7 @@ func newCluster(t *testing.T, n int) *cluster {
 
 // add adds a member to the list, but doesn't start it.
 func (c *cluster) add() *node {
-	x := &node{c: c, log: new(lines), addr: freeAddr(c.t)}
+	x := &node{c: c, log: new(lines), addr: testenv.FreeAddr(c.t)}
 	x.cfg = Config{
 		Name: fmt.Sprintf("n%d", len(c.nodes)+1), Dir: "/data", Logger: slog.New(slog.NewTextHandler(x.log, nil)),
 		Replica: replica.Config{CheckpointBytes: 1, MinFreeSpace: 1},
@@ -106,20 +106,6 @@ func (c *cluster) start() *cluster {
 		c.until(x.cfg.Name+" is ready", func() bool { return x.Status().Ready })
 	}
 	return c
-}
-
-// freeAddr returns an unused loopback address. Its port is below those that the kernel uses for outgoing connections, so
-// that none of these takes the port while the member is down.
-func freeAddr(t *testing.T) string {
-	for range 1000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000))
-		if ln, err := net.Listen("tcp", addr); err == nil {
-			ln.Close()
-			return addr
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 func (x *node) start() {

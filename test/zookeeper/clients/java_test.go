@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
@@ -113,7 +114,7 @@ func certificates(t *testing.T) (dir string) {
 }
 
 func testSecure(t *testing.T, classes string) {
-	dir, port := certificates(t), servers.FreePort(t)
+	dir, port := certificates(t), testenv.FreePort(t)
 	secure := fmt.Sprint("127.0.0.1:", port)
 	coord, zooKeeper := withSASL(t, "ann", "secret")
 	coord.Flags = append(coord.Flags, "--tls-dir", dir, "--zk-tls-listen", secure)

@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
@@ -123,7 +124,7 @@ func (x *trip) oneMemberCannotJoin() {
 func (x *trip) isolate(u *unit) (repair func()) {
 	args := u.Args
 	u.do(func() {
-		u.Args = append(slices.Clip(args), "--peer-listen", fmt.Sprint("127.0.0.1:", servers.FreePort(x.t)))
+		u.Args = append(slices.Clip(args), "--peer-listen", testenv.FreeAddr(x.t))
 	})
 	return func() { u.do(func() { u.Args = args }) }
 }

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
@@ -79,7 +80,7 @@ func newSite(t *testing.T) *site {
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	s := &site{t: t, dir: dir, units: map[string][]*unit{}}
-	ports := []int{servers.FreePort(t), servers.FreePort(t), servers.FreePort(t)}
+	ports := []int{testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)}
 	paths := func(name string) []string {
 		return []string{filepath.Join(dir, "0", name), filepath.Join(dir, "1", name), filepath.Join(dir, "2", name)}
 	}

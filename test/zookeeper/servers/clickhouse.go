@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 const clickHouseConfig = `<yandex>
@@ -39,7 +41,7 @@ func ClickHouse(t testing.TB, connect string) *Cluster {
 		m.HTTP = m.Addr
 		file := filepath.Join(m.Dir, "config.xml")
 		must(t, os.Mkdir(m.Dir, 0o700))
-		must(t, os.WriteFile(file, fmt.Appendf(nil, clickHouseConfig, FreePort(t), port(m.HTTP), port(m.Peer), m.Dir, nodes), 0o600))
+		must(t, os.WriteFile(file, fmt.Appendf(nil, clickHouseConfig, testenv.FreePort(t), port(m.HTTP), port(m.Peer), m.Dir, nodes), 0o600))
 		m.Args = []string{"/usr/sbin/clickhouse-server", "--config-file", file}
 		m.ready = func() bool { return m.answers("/ping") }
 	}

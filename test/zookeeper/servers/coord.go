@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // Binary returns the path of coord: $COORD, or else bin/coord of the checkout, which it builds.
@@ -55,7 +57,7 @@ func Coord(t testing.TB, o Options) *Cluster {
 		list = append(list, m.Name+"="+m.reachedAt)
 	}
 	for _, m := range c.Members {
-		m.HTTP = loopback(FreePort(t))
+		m.HTTP = testenv.FreeAddr(t)
 		m.Args = append([]string{
 			Binary(t), "serve", "--name", m.Name, "--data-dir", m.Dir, "--cluster", strings.Join(list, ","),
 			"--listen", m.HTTP, "--peer-listen", m.Peer, "--zk-listen", m.Addr,

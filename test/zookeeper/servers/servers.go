@@ -5,7 +5,6 @@ package servers
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/test/distance"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // Slowest is the maximum time for one step on a busy machine. Only a failing test waits that long.
@@ -25,7 +25,7 @@ const Slowest = 3 * time.Minute
 // Options describe a cluster. The zero value is one member with a free port and an empty directory.
 type Options struct {
 	Members int      // 1 by default
-	Ports   []int    // for ZooKeeper's clients, by member; see FreePort
+	Ports   []int    // for ZooKeeper's clients, by member; see testenv.FreePort
 	Dirs    []string // for the data, by member
 	Config  []string // ZooKeeper only: further lines of zoo.cfg, which override the defaults
 	Flags   []string // further options of java, or of coord serve
@@ -63,8 +63,8 @@ func newCluster(t testing.TB, o Options, prefix string) *Cluster {
 	must(t, err)
 	c := &Cluster{t: t}
 	for i := range max(o.Members, 1) {
-		m := &Member{Name: fmt.Sprint(prefix, i+1), Peer: loopback(FreePort(t)), t: t}
-		m.Addr, m.Dir, m.log = loopback(FreePort(t)), filepath.Join(dir, m.Name), filepath.Join(dir, m.Name+".log")
+		m := &Member{Name: fmt.Sprint(prefix, i+1), Peer: testenv.FreeAddr(t), t: t}
+		m.Addr, m.Dir, m.log = testenv.FreeAddr(t), filepath.Join(dir, m.Name), filepath.Join(dir, m.Name+".log")
 		if o.Ports != nil {
 			m.Addr = loopback(o.Ports[i])
 		}
@@ -73,7 +73,7 @@ func newCluster(t testing.TB, o Options, prefix string) *Cluster {
 		}
 		m.reachedAt = m.Peer
 		if o.Distant {
-			m.reachedAt = loopback(FreePort(t))
+			m.reachedAt = testenv.FreeAddr(t)
 			must(t, c.Distance.Forward(m.reachedAt, m.Peer))
 		}
 		c.Members = append(c.Members, m)
@@ -240,34 +240,6 @@ func Until(t testing.TB, what string, done func() bool) {
 			t.Fatalf("waited in vain until %s", what)
 		}
 	}
-}
-
-// FreePort reserves a TCP port on loopback until the test ends. The port is below those of outgoing connections, so none can
-// take it while its server is down. A UDP socket with the same number keeps other tests away, also in other processes.
-func FreePort(t testing.TB) int {
-	t.Helper()
-	for range 10_000 {
-		port := 31_000 + rand.IntN(1000)
-		claim, err := net.ListenPacket("udp", loopback(port))
-		if err != nil {
-			continue
-		}
-		if !isFree(port) {
-			claim.Close()
-			continue
-		}
-		t.Cleanup(func() { claim.Close() })
-		return port
-	}
-	t.Fatal("there is no free port")
-	return 0
-}
-
-func isFree(port int) bool {
-	syscall.ForkLock.RLock() // a child that starts now would keep the port open until its exec
-	defer syscall.ForkLock.RUnlock()
-	ln, err := net.Listen("tcp", loopback(port))
-	return err == nil && ln.Close() == nil
 }
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

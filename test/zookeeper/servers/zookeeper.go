@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // Java returns the beginning of a command that starts a JVM with little work, and logs only warnings. The class path has
@@ -43,7 +45,7 @@ func ZooKeeper(t testing.TB, o Options) *Cluster {
 	if len(c.Members) > 1 {
 		program = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 		for i, m := range c.Members {
-			ensemble += fmt.Sprintf("server.%d=%s:%d\n", i+1, m.reachedAt, FreePort(t))
+			ensemble += fmt.Sprintf("server.%d=%s:%d\n", i+1, m.reachedAt, testenv.FreePort(t))
 		}
 	}
 	for i, m := range c.Members {
