@@ -11,7 +11,7 @@ import (
 
 const (
 	journalID      = "journal on and off"
-	withoutJournal = "coord-no-journal"
+	withJournal    = "coord-journal"
 	journalWindows = 20 // of each member in a run; enough to fill the journal at 130,000 sets a second
 )
 
@@ -21,7 +21,7 @@ func (b *bench) journalCost() error {
 	var rates, cpus, peaks []float64
 	t := newTable(b.markdown, "run", "sets/s, on", "sets/s, off", "server µs each, on", "server µs each, off", "peak MiB, on", "peak MiB, off")
 	for i := range b.repeats {
-		names := []string{"coord", withoutJournal}
+		names := []string{withJournal, "coord"}
 		if i%2 == 1 {
 			slices.Reverse(names)
 		}
@@ -29,7 +29,7 @@ func (b *bench) journalCost() error {
 		if err != nil {
 			return err
 		}
-		on, off := all["coord"], all[withoutJournal]
+		on, off := all[withJournal], all["coord"]
 		t.row(strconv.Itoa(i+1), number(on.rate), number(off.rate), number(on.micros), number(off.micros), number(on.peak), number(off.peak))
 		rates, cpus, peaks = append(rates, on.rate/off.rate), append(cpus, on.micros/off.micros), append(peaks, on.peak-off.peak)
 	}
@@ -56,6 +56,7 @@ func (b *bench) journalRun(names []string) (map[string]usage, error) {
 	}
 	long, w := *b, workload{op: opSet, conns: 64, window: 16, nodes: keys}
 	long.repeats = journalWindows
+	long.inTurn(servers, []workload{w, w}) // a busy member's journal is always full, and deletes as much as it writes
 	all := map[string]usage{}
 	for i, m := range long.inTurn(servers, []workload{w, w}) {
 		status, readErr := os.ReadFile(fmt.Sprintf("/proc/%d/status", servers[i].cmds[0].Process.Pid))

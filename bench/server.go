@@ -138,7 +138,7 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 	data := filepath.Join(dir, "data")
 	addr, peer := loopback(all[i].client), loopback(all[i].peer)
 	switch name {
-	case "coord", "coord-old", "coord-tmpfs", "coord-tls", "coord-rules", withoutJournal, portSystem:
+	case "coord", "coord-old", "coord-tmpfs", "coord-tls", "coord-rules", withJournal, portSystem:
 		s := &service{variant: name, addr: addr, dir: data}
 		cmd := exec.Command(binary, "serve", "--name", memberName(i), "--data-dir", data, "--listen", addr, "--peer-listen", peer,
 			"--cluster", memberList(all, ""), "--log-level", "warn")
@@ -147,8 +147,8 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 			cmd.Args = append(cmd.Args, options...)
 			return s, cmd, err
 		}
-		if name == withoutJournal {
-			cmd.Args = append(cmd.Args, "--journal-size", "0")
+		if name == withJournal {
+			cmd.Args = append(cmd.Args, "--journal-size", "256MiB")
 		}
 		if name == portSystem {
 			cmd.Args = append(cmd.Args, "--zk-listen", loopback(all[i].second), "--zk-session-max", stormTimeout.String())

@@ -11,6 +11,9 @@ backup-dir: /var/backups/coord
 #cluster: n1=10.0.0.1:7071,n2=10.0.0.2:7071,n3=10.0.0.3:7071
 #tls-dir: /etc/coord/tls
 
+# For coord history and coord undo. Deleted values then stay readable.
+#journal-size: 256MiB
+
 # For ZooKeeper's clients, without and with TLS. The second one needs tls-dir.
 #zk-listen: ":2181"
 #zk-tls-listen: ":2281"

@@ -67,3 +67,13 @@ func TestCheckConfigOfRunningMember(t *testing.T) {
 		expectOutput(t, x.code, x.want, nil, binary, "check-config", file)
 	}
 }
+
+// Without journal-size, the commands that need a history say how to get one.
+func TestHistoryIsOffByDefault(t *testing.T) {
+	t.Parallel()
+	p := startCluster(t, 1).members[0]
+	p.must(t, "PUT", "/v1/nodes/a", "x", nil)
+	for _, args := range [][]string{{"history", "/a"}, {"get", "/a", "--at", "1"}, {"export", "/a", "--at", "1"}, {"undo", "/a", "--to", "1"}} {
+		expectOutput(t, 1, "set its option journal-size", nil, append([]string{binary, "-e", p.http}, args...)...)
+	}
+}

@@ -81,7 +81,7 @@ func (r *round) start(m *machine) {
 		"--segment-size", fmt.Sprint(segmentBytes, "B"), "--space-mark", "4MiB", "--request-timeout", "2s",
 	}
 	if m.program == currentProgram() {
-		args = append(args, "--zk-listen", m.ip+zooKeeperPort)
+		args = append(args, "--zk-listen", m.ip+zooKeeperPort, "--journal-size", "256MiB")
 	}
 	if r.tls != nil {
 		args = append(args, "--tls-dir", filepath.Join(certsDir, m.name))

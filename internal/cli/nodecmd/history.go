@@ -26,7 +26,8 @@ func newHistory(g *command.Globals) *cobra.Command {
 		Use:   "history PATH",
 		Short: "List who has changed a node or subtree, and the old values",
 		Long: `List the changes of a node, newest first, with the caller and the value that each one has replaced. The node needn't
-exist any more. This requires the permissions admin and read. Ephemeral nodes have no history.
+exist any more. This requires the member's option journal-size, and the permissions admin and read. Ephemeral nodes
+have no history.
 
 coord get --at prints an old value, and coord undo restores a subtree; see docs/history.md.`,
 		Example:           "  coord history /app/db-url\n  coord history /app -R --since 1h\n  coord history / -R --deleted",
@@ -263,6 +264,8 @@ func pastFailed(err error, what, path, at string) error {
 		out.Next = "coord history -R " + command.Pasteable(path)
 	case e.Code == op.HistoryGone:
 		out.Next = "use a later time, or name all members in --endpoints: each has its own journal; older states are in backups"
+	case e.Code == op.Unsupported:
+		out.Next = "older states are in backups; see coord backup show --help"
 	}
 	return out
 }

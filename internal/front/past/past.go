@@ -33,7 +33,7 @@ func (r *Reader) check(path string) error {
 	case !r.administers(path):
 		return &op.Error{Code: op.Denied, Path: path, Detail: "the history of " + path + " requires the permissions admin and read"}
 	case r.Journal == nil:
-		return op.Errorf(op.HistoryGone, "this member keeps no history: its journal-size is 0")
+		return op.Errorf(op.Unsupported, "this member keeps no history; to keep one from now on, set its option journal-size, such as 256MiB")
 	}
 	return Kept(r.View)
 }

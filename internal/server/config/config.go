@@ -97,7 +97,6 @@ func New() *Config {
 		SpaceMark:        256 << 20,
 		SegmentBytes:     storage.DefaultSegmentBytes,
 		History:          watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
-		JournalBytes:     256 << 20,
 		Limits:           limits,
 		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need", KerberosService: "zookeeper"},
 		origins:          map[string]string{},
@@ -203,7 +202,7 @@ func (c *Config) diskOptions() []Option {
 		option("history-size", "size of the event history on disk; a watch can't start from older events",
 			size[int]{&c.History.TotalBytes, 16 << 20, 64 << 30}),
 		option("journal-size", "size of the journal on disk, which has the old values of nodes for coord history and coord undo; "+
-			"0 turns it off and deletes it", size[int64]{&c.JournalBytes, 0, 16 << 30}),
+			"try 256MiB; 0 turns it off and deletes it", size[int64]{&c.JournalBytes, 0, 16 << 30}),
 	}
 }
 
