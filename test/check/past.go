@@ -63,15 +63,13 @@ func Past(h *History) error {
 }
 
 func (r *PastRead) checkChanges(all []op.Event, walls map[op.Zxid]op.Time) error {
-	listed, meant, reached := r.Changes, r.Now, op.Zxid(0)
+	listed, meant := r.Changes, r.Now
 	for _, e := range all {
 		if e.Zxid <= r.Horizon || e.Zxid > r.Now || !op.Within(e.Path, r.Path) {
 			continue
 		}
 		if walls[e.Zxid] > r.Time {
 			meant = min(meant, e.Zxid-1)
-		} else if e.Zxid <= meant {
-			reached = e.Zxid
 		}
 		// Within a zxid, only the changes of one top-level directory have an order.
 		i := slices.IndexFunc(listed, func(x op.Event) bool { return x.Zxid != e.Zxid || x.Path == e.Path })
@@ -81,7 +79,13 @@ func (r *PastRead) checkChanges(all []op.Event, walls map[op.Zxid]op.Time) error
 		listed[0], listed[i] = listed[i], listed[0]
 		listed = listed[1:]
 	}
-	if op.Depth(r.Path) > 1 && reached <= r.Zxid { // a change beside the subtree may have come first
+	// A later change beside the subtree may have come first. It needn't be the first one, which the journal may have lost.
+	top := r.Path
+	for op.Depth(top) > 1 {
+		top = op.Parent(top)
+	}
+	follows := func(e op.Event) bool { return e.Zxid == r.Zxid+1 && op.Within(e.Path, top) }
+	if walls[r.Zxid+1] > r.Time && slices.ContainsFunc(all, follows) {
 		meant = min(meant, r.Zxid)
 	}
 	switch {
