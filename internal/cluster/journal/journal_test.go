@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -444,5 +445,42 @@ func TestScanEndsAtItsView(t *testing.T) {
 	})
 	if !slices.Equal(got, []op.Zxid{2, 1}) {
 		t.Errorf("the changes up to zxid 2 are %v", got)
+	}
+}
+
+func TestLargeValuesLeaveUsefulTails(t *testing.T) {
+	r := newRig(t, 256<<20)
+	value := strings.Repeat("x", 400<<10)
+	for i := range 200 {
+		r.do(put(fmt.Sprint("/app", i%8), value))
+		r.Work(t.Context())
+	}
+	if r.tailBytes < maxTail/4 {
+		t.Errorf("tails are written at %d bytes", r.tailBytes)
+	}
+}
+
+// A scan doesn't hold the lock between its segments. The race detector checks what it reads meanwhile.
+func TestScanDuringWrites(t *testing.T) {
+	r := newRig(t, 256<<10)
+	r.beat("/app/a", 100)
+	r.beat("/app/b", 100)
+	want, _ := r.scan("/app")
+	q, found := history.Query{Path: "/app", Recursive: true, UpTo: r.m.Zxid()}, 0
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writer.Go(func() {
+		for range 50 {
+			r.do(put("/app/a/0", ""), put("/app/b/0", ""), put("/app/c", ""))
+			r.Work(t.Context())
+		}
+	})
+	for range 20 {
+		if _, err := r.Scan(t.Context(), q, func(*history.Record, history.Ref) bool { found++; return true }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if found != 20*len(want) {
+		t.Errorf("20 scans have found %d records, and one has found %d", found, len(want))
 	}
 }

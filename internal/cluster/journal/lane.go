@@ -142,7 +142,7 @@ func (l *lane) flush(j *Journal) {
 	}
 	j.written.Add(int64(len(s.tail)))
 	s.written, s.tail, s.dirty = s.size(), s.tail[:0], true
-	if cap(s.tail) > 2*maxTail {
+	if cap(s.tail) > 2*j.tailBytes { // or large records would make shrinkTails halve the size again and again
 		j.setTail(s, nil)
 	}
 }

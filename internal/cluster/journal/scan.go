@@ -47,6 +47,7 @@ type cursor struct {
 	lane     *lane
 	horizon  history.Horizon
 	segments []*segment // that it hasn't read yet
+	bounds   []op.Zxid  // the last zxid of each, which can only be read with the lock
 	buf      []byte     // the segment that it has read last
 	found    []match    // what is left of that
 }
@@ -62,7 +63,7 @@ func (c *cursor) next() order {
 	case len(c.found) > 0:
 		return c.found[len(c.found)-1].order
 	case len(c.segments) > 0:
-		return order{c.segments[len(c.segments)-1].last.Zxid, math.MaxInt32}
+		return order{c.bounds[len(c.segments)-1], math.MaxInt32}
 	}
 	return order{zxid: math.MaxInt64}
 }
@@ -77,8 +78,11 @@ func (s *scan) cursors(g group) (all []*cursor, h history.Horizon) {
 	early := func(x *segment) bool { return x.last.Zxid <= s.q.After.Zxid || x.last.Time <= s.q.After.Time }
 	for _, l := range g {
 		if l.mayHave(s.q.Path, s.q.Recursive) {
-			all = append(all, &cursor{lane: l, horizon: l.horizon, segments: slices.DeleteFunc(slices.Clone(l.segments), early)})
-			h = h.Max(l.horizon)
+			c := &cursor{lane: l, horizon: l.horizon, segments: slices.DeleteFunc(slices.Clone(l.segments), early)}
+			for _, x := range c.segments {
+				c.bounds = append(c.bounds, x.last.Zxid)
+			}
+			all, h = append(all, c), h.Max(l.horizon)
 		}
 	}
 	return all, h
