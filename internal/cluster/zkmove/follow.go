@@ -34,7 +34,7 @@ type Follower struct {
 	placed  op.Zxid   // the attempt whose fence is durable
 	sent    time.Time // the last report
 	failed  bool      // the last request
-	whole   time.Time // the last report with all records of the log
+	whole   time.Time // when the cluster last got all records of the log
 }
 
 const (
@@ -121,9 +121,7 @@ func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err erro
 	if f.failed { // a small report gets through, and its response shows what other followers have delivered meanwhile
 		r.Changes = nil
 	}
-	if atEnd && len(r.Changes) == len(f.tail.changes) {
-		f.whole = now
-	}
+	whole := atEnd && len(r.Changes) == len(f.tail.changes)
 	// The number of records says little: they may be large, the network may be slow, and the tail reads only so far ahead.
 	r.Lags = !atEnd || now.Sub(f.whole) > maxLag
 	changed := r.Matches != before.Matches || r.Running != before.Running || r.Final != 0 || r.End != "" || r.Fenced != f.self().Fenced
@@ -138,6 +136,9 @@ func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err erro
 	f.failed = err != nil
 	if err != nil {
 		return false, refusal(err)
+	}
+	if whole {
+		f.whole = now
 	}
 	if next.Floor != s.Floor {
 		return false, final{&Error{"", -1, "the cluster was replaced by another one", "run the command again"}}

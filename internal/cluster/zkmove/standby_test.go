@@ -673,3 +673,18 @@ func TestFollowerSkipsWhatOthersHaveDelivered(t *testing.T) {
 	x.open()
 	x.expect(x.settle(a, b), op.StandbyOpen, "")
 }
+
+func TestStandbyWithUndeliverableRecordIsNotReady(t *testing.T) {
+	x := newTrial(t, 1)
+	x.settle(x.servers...)
+	x.writeLarge(1)
+	for _, s := range x.servers {
+		s.follower.Cluster = narrow{x}
+	}
+	for range 6 {
+		for _, s := range x.servers {
+			x.step(s)
+		}
+	}
+	x.expect(x.m.Standby(0), op.StandbyFollowing, "catching up")
+}
