@@ -74,6 +74,28 @@ func TestRemoveLargeQueue(t *testing.T) {
 	})
 }
 
+// TestQueueDuringRemoval: the steps leave the directories, which have the queue's limits and its next id.
+func TestQueueDuringRemoval(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.must("coord limits changed_nodes=10000")
+		d.must("coord queues limits jobs --items 1")
+		d.must("coord queues push jobs first")
+		delays := &op.Txn{}
+		for range 1000 {
+			delays.Then = append(delays.Then, &op.Create{Path: "/queues/jobs/claims/due-", Sequence: true, Kind: op.TTL, TTL: time.Hour})
+		}
+		for range 20 {
+			d.do(delays)
+		}
+		removed := make(chan result)
+		go func() { removed <- d.slowly(time.Second, "queues", "rm", "jobs") }()
+		time.Sleep(15 * time.Second)
+		d.shows(d.shell("coord queues push jobs second"), "99-0000000001")
+		d.shows(d.shell("coord queues push jobs third"), "its limit is 1 item")
+		d.shows(<-removed, "jobs is removed")
+	})
+}
+
 // TestFullQueue: the error names the limit and the command that changes it. A real quota stays a quota.
 func TestFullQueue(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) {

@@ -17,6 +17,13 @@ func (a *Invocation) DeleteInSteps(ctx context.Context, path string, cond spec.I
 	return d.deleted, err
 }
 
+// DeleteSomeChildren deletes the first children of a node, with their subtrees, and leaves the node. It returns the number of
+// children, and whether the node had more. A missing node is no error.
+func (a *Invocation) DeleteSomeChildren(ctx context.Context, path string) (n int, more bool, err error) {
+	d := &subtreeDeleter{a: a, root: path, silent: true}
+	return d.page(ctx, path)
+}
+
 // subtreeDeleter deletes a subtree in steps, each in one transaction. Each step checks the condition on the root, which
 // stays true because deleting children doesn't change their parent's data.
 type subtreeDeleter struct {
@@ -24,6 +31,7 @@ type subtreeDeleter struct {
 	root    string
 	cond    spec.If
 	fence   string
+	silent  bool // it shows no progress
 	deleted int64
 	nodes   int64 // at the start; 0 if it is unknown
 }
@@ -42,20 +50,26 @@ const stepNodes = 1000
 // subtree deletes a node and everything below it.
 func (d *subtreeDeleter) subtree(ctx context.Context, path string) error {
 	for {
-		in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: path}, Stat: true, NodePage: spec.NodePage{Limit: stepNodes}}
-		page, _, err := Ask(ctx, d.a, spec.ReadChildren, in)
-		switch {
-		case errors.Is(err, &op.Error{Code: op.NoNode}):
-			return nil // another client has already deleted it
+		switch n, _, err := d.page(ctx, path); {
 		case err != nil:
 			return err
-		case len(page.Children) == 0:
+		case n == 0:
 			return d.step(ctx, []string{path})
 		}
-		if err := d.children(ctx, path, page.Children); err != nil {
-			return err
-		}
 	}
+}
+
+// page deletes the first children of a node, and returns their number, and whether it had more.
+func (d *subtreeDeleter) page(ctx context.Context, path string) (n int, more bool, err error) {
+	in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: path}, Stat: true, NodePage: spec.NodePage{Limit: stepNodes}}
+	page, _, err := Ask(ctx, d.a, spec.ReadChildren, in)
+	switch {
+	case errors.Is(err, &op.Error{Code: op.NoNode}):
+		return 0, false, nil // another client has already deleted it
+	case err != nil:
+		return 0, false, err
+	}
+	return len(page.Children), page.Next != "", d.children(ctx, path, page.Children)
 }
 
 // children deletes children of path: leaves together, and others one by one.
@@ -114,6 +128,8 @@ func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 			d.deleted += *r.Deleted
 		}
 	}
-	d.a.Progress("deleting %s: %d of %d nodes", d.root, d.deleted, max(d.deleted, d.nodes))
+	if !d.silent {
+		d.a.Progress("deleting %s: %d of %d nodes", d.root, d.deleted, max(d.deleted, d.nodes))
+	}
 	return nil
 }

@@ -182,19 +182,31 @@ func removeQueue(g *command.Globals) *cobra.Command {
 	})
 }
 
-// deleteQueue deletes a queue in one transaction. While it is too large for that, its directories are deleted in steps.
+// deleteQueue deletes a queue in one transaction. While it is too large for that, its contents are deleted in steps. The
+// directories stay until the end, so an interruption leaves a working queue, with its limits and its next id.
 func deleteQueue(ctx context.Context, a *command.Invocation, name string) (*coord.Answer, error) {
-	a.Progress("removing %s", name)
-	for i, dirs := 0, queue.Contents(name); ; i++ {
-		_, answer, err := command.Ask(ctx, a, spec.DeleteQueue, &spec.Named{Name: name})
-		if !errors.Is(err, &op.Error{Code: op.TooLarge}) || i == len(dirs) {
-			return answer, err
+	for deleted := 0; ; {
+		a.Progress("removing %s: %d nodes are deleted", name, deleted)
+		_, answer, refusal := command.Ask(ctx, a, spec.DeleteQueue, &spec.Named{Name: name})
+		if !errors.Is(refusal, &op.Error{Code: op.TooLarge}) {
+			return answer, refusal
 		}
-		if i == 0 {
+		if deleted == 0 {
 			a.Note("%s is too large for one request: it is deleted in steps, not at once", name)
 		}
-		if _, err := a.DeleteInSteps(ctx, dirs[i], spec.If{}, ""); err != nil {
-			return nil, err
+		before := deleted
+		for _, dir := range queue.Contents(name) {
+			n, more, err := a.DeleteSomeChildren(ctx, dir)
+			if err != nil {
+				return nil, err
+			}
+			deleted += n
+			if more {
+				break
+			}
+		}
+		if deleted == before { // other nodes make it too large
+			return nil, refusal
 		}
 	}
 }

@@ -363,7 +363,7 @@ func (q *Queue) noItem(ctx context.Context, id string) error {
 	return e
 }
 
-// Contents returns the directories of a queue, in an order in which they can be deleted in steps. The items come first,
+// Contents returns the directories of a queue, in an order in which they can be emptied in steps. The items come first,
 // because an item whose claim or delay is deleted becomes available.
 func Contents(name string) []string {
 	q := &Queue{dir: op.Join(Dir, name)}
