@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"syscall"
 	"testing"
 )
@@ -42,8 +43,11 @@ func FreeAddr(t testing.TB) string {
 }
 
 func isFree(port int) bool {
-	syscall.ForkLock.RLock() // a child that starts now would keep the port open until its exec
-	defer syscall.ForkLock.RUnlock()
+	// A child that starts now would keep the port open until its exec. On macOS, Listen takes this lock itself.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	ln, err := net.Listen("tcp", loopback(port))
 	return err == nil && ln.Close() == nil
 }
