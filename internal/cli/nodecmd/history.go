@@ -131,7 +131,8 @@ func newUndo(g *command.Globals) *cobra.Command {
 		Short: "Restore a node and everything below it to an earlier state",
 		Long: `Show how a subtree differs from its state at a time or zxid, and restore that state: deleted nodes come back, newer
 ones are deleted, and data and access control lists get their old values. At a terminal, the command asks for
-confirmation unless you add -y. The state at a zxid includes the change with that zxid.
+confirmation unless you add -y. The state at a zxid includes the change with that zxid. The member must have had the
+option journal-size since then.
 
 This is coord export --at, followed by coord import --prune. So it makes new writes, which can be undone too. Ephemeral
 nodes stay as they are, and the nodes of recipes need --force.

@@ -64,7 +64,7 @@ async function remove(app, node) {
   const steps = usage && usage.nodes > 10_000 && 'That can take several steps, so others may see the subtree partly deleted. '
   ask({
     ...question, done: answer => (answer.deleted > 1 ? `${plural(answer.deleted, 'node')} deleted` : 'Node deleted'),
-    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}Only the history can bring it back, for as long as it is kept.${held}`,
+    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}Only a backup can bring it back, or the history, if the members keep one.${held}`,
     command: deleting(node), run: (command, progress) => prune(command, node, usage?.nodes ?? 0, progress),
   })
 }
