@@ -688,3 +688,24 @@ func TestStandbyWithUndeliverableRecordIsNotReady(t *testing.T) {
 	}
 	x.expect(x.m.Standby(0), op.StandbyFollowing, "catching up")
 }
+
+// A follower sends no report with a gap, but the state machine doesn't rely on that.
+func TestStandbyIgnoresChangesAfterAGap(t *testing.T) {
+	x := newTrial(t, 1)
+	last := x.settle(x.servers...).Zxid
+	report := x.servers[0].follower.report
+	for _, c := range []struct {
+		name   string
+		record op.Replayed
+		want   op.Zxid
+	}{
+		{"a missing record", op.Replayed{Zxid: last + 2}, last},
+		{"a missing part", op.Replayed{Zxid: last + 1, Part: 1}, last},
+		{"no gap", op.Replayed{Zxid: last + 1}, last + 1},
+	} {
+		report.Changes = []op.Replayed{c.record}
+		if got := must(x.Replay(t.Context(), &report)).Zxid; got != c.want {
+			t.Errorf("after %s, the standby is at zxid %#x, not %#x", c.name, uint64(got), uint64(c.want))
+		}
+	}
+}
