@@ -5,7 +5,7 @@
 //	kerberos   checks a Kerberos login, with only a keytab
 //	memnet     a listener for connections within the process
 //	memory     finds out how much memory the process may use
-//	phrase     words quantities for messages
+//	phrase     words quantities and lists for messages
 //	socket     reads and writes sockets without waiting, and watches idle ones
 //	suggest    finds the name that a misspelt one may mean
 //	suspend    measures the time in which the machine sleeps

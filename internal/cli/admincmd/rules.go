@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
 )
@@ -177,10 +178,7 @@ func permWords(letters string) string {
 			words = append(words, word)
 		}
 	}
-	if last := len(words) - 1; last > 0 {
-		return strings.Join(words[:last], ", ") + " and " + words[last]
-	}
-	return strings.Join(words, "")
+	return phrase.List(words, "and")
 }
 
 func removeRule(g *command.Globals) *cobra.Command {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -200,7 +201,7 @@ func (r *Report) distant(links []reported) string {
 		return ""
 	}
 	slices.Sort(ends)
-	return " (all such links end at " + list(ends, "or") + ")"
+	return " (all such links end at " + phrase.List(ends, "or") + ")"
 }
 
 // ReadLog returns the step that shows the log of a member.

@@ -90,15 +90,6 @@ func (r *Report) names(match func(*Member) bool) (names []string) {
 	return names
 }
 
-// list joins names with commas, and the last two with a conjunction.
-func list(names []string, conjunction string) string {
-	last := len(names) - 1
-	if last < 1 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " " + conjunction + " " + names[last]
-}
-
 func withoutAnswer(why endpoint.Failure) string {
 	switch {
 	case why == endpoint.Unauthenticated:
@@ -180,7 +171,7 @@ func (r *Report) anyHas(k *condition.Kind, subject string) bool {
 func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 	f := Finding{Check: "quorum", Kind: KindQuorum, Severity: condition.Critical, Steps: []Step{}}
 	wait := NewStep("wait for an election", "coord", "status", "--wait", "healthy")
-	down := list(r.names(func(m *Member) bool { return !m.Up }), "and")
+	down := phrase.List(r.names(func(m *Member) bool { return !m.Up }), "and")
 	empty := r.names(func(m *Member) bool { return !m.Learner && r.isEmpty(m) })
 	separated := func(m Member) bool { return m.Answered() && r.anyHas(condition.PeerUnreachable, m.Name) }
 	switch {
