@@ -28,6 +28,7 @@ var releases = []release{
 	{"0.1", 1, 9, false},
 	{"0.2", 2, 12, true},
 	{"0.3", 3, 12, true},
+	{"0.4", 4, 12, true},
 }
 
 // TestUpgrade upgrades a cluster of each release one member at a time while clients write, goes back with one member, and
