@@ -11,6 +11,30 @@
 //
 // A handler must read everything from one view, because two views may be different states. Parameters must be read with
 // package bind or the types of package spec: otherwise unknown ones would be ignored.
+//
+// # The files
+//
+// The way of a request. In reading order:
+//
+//	api            the settings, and the interface Backend
+//	server         starts and stops; conns limits the connections, and status keeps the member's recent status
+//	routes         the table of all routes; route is one row, and handle has a function for each kind
+//	call           one request, from its admission to its response
+//	access         who calls, and who may; auth checks the secrets of sessions, and guard is shared with the other front ends
+//	headers        the headers of coord; conditions, cors and poll have the standard ones
+//	problem        the response to an error
+//
+// The routes:
+//
+//	nodes, txn, export, history       the tree, and its old values
+//	sessions, leases                  sessions
+//	watch, sse, ws                    watches, and the upgrade to WebSocket
+//	conn, connsession, hold           run a recipe for a request; package handler has most of their functions
+//	recipeanswers, services, config   recipes whose responses have several forms
+//	cluster, members, upgrade         the cluster
+//	backup, standby                   backups, and the move from ZooKeeper
+//	health, metrics, vitals, profile  monitoring
+//	console                           the routes of the console
 package api
 
 import (

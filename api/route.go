@@ -91,7 +91,7 @@ func newRoute(i *spec.Info, metric string, newIn func() any, serve func(c *call,
 
 // bind fills the structure that in points to with the parameters of the request.
 func (c *call) bind(in any, b *bind.Binding) error {
-	if x, ok := in.(claiming); ok {
+	if x, ok := in.(acquiring); ok {
 		x.Claiming().OwnSession = c.header("Coord-Session") != ""
 	}
 	err := b.Read(in, c.arg, &c.q, c.body)

@@ -16,9 +16,9 @@ type Upgrader interface {
 	Upgrade(ctx context.Context) (older []string, err error)
 }
 
-// raiseLevel raises the state version now, for an operator who doesn't wait until the cluster does it. This requires the
+// raiseStateVersion raises the state version now, for an operator who doesn't wait until the cluster does it. This requires the
 // permission Admin on the root, because members of an older release can't start afterwards.
-func (c *call) raiseLevel(*spec.None) error {
+func (c *call) raiseStateVersion(*spec.None) error {
 	if err := c.mayAdminister(); err != nil {
 		return err
 	}

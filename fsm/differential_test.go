@@ -33,7 +33,7 @@ func TestAgainstModel(t *testing.T) {
 		}
 		d := differ{t: t, seed: seed, m: initial(), model: newModel(), g: newGenerator(seed)}
 		d.model.raise(1 + uint32(seed)%MaxLevel)
-		d.m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: d.model.level}}}})
+		d.m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: d.model.stateVersion}}}})
 		for range 150 {
 			d.step()
 			if t.Failed() {
@@ -111,7 +111,7 @@ func (d *differ) step() {
 	}
 	last := b.Requests[len(b.Requests)-1]
 	d.same(last, "events", eventLines(got.Events), eventLines(wantEvents))
-	d.same(last, "zxid", fmt.Sprint(d.m.Zxid(), d.m.Level(), d.m.Age()), fmt.Sprint(d.model.zxid, d.model.level, d.model.age))
+	d.same(last, "zxid", fmt.Sprint(d.m.Zxid(), d.m.Level(), d.m.Age()), fmt.Sprint(d.model.zxid, d.model.stateVersion, d.model.age))
 	d.same(last, "limits", fmt.Sprint(d.m.Limits()), fmt.Sprint(d.model.limits))
 	v := d.m.View()
 	super := []op.Identity{{Scheme: "super"}}

@@ -24,6 +24,43 @@
 // leader itself (expire, reap) take one if they change anything; set_level takes none. Reads that go through the log,
 // retries, and requests that are refused without a decision take none.
 //
+// # The files
+//
+// The state, and the way of a request. In reading order:
+//
+//	machine      the state and its writer; exported has the public types, and view the methods of a published state
+//	apply        from a batch to the results of its requests
+//	retries      the stored responses, by which a repeated request takes effect once
+//	create       the creation of a node; change has the other writes, txn the transactions, and read the reads
+//	tree         the changes of the tree, after all checks
+//	node         a node; layout is how it lies in memory
+//	session      sessions and leases; timing has their deadlines
+//
+// Who may do what, and how much:
+//
+//	permit       the checks of an operation
+//	access       accounts and rules, which the files accounts and rules change
+//	acl          the table of ACLs
+//	limits       the limits of the cluster; quota has those of a subtree, and shares those of a client
+//
+// What recipes and front ends need:
+//
+//	lock         the order of lock nodes, and fencing tokens; lockevent reports changes of the holder
+//	claim        how a member cleans up after a client that may have moved
+//	queue        the index of available items
+//	reap         the deletion of containers and TTL nodes; calendar has their clock
+//	replaced     the old values, for the journal
+//	members      the members of the cluster, and the plan to change them
+//	zookeeper    where ZooKeeper's clients get other decisions
+//	move         the import and export of ZooKeeper's data; standby and replay follow a running ensemble
+//
+// The format:
+//
+//	parts        the list of the state's parts; record encodes a node
+//	checkpoint   writes and loads a state; loadjobs does that on several cores
+//	digest       the hash of a state
+//	deprecated   released names that coord no longer uses
+//
 // # Limitations
 //
 //   - The records of nodes and sessions, the hash function of the digest and the order of the parts are a format. All

@@ -313,7 +313,7 @@ func (m *model) resolve(path string, list []op.ACL, auth []op.Identity) ([]op.AC
 		return nil, tooMuch(op.TooLarge, path, m.limits.ACLEntries, n)
 	}
 	acl, ok := op.ResolveACL(list, auth)
-	if !ok || m.level < 3 && slices.ContainsFunc(list, func(a op.ACL) bool { return a.Perms == 0 || a.Scheme == "sasl" }) {
+	if !ok || m.stateVersion < 3 && slices.ContainsFunc(list, func(a op.ACL) bool { return a.Perms == 0 || a.Scheme == "sasl" }) {
 		return nil, no(op.InvalidACL, path)
 	}
 	if n := int64(len(acl)); n > m.limits.ACLEntries {
@@ -373,12 +373,12 @@ func (m *model) setLimits(r *op.Request, x *op.SetLimits) op.Result {
 		return op.Result{Err: err}
 	}
 	limits := m.limits.Merge(x.Limits)
-	if m.level >= 4 {
+	if m.stateVersion >= 4 {
 		limits = replaceDefaults(m.limits, defaultsFor(m.limits.DataBytes), defaultsFor(limits.DataBytes)).Merge(x.Limits)
 	}
 	large := limits.DataBytes > 4<<20 || limits.RequestBytes > 6<<20 || limits.EventBytes > 1<<20 ||
 		limits.TxnOps > 10_000 || limits.ChangedNodes > 10_000 || limits.Ephemerals > 10_000
-	if limits.Check() != nil || large && m.level < 4 {
+	if limits.Check() != nil || large && m.stateVersion < 4 {
 		return no(op.InvalidConfig, "")
 	}
 	m.limits = limits
@@ -456,13 +456,13 @@ func (m *model) remove(path string) {
 func (m *model) isDue(path string) bool {
 	n, ok := m.nodes[path]
 	switch {
-	case !ok || len(m.names(path)) > 0, m.level >= 3 && m.quotas[path] != op.Quota{}:
+	case !ok || len(m.names(path)) > 0, m.stateVersion >= 3 && m.quotas[path] != op.Quota{}:
 		return false
 	case n.kind == op.TTL:
 		return m.age-n.touched > uint64(n.ttl/time.Millisecond)
 	case n.kind == op.Container && n.creates > 0:
 		return !n.delayed || m.age-n.touched >= 60_000
-	case n.delayed && m.level >= 4:
+	case n.delayed && m.stateVersion >= 4:
 		return false
 	}
 	return n.kind == op.Container && m.age-n.touched >= uint64(m.limits.ContainerUnused/time.Millisecond)

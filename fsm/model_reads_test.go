@@ -149,7 +149,7 @@ func (m *model) open(r *op.Request, x *op.OpenSession) op.Result {
 	if n := max(len(x.Name), len(x.Identity)); n > 512 {
 		return tooMuch(op.TooLarge, "", 512, int64(n))
 	}
-	if x.ZooKeeper && m.level < 3 {
+	if x.ZooKeeper && m.stateVersion < 3 {
 		return no(op.Unsupported, "")
 	}
 	var res op.Result
@@ -254,7 +254,7 @@ func (m *model) setTimeout(r *op.Request, x *op.SetTimeout) op.Result {
 	}
 	s := m.sessions[x.Session]
 	s.timeout, s.deadline = m.clamp(x.Timeout), 0
-	if m.level >= 3 {
+	if m.stateVersion >= 3 {
 		s.renewals++
 	}
 	m.sessions[x.Session] = s

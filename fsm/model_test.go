@@ -12,15 +12,15 @@ import (
 // model is the simplest implementation of the state machine: maps and slices that are searched, counted and copied as a
 // whole. It shares only the types of op with the real one, and the bounds for the size of responses.
 type model struct {
-	zxid     op.Zxid
-	age      uint64
-	level    uint32
-	limits   op.Limits
-	nodes    map[string]modelNode
-	quotas   map[string]op.Quota
-	terms    map[string]modelTerm
-	sessions map[op.SessionID]modelSession
-	keys     map[[2]string]modelKey
+	zxid         op.Zxid
+	age          uint64
+	stateVersion uint32
+	limits       op.Limits
+	nodes        map[string]modelNode
+	quotas       map[string]op.Quota
+	terms        map[string]modelTerm
+	sessions     map[op.SessionID]modelSession
+	keys         map[[2]string]modelKey
 
 	wall   op.Time
 	events []op.Event
@@ -68,7 +68,7 @@ type modelKey struct {
 
 func newModel() *model {
 	m := &model{
-		level: 1, limits: op.DefaultLimits(), nodes: map[string]modelNode{}, quotas: map[string]op.Quota{}, terms: map[string]modelTerm{},
+		stateVersion: 1, limits: op.DefaultLimits(), nodes: map[string]modelNode{}, quotas: map[string]op.Quota{}, terms: map[string]modelTerm{},
 		sessions: map[op.SessionID]modelSession{}, keys: map[[2]string]modelKey{},
 	}
 	for _, p := range []string{"/", "/zookeeper", "/zookeeper/quota"} {
@@ -80,17 +80,17 @@ func newModel() *model {
 	return m
 }
 
-func (m *model) raise(level uint32) {
-	if m.level < 3 && level >= 3 && m.limits.TxnOps == 4096 {
+func (m *model) raise(stateVersion uint32) {
+	if m.stateVersion < 3 && stateVersion >= 3 && m.limits.TxnOps == 4096 {
 		m.limits.TxnOps = 10_000
 	}
-	if m.level < 4 && level >= 4 {
+	if m.stateVersion < 4 && stateVersion >= 4 {
 		m.limits = replaceDefaults(m.limits, [5]int64{4 << 20, 10_000, 10_000, 10_000, 1 << 20}, defaultsFor(m.limits.DataBytes))
 		if m.limits.ACLEntries == 128 {
 			m.limits.ACLEntries = 1024
 		}
 	}
-	m.level = max(m.level, level)
+	m.stateVersion = max(m.stateVersion, stateVersion)
 }
 
 // defaultsFor returns the defaults of state version 4 that depend on data_bytes, in the order of replaceDefaults.
@@ -110,7 +110,7 @@ func replaceDefaults(l op.Limits, old, now [5]int64) op.Limits {
 }
 
 func (m *model) badPath(path string) bool {
-	return op.CheckPath(path) != nil || m.level < 4 && len(path) > 8192
+	return op.CheckPath(path) != nil || m.stateVersion < 4 && len(path) > 8192
 }
 
 // copied returns a copy to return to.
@@ -177,7 +177,7 @@ func (m *model) kept() (n int64) {
 
 // client returns the client whose share a request uses. State version 1 counts everything for one client.
 func (m *model) client(r *op.Request) string {
-	if m.level < 2 {
+	if m.stateVersion < 2 {
 		return ""
 	}
 	for _, id := range r.Auth {
@@ -190,7 +190,7 @@ func (m *model) client(r *op.Request) string {
 
 // mayHold returns how much one client may hold if the others hold that much.
 func (m *model) mayHold(limit, others int64) int64 {
-	if m.level < 2 {
+	if m.stateVersion < 2 {
 		return limit - others
 	}
 	total := 2 * limit
@@ -223,7 +223,7 @@ func keptKey(id [2]string, k modelKey) int64 {
 
 func (m *model) administers(r *op.Request) bool {
 	v := r.Op.Verb()
-	return m.level >= 2 && (v == op.VerbSetLimits || v == op.VerbCloseSession)
+	return m.stateVersion >= 2 && (v == op.VerbSetLimits || v == op.VerbCloseSession)
 }
 
 func (m *model) old(k modelKey) bool {
@@ -317,7 +317,7 @@ func (m *model) keyed(r *op.Request) op.Result {
 	}
 	client := m.client(r)
 	free, ok := m.freeForKey(id, client)
-	for !ok && m.level >= 2 && m.drop(1) {
+	for !ok && m.stateVersion >= 2 && m.drop(1) {
 		free, ok = m.freeForKey(id, client)
 	}
 	if !ok && m.administers(r) {
@@ -328,7 +328,7 @@ func (m *model) keyed(r *op.Request) op.Result {
 		return m.decided(no(op.WindowFull, ""))
 	}
 	res := m.decideAndStore(r, free)
-	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || m.level < 4 {
+	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || m.stateVersion < 4 {
 		m.keys[id] = modelKey{r.Key.Hash, m.age, client, res}
 	}
 	return res

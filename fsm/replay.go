@@ -183,7 +183,7 @@ func (m *machine) makeRoom(dataBytes int64) bool {
 	if dataBytes <= m.limits.DataBytes {
 		return true
 	}
-	m.limits, _ = ChangeLimits(m.level, m.limits, op.Limits{DataBytes: min((dataBytes/mebibyte+1)*mebibyte, op.MaxDataBytes)})
+	m.limits, _ = ChangeLimits(m.stateVersion, m.limits, op.Limits{DataBytes: min((dataBytes/mebibyte+1)*mebibyte, op.MaxDataBytes)})
 	return dataBytes <= m.limits.DataBytes
 }
 

@@ -10,7 +10,7 @@ func (s *state) Zxid() op.Zxid { return s.zxid }
 func (s *state) Floor() op.Zxid { return s.floor }
 
 // Level returns the state version.
-func (s *state) Level() uint32 { return s.level }
+func (s *state) Level() uint32 { return s.stateVersion }
 
 // Limits returns the current limits.
 func (s *state) Limits() op.Limits { return s.limits }

@@ -287,7 +287,7 @@ func (g *requests) sessionOp(ns *Namespace) op.Op {
 		return &op.SetLimits{Limits: limits}
 	}
 	x := &op.OpenSession{Secret: op.Hash{byte(g.IntN(3))}, Timeout: time.Duration(g.IntN(20)) * time.Second}
-	if ns.level >= 3 && g.chance(40) {
+	if ns.stateVersion >= 3 && g.chance(40) {
 		x.ZooKeeper = true
 	} else if g.chance(50) {
 		x.Identity, x.Proof = string(rune('p'+g.IntN(3))), op.Hash{byte(g.IntN(3))}

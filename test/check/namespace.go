@@ -14,16 +14,16 @@ import (
 // a failed transaction is undone by restoring a copy. It follows ZooKeeper's rules. It has no access control, no
 // quotas, and no limits except timeouts.
 type Namespace struct {
-	zxid     op.Zxid
-	age      uint64
-	missed   uint64  // time that the wall clocks have proved beyond age
-	latest   op.Time // of the last batch
-	level    uint32
-	limits   op.Limits
-	nodes    map[string]node
-	sessions map[op.SessionID]*session
-	keys     map[keyID]*kept
-	terms    map[string]term
+	zxid         op.Zxid
+	age          uint64
+	missed       uint64  // time that the wall clocks have proved beyond age
+	latest       op.Time // of the last batch
+	stateVersion uint32
+	limits       op.Limits
+	nodes        map[string]node
+	sessions     map[op.SessionID]*session
+	keys         map[keyID]*kept
+	terms        map[string]term
 
 	wall   op.Time
 	events []op.Event
@@ -56,7 +56,7 @@ type term struct {
 // NewNamespace returns the initial state of a cluster.
 func NewNamespace() *Namespace {
 	n := &Namespace{
-		level: 1, limits: op.DefaultLimits(), nodes: map[string]node{}, sessions: map[op.SessionID]*session{},
+		stateVersion: 1, limits: op.DefaultLimits(), nodes: map[string]node{}, sessions: map[op.SessionID]*session{},
 		keys: map[keyID]*kept{}, terms: map[string]term{},
 	}
 	empty := []byte{}
@@ -251,7 +251,7 @@ func (n *Namespace) create(session op.SessionID, x *op.Create) op.Result {
 }
 
 func (n *Namespace) badPath(path string) bool {
-	return op.CheckPath(path) != nil || n.level < 4 && len(path) > 8192
+	return op.CheckPath(path) != nil || n.stateVersion < 4 && len(path) > 8192
 }
 
 func (n *Namespace) missing(path string) bool {

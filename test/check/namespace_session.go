@@ -89,7 +89,7 @@ func (n *Namespace) keyed(r *op.Request) op.Result {
 		return k.answer
 	}
 	res := n.decide(r)
-	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || n.level < 4 {
+	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || n.stateVersion < 4 {
 		n.keys[id] = &kept{r.Key.Hash, n.age, res}
 	}
 	return res
@@ -160,7 +160,7 @@ func (n *Namespace) setTimeout(r *op.Request, x *op.SetTimeout) op.Result {
 		return no(op.Denied)
 	}
 	s.timeout = min(max(x.Timeout, n.limits.SessionMin), n.limits.SessionMax).Milliseconds()
-	if n.level >= 3 {
+	if n.stateVersion >= 3 {
 		s.renewals++
 	}
 	return op.Result{Session: n.info(x.Session)}
@@ -279,7 +279,7 @@ func (n *Namespace) lead(o op.Op) op.Result {
 			}
 		}
 	case *op.SetLevel:
-		n.level = max(n.level, x.Level)
+		n.stateVersion = max(n.stateVersion, x.Level)
 	case *op.SetDeadlines: // only leaders use the deadlines
 	}
 	return res
@@ -289,7 +289,7 @@ func (n *Namespace) setLimits(x *op.SetLimits) op.Result {
 	limits := n.limits.Merge(x.Limits)
 	large := limits.DataBytes > 4<<20 || limits.RequestBytes > 6<<20 || limits.EventBytes > 1<<20 ||
 		max(limits.TxnOps, limits.ChangedNodes, limits.Ephemerals) > 10_000
-	if limits.Check() != nil || large && n.level < 4 {
+	if limits.Check() != nil || large && n.stateVersion < 4 {
 		return no(op.InvalidConfig)
 	}
 	n.limits = limits
@@ -302,13 +302,13 @@ func (n *Namespace) due(path string) bool {
 	at, ok := n.nodes[path]
 	idle := n.clock(path, at.kind) - at.touched
 	switch {
-	case !ok || len(at.children) > 0 || at.hasQuota && n.level >= 3:
+	case !ok || len(at.children) > 0 || at.hasQuota && n.stateVersion >= 3:
 		return false
 	case at.kind == op.TTL:
 		return idle > uint64(at.ttl.Milliseconds())
 	case at.ofZooKeeper && at.creates > 0:
 		return idle >= 60_000
-	case at.ofZooKeeper && n.level >= 4:
+	case at.ofZooKeeper && n.stateVersion >= 4:
 		return false
 	case at.kind == op.Container:
 		return at.creates > 0 || idle >= uint64(n.limits.ContainerUnused.Milliseconds())

@@ -29,8 +29,8 @@ func (w *world) newClient(t *task, id int) *client {
 
 func (c *client) move() { c.at = pick(c.w, c.w.members) }
 
-// awaitLevel waits until the cluster has that state version, or until the active phase is over.
-func (c *client) awaitLevel(level uint32) {
+// awaitStateVersion waits until the cluster has that state version, or until the active phase is over.
+func (c *client) awaitStateVersion(level uint32) {
 	for ; !c.w.ending; c.move() {
 		if l := c.at.serving(); l != nil && l.replica.Published().View.Level() >= level {
 			return

@@ -138,7 +138,7 @@ func (c *client) useOldEpoch(old *op.SessionInfo, seq uint64) {
 // givenUp returns the time for Attempt.GaveUp. It is never if some member has state version 1, because such members
 // don't tell the leader how long their clients wait.
 func (w *world) givenUp() check.Moment {
-	if slices.ContainsFunc(w.members, func(m *member) bool { return m.level != 0 }) {
+	if slices.ContainsFunc(w.members, func(m *member) bool { return m.stateVersion != 0 }) {
 		return check.Moment{}
 	}
 	return w.moment()

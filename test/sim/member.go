@@ -36,7 +36,7 @@ type member struct {
 	drift float64       // relative error of its monotonic clock
 	wall  time.Duration // error of its wall clock
 
-	level uint32 // highest state version that it supports before its upgrade; 0 after that
+	stateVersion uint32 // highest state version that it supports before its upgrade; 0 after that
 
 	corrupted bool // its state is wrong, at least in memory, so its responses don't count
 
@@ -117,8 +117,8 @@ func (m *member) start() {
 	if m.process != nil || m.gone {
 		return
 	}
-	if m.level != 0 && m.w.chance(40) {
-		m.level = 0
+	if m.stateVersion != 0 && m.w.chance(40) {
+		m.stateVersion = 0
 		m.w.count.Upgrades++
 	}
 	l := &process{m: m, w: m.w, began: m.w.now, batchAt: m.w.now, access: &diskAccess{d: m.disk}}
@@ -199,7 +199,7 @@ func (l *process) makeReplica(begin replica.Start) error {
 	r, err := replica.NewReplica(replica.Options{
 		Config: replica.Config{
 			Self: l.m.id, Boot: l.boot, LogTruncated: l.logTruncated, Tick: l.w.profile.Tick, ElectionTicks: l.w.profile.ElectionTicks,
-			MaxLevel: l.m.level, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: l.w.profile.RequestTimeout,
+			MaxLevel: l.m.stateVersion, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: l.w.profile.RequestTimeout,
 			Name: func(id uint64) string { return l.w.memberOf(id).name }, Addr: l.w.addresses(), OnMembers: l.membersChanged,
 			PreferredLeaders: l.w.profile.preferredBy(l.m), Raise: l.raise, Clear: func(*condition.Kind, string) {},
 		},

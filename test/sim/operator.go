@@ -90,10 +90,10 @@ func (o *operator) flush() bool {
 // upgrade restarts a member with the new release, or raises the state version if all have it.
 func (o *operator) upgrade() {
 	w := o.w
-	if i := slices.IndexFunc(w.members, func(m *member) bool { return m.level != 0 }); i >= 0 {
+	if i := slices.IndexFunc(w.members, func(m *member) bool { return m.stateVersion != 0 }); i >= 0 {
 		if m := w.members[i]; !w.tooMuch(m, 0) {
 			m.end(false)
-			m.level = 0
+			m.stateVersion = 0
 			m.start()
 		}
 	} else if l := o.at.process; l != nil {

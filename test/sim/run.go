@@ -89,7 +89,7 @@ func (w *world) startMembers() {
 	for range w.profile.Members {
 		m := w.newMember(r)
 		if w.profile.Upgrade {
-			m.level = 1 + uint32(w.profile.Seed)%(fsm.MaxLevel-1) // that of any earlier release
+			m.stateVersion = 1 + uint32(w.profile.Seed)%(fsm.MaxLevel-1) // that of any earlier release
 		}
 		w.members = append(w.members, m)
 	}

@@ -264,8 +264,8 @@ func Interrupted(ctx context.Context, what string) error {
 	return &Error{Child: true, Code: code, Err: errors.New(what), Why: context.Cause(ctx).Error()}
 }
 
-// Claim says how a command gets something, and what it does with it.
-type Claim struct {
+// Acquisition says how a command gets something, and what it does with it.
+type Acquisition struct {
 	Get    func(context.Context, *coord.Session) error // may wait; the context ends after --wait
 	Failed func(error) error                           // converts an error of Get to that of the command
 	Use    func(*coord.Session) error                  // called after Get has succeeded; usually calls RunProgram
@@ -276,7 +276,7 @@ var errNotStarted = errors.New("the session was lost before the program could st
 
 // Obtain opens a session, and gets and uses c. If the session is lost before a program has started, for example in a long
 // outage, Obtain begins again in a new session, until --wait is over.
-func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Claim) error {
+func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Acquisition) error {
 	opening, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	waiting, cancel, first := ctx, func() {}, true
@@ -361,7 +361,7 @@ type Hold struct {
 	Ended func(context.Context, child.Result) error // called instead of Release after the program has ended, with the command's context
 }
 
-// RunProgram runs the program while t is held, releases t, and returns the result. Only Claim.Use may call it.
+// RunProgram runs the program while t is held, releases t, and returns the result. Only Acquisition.Use may call it.
 func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Session, t Hold, args []string) error {
 	release := func() error {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)

@@ -42,7 +42,7 @@ func TestLostBeforeStart(t *testing.T) {
 			}}
 			a.IO.Out, a.IO.Err = &out, io.Discard
 			w, grants, releases := &WrapFlags{ttl: 4 * time.Second}, 0, 0
-			err := w.Obtain(t.Context(), a, Claim{
+			err := w.Obtain(t.Context(), a, Acquisition{
 				Get: func(_ context.Context, s *coord.Session) error {
 					grants++
 					if grants == 1 {

@@ -53,7 +53,7 @@ func (o *barrierFlags) run(ctx context.Context, a *command.Invocation, args []st
 	}
 	name := args[0]
 	var d *barrier.Double
-	return o.Obtain(ctx, a, command.Claim{
+	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) error {
 			limited, cancel := o.Limited(ctx, a)
 			defer cancel()

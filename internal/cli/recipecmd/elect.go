@@ -54,7 +54,7 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 	o.ID = o.Holder
 	var e *election.Election
 	var t *election.Term
-	return o.Obtain(ctx, a, command.Claim{
+	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			limited, cancel := o.Limited(ctx, a)
 			defer cancel()

@@ -64,7 +64,7 @@ func (o *joinFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		opts = append(opts, group.Replace())
 	}
 	var m *group.Membership
-	return o.Obtain(ctx, a, command.Claim{
+	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(_ context.Context, s *coord.Session) (err error) {
 			a.WhileTaken(ctx, o.Holder, s.TTL(), func() bool {
 				limited, cancel := context.WithTimeout(ctx, a.Timeout)

@@ -98,7 +98,7 @@ func (o *lockFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		return command.UsageError(a.Cmd, errors.New("--at-least works only with one lock, because released locks would stay taken if another one isn't free"))
 	}
 	var held []*lock.Held
-	return o.Obtain(ctx, a, command.Claim{
+	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			if err = o.refuseReentrance(ctx, a, s, names); err == nil {
 				held, err = o.take(ctx, a, o.mutexes(s, a, names))

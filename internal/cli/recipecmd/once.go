@@ -71,7 +71,7 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		opts = append(opts, once.AtMostOnce())
 	}
 	var r *once.Run
-	return o.Obtain(ctx, a, command.Claim{
+	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			limited, cancel := context.WithTimeout(ctx, a.Timeout)
 			defer cancel()

@@ -78,7 +78,7 @@ func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string
 		return o.work(ctx, a, args)
 	}
 	var x *queue.Item
-	return o.Obtain(ctx, a, command.Claim{
+	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			x, err = o.take(ctx, a, s, args[0])
 			return err

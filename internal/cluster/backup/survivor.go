@@ -89,8 +89,8 @@ func (s *Survivor) apply(e *raftpb.Entry) error {
 	}
 	s.State.Apply(batch)
 	s.Time = time.UnixMilli(int64(batch.Wall))
-	if level := s.State.Level(); level > fsm.MaxLevel {
-		return fmt.Errorf("state version %d is newer than this release supports", level)
+	if stateVersion := s.State.Level(); stateVersion > fsm.MaxLevel {
+		return fmt.Errorf("state version %d is newer than this release supports", stateVersion)
 	}
 	return nil
 }

@@ -13,11 +13,11 @@ import (
 
 // Founders asks the listed members once, at the first start of a restored member. If a majority of the list can create
 // the cluster, it returns the list with the ids of these members, and id 0 for the others. Otherwise it returns what to
-// wait for. A member counts only if it supports level, the version of the restored state: otherwise it would refuse the
+// wait for. A member counts only if it supports stateVersion, that of the restored state: otherwise it would refuse the
 // snapshot, and the cluster could never commit. failures has the errors of the requests, for the log.
 //
 // A member with other data delays the start even beside a majority: it may have newer data, or a shorter list.
-func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, level uint32) (founders []Member, waiting string, failures error) {
+func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, stateVersion uint32) (founders []Member, waiting string, failures error) {
 	answers, errs := make([]PeerInfo, len(list)), make([]error, len(list))
 	levels := make([]uint32, len(list))
 	var asking sync.WaitGroup
@@ -27,7 +27,7 @@ func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, le
 				dial := n.cfg.TLS.dialer(n.cfg.Dial, m.Name)
 				answers[i], errs[i] = Meet(ctx, dial, m.Addr, mine)
 				if errs[i] == nil && answers[i].Fresh {
-					levels[i], errs[i] = askLevel(ctx, dial, m.Addr, mine.Name)
+					levels[i], errs[i] = askVersion(ctx, dial, m.Addr, mine.Name)
 				}
 			})
 		}
@@ -48,8 +48,8 @@ func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, le
 			missing = append(missing, fmt.Sprintf("the member at the address of %s is named %q", m.Name, answer.Name))
 		case indexOf(answer.Members, mine.Name) < 0:
 			missing = append(missing, fmt.Sprintf("the list of %s lacks %s", m.Name, mine.Name))
-		case levels[i] < level:
-			missing = append(missing, fmt.Sprintf("%s runs an older release, which can't load state version %d: upgrade it", m.Name, level))
+		case levels[i] < stateVersion:
+			missing = append(missing, fmt.Sprintf("%s runs an older release, which can't load state version %d: upgrade it", m.Name, stateVersion))
 		default:
 			founders[i].ID = answer.Member
 		}
@@ -67,14 +67,14 @@ func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, le
 	return nil, waiting, errors.Join(errs...)
 }
 
-// levelBeforeQuestion is the highest state version of the releases that refuse openLevel.
-const levelBeforeQuestion = 3
+// versionBeforeQuestion is the highest state version of the releases that refuse openVersion.
+const versionBeforeQuestion = 3
 
-// askLevel returns the highest state version that the member at addr may support.
-func askLevel(ctx context.Context, dial Dial, addr, self string) (uint32, error) {
-	body, err := ask(ctx, dial, addr, openLevel, []byte(self))
+// askVersion returns the highest state version that the member at addr may support.
+func askVersion(ctx context.Context, dial Dial, addr, self string) (uint32, error) {
+	body, err := ask(ctx, dial, addr, openVersion, []byte(self))
 	if _, refused := errors.AsType[*RefusedError](err); refused {
-		return levelBeforeQuestion, nil
+		return versionBeforeQuestion, nil
 	}
 	if err != nil {
 		return 0, err
@@ -83,10 +83,10 @@ func askLevel(ctx context.Context, dial Dial, addr, self string) (uint32, error)
 	return uint32(d.uint64()), d.end()
 }
 
-func (n *Network) answerLevel(conn net.Conn, asker string) error {
+func (n *Network) answerVersion(conn net.Conn, asker string) error {
 	if err := n.cfg.TLS.verify(conn, asker); err != nil {
 		_ = refuse(conn, err.Error())
 		return err
 	}
-	return send(conn, openLevel, binary.BigEndian.AppendUint64(nil, uint64(n.cfg.MaxLevel)))
+	return send(conn, openVersion, binary.BigEndian.AppendUint64(nil, uint64(n.cfg.MaxLevel)))
 }

@@ -27,8 +27,8 @@ func TestFoundersCheckAnswers(t *testing.T) {
 				here, there := net.Pipe()
 				go func() {
 					defer there.Close()
-					if o, err := readOpening(there); o.kind == openLevel {
-						_ = send(there, openLevel, make([]byte, 8))
+					if o, err := readOpening(there); o.kind == openVersion {
+						_ = send(there, openVersion, make([]byte, 8))
 					} else if err == nil {
 						_, _ = there.Write(meeting(row.answer))
 					}

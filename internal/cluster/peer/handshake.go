@@ -128,13 +128,13 @@ func (n *Network) admit(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// acceptHandshake is the acceptor's part of the handshake. It returns no peer for a Meet or the question for the level.
+// acceptHandshake is the acceptor's part of the handshake. It returns no peer for a Meet or the question for the state version.
 func (n *Network) acceptHandshake(ctx context.Context, conn net.Conn, o opening) (*peer, hello, error) {
 	if o.version == protocolVersion && o.kind == openMeet {
 		return nil, hello{}, n.answerMeet(ctx, conn, o.body)
 	}
-	if o.version == protocolVersion && o.kind == openLevel {
-		return nil, hello{}, n.answerLevel(conn, string(o.body))
+	if o.version == protocolVersion && o.kind == openVersion {
+		return nil, hello{}, n.answerVersion(conn, string(o.body))
 	}
 	p, g, err := n.identify(conn, o)
 	if err != nil {

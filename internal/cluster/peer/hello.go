@@ -35,7 +35,7 @@ const (
 	openMeet                // from a member that starts for the first time or introduces itself, and the response
 	openConfirm             // from the dialler after an accepted welcome, without a body; frames follow
 	openRemoved             // the response to the openMeet of a removed member, without a body
-	openLevel               // from a restored member, with its name; the response has the highest state version in 8 bytes
+	openVersion             // from a restored member, with its name; the response has the highest state version in 8 bytes
 )
 
 // role is the purpose of a connection.

@@ -242,14 +242,14 @@ func TestOnlyNamesAreReplacedBySource(t *testing.T) {
 	}
 }
 
-// TestLevelOfAnOlderRelease: releases up to 0.3 refuse the question.
-func TestLevelOfAnOlderRelease(t *testing.T) {
-	level, err := askLevel(t.Context(), func(context.Context, string) (net.Conn, error) {
+// TestVersionOfAnOlderRelease: releases up to 0.3 refuse the question.
+func TestVersionOfAnOlderRelease(t *testing.T) {
+	stateVersion, err := askVersion(t.Context(), func(context.Context, string) (net.Conn, error) {
 		here, there := net.Pipe()
 		go func() { _, _ = readOpening(there); _ = refuse(there, "this member expects a greeting") }()
 		return here, nil
 	}, "n2:7071", "n1")
-	if level != 3 || err != nil {
-		t.Errorf("level %d, %v", level, err)
+	if stateVersion != 3 || err != nil {
+		t.Errorf("level %d, %v", stateVersion, err)
 	}
 }

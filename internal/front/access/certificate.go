@@ -17,14 +17,14 @@ func (g *Guard) Certify(c *Caller, state *tls.ConnectionState) {
 	if state == nil || len(state.VerifiedChains) == 0 {
 		return
 	}
-	names, level := certid.Of(state.PeerCertificates[0]), fsm.MaxLevel
+	names, stateVersion := certid.Of(state.PeerCertificates[0]), fsm.MaxLevel
 	if names.Old != names.ID || names.Partial {
 		g.renamed.add(names)
 		if v, _, err, ok := g.cfg.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
-			level = v.Level()
+			stateVersion = v.Level()
 		}
 	}
-	own, aliases := names.Identities(level)
+	own, aliases := names.Identities(stateVersion)
 	if len(aliases) > 0 {
 		// A session belongs to the first identity that is short enough to be stored. That must not be a shared name.
 		if id := certid.Scheme + ":" + own[0].ID; len(id) > op.MaxLabel {

@@ -32,7 +32,7 @@ func readGroup(ctx context.Context, x Request, g *group.Group, in *spec.PollName
 }
 
 // JoinGroup answers spec.JoinGroup.
-func JoinGroup(ctx context.Context, x Claimant, in *spec.Join) (*spec.Joined, *Held, error) {
+func JoinGroup(ctx context.Context, x Acquirer, in *spec.Join) (*spec.Joined, *Held, error) {
 	g, err := group.New(x, in.Name)
 	if err != nil {
 		return nil, nil, err

@@ -112,7 +112,7 @@ func pushItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.Push) (*s
 }
 
 // ReceiveItem receives the first item. It returns nil if there is none until ctx ends; with a wait of 0, it doesn't wait.
-func ReceiveItem(ctx context.Context, x Claimant, in *spec.Receive) (*spec.Received, error) {
+func ReceiveItem(ctx context.Context, x Acquirer, in *spec.Receive) (*spec.Received, error) {
 	q, err := queue.New(x, in.Name)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ func ServiceChanges(in *spec.Resolve) (watch.Filter, error) {
 }
 
 // RegisterInstance registers an instance in the client's session.
-func RegisterInstance(ctx context.Context, x Claimant, in *spec.Registration) (*spec.Instance, error) {
+func RegisterInstance(ctx context.Context, x Acquirer, in *spec.Registration) (*spec.Instance, error) {
 	i := InstanceOf(in)
 	if err := i.Check(); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ import (
 type Message func(*bind.Object) *recipeRequest
 
 // NewMessage returns a decoder for the requests of a route, which f answers. f also returns what was acquired, or nil.
-func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.Claimant, any) (any, *handler.Held, error)) Message {
+func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.Acquirer, any) (any, *handler.Held, error)) Message {
 	fields := bind.NewBinding(i).JSON
 	return func(o *bind.Object) *recipeRequest {
 		in, k := newIn(), &recipeRequest{verb: i.Message, kind: i.Kind(), wait: handler.AsLongAsConnected}
@@ -28,8 +28,8 @@ func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.
 		if n, ok := in.(named); ok {
 			k.name, k.dir = directory(o, n)
 		}
-		if p, ok := in.(claimed); ok {
-			k.claims, k.owner, k.wait = true, p.Owned(), p.Observing().For(handler.AsLongAsConnected)
+		if p, ok := in.(acquiring); ok {
+			k.acquires, k.owner, k.wait = true, p.Owned(), p.Observing().For(handler.AsLongAsConnected)
 			p.Observing().Wait = &k.wait
 		}
 		k.run = func(ctx context.Context, x *recipeConn, k *recipeRequest) (any, *handler.Held, error) {
@@ -56,8 +56,8 @@ type named interface {
 	Dir() (name, dir string, err error)
 }
 
-// claimed is implemented by the parameters of requests that acquire something.
-type claimed interface {
+// acquiring is implemented by the parameters of requests that acquire something.
+type acquiring interface {
 	Observing() *spec.Patience
 	Owned() string
 }
@@ -79,7 +79,7 @@ type participant struct {
 }
 
 var (
-	_ handler.Claimant = (*participant)(nil)
+	_ handler.Acquirer = (*participant)(nil)
 	_ lock.Owner       = (*participant)(nil)
 )
 
@@ -133,7 +133,7 @@ func (x *participant) left(p *lock.Participant) bool {
 	x.c.mu.Lock()
 	defer x.c.mu.Unlock()
 	for other := range x.c.recipes.open {
-		same := other != x.k && other.claims && other.kind == x.k.kind && other.dir == x.k.dir && other.owner == x.k.owner
+		same := other != x.k && other.acquires && other.kind == x.k.kind && other.dir == x.k.dir && other.owner == x.k.owner
 		if same && (other.held == nil || other.token == p.Token) {
 			return false
 		}

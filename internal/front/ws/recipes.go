@@ -26,15 +26,15 @@ const maxRecipeRequests = 128
 
 // recipeRequest is one such request. The fields after run are guarded by conn.mu.
 type recipeRequest struct {
-	id     uint64
-	verb   string
-	kind   string // "lock", "election" or another kind of object
-	claims bool   // the request acquires something, and may wait for it
-	dir    string
-	name   string
-	owner  string        // as in the request
-	wait   time.Duration // maximum time, or handler.AsLongAsConnected
-	run    func(ctx context.Context, x *recipeConn, k *recipeRequest) (form any, held *handler.Held, err error)
+	id       uint64
+	verb     string
+	kind     string // "lock", "election" or another kind of object
+	acquires bool   // the request acquires something, and may wait for it
+	dir      string
+	name     string
+	owner    string        // as in the request
+	wait     time.Duration // maximum time, or handler.AsLongAsConnected
+	run      func(ctx context.Context, x *recipeConn, k *recipeRequest) (form any, held *handler.Held, err error)
 
 	req      *request
 	cancel   context.CancelFunc
@@ -135,7 +135,7 @@ func (c *conn) startRecipe(r *request, k *recipeRequest) {
 // they are possible when no more can be acquired.
 func (c *conn) admit(k *recipeRequest) error {
 	most := maxRecipeRequests
-	if !k.claims {
+	if !k.acquires {
 		most *= 2
 	} else if err := c.s.guard.Throttle(c.who()); err != nil {
 		return err
@@ -148,7 +148,7 @@ func (c *conn) admit(k *recipeRequest) error {
 		c.recipes.open[k] = true
 		return nil
 	}
-	if k.claims {
+	if k.acquires {
 		c.s.frontend.Polls.Give(c.who().Client, 1)
 	}
 	return &op.Error{
@@ -160,7 +160,7 @@ func (c *conn) admit(k *recipeRequest) error {
 // dismiss is called at the end of a request's goroutine.
 func (c *conn) dismiss(k *recipeRequest) {
 	k.cancel()
-	if k.claims {
+	if k.acquires {
 		c.s.frontend.Polls.Give(c.who().Client, 1)
 	}
 }
@@ -299,7 +299,7 @@ func (c *conn) recipeRequestOf(kind, dir string, token op.Zxid) (*recipeRequest,
 	defer c.mu.Unlock()
 	var found *recipeRequest
 	for k := range c.recipes.open {
-		if !k.claims || k.kind != kind || k.dir != dir || token != 0 && k.token != token {
+		if !k.acquires || k.kind != kind || k.dir != dir || token != 0 && k.token != token {
 			continue
 		}
 		if found != nil {

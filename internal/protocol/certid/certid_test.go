@@ -104,10 +104,10 @@ func TestIdentities(t *testing.T) {
 		{issue(t, mesh), "[ URI:spiffe://a/web] [DNS:web]", "[URI:spiffe://a/web] [DNS:web]"},
 		{issue(t, x509.Certificate{}), "[] []", "[] []"},
 	} {
-		for level, want := range map[uint32]string{2: test.two, 3: test.three} {
-			got := strings.NewReplacer("{x509 ", "", "}", "").Replace(fmt.Sprint(test.names.Identities(level)))
+		for stateVersion, want := range map[uint32]string{2: test.two, 3: test.three} {
+			got := strings.NewReplacer("{x509 ", "", "}", "").Replace(fmt.Sprint(test.names.Identities(stateVersion)))
 			if got != want {
-				t.Errorf("%+v in state version %d: %s; want %s", test.names, level, got, want)
+				t.Errorf("%+v in state version %d: %s; want %s", test.names, stateVersion, got, want)
 			}
 		}
 	}

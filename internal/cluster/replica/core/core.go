@@ -152,7 +152,7 @@ type Core struct {
 	sessionCounts    sessionCounts
 	sequenceWarnings sequenceWarnings
 	digests          digests
-	levels           levels
+	upgrade          upgrade
 	memory           memory
 	options          options
 	membership       membership
@@ -228,8 +228,8 @@ func New(cfg Config, start Start) (*Core, error) {
 	c.reads.init(c)
 	c.keepalives.init(c, session.NewTracker(cfg.Tick))
 	c.digests.init(c)
-	// A member that joins has an empty log too; levels.tick corrects newCluster for it.
-	c.levels = levels{c: c, newCluster: start.Index == 0 && len(start.Entries) == 0}
+	// A member that joins has an empty log too; upgrade.tick corrects newCluster for it.
+	c.upgrade = upgrade{c: c, newCluster: start.Index == 0 && len(start.Entries) == 0}
 	c.memory.init(c)
 	c.options.c = c
 	c.membership.c = c
@@ -380,7 +380,7 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 	c.truncatedLog.iterate()
 	c.keepalives.iterate()
 	c.reaper.iterate()
-	c.levels.setInitial()
+	c.upgrade.setInitial()
 	c.membership.iterate()
 	c.requests.iterate()
 	c.handover.iterate()
@@ -473,7 +473,7 @@ func (c *Core) Tick() {
 	c.latency.tick()
 	c.quarantine.tick()
 	c.snapshotCheck.tick()
-	c.levels.tick()
+	c.upgrade.tick()
 	c.memory.tick()
 	c.options.tick()
 	c.handover.tick()
@@ -499,7 +499,7 @@ func (c *Core) noticeLeader() {
 	}
 	was := c.lead
 	// Even a new leader isn't leading yet. Its state may lack committed entries until it has applied one of its own term.
-	c.lead, c.term, c.leading, c.levels.proposed = lead, term, false, 0
+	c.lead, c.term, c.leading, c.upgrade.proposed = lead, term, false, 0
 	if lead != 0 && lead != was {
 		c.changes++
 	}

@@ -79,7 +79,7 @@
 //	reaper         the deletion of containers and TTL nodes; wallclocks gives it the time
 //	digests        the comparison of the members' states; quarantine acts on a difference
 //	truncatedlog   the votes of a member that has lost the end of its log
-//	levels         the state version, during an upgrade
+//	upgrade        the state version, during an upgrade
 //
 // # The order in Ready
 //
@@ -89,7 +89,7 @@
 //     could send its messages before.
 //   - noticeLeader comes before all parts. They use Core.lead and Core.term, which it takes from Raft, and it makes them drop
 //     what belongs to the old term.
-//   - keepalives, reaper and levels may add requests of the leader itself. They come before requests, so that these go into
+//   - keepalives, reaper and upgrade may add requests of the leader itself. They come before requests, so that these go into
 //     the same entry, and some of them ahead of the clients' requests. Among themselves, they may be swapped.
 //   - membership comes before requests, because nothing may be proposed after a change until that is committed.
 //   - reads comes after keepalives, so that a round that begins now covers the keep-alives of this tick.

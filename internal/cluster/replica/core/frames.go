@@ -130,7 +130,7 @@ func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
 	case FrameSnapshotRequest:
 		return c.quarantine.stateRequest(from, payload)
 	case FrameUpgrade:
-		return c.levels.upgradeRequest(payload)
+		return c.upgrade.upgradeRequest(payload)
 	case FrameTransfer:
 		return c.handover.request(payload)
 	case FrameWallRequest:

@@ -31,7 +31,7 @@ func (c *Core) Status() op.Status {
 	if c.machine.IsStandby() {
 		s.Standby = c.machine.Standby(c.requests.sinceBatch())
 	}
-	s.NextLevel, s.NextLevelIn = c.levels.next()
+	s.NextLevel, s.NextLevelIn = c.upgrade.next()
 	return s
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// The state machine's behaviour depends on the version of the state (called level in the code). So that members of two
+// The state machine's behaviour depends on the version of the state. So that members of two
 // releases can run side by side, the version stays the old one until all members have supported the new one for a day.
 // During this day, the old release can start again. Then the leader raises the version by a command in the log, and all
 // members change their behaviour at that entry. A new cluster has no old release to go back to, so it starts with the
@@ -18,7 +18,7 @@ import (
 // DefaultRaiseAfter is how long all members must have supported a new state version before it is used.
 const DefaultRaiseAfter = 24 * time.Hour
 
-type levels struct {
+type upgrade struct {
 	c              *Core
 	newCluster     bool   // the cluster is new, and the version with which it starts isn't set yet
 	heldTicks      int    // ticks for which this leader has delayed clients until the version is set
@@ -35,74 +35,74 @@ func (c *Core) speaks(id uint64) uint32 {
 }
 
 // common returns the highest state version that all members support, 0 if one of them is down.
-func (l *levels) common() uint32 {
-	level := l.c.cfg.MaxLevel
-	for _, m := range l.c.members() {
-		level = min(level, m.Speaks)
+func (u *upgrade) common() uint32 {
+	version := u.c.cfg.MaxLevel
+	for _, m := range u.c.members() {
+		version = min(version, m.Speaks)
 	}
-	return level
+	return version
 }
 
 // next returns the state version to which the state can be raised, 0 for none, and the time until that happens. The
 // time is negative if some members don't support the new version or are down.
-func (l *levels) next() (level uint32, in time.Duration) {
-	level = l.c.cfg.MaxLevel
-	if level <= l.c.machine.Level() {
+func (u *upgrade) next() (version uint32, in time.Duration) {
+	version = u.c.cfg.MaxLevel
+	if version <= u.c.machine.Level() {
 		return 0, 0
 	}
-	if l.supportedSince == 0 || l.common() < level {
-		return level, -1
+	if u.supportedSince == 0 || u.common() < version {
+		return version, -1
 	}
-	return level, max(0, l.c.cfg.RaiseAfter-time.Duration(l.c.now.Mono-l.supportedSince)*time.Millisecond)
+	return version, max(0, u.c.cfg.RaiseAfter-time.Duration(u.c.now.Mono-u.supportedSince)*time.Millisecond)
 }
 
 // tick raises the state version when it is time. If a member is down for a while, the day doesn't start again.
-func (l *levels) tick() {
-	if len(l.c.machine.Membership().Members) > 0 {
-		l.newCluster = false // a member that joins has an empty log too
+func (u *upgrade) tick() {
+	if len(u.c.machine.Membership().Members) > 0 {
+		u.newCluster = false // a member that joins has an empty log too
 	}
-	if l.holdsRequests() {
-		l.heldTicks++
+	if u.holdsRequests() {
+		u.heldTicks++
 	}
-	switch common := l.common(); {
+	switch common := u.common(); {
 	case common == 0:
-	case common <= l.c.machine.Level():
-		l.newCluster, l.supportedSince = false, 0
-	case l.supportedSince == 0:
-		l.supportedSince = max(1, l.c.now.Mono)
-	case l.c.leading && !l.c.quarantine.halted() && l.c.now.Mono-l.supportedSince >= uint64(l.c.cfg.RaiseAfter.Milliseconds()):
-		l.raise(common)
+	case common <= u.c.machine.Level():
+		u.newCluster, u.supportedSince = false, 0
+	case u.supportedSince == 0:
+		u.supportedSince = max(1, u.c.now.Mono)
+	case u.c.leading && !u.c.quarantine.halted() && u.c.now.Mono-u.supportedSince >= uint64(u.c.cfg.RaiseAfter.Milliseconds()):
+		u.raise(common)
 	}
 }
 
-func (l *levels) raise(level uint32) {
-	if level <= l.proposed {
+func (u *upgrade) raise(version uint32) {
+	if version <= u.proposed {
 		return
 	}
-	l.proposed = level
-	l.c.cfg.Log(Info, "raising the state version", "version", level)
-	l.c.requests.enqueueInternalFirst(&op.SetLevel{Level: level})
+	u.proposed = version
+	u.c.cfg.Log(Info, "raising the state version", "version", version)
+	u.c.requests.enqueueInternalFirst(&op.SetLevel{Level: version})
 }
 
 // HeardAll reports whether this member knows which state version each member supports.
-func (c *Core) HeardAll() bool { return c.levels.common() != 0 }
+func (c *Core) HeardAll() bool { return c.upgrade.common() != 0 }
 
 // Upgrade asks the leader to raise the state to the highest version that this member supports. If connected members
 // don't support that version, it returns their ids and does nothing else. It ignores members that are down: otherwise a
 // cluster that has lost a member for good couldn't be upgraded. Upgrade may be called again, for the case that the
 // request was lost.
 func (c *Core) Upgrade() (older []uint64) {
-	level := c.cfg.MaxLevel
+	version := c.cfg.MaxLevel
 	for _, m := range c.members() {
-		if m.Speaks != 0 && m.Speaks < level {
+		if m.Speaks != 0 && m.Speaks < version {
 			older = append(older, m.ID)
 		}
 	}
 	switch {
-	case len(older) > 0 || c.machine.Level() >= level:
+	case len(older) > 0 || c.machine.Level() >= version:
 	case c.leading && !c.quarantine.halted():
-		c.levels.raise(level)
-	case !c.isLeader() && c.speaks(c.lead) >= level:
+		c.upgrade.raise(version)
+	case !c.isLeader() && c.speaks(c.lead) >= version:
 		c.send(c.lead, true, FrameUpgrade, nil)
 	}
 	return older
@@ -110,37 +110,37 @@ func (c *Core) Upgrade() (older []uint64) {
 
 // upgradeRequest takes the request of another member to upgrade. Only a leader accepts it, so that it isn't forwarded in
 // circles.
-func (l *levels) upgradeRequest(payload []byte) error {
+func (u *upgrade) upgradeRequest(payload []byte) error {
 	if len(payload) > 0 {
 		return errors.New("a request to upgrade must be empty")
 	}
-	if l.c.isLeader() {
-		l.c.Upgrade()
+	if u.c.isLeader() {
+		u.c.Upgrade()
 	}
 	return nil
 }
 
 // setInitial sets the state version of a new cluster, as soon as its first leader has heard from all members.
-func (l *levels) setInitial() {
-	l.newCluster = l.newCluster && l.c.machine.Level() < l.c.cfg.MaxLevel
-	if l.newCluster && l.c.isLeader() {
-		if common := l.common(); common > l.c.machine.Level() {
-			l.raise(common)
+func (u *upgrade) setInitial() {
+	u.newCluster = u.newCluster && u.c.machine.Level() < u.c.cfg.MaxLevel
+	if u.newCluster && u.c.isLeader() {
+		if common := u.common(); common > u.c.machine.Level() {
+			u.raise(common)
 		}
 	}
 }
 
 // holdsRequests reports whether requests have to wait until the version of a new cluster is set. They wait for an election
 // timeout at most, in case a member is down.
-func (l *levels) holdsRequests() bool {
-	return l.newCluster && l.c.isLeader() && l.proposed == 0 && l.heldTicks < l.c.cfg.ElectionTicks
+func (u *upgrade) holdsRequests() bool {
+	return u.newCluster && u.c.isLeader() && u.proposed == 0 && u.heldTicks < u.c.cfg.ElectionTicks
 }
 
 // checkLevel stops the member if it doesn't support the version of the state.
 func (c *Core) checkLevel(index uint64) bool {
-	if level := c.machine.Level(); level > c.cfg.MaxLevel {
+	if version := c.machine.Level(); version > c.cfg.MaxLevel {
 		c.fail("entry %d raises the state version to %d, and this release supports only %d; start a newer one",
-			index, level, c.cfg.MaxLevel)
+			index, version, c.cfg.MaxLevel)
 		return false
 	}
 	return true
