@@ -160,7 +160,9 @@ func (c *call) releaseMemory() {
 		c.s.frontend.Requests.Give(c.who.Client, 1)
 	}
 	c.s.frontend.Bodies.Give(c.who.Client, c.held)
-	c.counted, c.held, c.body = false, 0, nil
+	c.counted = false
+	c.held = 0
+	c.body = nil
 }
 
 var errPanic = errors.New("panic")

@@ -194,7 +194,9 @@ func (c *curl) text() string {
 // words splits a command as a shell does: quotes keep together, and variables are replaced outside of single ones.
 func words(command string, vars map[string]string) []string {
 	var out []string
-	word, quote, begun := "", byte(0), false
+	word := ""
+	quote := byte(0)
+	begun := false
 	for i := 0; i < len(command); i++ {
 		switch ch := command[i]; {
 		case quote == 0 && (ch == '\'' || ch == '"'):

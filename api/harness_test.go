@@ -60,7 +60,9 @@ func newFixture(t testing.TB, edit ...func(*Config)) *fixture {
 
 func (f *fixture) serve(ln net.Listener) {
 	ctx, stop := context.WithCancel(context.Background())
-	f.addr, f.stop, f.served = ln.Addr().String(), stop, make(chan error, 1)
+	f.addr = ln.Addr().String()
+	f.stop = stop
+	f.served = make(chan error, 1)
 	f.connect = func() (net.Conn, error) { return net.Dial("tcp", f.addr) }
 	go func() { f.served <- f.s.Serve(ctx, ln) }()
 	f.t.Cleanup(f.close)

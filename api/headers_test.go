@@ -77,7 +77,7 @@ func (x *headerTrial) try(listedAs, name, value string, effects ...string) {
 	x.t.Helper()
 	before := x.tree()
 	_, code, refused := x.with(name, value)
-	if x.takes(listedAs) && !slices.Contains(effects, code) || !x.takes(listedAs) && !refused || x.tree() != before {
+	if (x.takes(listedAs) && !slices.Contains(effects, code)) || (!x.takes(listedAs) && !refused) || x.tree() != before {
 		x.t.Errorf("with %s: error %q, refused %t", name, code, refused)
 	}
 }
@@ -123,7 +123,7 @@ func (x *headerTrial) write() {
 		before := x.tree()
 		again, code, _ := x.with("Idempotency-Key", "k")
 		ended := code == "session_expired" && x.route.Method == http.MethodDelete // its secret can no longer be checked
-		if x.tree() != before || !ignores && !ended && (code != first || again.Get("Coord-Zxid") != h.Get("Coord-Zxid")) {
+		if x.tree() != before || (!ignores && !ended && (code != first || again.Get("Coord-Zxid") != h.Get("Coord-Zxid"))) {
 			x.t.Errorf("the retry has an effect or another response: error %q at %s, then %q at %s",
 				first, h.Get("Coord-Zxid"), code, again.Get("Coord-Zxid"))
 		}

@@ -81,11 +81,15 @@ type renewal struct {
 // renew sends a keep-alive for each session, and waits for all responses. They count in the client's share until then, even if
 // the request ends earlier, because the member can't take a keep-alive back.
 func (c *call) renew(ids []op.SessionID) ([]renewal, error) {
-	pool, client, n := c.s.frontend.Renewals, c.who.Client, int64(len(ids))
+	pool := c.s.frontend.Renewals
+	client := c.who.Client
+	n := int64(len(ids))
 	if err := pool.Take(client, n); err != nil || n == 0 {
 		return nil, err
 	}
-	all, answered, done := make([]renewal, n), new(atomic.Int64), make(chan struct{})
+	all := make([]renewal, n)
+	answered := new(atomic.Int64)
+	done := make(chan struct{})
 	for i, id := range ids {
 		answer := func(ttl time.Duration, err error) {
 			all[i] = (renewal{ttl, err})

@@ -113,7 +113,7 @@ func (c *call) putNode(in *spec.NodeWrite) error {
 		return c.put(&op.Set{Path: in.Path, Data: c.data(), If: cond})
 	}
 	o := c.newCreate(in.Path, &in.Creation)
-	o.Replace = !only && (o.Kind == op.Persistent && o.ACL == nil || c.isAlready(o))
+	o.Replace = !only && ((o.Kind == op.Persistent && o.ACL == nil) || c.isAlready(o))
 	err := c.put(o)
 	if !only && !o.Replace {
 		return errcode.Explain(err, op.NodeExists,
@@ -137,11 +137,11 @@ func (c *call) isAlready(o *op.Create) bool {
 		return false
 	}
 	is := v.Read(&op.GetACL{Path: o.Path}, c.who.Auth)
-	if is.Err != nil || o.Kind != op.Persistent && (is.Stat.Kind != o.Kind || is.Stat.TTL != o.TTL || is.Stat.EphemeralOwner != owner) {
+	if is.Err != nil || (o.Kind != op.Persistent && (is.Stat.Kind != o.Kind || is.Stat.TTL != o.TTL || is.Stat.EphemeralOwner != owner)) {
 		return false
 	}
 	list, ok := op.ResolveACL(o.ACL, c.who.Auth)
-	return o.ACL == nil || ok && slices.Equal(list, is.ACL)
+	return o.ACL == nil || (ok && slices.Equal(list, is.ACL))
 }
 
 // creating are the parameters that only apply to a new node.
@@ -165,7 +165,9 @@ func (c *call) newCreate(path string, in *spec.Creation) *op.Create {
 		}
 		o.ACL = append(o.ACL, entry)
 	}
-	ephemeral, container, ttl := in.Ephemeral, in.Container, in.TTL
+	ephemeral := in.Ephemeral
+	container := in.Container
+	ttl := in.TTL
 	switch {
 	case container && (ephemeral || ttl > 0):
 		c.q.Faults.Add("container", "can't be given together with ephemeral or ttl")

@@ -26,7 +26,7 @@ func (c *call) mayProfile() error {
 	}
 	h := c.r.Header
 	passedOn := len(h["X-Forwarded-For"])+len(h["Forwarded"])+len(h["Via"]) > 0
-	if remoteIP(c.r).IsLoopback() && !passedOn && frontend.IsLoopback(c.r.Host) || c.s.guard.Current().Administers(c.who.Auth) {
+	if (remoteIP(c.r).IsLoopback() && !passedOn && frontend.IsLoopback(c.r.Host)) || c.s.guard.Current().Administers(c.who.Auth) {
 		return nil
 	}
 	return problem.WithHint(0, op.Denied, "Send the request from that machine, or with the credentials of --super.",

@@ -16,7 +16,9 @@ func TestRecipeHints(t *testing.T) {
 		}
 		return []string{"Coord-Session: " + s.ID, "Coord-Session-Secret: " + s.Secret}
 	}
-	mine, theirs, ended := session(), session(), session()
+	mine := session()
+	theirs := session()
+	ended := session()
 	f.must("DELETE", "/v1/sessions/"+strings.TrimPrefix(ended[0], "Coord-Session: "), "", ended[1])
 	for _, made := range [][2]string{
 		{"POST", "/v1/locks/a"}, {"POST", "/v1/elections/e"}, {"PUT", "/v1/groups/g/members/w"}, {"POST", "/v1/queues/q/items"},

@@ -66,7 +66,9 @@ func ignoringKey(rt route) route {
 
 // keepingAlive exempts a keep-alive from limits, and from the check of the headers of writes: a refusal would end a session.
 func keepingAlive(rt route) route {
-	rt.uncounted, rt.unthrottled, rt.unchecked = true, true, true
+	rt.uncounted = true
+	rt.unthrottled = true
+	rt.unchecked = true
 	return rt
 }
 

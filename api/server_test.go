@@ -81,7 +81,7 @@ func TestHosts(t *testing.T) {
 		"evil.example.com": 421, "example.com": 421, "localhost.evil.com": 421, "127.0.0.1.evil.com": 421, "coord.example.com.evil": 421,
 	} {
 		for _, target := range []string{"/v1/nodes/", "/metrics", "/openapi.json", "/v1/watch/?wait=0s"} {
-			if r := f.send("GET", target, "", "Host: "+host); r.StatusCode != want || want == 421 && r.code() != "denied" {
+			if r := f.send("GET", target, "", "Host: "+host); r.StatusCode != want || (want == 421 && r.code() != "denied") {
 				t.Errorf("Host %s, %s: %s %s", host, target, r.Status, r.body)
 			}
 		}
@@ -154,7 +154,9 @@ func TestOrigins(t *testing.T) {
 // TestSlowBody: a request whose body doesn't arrive times out. Until then it uses no memory budget and no request slot.
 func TestSlowBody(t *testing.T) {
 	f := newFixture(t, func(c *Config) {
-		c.Limits.BodyTimeout, c.Limits.BodyBytes, c.Limits.Requests = 200*time.Millisecond, 100, 1
+		c.Limits.BodyTimeout = 200 * time.Millisecond
+		c.Limits.BodyBytes = 100
+		c.Limits.Requests = 1
 	})
 	conn, err := net.Dial("tcp", f.addr)
 	if err != nil {
@@ -318,7 +320,11 @@ func TestDraining(t *testing.T) {
 func TestProbes(t *testing.T) {
 	f := newFixture(t)
 	probe := func(target string) int { return f.send("GET", target, "").StatusCode }
-	f.m.tell(func() { f.m.status.Ready, f.m.status.Leader, f.m.status.Reason = false, 0, "no leader is known yet" })
+	f.m.tell(func() {
+		f.m.status.Ready = false
+		f.m.status.Leader = 0
+		f.m.status.Reason = "no leader is known yet"
+	})
 	if probe("/livez") != 200 || probe("/startupz") != 503 || probe("/readyz") != 503 {
 		t.Error("a member that is starting")
 	}

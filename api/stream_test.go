@@ -397,7 +397,9 @@ func TestPacing(t *testing.T) {
 				time.Sleep(time.Millisecond)
 			}
 		}()
-		polls, events, next := 0, 0, "0"
+		polls := 0
+		events := 0
+		next := "0"
 		for start := time.Now(); time.Since(start) < time.Second; polls++ {
 			got := b.ask("/v1/watch/n?wait=100ms&since=" + next).body()
 			events += strings.Count(got, `"type"`)

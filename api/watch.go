@@ -63,7 +63,7 @@ func (w *watching) serve(sse bool) error {
 	switch stale, _ := c.s.frontend.Stale(); {
 	case sse && err == nil && stale != nil && !w.initial: // an initial state has the consistency that the caller asked for
 		return stale
-	case sse && (err == nil || w.from == lastEventID && handler.PositionLost(err)):
+	case sse && (err == nil || (w.from == lastEventID && handler.PositionLost(err))):
 		return w.serveEvents(err)
 	case err != nil:
 		return err

@@ -140,7 +140,13 @@ func TestWebSocketHostileFrames(t *testing.T) {
 	f := newFixture(t)
 	other := f.dialBin()
 	other.plain()
-	const text, bin, more, closing, ping = 0x81, 0x82, 0x80, 0x88, 0x89
+	const (
+		text    = 0x81
+		bin     = 0x82
+		more    = 0x80
+		closing = 0x88
+		ping    = 0x89
+	)
 	hello := string(rawFrame(text, []byte(`{"id":1,"op":"hello"}`)))
 	helloBin := string(rawFrame(bin, frame.Append(nil, &frame.Hello{ID: 1})))
 	code := func(n int) []byte { return binary.BigEndian.AppendUint16(nil, uint16(n)) }

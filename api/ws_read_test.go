@@ -27,7 +27,10 @@ func TestWebSocketReadsAtOnce(t *testing.T) {
 		all = append(all, &frame.Write{ID: 3, Seq: 1, Op: put("/a", "y")}, &frame.Read{ID: 4, Options: now, Op: &op.Get{Path: "/none"}})
 		var sending sync.WaitGroup
 		sending.Go(func() { b.send(all...) }) // in the background, because the pipe has no buffer
-		id, written, told, missed := uint64(10), false, false, false
+		id := uint64(10)
+		written := false
+		told := false
+		missed := false
 		for id < 10+reads || !written || !told || !missed {
 			x, err := b.read()
 			if err != nil {

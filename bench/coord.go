@@ -159,7 +159,10 @@ func (c *coordConn) receive() error {
 		return err
 	}
 	r := wire.NewReader(body)
-	_, _, _, _ = r.Uint(), r.Byte(), r.Uint(), r.Int() // id, consistency, zxid, staleness
+	_ = r.Uint()
+	_ = r.Byte()
+	_ = r.Uint()
+	_ = r.Int() // id, consistency, zxid, staleness
 	if hasError := r.Byte()&1 != 0; kind != frame.KindReply || hasError {
 		return c.decodeAnswer()
 	}

@@ -15,7 +15,9 @@ func syncRate(dir string, took time.Duration) (float64, error) {
 		return 0, err
 	}
 	defer f.Close()
-	block, n, start := make([]byte, 512), 0, time.Now()
+	block := make([]byte, 512)
+	n := 0
+	start := time.Now()
 	for time.Since(start) < took {
 		if _, err := f.Write(block); err != nil {
 			return 0, err

@@ -21,7 +21,9 @@ func (b *bench) garbageOf(name string) error {
 	}
 	defer b.stop(s)
 	for _, w := range []workload{{id: "read 64x16", op: opGet}, {id: "set 64x16", op: opSet}} {
-		w.conns, w.window, w.nodes = 64, 16, keys
+		w.conns = 64
+		w.window = 16
+		w.nodes = keys
 		if err := b.warm(s, w); err != nil {
 			return err
 		}

@@ -9,7 +9,11 @@ import (
 )
 
 // Numbers of leases and watches that have nothing to do with the load. A member allows 500,000 watches.
-const manyLeases, manyWatches, perConn = 100_000, 400_000, 10_000
+const (
+	manyLeases  = 100_000
+	manyWatches = 400_000
+	perConn     = 10_000
+)
 
 // growth measures the memory of many leases and of many watches, and how much slower a member is with them.
 func (b *bench) growth() (err error) {

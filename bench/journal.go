@@ -31,7 +31,9 @@ func (b *bench) journalCost() error {
 		}
 		on, off := all[withJournal], all["coord"]
 		t.row(strconv.Itoa(i+1), number(on.rate), number(off.rate), number(on.micros), number(off.micros), number(on.peak), number(off.peak))
-		rates, cpus, peaks = append(rates, on.rate/off.rate), append(cpus, on.micros/off.micros), append(peaks, on.peak-off.peak)
+		rates = append(rates, on.rate/off.rate)
+		cpus = append(cpus, on.micros/off.micros)
+		peaks = append(peaks, on.peak-off.peak)
 	}
 	t.flush()
 	fmt.Println("rate of set 64x16, on / off:  ", spread("%.3f", rates))
@@ -71,7 +73,9 @@ func (b *bench) journalRun(names []string) (map[string]usage, error) {
 
 // spread describes the mean of some values, its standard error, and their range.
 func spread(format string, values []float64) string {
-	n, mean, squares := float64(len(values)), 0.0, 0.0
+	n := float64(len(values))
+	mean := 0.0
+	squares := 0.0
 	for _, v := range values {
 		mean += v / n
 	}

@@ -106,7 +106,7 @@ func main() {
 }
 
 func (b *bench) wants(id string) bool {
-	return b.only == "" && !strings.HasPrefix(id, hugeID) && id != journalID || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
+	return (b.only == "" && !strings.HasPrefix(id, hugeID) && id != journalID) || slices.ContainsFunc(strings.Split(b.only, ","), func(part string) bool {
 		return part != "" && strings.Contains(id+"$", part)
 	})
 }
@@ -175,7 +175,7 @@ func (b *bench) run() error {
 		return err
 	}
 	b.report.machine = describeMachine(dir, syncs)
-	if old, err := b.report.published(b.root); b.write && (err != nil || old == nil && b.only != "") {
+	if old, err := b.report.published(b.root); b.write && (err != nil || (old == nil && b.only != "")) {
 		return cmp.Or(err, fmt.Errorf("%s has no figures of this machine; run -write without -only first", figuresFile))
 	}
 	return b.measure(steps)

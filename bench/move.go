@@ -32,7 +32,9 @@ func (b *bench) move(nodes int) error {
 	if err = errors.Join(err, writeZooKeeperFiles(filepath.Join(dir, "version-2"), nodes)); err != nil {
 		return err
 	}
-	binary, backup, start := b.binaries["coord"], filepath.Join(dir, "imported"), time.Now()
+	binary := b.binaries["coord"]
+	backup := filepath.Join(dir, "imported")
+	start := time.Now()
 	add := func(what, unit string, value float64) {
 		b.report.add(number(float64(nodes))+" nodes from ZooKeeper: "+what, unit, "coord", value)
 	}
@@ -122,11 +124,15 @@ func writeZooKeeperFiles(dir string, nodes int) error {
 	}
 	var digest int64
 	node := func(path string, czxid int64, changes bool) {
-		data, mzxid, version := newValue(), czxid, 0
+		data := newValue()
+		mzxid := czxid
+		version := 0
 		b := longs(jute.AppendBuffer(jute.AppendString(nil, path), data), -1, czxid, czxid, now, now)
 		snapshot.Write(longs(append(b, make([]byte, 12)...), 0, czxid))
 		if changes {
-			data, mzxid, version = newValue(), zxid+1, 1
+			data = newValue()
+			mzxid = zxid + 1
+			version = 1
 			record(jute.OpSetData, jute.AppendInt(jute.AppendBuffer(jute.AppendString(nil, path), data), version))
 		}
 		b = jute.AppendInt(longs(append([]byte(path), data...), czxid, mzxid, czxid, now, now), version)

@@ -183,7 +183,7 @@ func (b *bench) besideSmall(s *server, w workload) (large, small float64, err er
 // writesCheckpoint reports whether a new checkpoint is being written, or hasn't replaced the old one yet.
 func (s *service) writesCheckpoint() bool {
 	files, _ := fs.Glob(os.DirFS(s.dir), "checkpoint-*")
-	return len(files) > 1 || len(files) == 1 && filepath.Ext(files[0]) == ".tmp"
+	return len(files) > 1 || (len(files) == 1 && filepath.Ext(files[0]) == ".tmp")
 }
 
 // openLoop sends operations at a fixed rate. A latency counts from the time at which the operation was due, so that a stall

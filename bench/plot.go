@@ -14,7 +14,9 @@ const (
 // plot draws how many times better than the best peer coord is, for each row that has a peer.
 func (r *report) plot() []byte {
 	const (
-		width, top, step = 860, 96, 20
+		width            = 860
+		top              = 96
+		step             = 20
 		origin, doubling = 430, 50 // in pixels: the position of 1, and the length of a factor of 2
 		lowest, highest  = 0.25, 64
 	)

@@ -59,12 +59,16 @@ func (b *bench) takeProfile(s *server, name string, d time.Duration) error {
 	if port, ok := s.system.(*zkPort); ok {
 		x, name = port.admin, name+", ZooKeeper port"
 	}
-	own, idle, start := ownCPU(), idleCPU(), time.Now()
+	own := ownCPU()
+	idle := idleCPU()
+	start := time.Now()
 	cpu, err := x.download(fmt.Sprint("profile?seconds=", d.Seconds()))
 	if err != nil {
 		return err
 	}
-	own, idle, d = ownCPU()-own, idleCPU()-idle, time.Since(start)
+	own = ownCPU() - own
+	idle = idleCPU() - idle
+	d = time.Since(start)
 	p, err := profile.ParseData(cpu)
 	if err != nil {
 		return err

@@ -20,7 +20,11 @@ type socket struct {
 }
 
 func (s *socket) write(kind byte, p []byte) error {
-	const final, masked, mask = 0x80, 0x80, 0x5555555555555555
+	const (
+		final  = 0x80
+		masked = 0x80
+		mask   = 0x5555555555555555
+	)
 	b := append(s.sent[:0], final|kind)
 	switch n := len(p); {
 	case n < 126:

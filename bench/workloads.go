@@ -113,9 +113,13 @@ func (m measurement) microsEach() float64 {
 func (b *bench) show(t *table, w workload, name string, m measurement) {
 	all := slices.SortedFunc(slices.Values(m.windows), func(a, b result) int { return cmp.Compare(a.rate(), b.rate()) })
 	median := &all[len(all)/2]
-	unit, value, micros := perSecond, median.rate(), m.microsEach()
+	unit := perSecond
+	value := median.rate()
+	micros := m.microsEach()
 	if w.op == opFan {
-		unit, value, micros = "ms", millis(median.quantile(.5)), micros/float64(w.conns*w.window)
+		unit = "ms"
+		value = millis(median.quantile(.5))
+		micros = micros / float64(w.conns*w.window)
 	}
 	b.report.add(w.id, unit, name, value).micros[name] = micros
 	t.row(w.id, name, fmt.Sprintf("%.1f s", m.warmUp.Seconds()), number(median.rate()), number(all[0].rate())+" to "+number(all[len(all)-1].rate()),

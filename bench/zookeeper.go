@@ -30,8 +30,15 @@ type zkConn struct {
 }
 
 const (
-	zkCreate, zkDelete, zkExists, zkGetData, zkSetData, zkGetChildren = 1, 2, 3, 4, 5, 8
-	zkPing, zkCloseSession, zkAddWatch                                = 11, 1<<32 - 11, 106
+	zkCreate       = 1
+	zkDelete       = 2
+	zkExists       = 3
+	zkGetData      = 4
+	zkSetData      = 5
+	zkGetChildren  = 8
+	zkPing         = 11
+	zkCloseSession = 1<<32 - 11
+	zkAddWatch     = 106
 )
 
 func (z *zookeeper) dial(i int) (conn, error) { return z.connect(i, 10*time.Second) }

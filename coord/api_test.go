@@ -480,7 +480,9 @@ func TestAnotherCluster(t *testing.T) {
 func TestSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster, ctx := coordtest.Start(t, 3, coordtest.InMemory()), t.Context()
-		writer, reader, other := cluster.Client(t), cluster.Client(t), cluster.Client(t)
+		writer := cluster.Client(t)
+		reader := cluster.Client(t)
+		other := cluster.Client(t)
 		made, err := writer.Create(ctx, "/a", []byte("1"))
 		if err != nil {
 			t.Fatal(err)

@@ -82,7 +82,7 @@ func newRequest(i *spec.Info, in reflect.Value) *Request {
 
 // isSent reports whether a request has a parameter with this value.
 func isSent(f *spec.Field, v reflect.Value) bool {
-	return !v.IsZero() || f.Required && v.Kind() != reflect.Pointer
+	return !v.IsZero() || (f.Required && v.Kind() != reflect.Pointer)
 }
 
 // jsonObject returns parameters of the structure in as a JSON object.

@@ -261,7 +261,10 @@ func (c *Cache) follow(s *subscription, loaded bool) error {
 			return err
 		case it.state:
 			c.replace(it)
-			next, loaded, asked, waiting = nil, true, time.Time{}, false
+			next = nil
+			loaded = true
+			asked = time.Time{}
+			waiting = false
 		default:
 			if next == nil {
 				next = &draft{map[string]*CachedNode{}, map[string]bool{}, time.Now().Add(cachePause)}
@@ -290,7 +293,9 @@ func (c *Cache) check(s *subscription) (at Zxid, visible, ok bool) {
 	if e, refused := errors.AsType[*Error](err); refused && e.Outcome == Decided && (e.Code == op.NoNode || e.Code == op.Denied) {
 		at, ok = e.Zxid, true
 	} else if err == nil {
-		at, visible, ok = res.Zxid, true, true
+		at = res.Zxid
+		visible = true
+		ok = true
 	}
 	c.t.e.mu.Lock()
 	defer c.t.e.mu.Unlock()

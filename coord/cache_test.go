@@ -154,7 +154,7 @@ func cacheAgainstModel(w *clustertest.World, seed uint64) {
 	replayed, slow := contents{}, rand.New(rand.NewPCG(seed, 2))
 	c := clustertest.Must(reader.Cache(ctx, "/t", func(c *coord.Cache, changes []coord.CacheChange) {
 		for _, x := range changes {
-			if old, had := replayed[x.Path]; had != (x.Old != nil) || had && old != digest(x.Old.Data) {
+			if old, had := replayed[x.Path]; had != (x.Old != nil) || (had && old != digest(x.Old.Data)) {
 				w.Errorf("the old node of %s isn't the one that was reported before", x.Path)
 			}
 			delete(replayed, x.Path)
@@ -210,7 +210,7 @@ func cacheAgainstModel(w *clustertest.World, seed uint64) {
 	c.Close()
 	for _, list := range [][]moment{seen, polled} {
 		for i, x := range list {
-			if !maps.Equal(x.nodes, m.at(x.zxid)) || i > 0 && x.zxid < list[i-1].zxid {
+			if !maps.Equal(x.nodes, m.at(x.zxid)) || (i > 0 && x.zxid < list[i-1].zxid) {
 				w.Fatalf("the state at %d never existed, or is older than the one before", x.zxid)
 			}
 			if slices.ContainsFunc(m.history, func(h moment) bool { return h.time.Before(x.time) && h.zxid > x.zxid }) {

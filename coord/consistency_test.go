@@ -26,7 +26,9 @@ func TestCausalChain(t *testing.T) {
 		}
 		leader := cluster.Leader()
 		behind := (leader + 1) % 3
-		writer, relay, reader := at(leader), at(behind), at(behind)
+		writer := at(leader)
+		relay := at(behind)
+		reader := at(behind)
 		cluster.Partition(behind)
 		if _, err := writer.Create(ctx, "/order", nil); err != nil {
 			t.Fatal(err)

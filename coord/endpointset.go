@@ -73,7 +73,7 @@ func (f *endpointSet) learn(urls []string) {
 	for _, u := range urls {
 		e, err := endpoint.Parse(u, f.configured[0].Secure)
 		known := slices.Contains(f.configured, e) || slices.Contains(f.learned, e)
-		if err != nil || known || e.Socket != "" || f.configured[0].Socket != "" || f.configured[0].Secure && !e.Secure || len(f.learned) == maxLearned {
+		if err != nil || known || e.Socket != "" || f.configured[0].Socket != "" || (f.configured[0].Secure && !e.Secure) || len(f.learned) == maxLearned {
 			continue
 		}
 		f.learned = append(f.learned, e)

@@ -57,7 +57,7 @@ func TestRoundsWithProxy(t *testing.T) {
 		c := must(newConfig(append(opts, WithEndpoints("member"))))(t)
 		c.proxyFor = http.ProxyURL(proxy) // net/http reads the environment once in a process
 		all := c.finder.round(t.Context(), "")
-		if len(all) != want || all[0].proxy != proxy || want == 2 && all[1].proxy != nil {
+		if len(all) != want || all[0].proxy != proxy || (want == 2 && all[1].proxy != nil) {
 			t.Errorf("it tries %+v", all)
 		}
 	}

@@ -124,7 +124,9 @@ func (e *engine) wanted() bool {
 // connect tries every address once. It returns the first connection that works, or nil. After earlier failures it pauses first.
 func (e *engine) connect() transport {
 	e.mu.Lock()
-	failures, failed, better := e.failures, e.failed, e.better
+	failures := e.failures
+	failed := e.failed
+	better := e.better
 	e.better = ""
 	e.mu.Unlock()
 	if failures > 0 && !e.sleep(backoff(failures, e.maxPause(), e.cfg.float)) {
@@ -353,7 +355,9 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 	}
 	// The machine may have slept since Hello was sent.
 	sent = sent.Add(-e.wakeUp())
-	e.link, e.leaving, e.held = l, time.Time{}, time.Time{}
+	e.link = l
+	e.leaving = time.Time{}
+	e.held = time.Time{}
 	e.cfg.counters.connections.Add(1)
 	e.failed = t.addr // tried last after this connection breaks
 	proven := sent

@@ -72,7 +72,9 @@ func (e *interrupted) Unwrap() []error { return []error{e.what, e.why} }
 func interrupt(path string, unknown bool, why, trouble error) error {
 	e := &Error{Code: op.Timeout, Path: path, Detail: fmt.Sprintf("not done: %v", why)}
 	if unknown {
-		e.Code, e.Outcome, e.Detail = op.OutcomeUnknown, Unknown, fmt.Sprintf("no response before it ended: %v", why)
+		e.Code = op.OutcomeUnknown
+		e.Outcome = Unknown
+		e.Detail = fmt.Sprintf("no response before it ended: %v", why)
 	}
 	if lost := (*Error)(nil); errors.As(why, &lost) && (lost.Code == op.SessionExpired || lost.Code == op.ClusterChanged) {
 		e.Code = lost.Code

@@ -121,7 +121,7 @@ func (c *Client) failOver(
 		}
 		pause := max(seen.pause, backoff(round, requestPause, c.cfg.float))
 		deadline, _ := ctx.Deadline()
-		if bounded && (round == refusedRounds && seen.unconnected() || time.Until(deadline) < pause) || pauseFor(ctx, pause) != nil {
+		if (bounded && ((round == refusedRounds && seen.unconnected()) || time.Until(deadline) < pause)) || pauseFor(ctx, pause) != nil {
 			return nil, seen.conclude(ctx, r)
 		}
 	}
@@ -201,7 +201,7 @@ var errNoConnection = errors.New("no connection in time")
 // notSent reports whether an attempt failed before anything was sent.
 func notSent(err error) bool {
 	e, ok := errors.AsType[*net.OpError](err)
-	return ok && e.Op == "dial" || errors.Is(err, errNoConnection) || handshakeFailed(err)
+	return (ok && e.Op == "dial") || errors.Is(err, errNoConnection) || handshakeFailed(err)
 }
 
 // conclude returns the error of the request.

@@ -240,11 +240,16 @@ func (s *service) hello(l *fakeLink, f *frame.Hello) {
 		}
 	case f.Open != nil:
 		s.zxid++
-		s.session, s.epoch, s.next = op.SessionID(s.zxid), 1, 1
+		s.session = op.SessionID(s.zxid)
+		s.epoch = 1
+		s.next = 1
 		s.expires = time.Now().Add(s.ttl)
 	}
 	if f.Open != nil || f.Resume != nil {
-		w.Session, w.Epoch, w.NextSeq, l.epoch = s.session, s.epoch, s.next, s.epoch
+		w.Session = s.session
+		w.Epoch = s.epoch
+		w.NextSeq = s.next
+		l.epoch = s.epoch
 	}
 	l.send(w)
 }

@@ -20,7 +20,11 @@ func noLog() *slog.Logger { return slog.New(slog.DiscardHandler) }
 // faulty is a service at which everything goes wrong now and then.
 func faulty(seed uint64) *service {
 	s := newService(seed)
-	s.cutBefore, s.cutAfter, s.refuse, s.unknown, s.lag = 3, 3, 5, 3, 3
+	s.cutBefore = 3
+	s.cutAfter = 3
+	s.refuse = 5
+	s.unknown = 3
+	s.lag = 3
 	return s
 }
 

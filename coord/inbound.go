@@ -137,7 +137,7 @@ func (e *engine) refused(f *frame.Failed) error {
 // sessionEnded handles the end of the session, or of its attachment to this connection. Only this client has the secret, so a
 // newer attachment comes from an attempt to connect that it had given up. In that case the engine attaches the session again.
 func (e *engine) sessionEnded(f *frame.SessionEnded) error {
-	if f.Err != nil && f.Err.Code == op.Superseded || e.open == nil {
+	if (f.Err != nil && f.Err.Code == op.Superseded) || e.open == nil {
 		return f.Err
 	}
 	e.failLocked(sessionOver())

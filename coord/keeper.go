@@ -57,11 +57,13 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 		if err == nil {
 			again, err = use(ctx, s, work, func() {
 				if !held {
-					held, gap, failures = true, nil, 1
+					held = true
+					gap = nil
+					failures = 1
 					k.report(nil)
 				}
 			})
-			again = again || !held && (errors.Is(err, ErrNodeExists) || errors.Is(err, ErrQuotaExceeded) || errors.Is(err, ErrNoSpace))
+			again = again || (!held && (errors.Is(err, ErrNodeExists) || errors.Is(err, ErrQuotaExceeded) || errors.Is(err, ErrNoSpace)))
 		}
 		switch {
 		case ctx.Err() != nil && s == nil:
@@ -72,7 +74,7 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 			return err
 		case k.c.ending():
 			return ErrClosed
-		case gap == nil || s != nil && codeOf(err) != codeOf(gap):
+		case gap == nil || (s != nil && codeOf(err) != codeOf(gap)):
 			gap = err
 			k.report(gap)
 		}

@@ -75,7 +75,9 @@ func WithTLS(t *tls.Config) Option { return func(c *config) { c.tls = ownTLS(t) 
 // and the password has this identity. Use TLS for connections beyond loopback.
 func WithBasicAuth(user, password string) Option {
 	return func(c *config) {
-		c.credentials, c.account, c.token = user+":"+password, spec.IsToken(password), nil
+		c.credentials = user + ":" + password
+		c.account = spec.IsToken(password)
+		c.token = nil
 		c.header = "Basic " + base64.StdEncoding.EncodeToString([]byte(c.credentials))
 	}
 }
@@ -86,7 +88,9 @@ func WithBasicAuth(user, password string) Option {
 func WithToken(token string) Option {
 	return func(c *config) {
 		if token := strings.TrimSpace(token); token != "" {
-			c.header, c.account, c.token = "Bearer "+token, spec.IsToken(token), nil
+			c.header = "Bearer " + token
+			c.account = spec.IsToken(token)
+			c.token = nil
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (e *engine) write(ctx context.Context, l transport, scout func()) {
 		}
 		message, probe, wait := e.outgoing(buf[:0], scout)
 		buf = message
-		if wait < 0 || probe && l.ping(limit) != nil || len(message) > 0 && l.write(message, limit) != nil {
+		if wait < 0 || (probe && l.ping(limit) != nil) || (len(message) > 0 && l.write(message, limit) != nil) {
 			// This makes read fail, after which serve cleans up.
 			l.close()
 			return

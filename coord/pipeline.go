@@ -196,7 +196,9 @@ func (p *pipeline) send(b []byte, c *call) []byte {
 		c.finish(answer{err: err})
 		return b[:before]
 	}
-	p.calls[c.id], c.maybeLogged, c.size = c, true, len(b)-before
+	p.calls[c.id] = c
+	c.maybeLogged = true
+	c.size = len(b) - before
 	return b
 }
 
@@ -318,7 +320,9 @@ func (p *pipeline) rejectFrom(from int) {
 	keep := p.ordered[:from:from]
 	for _, c := range p.ordered[from:] {
 		why := c.refusal
-		c.refusal, c.maybeLogged, c.seq = nil, false, 0
+		c.refusal = nil
+		c.maybeLogged = false
+		c.seq = 0
 		switch {
 		case why != nil && !transient(why.Code) && !behind(why.Code):
 			c.finish(answer{err: why})

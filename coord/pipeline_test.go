@@ -69,7 +69,7 @@ func (x *pipe) answered(name string, code op.Code) {
 	x.t.Helper()
 	select {
 	case a := <-x.calls[name].done:
-		if code == op.OK && a.err != nil || code != op.OK && a.result != nil && a.result.Err == nil {
+		if (code == op.OK && a.err != nil) || (code != op.OK && a.result != nil && a.result.Err == nil) {
 			x.t.Errorf("%s is answered %v, not %s", name, a.err, code)
 		}
 	default:

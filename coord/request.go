@@ -42,7 +42,7 @@ func (r *Request) repeatable() bool { return r.harmless() || r.Header.Get(idempo
 // request that has the same effect when it is repeated, and that waits for nothing itself, may be sent to two members.
 func (r *Request) hedge() time.Duration {
 	keyed := r.repeatable() && (strings.HasPrefix(r.Path, "/v1/nodes") || r.Path == "/v1/txn")
-	if r.Method != http.MethodGet && !keyed || r.Query.Has("wait") || r.Query.Has("since") || strings.HasPrefix(r.Path, "/v1/watch") {
+	if (r.Method != http.MethodGet && !keyed) || r.Query.Has("wait") || r.Query.Has("since") || strings.HasPrefix(r.Path, "/v1/watch") {
 		return 0
 	}
 	return hedgeDelay

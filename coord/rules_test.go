@@ -613,7 +613,9 @@ func TestRetryAfterDeadline(t *testing.T) {
 // TestValuesAreNotShared: a caller may change what it has passed and what it has got.
 func TestValuesAreNotShared(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		ctx, s, buffer := w.Context(), w.Session(), []byte("a")
+		ctx := w.Context()
+		s := w.Session()
+		buffer := []byte("a")
 		created := clustertest.Must(s.Create(ctx, "/a", buffer))
 		txn := s.Txn().Set("/a", buffer).Create("/b", buffer).Get("/a").Get("/b")
 		buffer[0] = 'x'

@@ -318,7 +318,11 @@ func TestValidUntilIsSafe(t *testing.T) {
 			defer c.Close()
 			ses := must(c.Session(t.Context()))(t)
 			for step := 0; step < 100 && ses.Context().Err() == nil; step++ {
-				s.set(func() { s.silent, s.deaf, s.down = r.IntN(3) == 0, r.IntN(2) == 0, r.IntN(10) == 0 })
+				s.set(func() {
+					s.silent = r.IntN(3) == 0
+					s.deaf = r.IntN(2) == 0
+					s.down = r.IntN(10) == 0
+				})
 				if r.IntN(3) == 0 {
 					s.cut()
 				}

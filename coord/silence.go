@@ -93,7 +93,7 @@ func (e *engine) checkSilence(now time.Time) (probe bool, next time.Time) {
 // holds e.mu.
 func (e *engine) doubt() (from time.Time, why error) {
 	silent := e.probed.After(e.lastHeard())
-	if !e.others || !silent && len(e.lease.pings) == 0 {
+	if !e.others || (!silent && len(e.lease.pings) == 0) {
 		return from, nil
 	}
 	writing := e.p.writing()

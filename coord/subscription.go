@@ -71,7 +71,9 @@ func (s *subscription) request() frame.Frame {
 	w := s.want
 	w.ID = s.id
 	if s.placed && !s.restarts() {
-		w.Start, w.Since, w.Options = frame.FromSince, s.pos, op.ReadOptions{}
+		w.Start = frame.FromSince
+		w.Since = s.pos
+		w.Options = op.ReadOptions{}
 	}
 	return &w
 }

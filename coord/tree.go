@@ -309,7 +309,7 @@ func deliver(it item, bookmarks bool, yield func(Event, error) bool) bool {
 			return false
 		}
 	}
-	if it.state || bookmarks && len(it.events) == 0 {
+	if it.state || (bookmarks && len(it.events) == 0) {
 		return yield(Event{Type: Bookmark, Zxid: it.pos}, nil)
 	}
 	return true

@@ -89,7 +89,10 @@ func audit(t *testing.T, m *machine) {
 		clients[client] = usage{u.sessions + sessions, u.answerBytes + bytes}
 		kept += bytes
 	}
-	kinds, data, texts, seen := [4]int64{}, int64(0), int64(0), 0
+	kinds := [4]int64{}
+	data := int64(0)
+	texts := int64(0)
+	seen := 0
 	refs := map[uint64]int64{}
 	ephemerals := map[op.SessionID][]string{}
 	root, _ := s.nodes.Get(op.Root)

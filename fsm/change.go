@@ -61,7 +61,9 @@ func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error
 	}
 	// A new node, because views may have the old one. with also copies data, which belongs to the batch.
 	n := old.clone().with(path, data)
-	n.mzxid, n.mtime, n.version = m.zxid, m.wall, nextVersion(n.version)
+	n.mzxid = m.zxid
+	n.mtime = m.wall
+	n.version = nextVersion(n.version)
 	if n.kind == op.TTL {
 		n.rare.touched = m.clockOf(n.kind, path)
 	}
@@ -113,7 +115,9 @@ func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	r.ownACL = restricts && c.zooKeeper && old.coveringACL() == openACL
 	if n.kind == op.Container && restricts && !r.ownACL {
 		// A container is deleted when it is empty, so a lock would lose its ACL as soon as it is free.
-		n.kind, r.touched, r.delayed = op.Persistent, 0, false
+		n.kind = op.Persistent
+		r.touched = 0
+		r.delayed = false
 		m.kinds[old.kind]--
 		m.kinds[n.kind]++
 	}

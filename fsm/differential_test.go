@@ -14,13 +14,15 @@ import (
 // with state version 1, and some of those are upgraded on the way.
 func TestAgainstModel(t *testing.T) {
 	const enough, atMost = 5, 300
-	done, refused, codes := map[op.Verb]int{}, map[op.Verb]int{}, map[op.Code]int{}
+	done := map[op.Verb]int{}
+	refused := map[op.Verb]int{}
+	codes := map[op.Code]int{}
 	covered := func() bool {
 		for _, v := range op.Verbs() {
 			if v.Administrative() || v >= op.VerbAdopt { // these have tests of their own
 				continue
 			}
-			if done[v] < enough || refused[v] < enough && v != op.VerbSetLevel && v != op.VerbSetDeadlines {
+			if done[v] < enough || (refused[v] < enough && v != op.VerbSetLevel && v != op.VerbSetDeadlines) {
 				return false
 			}
 		}

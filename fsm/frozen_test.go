@@ -17,7 +17,9 @@ func TestLevel1IsFrozen(t *testing.T) {
 	ann := []op.Identity{{Scheme: "digest", ID: "ann:h"}}
 	list := []op.ACL{{Perms: op.AllPerm, Scheme: "digest", ID: "ann:h"}, {Perms: op.Read, Scheme: "world", ID: "anyone"}}
 	limits := op.DefaultLimits()
-	limits.Sessions, limits.PrincipalKeys, limits.AllResults = 2, 2, 1500
+	limits.Sessions = 2
+	limits.PrincipalKeys = 2
+	limits.AllResults = 1500
 	key := func(name string) *op.Key { return &op.Key{Principal: "world", Key: name, Hash: [16]byte{1}} }
 	var answers string
 	for i, r := range []*op.Request{

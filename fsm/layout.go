@@ -13,7 +13,9 @@ const nodeBytes = int(unsafe.Sizeof(node{}))
 
 // with returns a new node that has the fields of n, and copies of path and data. path isn't empty.
 func (n node) with(path string, data []byte) *node {
-	n.pathLen, n.dataLen, n.null = uint16(len(path)), uint32(len(data)), data == nil
+	n.pathLen = uint16(len(path))
+	n.dataLen = uint32(len(data))
+	n.null = data == nil
 	n.inline = n.rare == nil && len(data) <= inlineHash
 	var at *node
 	var text []byte

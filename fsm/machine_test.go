@@ -82,7 +82,7 @@ func TestSequenceEnds(t *testing.T) {
 		undone := &op.Request{Op: &op.Txn{Then: []op.Op{create.Op, &op.Delete{Path: "/none", If: op.Always}}}}
 		done := m.Apply(&op.Batch{Requests: []*op.Request{undone, create}})
 		res, high := done.Results[1], c.path != "" && c.creates >= op.HighSequence
-		if high != (len(done.High) == 1 && done.High[0] == c.path) || !high && len(done.High) > 0 {
+		if high != (len(done.High) == 1 && done.High[0] == c.path) || (!high && len(done.High) > 0) {
 			t.Errorf("after %d: said to be high are %v", c.creates, done.High)
 		}
 		if c.path == "" {

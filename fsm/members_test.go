@@ -102,7 +102,7 @@ func TestMemberStories(t *testing.T) {
 				}
 				view, before := m.View(), showMembers(m.Membership())
 				code = memberStep(m, step)
-				if showMembers(view.Membership()) != before || code != op.OK && showMembers(m.Membership()) != before {
+				if showMembers(view.Membership()) != before || (code != op.OK && showMembers(m.Membership()) != before) {
 					t.Fatalf("%s has changed an older view, or had an effect despite its error", step)
 				}
 				var err error

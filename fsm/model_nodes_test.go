@@ -116,7 +116,7 @@ func about(err *op.Error, path string) op.Result {
 
 func (m *model) condition(path string, c op.Cond, auth []op.Identity) *op.Error {
 	n, code := m.nodes[path], op.OK
-	if c.Version != -1 && c.Version != n.version || c.Mzxid != 0 && n.mzxid > c.Mzxid {
+	if (c.Version != -1 && c.Version != n.version) || (c.Mzxid != 0 && n.mzxid > c.Mzxid) {
 		code = op.BadVersion
 	}
 	if c.Absent {
@@ -134,8 +134,8 @@ func (m *model) condition(path string, c op.Cond, auth []op.Identity) *op.Error 
 
 func (m *model) create(r *op.Request, x *op.Create) op.Result {
 	ms := int64(x.TTL / time.Millisecond)
-	lives := x.Kind == op.TTL || x.Kind == op.Ephemeral && x.TTL != 0
-	if lives && (ms < 1 || ms >= 1<<40) || !lives && x.TTL != 0 || x.Kind == op.Ephemeral && r.Session == 0 || x.Replace && x.Sequence {
+	lives := x.Kind == op.TTL || (x.Kind == op.Ephemeral && x.TTL != 0)
+	if (lives && (ms < 1 || ms >= 1<<40)) || (!lives && x.TTL != 0) || (x.Kind == op.Ephemeral && r.Session == 0) || (x.Replace && x.Sequence) {
 		return no(op.BadRequest, x.Path)
 	}
 	whole := x.Path
@@ -143,7 +143,7 @@ func (m *model) create(r *op.Request, x *op.Create) op.Result {
 		whole += "0"
 	}
 	slash := strings.LastIndex(x.Path, "/")
-	if x.Parents && m.badPath(whole) || slash < 0 || strings.Contains(x.Path, "\x00") {
+	if (x.Parents && m.badPath(whole)) || slash < 0 || strings.Contains(x.Path, "\x00") {
 		return no(op.BadPath, x.Path)
 	}
 	if n := int64(len(x.Data)); n > m.limits.DataBytes {
@@ -220,7 +220,12 @@ func (m *model) create(r *op.Request, x *op.Create) op.Result {
 }
 
 func (m *model) add(path string, n modelNode) {
-	n.czxid, n.mzxid, n.pzxid, n.ctime, n.mtime, n.touched = m.zxid, m.zxid, m.zxid, m.wall, m.wall, m.age
+	n.czxid = m.zxid
+	n.mzxid = m.zxid
+	n.pzxid = m.zxid
+	n.ctime = m.wall
+	n.mtime = m.wall
+	n.touched = m.age
 	m.nodes[path] = n
 	p := m.nodes[op.Parent(path)]
 	p.creates++
@@ -258,7 +263,10 @@ func (m *model) put(path string, n modelNode, data []byte) *op.Error {
 	if err := m.affordable(path); err != nil {
 		return err
 	}
-	n.data, n.mzxid, n.mtime, n.version = slices.Clone(data), m.zxid, m.wall, n.version+1
+	n.data = slices.Clone(data)
+	n.mzxid = m.zxid
+	n.mtime = m.wall
+	n.version = n.version + 1
 	if n.kind == op.TTL {
 		n.touched = m.age
 	}
@@ -313,7 +321,7 @@ func (m *model) resolve(path string, list []op.ACL, auth []op.Identity) ([]op.AC
 		return nil, tooMuch(op.TooLarge, path, m.limits.ACLEntries, n)
 	}
 	acl, ok := op.ResolveACL(list, auth)
-	if !ok || m.stateVersion < 3 && slices.ContainsFunc(list, func(a op.ACL) bool { return a.Perms == 0 || a.Scheme == "sasl" }) {
+	if !ok || (m.stateVersion < 3 && slices.ContainsFunc(list, func(a op.ACL) bool { return a.Perms == 0 || a.Scheme == "sasl" })) {
 		return nil, no(op.InvalidACL, path)
 	}
 	if n := int64(len(acl)); n > m.limits.ACLEntries {
@@ -378,7 +386,7 @@ func (m *model) setLimits(r *op.Request, x *op.SetLimits) op.Result {
 	}
 	large := limits.DataBytes > 4<<20 || limits.RequestBytes > 6<<20 || limits.EventBytes > 1<<20 ||
 		limits.TxnOps > 10_000 || limits.ChangedNodes > 10_000 || limits.Ephemerals > 10_000
-	if limits.Check() != nil || large && m.stateVersion < 4 {
+	if limits.Check() != nil || (large && m.stateVersion < 4) {
 		return no(op.InvalidConfig, "")
 	}
 	m.limits = limits

@@ -80,7 +80,7 @@ func (m *model) holder(x *op.Holder, auth []op.Identity) op.Result {
 	writers := 0
 	for i, name := range names {
 		if m.nodes[op.Join(cmp.Or(x.Dir, "/"), name)].czxid == x.Token {
-			if x.Rule.Shared && writers == 0 || !x.Rule.Shared && i < max(1, int(x.Rule.Slots)) {
+			if (x.Rule.Shared && writers == 0) || (!x.Rule.Shared && i < max(1, int(x.Rule.Slots))) {
 				return op.Result{}
 			}
 			return no(op.StaleToken, x.Dir)
@@ -158,7 +158,7 @@ func (m *model) open(r *op.Request, x *op.OpenSession) op.Result {
 			continue
 		}
 		who := modelPrincipal(r.Auth)
-		if !(s.secret != op.Hash{} && s.secret == x.Proof || who != "" && who == s.principal) {
+		if !((s.secret != op.Hash{} && s.secret == x.Proof) || (who != "" && who == s.principal)) {
 			return no(op.Denied, "")
 		}
 		m.end(id, false)
@@ -198,7 +198,11 @@ func (m *model) end(id op.SessionID, own bool) {
 			continue
 		}
 		n := m.nodes[p]
-		n.kind, n.owner, n.touched, n.mzxid, n.mtime = op.TTL, 0, m.age, m.zxid, m.wall
+		n.kind = op.TTL
+		n.owner = 0
+		n.touched = m.age
+		n.mzxid = m.zxid
+		n.mtime = m.wall
 		n.version++
 		if n.version == -1 {
 			n.version = 0
@@ -221,7 +225,7 @@ func (m *model) foremost(path string) bool {
 // before compares two sequence nodes of a directory.
 func (m *model) before(a, b string) bool {
 	x, y := m.nodes[a], m.nodes[b]
-	return x.czxid < y.czxid || x.czxid == y.czxid && a[len(a)-10:] < b[len(b)-10:]
+	return x.czxid < y.czxid || (x.czxid == y.czxid && a[len(a)-10:] < b[len(b)-10:])
 }
 
 func (m *model) attach(x *op.Attach) op.Result {
@@ -232,7 +236,9 @@ func (m *model) attach(x *op.Attach) op.Result {
 	case s.secret == op.Hash{} || s.secret != x.Secret:
 		return no(op.Denied, "")
 	case x.Nonce == 0 || x.Nonce != s.nonce:
-		s.epoch, s.nonce, s.deadline = s.epoch+1, x.Nonce, 0
+		s.epoch = s.epoch + 1
+		s.nonce = x.Nonce
+		s.deadline = 0
 		m.sessions[x.Session] = s
 	}
 	return op.Result{Session: m.info(x.Session)}
@@ -242,7 +248,7 @@ func (m *model) managed(r *op.Request, id op.SessionID, kill bool) *op.Error {
 	if _, ok := m.sessions[id]; !ok {
 		return &op.Error{Code: op.NoSession}
 	}
-	if r.Session == id || kill && m.may("/", r.Auth, op.Admin) {
+	if r.Session == id || (kill && m.may("/", r.Auth, op.Admin)) {
 		return nil
 	}
 	return &op.Error{Code: op.Denied}
@@ -395,7 +401,7 @@ func (m *model) subtree(x *op.Subtree, auth []op.Identity) op.Result {
 	slices.SortFunc(paths, func(a, b string) int { return slices.Compare(segments(a), segments(b)) })
 	var res op.Result
 	for _, p := range paths {
-		hidden := x.Depth > 0 && op.Depth(p)-op.Depth(top) > int(x.Depth) || x.After != "" && slices.Compare(segments(p), segments(x.After)) <= 0
+		hidden := (x.Depth > 0 && op.Depth(p)-op.Depth(top) > int(x.Depth)) || (x.After != "" && slices.Compare(segments(p), segments(x.After)) <= 0)
 		for q := p; q != top && !hidden; q = op.Parent(q) {
 			hidden = q != p && !m.may(q, auth, op.Read)
 		}

@@ -110,19 +110,24 @@ func replaceDefaults(l op.Limits, old, now [5]int64) op.Limits {
 }
 
 func (m *model) badPath(path string) bool {
-	return op.CheckPath(path) != nil || m.stateVersion < 4 && len(path) > 8192
+	return op.CheckPath(path) != nil || (m.stateVersion < 4 && len(path) > 8192)
 }
 
 // copied returns a copy to return to.
 func (m *model) copied() model {
 	c := *m
-	c.nodes, c.quotas, c.terms, c.sessions = maps.Clone(m.nodes), maps.Clone(m.quotas), maps.Clone(m.terms), maps.Clone(m.sessions)
+	c.nodes = maps.Clone(m.nodes)
+	c.quotas = maps.Clone(m.quotas)
+	c.terms = maps.Clone(m.terms)
+	c.sessions = maps.Clone(m.sessions)
 	c.events = slices.Clone(m.events)
 	return c
 }
 
 func (m *model) apply(b *op.Batch) (results []op.Result, events []op.Event) {
-	m.wall, m.age, m.events = b.Wall, m.age+b.Age, nil
+	m.wall = b.Wall
+	m.age = m.age + b.Age
+	m.events = nil
 	for _, r := range b.Requests {
 		m.sweep()
 		m.nEvent, m.bytes = 0, 0

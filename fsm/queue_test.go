@@ -69,7 +69,7 @@ func TestQueueIndex(t *testing.T) {
 			want.Len++
 		}
 		got := v.Read(&op.Rank{Path: queue + "/items"}, nil)
-		if (got.Err == nil) != (items.Err == nil) || got.Err == nil && *got.Rank != want {
+		if (got.Err == nil) != (items.Err == nil) || (got.Err == nil && *got.Rank != want) {
 			t.Fatalf("step %d: the index has %+v, %v, and the nodes %+v", step, got.Rank, got.Err, want)
 		}
 		if n, since := v.Backlog(queue); n != int(want.Len) || since != oldest {

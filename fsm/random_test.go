@@ -32,7 +32,10 @@ func (g *generator) look(m *machine) {
 	v := m.View()
 	g.stats, g.due = map[string]op.Stat{}, m.Due(0, 10)
 	g.first = nil
-	g.paths, g.sessions, g.dead, g.zxid = g.paths[:0], g.sessions[:0], g.dead[:0], v.Zxid()
+	g.paths = g.paths[:0]
+	g.sessions = g.sessions[:0]
+	g.dead = g.dead[:0]
+	g.zxid = v.Zxid()
 	for _, n := range v.Read(&op.Subtree{Path: "/"}, []op.Identity{{Scheme: "super"}}).Nodes {
 		g.paths = append(g.paths, n.Path)
 		g.stats[n.Path] = n.Stat
@@ -205,7 +208,7 @@ func (g *generator) create() *op.Create {
 	} else if x.Sequence && g.one(2) {
 		x.Kind = op.Ephemeral
 	}
-	if x.Kind == op.TTL || x.Kind == op.Ephemeral && g.one(2) || g.one(50) {
+	if x.Kind == op.TTL || (x.Kind == op.Ephemeral && g.one(2)) || g.one(50) {
 		x.TTL = time.Duration(g.IntN(2000)) * time.Millisecond
 	}
 	return x

@@ -27,7 +27,7 @@ func compareDues(a, b due) int {
 // neverUsed, because Limits.ContainerUnused can change.
 func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 	switch {
-	case n.kind != op.Container && n.kind != op.TTL || n.children() > 0:
+	case (n.kind != op.Container && n.kind != op.TTL) || n.children() > 0:
 		return 0, false, false
 	case n.kind == op.TTL:
 		return n.rare.touched + n.rare.ttl + 1, false, true

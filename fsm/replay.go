@@ -18,14 +18,17 @@ import (
 
 // replay applies the changes that come next.
 func (m *machine) replay(o *origin, changes []op.Replayed) {
-	zxid, wall, events, turns := m.zxid, m.wall, len(m.done.Events), len(m.done.Turns)
+	zxid := m.zxid
+	wall := m.wall
+	events := len(m.done.Events)
+	turns := len(m.done.Turns)
 	for i := range changes {
 		c := &changes[i]
 		order := cmp.Or(cmp.Compare(c.Zxid, o.zxid+1), cmp.Compare(c.Part, o.parts))
 		if order < 0 {
 			continue
 		}
-		if order > 0 || m.spent.nodes > 0 && m.checkBudget(m.cost(c)) != nil {
+		if order > 0 || (m.spent.nodes > 0 && m.checkBudget(m.cost(c)) != nil) {
 			break
 		}
 		m.zxid, m.wall = c.Zxid, c.Time
@@ -35,7 +38,9 @@ func (m *machine) replay(o *origin, changes []op.Replayed) {
 			break
 		}
 	}
-	m.zxid, m.wall, m.done.Turns = zxid, wall, m.done.Turns[:turns]
+	m.zxid = zxid
+	m.wall = wall
+	m.done.Turns = m.done.Turns[:turns]
 	for i := range m.done.Events[events:] {
 		m.done.Events[events+i].Zxid = zxid
 	}
@@ -58,7 +63,10 @@ func (m *machine) replayOne(o *origin, c *op.Replayed) error {
 		return errors.New("isn't below the zxids of this cluster")
 	}
 	if c.Verb == 0 {
-		o.zxid, o.parts, o.time, o.checksum = c.Zxid, 0, c.Time, c.Checksum
+		o.zxid = c.Zxid
+		o.parts = 0
+		o.time = c.Time
+		o.checksum = c.Checksum
 		if c.HasDigest {
 			o.compare(c.Digest)
 		}

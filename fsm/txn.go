@@ -18,7 +18,7 @@ func (m *machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
 	}
 	list, otherwise := x.Then, false
 	if err := m.checkConditions(c, x.If); err != nil {
-		if len(x.Else) == 0 || err.Code == op.Denied && m.access.HasRules() { // a missing right isn't a false condition
+		if len(x.Else) == 0 || (err.Code == op.Denied && m.access.HasRules()) { // a missing right isn't a false condition
 			return op.Result{Err: err}
 		}
 		list, otherwise = x.Else, true

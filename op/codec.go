@@ -326,20 +326,32 @@ func (x *Create) append(b []byte) []byte {
 }
 
 func (x *Create) decode(d *decoder) {
-	x.Path, x.Data, x.Kind = d.String(), d.Bytes(), NodeKind(d.small(uint8(numNodeKinds), "node kind"))
-	x.Sequence, x.TTL, x.ACL = d.Bool(), d.millis(), DecodeACL(&d.Reader)
+	x.Path = d.String()
+	x.Data = d.Bytes()
+	x.Kind = NodeKind(d.small(uint8(numNodeKinds), "node kind"))
+	x.Sequence = d.Bool()
+	x.TTL = d.millis()
+	x.ACL = DecodeACL(&d.Reader)
 	x.Parents, x.Replace = d.Bool(), d.Bool()
 }
 
 func (x *Set) append(b []byte) []byte {
 	return appendCond(wire.Bytes(wire.String(b, x.Path), x.Data), x.If)
 }
-func (x *Set) decode(d *decoder) { x.Path, x.Data, x.If = d.String(), d.Bytes(), d.cond() }
+func (x *Set) decode(d *decoder) {
+	x.Path = d.String()
+	x.Data = d.Bytes()
+	x.If = d.cond()
+}
 
 func (x *Delete) append(b []byte) []byte {
 	return wire.Bool(appendCond(wire.String(b, x.Path), x.If), x.Recursive)
 }
-func (x *Delete) decode(d *decoder) { x.Path, x.If, x.Recursive = d.String(), d.cond(), d.Bool() }
+func (x *Delete) decode(d *decoder) {
+	x.Path = d.String()
+	x.If = d.cond()
+	x.Recursive = d.Bool()
+}
 
 func (x *Check) append(b []byte) []byte { return appendCond(wire.String(b, x.Path), x.If) }
 func (x *Check) decode(d *decoder)      { x.Path, x.If = d.String(), d.cond() }
@@ -348,7 +360,9 @@ func (x *SetACL) append(b []byte) []byte {
 	return wire.Int(AppendACL(wire.String(b, x.Path), x.ACL), int64(x.Version))
 }
 func (x *SetACL) decode(d *decoder) {
-	x.Path, x.ACL, x.Version = d.String(), DecodeACL(&d.Reader), d.Int32()
+	x.Path = d.String()
+	x.ACL = DecodeACL(&d.Reader)
+	x.Version = d.Int32()
 }
 
 func (x *SetQuota) append(b []byte) []byte {
@@ -372,7 +386,9 @@ func (x *Txn) append(b []byte) []byte {
 }
 func (x *Txn) decode(d *decoder) {
 	d.inTxn = true
-	x.If, x.Then, x.Else = decodeOps(d), decodeOps(d), decodeOps(d)
+	x.If = decodeOps(d)
+	x.Then = decodeOps(d)
+	x.Else = decodeOps(d)
 	d.inTxn = false
 }
 
@@ -388,7 +404,11 @@ func (x *Children) append(b []byte) []byte {
 	return wire.Bool(wire.Bool(b, x.WithData), x.WithStat)
 }
 func (x *Children) decode(d *decoder) {
-	x.Path, x.After, x.Limit, x.WithData, x.WithStat = d.String(), d.String(), d.Int32(), d.Bool(), d.Bool()
+	x.Path = d.String()
+	x.After = d.String()
+	x.Limit = d.Int32()
+	x.WithData = d.Bool()
+	x.WithStat = d.Bool()
 }
 
 func (x *Subtree) append(b []byte) []byte {
@@ -396,7 +416,10 @@ func (x *Subtree) append(b []byte) []byte {
 	return wire.Int(wire.Int(b, int64(x.Depth)), int64(x.Limit))
 }
 func (x *Subtree) decode(d *decoder) {
-	x.Path, x.After, x.Depth, x.Limit = d.String(), d.String(), d.Int32(), d.Int32()
+	x.Path = d.String()
+	x.After = d.String()
+	x.Depth = d.Int32()
+	x.Limit = d.Int32()
 }
 
 func (x *Rank) append(b []byte) []byte { return wire.Int(wire.String(b, x.Path), int64(x.Of)) }
@@ -407,7 +430,9 @@ func (x *Holder) append(b []byte) []byte {
 	return wire.Int(wire.Bool(b, x.Rule.Shared), int64(x.Rule.Slots))
 }
 func (x *Holder) decode(d *decoder) {
-	x.Dir, x.Token, x.Rule = d.String(), Zxid(d.Uint()), Rule{d.Bool(), d.Int32()}
+	x.Dir = d.String()
+	x.Token = Zxid(d.Uint())
+	x.Rule = Rule{d.Bool(), d.Int32()}
 }
 
 func (x *Term) append(b []byte) []byte { return wire.Uint(wire.String(b, x.Dir), uint64(x.Token)) }
@@ -416,7 +441,11 @@ func (x *Term) decode(d *decoder)      { x.Dir, x.Token = d.String(), Zxid(d.Uin
 func (x *Lead) append(b []byte) []byte {
 	return wire.Bytes(wire.String(wire.String(b, x.Dir), x.Node), x.Data)
 }
-func (x *Lead) decode(d *decoder) { x.Dir, x.Node, x.Data = d.String(), d.String(), d.Bytes() }
+func (x *Lead) decode(d *decoder) {
+	x.Dir = d.String()
+	x.Node = d.String()
+	x.Data = d.Bytes()
+}
 
 func (x *OpenSession) append(b []byte) []byte {
 	b = appendMillis(wire.Fixed(b, x.Secret[:]), x.Timeout)
@@ -425,7 +454,9 @@ func (x *OpenSession) append(b []byte) []byte {
 }
 func (x *OpenSession) decode(d *decoder) {
 	d.Fixed(x.Secret[:])
-	x.Timeout, x.Name, x.Identity = d.millis(), d.String(), d.String()
+	x.Timeout = d.millis()
+	x.Name = d.String()
+	x.Identity = d.String()
 	d.Fixed(x.Proof[:])
 	x.Lease, x.Metadata = d.Bool(), d.Bytes()
 }
@@ -476,7 +507,9 @@ func (x *Expiry) append(b []byte) []byte {
 	return appendMillis(wire.Uint(wire.Uint(b, uint64(x.Session)), x.Epoch), x.Timeout)
 }
 func (x *Expiry) decode(d *decoder) {
-	x.Session, x.Epoch, x.Timeout = SessionID(d.Uint()), d.Uint(), d.millis()
+	x.Session = SessionID(d.Uint())
+	x.Epoch = d.Uint()
+	x.Timeout = d.millis()
 }
 
 func (x *SetDeadlines) append(b []byte) []byte {

@@ -50,7 +50,10 @@ func decodeError(d *decoder) *Error {
 	if d.Bool() {
 		e.Stat = decodeStat(d)
 	}
-	e.Limit, e.Have, e.Oldest, e.Detail = d.Int(), d.Int(), Zxid(d.Uint()), d.String()
+	e.Limit = d.Int()
+	e.Have = d.Int()
+	e.Oldest = Zxid(d.Uint())
+	e.Detail = d.String()
 	return e
 }
 
@@ -173,8 +176,12 @@ func DecodeResultFrom(r *wire.Reader) *Result {
 
 func (x *Result) decode(d *decoder) {
 	bits := d.Byte()
-	x.Zxid, x.Path, x.Data = Zxid(d.Uint()), d.String(), d.Bytes()
-	x.Nodes, x.ACL, x.Count = decodeNodes(d), DecodeACL(&d.Reader), d.Int()
+	x.Zxid = Zxid(d.Uint())
+	x.Path = d.String()
+	x.Data = d.Bytes()
+	x.Nodes = decodeNodes(d)
+	x.ACL = DecodeACL(&d.Reader)
+	x.Count = d.Int()
 	if bits&hasErr != 0 {
 		x.Err = decodeError(d)
 	}

@@ -75,9 +75,13 @@ func TestEveryVerbRoundTrips(t *testing.T) {
 
 func TestPartsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		limits, quota, acl := value[Limits](t), value[Quota](t), value[[]ACL](t)
+		limits := value[Limits](t)
+		quota := value[Quota](t)
+		acl := value[[]ACL](t)
 		r := wire.NewReader(AppendACL(AppendQuota(limits.Append(nil), quota), acl))
-		gotLimits, gotQuota, gotACL := DecodeLimits(r), DecodeQuota(r), DecodeACL(r)
+		gotLimits := DecodeLimits(r)
+		gotQuota := DecodeQuota(r)
+		gotACL := DecodeACL(r)
 		if r.Done() != nil || gotLimits != limits || gotQuota != quota || !reflect.DeepEqual(gotACL, acl) {
 			t.Fatalf("got %+v, %+v, %+v, %v", gotLimits, gotQuota, gotACL, r.Done())
 		}

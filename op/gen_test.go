@@ -169,7 +169,9 @@ func drawRequest(t *rapid.T) *Request {
 		Op: anyOp.Draw(t, "op"), Epoch: value[uint64](t), Claim: value[uint64](t),
 	}
 	if rapid.Bool().Draw(t, "sequenced") {
-		x.Seq, x.Epoch, x.Ack = rapid.Uint64Min(1).Draw(t, "seq"), value[uint64](t), value[uint64](t)
+		x.Seq = rapid.Uint64Min(1).Draw(t, "seq")
+		x.Epoch = value[uint64](t)
+		x.Ack = value[uint64](t)
 	}
 	if rapid.Bool().Draw(t, "keyed") {
 		key := value[Key](t)

@@ -107,7 +107,10 @@ func (x *SetMember) append(b []byte) []byte {
 	return wire.Uint(wire.String(append(wire.String(b, x.Name), byte(x.Action)), x.Addr), x.IfID)
 }
 func (x *SetMember) decode(d *decoder) {
-	x.Name, x.Action, x.Addr, x.IfID = d.String(), MemberAction(d.Byte()), d.String(), d.Uint()
+	x.Name = d.String()
+	x.Action = MemberAction(d.Byte())
+	x.Addr = d.String()
+	x.IfID = d.Uint()
 }
 
 func (x *RemoveMember) append(b []byte) []byte { return wire.String(b, x.Name) }
@@ -116,7 +119,11 @@ func (x *RemoveMember) decode(d *decoder)      { x.Name = d.String() }
 func (x *TakeSeat) append(b []byte) []byte {
 	return wire.Uint(wire.String(wire.String(b, x.Name), x.Addr), x.ID)
 }
-func (x *TakeSeat) decode(d *decoder) { x.Name, x.Addr, x.ID = d.String(), d.String(), d.Uint() }
+func (x *TakeSeat) decode(d *decoder) {
+	x.Name = d.String()
+	x.Addr = d.String()
+	x.ID = d.Uint()
+}
 
 func (x *InitMembers) append(b []byte) []byte { return AppendMembers(b, x.Members) }
 func (x *InitMembers) decode(d *decoder)      { x.Members = DecodeMembers(&d.Reader) }

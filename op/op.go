@@ -84,7 +84,7 @@ func Verbs() []Verb {
 
 // Internal reports whether only the leader itself may propose the verb.
 func (v Verb) Internal() bool {
-	return v >= VerbExpire && v <= VerbSetLevel || v == VerbSetDeadlines || v == VerbInitMembers
+	return (v >= VerbExpire && v <= VerbSetLevel) || v == VerbSetDeadlines || v == VerbInitMembers
 }
 
 // Administrative reports whether the verb changes the cluster itself, not its data. Such verbs need state version 2.

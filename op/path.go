@@ -94,7 +94,7 @@ func Join(dir, name string) string {
 
 // Within reports whether p is dir or a descendant of it. The paths must be valid.
 func Within(p, dir string) bool {
-	return dir == Root || strings.HasPrefix(p, dir) && (len(p) == len(dir) || p[len(dir)] == '/')
+	return dir == Root || (strings.HasPrefix(p, dir) && (len(p) == len(dir) || p[len(dir)] == '/'))
 }
 
 // Depth returns the number of segments of a valid path, 0 for the root.

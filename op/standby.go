@@ -121,8 +121,13 @@ func (x *Replay) append(b []byte) []byte {
 }
 
 func (x *Replay) decode(d *decoder) {
-	x.Server, x.Source, x.Zxid = d.Uint(), d.String(), Zxid(d.Uint())
-	x.Matches, x.Running, x.Fenced, x.Lags = d.Bool(), d.Bool(), d.Bool(), d.Bool()
+	x.Server = d.Uint()
+	x.Source = d.String()
+	x.Zxid = Zxid(d.Uint())
+	x.Matches = d.Bool()
+	x.Running = d.Bool()
+	x.Fenced = d.Bool()
+	x.Lags = d.Bool()
 	x.Final, x.End = Zxid(d.Uint()), d.String()
 	x.Changes = make([]Replayed, d.Count(14))
 	for i := range x.Changes {
@@ -138,10 +143,20 @@ func (x *Replayed) append(b []byte) []byte {
 }
 
 func (x *Replayed) decode(d *decoder) {
-	x.Zxid, x.Part, x.Time, x.Verb = Zxid(d.Uint()), d.Uint(), Time(d.Int()), Verb(d.Byte())
-	x.Session, x.Path, x.Data, x.ACL = SessionID(d.Uint()), d.String(), d.Bytes(), DecodeACL(&d.Reader)
-	x.Kind, x.TTL, x.Version = NodeKind(d.small(uint8(numNodeKinds), "node kind")), d.millis(), d.Int32()
-	x.Checksum, x.Digest, x.HasDigest = d.Uint(), d.Uint(), d.Bool()
+	x.Zxid = Zxid(d.Uint())
+	x.Part = d.Uint()
+	x.Time = Time(d.Int())
+	x.Verb = Verb(d.Byte())
+	x.Session = SessionID(d.Uint())
+	x.Path = d.String()
+	x.Data = d.Bytes()
+	x.ACL = DecodeACL(&d.Reader)
+	x.Kind = NodeKind(d.small(uint8(numNodeKinds), "node kind"))
+	x.TTL = d.millis()
+	x.Version = d.Int32()
+	x.Checksum = d.Uint()
+	x.Digest = d.Uint()
+	x.HasDigest = d.Bool()
 }
 
 func (x *OpenStandby) append(b []byte) []byte {

@@ -101,7 +101,10 @@ func (t *Tracker) Changed(id op.SessionID, epoch uint64, timeout time.Duration) 
 	if e.epoch != epoch {
 		e.proposed = false
 	}
-	e.epoch, e.timeout, e.heard, e.silent = epoch, timeout, t.now, false
+	e.epoch = epoch
+	e.timeout = timeout
+	e.heard = t.now
+	e.silent = false
 	t.setDeadline(e, max(e.deadline, t.deadlineAfter(t.now, timeout)))
 }
 
@@ -140,7 +143,9 @@ func (t *Tracker) Tick() {
 	t.silent = t.silent[:0]
 	for e := t.wheel[t.now%slots].takeAll(); e != nil; {
 		next := e.next
-		e.in, e.prev, e.next = nil, nil, nil
+		e.in = nil
+		e.prev = nil
+		e.next = nil
 		if !e.silent && t.silentAt(e) <= t.now && e.deadline > t.now {
 			e.silent = true
 			t.silent = append(t.silent, op.Deadline{
@@ -273,7 +278,9 @@ type list struct {
 }
 
 func (l *list) push(e *entry) {
-	e.in, e.prev, e.next = l, l.last, nil
+	e.in = l
+	e.prev = l.last
+	e.next = nil
 	if l.last == nil {
 		l.first = e
 	} else {
@@ -307,5 +314,7 @@ func (e *entry) leave() {
 		e.next.prev = e.prev
 	}
 	l.len--
-	e.in, e.prev, e.next = nil, nil, nil
+	e.in = nil
+	e.prev = nil
+	e.next = nil
 }

@@ -114,7 +114,9 @@ func (u *unpacker) event() op.Event {
 	if ev.Type < op.Created || ev.Type > op.ACLChanged || ev.Kind > op.TTL {
 		u.Fail("an event of type %d on a node of kind %d", what&15, what>>4)
 	}
-	ev.Path, ev.Version, ev.ACL = u.String(), u.Int32(), u.acl()
+	ev.Path = u.String()
+	ev.Version = u.Int32()
+	ev.ACL = u.acl()
 	return ev
 }
 
@@ -148,7 +150,10 @@ type packer struct {
 
 // reset empties p for a chunk that begins at first.
 func (p *packer) reset(first op.Zxid) {
-	p.first, p.zxid, p.count, p.buf = first, first, 0, p.buf[:0]
+	p.first = first
+	p.zxid = first
+	p.count = 0
+	p.buf = p.buf[:0]
 	if p.acls == nil {
 		p.acls = make(map[uint64]uint64)
 	}

@@ -116,7 +116,7 @@ func (m *model) take(t *rapid.T) {
 	maxEvents := rapid.IntRange(1, 10).Draw(t, "max")
 	events, pos, err := s.Take(maxEvents)
 	if err != nil {
-		if err.(*op.Error).Code != op.HistoryGone || s.pos >= m.history.Oldest() && !s.dead && !m.unseen(s, err.(*op.Error).Oldest) {
+		if err.(*op.Error).Code != op.HistoryGone || (s.pos >= m.history.Oldest() && !s.dead && !m.unseen(s, err.(*op.Error).Oldest)) {
 			t.Fatalf("at %d, with history from %d: %v", s.pos, m.history.Oldest(), err)
 		}
 		s.dead = true
@@ -128,7 +128,7 @@ func (m *model) take(t *rapid.T) {
 	if expected := m.between(&s.filter, s.pos, pos); !sameEvents(events, expected) {
 		t.Fatalf("from %d to %d: got %s, want %s", s.pos, pos, brief(events), brief(expected))
 	}
-	if pos < s.pos || len(events) > 0 && pos < events[len(events)-1].Zxid || pos > m.current {
+	if pos < s.pos || (len(events) > 0 && pos < events[len(events)-1].Zxid) || pos > m.current {
 		t.Fatalf("position %d after %d", pos, s.pos)
 	}
 	s.pos = pos
@@ -151,7 +151,7 @@ func (m *model) between(f *Filter, after, upTo op.Zxid) []op.Event {
 	var out []op.Event
 	for _, ev := range m.events {
 		if ev.Zxid > after && ev.Zxid <= upTo && f.Types.has(ev.Type) && op.Permits(ev.ACL.List, f.Auth, op.Read) &&
-			(ev.Path == f.Path || f.Scope == Children && op.Parent(ev.Path) == f.Path || f.Scope == Subtree && op.Within(ev.Path, f.Path)) {
+			(ev.Path == f.Path || (f.Scope == Children && op.Parent(ev.Path) == f.Path) || (f.Scope == Subtree && op.Within(ev.Path, f.Path))) {
 			out = append(out, ev)
 		}
 	}

@@ -180,7 +180,7 @@ func contiguousRun(stored []Chunk, upTo op.Zxid) ([]Chunk, error) {
 	run := make([]Chunk, len(stored))
 	for i := len(stored) - 1; i >= 0; i-- {
 		c := stored[i]
-		if i > 0 && stored[i-1].Seq >= c.Seq || c.First == 0 || c.First > c.Last {
+		if (i > 0 && stored[i-1].Seq >= c.Seq) || c.First == 0 || c.First > c.Last {
 			return nil, fmt.Errorf("couldn't use history chunk %d, from %d to %d: out of order", c.Seq, c.First, c.Last)
 		}
 		if c.Last == upTo {

@@ -265,7 +265,7 @@ func TestRestoreTakesTheNewestRun(t *testing.T) {
 		publish(h, "/new")
 		h.Cut()
 		fresh, _ := h.Sealed(0)
-		if got := fresh[len(fresh)-1]; got.First != 31 || len(c.stored) > 0 && got.Seq <= c.stored[len(c.stored)-1].Seq {
+		if got := fresh[len(fresh)-1]; got.First != 31 || (len(c.stored) > 0 && got.Seq <= c.stored[len(c.stored)-1].Seq) {
 			t.Errorf("%s: the next chunk is %d, from %d", c.name, got.Seq, got.First)
 		}
 	}

@@ -69,7 +69,7 @@ func (r *ruleSet) regions(f *Filter) iter.Seq[string] {
 		all, prefix := r.boundaries(), strings.TrimSuffix(f.Path, "/")+"/"
 		i, _ := slices.BinarySearch(all, prefix)
 		for _, path := range all[i:] {
-			if !strings.HasPrefix(path, prefix) || f.covers(path) && !yield(path) {
+			if !strings.HasPrefix(path, prefix) || (f.covers(path) && !yield(path)) {
 				return
 			}
 		}
@@ -100,7 +100,9 @@ func (r *ruleSet) revealsMore(before *ruleSet, f *Filter) bool {
 
 // review switches the stream, which is at pos, to the newest rules, or returns the error that ends it.
 func (s *Stream) review(pos op.Zxid) error {
-	f, before, now := &s.filter, s.rules, s.h.rules.Load()
+	f := &s.filter
+	before := s.rules
+	now := s.h.rules.Load()
 	switch {
 	case now == before:
 	case f.awaitsDeletion() && !now.reads(f.Path, f):
@@ -130,7 +132,7 @@ func (f *Filter) misses(ev *op.Event, r *ruleSet) bool {
 		return true
 	}
 	existence := f.Scope == Exact && (ev.Type == op.Created || ev.Type == op.Deleted) && f.Types.has(ev.Type)
-	if f.Types.has(op.ACLChanged) || !existence && ev.OldACL == nil || !f.covers(ev.Path) || !r.reads(ev.Path, f) || r.administers(f) {
+	if f.Types.has(op.ACLChanged) || (!existence && ev.OldACL == nil) || !f.covers(ev.Path) || !r.reads(ev.Path, f) || r.administers(f) {
 		return false
 	}
 	return existence || f.permits(ev.ACL) != f.permits(ev.OldACL)

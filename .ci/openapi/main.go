@@ -96,7 +96,9 @@ func examples(ctx context.Context, c *client.ClientWithResponses) error {
 	}
 
 	// Several changes at once, one of them in bytes.
-	ops, value, bytes := make([]client.Op, 2), "postgres://db3/app", "AP8="
+	ops := make([]client.Op, 2)
+	value := "postgres://db3/app"
+	bytes := "AP8="
 	err = errors.Join(
 		ops[0].FromSet(client.Set{Op: "set", Path: "/" + path, Data: &value}),
 		ops[1].FromCreate(client.Create{Op: "create", Path: "/generated/migrated", DataBase64: &bytes}),

@@ -145,8 +145,13 @@ func (s *Status) Report(version string) *health.Report {
 		one := health.Member{Name: m.Name, Up: m.Up, Lag: m.Lag, Learner: m.Learner, Replaced: m.Replaced}
 		if m.Self {
 			r.Member = m.Name // differs while it is being replaced
-			one.Role, one.Ready, one.Zxid, one.Version = s.Role, s.Ready, fmt.Sprint(s.Zxid), version
-			one.Code, one.CertificateExpires, one.Conditions = s.Code, s.CertificateExpires, s.Conditions
+			one.Role = s.Role
+			one.Ready = s.Ready
+			one.Zxid = fmt.Sprint(s.Zxid)
+			one.Version = version
+			one.Code = s.Code
+			one.CertificateExpires = s.CertificateExpires
+			one.Conditions = s.Conditions
 			one.State = health.OwnState(s.Ready, s.Reason, s.ReadOnly, s.Leader != "")
 		}
 		r.Members = append(r.Members, one)

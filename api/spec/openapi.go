@@ -21,7 +21,9 @@ type object = map[string]any
 
 // OpenAPI returns the OpenAPI 3.1 document of all routes, as JSON.
 func OpenAPI() []byte {
-	paths, schemas, headers := object{}, sharedSchemas(), object{}
+	paths := object{}
+	schemas := sharedSchemas()
+	headers := object{}
 	for _, i := range all {
 		item, _ := paths[i.Path].(object)
 		if item == nil {
@@ -365,7 +367,7 @@ func (f *Field) schema(schemas object) object {
 		return ref("schemas", name)
 	}
 	s := schemaOf(f.Type, schemas)
-	if t := f.Type; t == reflect.TypeFor[**string]() || t == reflect.TypeFor[*string]() && !f.Optional && schemas != nil { // a parameter has no schemas
+	if t := f.Type; t == reflect.TypeFor[**string]() || (t == reflect.TypeFor[*string]() && !f.Optional && schemas != nil) { // a parameter has no schemas
 		s["type"] = []any{"string", "null"}
 	}
 	low, high := "minimum", "maximum"

@@ -77,7 +77,7 @@ func (d *decoder) add(t reflect.Type, prefix string, index []int) error {
 
 func (d *decoder) field(t reflect.Type, f reflect.StructField, prefix, tag string, at []int) error {
 	name, option, _ := strings.Cut(tag, ",")
-	if name == "" || option != "" && option != "required" {
+	if name == "" || (option != "" && option != "required") {
 		return fmt.Errorf(`the field %s.%s has the invalid tag config:%q; use config:"key" or config:"key,required"`, t, f.Name, tag)
 	}
 	key := prefix + name
@@ -153,9 +153,9 @@ func parserOf(t reflect.Type, strict bool) (parser, error) {
 		}, nil
 	}
 	document := filler{strict: strict}.document
-	if reflect.PointerTo(t).Implements(jsonable) || t.Kind() == reflect.Interface && t.NumMethod() == 0 {
+	if reflect.PointerTo(t).Implements(jsonable) || (t.Kind() == reflect.Interface && t.NumMethod() == 0) {
 		return func(to reflect.Value, text string) error {
-			if t.Kind() == reflect.Interface || !json.Valid([]byte(text)) && !strings.ContainsAny(text, `{["`) {
+			if t.Kind() == reflect.Interface || (!json.Valid([]byte(text)) && !strings.ContainsAny(text, `{["`)) {
 				value, _ := json.Marshal(parts{"": text}.tree()) // a string of YAML is stored without quotes
 				text = string(value)
 			}

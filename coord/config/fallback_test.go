@@ -38,7 +38,7 @@ func TestFallback(t *testing.T) {
 		synctest.Wait()
 		want := v.Get()
 		v.Close()
-		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" || v.FromFile() {
+		if info, err := os.Stat(file); err != nil || (info.Mode().Perm() != 0o600 && runtime.GOOS != "windows") || v.FromFile() {
 			t.Fatal(info, err, v.FromFile())
 		}
 

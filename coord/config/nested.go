@@ -101,7 +101,7 @@ func (f filler) structure(to reflect.Value, key string, fields []field, ps parts
 	for rest, text := range ps {
 		i, below := find(fields, rest)
 		switch {
-		case i < 0 || f.json && below != "":
+		case i < 0 || (f.json && below != ""):
 			unknown[rest] = text
 		case byField[i] == nil:
 			byField[i] = parts{below: text}
@@ -147,7 +147,7 @@ func innerFields(t reflect.Type) (fields []field) {
 		name, option, _ := strings.Cut(x.Tag.Get("config"), ",")
 		alias, _, _ := strings.Cut(x.Tag.Get("json"), ",")
 		promotes := x.Anonymous && name == "" && alias == "" && nests(pointee(x.Type))
-		if promotes || !settable(t, x.Index) || name == "-" || name == "" && alias == "-" {
+		if promotes || !settable(t, x.Index) || name == "-" || (name == "" && alias == "-") {
 			continue
 		}
 		if alias == "" || alias == "-" {
@@ -212,7 +212,7 @@ func (f filler) entries(ps parts, elem reflect.Type) (entries map[string]parts, 
 		end := nextDot(key, 0)
 		_, taken := ps[key[:end]]
 		switch {
-		case f.json || !composite(elem) || taken && !isStruct:
+		case f.json || !composite(elem) || (taken && !isStruct):
 			end = len(key)
 		case isStruct:
 			for ; end < len(key); end = nextDot(key, end) {
@@ -297,7 +297,7 @@ func (f filler) document(to reflect.Value, text string) error {
 // scalar reports whether the text of a key with this type is plain text, and not JSON.
 func scalar(t reflect.Type) bool {
 	k := t.Kind()
-	return !composite(t) && (reflect.PointerTo(t).Implements(textual) || isBytes(t) || k != reflect.Slice && k != reflect.Array)
+	return !composite(t) && (reflect.PointerTo(t).Implements(textual) || isBytes(t) || (k != reflect.Slice && k != reflect.Array))
 }
 
 // list decodes a valid JSON array.

@@ -18,7 +18,7 @@ func unshare(v reflect.Value, seen map[any]reflect.Value) {
 	switch k := t.Kind(); {
 	case k == reflect.Struct:
 		for i := range t.NumField() {
-			if f := t.Field(i); f.Tag.Get("config") != "-" && (f.IsExported() || f.Anonymous && f.Type.Kind() == reflect.Struct) {
+			if f := t.Field(i); f.Tag.Get("config") != "-" && (f.IsExported() || (f.Anonymous && f.Type.Kind() == reflect.Struct)) {
 				unshare(v.Field(i), seen)
 			}
 		}

@@ -408,7 +408,9 @@ func TestConcurrently(t *testing.T) {
 					} else {
 						last = n
 					}
-					_, _, _ = v.Get(), v.Err(), v.AsOf()
+					_ = v.Get()
+					_ = v.Err()
+					_ = v.AsOf()
 					stop()
 				}
 			})

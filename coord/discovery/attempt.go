@@ -42,7 +42,7 @@ func attempt(base http.RoundTripper, req *http.Request, hurry bool) (res *http.R
 	case err != nil:
 		cancel(nil)
 		e, ok := errors.AsType[*net.OpError](err)
-		return nil, ok && e.Op == "dial" || asked.Load() && !connected.Load(), err
+		return nil, (ok && e.Op == "dial") || (asked.Load() && !connected.Load()), err
 	case res.Body == nil || res.StatusCode == http.StatusSwitchingProtocols: // the caller needs the body's method Write
 		cancel(nil)
 	default:

@@ -46,7 +46,7 @@ type health struct {
 
 // worse returns the worse status. If both are equal, it prefers the one with a reason, and then the first one.
 func worse(a, b health) health {
-	if severity[b.status] > severity[a.status] || a.status == b.status && a.reason == "" {
+	if severity[b.status] > severity[a.status] || (a.status == b.status && a.reason == "") {
 		return b
 	}
 	return a

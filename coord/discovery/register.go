@@ -131,7 +131,9 @@ func (o *registering) register(ctx context.Context, s *coord.Session, x Instance
 	if err != nil {
 		return nil, err
 	}
-	r.at, r.made, r.written = instance(made), made, now
+	r.at = instance(made)
+	r.made = made
+	r.written = now
 	r.ctx, r.end = context.WithCancelCause(s.Context())
 	r.tasks.Go(func() { r.oversee(s) })
 	r.tasks.Go(func() { r.writeAll(s) })
@@ -267,7 +269,7 @@ func (r *Registration) note(i int, err error) Status {
 	v, before := &r.verdicts[i], r.healthLocked().status
 	first := v.note(&r.checks[i], err)
 	found, status := v.status, r.healthLocked().status
-	if r.changed != nil && (status != before || first && err != nil) {
+	if r.changed != nil && (status != before || (first && err != nil)) {
 		r.changed(status, err)
 	}
 	r.mu.Unlock()

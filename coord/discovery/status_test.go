@@ -52,7 +52,9 @@ func TestCriticalUnwritten(t *testing.T) {
 // TestPassingUnwritten: an instance that can't stop being critical reports that once, stays, and tries again.
 func TestPassingUnwritten(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		x, statuses, told := instanceA, make(chan discovery.Status), make(chan error, 100)
+		x := instanceA
+		statuses := make(chan discovery.Status)
+		told := make(chan error, 100)
 		x.Status = discovery.Critical
 		clustertest.Must(discovery.Register(w.Context(), w.Session(), x,
 			discovery.StatusFrom(statuses), discovery.OnStatus(func(_ discovery.Status, err error) { told <- err })))
@@ -72,7 +74,9 @@ func TestPassingUnwritten(t *testing.T) {
 func TestKeepStatus(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		ctx, stop := context.WithCancel(w.Context())
-		statuses, gaps, result := make(chan discovery.Status), make(chan error, 100), make(chan error)
+		statuses := make(chan discovery.Status)
+		gaps := make(chan error, 100)
+		result := make(chan error)
 		keeper := w.Client.Keeper(func(gap error) { gaps <- gap }, coord.TTL(clustertest.TTL))
 		go func() { result <- discovery.Keep(ctx, keeper, instanceA, discovery.StatusFrom(statuses)) }()
 		await(w.T, w.Client, "a passing")

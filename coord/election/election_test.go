@@ -67,7 +67,9 @@ func TestCampaign(t *testing.T) {
 func TestRun(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		s := w.Session()
-		leading, terms, release := 0, make(chan coord.Token), make(chan bool)
+		leading := 0
+		terms := make(chan coord.Token)
+		release := make(chan bool)
 		ended := make(chan error, 1)
 		mine := errors.New("mine")
 		go func() {

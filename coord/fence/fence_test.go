@@ -205,7 +205,7 @@ func TestFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := f.Pass(t.Context(), n); errors.Is(err, coord.ErrStaleToken) != (i == 3) || err != nil && i != 3 {
+		if err := f.Pass(t.Context(), n); errors.Is(err, coord.ErrStaleToken) != (i == 3) || (err != nil && i != 3) {
 			t.Errorf("%d: %v", i, err)
 		}
 	}

@@ -96,16 +96,26 @@ var (
 // refuse answers a request that isn't served. It doesn't show the error of the store, which may contain internal
 // addresses.
 func refuse(w http.ResponseWriter, err error) {
-	p, code, detail := undecided, op.Overloaded, "the store of tokens doesn't answer, or an older use is still in progress"
+	p := undecided
+	code := op.Overloaded
+	detail := "the store of tokens doesn't answer, or an older use is still in progress"
 	switch e, _ := errors.AsType[*coord.Error](err); {
 	case errors.Is(err, coord.ErrStaleToken):
-		p, code, detail = old, op.StaleToken, e.Detail
+		p = old
+		code = op.StaleToken
+		detail = e.Detail
 	case errors.Is(err, &coord.Error{Code: op.PreconditionRequired}):
-		p, code, detail = required, op.PreconditionRequired, e.Detail
+		p = required
+		code = op.PreconditionRequired
+		detail = e.Detail
 	case isRefusal(err):
-		p, code, detail = wrong, e.Code, e.Detail
+		p = wrong
+		code = e.Code
+		detail = e.Detail
 	}
-	p.Type, p.Code, p.Detail = "urn:coord:error:"+code.String(), code.String(), detail
+	p.Type = "urn:coord:error:" + code.String()
+	p.Code = code.String()
+	p.Detail = detail
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.Header().Set("Cache-Control", "no-store")
 	if p.Retryable {

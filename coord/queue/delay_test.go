@@ -50,7 +50,9 @@ func TestDelays(t *testing.T) {
 // TestIdempotencyKey: a repeated push adds no item, although the first one had to create the queue.
 func TestIdempotencyKey(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		ctx, q, key := w.Context(), queue.New(w.Client, "jobs"), queue.IdempotencyKey("order-17")
+		ctx := w.Context()
+		q := queue.New(w.Client, "jobs")
+		key := queue.IdempotencyKey("order-17")
 		first := clustertest.Must(queue.New(w.Client, "jobs").Push(ctx, []byte("a"), key))
 		if again := clustertest.Must(q.Push(ctx, []byte("a"), key)); again != first {
 			t.Errorf("the first push returned %s, and the second %s", first, again)
@@ -84,7 +86,9 @@ func TestFenced(t *testing.T) {
 				t.Errorf("write %d with a stale token: %v", i, err)
 			}
 		}
-		items, runs, shop := clustertest.Must(q.Info(ctx)), clustertest.Must(n.Get(ctx)), clustertest.Must(config.Get(ctx, s, "shop"))
+		items := clustertest.Must(q.Info(ctx))
+		runs := clustertest.Must(n.Get(ctx))
+		shop := clustertest.Must(config.Get(ctx, s, "shop"))
 		if items.Len != 1 || items.Delayed != 1 || runs != 1 || shop.Values["key"] != "first" {
 			t.Errorf("%+v, %d runs, %+v", items, runs, shop)
 		}

@@ -139,7 +139,9 @@ func TestKeepFaults(t *testing.T) {
 // TestKeyOfNextHolder: the next holder of a lock repeats the pushes of the last one, and each item is in the queue once.
 func TestKeyOfNextHolder(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		ctx, q, s := w.Context(), queue.New(w.Client, "jobs"), w.Session()
+		ctx := w.Context()
+		q := queue.New(w.Client, "jobs")
+		s := w.Session()
 		push := func(tick string, held *lock.Held) (string, error) {
 			return q.Push(ctx, []byte(tick), queue.Fenced(held.Token()), queue.IdempotencyKey(tick))
 		}

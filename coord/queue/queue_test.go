@@ -84,7 +84,9 @@ func TestConsumerDies(t *testing.T) {
 // TestDo: Do acknowledges the item if the function returns nil, and returns it after an error or a panic.
 func TestDo(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		ctx, q, mine := w.Context(), queue.New(w.Session(), "jobs"), errors.New("mine")
+		ctx := w.Context()
+		q := queue.New(w.Session(), "jobs")
+		mine := errors.New("mine")
 		clustertest.Must(q.Push(ctx, []byte("x")))
 		if err := q.Do(ctx, func(context.Context, *queue.Item) error { return mine }); !errors.Is(err, mine) {
 			t.Errorf("%v", err)
@@ -319,7 +321,9 @@ func TestManyFailedItems(t *testing.T) {
 
 func TestFailedItemErrors(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		ctx, q, invalid := w.Context(), queue.New(w.Client, "jobs"), queue.New(w.Client, "a/b")
+		ctx := w.Context()
+		q := queue.New(w.Client, "jobs")
+		invalid := queue.New(w.Client, "a/b")
 		_, listed := failedItems(ctx, invalid)
 		for i, err := range []error{listed, invalid.Retry(ctx, "x"), invalid.Drop(ctx, "x"), q.Retry(ctx, "a/b"), q.Drop(ctx, ""), q.Drop(ctx, "..")} {
 			if !errors.Is(err, coord.ErrBadPath) {
@@ -336,7 +340,9 @@ func TestFailedItemErrors(t *testing.T) {
 // TestLargeItem: an item may be larger than what a transaction may read, also for a consumer that waits.
 func TestLargeItem(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		ctx, q, data := w.Context(), queue.New(w.Session(), "jobs"), slices.Repeat([]byte("large"), 200_000)
+		ctx := w.Context()
+		q := queue.New(w.Session(), "jobs")
+		data := slices.Repeat([]byte("large"), 200_000)
 		got := make(chan *queue.Item)
 		go func() { got <- clustertest.Must(q.Receive(ctx)) }()
 		synctest.Wait()

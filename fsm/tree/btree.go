@@ -94,7 +94,7 @@ func (n *node[K, P]) insert(e *Epoch, k K, last bool) (left, right *node[K, P], 
 	}
 	n.keys = n.keys.insert(i, bound)
 	n.children = slices.Insert(n.children, i+1, second)
-	if len(n.children) > maxChildren || len(n.children) > 3 && n.keys.fill() > innerPages*100 {
+	if len(n.children) > maxChildren || (len(n.children) > 3 && n.keys.fill() > innerPages*100) {
 		return n.splitInner()
 	}
 	return n, nil, bound

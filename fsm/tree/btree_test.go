@@ -25,7 +25,7 @@ func checkTree[K any, P page[K, P]](t *testing.T, root *node[K, P], compare func
 	walk = func(n *node[K, P], low, high *K, level int) {
 		keys := slices.Collect(func(yield func(K) bool) { n.keys.each(0, yield) })
 		for i, k := range keys {
-			if i > 0 && compare(keys[i-1], k) >= 0 || low != nil && compare(k, *low) < 0 || high != nil && compare(k, *high) >= 0 {
+			if (i > 0 && compare(keys[i-1], k) >= 0) || (low != nil && compare(k, *low) < 0) || (high != nil && compare(k, *high) >= 0) {
 				t.Fatalf("%v is out of order or of bounds", k)
 			}
 			if got := n.keys.at(i); compare(got, k) != 0 {
@@ -128,7 +128,9 @@ func TestNamesVersions(t *testing.T) {
 				want  []string
 			}
 			e, rng := new(Epoch), rand.New(rand.NewPCG(3, 4))
-			s, model, versions := Names{}, []string{}, []version{}
+			s := Names{}
+			model := []string{}
+			versions := []version{}
 			const ops = 9_000
 			for op := range ops {
 				name := word(rng)
@@ -206,12 +208,14 @@ func TestSetVersions(t *testing.T) {
 		}
 		low, okLow := s.Min()
 		high, okHigh := s.Max()
-		if okLow != (len(want) > 0) || okHigh != okLow || okLow && (low != want[0] || high != want[len(want)-1]) {
+		if okLow != (len(want) > 0) || okHigh != okLow || (okLow && (low != want[0] || high != want[len(want)-1])) {
 			t.Fatalf("Min() = %v, %v, Max() = %v, %v", low, okLow, high, okHigh)
 		}
 	}
 	e, rng := new(Epoch), rand.New(rand.NewPCG(5, 6))
-	s, model, versions := NewSet(order), []key{}, []version{}
+	s := NewSet(order)
+	model := []key{}
+	versions := []version{}
 	check(s, nil)
 	const ops = 30_000
 	for op := range ops {
@@ -286,7 +290,9 @@ func TestEmptyNameIsRefused(t *testing.T) {
 
 // TestEverySingleByte inserts all names of one byte into one set, and for each a longer name that begins with it.
 func TestEverySingleByte(t *testing.T) {
-	e, s, want := new(Epoch), Names{}, []string{}
+	e := new(Epoch)
+	s := Names{}
+	want := []string{}
 	for _, i := range rand.New(rand.NewPCG(1, 1)).Perm(256) {
 		for _, name := range []string{string([]byte{byte(i)}), string([]byte{byte(i), 0})} {
 			s, _ = s.Insert(e, name)
@@ -396,7 +402,10 @@ func FuzzNames(f *testing.F) {
 			names Names
 			want  []string
 		}
-		e, s, model, versions := new(Epoch), Names{}, []string{}, []version{}
+		e := new(Epoch)
+		s := Names{}
+		model := []string{}
+		versions := []version{}
 		for len(program) >= 3 && len(versions) < 50 {
 			op, n := program[0]%3, int(program[1])
 			name := string(program[2:min(2+max(n%8, 1), len(program))])

@@ -38,7 +38,7 @@ func (b *NamesBuilder) Names() Names {
 		var parent *node[string, packed]
 		for _, child := range level {
 			bound := child.at(0)
-			if parent == nil || len(parent.children) == maxChildren || len(parent.children) >= 3 && len(parent.keys)+len(bound)+1 >= innerPages*leafBytes {
+			if parent == nil || len(parent.children) == maxChildren || (len(parent.children) >= 3 && len(parent.keys)+len(bound)+1 >= innerPages*leafBytes) {
 				parent = new(node[string, packed])
 				above = append(above, parent)
 			} else {

@@ -39,7 +39,7 @@ func checkShape(t *testing.T, s *Table[string, entry[string, int]]) {
 	n := 0
 	for i := range s.buckets {
 		for b := s.bucket(i); b != nil; b = b.next {
-			if b.n == 0 || b != s.bucket(i) && b.n < bucketSize {
+			if b.n == 0 || (b != s.bucket(i) && b.n < bucketSize) {
 				t.Fatalf("bucket with %d entries in the chain of %d", b.n, i)
 			}
 			for j, x := range b.entries {
@@ -53,7 +53,7 @@ func checkShape(t *testing.T, s *Table[string, entry[string, int]]) {
 			n += int(b.n)
 		}
 	}
-	if n != s.n || uint64(n) > meanLoad*s.buckets || s.buckets > 1 && uint64(2*n) < meanLoad*s.buckets {
+	if n != s.n || uint64(n) > meanLoad*s.buckets || (s.buckets > 1 && uint64(2*n) < meanLoad*s.buckets) {
 		t.Fatalf("%d entries in %d buckets, counted %d", n, s.buckets, s.n)
 	}
 	level := []unsafe.Pointer{s.dir.root}
@@ -78,7 +78,9 @@ func TestMapVersions(t *testing.T) {
 	}
 	const ops, span = 60_000, 8_000
 	e, rng := new(Epoch), rand.New(rand.NewPCG(1, 2))
-	m, model, versions := NewMap[string, int](e), map[string]int{}, []version{}
+	m := NewMap[string, int](e)
+	model := map[string]int{}
+	versions := []version{}
 	for op := range ops {
 		growing := op/(ops/6)%2 == 0
 		k := strconv.Itoa(rng.IntN(span))

@@ -92,7 +92,9 @@ func (p packed) find(k string) (i int, ok bool) {
 		if s >= k {
 			break
 		}
-		p, i, skipped = rest, i+stride, 0
+		p = rest
+		i = i + stride
+		skipped = 0
 	}
 	for ; p != ""; i++ {
 		var s string

@@ -26,13 +26,17 @@ func (v *view) check() error {
 	if n := v.byName.Len(); n != v.names.Len() || n != v.byNum.Len() {
 		return fmt.Errorf("%d entries, %d names, %d numbers", n, v.names.Len(), v.byNum.Len())
 	}
-	sum, last, read := 0, "", 0
+	sum := 0
+	last := ""
+	read := 0
 	for name := range v.names.After("") {
 		num, ok := v.byName.Get(name)
 		if !ok || name <= last || !v.byNum.Has(num) {
 			return fmt.Errorf("%q after %q: number %d, %v", name, last, num, ok)
 		}
-		sum, last, read = sum+num, name, read+1
+		sum = sum + num
+		last = name
+		read = read + 1
 	}
 	rank := 0
 	for num := range v.byNum.Ascend(0) {
@@ -54,7 +58,11 @@ func (v *view) check() error {
 // TestReadersBesideWriter reads versions while the writer creates new ones, to be run with the race detector. At the
 // end it reads some old versions again.
 func TestReadersBesideWriter(t *testing.T) {
-	const publishes, perPublish, span = 400, 40, 3000
+	const (
+		publishes  = 400
+		perPublish = 40
+		span       = 3000
+	)
 	var current atomic.Pointer[view]
 	current.Store(&view{byNum: tree.NewSet(cmp.Compare[int])})
 	done, read := make(chan struct{}), make(chan struct{}, 1)
@@ -88,7 +96,10 @@ func TestReadersBesideWriter(t *testing.T) {
 	}
 
 	epoch, rng := new(tree.Epoch), rand.New(rand.NewPCG(9, 10))
-	byName, names, byNum, sum := tree.NewMap[string, int](epoch), tree.Names{}, tree.NewSet(cmp.Compare[int]), 0
+	byName := tree.NewMap[string, int](epoch)
+	names := tree.Names{}
+	byNum := tree.NewSet(cmp.Compare[int])
+	sum := 0
 	for publish := range publishes {
 		if publish%10 == 0 {
 			<-read // slow down, so that the readers get many versions

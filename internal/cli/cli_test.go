@@ -540,7 +540,10 @@ func standIn(t *testing.T, words []string, old bool) string {
 		for _, n := range []string{"n1", "n2", "n3"} {
 			m := health.Member{Name: n, Up: strings.Contains(v["up"], n)}
 			if n == words[0] {
-				m.Role, m.Ready, m.Zxid, m.Version = role, v["ready"] == "true", "7", "v1"
+				m.Role = role
+				m.Ready = v["ready"] == "true"
+				m.Zxid = "7"
+				m.Version = "v1"
 				m.State = health.OwnState(m.Ready, "", v["disk"] == "true", v["leader"] != "")
 			}
 			own.Members = append(own.Members, m)

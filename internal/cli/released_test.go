@@ -68,7 +68,7 @@ func checkCommand(t *testing.T, root *cobra.Command, path, flags []string) {
 		if l, long, ok := strings.Cut(name, "="); ok {
 			name, letter = long, l[1:]
 		}
-		if now := c.Flag(name); now == nil || letter != "" && now.Shorthand != letter {
+		if now := c.Flag(name); now == nil || (letter != "" && now.Shorthand != letter) {
 			t.Errorf("%s had the flag %s: keep it, if need be hidden", c.CommandPath(), f)
 		}
 	}

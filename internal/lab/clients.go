@@ -54,7 +54,9 @@ func (r *run) finish(o *check.Operation, member string, k *call) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.clients[o.Client]
-	c.busy, o.Value, o.Zxid = "", cmp.Or(o.Value, k.Data), k.modified
+	c.busy = ""
+	o.Value = cmp.Or(o.Value, k.Data)
+	o.Zxid = k.modified
 	o.Refused = k.Outcome == op.Refused.String() || k.Outcome == op.Decided.String()
 	position := &c.wrote
 	switch o.Kind {
@@ -107,7 +109,7 @@ func (r *run) read(who, member string, level guarantee) (*call, error) {
 	for _, m := range slices.Backward(models) { // linearizable last, because its round refreshes the member for bounded
 		q := r.onNode(member, "GET", "", m.headers(c)...)
 		r.append(Event{Type: "probe", ID: o.ID, Model: m.ID, Headers: q.headers})
-		local := state.Ready && state.Process == cluster.Running && (m.ID == "eventual" || m.position != nil && m.position(c) <= state.Zxid)
+		local := state.Ready && state.Process == cluster.Running && (m.ID == "eventual" || (m.position != nil && m.position(c) <= state.Zxid))
 		if local {
 			k.local.Add(1)
 		} else if m.ID == level.ID {

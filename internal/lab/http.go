@@ -100,7 +100,9 @@ const pollTime = 5 * time.Second
 
 // events answers with the current run, or null. If the caller has that run already, it waits for new events and sends only those.
 func (l *Lab) events(w http.ResponseWriter, req *http.Request) {
-	r, query, after := l.current.Load(), req.URL.Query(), 0
+	r := l.current.Load()
+	query := req.URL.Query()
+	after := 0
 	if r == nil {
 		reply(w, http.StatusOK, nil)
 		return

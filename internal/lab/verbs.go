@@ -32,7 +32,7 @@ func commands(member string, was, is cluster.Faults) string {
 	}
 	var lines []string
 	for _, v := range Verbs {
-		if is.Link != was.Link && is.Link == v.Change.Link || is.Process != was.Process && is.Process == v.Change.Process {
+		if (is.Link != was.Link && is.Link == v.Change.Link) || (is.Process != was.Process && is.Process == v.Change.Process) {
 			lines = append(lines, "coord lab "+v.Name+" "+member)
 		}
 	}

@@ -177,7 +177,10 @@ func (s *server) open(spec Member) (*running, error) {
 // optionsOf returns the options of a member. coord dev sets some of them itself.
 func (s *server) optionsOf(spec Member) *config.Config {
 	c := *s.Options
-	c.Name, c.DataDir, c.Listen, c.DNSListen = spec.Name, spec.Dir, spec.Listen, spec.DNS
+	c.Name = spec.Name
+	c.DataDir = spec.Dir
+	c.Listen = spec.Listen
+	c.DNSListen = spec.DNS
 	if spec.ZooKeeper != nil && s.Development {
 		c.ZooKeeper.Listen = spec.ZooKeeper.Addr().String()
 	}

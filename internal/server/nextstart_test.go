@@ -49,7 +49,7 @@ func TestNextStart(t *testing.T) {
 		next.check()
 		got := next.conditions.Current()
 		found := slices.ContainsFunc(got, func(c condition.Condition) bool { return c.Subject == option && strings.Contains(c.Cause, cause) })
-		if cause == "" && len(got) > 0 || cause != "" && !found {
+		if (cause == "" && len(got) > 0) || (cause != "" && !found) {
 			t.Errorf("%s: %+v", what, got)
 		}
 	}

@@ -38,7 +38,7 @@ func notifySystemd(message string) error {
 func feedWatchdog(ctx context.Context, log *slog.Logger, ping func(context.Context) bool) {
 	usec, _ := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 64)
 	interval := time.Duration(usec) * time.Microsecond / 4
-	if pid := os.Getenv("WATCHDOG_PID"); interval <= 0 || pid != "" && pid != strconv.Itoa(os.Getpid()) {
+	if pid := os.Getenv("WATCHDOG_PID"); interval <= 0 || (pid != "" && pid != strconv.Itoa(os.Getpid())) {
 		return
 	}
 	for ping(ctx) {

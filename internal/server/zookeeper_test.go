@@ -27,7 +27,7 @@ func TestSASLUsers(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := p.load()
-		if got := (*p.users.Load())["kafka"]; got != test.password || (err == nil) != (test.problem == "") || err != nil && !strings.Contains(err.Error(), test.problem) {
+		if got := (*p.users.Load())["kafka"]; got != test.password || (err == nil) != (test.problem == "") || (err != nil && !strings.Contains(err.Error(), test.problem)) {
 			t.Errorf("%q: got %q, %v", test.content, got, err)
 		}
 	}
@@ -36,7 +36,9 @@ func TestSASLUsers(t *testing.T) {
 // TestKeytab: new keys take effect at once, even if the file keeps its time and size. After a damaged file, the earlier keys stay.
 func TestKeytab(t *testing.T) {
 	o := config.New()
-	o.DataDir, o.ZooKeeper.Listen, o.ZooKeeper.Keytab = "", "127.0.0.1:0", filepath.Join(t.TempDir(), "zk.keytab")
+	o.DataDir = ""
+	o.ZooKeeper.Listen = "127.0.0.1:0"
+	o.ZooKeeper.Keytab = filepath.Join(t.TempDir(), "zk.keytab")
 	key := func(version int) kerberostest.Key {
 		return kerberostest.Key{Principal: kerberostest.Service, Version: version, Type: kerberostest.AES256}
 	}
@@ -61,7 +63,7 @@ func TestKeytab(t *testing.T) {
 		if _, _, err := x.Step(kerberostest.NewLogin("ann@A", key(test.version), time.Now()).Request(), time.Now()); err != nil {
 			t.Errorf("version %d: %v", test.version, err)
 		}
-		if err := checkFiles(o)["zk-keytab"]; (err == nil) != (test.problem == "") || err != nil && !strings.Contains(err.Error(), test.problem) {
+		if err := checkFiles(o)["zk-keytab"]; (err == nil) != (test.problem == "") || (err != nil && !strings.Contains(err.Error(), test.problem)) {
 			t.Errorf("want %q, got %v", test.problem, err)
 		}
 	}

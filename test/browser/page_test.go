@@ -59,7 +59,7 @@ func open(t *testing.T, address string) *page {
 	var listeners sync.WaitGroup
 	listeners.Go(func() {
 		for m, err := range messages {
-			if err == nil && (m.IsException() || m.Type == "error" && m.Source != "network") {
+			if err == nil && (m.IsException() || (m.Type == "error" && m.Source != "network")) {
 				t.Errorf("%s:%d: %s", m.URL, m.Line+1, m.Text)
 			}
 		}

@@ -15,7 +15,7 @@ func Answers(h *History) error {
 	byTag, first := answers(h)
 	for _, c := range h.Calls {
 		for _, a := range c.Attempts {
-			if a.Result == nil || a.Result.Err != nil && a.Result.Err.Outcome == op.Unknown {
+			if a.Result == nil || (a.Result.Err != nil && a.Result.Err.Outcome == op.Unknown) {
 				continue
 			}
 			if err := answered(c, a, byTag, first); err != nil {

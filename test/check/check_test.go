@@ -52,7 +52,12 @@ func watchAll(s *story) []*Watch {
 func TestZxids(t *testing.T) {
 	for name, doctor := range map[string]func(a, b, r *Call){
 		"has zxid 1, but began after": func(a, b, r *Call) { a.Result.Zxid, b.Result.Zxid = 2, 1 },
-		"both have zxid 7":            func(a, b, r *Call) { a.Result.Zxid, b.Result.Zxid, b.Start.Order, r.Info.Zxid = 7, 7, 0, 9 },
+		"both have zxid 7": func(a, b, r *Call) {
+			a.Result.Zxid = 7
+			b.Result.Zxid = 7
+			b.Start.Order = 0
+			r.Info.Zxid = 9
+		},
 		"has zxid 0, but began after": func(a, b, r *Call) { r.Info.Zxid = 0 },
 	} {
 		s := newStory(t)
@@ -166,8 +171,12 @@ func TestClock(t *testing.T) {
 
 func TestReads(t *testing.T) {
 	for why, doctor := range map[string]func(*Call){
-		`data "z", not "b"`:        func(c *Call) { c.Result.Data = []byte("z") },
-		`data "b", not "a"`:        func(c *Call) { c.Info.Zxid, c.Result.Zxid, c.Result.Stat = 1, 1, nil },
+		`data "z", not "b"`: func(c *Call) { c.Result.Data = []byte("z") },
+		`data "b", not "a"`: func(c *Call) {
+			c.Info.Zxid = 1
+			c.Result.Zxid = 1
+			c.Result.Stat = nil
+		},
 		"no_node, not ok":          func(c *Call) { c.Result.Err = &op.Error{Code: op.NoNode, Outcome: op.Decided} },
 		"from zxid 9, which isn't": func(c *Call) { c.Info.Zxid = 9 },
 		"but asked for 3":          func(c *Call) { c.Read.MinZxid = 3 },

@@ -32,7 +32,7 @@ func Clock(h *History) error {
 		if passed := e.Proposed.At - e.Since; age < passed-drift(passed) {
 			return fmt.Errorf("entry %d says that %v have passed since the batch before, but its leader had that for %v", e.Index, age, passed)
 		}
-		if now := h.Start + op.Time(e.Proposed.At.Milliseconds()); h.Start != 0 && (b.Earliest > now || b.Latest != 0 && b.Latest < now) {
+		if now := h.Start + op.Time(e.Proposed.At.Milliseconds()); h.Start != 0 && (b.Earliest > now || (b.Latest != 0 && b.Latest < now)) {
 			return fmt.Errorf("entry %d says that the time is between %d and %d, but it is %d", e.Index, b.Earliest, b.Latest, now)
 		}
 	}

@@ -105,7 +105,9 @@ func (g *requests) request(ns *Namespace) *op.Request {
 	}
 	switch {
 	case g.chance(30) && r.Session != 0:
-		r.Seq, r.Epoch, r.Ack = 1, 1, g.Uint64N(4)
+		r.Seq = 1
+		r.Epoch = 1
+		r.Ack = g.Uint64N(4)
 		if s := ns.sessions[r.Session]; s != nil {
 			r.Seq, r.Epoch = s.next, s.epoch
 			r.Ack = s.next - min(s.next, r.Ack)

@@ -203,7 +203,9 @@ func (n *Namespace) txn(r *op.Request, x *op.Txn) op.Result {
 	for i, o := range list {
 		one := n.inTxn(r, o, list, res.Results)
 		if one.Err != nil {
-			n.nodes, n.terms, n.events = nodes, terms, nil
+			n.nodes = nodes
+			n.terms = terms
+			n.events = nil
 			one.Err.Index = int32(len(x.If) + i)
 			return op.Result{Err: one.Err, Else: otherwise}
 		}
@@ -242,7 +244,7 @@ func (n *Namespace) create(session op.SessionID, x *op.Create) op.Result {
 	}
 	dir := x.Path[:max(slash, 1)]
 	if x.Parents && n.missing(dir) {
-		if n.badPath(x.Path+"0") || !x.Sequence && n.badPath(x.Path) {
+		if n.badPath(x.Path+"0") || (!x.Sequence && n.badPath(x.Path)) {
 			return no(op.BadPath)
 		}
 		return n.createWithParents(session, x, dir)
@@ -251,7 +253,7 @@ func (n *Namespace) create(session op.SessionID, x *op.Create) op.Result {
 }
 
 func (n *Namespace) badPath(path string) bool {
-	return op.CheckPath(path) != nil || n.stateVersion < 4 && len(path) > 8192
+	return op.CheckPath(path) != nil || (n.stateVersion < 4 && len(path) > 8192)
 }
 
 func (n *Namespace) missing(path string) bool {
@@ -278,7 +280,9 @@ func (n *Namespace) createUnder(session op.SessionID, x *op.Create, dir string) 
 		return no(op.ChildrenOfEphemeral)
 	}
 	added := n.born(x.Data, x.Kind)
-	added.ttl, added.numbered, added.number = x.TTL, x.Sequence, number
+	added.ttl = x.TTL
+	added.numbered = x.Sequence
+	added.number = number
 	added.ofZooKeeper = x.Kind == op.Container && session != 0 && n.sessions[session].zooKeeper
 	if x.Kind == op.Ephemeral {
 		added.owner = session

@@ -236,7 +236,7 @@ func (n *Namespace) end(id op.SessionID, own bool) {
 	for path, at := range n.nodes {
 		if at.owner == id {
 			all = append(all, path)
-			goes[path] = own || at.ttl == 0 || at.numbered && n.numberedChildren(op.Parent(path))[0].name != op.Base(path)
+			goes[path] = own || at.ttl == 0 || (at.numbered && n.numberedChildren(op.Parent(path))[0].name != op.Base(path))
 		}
 	}
 	slices.Sort(all)
@@ -246,7 +246,9 @@ func (n *Namespace) end(id op.SessionID, own bool) {
 			continue
 		}
 		at := n.nodes[path]
-		at.kind, at.owner, at.touched = op.TTL, 0, n.clock(path, op.TTL)
+		at.kind = op.TTL
+		at.owner = 0
+		at.touched = n.clock(path, op.TTL)
 		n.changed(path, at)
 	}
 }
@@ -289,7 +291,7 @@ func (n *Namespace) setLimits(x *op.SetLimits) op.Result {
 	limits := n.limits.Merge(x.Limits)
 	large := limits.DataBytes > 4<<20 || limits.RequestBytes > 6<<20 || limits.EventBytes > 1<<20 ||
 		max(limits.TxnOps, limits.ChangedNodes, limits.Ephemerals) > 10_000
-	if limits.Check() != nil || large && n.stateVersion < 4 {
+	if limits.Check() != nil || (large && n.stateVersion < 4) {
 		return no(op.InvalidConfig)
 	}
 	n.limits = limits
@@ -302,7 +304,7 @@ func (n *Namespace) due(path string) bool {
 	at, ok := n.nodes[path]
 	idle := n.clock(path, at.kind) - at.touched
 	switch {
-	case !ok || len(at.children) > 0 || at.hasQuota && n.stateVersion >= 3:
+	case !ok || len(at.children) > 0 || (at.hasQuota && n.stateVersion >= 3):
 		return false
 	case at.kind == op.TTL:
 		return idle > uint64(at.ttl.Milliseconds())

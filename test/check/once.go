@@ -31,7 +31,7 @@ func sameAnswers(c *Call) error {
 	var first *op.Result
 	for _, a := range c.Attempts {
 		switch {
-		case a.Result == nil || a.Result.Err != nil && a.Result.Err.Outcome != op.Decided:
+		case a.Result == nil || (a.Result.Err != nil && a.Result.Err.Outcome != op.Decided):
 		case first == nil:
 			first = a.Result
 		default:

@@ -51,7 +51,7 @@ type ran struct {
 }
 
 // counts reports whether this run prevents further ones in its period.
-func (r *ran) counts(s *Schedule) bool { return r.ended && !r.failed || s.AtMostOnce && !r.failed }
+func (r *ran) counts(s *Schedule) bool { return (r.ended && !r.failed) || (s.AtMostOnce && !r.failed) }
 
 // Periods checks that
 //   - no run starts in the period of a finished run, or with AtMostOnce in that of a started one, unless that run has
@@ -165,7 +165,7 @@ func (r *Run) during(o *Run) bool { return r.believes(o.Told) || o.believes(r.To
 
 func (r *Run) believes(at Moment) bool {
 	end := r.Over
-	if end.Never() || !r.Lost.Never() && r.Lost.Order < end.Order {
+	if end.Never() || (!r.Lost.Never() && r.Lost.Order < end.Order) {
 		end = r.Lost
 	}
 	return r.Told.Order < at.Order && (end.Never() || at.Order < end.Order)

@@ -44,7 +44,9 @@ func (n *nightly) begins(client int) *Run {
 }
 
 func (n *nightly) ends(r *Run, failed bool) {
-	r.Over, r.Failed, r.Acked = n.now(), failed, true
+	r.Over = n.now()
+	r.Failed = failed
+	r.Acked = true
 	n.write(r.Client, &op.Txn{Then: []op.Op{
 		&op.Delete{Path: "/n/run", If: op.Always},
 		&op.Create{Path: "/n/last", Data: fmt.Appendf(nil, `{"token":"%d","failed":%t}`, r.Token, failed), Replace: true},

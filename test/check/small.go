@@ -100,7 +100,9 @@ type claimed struct {
 //   - no client is still waiting at the end while an item is available.
 func Queues(h *History) error {
 	ns := NewNamespace()
-	ever, claims, done := map[string]bool{}, map[op.Zxid]claimed{}, map[string]bool{}
+	ever := map[string]bool{}
+	claims := map[op.Zxid]claimed{}
+	done := map[string]bool{}
 	for d := range h.Replay(ns) {
 		for _, e := range d.Events {
 			dir, kind := op.Parent(op.Parent(e.Path)), op.Base(op.Parent(e.Path))

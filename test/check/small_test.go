@@ -114,8 +114,12 @@ func newSteps(t *testing.T) (s *story, a, b *Passage) {
 	ready := s.create("/d/ready", "").Result.Zxid
 	s.delete(a.path())
 	s.delete(b.path())
-	a.Round, a.Through, a.Over = ready, s.ns.Zxid(), true
-	b.Round, b.Through, b.Over = ready, s.ns.Zxid(), true
+	a.Round = ready
+	a.Through = s.ns.Zxid()
+	a.Over = true
+	b.Round = ready
+	b.Through = s.ns.Zxid()
+	b.Over = true
 	s.accepts()
 	return s, a, b
 }
@@ -223,7 +227,8 @@ func TestGroups(t *testing.T) {
 	s.rejects(Groups, "saw [a s-2] in /g at zxid 4, but the members were []")
 
 	s, first, last = story()
-	first.Zxid, first.Members, last.Zxid, last.Members = last.Zxid, nil, first.Zxid, first.Members
+	first.Zxid, last.Zxid = last.Zxid, first.Zxid
+	first.Members, last.Members = nil, first.Members
 	s.rejects(Groups, "as of zxid 3 after 4")
 
 	s, first, _ = story()

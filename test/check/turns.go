@@ -120,7 +120,7 @@ func (n *Namespace) whyNotGranted(t *Turn) string {
 			writers++
 		}
 	}
-	if t.Rule.Shared && writers > 0 || !t.Rule.Shared && before >= int(max(1, t.Rule.Slots)) {
+	if (t.Rule.Shared && writers > 0) || (!t.Rule.Shared && before >= int(max(1, t.Rule.Slots))) {
 		return fmt.Sprintf("%d were before it in the queue, %d of them exclusive", before, writers)
 	}
 	return ""

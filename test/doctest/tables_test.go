@@ -76,7 +76,7 @@ func TestExitCodes(t *testing.T) {
 	_, section, _ := strings.Cut(string(text), "\n### Exit codes\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	for _, m := range codes {
-		if server := len(m[1]) == 2 || len(m[1]) == 1 && m[1] <= "2"; server != strings.Contains(section, "\n| "+m[1]+" | ") {
+		if server := len(m[1]) == 2 || (len(m[1]) == 1 && m[1] <= "2"); server != strings.Contains(section, "\n| "+m[1]+" | ") {
 			t.Errorf("exit code %s: explained %v, used by a server %v", m[1], !server, server)
 		}
 	}

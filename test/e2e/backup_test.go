@@ -42,7 +42,9 @@ func TestRestore(t *testing.T) {
 	c := (&cluster{t: t, prepare: func(p *process) {
 		p.flags, p.https = []string{"--tls-dir", filepath.Join(ca, p.name)}, httpsClient(clientConfig(ca))
 	}}).startMembers(t, 3)
-	n1, n2, n3 := c.members[0], c.members[1], c.members[2]
+	n1 := c.members[0]
+	n2 := c.members[1]
+	n3 := c.members[2]
 	pollUntil(t, "state version 2", func() bool {
 		body, _ := n1.must(t, "GET", "/v1/cluster", "", nil)
 		return !strings.Contains(body, `"state_level":1`)

@@ -156,7 +156,9 @@ func (c *controlPlane) spawn(args ...string) (output func() string, done func() 
 	log := orPanic(os.CreateTemp(c.dir, "log"))
 	defer log.Close()
 	cmd := exec.CommandContext(c.t.Context(), args[0], args[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, log, log
+	cmd.Dir = c.dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.dir, "KUBECONFIG=" + c.dir + "/kubeconfig"}
 	orPanic(0, cmd.Start())
 	ended := make(chan struct{})
@@ -256,7 +258,9 @@ func (c *controlPlane) syncPods() {
 	var list struct{ Items []*podObject }
 	orPanic(0, yaml.Unmarshal([]byte(c.request("GET", path, "")), &list))
 	for _, pod := range list.Items {
-		name, uid, spec := pod.Metadata.Name, pod.Metadata.UID, pod.Spec.Containers[0]
+		name := pod.Metadata.Name
+		uid := pod.Metadata.UID
+		spec := pod.Spec.Containers[0]
 		switch {
 		case pod.Metadata.Deleted != "":
 			if c.running[name] == uid {

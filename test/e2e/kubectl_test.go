@@ -153,7 +153,9 @@ func (k *kubectl) rollOut(t *testing.T) {
 func (k *kubectl) exec(t *testing.T, words []string, fails bool) {
 	t.Helper()
 	at := slices.Index(words, "--")
-	name, args, p := words[at-1], words[at+2:], k.members[0]
+	name := words[at-1]
+	args := words[at+2:]
+	p := k.members[0]
 	pod := k.all["Pod/coord-restore"].Containers[0]
 	if name != "coord-restore" {
 		p, pod = k.pod(name), k.set().Template.Spec.Containers[0]
@@ -180,11 +182,13 @@ func (k *kubectl) exec(t *testing.T, words []string, fails bool) {
 	pollUntil(t, "a majority that is up", func() bool { // on a slow machine, members can seem down
 		cmd := exec.CommandContext(t.Context(), binary, args...)
 		cmd.Env = append(k.podEnv(p, pod), "COORD_TIMEOUT="+slowest.String())
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(in), &out, &messages
+		cmd.Stdin = bytes.NewReader(in)
+		cmd.Stdout = &out
+		cmd.Stderr = &messages
 		err = cmd.Run()
 		return args[0] != "members" || cmd.ProcessState.ExitCode() != 4
 	})
-	if (err != nil) != fails || fails && args[0] == "backup" && !strings.Contains(messages.String(), filepath.Base(scheduledBackup(t, p))) {
+	if (err != nil) != fails || (fails && args[0] == "backup" && !strings.Contains(messages.String(), filepath.Base(scheduledBackup(t, p)))) {
 		t.Fatalf("%q: %v\n%s%s", words, err, &out, &messages)
 	}
 }

@@ -55,7 +55,9 @@ func (m *manifest) mount(volume, caDir string, key crypto.Signer, encoded *pem.B
 // renews it with each key format of cert-manager.
 func TestKubernetesSecret(t *testing.T) {
 	t.Parallel()
-	m, ca, volume := readManifests(t)["Certificate/coord-members"], newCA(t), t.TempDir()
+	m := readManifests(t)["Certificate/coord-members"]
+	ca := newCA(t)
+	volume := t.TempDir()
 	rsaKey, ecKey := orPanic(rsa.GenerateKey(rand.Reader, 2048)), orPanic(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	cert := m.mount(volume, ca, rsaKey, &pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(rsaKey)}, 20)
 	var list []string

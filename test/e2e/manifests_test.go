@@ -229,7 +229,10 @@ func TestKubernetesManifests(t *testing.T) {
 func TestKubernetesPods(t *testing.T) {
 	t.Parallel()
 	k := newKubectl(t)
-	c, ca, set, scrape := k.cluster, k.ca, k.set(), k.all["ServiceMonitor/coord"].Endpoints[0]
+	c := k.cluster
+	ca := k.ca
+	set := k.set()
+	scrape := k.all["ServiceMonitor/coord"].Endpoints[0]
 	pod := set.Template.Spec.Containers[0]
 	first := c.members[0]
 	k.startPod(first, pod)

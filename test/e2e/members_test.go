@@ -123,7 +123,9 @@ func TestMembersOneThreeOne(t *testing.T) {
 func TestMembersThreeFiveThree(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	n1, n2, n3 := c.members[0], c.members[1], c.members[2]
+	n1 := c.members[0]
+	n2 := c.members[1]
+	n3 := c.members[2]
 	w := startWriter(c, "/w", nil)
 	n3.members(t, 0, "waiting for n4 to start on an empty directory", "add n4 --no-wait")
 	n3.members(t, 5, "a change of n4 is in progress", "add n5")

@@ -25,7 +25,9 @@ func TestStandby(t *testing.T) {
 		}
 	}
 	data := t.TempDir()
-	files, config, backup := filepath.Join(data, "version-2"), filepath.Join(data, "zoo.cfg"), filepath.Join(data, "backup")
+	files := filepath.Join(data, "version-2")
+	config := filepath.Join(data, "zoo.cfg")
+	backup := filepath.Join(data, "backup")
 	check(os.CopyFS(files, os.DirFS("../../internal/cluster/zkmove/testdata/version-2")))
 	check(os.Remove(filepath.Join(files, "snapshot.2a")))
 	check(os.Rename(filepath.Join(files, "log.2c"), filepath.Join(data, "later")))

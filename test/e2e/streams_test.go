@@ -41,7 +41,7 @@ func TestStandardStreams(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", test.script, binary)
 		cmd.Stderr = &errs
 		if err := cmd.Run(); cmd.ProcessState == nil || cmd.ProcessState.ExitCode() != test.code ||
-			!strings.Contains(errs.String(), test.says) || test.says == "" && errs.Len() > 0 {
+			!strings.Contains(errs.String(), test.says) || (test.says == "" && errs.Len() > 0) {
 			t.Errorf("%s: %v\n%s", test.script, err, errs.String())
 		}
 		if _, value, _ := c.members[0].do(t.Context(), "GET", "/v1/nodes/v?raw", "", nil); value != test.value {

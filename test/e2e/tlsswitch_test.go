@@ -22,7 +22,9 @@ import (
 // TestSwitchToTLS follows docs/tls.md under load: a plain cluster switches to TLS, and then to another CA.
 func TestSwitchToTLS(t *testing.T) {
 	t.Parallel()
-	dir, next, trust := newCA(t), newCA(t), t.TempDir()
+	dir := newCA(t)
+	next := newCA(t)
+	trust := t.TempDir()
 	read := func(path ...string) []byte { return orPanic(os.ReadFile(filepath.Join(path...))) }
 	both := slices.Concat(read(dir, "ca.crt"), read(next, "ca.crt"))
 	orPanic(0, os.WriteFile(trust+"/ca.crt", both, 0o600))

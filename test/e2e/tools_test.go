@@ -72,7 +72,9 @@ func fromDocs(t *testing.T, language string, oldNew ...string) []byte {
 func TestNginxFollows(t *testing.T) {
 	testenv.NeedPrograms(t, "nginx")
 	t.Parallel()
-	c, dir, proxy := startCluster(t, 1), t.TempDir(), testenv.FreeAddr(t)
+	c := startCluster(t, 1)
+	dir := t.TempDir()
+	proxy := testenv.FreeAddr(t)
 	at := func(name string) string { return filepath.Join(dir, name) }
 	local := "http {\naccess_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
@@ -125,7 +127,9 @@ func TestNginxFollows(t *testing.T) {
 func TestPrometheusDiscovers(t *testing.T) {
 	testenv.NeedPrograms(t, "prometheus")
 	t.Parallel()
-	c, dir, web := startCluster(t, 1), t.TempDir(), testenv.FreeAddr(t)
+	c := startCluster(t, 1)
+	dir := t.TempDir()
+	web := testenv.FreeAddr(t)
 	c.backend("web", "a", "visits 42\n", `,"tags":["metrics"],"status":"critical","meta":{"k8s.io/zone":"ä \"1\""}`)
 	file := filepath.Join(dir, "prometheus.yml")
 	os.WriteFile(file, fromDocs(t, "yaml", "localhost:7070", c.members[0].http, "15s", "200ms",

@@ -34,7 +34,7 @@ func TestWaitOutlivesOutage(t *testing.T) {
 			}
 			n := 0
 			for _, s := range all.Sessions {
-				if s.TTL == "4s" && (len(s.ID) > len(after) || len(s.ID) == len(after) && s.ID > after) {
+				if s.TTL == "4s" && (len(s.ID) > len(after) || (len(s.ID) == len(after) && s.ID > after)) {
 					n, last = n+1, s.ID
 				}
 			}

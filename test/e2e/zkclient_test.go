@@ -56,7 +56,9 @@ func callZK(t *testing.T, c *zkclient.Conn, o jute.Opcode, body []byte) (zkclien
 	}
 	var events []string
 	for _, n := range notifications {
-		kind, _, path := n.Body.Int(), n.Body.Int(), n.Body.String()
+		kind := n.Body.Int()
+		_ = n.Body.Int()
+		path := n.Body.String()
 		events = append(events, zkEvent(jute.EventType(kind), path))
 	}
 	return reply, events

@@ -141,7 +141,7 @@ func checkHolders(t *testing.T, holders []*holder, healthy, paused *process) {
 	}
 	for _, h := range holders {
 		pollUntil(t, "the end of the connection of "+h.path, func() bool {
-			return h.ended.Load() || paused == nil && h.answered.Load().After(free[h])
+			return h.ended.Load() || (paused == nil && h.answered.Load().After(free[h]))
 		})
 		if paused == nil {
 			check(h, *h.answered.Load())

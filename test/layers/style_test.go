@@ -1,6 +1,7 @@
 package layers_test
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -10,32 +11,106 @@ import (
 	"testing"
 )
 
+// rules find the lines that hide a fact from their reader. Each one returns the offending part of a node, or nil.
+var rules = []struct {
+	advice string
+	find   func(ast.Node) ast.Node
+}{
+	{"put this statement on a line of its own", changeInHead},
+	{"an assignment has at most two values: give each one its own line", longAssignment},
+	{"put this && into parentheses, or give it a name", bareAnd},
+}
+
 // A reader takes the head of an if or switch for a part of the condition, and overlooks a change of state there.
-func TestHeadsChangeNoState(t *testing.T) {
+func changeInHead(n ast.Node) ast.Node {
+	if s := head(n); s != nil && !usualInHead(s) {
+		return s
+	}
+	return nil
+}
+
+// With three values, a reader must count commas to learn which variable gets which one.
+func longAssignment(n ast.Node) ast.Node {
+	switch n := n.(type) {
+	case *ast.AssignStmt:
+		if len(n.Rhs) > 2 {
+			return n
+		}
+	case *ast.ValueSpec:
+		if len(n.Values) > 2 {
+			return n
+		}
+	}
+	return nil
+}
+
+// bareAnd finds an && that is an operand of || without parentheses.
+func bareAnd(n ast.Node) ast.Node {
+	or, ok := n.(*ast.BinaryExpr)
+	if !ok || or.Op != token.LOR {
+		return nil
+	}
+	for _, operand := range []ast.Expr{or.X, or.Y} {
+		if and, ok := operand.(*ast.BinaryExpr); ok && and.Op == token.LAND {
+			return and
+		}
+	}
+	return nil
+}
+
+// findings returns a message for each place in a file that breaks a rule. If source is nil, it reads the file.
+func findings(t *testing.T, path string, source any) (found []string) {
+	t.Helper()
 	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, path, source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n := range ast.Preorder(file) {
+		for _, rule := range rules {
+			if part := rule.find(n); part != nil {
+				found = append(found, fmt.Sprintf("%s: %s", files.Position(part.Pos()), rule.advice))
+			}
+		}
+	}
+	return found
+}
+
+// TestOneFactInEachLine applies the rules to all modules, and to their tests.
+func TestOneFactInEachLine(t *testing.T) {
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
+		switch {
+		case err != nil:
 			return err
-		}
-		if d.IsDir() && path != "../.." && strings.HasPrefix(d.Name(), ".") {
+		case d.IsDir() && path != "../.." && strings.HasPrefix(d.Name(), "."):
 			return fs.SkipDir
-		}
-		if filepath.Ext(path) != ".go" {
-			return nil
-		}
-		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		for n := range ast.Preorder(file) {
-			if s := head(n); s != nil && !usualInHead(s) {
-				t.Errorf("%s: put this statement on a line of its own", files.Position(s.Pos()))
+		case filepath.Ext(path) == ".go":
+			for _, finding := range findings(t, path, nil) {
+				t.Error(finding)
 			}
 		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestRulesFindPackedLines(t *testing.T) {
+	for statement, want := range map[string]int{
+		"a, b = b, a":               0,
+		"a, b, c := f()":            0,
+		"a, b, c = 1, 2, 3":         1,
+		"var a, b, c = 1, 2, 3":     1,
+		"x = a || (b && c)":         0,
+		"x = a || b && c":           1,
+		"x = a && b || c":           1,
+		"if err = f(); err != a {}": 0,
+		"if a++; a > 1 {}":          1,
+	} {
+		if got := findings(t, "p.go", "package p\nfunc f() {"+statement+"}"); len(got) != want {
+			t.Errorf("findings(%q) = %q, want %d findings", statement, got, want)
+		}
 	}
 }
 
@@ -59,5 +134,5 @@ func usualInHead(s ast.Stmt) bool {
 		return false
 	}
 	last, _ := a.Lhs[len(a.Lhs)-1].(*ast.Ident)
-	return a.Tok == token.DEFINE || last != nil && last.Name == "err"
+	return a.Tok == token.DEFINE || (last != nil && last.Name == "err")
 }

@@ -39,7 +39,8 @@ var memberBugs = []bug{
 		{"internal/cluster/replica/core/members.go", `!m.due || c.applied < c.lastIndex()`, `!m.due || m.lastChange > c.committed`},
 	}, "internal/cluster/replica/core"},
 	{"members-commit-unsynced", "a change is applied before the commit index is durable", []edit{
-		{"internal/cluster/replica/core/writes.go", `.HardState, true, true`, `.HardState, p.Sync, p.barrier`},
+		{"internal/cluster/replica/core/writes.go", `p.Sync = true
+		p.barrier = true`, ``},
 	}, "internal/cluster/replica/core"},
 	{"members-removed-early", "a member is told to stop before a majority has applied its removal", []edit{
 		{"internal/cluster/replica/core/contacts.go", `2*applied <= len(c.conf.GetVoters())`, `applied < 0`},

@@ -10,7 +10,7 @@ func init() {
 			{"internal/front/ws/write.go", `r.submit != nil && r.abandon != nil`, `r.submit != nil`},
 		}, "internal/front/ws"},
 		{"proof-dated-late", "a proof counts from when it is applied, so a member that is always far behind seems current", []edit{
-			{"internal/cluster/replica/core/reads.go", `= first.start, first.start, true`, `= first.start, q.c.now.Mono, true`},
+			{"internal/cluster/replica/core/reads.go", `q.provedAt = first.start`, `q.provedAt = q.c.now.Mono`},
 		}, "internal/cluster/replica/core"},
 		{"stale-drops-keep-alive", "a stale member doesn't pass a refused keep-alive on to the leader", []edit{
 			{"internal/cluster/replica/core/keepalives.go", `k = &KeepAlive{Session: k.Session, Age: k.Age}`, `return`},

@@ -118,11 +118,11 @@ func (c *client) write(r *op.Request) *op.Result {
 		known, decided := isKnown(res), isDecided(res)
 		again := r.Seq != 0 || r.Key != nil
 		switch {
-		case decided || known && !again:
+		case decided || (known && !again):
 			call.Result, call.End = res, c.w.moment()
 			c.seen = max(c.seen, res.Zxid)
 			return res
-		case !again || tries == 30 || c.w.ending && tries > 5:
+		case !again || tries == 30 || (c.w.ending && tries > 5):
 			return nil
 		}
 		c.w.count.Retries++
@@ -151,7 +151,7 @@ func (c *client) pipeline(s *op.SessionInfo, seq uint64, n int) bool {
 	}
 	c.w.history.Calls = append(c.w.history.Calls, open...)
 	for tries := 0; len(open) > 0; tries++ {
-		if tries == 30 || c.w.ending && tries > 5 {
+		if tries == 30 || (c.w.ending && tries > 5) {
 			return false
 		}
 		if tries > 0 {
@@ -271,7 +271,9 @@ func (c *client) ask(what op.Op, o op.ReadOptions) *op.Result {
 		return nil
 	}
 	res := v.Read(what, nil)
-	call.Result, call.Info, call.End = &res, info, c.w.moment()
+	call.Result = &res
+	call.Info = info
+	call.End = c.w.moment()
 	c.seen = max(c.seen, info.Zxid)
 	c.w.history.Calls = append(c.w.history.Calls, call)
 	c.w.count.Reads++
@@ -282,7 +284,12 @@ func (c *client) ask(what op.Op, o op.ReadOptions) *op.Result {
 func (c *client) view(l *process, o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error) {
 	var abandon func() bool
 	if !c.await(requestTimeout, func(done func()) {
-		abandon = l.replica.ViewLater(o, func(got *fsm.View, i op.ReadInfo, e error) { v, info, err = got, i, e; done() })
+		abandon = l.replica.ViewLater(o, func(got *fsm.View, i op.ReadInfo, e error) {
+			v = got
+			info = i
+			err = e
+			done()
+		})
 		l.wake()
 	}) {
 		abandon()

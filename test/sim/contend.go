@@ -58,7 +58,9 @@ func (s *conn) spec(name string) (spec lock.Spec, rule op.Rule) {
 	spec = lock.Spec{Name: name, Options: lock.Options{Owner: fmt.Sprint(s.client.id)}, Rand: names{s.w}}
 	switch {
 	case name == semaphore:
-		spec.Mode, spec.Slots, rule.Slots = lock.Slot, 2, 2
+		spec.Mode = lock.Slot
+		spec.Slots = 2
+		rule.Slots = 2
 	case name == shared && s.w.chance(50):
 		spec.Mode, rule.Shared = lock.Read, true
 	case name == shared:
@@ -138,7 +140,9 @@ func (n names) Read(p []byte) (int, error) {
 
 // newTurn starts to record an attempt to acquire a lock or to lead.
 func (s *conn) newTurn(t *check.Turn) *check.Turn {
-	t.Client, t.Session, t.Asked = s.client.id, s.id, s.w.moment()
+	t.Client = s.client.id
+	t.Session = s.id
+	t.Asked = s.w.moment()
 	s.turns = append(s.turns, t)
 	s.w.history.Turns = append(s.w.history.Turns, t)
 	return t

@@ -67,7 +67,9 @@ func (g *diskAccess) fault(changes bool) vfs.Fault {
 // failAfter ends the process after that many write operations. If err isn't nil, the last operation returns err
 // instead.
 func (g *diskAccess) failAfter(operations int, err error) {
-	g.counts, g.failIn, g.err = true, operations, err
+	g.counts = true
+	g.failIn = operations
+	g.err = err
 }
 
 // options returns the options for the store of this process.

@@ -142,7 +142,9 @@ func (w *world) crash(m *member, power bool) {
 // stopFaults ends all faults. After it, the cluster has to recover.
 func (w *world) stopFaults() {
 	w.ending = true
-	w.profile.FullQueue, w.profile.BreakTransfer, w.profile.CrashAtStart = 0, 0, 0
+	w.profile.FullQueue = 0
+	w.profile.BreakTransfer = 0
+	w.profile.CrashAtStart = 0
 	w.net.heal()
 	w.setSlowdown(slowdown{}, w.all)
 	for _, m := range w.members {

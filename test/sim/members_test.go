@@ -13,7 +13,10 @@ func playChanges(t *testing.T, seed uint64, out io.Writer) Report {
 	cryptotest.SetGlobalRandom(t, seed)
 	p := NewProfile(seed)
 	p.Active, p.MinVoters = 25*time.Second, 1
-	p.Clients, p.Workers, p.Providers, p.Configurers = 2, 0, 0, 0
+	p.Clients = 2
+	p.Workers = 0
+	p.Providers = 0
+	p.Configurers = 0
 	if p.Members >= 3 && seed%3 == 0 {
 		p.MinVoters = 3 // so that members can get a wrong state
 	}
@@ -59,7 +62,10 @@ func TestObservers(t *testing.T) {
 	for seed := *firstSeed; seed <= *firstSeed+uint64(*seeds/200); seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
 		p := NewProfile(seed)
-		p.Members, p.Observers, p.Distance, p.Upgrade = 3, 20, 100*time.Millisecond, false
+		p.Members = 3
+		p.Observers = 20
+		p.Distance = 100 * time.Millisecond
+		p.Upgrade = false
 		r := Run(p, nil)
 		if r.Failed != nil || r.Changes["role learner"] != 20 || r.Changes["role voter"] != 0 {
 			t.Fatalf("seed %d: %v, after %v", seed, r.Failed, r.Changes)

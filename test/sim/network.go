@@ -134,7 +134,12 @@ func (s *stream) begin() {
 		s.delivered = nil
 	}
 	s.incarnation++
-	s.open, s.sending, s.receiving, s.flight, s.backoff, s.ends = true, true, true, nil, 0, ends
+	s.open = true
+	s.sending = true
+	s.receiving = true
+	s.flight = nil
+	s.backoff = 0
+	s.ends = ends
 	s.last = s.n.w.now
 	s.n.w.note("stream %v begins", s)
 	if s.n.w.profile.Duplicates && s.n.w.chance(50) {
@@ -181,7 +186,9 @@ func (s *stream) transmit() {
 		case s.narrow() && s.passed < f.size():
 			s.pass()
 		default:
-			s.waiting, s.waitingBytes, s.passed = s.waiting[1:], s.waitingBytes-f.size(), max(0, s.passed-f.size())
+			s.waiting = s.waiting[1:]
+			s.waitingBytes = s.waitingBytes - f.size()
+			s.passed = max(0, s.passed-f.size())
 			s.launch(f)
 		}
 	}
@@ -270,7 +277,10 @@ func (s *stream) breakOff(senderHears, receiverHears time.Duration) {
 		return
 	}
 	w := s.n.w
-	s.open, s.waiting, s.waitingBytes, s.passed = false, nil, 0, 0
+	s.open = false
+	s.waiting = nil
+	s.waitingBytes = 0
+	s.passed = 0
 	s.flight = s.flight[:w.rng.IntN(len(s.flight)+1)]
 	w.count.StreamBreaks++
 	w.note("stream %v breaks, %d frames are still on their way", s, len(s.flight))
@@ -304,7 +314,7 @@ func (s *stream) noticeBreak(incarnation, end int) {
 func (n *network) up(self, other *member) bool {
 	up := false
 	n.between(self, other, func(s *stream) {
-		up = up || s.from == self && s.sending || s.to == self && s.receiving
+		up = up || (s.from == self && s.sending) || (s.to == self && s.receiving)
 	})
 	return up
 }

@@ -142,7 +142,10 @@ func TestPromiseClockSteps(t *testing.T) {
 	for _, target := range targets {
 		eachSeed(t, target, *trials, func(t *testing.T, seed uint64) {
 			x := newSteadyTrial(t, seed)
-			before, lead, victims, began := x.latencies(0, nil), x.leader(), x.target(target), x.now
+			before := x.latencies(0, nil)
+			lead := x.leader()
+			victims := x.target(target)
+			began := x.now
 			for _, wrong := range []time.Duration{time.Hour, -time.Hour} {
 				for _, m := range victims {
 					m.wall = wrong
@@ -196,7 +199,11 @@ func TestPromiseOverload(t *testing.T) {
 // checkpoints meanwhile. Sizes and rates are a fiftieth of those of a real cluster. Raft's window of entries in flight isn't, and holds
 // the whole backlog here; the tests of the core check that the leader keeps a longer one.
 func TestPromiseCatchUp(t *testing.T) {
-	const linkRate, writeRate, value = 200 << 10, 140 << 10, 18 << 10
+	const (
+		linkRate  = 200 << 10
+		writeRate = 140 << 10
+		value     = 18 << 10
+	)
 	eachSeed(t, "narrow-link", *trials, func(t *testing.T, seed uint64) {
 		p := quietProfile(seed)
 		p.CheckpointBytes /= 50
@@ -248,7 +255,9 @@ func TestPromiseFrozenLeader(t *testing.T) {
 
 // pauseOfWrites sends a write to each of the members, and returns how long it takes until all have succeeded.
 func (x *trial) pauseOfWrites(members []*member) time.Duration {
-	began, last, open := x.now, x.now, len(members)
+	began := x.now
+	last := x.now
+	open := len(members)
 	for _, m := range members {
 		m.process.replica.Submit(&op.Request{Op: &op.Create{Path: "/at-" + m.name}}, func(res *op.Result) {
 			if res.Err == nil {

@@ -255,7 +255,7 @@ func (w *world) countTTLNodes() {
 			switch {
 			case e.Type == op.Deleted && strings.HasPrefix(e.Path, ttlPrefix):
 				w.count.Reaped++
-			case e.Kind != op.TTL || !strings.HasPrefix(dir, recipe.LocksDir+"/") || !strings.Contains(name, "lock-") && !strings.Contains(name, "__WRIT__"):
+			case e.Kind != op.TTL || !strings.HasPrefix(dir, recipe.LocksDir+"/") || (!strings.Contains(name, "lock-") && !strings.Contains(name, "__WRIT__")):
 			case e.Type == op.Changed:
 				w.count.Delayed++
 			case e.Type == op.Deleted && d.Request.Session != 0 && holds(d.Request.Op):

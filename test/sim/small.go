@@ -84,7 +84,9 @@ func (s *conn) receive() {
 	if !s.waited(err, op.NoNode) { // the queue is empty
 		return
 	}
-	r.Item, r.Claim, r.Told = r.Queue+"/items/"+d.ID, d.Claim, s.w.moment()
+	r.Item = r.Queue + "/items/" + d.ID
+	r.Claim = d.Claim
+	r.Told = s.w.moment()
 	s.w.count.Received++
 	s.sleep(s.w.between(0, 500*time.Millisecond))
 	switch n := s.w.rng.IntN(10); {

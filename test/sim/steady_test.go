@@ -182,8 +182,12 @@ func (s *steady) greet(m *member) bool {
 		return false
 	}
 	s.w.note("client %d is connected to %v", s.id, m)
-	s.at, s.session, s.seq = l, res.Session, res.Session.NextSeq
-	s.pinged, s.unconfirmed, s.heard = sent, 0, s.w.now
+	s.at = l
+	s.session = res.Session
+	s.seq = res.Session.NextSeq
+	s.pinged = sent
+	s.unconfirmed = 0
+	s.heard = s.w.now
 	s.confirmed(sent)
 	return true
 }

@@ -93,7 +93,7 @@ type queue struct {
 func (q *queue) Len() int { return len(q.events) }
 func (q *queue) Less(i, j int) bool {
 	a, b := &q.events[i], &q.events[j]
-	return a.at < b.at || a.at == b.at && a.order < b.order
+	return a.at < b.at || (a.at == b.at && a.order < b.order)
 }
 func (q *queue) Swap(i, j int) { q.events[i], q.events[j] = q.events[j], q.events[i] }
 func (q *queue) Push(x any)    { q.events = append(q.events, x.(event)) }

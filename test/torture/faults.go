@@ -105,7 +105,7 @@ var tryDisks = sync.OnceValue(func() (err error) {
 
 // inject injects a fault until it leaves no doubt. Two of three victims are the leader.
 func (r *round) inject(f fault) {
-	leads := r.rng.IntN(3) > 0 && *victims != "follower" || *victims == "leader"
+	leads := (r.rng.IntN(3) > 0 && *victims != "follower") || *victims == "leader"
 	for range maxDoubts {
 		r.injectOnce(f, leads)
 		if r.current().Doubt == "" {

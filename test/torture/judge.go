@@ -89,7 +89,9 @@ func safely(f func() error) (err error) {
 // complete adds to the history what the simulator sees from inside, as far as it follows from the log.
 func (r *record) complete(counts map[string]int) error {
 	h := &r.History
-	writes, turns, lockNodes := map[string]*check.Call{}, map[op.Zxid]*check.Turn{}, map[string]*check.Turn{}
+	writes := map[string]*check.Call{}
+	turns := map[op.Zxid]*check.Turn{}
+	lockNodes := map[string]*check.Turn{}
 	for _, c := range h.Calls {
 		if c.Read == nil {
 			writes[string(op.AppendOp(nil, c.Request.Op))] = c
@@ -144,12 +146,14 @@ func (r *record) complete(counts map[string]int) error {
 
 // logged records that a write is in the log.
 func logged(c *check.Call, d *check.Decision) {
-	c.Request.Session, c.Request.Seq, c.Request.Key = d.Request.Session, d.Request.Seq, d.Request.Key
+	c.Request.Session = d.Request.Session
+	c.Request.Seq = d.Request.Seq
+	c.Request.Key = d.Request.Key
 	i := slices.IndexFunc(c.Attempts, func(a check.Attempt) bool { return a.Tag == d.Request.Tag })
 	if i < 0 {
 		i, c.Attempts = len(c.Attempts), append(c.Attempts, check.Attempt{Tag: d.Request.Tag})
 	}
-	if c.Refused() || c.Decided() && d.Fresh && d.Result.Zxid == c.Result.Zxid {
+	if c.Refused() || (c.Decided() && d.Fresh && d.Result.Zxid == c.Result.Zxid) {
 		c.Attempts[i].Result = c.Result
 	}
 }
@@ -186,7 +190,9 @@ func (r *record) loadFinals(after []op.Zxid) error {
 			return err
 		}
 		entries, _ := slices.BinarySearch(after, state.Zxid()+1)
-		f.Index, f.Zxid, f.Members = uint64(entries), state.Zxid(), state.Membership().Members
+		f.Index = uint64(entries)
+		f.Zxid = state.Zxid()
+		f.Members = state.Membership().Members
 		for last, more := "", true; more; last = f.Nodes[len(f.Nodes)-1].Path {
 			page := state.Read(&op.Subtree{Path: op.Root, After: last}, []op.Identity{op.Super})
 			f.Nodes, more = append(f.Nodes, page.Nodes...), page.More
@@ -261,7 +267,7 @@ func (r *record) evidence(text string) (shown []shownCall) {
 	clients, zxids := numbers(clientInText), numbers(zxidInText)
 	var calls []*check.Call
 	for _, c := range r.History.Calls {
-		if clients[uint64(c.Client)] && strings.Contains(text, c.String()) || c.Read == nil && c.Decided() && zxids[uint64(c.Result.Zxid)] {
+		if (clients[uint64(c.Client)] && strings.Contains(text, c.String())) || (c.Read == nil && c.Decided() && zxids[uint64(c.Result.Zxid)]) {
 			calls = append(calls, c)
 		}
 	}

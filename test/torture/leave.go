@@ -35,7 +35,9 @@ func (r *round) takeLock() {
 
 // giveUp waits for the lock until it loses its patience or is sent away. It keeps its session until it has left the wait queue.
 func (a *actor) giveUp() {
-	r, ended, old := a.r, a.r.ended.Load(), a.r.old.Load()
+	r := a.r
+	ended := a.r.ended.Load()
+	old := a.r.old.Load()
 	ctx, cancel := context.WithTimeout(r.ctx, rand.N(8*time.Second))
 	defer cancel()
 	a.client.(waiter).wait(ctx)

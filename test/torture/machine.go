@@ -22,7 +22,11 @@ import (
 )
 
 // Each machine has its own address, so all use the same ports.
-const httpPort, peerPort, zooKeeperPort = ":28070", ":28071", ":28081"
+const (
+	httpPort      = ":28070"
+	peerPort      = ":28071"
+	zooKeeperPort = ":28081"
+)
 
 // machine is a network namespace and a disk. It runs one member at most. Only the goroutine of the faults changes it.
 type machine struct {

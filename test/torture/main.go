@@ -124,7 +124,9 @@ func run(asked []fault) (int, error) {
 		hand := deck[:min(faultsPerRound, len(deck))]
 		deck = deck[len(hand):]
 		r := newRound(len(all.Rounds)+1, rng.Uint64())
-		r.Seed, r.Skipped, r.Began = *seed, skipped, time.Since(began)
+		r.Seed = *seed
+		r.Skipped = skipped
+		r.Began = time.Since(began)
 		err := r.play(hand, enough)
 		dealt += len(hand)
 		r.More = !enough(r.count())

@@ -72,7 +72,7 @@ type wire struct {
 // admit returns when a packet arrives, or false if it is lost.
 func (w *wire) admit(q *quality, size int, now time.Time) (due time.Time, ok bool) {
 	wait := max(0, w.free.Sub(now))
-	if q.mtu > 0 && size > q.mtu || rand.Float64() < q.loss || wait > q.buffer {
+	if (q.mtu > 0 && size > q.mtu) || rand.Float64() < q.loss || wait > q.buffer {
 		return due, false
 	}
 	if q.rate > 0 {
@@ -83,7 +83,12 @@ func (w *wire) admit(q *quality, size int, now time.Time) (due time.Time, ok boo
 }
 
 func (y *relay) run() {
-	const header, source, destination = 14, 14 + 15, 14 + 19 // of Ethernet, and the last bytes of the IPv4 addresses
+	// Offsets: the end of the header of Ethernet, and the last bytes of the IPv4 addresses.
+	const (
+		header      = 14
+		source      = 14 + 15
+		destination = 14 + 19
+	)
 	wires, buffer := map[[2]byte]*wire{}, make([]byte, 1<<16)
 	for {
 		n, err := y.tap.Read(buffer)

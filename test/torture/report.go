@@ -53,7 +53,9 @@ func (p *report) add(r *record) error {
 	began := time.Now()
 	violations, counts := r.judge()
 	if p.counts == nil {
-		p.counts, p.faults, p.longest = map[string]int{}, map[string]int{}, map[string]time.Duration{}
+		p.counts = map[string]int{}
+		p.faults = map[string]int{}
+		p.longest = map[string]time.Duration{}
 	}
 	for name, d := range r.Longest {
 		p.longest[name] = max(p.longest[name], d)
@@ -73,7 +75,10 @@ func (p *report) add(r *record) error {
 		}
 	}
 	p.Unfinished = r.More
-	p.Seed, p.Skipped, p.Operations, p.length = r.Seed, r.Skipped, p.counts[operationsCount], r.Began+r.History.Recovery.End.At
+	p.Seed = r.Seed
+	p.Skipped = r.Skipped
+	p.Operations = p.counts[operationsCount]
+	p.length = r.Began + r.History.Recovery.End.At
 	p.Rounds = append(p.Rounds, &summary{r.Number, counts[operationsCount], r.Setup, violations, newChart(r), names})
 	fmt.Printf("round %d: %s: %s operations in %.0f s, judged in %.1f s\n", r.Number, strings.Join(names, ", "),
 		number(counts[operationsCount]), r.History.Recovery.End.At.Seconds(), time.Since(began).Seconds())

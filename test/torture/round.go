@@ -283,7 +283,9 @@ func (r *round) settle() {
 			if _, ok := m.request("GET", "/v1/nodes/?consistency=linearizable", ""); !ok {
 				return false
 			}
-			s, p, up := m.status(), m.plan(), 0
+			s := m.status()
+			p := m.plan()
+			up := 0
 			for _, x := range p.Members {
 				if x.Up && x.Role == "voter" {
 					up++
@@ -345,7 +347,7 @@ func (r *round) finish() {
 			s := m.status()
 			d := check.Digest{Member: h.Finals[i].Member, Index: s.Applied}
 			digest := d.Value[:]
-			if _, err := fmt.Sscanf(s.Digest, "%x", &digest); err != nil || i > 0 && s.Applied != applied {
+			if _, err := fmt.Sscanf(s.Digest, "%x", &digest); err != nil || (i > 0 && s.Applied != applied) {
 				return false
 			}
 			copy(d.Value[:], digest)

@@ -58,7 +58,9 @@ type ailment struct {
 func (a ailment) one(r *round, m *machine) {
 	healthy := r.others(m)
 	r.keeper.prepare(r)
-	led, stale, began := r.leader(m) == m, r.timesStale(healthy), r.begin()
+	led := r.leader(m) == m
+	stale := r.timesStale(healthy)
+	began := r.begin()
 	a.cause(r, []*machine{m}, func() {
 		if a.deposes {
 			r.await("another member than "+m.name+" leads", func() bool { return slices.Contains(healthy, r.leader(healthy[0])) })
@@ -167,7 +169,12 @@ func (r *round) blockLogs(sick ...*machine) {
 // overload sends more writes to some members than the cluster can replicate within its request-timeout, and sends more when those
 // fail. Narrow links make that independent of the machine's speed. The cluster must recover while the links are still narrow.
 func (r *round) overload(targets ...*machine) {
-	const callers, waves, size = 256, 3, 24 << 10 // in all, less than the log that members keep for the collector
+	// In all, less than the log that members keep for the collector.
+	const (
+		callers = 256
+		waves   = 3
+		size    = 24 << 10
+	)
 	r.degrade(narrow, r.members...)
 	value := strings.Repeat("x", size)
 	var failed atomic.Int64

@@ -16,7 +16,9 @@ import (
 // story returns a record in which one client creates a node and sets it. It loses the response to a second change, which happens too.
 // Then another client reads the node.
 func story() *record {
-	r, ns, order := &record{Number: 1, Protocols: []protocol{httpProtocol, zooKeeper}}, check.NewNamespace(), int64(0)
+	r := &record{Number: 1, Protocols: []protocol{httpProtocol, zooKeeper}}
+	ns := check.NewNamespace()
+	order := int64(0)
 	h := &r.History
 	now := func() check.Moment {
 		order++

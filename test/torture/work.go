@@ -222,7 +222,9 @@ func (a *actor) call(o op.Op, ro *op.ReadOptions) *op.Result {
 		}
 	}
 	if res != nil {
-		c.Result, c.Info, c.End = res, info, r.now()
+		c.Result = res
+		c.Info = info
+		c.End = r.now()
 	}
 	r.mu.Lock()
 	if ro == nil || c.Decided() {

@@ -128,7 +128,7 @@ func (c *wsClient) receive() *wsMessage {
 // response waits for the response to the last request.
 func (c *wsClient) response() *wsMessage {
 	for {
-		if m := c.receive(); m == nil || m.ID == c.lastID && (m.OK != nil || m.Error != nil) {
+		if m := c.receive(); m == nil || (m.ID == c.lastID && (m.OK != nil || m.Error != nil)) {
 			return m
 		}
 	}

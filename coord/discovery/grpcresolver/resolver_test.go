@@ -198,7 +198,7 @@ func TestTargets(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		_, err := call(ctx, dial(t, c, target))
 		cancel()
-		if err == nil || !strings.Contains(err.Error(), "target") && !strings.Contains(err.Error(), "isn't a valid service name") {
+		if err == nil || (!strings.Contains(err.Error(), "target") && !strings.Contains(err.Error(), "isn't a valid service name")) {
 			t.Errorf("%s: %v", target, err)
 		}
 	}

@@ -93,7 +93,7 @@ func (r *Reader) Next() (tag byte, p []byte, err error) {
 // size reads the length of a record.
 func (r *Reader) size() (uint64, error) {
 	b := r.length[:0]
-	for len(b) == 0 || b[len(b)-1] >= 0x80 && len(b) < binary.MaxVarintLen64 {
+	for len(b) == 0 || (b[len(b)-1] >= 0x80 && len(b) < binary.MaxVarintLen64) {
 		c, err := r.in.ReadByte()
 		if err != nil {
 			return 0, unexpectedEOF(err)

@@ -201,7 +201,9 @@ func (a *authority) newKey(file string) (crypto.Signer, error) {
 
 // sign issues a certificate for a key, with a random serial number.
 func (a *authority) sign(c x509.Certificate, key crypto.Signer, years int) (*x509.Certificate, error) {
-	c.SerialNumber, c.NotBefore, c.NotAfter = nil, a.now.Add(-clockSkew), a.now.AddDate(years, 0, 0)
+	c.SerialNumber = nil
+	c.NotBefore = a.now.Add(-clockSkew)
+	c.NotAfter = a.now.AddDate(years, 0, 0)
 	der, err := x509.CreateCertificate(rand.Reader, &c, a.cert, key.Public(), a.key)
 	if err != nil {
 		return nil, err

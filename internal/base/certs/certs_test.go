@@ -196,7 +196,9 @@ func TestCipherSuites(t *testing.T) {
 	server := must(Open(dir+"/n1", "n1", quiet)).HTTPS()
 	for suite, want := range map[uint16]bool{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: true, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA: false} {
 		client := must(ClientFiles{CA: filepath.Join(dir, CAFile)}.Config())
-		client.ServerName, client.MaxVersion, client.CipherSuites = "localhost", tls.VersionTLS12, []uint16{suite}
+		client.ServerName = "localhost"
+		client.MaxVersion = tls.VersionTLS12
+		client.CipherSuites = []uint16{suite}
 		here, there := net.Pipe()
 		go tls.Server(there, server).Handshake()
 		if err := tls.Client(here, client).Handshake(); (err == nil) != want {

@@ -127,7 +127,9 @@ func (s *Store) ZooKeeper(needCertificate bool, further func() []*x509.Certifica
 func (s *Store) forClients(adjust func(*tls.Config)) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c := s.Peer()
-		c.MinVersion, c.ClientAuth, c.CipherSuites = tls.VersionTLS12, tls.VerifyClientCertIfGiven, cipherSuites
+		c.MinVersion = tls.VersionTLS12
+		c.ClientAuth = tls.VerifyClientCertIfGiven
+		c.CipherSuites = cipherSuites
 		adjust(c)
 		return c, nil
 	}}

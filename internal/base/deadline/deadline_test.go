@@ -112,7 +112,7 @@ func TestDeadline(t *testing.T) {
 			"none":             {t.Context(), 0},
 		} {
 			end, known := Deadline(c.ctx)
-			if known != (c.want > 0) || known && time.Until(end) != c.want {
+			if known != (c.want > 0) || (known && time.Until(end) != c.want) {
 				t.Errorf("%s: ends in %v (%t), want %v", name, time.Until(end), known, c.want)
 			}
 		}

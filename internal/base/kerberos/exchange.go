@@ -54,7 +54,9 @@ type Exchange struct {
 func (x *Exchange) Step(token []byte, now time.Time) (reply []byte, name string, err *Error) {
 	defer func() {
 		if recover() != nil {
-			reply, name, err = nil, "", fail(Invalid, "the Kerberos token is malformed")
+			reply = nil
+			name = ""
+			err = fail(Invalid, "the Kerberos token is malformed")
 		}
 	}()
 	switch {

@@ -365,7 +365,7 @@ func FuzzTokens(f *testing.F) {
 		x := Exchange{Keys: keys, Names: new(Names), Replays: new(Replays)}
 		for i, token := range [][]byte{first, last} {
 			reply, name, err := x.Step(token, now)
-			if name != "" && (name != alice || i == 0 || !bytes.Equal(x.unwrap(token), choice)) || err == nil && name == "" && reply == nil {
+			if (name != "" && (name != alice || i == 0 || !bytes.Equal(x.unwrap(token), choice))) || (err == nil && name == "" && reply == nil) {
 				t.Fatalf("token %d: got %x, %q", i, reply, name)
 			}
 			if err != nil {

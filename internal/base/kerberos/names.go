@@ -60,7 +60,9 @@ func ParseRules(text string) (Rules, error) {
 		if err != nil {
 			return Rules{}, fmt.Errorf("has the invalid rule %.200q: %w", m[0], err)
 		}
-		all, texts, rest = append(all, r), append(texts, m[0]), strings.TrimSpace(rest[len(m[0]):])
+		all = append(all, r)
+		texts = append(texts, m[0])
+		rest = strings.TrimSpace(rest[len(m[0]):])
 	}
 	if all == nil {
 		return Rules{}, errors.New("is empty")

@@ -34,7 +34,10 @@ func (r *Replays) add(client Principal, authenticator []byte, now time.Time) *Er
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now.Sub(r.since) > generationTime {
-		r.old, r.new, r.counts, r.since = r.new, map[[16]byte]struct{}{}, map[string]int{}, now
+		r.old = r.new
+		r.new = map[[16]byte]struct{}{}
+		r.counts = map[string]int{}
+		r.since = now
 	}
 	_, inNew := r.new[id]
 	_, inOld := r.old[id]

@@ -51,7 +51,7 @@ func (p *Poller) wakeReady(fd uintptr) (done bool) {
 				s.HasInput()
 			}
 		}
-		if n == 0 || err != 0 && err != syscall.EINTR {
+		if n == 0 || (err != 0 && err != syscall.EINTR) {
 			return false
 		}
 	}

@@ -23,7 +23,7 @@ func IsSending(conn net.Conn, d time.Duration) (sending bool) {
 	if raw := Of(conn); raw != nil {
 		raw.Control(func(fd uintptr) {
 			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-				sending = time.Duration(info.Last_data_sent)*time.Millisecond < d || info.Unacked > 0 && info.Backoff <= maxTimeouts
+				sending = time.Duration(info.Last_data_sent)*time.Millisecond < d || (info.Unacked > 0 && info.Backoff <= maxTimeouts)
 			}
 		})
 	}

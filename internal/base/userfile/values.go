@@ -17,14 +17,14 @@ func Values(name string, raw []byte) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isEnv(name) || filepath.Ext(name) == "" && looksLikeEnv(text) {
+	if isEnv(name) || (filepath.Ext(name) == "" && looksLikeEnv(text)) {
 		return parseEnv(text)
 	}
 	root, err := document(name, text)
 	if err != nil {
 		return nil, err
 	}
-	if root.Kind != yaml.MappingNode || !isStructured(name) && looksLikeEnv(text) { // YAML would parse a=b: c as a key and a value
+	if root.Kind != yaml.MappingNode || (!isStructured(name) && looksLikeEnv(text)) { // YAML would parse a=b: c as a key and a value
 		what := "it must be a mapping of keys to values"
 		if looksLikeEnv(text) {
 			what += "; a file with NAME=value lines needs a name such as shop.env"

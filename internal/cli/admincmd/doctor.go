@@ -141,7 +141,10 @@ func askVitals(ctx context.Context, g *command.Globals, of health.Member) (*doct
 	if every, err := time.ParseDuration(values["backup-every"]); err == nil {
 		m.BackupEvery = every
 	}
-	m.DataDir, m.SpaceMark, m.MaxData, m.ClusterList = cfg.DataDir, cfg.SpaceMark, cfg.MaxData, values["cluster"]
+	m.DataDir = cfg.DataDir
+	m.SpaceMark = cfg.SpaceMark
+	m.MaxData = cfg.MaxData
+	m.ClusterList = values["cluster"]
 	if dir := values["data-dir"]; dir != "" {
 		m.Socket = dir + "/" + storage.AdminSocket // not by this machine's rules: the member may run on another system
 	}

@@ -60,7 +60,7 @@ func askEnough(ctx context.Context, g *command.Globals, limit time.Duration) *an
 			if m.Code == health.Down {
 				down++
 			}
-			slowNetwork = slowNetwork || m.Code == health.Mute || r.Status == health.NoQuorum && m.Answered() && m.Ready
+			slowNetwork = slowNetwork || m.Code == health.Mute || (r.Status == health.NoQuorum && m.Answered() && m.Ready)
 		}
 		switch {
 		case a.abandoned > down && round < 3:

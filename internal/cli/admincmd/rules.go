@@ -39,7 +39,7 @@ func parseGrant(arg string) (spec.ACLEntry, error) {
 	at := strings.LastIndexByte(arg, '=')
 	right := strings.ToLower(strings.TrimSpace(arg[at+1:]))
 	perms, ok := cmp.Or(namedRights[right], spec.Perms(right)).Parse()
-	if at <= 0 || !ok || perms == 0 || namedRights[right] == "" && len(right) != len(perms.String()) { // "add" isn't a and d
+	if at <= 0 || !ok || perms == 0 || (namedRights[right] == "" && len(right) != len(perms.String())) { // "add" isn't a and d
 		return spec.ACLEntry{}, fmt.Errorf("%q is not WHO=RIGHT, such as shop=write; the rights are read, write, admin, or letters of cdrwa", arg)
 	}
 	who := spec.ParseIdentity(arg[:at])

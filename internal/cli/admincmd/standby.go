@@ -53,7 +53,7 @@ func (c standbyClient) attempt(ctx context.Context, in spec.Opening) (*op.Standb
 func (c standbyClient) await(ctx context.Context, wait time.Duration, done func(*op.Standby) bool) (*op.Standby, error) {
 	for end := time.Now().Add(wait); ; time.Sleep(20 * time.Millisecond) {
 		s, err := c.Standby(ctx)
-		if err == nil && (s == nil || done(s)) || time.Now().After(end) || ctx.Err() != nil {
+		if (err == nil && (s == nil || done(s))) || time.Now().After(end) || ctx.Err() != nil {
 			return s, err
 		}
 	}

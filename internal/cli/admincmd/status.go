@@ -121,7 +121,9 @@ func printReport(a *command.Invocation, r *health.Report) {
 }
 
 func newCheck(g *command.Globals) *cobra.Command {
-	format, member, live := "text", false, false
+	format := "text"
+	member := false
+	live := false
 	c := &cobra.Command{
 		Use:   "check",
 		Short: "Show the health of the cluster in one line, for monitoring",

@@ -163,9 +163,9 @@ func (f *importFlags) sources(a *command.Invocation, names []string) (zkmove.Sou
 		source, err := f.source(a, name)
 		dirs, files := source.(zkmove.Dirs)
 		switch {
-		case err != nil || !files && len(names) == 1:
+		case err != nil || (!files && len(names) == 1):
 			return source, err
-		case !files || f.logDir != "" && len(names) > 1:
+		case !files || (f.logDir != "" && len(names) > 1):
 			return nil, command.UsageError(a.Cmd, errors.New("with --standby, --log-dir or addresses, name only one SOURCE"))
 		}
 		servers = append(servers, dirs)
@@ -185,7 +185,7 @@ func (f *importFlags) source(a *command.Invocation, text string) (zkmove.Source,
 		}
 		return zkmove.ReadVoter(name)
 	}
-	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) && !strings.Contains(name, ":") || err == nil {
+	if _, err := os.Stat(name); (!errors.Is(err, os.ErrNotExist) && !strings.Contains(name, ":")) || err == nil {
 		if f.digestFile+f.tlsDir != "" {
 			return nil, command.UsageError(a.Cmd, errors.New("--digest-file and --zk-tls-dir are for a running ensemble, but SOURCE names files"))
 		}
@@ -245,7 +245,7 @@ func importTarget(source zkmove.Source, text string) (string, error) {
 	if info, err := os.Stat(filepath.Dir(name)); name == "-" || err != nil || !info.IsDir() {
 		return "", fmt.Errorf("BACKUP is %s, but must be a file in an existing directory", name)
 	}
-	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > 0 && !backup.Begins(name)) {
+	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || (info.Size() > 0 && !backup.Begins(name))) {
 		return "", fmt.Errorf("%s exists, and isn't a backup that could be replaced: choose another name", name)
 	}
 	return name, nil

@@ -97,7 +97,9 @@ func (p *Process) supervise(c *Command, together bool) error {
 	unix.SetNonblock(pair[0], true)
 	ours, theirs := os.NewFile(uintptr(pair[0]), "supervisor"), os.NewFile(uintptr(pair[1]), "control")
 	defer theirs.Close()
-	p.control, p.in, p.out = ours, json.NewDecoder(ours), json.NewEncoder(ours)
+	p.control = ours
+	p.in = json.NewDecoder(ours)
+	p.out = json.NewEncoder(ours)
 	p.supervisor = &exec.Cmd{
 		Path: self(), Args: []string{supervisorName, c.Args[0]}, Stdin: c.Stdin, Stdout: c.Stdout, Stderr: c.Stderr,
 		ExtraFiles: []*os.File{theirs}, SysProcAttr: &syscall.SysProcAttr{Setpgid: !together},

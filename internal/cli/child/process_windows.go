@@ -63,7 +63,9 @@ func Start(c Command) (*Process, error) {
 func suspended(c *Command) *exec.Cmd {
 	program := exec.Command(c.Args[0], c.Args[1:]...)
 	program.Env = append(os.Environ(), c.Env...)
-	program.Stdin, program.Stdout, program.Stderr = c.Stdin, c.Stdout, c.Stderr
+	program.Stdin = c.Stdin
+	program.Stdout = c.Stdout
+	program.Stderr = c.Stderr
 	program.WaitDelay = time.Second // remaining processes may keep a pipe open
 	program.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED | windows.CREATE_NEW_PROCESS_GROUP}
 	if last := len(c.Args) - 1; slices.Equal(c.Args, Shell(c.Args[last])) { // cmd.exe doesn't accept the usual escapes

@@ -217,9 +217,9 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 		if s.ends {
 			wait = min(wait, max(s.deadline()-now, 0))
 		}
-		if s.exited || s.ends && now >= s.deadline() {
+		if s.exited || (s.ends && now >= s.deadline()) {
 			left := s.left()
-			if s.exited && len(left) == 0 || now >= s.deadline()+killTimeout {
+			if (s.exited && len(left) == 0) || now >= s.deadline()+killTimeout {
 				return
 			}
 			if now >= s.deadline() {
@@ -293,7 +293,9 @@ func (s *supervisor) end(why endReason, kill time.Duration) {
 		s.kill = min(s.kill, kill)
 		return
 	}
-	s.ends, s.why, s.kill = true, why, kill
+	s.ends = true
+	s.why = why
+	s.kill = kill
 	left := s.left()
 	s.signal(left, syscall.SIGTERM)
 	s.signal(left, syscall.SIGCONT) // a suspended process wouldn't receive SIGTERM

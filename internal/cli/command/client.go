@@ -125,7 +125,9 @@ func (g *Globals) Prepare(c *cobra.Command) error {
 		g.Endpoints = []string{cmp.Or(localEndpoint(), g.Endpoints[0])}
 	}
 	if len(g.Endpoints) == 1 && strings.HasPrefix(g.Endpoints[0], "unix:") {
-		g.token, g.tokenFile, g.newToken = "", "", nil // the socket must work for an operator whose token is no longer valid
+		g.token = ""
+		g.tokenFile = ""
+		g.newToken = nil // the socket must work for an operator whose token is no longer valid
 	}
 	if err := g.prepareToken(); err != nil {
 		return err

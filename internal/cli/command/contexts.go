@@ -181,7 +181,9 @@ func (g *Globals) applyContext() error {
 	g.Endpoints = slices.Clone(cx.Endpoints)
 	g.tls.files.Dir = cmp.Or(g.tls.files.Dir, cx.TLSDir)
 	if !g.flags.Changed("user") && g.token == "" && g.tokenFile == "" {
-		g.User, g.token, g.tokenFile = cx.User, cx.Token, cx.TokenFile
+		g.User = cx.User
+		g.token = cx.Token
+		g.tokenFile = cx.TokenFile
 		if cx.Token != "" || cx.TokenFile != "" {
 			g.newToken = func() (string, error) { return contextToken(name, cx.Endpoints) }
 		}

@@ -22,7 +22,9 @@ func Failed(err error, what string, args ...any) error {
 	out := &Error{Code: ExitOther, Err: fmt.Errorf("couldn't "+what, args...), Why: Reason(err), Next: "coord status"}
 	if e, ok := errors.AsType[*op.Error](err); ok {
 		info := errcode.For(e)
-		out.Code, out.Next, out.unknown = info.Exit, nextFor(e.Path, info.Command), e.Code == op.OutcomeUnknown
+		out.Code = info.Exit
+		out.Next = nextFor(e.Path, info.Command)
+		out.unknown = e.Code == op.OutcomeUnknown
 		if e.Code == op.NoNode {
 			out.no = e.Path
 		}
@@ -79,7 +81,7 @@ func Pasteable(s string) string {
 // ShellQuote returns s as one word for any shell.
 func ShellQuote(s string) string {
 	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("/._-:=@%+,", r)
+		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || strings.ContainsRune("/._-:=@%+,", r)
 	}
 	if s != "" && strings.IndexFunc(s, func(r rune) bool { return !plain(r) }) < 0 {
 		return s

@@ -31,7 +31,7 @@ func NewPrinter(g *Globals) *Printer {
 		out = &plainText{w: out}
 	}
 	p.Writer = bufio.NewWriter(out)
-	p.colored = g.Color == "always" || g.Color == "auto" && p.terminal && os.Getenv("NO_COLOR") == ""
+	p.colored = g.Color == "always" || (g.Color == "auto" && p.terminal && os.Getenv("NO_COLOR") == "")
 	return p
 }
 

@@ -25,7 +25,9 @@ func (s *screen) Write(b []byte) (int, error) {
 		case r == '\r':
 			s.column = 0
 		case r == '\n':
-			s.above, s.line, s.column = s.above+strings.TrimRight(string(s.line), " ")+"\n", nil, 0
+			s.above = s.above + strings.TrimRight(string(s.line), " ") + "\n"
+			s.line = nil
+			s.column = 0
 		case s.column < len(s.line):
 			s.line[s.column] = r
 			s.column++

@@ -165,7 +165,7 @@ func (r *replacement) commit(ctx context.Context) error {
 			r.staged = ""
 			return nil
 		}
-		if r.info == nil || !errors.Is(err, syscall.EBUSY) && !errors.Is(err, syscall.EXDEV) {
+		if r.info == nil || (!errors.Is(err, syscall.EBUSY) && !errors.Is(err, syscall.EXDEV)) {
 			return err
 		}
 	}

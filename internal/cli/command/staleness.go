@@ -71,7 +71,9 @@ func (s *Staleness) Stop() (told bool) {
 	if s.timer != nil {
 		s.timer.Stop()
 	}
-	told, s.told, s.timer = s.told, false, nil
+	told = s.told
+	s.told = false
+	s.timer = nil
 	return told
 }
 

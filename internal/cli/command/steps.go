@@ -113,7 +113,7 @@ func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 	switch gone := errors.Is(err, &op.Error{Code: op.NoNode}); {
 	case gone && len(paths) == 1:
 		return nil
-	case gone || errors.Is(err, &op.Error{Code: op.TooLarge}) && len(paths) > 1:
+	case gone || (errors.Is(err, &op.Error{Code: op.TooLarge}) && len(paths) > 1):
 		for _, p := range paths {
 			if err := d.step(ctx, []string{p}); err != nil {
 				return err

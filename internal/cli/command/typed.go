@@ -138,7 +138,7 @@ func (l TypedLine) SameService(c *cobra.Command, next string) string {
 	}
 	flags := ""
 	l.argument(c, len(l), func(f *pflag.Flag, value string) {
-		if f.Name == "endpoints" && !strings.Contains(next, " --endpoints ") || f.Name == "context" || f.Name == "user" || f.Name == "token-file" && IsGlobal(f) || isTLSFlag(f.Name) {
+		if (f.Name == "endpoints" && !strings.Contains(next, " --endpoints ")) || f.Name == "context" || f.Name == "user" || (f.Name == "token-file" && IsGlobal(f)) || isTLSFlag(f.Name) {
 			flags += " --" + f.Name + " " + Pasteable(value)
 		}
 	})

@@ -279,7 +279,9 @@ var errNotStarted = errors.New("the session was lost before the program could st
 func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Acquisition) error {
 	opening, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	waiting, cancel, first := ctx, func() {}, true
+	waiting := ctx
+	cancel := func() {}
+	first := true
 	defer func() { cancel() }()
 	var result error
 	err := a.InSessions(opening, w.Holder, w.ttl, func(s *coord.Session) (again bool) {

@@ -41,7 +41,9 @@ func TestLostBeforeStart(t *testing.T) {
 				Timeout: time.Minute, Quiet: true, Endpoints: cluster.Endpoints(), extra: []coord.Option{coord.WithDialer(cluster.Dialer())},
 			}}
 			a.IO.Out, a.IO.Err = &out, io.Discard
-			w, grants, releases := &WrapFlags{ttl: 4 * time.Second}, 0, 0
+			w := &WrapFlags{ttl: 4 * time.Second}
+			grants := 0
+			releases := 0
 			err := w.Obtain(t.Context(), a, Acquisition{
 				Get: func(_ context.Context, s *coord.Session) error {
 					grants++

@@ -69,7 +69,9 @@ func clocks(c *Cluster) (all []health.Finding) {
 		for _, other := range c.Members {
 			// This is a lower bound, so that a slow answer doesn't look like a wrong clock.
 			if d := timeOf(m.Time).Sub(timeOf(other.Time)) - m.Answered.Sub(other.Asked); d > skew {
-				skew, ahead, behind = d, m.Name, other.Name
+				skew = d
+				ahead = m.Name
+				behind = other.Name
 			}
 		}
 	}

@@ -26,7 +26,9 @@ func subjects(c *Cluster) (all []health.Finding) {
 		}
 	}
 	for _, s := range certs {
-		severity, text, repair := condition.Note, "an old text of its subject, which still matches", askAdministrator
+		severity := condition.Note
+		text := "an old text of its subject, which still matches"
+		repair := askAdministrator
 		if s.Partial {
 			severity, text = condition.Warning, "an old text that drops a part of its subject, and doesn't match from state version 3 on"
 		}

@@ -55,7 +55,9 @@ digest entries; others see x.`,
 }
 
 func setACL(g *command.Globals) *cobra.Command {
-	w, version, yes := &command.WriteFlags{}, int64(-1), false
+	w := &command.WriteFlags{}
+	version := int64(-1)
+	yes := false
 	c := &cobra.Command{
 		Use:   "set PATH ENTRY...",
 		Short: "Replace the access control list of a node",

@@ -56,7 +56,7 @@ func export(ctx context.Context, a *command.Invocation, args []string, at string
 		return command.UsageError(a.Cmd, errors.Join(errors.New("the name of the file isn't valid"), err))
 	}
 	format := treefile.YAML
-	if a.Output == "json" || a.Output != "yaml" && strings.EqualFold(filepath.Ext(file), ".json") {
+	if a.Output == "json" || (a.Output != "yaml" && strings.EqualFold(filepath.Ext(file), ".json")) {
 		format = treefile.JSON
 	}
 	var text []byte

@@ -306,7 +306,9 @@ func (r *subtreeReader) readACL(ctx context.Context, n *treefile.Node) error {
 		return nil // it was just deleted, so a change of it will fail
 	}
 	if err == nil {
-		n.ACL, n.Covers, n.Stat.Aversion = res.ACL, res.More, res.Stat.Aversion
+		n.ACL = res.ACL
+		n.Covers = res.More
+		n.Stat.Aversion = res.Stat.Aversion
 	}
 	return err
 }

@@ -52,7 +52,7 @@ A long list is read in several pages. Each page is from one state, but a later p
 		Args:              rootArgs,
 		ValidArgsFunction: g.CompletePath,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			if o.Limit < 0 || o.Limit == 0 && a.Cmd.Flags().Changed("limit") {
+			if o.Limit < 0 || (o.Limit == 0 && a.Cmd.Flags().Changed("limit")) {
 				return command.UsageError(a.Cmd, errors.New("--limit is 1 or more"))
 			}
 			path := rootOr(args)
@@ -80,7 +80,9 @@ type pages struct {
 
 // read reads one page if there is a limit, otherwise all pages.
 func (o *listing) read(ctx context.Context, a *command.Invocation, path string) (*pages, error) {
-	p, r, all := o.NodePage, a.ReadHeader(), &pages{}
+	p := o.NodePage
+	r := a.ReadHeader()
+	all := &pages{}
 	for {
 		l, answer, err := o.page(ctx, a, path, p, r)
 		if err != nil {
@@ -95,7 +97,7 @@ func (o *listing) read(ctx context.Context, a *command.Invocation, path string) 
 		if p.Limit > 0 {
 			p.Limit -= len(l.Children)
 		}
-		if l.Next == "" || o.Limit > 0 && p.Limit <= 0 {
+		if l.Next == "" || (o.Limit > 0 && p.Limit <= 0) {
 			return all, nil
 		}
 		p.After, r = l.Next, a.ReadHeaderFrom(answer.Zxid()) // no page may be older than the one before

@@ -143,7 +143,9 @@ Exit code 4: the condition isn't met. Nothing was changed.`,
 				return err
 			}
 			in := &spec.NodeWrite{IfVersion: w.VersionCondition(a.Cmd)}
-			in.Path, in.Bytes, in.Parents = args[0], data, parents
+			in.Path = args[0]
+			in.Bytes = data
+			in.Parents = parents
 			res, answer, err := coord.Ask(ctx, a.Client, spec.PutNode, in, w.WriteOptions(a.Cmd).Header())
 			if err != nil {
 				return missingParent(a, command.Failed(err, "set %s", args[0]), err, args[0])

@@ -56,7 +56,7 @@ func showQuotas(a *command.Invocation, answer *coord.Answer, list ...spec.QuotaU
 }
 
 func quotaState(q *spec.QuotaUse) string {
-	above := func(nodes, bytes int64) bool { return nodes > 0 && q.Nodes > nodes || bytes > 0 && q.Bytes > bytes }
+	above := func(nodes, bytes int64) bool { return (nodes > 0 && q.Nodes > nodes) || (bytes > 0 && q.Bytes > bytes) }
 	switch {
 	case above(q.Quota.HardCount, q.Quota.HardBytes):
 		return "above a hard limit"

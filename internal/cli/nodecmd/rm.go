@@ -14,7 +14,9 @@ import (
 )
 
 func newRm(g *command.Globals) *cobra.Command {
-	w, recursive, yes := &command.WriteFlags{}, false, false
+	w := &command.WriteFlags{}
+	recursive := false
+	yes := false
 	c := &cobra.Command{
 		Use:   "rm PATH",
 		Short: "Delete a node, or with -R a whole subtree",

@@ -16,7 +16,9 @@ import (
 )
 
 func newTxn(g *command.Globals) *cobra.Command {
-	w, file, session := &command.WriteFlags{}, "", ""
+	w := &command.WriteFlags{}
+	file := ""
+	session := ""
 	c := &cobra.Command{
 		Use:   "txn [-f FILE]",
 		Short: "Execute several operations in one transaction",

@@ -234,7 +234,9 @@ func (o *committing) commit(
 				Why: fmt.Sprintf("version %d%s", now.Version, by(&now.ConfigVersion)), Next: command.Proposal("config diff", app),
 			}
 		}
-		w.IfMatch, w.Absent, before = now.etag(), now.etag() == "", now.Version
+		w.IfMatch = now.etag()
+		w.Absent = now.etag() == ""
+		before = now.Version
 	} else if a.Output != "json" && !a.Quiet {
 		if now, err := readConfig(ctx, a, app, spec.AppVersion{}); err == nil {
 			before = now.Version
@@ -289,7 +291,9 @@ func whoami() string {
 }
 
 func configSet(g *command.Globals) *cobra.Command {
-	o, file, replace := &committing{}, "", false
+	o := &committing{}
+	file := ""
+	replace := false
 	c := &cobra.Command{
 		Use:   "set APP KEY VALUE|- | APP KEY=VALUE... | APP [KEY] -f FILE",
 		Short: "Set values of an application as a new version",

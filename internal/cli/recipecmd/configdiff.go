@@ -178,7 +178,9 @@ func configChangesForm(now config.Config, changes []config.Difference, around bo
 	}
 	form := map[string]any{"app": now.App, "version": now.Number, "changes": list}
 	if now.Number > 0 && !around {
-		form["author"], form["comment"], form["time"] = now.Author, now.Comment, command.Stamp(now.Time)
+		form["author"] = now.Author
+		form["comment"] = now.Comment
+		form["time"] = command.Stamp(now.Time)
 	}
 	return form
 }

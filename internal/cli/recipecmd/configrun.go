@@ -352,7 +352,9 @@ func (s *configRunner) run(ctx context.Context) error {
 	if err := s.begin(ctx); err != nil {
 		return err
 	}
-	changes, first, reached := make(chan *appConfig), cmp.Or(s.newest, s.inUse), s.newest != nil
+	changes := make(chan *appConfig)
+	first := cmp.Or(s.newest, s.inUse)
+	reached := s.newest != nil
 	if !reached || unwritten(first) { // a missing configuration replaces none
 		s.newest = s.inUse
 	}
@@ -607,7 +609,7 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, c
 		}
 		reached = true
 		different := next.etag() != x.etag() || !maps.Equal(next.Values, x.Values)
-		if different && (unwritten(next) || next.Version == 0 && x.Version > 0) {
+		if different && (unwritten(next) || (next.Version == 0 && x.Version > 0)) {
 			if !unwritten(x) {
 				s.a.Note("the configuration of %s was deleted; the last version stays in use", s.app)
 			}

@@ -52,7 +52,10 @@ func printElections(a *command.Invocation, all []*spec.Elections, bodies [][]byt
 			}
 			row := []string{command.Plain(e.Election), "-", "-", "-", "-", strconv.Itoa(len(e.Candidates))}
 			if l := e.Leader; l != nil {
-				row[1], row[2], row[3], row[4] = command.Plain(l.Candidate), command.Decimal(l.Term), l.LedFor.String(), command.Plain(l.Value)
+				row[1] = command.Plain(l.Candidate)
+				row[2] = command.Decimal(l.Term)
+				row[3] = l.LedFor.String()
+				row[4] = command.Plain(l.Value)
 			}
 			rows = append(rows, row)
 		}

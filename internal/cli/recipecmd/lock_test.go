@@ -24,7 +24,9 @@ func TestHeldBy(t *testing.T) {
 // TestBlockedBy: a command is refused exactly if the commands under which it runs would keep it waiting.
 func TestBlockedBy(t *testing.T) {
 	type all = []coord.Contender
-	outer, second, other := coord.Contender{Session: "s-1"}, coord.Contender{Session: "s-2"}, coord.Contender{Session: "s-3"}
+	outer := coord.Contender{Session: "s-1"}
+	second := coord.Contender{Session: "s-2"}
+	other := coord.Contender{Session: "s-3"}
 	reads := func(c coord.Contender) coord.Contender { c.Shared = true; return c }
 	for _, c := range []struct {
 		shared           bool

@@ -145,7 +145,9 @@ func lockRow(l *spec.Lock) []string {
 	row := []string{command.Plain(l.Lock), command.Plain(l.Mode), "-", "-", "-", strconv.Itoa(len(l.Waiters))}
 	if n := len(l.Holders); n > 0 {
 		h := &l.Holders[0]
-		row[2], row[3], row[4] = command.Plain(h.Owner), command.Decimal(h.Token), command.Span(h.HeldFor)
+		row[2] = command.Plain(h.Owner)
+		row[3] = command.Decimal(h.Token)
+		row[4] = command.Span(h.HeldFor)
 		if l.Mode == "exclusive" { // further holders have other naming schemes
 			for _, other := range l.Holders[1:] {
 				row[2] += ", " + command.Plain(other.Owner)

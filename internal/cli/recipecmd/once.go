@@ -54,7 +54,9 @@ failed.`,
 	f.BoolVar(&o.retry, "retry", false, "a failed run doesn't count")
 	f.MarkHidden("wait") // the command doesn't wait
 	code := f.Lookup("conflict-exit-code")
-	code.Usage, code.DefValue, o.NotGot = "exit code if there is nothing to do", "0", 0
+	code.Usage = "exit code if there is nothing to do"
+	code.DefValue = "0"
+	o.NotGot = 0
 	return g.Wrapper(c)
 }
 
@@ -116,7 +118,7 @@ func (o *onceFlags) end(ctx context.Context, a *command.Invocation, r *once.Run,
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 	defer cancel()
 	status := fmt.Sprintf("exit code %d", p.Code)
-	if p.Code != 0 && o.retry || p.Reason != nil {
+	if (p.Code != 0 && o.retry) || p.Reason != nil {
 		return r.Fail(limited, status)
 	}
 	return r.End(limited, status)

@@ -139,7 +139,7 @@ func (r *registering) prepare(service string) error {
 	case r.timeout < time.Second/100:
 		return errors.New("--check-timeout is at least 10ms")
 	}
-	if r.drain < 0 || r.drain > 0 && len(r.args) == 0 {
+	if r.drain < 0 || (r.drain > 0 && len(r.args) == 0) {
 		return errors.New("--drain is 0 or more, and for a program")
 	}
 	if r.replace {
@@ -159,7 +159,7 @@ func checkOf(s string) (discovery.Check, error) {
 	case "http", "https":
 		return discovery.HTTP(s), nil
 	case "tcp", "grpc":
-		if u.Port() == "" || u.User != nil || u.RawQuery != "" || u.Scheme == "tcp" && strings.Trim(u.Path, "/") != "" {
+		if u.Port() == "" || u.User != nil || u.RawQuery != "" || (u.Scheme == "tcp" && strings.Trim(u.Path, "/") != "") {
 			return discovery.Check{}, fmt.Errorf("--check %q: use %s://host:port", s, u.Scheme)
 		}
 		if u.Scheme == "tcp" {
@@ -341,7 +341,7 @@ func (r *registering) hold(ctx context.Context, s *coord.Session, first bool) (a
 	switch {
 	case err == nil:
 		r.a.Note("%s is registered at %s", r.name(), r.x.HostPort())
-		if x := reg.Instance(); x.Reason != "" || x.Status != discovery.Passing && len(r.checks) == 0 {
+		if x := reg.Instance(); x.Reason != "" || (x.Status != discovery.Passing && len(r.checks) == 0) {
 			r.a.Note("%s stays %s, as an operator has set it: %s", r.name(), x.Status, cmp.Or(x.Reason, "no reason given"))
 		}
 		if first && r.unreachable {

@@ -197,7 +197,7 @@ func (f *following) until(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if first || ev.Type != coord.Bookmark && !ev.More {
+		if first || (ev.Type != coord.Bookmark && !ev.More) {
 			if err := f.read(ctx, ev.Zxid); err != nil {
 				return err
 			}

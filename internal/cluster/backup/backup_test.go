@@ -122,7 +122,7 @@ func TestSaveSurvivesPowerFailures(t *testing.T) {
 				t.Fatalf("after %d steps, seed %d: %v", steps, seed, err)
 			}
 			got, err := Check(io.NewSectionReader(f, 0, must(f.Size())), name)
-			if err != nil || saved && got != info || got != old && got.Cluster != newCluster {
+			if err != nil || (saved && got != info) || (got != old && got.Cluster != newCluster) {
 				t.Fatalf("after %d steps, seed %d: saved: %t, the file has %+v, %v", steps, seed, saved, got, err)
 			}
 		}

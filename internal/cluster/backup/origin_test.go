@@ -41,7 +41,7 @@ func TestBackupsOfAnEarlierCluster(t *testing.T) {
 		for _, now := range []time.Time{noon, noon.Add(time.Hour)} {
 			must(0, s.step(t.Context(), status, now))
 			got := s.Conditions.Current()
-			if (len(got) > 0) != c.warns || c.warns && !strings.Contains(got[0].Cause, other) {
+			if (len(got) > 0) != c.warns || (c.warns && !strings.Contains(got[0].Cause, other)) {
 				t.Errorf("%s: the conditions are %+v", what, got)
 			}
 		}

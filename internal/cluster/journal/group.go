@@ -61,7 +61,7 @@ func (g group) laneOf(path string) *lane {
 
 // mayHave reports whether a lane can have records of a node or subtree.
 func (l *lane) mayHave(path string, recursive bool) bool {
-	return op.Within(path, l.dir) || recursive && op.Within(l.dir, path)
+	return op.Within(path, l.dir) || (recursive && op.Within(l.dir, path))
 }
 
 // traffic counts the latest bytes of a lane by the children of its directory. Children with the same hash count together. That can
@@ -89,7 +89,7 @@ func (g *group) count(l *lane, path string, bytes, segmentBytes int) {
 		return
 	}
 	*n = 0
-	if dir := path[:start+len(name)]; len(*g) < deepLanes || len(*g) < maxLanes && op.Depth(dir) <= 2 {
+	if dir := path[:start+len(name)]; len(*g) < deepLanes || (len(*g) < maxLanes && op.Depth(dir) <= 2) {
 		*g = append(*g, &lane{dir: strings.Clone(dir)})
 	}
 }

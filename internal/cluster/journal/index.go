@@ -77,7 +77,7 @@ func (j *Journal) load(size int64, files map[string]int64) bool {
 		_, err := f.ReadAt(content, 0)
 		return err
 	})
-	if err == nil && binary.LittleEndian.Uint32(content) != crc32.Checksum(content[4:], castagnoli) || size <= 4 {
+	if (err == nil && binary.LittleEndian.Uint32(content) != crc32.Checksum(content[4:], castagnoli)) || size <= 4 {
 		err = errDamaged
 	}
 	if err != nil {
@@ -98,7 +98,10 @@ func (j *Journal) loadLane(r *wire.Reader, files map[string]int64) *lane {
 	for range r.Count(4) {
 		s := newSegment(r.String())
 		// The previous process may have erased records without a sync. Replaying the erasure wouldn't find them.
-		s.written, s.last, s.closed, s.dirty = int(r.Uint()), readMoment(r), true, true
+		s.written = int(r.Uint())
+		s.last = readMoment(r)
+		s.closed = true
+		s.dirty = true
 		j.adopt(l, s, files)
 	}
 	return l

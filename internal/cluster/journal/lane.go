@@ -141,7 +141,9 @@ func (l *lane) flush(j *Journal) {
 		return
 	}
 	j.written.Add(int64(len(s.tail)))
-	s.written, s.tail, s.dirty = s.size(), s.tail[:0], true
+	s.written = s.size()
+	s.tail = s.tail[:0]
+	s.dirty = true
 	if cap(s.tail) > 2*j.tailBytes { // or large records would make shrinkTails halve the size again and again
 		j.setTail(s, nil)
 	}

@@ -77,7 +77,9 @@ func (j *Journal) begin(s fsm.State, t op.Time, why string) {
 	q, h := &j.queue, history.Horizon{Moment: history.Moment{Zxid: s.Zxid(), Time: t}, Why: why}
 	clear(q.entries)
 	q.entries = append(q.entries[:0], entry{step: func() { j.empty(h) }})
-	q.bytes, q.recording, q.state = 0, s.Journaled(), s.Size()
+	q.bytes = 0
+	q.recording = s.Journaled()
+	q.state = s.Size()
 }
 
 // Cut says that s, the current state, will be written as a checkpoint.
@@ -127,7 +129,9 @@ func (j *Journal) drain() {
 	q := &j.queue
 	q.Lock()
 	entries := q.entries
-	q.entries, q.bytes, q.peak = j.spare, 0, 0
+	q.entries = j.spare
+	q.bytes = 0
+	q.peak = 0
 	q.Unlock()
 	j.room = j.opt.Room()
 	j.trim()

@@ -111,7 +111,10 @@ func appendCaller(b []byte, auth []op.Identity) []byte {
 // read sets the fields of h, and returns the rest of the record.
 func (h *head) read(raw []byte) wire.Reader {
 	r := *wire.NewReader(raw[frameBytes:])
-	h.Moment, h.place, h.typ, h.path = readMoment(&r), r.Int32(), op.EventType(r.Byte()), r.StringLike(h.path)
+	h.Moment = readMoment(&r)
+	h.place = r.Int32()
+	h.typ = op.EventType(r.Byte())
+	h.path = r.StringLike(h.path)
 	return r
 }
 
@@ -129,8 +132,13 @@ func decode(raw []byte) *history.Record {
 	if x.Type == history.Cleared {
 		return x
 	}
-	x.Data, x.Stat.Czxid, x.Stat.Mzxid, x.Stat.Mtime = r.Bytes(), op.Zxid(r.Uint()), x.Zxid-op.Zxid(r.Uint()), x.Time-op.Time(r.Int())
-	x.Stat.Kind, x.Stat.Version, x.Stat.TTL = op.NodeKind(r.Byte()), r.Int32(), time.Duration(r.Int())*time.Millisecond
+	x.Data = r.Bytes()
+	x.Stat.Czxid = op.Zxid(r.Uint())
+	x.Stat.Mzxid = x.Zxid - op.Zxid(r.Uint())
+	x.Stat.Mtime = x.Time - op.Time(r.Int())
+	x.Stat.Kind = op.NodeKind(r.Byte())
+	x.Stat.Version = r.Int32()
+	x.Stat.TTL = time.Duration(r.Int()) * time.Millisecond
 	x.ACL = op.OpenACL
 	if open := r.Bool(); !open {
 		x.ACL, x.Inherited = op.DecodeACL(&r), r.Bool()

@@ -111,7 +111,9 @@ func (s *scan) group(ctx context.Context, g *group) (history.Horizon, error) {
 		case len(c.segments) > 0:
 			err := s.read(ctx, c)
 			if lost, ok := errors.AsType[lostError](err); ok {
-				c.horizon, c.segments, c.found = c.horizon.Max(lost.Horizon), nil, nil
+				c.horizon = c.horizon.Max(lost.Horizon)
+				c.segments = nil
+				c.found = nil
 			} else if err != nil {
 				return h, err
 			}

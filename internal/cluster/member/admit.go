@@ -41,7 +41,7 @@ func (h handler) PeerInfo(ctx context.Context, theirs peer.PeerInfo) (mine peer.
 	if mine.Fresh && theirs.Fresh && m.cfg.JoinOnly { // a response would let the others create a cluster with this member
 		return mine, peer.JoinOnlyError(m.cfg.Name)
 	}
-	if mine.Fresh || !theirs.Fresh && theirs.Cluster != mine.Cluster {
+	if mine.Fresh || (!theirs.Fresh && theirs.Cluster != mine.Cluster) {
 		return mine, nil
 	}
 	other := peer.Member{Name: theirs.Name, ID: theirs.Member}

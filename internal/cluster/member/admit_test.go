@@ -21,7 +21,7 @@ func (x *node) plan(o op.Op) {
 	x.c.t.Helper()
 	before := x.membership()
 	x.c.until("the plan is accepted", func() bool {
-		return len(before.Members) > 0 && x.membership() != before || change(x.c.t.Context(), x.replica.Load(), o) == nil
+		return (len(before.Members) > 0 && x.membership() != before) || change(x.c.t.Context(), x.replica.Load(), o) == nil
 	})
 }
 

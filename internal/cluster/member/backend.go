@@ -104,13 +104,17 @@ func (m *Member) Status() op.Status {
 		s = op.Status{Member: m.id, Staleness: -1, Reason: m.whyNot(), Members: m.listed()}
 	}
 	s.Cluster, s.Boot = m.intro.Load().Cluster, m.starts
-	s.Name, s.Uptime, s.OverQuota = m.cfg.Name, m.uptime.At(time.Now()), int(m.overQuota.Load())
+	s.Name = m.cfg.Name
+	s.Uptime = m.uptime.At(time.Now())
+	s.OverQuota = int(m.overQuota.Load())
 	if c := m.cfg.TLS.Certs; c != nil {
 		s.CertificateExpires = op.Time(c.Expires().UnixMilli())
 	}
 	st := m.usage.get(m.store)
 	s.LogWritten = st.Log.Written
-	s.LogBytes, s.CheckpointBytes, s.FreeBytes = st.Log.Bytes, st.Checkpoint, st.free
+	s.LogBytes = st.Log.Bytes
+	s.CheckpointBytes = st.Checkpoint
+	s.FreeBytes = st.free
 	if st.moved {
 		m.conditions.Set(condition.DirectoryMoved, "", storage.ErrMoved)
 	} else {
@@ -147,7 +151,7 @@ func (m *Member) listed() []op.MemberStatus {
 	}
 	w := m.waiting.Load()
 	for i := range all {
-		all[i].Up = all[i].Self || w != nil && slices.Contains(w.Answered, all[i].Name)
+		all[i].Up = all[i].Self || (w != nil && slices.Contains(w.Answered, all[i].Name))
 	}
 	return all
 }
@@ -164,7 +168,11 @@ func (m *Member) describe(members []op.MemberStatus) {
 		s.Up = s.Self
 		if j := slices.IndexFunc(stats.Peers, func(p peer.PeerStats) bool { return p.ID == s.ID }); j >= 0 {
 			p := stats.Peers[j]
-			s.Up, s.RTT, s.Sent, s.Received, s.Dropped = p.Up, p.RTT, p.SentBytes, p.ReceivedBytes, p.Drops
+			s.Up = p.Up
+			s.RTT = p.RTT
+			s.Sent = p.SentBytes
+			s.Received = p.ReceivedBytes
+			s.Dropped = p.Drops
 		}
 	}
 }

@@ -95,7 +95,9 @@ func TestSwappedDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	c := newCluster(t, 1)
 	x := c.nodes[0]
-	x.cfg.Dir, x.cfg.Disk, x.cfg.Replica.CheckpointBytes = dir, storage.Options{SegmentBytes: 16 << 10}, 0
+	x.cfg.Dir = dir
+	x.cfg.Disk = storage.Options{SegmentBytes: 16 << 10}
+	x.cfg.Replica.CheckpointBytes = 0
 	c.start()
 	x.create("/before")
 	must(t, os.Rename(dir, dir+"-old"))

@@ -259,7 +259,9 @@ func Load(s *storage.Store, r *storage.Recovered, history watch.Limits) (replica
 		if err != nil {
 			return start, fmt.Errorf("couldn't load the checkpoint %s: %w", r.Checkpoint.File, err)
 		}
-		start.Machine, start.Index, start.Term = m, r.Checkpoint.Index, r.Checkpoint.Term
+		start.Machine = m
+		start.Index = r.Checkpoint.Index
+		start.Term = r.Checkpoint.Term
 	}
 	stored, err := loadHistory(s, r.Chunks, cmp.Or(history.MemoryBytes, watch.DefaultMemoryBytes))
 	if err != nil {

@@ -126,7 +126,9 @@ func (s *site) snapshot() (*Snapshot, []byte) {
 func (s *site) install(in *replica.ReceivedSnapshot) {
 	s.t.Helper()
 	must(s.t, s.disk.Install(in))
-	s.Machine, s.Index, s.Term = in.Machine, in.Message.GetSnapshot().GetMetadata().GetIndex(), in.Message.GetSnapshot().GetMetadata().GetTerm()
+	s.Machine = in.Machine
+	s.Index = in.Message.GetSnapshot().GetMetadata().GetIndex()
+	s.Term = in.Message.GetSnapshot().GetMetadata().GetTerm()
 	must(s.t, s.History.Replace(s.Machine.Floor(), in.History, s.Machine.Zxid()))
 }
 

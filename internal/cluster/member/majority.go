@@ -29,7 +29,9 @@ func (m *Member) AwaitIsolation(ctx context.Context) bool {
 }
 
 func (m *Member) reachesMajority() bool {
-	voters, peers, reached := m.voters(), m.network.Stats().Peers, 0
+	voters := m.voters()
+	peers := m.network.Stats().Peers
+	reached := 0
 	for _, id := range voters {
 		if id == m.id || slices.ContainsFunc(peers, func(p peer.PeerStats) bool { return p.ID == id && p.Up }) {
 			reached++

@@ -132,10 +132,15 @@ func Open(cfg Config) (*Member, error) {
 		told: map[uint64]string{}, copies: map[uint64]op.Transfer{}, changed: make(chan struct{}, 1), saving: make(chan struct{}, 1),
 	}
 	m.conditions = cmp.Or(cfg.Conditions, condition.NewList(cfg.Logger))
-	m.serving.List, m.changing.List, m.expiring.List, m.standby.List = m.conditions, m.conditions, m.conditions, m.conditions
+	m.serving.List = m.conditions
+	m.changing.List = m.conditions
+	m.expiring.List = m.conditions
+	m.standby.List = m.conditions
 	m.survey.askers, m.survey.open = make(chan uint64, maxPeers), map[uint64]*inquiry{}
 	opt := cfg.Disk
-	opt.Dir, opt.Logger, opt.RandomBoot = cfg.Dir, cfg.Logger, true
+	opt.Dir = cfg.Dir
+	opt.Logger = cfg.Logger
+	opt.RandomBoot = true
 	if cfg.Memory && opt.FS == nil {
 		opt.FS, opt.Manifest = vfs.NewMem(), storage.NewMemManifest().Open
 	}
@@ -205,7 +210,10 @@ func (m *Member) identify() error {
 	if err != nil {
 		return err
 	}
-	m.id, m.boot, m.starts, m.peers = id.MemberID, boot, m.store.Starts(), m.recovered.Peers
+	m.id = id.MemberID
+	m.boot = boot
+	m.starts = m.store.Starts()
+	m.peers = m.recovered.Peers
 	m.disk = NewDisk(m.store, m.recovered)
 	if m.peers == nil {
 		m.peers = map[uint64]storage.Peer{}
@@ -422,7 +430,9 @@ func (m *Member) announceKnown() {
 		}
 	}
 	if m.recovered.Identity.ClusterID != 0 {
-		in.Fresh, in.Cluster, in.Voters = false, m.recovered.Identity.ClusterID, m.recovered.Identity.ConfState.GetVoters()
+		in.Fresh = false
+		in.Cluster = m.recovered.Identity.ClusterID
+		in.Voters = m.recovered.Identity.ConfState.GetVoters()
 		in.Members = m.known(m.id)
 	}
 	m.intro.Store(&in)

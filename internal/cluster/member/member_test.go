@@ -118,7 +118,9 @@ func (x *node) start() {
 		must(x.c.t, err)
 	}
 	ctx, cancel := context.WithCancel(x.c.t.Context())
-	x.Member, x.stop, x.done = m, cancel, make(chan error, 1)
+	x.Member = m
+	x.stop = cancel
+	x.done = make(chan error, 1)
 	go func() { x.done <- m.Run(ctx) }()
 }
 

@@ -287,7 +287,7 @@ func TestEveryStartHasOneCluster(t *testing.T) {
 	for combination := range 4 * 4 * 4 {
 		fate := []int{combination / 16, combination / 4 % 4, combination % 4}
 		for _, apart := range []uint{0, 1} {
-			if fate[1] > fate[2] || apart == 0 && fate[0] > fate[1] {
+			if fate[1] > fate[2] || (apart == 0 && fate[0] > fate[1]) {
 				continue // the same with other names
 			}
 			inRack(t, 3, func(s *rack) {

@@ -331,7 +331,7 @@ func (a *arriving) next(p []byte) (n int, err error) {
 	if err == nil {
 		n, err = a.from.Read(p)
 	}
-	a.broke = a.broke || err != nil && err != io.EOF
+	a.broke = a.broke || (err != nil && err != io.EOF)
 	return n, err
 }
 
@@ -373,7 +373,7 @@ func (a *arriving) history() ([]watch.Chunk, error) {
 			chunks[first].Bytes = nil
 		}
 	}
-	if n := len(chunks); left > 0 || n > 0 && chunks[n-1].Last != op.Zxid(a.info.Zxid) {
+	if n := len(chunks); left > 0 || (n > 0 && chunks[n-1].Last != op.Zxid(a.info.Zxid)) {
 		return nil, errors.New("its history doesn't end at the zxid of its state")
 	}
 	return chunks, a.in.Stage(batch)

@@ -90,7 +90,7 @@ func TestFullDisk(t *testing.T) {
 	c.until("deletes are refused", func() bool {
 		disk.SetFree(0) // the member has released its reserve, and another program has taken that space
 		r := do(&op.Delete{Path: "/none", If: op.Always})
-		if r.Err == nil || r.Err.Code != op.NoNode && r.Err.Code != op.NoSpace {
+		if r.Err == nil || (r.Err.Code != op.NoNode && r.Err.Code != op.NoSpace) {
 			t.Fatalf("a deletion is answered with %+v", r.Err)
 		}
 		return r.Err.Code == op.NoSpace

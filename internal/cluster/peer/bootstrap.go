@@ -236,7 +236,7 @@ func (b *bootstrap) reportWaiting(w Wait) {
 	for _, m := range byName(b.mine.Members) {
 		_, answered := b.answers[m.Name]
 		_, refused := errors.AsType[*RefusedError](b.failures[m.Name])
-		if refused || answered && b.failures[m.Name] == nil {
+		if refused || (answered && b.failures[m.Name] == nil) {
 			w.Answered = append(w.Answered, m.Name)
 		}
 	}

@@ -115,7 +115,9 @@ func TestMemberThatEndedBeforeItKnewJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := newSimnet()
 		all, members := disks(3)
-		p1, p2, p3 := startFirst(t, sim, all[0], members), startFirst(t, sim, all[1], members), startFirst(t, sim, all[2], members)
+		p1 := startFirst(t, sim, all[0], members)
+		p2 := startFirst(t, sim, all[1], members)
+		p3 := startFirst(t, sim, all[2], members)
 		p1.awaitPeer(t, all[1])
 		p2.awaitPeer(t, all[2])
 		p2.stop()
@@ -133,7 +135,9 @@ func TestWipedMemberMustNotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := newSimnet()
 		all, members := disks(3)
-		p1, _, p3 := startFirst(t, sim, all[0], members), startFirst(t, sim, all[1], members), startFirst(t, sim, all[2], members)
+		p1 := startFirst(t, sim, all[0], members)
+		_ = startFirst(t, sim, all[1], members)
+		p3 := startFirst(t, sim, all[2], members)
 		p1.awaitPeer(t, all[2])
 		p3.stop()
 		wiped := &disk{name: "n3", id: 33}
@@ -263,7 +267,7 @@ func TestMeetWithWhateverAnswers(t *testing.T) {
 				return here, nil
 			}
 			got, err := Meet(t.Context(), dial, "x", freshIntroduction())
-			if row.want == "" && (err != nil || !reflect.DeepEqual(got, started)) || row.want != "" && (err == nil || !strings.Contains(err.Error(), row.want)) {
+			if (row.want == "" && (err != nil || !reflect.DeepEqual(got, started))) || (row.want != "" && (err == nil || !strings.Contains(err.Error(), row.want))) {
 				t.Errorf("%s: %+v, %v", name, got, err)
 			}
 		})

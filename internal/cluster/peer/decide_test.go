@@ -27,7 +27,9 @@ func freshMember(i int, ids ...uint64) PeerInfo {
 
 func startedMember(i int, cluster uint64, ids ...uint64) PeerInfo {
 	in := freshMember(i, ids...)
-	in.Fresh, in.Cluster, in.Voters = false, cluster, slices.Clone(ids)
+	in.Fresh = false
+	in.Cluster = cluster
+	in.Voters = slices.Clone(ids)
 	slices.Reverse(in.Voters) // the order has no meaning
 	return in
 }
@@ -168,7 +170,7 @@ func TestDecide(t *testing.T) {
 		switch {
 		case outcomes != 1:
 			t.Errorf("%s: %d conclusions: %+v", name, outcomes, v)
-		case (v.membership != nil) != (row.cluster != 0) || v.membership != nil && v.membership.Cluster != row.cluster:
+		case (v.membership != nil) != (row.cluster != 0) || (v.membership != nil && v.membership.Cluster != row.cluster):
 			t.Errorf("%s: %+v, %v", name, v.membership, v)
 		case (failure != "") != (len(row.failure) > 0) || slices.ContainsFunc(row.failure, func(w string) bool { return !strings.Contains(failure, w) }):
 			t.Errorf("%s: failure %q", name, failure)

@@ -50,7 +50,7 @@ func TestFrameTruncatedAnywhereIsAnError(t *testing.T) {
 	whole := encodeFrame(t, 1, []byte("some payload"))
 	for n := range whole {
 		_, err := newFrameReader(bytes.NewReader(whole[:n]), 100).next()
-		if n == 0 && err != io.EOF || n > 0 && err != io.ErrUnexpectedEOF {
+		if (n == 0 && err != io.EOF) || (n > 0 && err != io.ErrUnexpectedEOF) {
 			t.Errorf("cut after %d bytes: %v", n, err)
 		}
 	}

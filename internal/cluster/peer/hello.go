@@ -159,7 +159,10 @@ func (g hello) encode() []byte {
 func decodeHello(b []byte) (hello, error) {
 	d := decoder{rest: b}
 	g := hello{role: role(d.uint8())}
-	g.from.Cluster, g.from.Member, g.to, g.from.Boot = d.uint64(), d.uint64(), d.uint64(), d.uint64()
+	g.from.Cluster = d.uint64()
+	g.from.Member = d.uint64()
+	g.to = d.uint64()
+	g.from.Boot = d.uint64()
 	g.last, g.logTruncated = d.uint64(), d.bool()
 	g.from.Name = d.string(maxName)
 	if err := d.end(); err != nil {

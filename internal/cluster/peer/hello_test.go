@@ -92,7 +92,7 @@ func TestAnswerOtherThanExpected(t *testing.T) {
 		"introduction where none fits": {opening{version: protocolVersion, kind: openMeet}, "peer: the response has type 4 instead of 2"},
 	} {
 		body, err := expect(bytes.NewReader(row.answer.encode()), openWelcome)
-		if row.want == "" && (err != nil || string(body) != "body") || row.want != "" && (err == nil || err.Error() != row.want) {
+		if (row.want == "" && (err != nil || string(body) != "body")) || (row.want != "" && (err == nil || err.Error() != row.want)) {
 			t.Errorf("%s: %q, %v", name, body, err)
 		}
 	}

@@ -32,7 +32,7 @@ func startPair(t *testing.T, m medium, change func(a, b *Config)) (a, b *node) {
 func (n *node) expect(t *testing.T, kind *condition.Kind) {
 	t.Helper()
 	all := n.cfg.Conditions.Current()
-	if kind == nil && len(all) == 0 || len(all) == 1 && all[0].Kind == kind && strings.Contains(all[0].Cause, "from n1 to n2") {
+	if (kind == nil && len(all) == 0) || (len(all) == 1 && all[0].Kind == kind && strings.Contains(all[0].Cause, "from n1 to n2")) {
 		return
 	}
 	for _, c := range all {
@@ -127,7 +127,10 @@ func TestStalledReceiverIsNoLostPacket(t *testing.T) {
 func TestSlowLinkBreaksNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := newSimnet()
-		sim.delay, sim.lose, sim.rate, sim.buffer = 150*time.Millisecond, 9, 100_000, 4<<20
+		sim.delay = 150 * time.Millisecond
+		sim.lose = 9
+		sim.rate = 100_000
+		sim.buffer = 4 << 20
 		a, b := startPair(t, sim, nil)
 		b.onSnapshot = discardSnapshot
 		awaitUp(t, a, b)

@@ -63,7 +63,7 @@ func (o *outgoing) run(ctx context.Context) {
 }
 
 func (o *outgoing) logMissing(err error) {
-	if time.Since(o.broken) < quietPeriod || o.class == Bulk && !o.peer.out[Urgent].flows() { // the urgent stream reports that
+	if time.Since(o.broken) < quietPeriod || (o.class == Bulk && !o.peer.out[Urgent].flows()) { // the urgent stream reports that
 		o.peer.log.Debug("no stream to peer", "class", o.class.String(), "error", err)
 		return
 	}

@@ -87,7 +87,10 @@ func (q *queue) stop() int {
 			lost--
 		}
 	}
-	q.open, q.frames, q.bytes, q.count = false, nil, 0, 0
+	q.open = false
+	q.frames = nil
+	q.bytes = 0
+	q.count = 0
 	return lost
 }
 

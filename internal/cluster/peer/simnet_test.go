@@ -45,7 +45,10 @@ type line struct {
 func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	s.mu.Lock()
 	s.dials++
-	ln, frozen, source, resolve := s.listeners[addr], s.frozen, s.source, s.resolve
+	ln := s.listeners[addr]
+	frozen := s.frozen
+	source := s.source
+	resolve := s.resolve
 	s.mu.Unlock()
 	if resolve > 0 {
 		pause(ctx, resolve)
@@ -116,7 +119,10 @@ func (s *simnet) move(l *line, from int) {
 		}
 		for piece := range slices.Chunk(buf[:n], 16<<10) {
 			s.mu.Lock()
-			frozen, rate, lose, mtu := s.frozen, s.rate, s.lose, s.mtu
+			frozen := s.frozen
+			rate := s.rate
+			lose := s.lose
+			mtu := s.mtu
 			s.mu.Unlock()
 			if mtu && l.size == largePackets && len(piece) > 1400 {
 				_, _ = io.Copy(io.Discard, l.ends[from])

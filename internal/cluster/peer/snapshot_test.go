@@ -67,7 +67,7 @@ func TestSnapshotArrivesWhole(t *testing.T) {
 			if err != nil || !bytes.Equal(got, sent) || string(header) != "header" {
 				t.Errorf("%d of %d bytes with header %q: %v", len(got), size, header, err)
 			}
-			if chunks := (size + chunkSize - 1) / chunkSize; len(at) != chunks || chunks > 0 && at[chunks-1] != int64(size) {
+			if chunks := (size + chunkSize - 1) / chunkSize; len(at) != chunks || (chunks > 0 && at[chunks-1] != int64(size)) {
 				t.Errorf("progress %v", at)
 			}
 		})
@@ -133,7 +133,7 @@ func TestVerdictOfTheReceiver(t *testing.T) {
 				a := start(t, on, 1, 1, 2)
 				sent := randomBytes(40 * chunkSize)
 				err := a.SendSnapshot(t.Context(), 2, nil, int64(len(sent)), bytes.NewReader(sent), nil)
-				if row.want == "" && err != nil || row.want != "" && (err == nil || !strings.HasSuffix(err.Error(), row.want)) {
+				if (row.want == "" && err != nil) || (row.want != "" && (err == nil || !strings.HasSuffix(err.Error(), row.want))) {
 					t.Errorf("%s: %v", name, err)
 				}
 				if errors.As(err, new(*RefusedError)) != (row.want != "") {
@@ -415,7 +415,7 @@ func TestWrongSnapshotFrames(t *testing.T) {
 		switch {
 		case row.want == "ok" && verdict != nil, row.want != "ok" && (verdict == nil || !strings.Contains(verdict.Error(), row.want)):
 			t.Errorf("%s: verdict %v", name, verdict)
-		case string(read) != row.read || (result != nil) != (row.want != "ok") && row.read != "":
+		case string(read) != row.read || ((result != nil) != (row.want != "ok") && row.read != ""):
 			t.Errorf("%s: the receiver read %q, %v", name, read, result)
 		}
 	}

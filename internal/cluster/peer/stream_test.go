@@ -512,7 +512,9 @@ func TestStreamIsReplacedInOrder(t *testing.T) {
 				t.Fatalf("%s: %q", what, got)
 			}
 		}
-		first, second, third := stands(3), stands(3), stands(4)
+		first := stands(3)
+		second := stands(3)
+		third := stands(4)
 		p.addStream(first)
 		expect("first", "up 2 boot 3")
 		if p.addStream(stands(2)) {
@@ -791,7 +793,9 @@ func ExampleClass() {
 
 // Send writes to an idle socket itself. When the socket is full, the rest of that frame and all later ones must follow in order.
 func TestFramesStayInOrderWhenTheSocketFills(t *testing.T) {
-	tcp, gate, cfg := newLoopback(), make(chan struct{}), config(2, 1, 1)
+	tcp := newLoopback()
+	gate := make(chan struct{})
+	cfg := config(2, 1, 1)
 	cfg.Handler.(*recorder).onReceive = func(uint64, Frame) { <-gate }
 	a, b := start(t, tcp, 1, 1, 2), startWith(t, tcp, cfg)
 	awaitUp(t, a, b)

@@ -264,7 +264,7 @@ func TestSessionCutAtEveryByte(t *testing.T) {
 		if len(frames) != complete(n) {
 			t.Errorf("%s: %d frames", what, len(frames))
 		}
-		if n < handshake && len(events) > 0 || n >= handshake && len(events) != 3 {
+		if (n < handshake && len(events) > 0) || (n >= handshake && len(events) != 3) {
 			t.Errorf("%s: %q", what, events)
 		}
 	}

@@ -71,7 +71,9 @@ func TestTLSRefusals(t *testing.T) {
 		acceptor.Handler.(*recorder).onMeet = func(in PeerInfo) PeerInfo { return in }
 		startWith(t, tcp, acceptor)
 		cfg := patient(withTLS(config(2, 1, 1), test.dialler))
-		cfg.Self.Name, cfg.Dial, cfg.LogTruncated = test.name, tcp.Dial, true
+		cfg.Self.Name = test.name
+		cfg.Dial = tcp.Dial
+		cfg.LogTruncated = true
 		n, err := New(cfg)
 		check(t, err)
 		if _, _, _, err := n.peer(1).connect(t.Context(), roleBulk); !strings.Contains(fmt.Sprint(err), test.want) {

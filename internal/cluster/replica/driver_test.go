@@ -40,7 +40,9 @@ func (d *gatedDisk) set(change func()) {
 
 func (d *gatedDisk) Append(*raftpb.HardState, []*raftpb.Entry, bool) error {
 	d.mu.Lock()
-	gate, err, boom := d.gate, d.err, d.boom
+	gate := d.gate
+	err := d.err
+	boom := d.boom
 	d.mu.Unlock()
 	if boom {
 		panic("the core is broken")

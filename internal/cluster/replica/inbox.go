@@ -59,7 +59,7 @@ func (b *inbox) putWait(in any) bool {
 }
 
 func (b *inbox) dueLocked() bool {
-	return !b.held && (b.counts[urgent] > 0 || b.counts[afterRound] > 0 && !b.inRound)
+	return !b.held && (b.counts[urgent] > 0 || (b.counts[afterRound] > 0 && !b.inRound))
 }
 
 // isDue reports whether an input needs an iteration now. If one needs it soon, isDue makes sure that the loop wakes up for it.

@@ -121,7 +121,9 @@ func NewReplica(opt Options) (*Replica, error) {
 	}
 	if o := opt.Observe; o != nil {
 		r.watch.observe = o
-		opt.Config.OnApply, opt.Config.OnLockEvent, opt.Config.OnKeepAlive = o.Applied, o.Turn, o.Heartbeat
+		opt.Config.OnApply = o.Applied
+		opt.Config.OnLockEvent = o.Turn
+		opt.Config.OnKeepAlive = o.Heartbeat
 	}
 	opt.Config.Log = func(l core.LogLevel, what string, kv ...any) {
 		r.opt.Logger.Log(context.Background(), slog.Level(l), what, kv...) // not opt, which has the recovered log
@@ -202,7 +204,7 @@ func (r *Replica) work() error {
 
 // tellInbox says which inputs are worth an iteration. On a quick disk, they wait for the current write, and then form one batch.
 func (r *Replica) tellInbox() {
-	r.inbox.setCore(r.core.InRound(), r.core.Paused() || r.core.Writing() && r.core.QuickDisk())
+	r.inbox.setCore(r.core.InRound(), r.core.Paused() || (r.core.Writing() && r.core.QuickDisk()))
 }
 
 // diskSpaceTimer decides when to check the free disk space: on the first tick, on each tick after a write, and

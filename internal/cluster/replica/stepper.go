@@ -22,7 +22,9 @@ type Jobs interface{ Go(job func() error) }
 // Stepper returns a Stepper for a replica on which neither Run nor Drive is called. Each write is a job. accepted is called with
 // the entries that the core adds to its log, before they are sent, written or applied.
 func (r *Replica) Stepper(jobs Jobs, accepted func([]*raftpb.Entry)) Stepper {
-	r.jobs, r.jobsCtx, r.accepted = jobs, context.Background(), accepted
+	r.jobs = jobs
+	r.jobsCtx = context.Background()
+	r.accepted = accepted
 	return Stepper{r, r.core, new(func() error)}
 }
 
@@ -30,7 +32,7 @@ func (r *Replica) Stepper(jobs Jobs, accepted func([]*raftpb.Entry)) Stepper {
 func (s Stepper) Pending() bool {
 	s.inbox.mu.Lock()
 	defer s.inbox.mu.Unlock()
-	return *s.ended != nil || s.inbox.dueLocked() || !s.inbox.held && s.inbox.counts[patient] > 0
+	return *s.ended != nil || s.inbox.dueLocked() || (!s.inbox.held && s.inbox.counts[patient] > 0)
 }
 
 // Tell runs a function at the start of a later Step, in the order of the other inputs.

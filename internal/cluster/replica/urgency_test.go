@@ -30,7 +30,9 @@ func TestPatientLockRequest(t *testing.T) {
 		for i := range 1 + minWaiters {
 			send(i+1, enter...)
 		}
-		first, second, _ := release(), release(), release()
+		first := release()
+		second := release()
+		_ = release()
 
 		send(0, enter...)
 		send(2, first)

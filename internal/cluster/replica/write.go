@@ -20,7 +20,7 @@ type refusedWrite struct {
 }
 
 // hasWrite reports whether takeWrite may be called. The caller must be driving.
-func (r *Replica) hasWrite() bool { return r.core.HasWrite() || r.refused != nil && r.refused.due }
+func (r *Replica) hasWrite() bool { return r.core.HasWrite() || (r.refused != nil && r.refused.due) }
 
 // takeWrite begins the next write. The caller must be driving.
 func (r *Replica) takeWrite() core.Write {

@@ -78,7 +78,10 @@ func TestCheckpointBlocksCannotBeMoved(t *testing.T) {
 	b, _ := checkpointBytes(t, &someHeader, content)
 	n := blockFrame + blockSize
 	first := len(b) - trailerSize - 2*n
-	head, one, two, tail := b[:first], b[first:first+n], b[first+n:first+2*n], b[first+2*n:]
+	head := b[:first]
+	one := b[first : first+n]
+	two := b[first+n : first+2*n]
+	tail := b[first+2*n:]
 	for name, parts := range map[string][][]byte{
 		"exchanged": {head, two, one, tail},
 		"left out":  {head, one, tail},

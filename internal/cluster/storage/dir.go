@@ -68,7 +68,7 @@ var systemName = regexp.MustCompile(`^(lost\+found|[.~#]snapshot|#recycle|@eaDir
 // .zfs and .snap, because each file system has its own, and some can't be removed. Other hidden files, such as .profile,
 // show that the directory has another purpose.
 func isSystemFile(i vfs.Info) bool {
-	return i.Mode.IsDir() && strings.HasPrefix(i.Name, ".") || systemName.MatchString(i.Name)
+	return (i.Mode.IsDir() && strings.HasPrefix(i.Name, ".")) || systemName.MatchString(i.Name)
 }
 
 // Permissions of other users. Those of the group only cause a warning, because Kubernetes (fsGroup) grants them for all
@@ -100,7 +100,7 @@ func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
 		return refuseAccess(dir, err)
 	}
 	for _, i := range infos {
-		if isSystemFile(i) || i.Name == AdminSocket || i.Name == journalName && i.Mode.IsDir() {
+		if isSystemFile(i) || i.Name == AdminSocket || (i.Name == journalName && i.Mode.IsDir()) {
 			continue
 		}
 		if err := checkFile(dir, i); err != nil {

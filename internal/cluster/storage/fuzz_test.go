@@ -207,7 +207,7 @@ func TestHugeNumbersInTheLog(t *testing.T) {
 	}
 	for name, c := range cases {
 		var corrupt *CorruptError
-		if err := put(c.kind, c.payload); !errors.As(err, &corrupt) || corrupt.Offset != segmentStart && name != "a commit beyond the log" {
+		if err := put(c.kind, c.payload); !errors.As(err, &corrupt) || (corrupt.Offset != segmentStart && name != "a commit beyond the log") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -56,7 +56,9 @@ func (s *Store) Entries(lo, hi uint64) (entries []*pb.Entry, err error) {
 func (w *wal) read(records logIndex) (entries []*pb.Entry, err error) {
 	for base := records[0].first; len(records) > 0; {
 		n := sort.Search(len(records), func(i int) bool { return records[i].seq > records[0].seq })
-		name, start, last := path.Join(w.dir, segmentFile(records[0].seq)), records[0].off, records[n-1]
+		name := path.Join(w.dir, segmentFile(records[0].seq))
+		start := records[0].off
+		last := records[n-1]
 		buf := make([]byte, last.off+int64(last.size)-start)
 		f, err := w.fs.Open(name)
 		if err == nil {

@@ -63,7 +63,9 @@ type LogStats struct {
 
 // start creates the first file of a log that begins at base, and the watermark.
 func (w *wal) start(seq uint64, base Position, state *pb.HardState) error {
-	w.state, w.last, w.first = state, base, base.Index
+	w.state = state
+	w.last = base
+	w.first = base.Index
 	name := path.Join(w.dir, markName)
 	// The watermark comes first: create syncs the directory, which makes both names durable.
 	if err := createMark(w.fs, name, watermark{ids: w.ids, seq: seq, off: segmentStart}); err != nil {
@@ -82,7 +84,10 @@ func (w *wal) start(seq uint64, base Position, state *pb.HardState) error {
 // written to it later: so the directory is synced. And if a sync failed, data above the watermark may be only in the
 // kernel's cache, where it can be read, but no later sync writes it: so this data is written again.
 func (w *wal) resume(r *replay) error {
-	w.files, w.state, w.last, w.first = r.files, r.state, r.last(), r.base.Index
+	w.files = r.files
+	w.state = r.state
+	w.last = r.last()
+	w.first = r.base.Index
 	w.index = r.index
 	if err := syncFailed(w.fs.SyncDir(w.dir)); err != nil {
 		return w.fatal(fmt.Errorf("couldn't sync %s: %w", w.dir, err))
@@ -91,8 +96,12 @@ func (w *wal) resume(r *replay) error {
 	if err != nil {
 		return err
 	}
-	w.f, w.size, w.pin = f, int64(len(r.buf)), vfs.NewPin(w.fs, w.current())
-	w.off, w.synced, w.crc = r.tail.end, r.durable, r.tail.crc
+	w.f = f
+	w.size = int64(len(r.buf))
+	w.pin = vfs.NewPin(w.fs, w.current())
+	w.off = r.tail.end
+	w.synced = r.durable
+	w.crc = r.tail.crc
 	defer func() { w.f = vfs.Appending(f, w.off) }() // when the rest of the file is zero
 	if r.tail.used <= r.durable {
 		return nil
@@ -190,7 +199,9 @@ func (w *wal) add(kind recordKind, fill func([]byte) []byte) error {
 		w.buf = w.buf[:0]
 		return err
 	}
-	w.added.seq, w.added.off, w.added.prev = w.seq(), w.off, w.crc
+	w.added.seq = w.seq()
+	w.added.off = w.off
+	w.added.prev = w.crc
 	w.buf = append(w.buf, rec...)
 	w.crc = seal(w.buf, w.crc, kind, w.synced)
 	return nil
@@ -353,7 +364,11 @@ func (w *wal) create(h *segmentHeader, size int64) error {
 	if err != nil {
 		return err
 	}
-	w.f, w.size, w.off, w.synced, w.crc = vfs.Appending(f, int64(len(b))), size, int64(len(b)), int64(len(b)), crc
+	w.f = vfs.Appending(f, int64(len(b)))
+	w.size = size
+	w.off = int64(len(b))
+	w.synced = int64(len(b))
+	w.crc = crc
 	w.files = append(w.files, walFile{seq: h.seq, size: size})
 	w.pin = vfs.NewPin(w.fs, w.current())
 	w.stats.Written += uint64(len(b))

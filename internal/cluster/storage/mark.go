@@ -108,7 +108,9 @@ func openMark(fsys vfs.FS, name string) (*markFile, error) {
 
 func (m *markFile) write(seq uint64, off int64) error {
 	next := m.last
-	next.count, next.seq, next.off = next.count+1, seq, off
+	next.count = next.count + 1
+	next.seq = seq
+	next.off = off
 	if _, err := m.f.WriteAt(next.encode(), int64(next.count%2)*markStride); err != nil {
 		return err
 	}

@@ -207,7 +207,9 @@ func (w *workload) install() func() error {
 	// committed.
 	low := max(m.commit, m.base.Index) + 1
 	m.base = Position{low + w.rng.Uint64N(m.last()+5-low+1), term}
-	m.entries, m.checkpoint, m.commit = nil, m.base, m.base.Index
+	m.entries = nil
+	m.checkpoint = m.base
+	m.commit = m.base.Index
 	var chunks []Chunk
 	m.history = nil
 	for i := range w.rng.Uint64N(3) {

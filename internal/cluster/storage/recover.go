@@ -184,7 +184,10 @@ func (s *Store) readManifest() (*Recovered, error) {
 			return nil, err
 		}
 	}
-	r.Identity, r.Boot, r.Checkpoint, r.Fresh = s.identity, s.boot, s.current, s.identity.MemberID == 0
+	r.Identity = s.identity
+	r.Boot = s.boot
+	r.Checkpoint = s.current
+	r.Fresh = s.identity.MemberID == 0
 	return r, nil
 }
 
@@ -322,7 +325,9 @@ func (s *Store) checkCheckpoint() error {
 // fill sets the initial state for Raft. Raft panics if the commit index is below the applied one, so it is at least
 // that of the checkpoint.
 func (s *Store) fill(r *Recovered, log *replay) {
-	r.Base, r.Entries, r.ConfState = log.base, log.entries, s.identity.ConfState
+	r.Base = log.base
+	r.Entries = log.entries
+	r.ConfState = s.identity.ConfState
 	r.HardState = log.state
 	if c := s.current; c != nil {
 		r.ConfState = c.ConfState

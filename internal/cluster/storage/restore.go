@@ -75,7 +75,9 @@ func (s *Store) ReplaceRestored(r *Recovered, h Header, state io.WriterTo) error
 	if err != nil {
 		return err
 	}
-	r.Checkpoint, r.ConfState, r.Base = info, h.ConfState, h.Position
+	r.Checkpoint = info
+	r.ConfState = h.ConfState
+	r.Base = h.Position
 	r.HardState = hardState(r.HardState.GetTerm(), r.HardState.GetVote(), h.Index)
 	return nil
 }

@@ -49,6 +49,8 @@ func (s *LogScanner) Scan(name string, content []byte) (committed []*pb.Entry, e
 			log = nil
 		}
 	}
-	s.seq, s.end, s.after = file.header.seq, file.end, log
+	s.seq = file.header.seq
+	s.end = file.end
+	s.after = log
 	return committed, nil
 }

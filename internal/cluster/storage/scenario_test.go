@@ -148,7 +148,7 @@ func (sc *scenario) fail(td *datadriven.TestData) {
 		err = syscall.ENOSPC
 	}
 	sc.d.setHook(vfs.Nth(n, vfs.Fault{Err: err, After: td.HasArg("after")}, func(op vfs.Op) bool {
-		return string(op.Kind) == kind && strings.HasPrefix(op.Name, testDir+"/"+file) || op.Kind == opCommit && kind == "commit"
+		return (string(op.Kind) == kind && strings.HasPrefix(op.Name, testDir+"/"+file)) || (op.Kind == opCommit && kind == "commit")
 	}))
 }
 

@@ -156,7 +156,9 @@ func (c *content) crash(choose func(versions int) int) {
 	c.zero(size, int64(len(c.pages))*pageSize)
 	c.size = size
 	c.cover()
-	c.saved, c.sizes, c.stuck = nil, nil, nil
+	c.saved = nil
+	c.sizes = nil
+	c.stuck = nil
 }
 
 func (c *content) restore(n int64, old *sector) {

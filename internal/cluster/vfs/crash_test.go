@@ -228,7 +228,7 @@ func TestFailedSyncIsNotHealedByAnother(t *testing.T) {
 				lost++
 			}
 		}
-		if rewrite && lost > 0 || !rewrite && lost == 0 {
+		if (rewrite && lost > 0) || (!rewrite && lost == 0) {
 			t.Errorf("written anew: %v; lost in %d of 100 crashes", rewrite, lost)
 		}
 	}

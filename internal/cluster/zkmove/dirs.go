@@ -30,7 +30,9 @@ const nameSource = "name ZooKeeper's dataDir, its version-2, or zoo.cfg"
 // Locate returns the directories that source stands for: dataDir, a directory with ZooKeeper's files, or zoo.cfg. logDir may be
 // empty, or replace the directory of the logs. The directories needn't exist.
 func Locate(source, logDir string) (Dirs, error) {
-	data, logs, config := source, "", ""
+	data := source
+	logs := ""
+	config := ""
 	if info, err := os.Stat(source); err == nil && !info.IsDir() {
 		config = source
 		if data, logs, err = readConfig(source); err != nil {

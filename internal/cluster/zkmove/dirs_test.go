@@ -13,7 +13,11 @@ func TestLocate(t *testing.T) {
 		must(0, os.MkdirAll(dir, 0o700))
 	}
 	must(0, os.WriteFile("copy/snapshot.5", nil, 0o600))
-	const config, data, logs = "zk/conf/zoo.cfg", "zk/data/version-2", "zk/my logs/version-2"
+	const (
+		config = "zk/conf/zoo.cfg"
+		data   = "zk/data/version-2"
+		logs   = "zk/my logs/version-2"
+	)
 	absolute := filepath.ToSlash(must(filepath.Abs("zk/data")))
 	for _, c := range []struct{ source, logDir, config, snapshots, logs, fails string }{
 		{source: "zk/data/", snapshots: data, logs: data},

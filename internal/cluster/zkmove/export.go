@@ -177,7 +177,7 @@ func (e *export) inspectKinds(containers int, ttls []string) {
 
 // writes returns the kind that a node has in the snapshot.
 func (e *export) writes(kind op.NodeKind) op.NodeKind {
-	if e.Minor == 4 && kind != op.Ephemeral || kind == op.TTL && !e.ttls && e.to.config != "" {
+	if (e.Minor == 4 && kind != op.Ephemeral) || (kind == op.TTL && !e.ttls && e.to.config != "") {
 		return op.Persistent
 	}
 	return kind
@@ -185,7 +185,7 @@ func (e *export) writes(kind op.NodeKind) op.NodeKind {
 
 // matchesNobody reports whether no client of ZooKeeper can have the identity of an entry.
 func matchesNobody(a op.ACL) bool {
-	return a.Scheme == "user" || a.Scheme == certid.Scheme && (strings.HasPrefix(a.ID, "URI:") || strings.HasPrefix(a.ID, "DNS:"))
+	return a.Scheme == "user" || (a.Scheme == certid.Scheme && (strings.HasPrefix(a.ID, "URI:") || strings.HasPrefix(a.ID, "DNS:")))
 }
 
 // write writes the snapshot; see snapshot.go. It has no digest, which would depend on the charset of the server that reads it.
@@ -221,7 +221,9 @@ func (e *export) write(w io.Writer) error {
 
 func appendNode(b []byte, n *fsm.StoredNode, kind op.NodeKind) []byte {
 	s := &n.Stat
-	path, acl, owner := n.Path, int64(n.ACL.ID), int64(s.EphemeralOwner)
+	path := n.Path
+	acl := int64(n.ACL.ID)
+	owner := int64(s.EphemeralOwner)
 	if path == op.Root {
 		path = ""
 	}

@@ -139,7 +139,7 @@ func TestExportFitsTheServer(t *testing.T) {
 		if err != nil || kind("/ttl") != c.ttl || kind("/lock") != c.container {
 			t.Errorf("%s: %v, %v", name, err, nodes(back))
 		}
-		if logs, err := os.ReadDir(c.to.Logs); err != nil || len(logs) > 0 && c.to.Logs != c.to.Snapshots {
+		if logs, err := os.ReadDir(c.to.Logs); err != nil || (len(logs) > 0 && c.to.Logs != c.to.Snapshots) {
 			t.Errorf("%s: the directory of the logs must exist, and be empty: %v, %v", name, logs, err)
 		}
 	}

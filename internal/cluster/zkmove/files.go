@@ -132,7 +132,7 @@ func (j *job) replayAll(d Dirs, from start) error {
 		}
 	}
 	switch _, damage := errors.AsType[*Error](err); {
-	case from.damage != nil && (damage || err == nil && j.zxid < from.damaged.zxid):
+	case from.damage != nil && (damage || (err == nil && j.zxid < from.damaged.zxid)):
 		from.damage.Why += "; an older snapshot and the logs can't replace it"
 		if damage {
 			from.damage.Why += " (" + err.Error() + ")"

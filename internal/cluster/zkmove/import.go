@@ -152,7 +152,10 @@ func (t *tree) drain(path string, n *node, visit func(string, *node) bool) bool 
 }
 
 func (t *tree) describe(x *fsm.StoredNode, path string, n *node) {
-	x.Path, x.Data, x.Creates, x.ACL = path, n.data, uint64(n.creates), t.acls[n.acl]
+	x.Path = path
+	x.Data = n.data
+	x.Creates = uint64(n.creates)
+	x.ACL = t.acls[n.acl]
 	x.Stat = op.Stat{
 		Czxid: op.Zxid(n.czxid), Mzxid: op.Zxid(n.mzxid), Pzxid: op.Zxid(n.pzxid), Ctime: op.Time(n.ctime), Mtime: op.Time(n.mtime),
 		Version: n.version, Aversion: n.aversion, Kind: t.kind(n),

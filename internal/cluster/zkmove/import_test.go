@@ -206,7 +206,7 @@ func TestBadInput(t *testing.T) {
 				}
 			} else if err != nil {
 				t.Error(err)
-			} else if warnings := findings(r, Warning); !strings.Contains(warnings, c.warns) || c.warns == "" && warnings != "" {
+			} else if warnings := findings(r, Warning); !strings.Contains(warnings, c.warns) || (c.warns == "" && warnings != "") {
 				t.Errorf("warnings: %s", warnings)
 			} else if reflect.DeepEqual(nodes(m), nodes(good)) == c.withOtherData {
 				t.Errorf("got %v", nodes(m))
@@ -246,7 +246,7 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 		// Only a log that ends between two records, or within the zeros with which each begins, looks complete.
 		between := i == headerBytes || bytes.HasSuffix(bytes.TrimRight(log[:i], "\x00"), []byte{endMark})
 		for _, cut := range [][]byte{log[:i], slices.Concat(log[:i], make([]byte, 500))} {
-			if j, err := read(snapshot, cut); err != nil || j.zxid == sampleZxid || len(j.report.Findings) == 0 && !between && i > headerBytes+6 {
+			if j, err := read(snapshot, cut); err != nil || j.zxid == sampleZxid || (len(j.report.Findings) == 0 && !between && i > headerBytes+6) {
 				t.Errorf("the log ends at byte %d: %v, %+v", i, err, j.report)
 			}
 		}
@@ -258,7 +258,7 @@ func TestFilesChange(t *testing.T) {
 		s := newSample(t)
 		grow := func(string, ...any) { s.write(newestLog, append(s.file(newestLog), 0)) }
 		_, _, err := Import(t.Context(), s.Dirs, Options{Running: running, Progress: grow})
-		if running != (err == nil) || err != nil && !strings.Contains(err.Error(), newestLog+": it has changed") {
+		if running != (err == nil) || (err != nil && !strings.Contains(err.Error(), newestLog+": it has changed")) {
 			t.Errorf("running: %t, error: %v", running, err)
 		}
 	}

@@ -89,10 +89,10 @@ func (i *inspection) node(raw []byte, n *node) bool {
 		i.report.add(Warning, "these sequence counters have reached 2^31 - 1, where ZooKeeper repeats numbers; coord counts on", fmt.Sprintf("%.200q", path))
 	}
 	if near(len(n.data), op.MaxDataBytes) || near(len(path), op.MaxPathBytes) || near(op.Depth(path), op.MaxDepth) ||
-		n.acl != unknownACL && near(len(i.acls[n.acl].List), op.MaxACLEntries) {
+		(n.acl != unknownACL && near(len(i.acls[n.acl].List), op.MaxACLEntries)) {
 		i.report.add(Differs, "these nodes are near a fixed limit: 16 MiB of data, 65,535 bytes or 256 segments of a path, 1,024 entries of an ACL", fmt.Sprintf("%.200q", path))
 	}
-	i.private = i.private || n.acl != unknownACL && !op.Permits(i.acls[n.acl].List, nil, op.Read)
+	i.private = i.private || (n.acl != unknownACL && !op.Permits(i.acls[n.acl].List, nil, op.Read))
 	if len(n.data) > op.MaxDataBytes {
 		refuse("nodes with more than 16 MiB of data")
 	} else {
@@ -155,11 +155,13 @@ func (i *inspection) checkSessions() {
 			i.frame = max(i.frame, fsm.DataBytesFor(nodes, bytes))
 		}
 		timeout := time.Duration(ms) * time.Millisecond
-		r.ShortestTimeout, longest, highest = min(cmp.Or(r.ShortestTimeout, timeout), timeout), max(longest, timeout), max(highest, id)
+		r.ShortestTimeout = min(cmp.Or(r.ShortestTimeout, timeout), timeout)
+		longest = max(longest, timeout)
+		highest = max(highest, id)
 		r.Sessions++
 	}
 	longest = max(longest, i.sessionMax)
-	if longest > defaultSessionMax || i.sessionMax > 0 && longest < defaultSessionMax {
+	if longest > defaultSessionMax || (i.sessionMax > 0 && longest < defaultSessionMax) {
 		r.addf(Differs, "ZooKeeper grants session timeouts up to %s, and coord up to %s: set zk-session-max to %[1]s", longest, defaultSessionMax)
 	}
 	if r.Sessions > 0 && r.ShortestTimeout < limits.SessionMin {

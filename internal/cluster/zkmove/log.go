@@ -38,7 +38,11 @@ func (j *job) replay(name string, r io.Reader, from int64) error {
 			break
 		}
 		r := jute.NewReader(body)
-		session, _, zxid, at, kind := r.Long(), r.Int(), r.Long(), r.Long(), jute.Opcode(r.Int())
+		session := r.Long()
+		_ = r.Int()
+		zxid := r.Long()
+		at := r.Long()
+		kind := jute.Opcode(r.Int())
 		j.logged = max(j.logged, zxid)
 		if r.Err() == nil && zxid <= from && j.zxid == from {
 			continue
@@ -86,7 +90,7 @@ func (s *stream) record() (body []byte, partial bool) {
 	switch b := s.upTo(n + 1); {
 	case len(b) > n && b[n] == endMark && adler32.Checksum(b[:n]) == uint32(sum):
 		return b[:n], false
-	case len(b) > n && b[n] != 0 || beginsWithBody(b, uint32(sum)) || !s.restIsZero():
+	case (len(b) > n && b[n] != 0) || beginsWithBody(b, uint32(sum)) || !s.restIsZero():
 		s.fail(start, "the checksum or the length of a record doesn't match")
 	}
 	return nil, s.err == nil
@@ -148,13 +152,20 @@ func (t *tree) change(r *jute.Reader, c change) {
 	case jute.OpDelete, jute.OpDeleteContainer:
 		t.remove(r.Buffer(), c.zxid)
 	case jute.OpSetData, jute.OpReconfig:
-		path, data, version := r.Buffer(), r.Buffer(), r.Int()
+		path := r.Buffer()
+		data := r.Buffer()
+		version := r.Int()
 		if n := t.changed(c, path); n != nil {
 			t.unfit.expect(version-n.version <= 1, n, c, path, "skips versions of %.200q")
-			n.data, n.version, n.mzxid, n.mtime = bytes.Clone(data), version, c.zxid, c.time
+			n.data = bytes.Clone(data)
+			n.version = version
+			n.mzxid = c.zxid
+			n.mtime = c.time
 		}
 	case jute.OpSetACL:
-		path, acl, version := r.Buffer(), r.ACL(), r.Int()
+		path := r.Buffer()
+		acl := r.ACL()
+		version := r.Int()
 		if n := t.changed(c, path); n != nil {
 			t.unfit.expect(version-n.aversion <= 1, n, c, path, "skips versions of the ACL of %.200q")
 			n.acl, n.aversion = t.internACL(acl), version

@@ -25,7 +25,7 @@ func TestLoginSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := findings(r, Access)
-		if !strings.Contains(got, c.want) || c.not != "" && strings.Contains(got, c.not) {
+		if !strings.Contains(got, c.want) || (c.not != "" && strings.Contains(got, c.not)) {
 			t.Errorf("%s: got %s", c.config, got)
 		}
 	}

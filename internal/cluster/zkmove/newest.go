@@ -78,7 +78,10 @@ func MemberExtent(dir string) (Extent, error) {
 	if err != nil {
 		return x, err
 	}
-	x.Cluster, x.ID, x.Voters, x.Needed = end.Cluster, end.Member, end.Voters, len(end.Voters)/2+1
+	x.Cluster = end.Cluster
+	x.ID = end.Member
+	x.Voters = end.Voters
+	x.Needed = len(end.Voters)/2 + 1
 	x.Last, x.Partial = [2]uint64{end.Last.Term, end.Last.Index}, end.Truncated || end.Last.Index == 0
 	return x, nil
 }
@@ -90,7 +93,9 @@ func (d Dirs) Extent() (Extent, error) {
 		return x, nil
 	}
 	if v, err := ReadVoter(d.config); d.config != "" && err == nil { // an observer's files, or a copy without myid, still have data
-		x.ID, x.Voters, x.Needed = v.ID, v.Voters, v.Needed
+		x.ID = v.ID
+		x.Voters = v.Voters
+		x.Needed = v.Needed
 	}
 	snapshots, _, err := list(d.Snapshots, "snapshot")
 	if err != nil {
@@ -114,7 +119,9 @@ func (d Dirs) lastLogged() (zxid int64, err error) {
 			s.upTo(headerBytes)
 			for body, _ := s.record(); body != nil; body, _ = s.record() {
 				r := jute.NewReader(body)
-				_, _, one := r.Long(), r.Int(), r.Long()
+				_ = r.Long()
+				_ = r.Int()
+				one := r.Long()
 				zxid = max(zxid, one)
 			}
 			return s.err

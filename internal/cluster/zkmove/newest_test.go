@@ -31,7 +31,7 @@ func configuredSample(t *testing.T, lines ...string) sample {
 
 func expectError(t *testing.T, err error, want string) {
 	t.Helper()
-	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+	if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }
@@ -72,7 +72,9 @@ func TestNewest(t *testing.T) {
 }
 
 func TestImportUsesTheNewestServer(t *testing.T) {
-	behind, ahead, synced := newSample(t), newSample(t), newSample(t)
+	behind := newSample(t)
+	ahead := newSample(t)
+	synced := newSample(t)
 	ahead.write("log.31", logOf(record(0x31, jute.OpCreateSession, jute.AppendInt(nil, 5000))))
 	ahead.write("log.32", nil)
 	synced.write("snapshot.31", synced.file(newestSnapshot)) // from the leader, so its logs end earlier

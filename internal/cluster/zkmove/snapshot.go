@@ -119,7 +119,7 @@ func (s *snapshotReader) acls(t *tree) map[int64]int32 {
 func (s *snapshotReader) node(t *tree, acls map[int64]int32, first bool) bool {
 	start := s.offset
 	path := append(make([]byte, 0, 256), s.buffer()...)
-	if s.err != nil || string(path) == "/" && !first {
+	if s.err != nil || (string(path) == "/" && !first) {
 		return false
 	}
 	n := s.newNode(s.buffer())
@@ -129,8 +129,15 @@ func (s *snapshotReader) node(t *tree, acls map[int64]int32, first bool) bool {
 	if !known { // the table is older than the nodes, and the log has the rest
 		n.acl = unknownACL
 	}
-	n.czxid, n.mzxid, n.ctime, n.mtime = r.Long(), r.Long(), r.Long(), r.Long()
-	n.version, n.creates, n.aversion, n.owner, n.pzxid = r.Int(), r.Int(), r.Int(), r.Long(), r.Long()
+	n.czxid = r.Long()
+	n.mzxid = r.Long()
+	n.ctime = r.Long()
+	n.mtime = r.Long()
+	n.version = r.Int()
+	n.creates = r.Int()
+	n.aversion = r.Int()
+	n.owner = r.Long()
+	n.pzxid = r.Long()
 	if string(path) != configPath { // whose mzxid is the version of the configuration
 		s.highest = max(s.highest, n.czxid, n.mzxid, n.pzxid)
 	}

@@ -108,7 +108,9 @@ func (x *trial) propose() {
 	var txn []byte
 	switch n := x.IntN(20); {
 	case len(sessions) == 0 || n < 2:
-		c.kind, c.session, txn = jute.OpCreateSession, int64(1+x.IntN(4))<<56|c.zxid, jute.AppendInt(nil, 6000)
+		c.kind = jute.OpCreateSession
+		c.session = int64(1+x.IntN(4))<<56 | c.zxid
+		txn = jute.AppendInt(nil, 6000)
 	case n == 2:
 		c.kind = jute.OpCloseSession
 	case n == 3:
@@ -216,7 +218,7 @@ func (x *trial) step(s *simulated) {
 	if s.follower == nil {
 		s.follower = &Follower{Voter: s.Voter, Cluster: x, Running: func() (bool, error) { return s.running, nil }, Note: func(string, ...any) {}}
 	}
-	if f := s.follower; s.err != nil || f.standby != nil && f.standby.State == op.StandbyOpen {
+	if f := s.follower; s.err != nil || (f.standby != nil && f.standby.State == op.StandbyOpen) {
 		return
 	}
 	x.now = x.now.Add(reportInterval / 2)
@@ -244,7 +246,7 @@ func (x *trial) open() { x.do(&op.OpenStandby{Within: time.Minute}) }
 
 func (x *trial) expect(s *op.Standby, state, problem string) {
 	x.Helper()
-	if s.State != state || !strings.Contains(s.Problem, problem) || problem == "" && s.Problem != "" {
+	if s.State != state || !strings.Contains(s.Problem, problem) || (problem == "" && s.Problem != "") {
 		x.Fatalf("want %s with %q, got %+v", state, problem, s)
 	}
 }
@@ -296,7 +298,9 @@ func TestStandbySeeds(t *testing.T) {
 				x.open()
 				x.expect(x.settle(x.servers...), op.StandbyOpen, "")
 			}
-			has, logged, able := int(x.m.ImportedAt()-firstZxid+1), 0, 0
+			has := int(x.m.ImportedAt() - firstZxid + 1)
+			logged := 0
+			able := 0
 			for _, s := range x.servers {
 				if s.logged > has {
 					logged++

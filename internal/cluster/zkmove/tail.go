@@ -104,7 +104,11 @@ func (s *stream) wholeRecord() []byte {
 // add appends the parts of a record, and reports whether it is valid.
 func (t *tail) add(body []byte) bool {
 	r := jute.NewReader(body)
-	session, _, zxid, at, kind := r.Long(), r.Int(), r.Long(), r.Long(), jute.Opcode(r.Int())
+	session := r.Long()
+	_ = r.Int()
+	zxid := r.Long()
+	at := r.Long()
+	kind := jute.Opcode(r.Int())
 	if r.Err() != nil || zxid <= t.last {
 		t.highest = max(t.highest, zxid)
 		return r.Err() == nil
@@ -122,7 +126,9 @@ func (t *tail) add(body []byte) bool {
 	t.changes = append(t.changes, last)
 	for i := range t.changes[first:] {
 		c := &t.changes[first+i]
-		c.Zxid, c.Part, c.Time = op.Zxid(zxid), uint64(i), op.Time(at)
+		c.Zxid = op.Zxid(zxid)
+		c.Part = uint64(i)
+		c.Time = op.Time(at)
 	}
 	t.last, t.highest = zxid, max(t.highest, zxid)
 	return true

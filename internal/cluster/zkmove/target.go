@@ -74,7 +74,11 @@ func (e *export) oldRelease() bool {
 		s.upTo(headerBytes)
 		for body, _ := s.record(); body != nil && s.offset < 4<<20; body, _ = s.record() {
 			head := jute.NewReader(body)
-			_, _, _, _, kind := head.Long(), head.Int(), head.Long(), head.Long(), jute.Opcode(head.Int())
+			_ = head.Long()
+			_ = head.Int()
+			_ = head.Long()
+			_ = head.Long()
+			kind := jute.Opcode(head.Int())
 			switch {
 			case kind == jute.OpError: // which never has one
 			case head.Len() >= digestBytes && jute.NewReader(body[len(body)-digestBytes:]).Int() == digestVersion:

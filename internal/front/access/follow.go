@@ -61,7 +61,7 @@ func (g *Guard) revoked() (ends []func()) {
 	}
 	f.timer.Reset(followInterval)
 	a := g.Current()
-	if a == unloaded || a == f.checked && (f.expiry.Expires == 0 || f.expiry.ValidAt(op.Time(g.cfg.Now().UnixMilli()))) {
+	if a == unloaded || (a == f.checked && (f.expiry.Expires == 0 || f.expiry.ValidAt(op.Time(g.cfg.Now().UnixMilli())))) {
 		return nil
 	}
 	f.checked, f.expiry = a, op.Token{}

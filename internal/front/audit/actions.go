@@ -50,7 +50,9 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	a.Op, recorded = o.Verb().String(), true
 	switch x := o.(type) {
 	case *op.Create:
-		a.Path, a.Detail, recorded = x.Path, entries(x.ACL), s.Writes || len(x.ACL) > 0 && !slices.Equal(x.ACL, op.OpenACL)
+		a.Path = x.Path
+		a.Detail = entries(x.ACL)
+		recorded = s.Writes || (len(x.ACL) > 0 && !slices.Equal(x.ACL, op.OpenACL))
 	case *op.Set:
 		a.Path, recorded = x.Path, s.Writes
 	case *op.Lead:

@@ -67,7 +67,10 @@ func (l *Log) Write(r Record) {
 	case !l.countFailure(r.Address):
 		return
 	default:
-		result, r.Op, r.Path, r.Detail = r.Err.Code, cut(r.Op), cut(r.Path), cut(r.Detail)
+		result = r.Err.Code
+		r.Op = cut(r.Op)
+		r.Path = cut(r.Path)
+		r.Detail = cut(r.Detail)
 	}
 	if r.Zxid != 0 {
 		zxid = strconv.FormatUint(uint64(r.Zxid), 10)

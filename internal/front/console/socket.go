@@ -120,7 +120,9 @@ func (s *Socket) newRequest(ctx context.Context, in *request) (*http.Request, er
 	if err != nil {
 		return nil, err
 	}
-	r.Host, r.RemoteAddr, r.TLS = s.Handshake.Host, s.Handshake.RemoteAddr, s.Handshake.TLS
+	r.Host = s.Handshake.Host
+	r.RemoteAddr = s.Handshake.RemoteAddr
+	r.TLS = s.Handshake.TLS
 	for name, value := range map[string]string{"Authorization": in.Authorization, "If-Match": in.IfMatch, "If-None-Match": in.IfNoneMatch} {
 		if value != "" {
 			r.Header.Set(name, value)

@@ -39,14 +39,16 @@ func (s *Server) answer(ctx context.Context, req *dns.Msg, at net.Addr) *dns.Msg
 	}
 	q := req.Question[0]
 	what, ours := subjectOf(q.Name)
-	if !ours || q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY || q.Qtype == dns.TypeAXFR || q.Qtype == dns.TypeIXFR {
+	if !ours || (q.Qclass != dns.ClassINET && q.Qclass != dns.ClassANY) || q.Qtype == dns.TypeAXFR || q.Qtype == dns.TypeIXFR {
 		m.Rcode = dns.RcodeRefused
 		return m
 	}
 	m.Authoritative = true
 	a := response{s: s, m: m, q: q, at: at}
 	if err := a.about(ctx, what); err != nil {
-		m.Authoritative, m.Answer, m.Extra = false, nil, nil
+		m.Authoritative = false
+		m.Answer = nil
+		m.Extra = nil
 		m.Rcode = dns.RcodeServerFailure
 		if errors.Is(err, &op.Error{Code: op.Denied}) {
 			m.Rcode = dns.RcodeRefused

@@ -235,7 +235,7 @@ func TestTruncated(t *testing.T) {
 		r := exchange(t, s, test.network, m)
 		r.Compress = true
 		records := len(r.Answer)
-		if r.Len() > test.limit || r.Truncated != test.truncated || records == 0 || test.records > 0 && records != test.records {
+		if r.Len() > test.limit || r.Truncated != test.truncated || records == 0 || (test.records > 0 && records != test.records) {
 			t.Errorf("%+v: %d bytes, %d records, truncated %v", test, r.Len(), records, r.Truncated)
 		}
 		for _, rr := range r.Answer {

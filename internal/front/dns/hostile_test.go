@@ -95,8 +95,8 @@ func TestHostile(t *testing.T) {
 				t.Fatalf("%q: %v", packet, err)
 			}
 			r := new(dns.Msg)
-			if err := r.Unpack(b[:n]); err != nil || !r.Response || want != "" && results[r.Rcode] != want ||
-				want == "" && results[r.Rcode] != "nxdomain" || string(b[:2]) != packet[:2] {
+			if err := r.Unpack(b[:n]); err != nil || !r.Response || (want != "" && results[r.Rcode] != want) ||
+				(want == "" && results[r.Rcode] != "nxdomain") || string(b[:2]) != packet[:2] {
 				t.Errorf("%q: %v %s, want %q", packet, err, r, want)
 			}
 		}

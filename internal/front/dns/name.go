@@ -84,7 +84,9 @@ func serviceOf(labels []string) subject {
 		if len(labels) != 2 || !ok {
 			return subject{}
 		}
-		s.kind, s.service, labels = serviceSRV, name, labels[:1]
+		s.kind = serviceSRV
+		s.service = name
+		labels = labels[:1]
 	}
 	s.tag = unescape(strings.Join(labels[:len(labels)-1], ".")) // a tag may contain dots
 	if discovery.CheckName(s.service) != nil {

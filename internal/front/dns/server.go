@@ -105,7 +105,9 @@ func (s *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, each := range [...]*dns.Server{{PacketConn: s.udp, UDPSize: maxUDP}, {Listener: s.tcp}} {
 		started, ended := make(chan struct{}), make(chan struct{})
-		each.Handler, each.MsgAcceptFunc, each.MsgInvalidFunc = dns.HandlerFunc(s.serve), s.accept, s.invalid
+		each.Handler = dns.HandlerFunc(s.serve)
+		each.MsgAcceptFunc = s.accept
+		each.MsgInvalidFunc = s.invalid
 		each.ReadTimeout = cmp.Or(s.cfg.patience, firstQueryTimeout)
 		each.IdleTimeout = func() time.Duration { return cmp.Or(s.cfg.patience, nextQueryTimeout) }
 		each.MaxTCPQueries = maxConnQueries

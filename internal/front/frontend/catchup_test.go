@@ -12,7 +12,9 @@ func TestCatchUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &Frontend{catchUp: make(chan struct{}, 2)}
 		var mu sync.Mutex
-		working, most, done := 0, 0, 0
+		working := 0
+		most := 0
+		done := 0
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {

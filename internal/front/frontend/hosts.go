@@ -30,7 +30,7 @@ func (f *Frontend) AllowsHost(host string) bool {
 		return true
 	}
 	name := HostName(host)
-	return name == "" || isLocalhost(name) || f.hosts.names[name] || isAddress(name) || f.hosts.also != nil && f.hosts.also(name)
+	return name == "" || isLocalhost(name) || f.hosts.names[name] || isAddress(name) || (f.hosts.also != nil && f.hosts.also(name))
 }
 
 // AllowHostsBy also allows the names for which allowed returns true. Call it before the first request.
@@ -40,7 +40,7 @@ func (f *Frontend) AllowHostsBy(allowed func(name string) bool) { f.hosts.also =
 func IsLoopback(host string) bool {
 	name := HostName(host)
 	ip, err := netip.ParseAddr(name)
-	return name == "" || isLocalhost(name) || err == nil && ip.IsLoopback()
+	return name == "" || isLocalhost(name) || (err == nil && ip.IsLoopback())
 }
 
 func isLocalhost(name string) bool {

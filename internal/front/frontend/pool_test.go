@@ -27,7 +27,9 @@ func takeAll(p *Pool, c Client) (n int64) {
 // TestShares: one client gets half, and new clients always get something.
 func TestShares(t *testing.T) {
 	p := newPool(600)
-	a, b, c := testClient(1), testClient(2), testClient(3)
+	a := testClient(1)
+	b := testClient(2)
+	c := testClient(3)
 	if n := takeAll(p, a); n != 300 {
 		t.Errorf("one client alone has %d", n)
 	}

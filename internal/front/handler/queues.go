@@ -125,7 +125,7 @@ func ReceiveItem(ctx context.Context, x Acquirer, in *spec.Receive) (*spec.Recei
 	}
 	if err != nil {
 		x.Drop(op.Join(queue.Dir, in.Name))
-		if errors.Is(err, queue.ErrEmpty) || ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		if errors.Is(err, queue.ErrEmpty) || (ctx.Err() != nil && errors.Is(err, ctx.Err())) {
 			err = nil
 		}
 		return nil, err

@@ -75,7 +75,7 @@ func addLabel(labels map[string]string, name, value string) bool {
 
 // inLabel replaces a character that the name of a label can't have. Prometheus 2 refuses the whole list for one such name.
 func inLabel(r rune) rune {
-	if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+	if (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') {
 		return r
 	}
 	return '_'

@@ -55,7 +55,7 @@ type EventData struct {
 
 // Of returns the data of the event's node, and whether it can be sent.
 func (d *EventData) Of(ev *op.Event) ([]byte, bool) {
-	if d.View == nil || ev.Type != op.Created && ev.Type != op.Changed {
+	if d.View == nil || (ev.Type != op.Created && ev.Type != op.Changed) {
 		return nil, false
 	}
 	res := d.View.Read(&op.Get{Path: ev.Path}, d.Auth)

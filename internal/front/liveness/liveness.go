@@ -55,7 +55,10 @@ type KeepAlive struct {
 
 // Open records that the session was opened or resumed on this connection. That counts as a confirmed keep-alive.
 func (s *Session) Open(id op.SessionID, epoch uint64, timeout, now time.Duration) {
-	s.id, s.epoch, s.timeout, s.began = id, epoch, timeout, now
+	s.id = id
+	s.epoch = epoch
+	s.timeout = timeout
+	s.began = now
 }
 
 // ID returns the session's ID, or 0 before Open.

@@ -81,7 +81,9 @@ func TestOneKeepAliveAtATime(t *testing.T) {
 }
 
 func TestPongNeedsLaterConfirmation(t *testing.T) {
-	a, b, c := Ping{ID: 1}, Ping{ID: 2}, Ping{ID: 3}
+	a := Ping{ID: 1}
+	b := Ping{ID: 2}
+	c := Ping{ID: 3}
 	s := open()
 	s.Ping(a)
 	k := start(t, s, sec)

@@ -80,9 +80,13 @@ func (h *hotPaths) add(path string, by frontend.Client) {
 func (h *hotPaths) rotate() {
 	switch age := time.Since(h.began); {
 	case age >= 2*hotPeriod:
-		h.began, h.previous, h.current = time.Now(), nil, map[string]*readCount{}
+		h.began = time.Now()
+		h.previous = nil
+		h.current = map[string]*readCount{}
 	case age >= hotPeriod:
-		h.began, h.previous, h.current = h.began.Add(hotPeriod), h.current, map[string]*readCount{}
+		h.began = h.began.Add(hotPeriod)
+		h.previous = h.current
+		h.current = map[string]*readCount{}
 	}
 }
 

@@ -31,7 +31,9 @@ func TestHotPaths(t *testing.T) {
 }
 
 func BenchmarkSampleRead(b *testing.B) {
-	m, o, client := New(), &op.Children{Path: "/services/web"}, unique.Make("10.0.0.9")
+	m := New()
+	o := &op.Children{Path: "/services/web"}
+	client := unique.Make("10.0.0.9")
 	for b.Loop() {
 		m.SampleRead(o, client)
 	}

@@ -16,7 +16,9 @@ func BenchmarkScrape(b *testing.B) {
 			m := fsm.New()
 			m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.OpenSession{Timeout: time.Minute}}}})
 			limits := op.DefaultLimits()
-			limits.Ephemerals, limits.ChangedNodes, limits.EventBytes = 1<<20, 1<<20, 1<<30
+			limits.Ephemerals = 1 << 20
+			limits.ChangedNodes = 1 << 20
+			limits.EventBytes = 1 << 30
 			m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLimits{Limits: limits}}}})
 			for i := range shape.locks * (shape.waiters + 1) {
 				o := &op.Create{Path: fmt.Sprintf("/locks/l%d/x-lock-", i%shape.locks), Kind: op.Ephemeral, Sequence: true, Parents: true}

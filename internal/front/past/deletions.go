@@ -41,7 +41,9 @@ func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Dele
 			return true
 		}
 		if d := joined(open, x); d != nil {
-			d.Nodes, d.Time, d.Before = d.Nodes+1, x.Time, x.Zxid-1
+			d.Nodes = d.Nodes + 1
+			d.Time = x.Time
+			d.Before = x.Zxid - 1
 			return true
 		}
 		d := &Deletion{Path: x.Path, Nodes: 1, Caller: x.Caller, Time: x.Time, Before: x.Zxid - 1, Last: x.Zxid}

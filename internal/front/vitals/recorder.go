@@ -156,7 +156,9 @@ func largestJump(all []sample) (largest time.Duration) {
 // growth returns the increase of a value per hour. It is the lower rate of the two halves of the history, so that a single
 // step, such as an import or a new log file, is no trend.
 func growth(all []sample, value func(sample) int64) int64 {
-	first, middle, last := all[0], all[len(all)/2], all[len(all)-1]
+	first := all[0]
+	middle := all[len(all)/2]
+	last := all[len(all)-1]
 	if min(middle.at.Sub(first.at), last.at.Sub(middle.at)) < minTrend/2 {
 		return 0
 	}

@@ -92,7 +92,7 @@ func TestGoneServices(t *testing.T) {
 	record(t, func(t *testing.T, m *machine, r *Recorder) {
 		want := func(n int) {
 			t.Helper()
-			if got := r.Past.GoneServices(time.Now()); len(got) != n || n > 0 && got["/services/web"] == 0 {
+			if got := r.Past.GoneServices(time.Now()); len(got) != n || (n > 0 && got["/services/web"] == 0) {
 				t.Errorf("gone are %v, want %d", got, n)
 			}
 		}

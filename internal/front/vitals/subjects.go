@@ -43,7 +43,9 @@ func (c caller) naming(certs byOldText) (all []health.OldSubject) {
 			}
 			s := health.OldSubject{Partial: n.Partial}
 			if c.maySee(path) {
-				s.Path, s.Text, s.Identity = path, n.Old, n.ID
+				s.Path = path
+				s.Text = n.Old
+				s.Identity = n.ID
 			}
 			all = append(all, s)
 		}

@@ -133,7 +133,9 @@ func (c *conn) flush() error {
 		return nil
 	}
 	defer c.freeRoom()
-	c.out.frames, c.out.at, c.out.knowsLeader = 0, 0, false
+	c.out.frames = 0
+	c.out.at = 0
+	c.out.knowsLeader = false
 	c.out.buf = p[:0]
 	// Batches are pooled, and one large response must not keep its memory there.
 	if cap(p) > 2*flushBytes {

@@ -118,7 +118,10 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 		return nil, explainHello(res.Err, f)
 	}
 	info := res.Session
-	w.Session, w.Epoch, w.NextSeq, w.Zxid = info.ID, info.Epoch, info.NextSeq, res.Zxid
+	w.Session = info.ID
+	w.Epoch = info.Epoch
+	w.NextSeq = info.NextSeq
+	w.Zxid = res.Zxid
 	w.TTL = time.Duration(info.Timeout) * time.Millisecond
 	c.mu.Lock()
 	c.session.Open(info.ID, info.Epoch, w.TTL, c.s.uptime())
@@ -144,7 +147,7 @@ func (c *conn) checkHello(f *frame.Hello) error {
 		return op.Errorf(op.BadRequest, "hello must have an id above 0")
 	case len(f.Client) > op.MaxLabel:
 		return &op.Error{Code: op.TooLarge, Limit: op.MaxLabel, Have: int64(len(f.Client)), Detail: fmt.Sprintf("the name of the client has %d bytes, the limit is %d", len(f.Client), op.MaxLabel)}
-	case f.Open != nil && (len(f.Open.Secret) != bind.SecretBytes || f.Open.ProofSecret != nil && len(f.Open.ProofSecret) != bind.SecretBytes):
+	case f.Open != nil && (len(f.Open.Secret) != bind.SecretBytes || (f.Open.ProofSecret != nil && len(f.Open.ProofSecret) != bind.SecretBytes)):
 		return op.Errorf(op.BadRequest, "a session's secret must have %d bytes", bind.SecretBytes)
 	case f.Resume != nil && (len(f.Resume.Secret) != bind.SecretBytes || f.Resume.Nonce == 0 || f.Resume.Session == 0):
 		return op.Errorf(op.BadRequest, "to resume a session, send its id, its secret of %d bytes, and a nonce above 0", bind.SecretBytes)

@@ -20,7 +20,7 @@ func (c *conn) messageDone() {
 func (c *conn) sleep() bool {
 	s := c.pollable()
 	// The poller sees only the socket. Input that is already in a buffer would never wake a reader.
-	if s == nil || c.in.busy && c.arrived()-c.in.messageAt < idleAfter || len(s.left)+s.in.Buffered() > 0 {
+	if s == nil || (c.in.busy && c.arrived()-c.in.messageAt < idleAfter) || len(s.left)+s.in.Buffered() > 0 {
 		return false
 	}
 	c.pause()

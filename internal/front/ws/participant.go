@@ -29,7 +29,9 @@ func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.
 			k.name, k.dir = directory(o, n)
 		}
 		if p, ok := in.(acquiring); ok {
-			k.acquires, k.owner, k.wait = true, p.Owned(), p.Observing().For(handler.AsLongAsConnected)
+			k.acquires = true
+			k.owner = p.Owned()
+			k.wait = p.Observing().For(handler.AsLongAsConnected)
 			p.Observing().Wait = &k.wait
 		}
 		k.run = func(ctx context.Context, x *recipeConn, k *recipeRequest) (any, *handler.Held, error) {

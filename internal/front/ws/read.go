@@ -88,7 +88,9 @@ func (c *conn) view(r *request, o op.ReadOptions) (later bool) {
 	abandon := c.s.backend.ViewLater(o, func(v *fsm.View, info op.ReadInfo, err error) {
 		// This runs before finish takes mu, and maybe after giveUp. That is why giveUp responds with a copy; see
 		// withoutAnswer.
-		r.view, r.info, r.err = v, info, err
+		r.view = v
+		r.info = info
+		r.err = err
 		c.finish(r)
 	})
 	if abandon != nil {

@@ -299,7 +299,7 @@ func (c *conn) recipeRequestOf(kind, dir string, token op.Zxid) (*recipeRequest,
 	defer c.mu.Unlock()
 	var found *recipeRequest
 	for k := range c.recipes.open {
-		if !k.acquires || k.kind != kind || k.dir != dir || token != 0 && k.token != token {
+		if !k.acquires || k.kind != kind || k.dir != dir || (token != 0 && k.token != token) {
 			continue
 		}
 		if found != nil {

@@ -112,7 +112,10 @@ func requestID(f any) uint64 {
 // by its socket. It returns nil if the connection is ending.
 func (c *conn) begin(m *message, f any) *request {
 	r := c.s.newRequest(f)
-	r.frame, r.start, r.msg, r.bytes = f, c.arrived(), m, weight(f, m.bytes)
+	r.frame = f
+	r.start = c.arrived()
+	r.msg = m
+	r.bytes = weight(f, m.bytes)
 	id := requestID(f)
 	c.mu.Lock()
 	defer c.mu.Unlock()

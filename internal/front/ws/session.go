@@ -196,7 +196,9 @@ var pongs = sync.Pool{New: func() any { return &request{frame: new(frame.Pong)} 
 
 func pongRequest(p liveness.Ping, ttl time.Duration, err error) *request {
 	r := pongs.Get().(*request)
-	*r.frame.(*frame.Pong), r.start, r.err = frame.Pong{ID: p.ID, TTL: ttl}, p.At, nil
+	*r.frame.(*frame.Pong) = frame.Pong{ID: p.ID, TTL: ttl}
+	r.start = p.At
+	r.err = nil
 	if err != nil {
 		r.err = &refusal{p.ID, "ping", handler.ReadError(err)}
 	}

@@ -26,7 +26,7 @@ func TestSlots(t *testing.T) {
 				t.Errorf("at %d: due %t, want %t", by, got, want)
 			}
 		}
-		if by == forever && len(due) != len(all) || x.len != len(all) {
+		if (by == forever && len(due) != len(all)) || x.len != len(all) {
 			t.Errorf("%d due and %d open, of %d", len(due), x.len, len(all))
 		}
 	}

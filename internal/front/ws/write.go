@@ -23,7 +23,9 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 	req := op.Request{Session: c.session.ID(), Op: w.Op}
 	switch {
 	case w.Seq != 0:
-		req.Seq, req.Ack, req.Epoch = w.Seq, w.Ack, c.session.Epoch()
+		req.Seq = w.Seq
+		req.Ack = w.Ack
+		req.Epoch = c.session.Epoch()
 		r.repeat = w.Seq <= c.session.seq
 	case w.Key != "":
 		req.Key = c.idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)

@@ -178,7 +178,10 @@ func TestVerifyDigest(t *testing.T) {
 func TestRequireAuth(t *testing.T) {
 	run(t, func(c *Config) { c.RequireAuth, c.Password = true, passwordOf }, func(w *world) {
 		w.addAccount(0)
-		madeUp, account, wrong, kerberos := w.connect(), w.connect(), w.connect(), w.connect()
+		madeUp := w.connect()
+		account := w.connect()
+		wrong := w.connect()
+		kerberos := w.connect()
 		madeUp.call(jute.OK, jute.OpPing, nil)
 		madeUp.call(jute.OK, jute.OpAuth, digest("ann:pw"))
 		madeUp.call(jute.AuthRequired, jute.OpExists, read("/", false))

@@ -199,7 +199,9 @@ func expectEvents(c *client, want ...string) {
 func TestWatches(t *testing.T) {
 	run(t, nil, func(w *world) {
 		w.admin(&op.Create{Path: "/p/c", Parents: true})
-		once, persistent, recursive := w.connect(), w.connect(), w.connect()
+		once := w.connect()
+		persistent := w.connect()
+		recursive := w.connect()
 		once.call(jute.OK, jute.OpGetData, read("/p/c", true))
 		once.call(jute.OK, jute.OpGetChildren, read("/p/c", true))
 		once.call(jute.OK, jute.OpGetChildren, read("/p", true))

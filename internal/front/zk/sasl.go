@@ -66,7 +66,7 @@ func verifyDigest(response, nonce string, passwordOf func(string) (string, bool)
 	}
 	name = d["username"]
 	authzid, hasAuthzid := d["authzid"]
-	if d["nonce"] != nonce || d["qop"] != "auth" || hasAuthzid && authzid != name {
+	if d["nonce"] != nonce || d["qop"] != "auth" || (hasAuthzid && authzid != name) {
 		return "", "", op.Errorf(op.Unauthenticated, "the SASL response doesn't fit the challenge")
 	}
 	password, known := passwordOf(name)

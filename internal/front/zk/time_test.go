@@ -36,7 +36,9 @@ func TestMargins(t *testing.T) {
 					}
 					w.admin(&op.Set{Path: "/a", If: op.Always})
 				}
-				expired, last, shut := time.Since(begin), time.Duration(lastFrame.Load()), time.Duration(closedAt.Load())
+				expired := time.Since(begin)
+				last := time.Duration(lastFrame.Load())
+				shut := time.Duration(closedAt.Load())
 				usual := every <= timeout/3
 				switch {
 				case w.alive(c) || shut < cut || shut >= expired:

@@ -18,7 +18,9 @@ func (t *traffic) add(o traffic) {
 	if o.answered > 0 && (t.answered == 0 || o.fastest < t.fastest) {
 		t.fastest = o.fastest
 	}
-	t.received, t.sent, t.answered = t.received+o.received, t.sent+o.sent, t.answered+o.answered
+	t.received = t.received + o.received
+	t.sent = t.sent + o.sent
+	t.answered = t.answered + o.answered
 	t.took, t.slowest = t.took+o.took, max(t.slowest, o.slowest)
 }
 

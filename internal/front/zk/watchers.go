@@ -20,7 +20,7 @@ func (w *watchers) of(c *conn) kinds {
 
 // all yields each connection with its watches. The loop may change those of the current connection.
 func (w *watchers) all(yield func(*conn, kinds) bool) {
-	if w == nil || w.first != nil && !yield(w.first, w.kinds) {
+	if w == nil || (w.first != nil && !yield(w.first, w.kinds)) {
 		return
 	}
 	for c, has := range w.others {

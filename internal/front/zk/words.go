@@ -73,7 +73,7 @@ func say(text string) func(*report, io.Writer) {
 }
 
 func (s *Server) allows(name string, w word) bool {
-	return w.answer != nil && (w.exposure == always || w.exposure == withoutRules && !s.Guard.Current().HasRules() ||
+	return w.answer != nil && (w.exposure == always || (w.exposure == withoutRules && !s.Guard.Current().HasRules()) ||
 		slices.Contains(s.Words, name) || slices.Contains(s.Words, "*"))
 }
 

@@ -77,7 +77,7 @@ func EventualConsistency(ops []*Operation) *Violation {
 		return stale[0]
 	}
 	return firstPair(ops, Read, func(o, r *Operation) string {
-		if o.Kind != Read && o.Kind != Write || o.Zxid != r.Zxid || o.Value == r.Value {
+		if (o.Kind != Read && o.Kind != Write) || o.Zxid != r.Zxid || o.Value == r.Value {
 			return ""
 		}
 		return fmt.Sprintf("The value at zxid %d was %q for %s, but %q for %s.", r.Zxid, o.Value, o.Client, r.Value, r.Client)

@@ -58,7 +58,7 @@ func NoEarlyPassage(count int) Guarantee {
 // AcknowledgedOnce requires that an acknowledged item of a queue is neither received nor acknowledged again.
 func AcknowledgedOnce(ops []*Operation) *Violation {
 	again := func(ack, o *Operation) string {
-		if ack.Kind != Ack || ack.Value != o.Value || !ack.before(o) && (o.Kind != Ack || o.Start.Order < ack.Start.Order) {
+		if ack.Kind != Ack || ack.Value != o.Value || (!ack.before(o) && (o.Kind != Ack || o.Start.Order < ack.Start.Order)) {
 			return ""
 		}
 		return fmt.Sprintf("%s had acknowledged %q, but the %s of %s succeeded too.", ack.Client, ack.Value, o.Kind, o.Client)

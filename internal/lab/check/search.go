@@ -27,7 +27,7 @@ func (x *step) reads() bool  { return x.Kind == Read && !x.ignored }
 // effect. So may a write from outside of the lab, which is known only from the reads that have returned it.
 func stepsOf(ops []*Operation, precedes order) (steps []step) {
 	all := slices.DeleteFunc(slices.Clone(ops), func(o *Operation) bool {
-		return o.Refused || o.Kind != Initial && o.Kind != Write && !o.did(Read)
+		return o.Refused || (o.Kind != Initial && o.Kind != Write && !o.did(Read))
 	})
 	for _, r := range ops {
 		if r.did(Read) && !slices.ContainsFunc(all, r.mayReturn) {
@@ -48,14 +48,14 @@ func stepsOf(ops []*Operation, precedes order) (steps []step) {
 
 // mayReturn reports whether w can be the write that the cluster has returned to the read o.
 func (o *Operation) mayReturn(w *Operation) bool {
-	return w.Kind != Read && w.Value == o.Value && (w.Zxid == o.Zxid || w.Zxid == 0 && !o.before(w))
+	return w.Kind != Read && w.Value == o.Value && (w.Zxid == o.Zxid || (w.Zxid == 0 && !o.before(w)))
 }
 
 // ignoring returns a copy of steps in which these reads are ignored too.
 func ignoring(steps []step, these func(read *Operation) bool) []step {
 	steps = slices.Clone(steps)
 	for i, x := range steps {
-		steps[i].ignored = x.ignored || x.Kind == Read && these(x.Operation)
+		steps[i].ignored = x.ignored || (x.Kind == Read && these(x.Operation))
 	}
 	return steps
 }
@@ -90,7 +90,7 @@ func (s *search) oneSequence(steps []step) bool {
 
 // ready reports whether step i can come next.
 func ready(steps []step, placed []byte, i int) bool {
-	if x := &steps[i]; placed[i] == 1 || x.source != anyWrite && placed[x.source] == 0 {
+	if x := &steps[i]; placed[i] == 1 || (x.source != anyWrite && placed[x.source] == 0) {
 		return false
 	}
 	for _, j := range slices.Backward(steps[i].after) {
@@ -116,7 +116,7 @@ func advance(steps []step, placed []byte, write int) bool {
 		for i := range steps {
 			x := &steps[i]
 			returns := x.reads() && x.value == value && (x.source == anyWrite || x.source == write)
-			if (returns || x.ignored || x.writes() && needed[value]+needed[x.value] == 0) && ready(steps, placed, i) {
+			if (returns || x.ignored || (x.writes() && needed[value]+needed[x.value] == 0)) && ready(steps, placed, i) {
 				placed[i], again = 1, true
 				if returns {
 					needed[value]--
@@ -130,7 +130,7 @@ func advance(steps []step, placed []byte, write int) bool {
 			if x.reads() && x.source == write {
 				return false
 			}
-			repeated = repeated || x.writes() && x.value == value
+			repeated = repeated || (x.writes() && x.value == value)
 		}
 	}
 	return needed[value] == 0 || repeated

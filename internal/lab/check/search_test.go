@@ -38,7 +38,9 @@ func randomHistory(rng *rand.Rand, n, values, lag int) []*Operation {
 		case o == nil:
 		case o.Kind == Read:
 			at := max(0, len(log)-1-rng.IntN(lag+1))
-			o.Value, o.Zxid, o.End = log[at].Value, op.Zxid(at+1), now
+			o.Value = log[at].Value
+			o.Zxid = op.Zxid(at + 1)
+			o.End = now
 		case rng.IntN(20) == 0:
 			o.Refused = rng.IntN(2) == 0
 		default:
@@ -80,7 +82,7 @@ type definitions []*Operation
 // sequence checks all writes and the reads of these clients.
 func (ops definitions) sequence(clients string, precedes order, accepts func(read, write *Operation) bool) bool {
 	return anySequence(slices.DeleteFunc(slices.Clone(ops), func(o *Operation) bool {
-		return o.Refused || o.Kind != Write && (o.Kind != Read || !strings.Contains(clients, o.Client))
+		return o.Refused || (o.Kind != Write && (o.Kind != Read || !strings.Contains(clients, o.Client)))
 	}), ops[0], precedes, accepts)
 }
 
@@ -101,7 +103,7 @@ func (ops definitions) causal(messages bool, source map[*Operation]*Operation) b
 	for range ops {
 		for i, b := range ops {
 			for j, a := range ops {
-				if source[b] == a || a.before(b) && (a.Client == b.Client || messages && a.Kind == Tell && a.Value == b.Client) {
+				if source[b] == a || (a.before(b) && (a.Client == b.Client || (messages && a.Kind == Tell && a.Value == b.Client))) {
 					causes[i] |= 1<<j | causes[j]
 				}
 			}

@@ -21,7 +21,11 @@ func (k *clock) read() time.Duration {
 	return k.before + time.Duration(float64(time.Since(k.changed))*k.speed)
 }
 
-func (k *clock) setSpeed(speed float64) { k.before, k.changed, k.speed = k.read(), time.Now(), speed }
+func (k *clock) setSpeed(speed float64) {
+	k.before = k.read()
+	k.changed = time.Now()
+	k.speed = speed
+}
 
 // now blocks while the member is paused. The replica reads its clock before every step and every read, so this freezes it.
 func (p *process) now() (now replica.Clock) {

@@ -101,7 +101,7 @@ func (l *links) drops(m Message) bool {
 	from, to := l.p.state, c.nodes[m.To]
 	return to == nil || from.Link == Cut || from.Link == NoSend || from.Process == Killed ||
 		to.state.Link == Cut || to.state.Link == NoReceive || to.state.Process == Killed ||
-		m.Kind == vote && !c.free && m.From != Names[0]
+		(m.Kind == vote && !c.free && m.From != Names[0])
 }
 
 // deliver passes on the messages of one stream in order, each after its delay.

@@ -120,7 +120,9 @@ func (n *node) kill() {
 func (p *process) intercept(o *replica.Options) {
 	ticks := make(chan time.Time, 1)
 	p.tasks.Go(func() { p.tick(ticks) })
-	o.Network, o.Now, o.Ticks = newLinks(p, o.Network, o.Config.Name), p.now, ticks
+	o.Network = newLinks(p, o.Network, o.Config.Name)
+	o.Now = p.now
+	o.Ticks = ticks
 	o.Config.OnApply = func(op.Zxid) {
 		select {
 		case p.applied <- struct{}{}:
@@ -138,7 +140,9 @@ func (p *process) observe() {
 			s := p.state
 			s.Role, s.Ready = status.Role, ok && err == nil
 			if s.Ready {
-				s.Zxid, s.Value, s.Modified = view.Zxid(), "", 0
+				s.Zxid = view.Zxid()
+				s.Value = ""
+				s.Modified = 0
 				if res := view.Read(&op.Get{Path: p.c.cfg.Path}, nil); res.Err == nil {
 					s.Value, s.Modified = string(res.Data), res.Stat.Mzxid
 				}

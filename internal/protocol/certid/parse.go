@@ -41,7 +41,7 @@ func parseSubject(text string) (s subject, ok bool) {
 		if !found || !known || !valid || !utf8.ValidString(value) {
 			return nil, false
 		}
-		spacedComma = spacedComma || separator == ',' && strings.HasPrefix(name, " ")
+		spacedComma = spacedComma || (separator == ',' && strings.HasPrefix(name, " "))
 		spacedEquals = spacedEquals || strings.HasSuffix(name, " ")
 		if separator != '+' {
 			s = append(s, nil)
@@ -51,7 +51,7 @@ func parseSubject(text string) (s subject, ok bool) {
 			break
 		}
 	}
-	forward := slashes || spacedEquals || spacedComma && (labelled || namesHolder(s[len(s)-1]) && !namesHolder(s[0]))
+	forward := slashes || spacedEquals || (spacedComma && (labelled || (namesHolder(s[len(s)-1]) && !namesHolder(s[0]))))
 	if !forward {
 		slices.Reverse(s)
 	}

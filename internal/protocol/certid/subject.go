@@ -144,7 +144,7 @@ func join(group []attribute) string {
 		}
 		b.WriteString(name + "=")
 		for at, c := range a.value {
-			if strings.ContainsRune(`,+"\<>;`, c) || c == '#' && at == 0 || c == ' ' && (at == 0 || at == len(a.value)-1) {
+			if strings.ContainsRune(`,+"\<>;`, c) || (c == '#' && at == 0) || (c == ' ' && (at == 0 || at == len(a.value)-1)) {
 				b.WriteByte('\\')
 			}
 			b.WriteRune(c)

@@ -129,7 +129,9 @@ func (x *Hello) append(b []byte) []byte {
 }
 
 func (x *Hello) decode(r *wire.Reader) {
-	x.ID, x.Client, x.Credentials = r.Uint(), r.String(), r.String()
+	x.ID = r.Uint()
+	x.Client = r.String()
+	x.Credentials = r.String()
 	switch what := r.Byte(); what {
 	case helloPlain:
 	case helloOpen:
@@ -164,7 +166,10 @@ func (x *Write) append(b []byte) []byte {
 }
 
 func (x *Write) decode(r *wire.Reader) {
-	x.ID, x.Seq, x.Ack, x.Key = r.Uint(), r.Uint(), r.Uint(), r.String()
+	x.ID = r.Uint()
+	x.Seq = r.Uint()
+	x.Ack = r.Uint()
+	x.Key = r.String()
 	x.Op = op.DecodeOp(r)
 }
 
@@ -173,7 +178,9 @@ func (x *Read) append(b []byte) []byte {
 }
 
 func (x *Read) decode(r *wire.Reader) {
-	x.ID, x.Options, x.Op = r.Uint(), options(r), op.DecodeOp(r)
+	x.ID = r.Uint()
+	x.Options = options(r)
+	x.Op = op.DecodeOp(r)
 }
 
 func (x *Watch) append(b []byte) []byte {
@@ -187,7 +194,9 @@ func (x *Watch) decode(r *wire.Reader) {
 	x.ID, x.Path = r.Uint(), r.String()
 	x.Scope, x.Types = watch.Scope(small(r, uint8(watch.Subtree)+1, "scope")), watch.Types(r.Byte())
 	x.Start = Start(small(r, uint8(numStarts), "start"))
-	x.Since, x.Options, x.Data = op.Zxid(r.Uint()), options(r), r.Bool()
+	x.Since = op.Zxid(r.Uint())
+	x.Options = options(r)
+	x.Data = r.Bool()
 }
 
 func (x *Await) append(b []byte) []byte {

@@ -133,10 +133,19 @@ func (x *Welcome) append(b []byte) []byte {
 }
 
 func (x *Welcome) decode(r *wire.Reader) {
-	x.ID, x.Session, x.Epoch, x.NextSeq = r.Uint(), op.SessionID(r.Uint()), r.Uint(), r.Uint()
-	x.TTL, x.Zxid, x.Oldest = millis(r), op.Zxid(r.Uint()), op.Zxid(r.Uint())
-	x.Member, x.Cluster, x.KeyWindow = r.String(), r.Uint(), millis(r)
-	x.Message, x.Requests, x.Watches = r.Uint(), r.Uint(), r.Uint()
+	x.ID = r.Uint()
+	x.Session = op.SessionID(r.Uint())
+	x.Epoch = r.Uint()
+	x.NextSeq = r.Uint()
+	x.TTL = millis(r)
+	x.Zxid = op.Zxid(r.Uint())
+	x.Oldest = op.Zxid(r.Uint())
+	x.Member = r.String()
+	x.Cluster = r.Uint()
+	x.KeyWindow = millis(r)
+	x.Message = r.Uint()
+	x.Requests = r.Uint()
+	x.Watches = r.Uint()
 	x.Endpoints = stringsOf(r)
 }
 
@@ -161,7 +170,10 @@ func (x *Initial) append(b []byte) []byte {
 }
 
 func (x *Initial) decode(r *wire.Reader) {
-	x.Watch, x.Pos, x.Nodes, x.More = r.Uint(), op.Zxid(r.Uint()), op.DecodeNodes(r), r.Bool()
+	x.Watch = r.Uint()
+	x.Pos = op.Zxid(r.Uint())
+	x.Nodes = op.DecodeNodes(r)
+	x.More = r.Bool()
 }
 
 // eventBytes is the minimum size of an encoded event.
@@ -225,7 +237,9 @@ func (x *Ended) append(b []byte) []byte {
 	return x.Err.Append(wire.Uint(wire.Uint(b, x.Watch), uint64(x.Pos)))
 }
 func (x *Ended) decode(r *wire.Reader) {
-	x.Watch, x.Pos, x.Err = r.Uint(), op.Zxid(r.Uint()), op.DecodeError(r)
+	x.Watch = r.Uint()
+	x.Pos = op.Zxid(r.Uint())
+	x.Err = op.DecodeError(r)
 }
 
 func (x *Pong) append(b []byte) []byte { return appendMillis(wire.Uint(b, x.ID), x.TTL) }

@@ -131,9 +131,9 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 	case condition.EmptyMember.ID:
 		return subject != nil && r.isEmpty(subject)
 	case condition.PeerUnreachable.ID: // unless the subject may run, and only the link is broken
-		return subject != nil && (r.isEmpty(subject) || !subject.Up && (subject.Silence != nil || len(r.Silent) > 0))
+		return subject != nil && (r.isEmpty(subject) || (!subject.Up && (subject.Silence != nil || len(r.Silent) > 0)))
 	case condition.PeerRefuses.ID: // a successor answers at the address of the old member
-		return subject != nil && r.isEmpty(subject) || m.Has(condition.Replacing, c.Subject)
+		return (subject != nil && r.isEmpty(subject)) || m.Has(condition.Replacing, c.Subject)
 	}
 	return false
 }

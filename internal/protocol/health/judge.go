@@ -29,7 +29,9 @@ func Judge(reports []*Report, silent []Silent) *Report {
 	r.count()
 	switch {
 	case len(reports) == 0:
-		r.Status, r.Voters, r.Needed = Unclear, 0, 0
+		r.Status = Unclear
+		r.Voters = 0
+		r.Needed = 0
 		r.Meaning, r.Next = []string{withoutAnswer(silent[0].Code)}, silent[0].Code.Advice()
 		return r
 	case len(clusters) > 1:

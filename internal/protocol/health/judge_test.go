@@ -120,7 +120,9 @@ func TestMovedDirectoryOfAnotherMember(t *testing.T) {
 
 func TestClustersOfOneList(t *testing.T) {
 	a, b := leaderOf(1), leaderOf(1)
-	b.Cluster, b.Member, b.Members[0].Name = "c-2", "n2", "n2"
+	b.Cluster = "c-2"
+	b.Member = "n2"
+	b.Members[0].Name = "n2"
 	b.Members[0].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.SeveralClusters})}
 	if r := Judge([]*Report{a, b}, nil); !strings.Contains(r.Next, "coord members add") {
 		t.Errorf("next: %s", r.Next)
@@ -166,7 +168,10 @@ func TestNextStepForMembersThatAreDown(t *testing.T) {
 	if r := Judge([]*Report{own}, nil); !strings.HasPrefix(r.Next, "start n7") {
 		t.Errorf("one is down: %s", r.Next)
 	}
-	own.Unconfirmed, own.Members[3].Up, own.Members[4].Up, own.Members[5].Up = "no leader", false, false, false
+	own.Unconfirmed = "no leader"
+	own.Members[3].Up = false
+	own.Members[4].Up = false
+	own.Members[5].Up = false
 	if r := Judge([]*Report{own}, nil); !strings.Contains(r.Next, "n4, n5, n6 and n7") {
 		t.Errorf("four are down: %s", r.Next)
 	}

@@ -59,11 +59,13 @@ func mergeMember(seen map[string]*Member, m Member, byLeader bool) {
 		seen[m.Name] = &m
 		return
 	}
-	if m.Code == Relayed || m.Code == Mute && old.Code != Relayed {
+	if m.Code == Relayed || (m.Code == Mute && old.Code != Relayed) {
 		old.Code, old.Conditions = m.Code, m.Conditions
 	}
 	if byLeader {
-		old.Up, old.Lag, old.Learner = m.Up, m.Lag, m.Learner
+		old.Up = m.Up
+		old.Lag = m.Lag
+		old.Learner = m.Learner
 	} else if old.Lag == 0 {
 		old.Up = old.Up || m.Up
 	}
@@ -90,7 +92,12 @@ func (r *Report) addUnseen(unseen map[string]*Member, silent []Silent) {
 		case s.Up:
 			m.State = "up, as others see it"
 		}
-		m.Name, m.Learner, m.Replaced, m.Lag, m.Up, m.Code = s.Name, s.Learner, s.Replaced, s.Lag, s.Up, s.Code
+		m.Name = s.Name
+		m.Learner = s.Learner
+		m.Replaced = s.Replaced
+		m.Lag = s.Lag
+		m.Up = s.Up
+		m.Code = s.Code
 		switch {
 		case !s.Up && s.Code == Relayed && s.Has(condition.NotServing, ""):
 			m.State, m.Conditions = "runs, but doesn't serve, as others see it", s.Conditions

@@ -61,7 +61,7 @@ type Query struct {
 
 // Concerns reports whether a record is about a node of the query, or may have been before it was erased.
 func (q *Query) Concerns(t op.EventType, path string) bool {
-	return path == q.Path || q.Recursive && op.Within(path, q.Path) || t >= Cleared && op.Within(q.Path, path)
+	return path == q.Path || (q.Recursive && op.Within(path, q.Path)) || (t >= Cleared && op.Within(q.Path, path))
 }
 
 // Journal is the journal of a member.

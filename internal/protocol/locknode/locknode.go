@@ -104,5 +104,5 @@ const MinHold = "at-least"
 func Blocks(name string) bool {
 	scheme, _ := SchemeOf(name)
 	_, numbered := Number(name)
-	return name == MinHold || numbered && scheme != ""
+	return name == MinHold || (numbered && scheme != "")
 }

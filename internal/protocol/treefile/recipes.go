@@ -37,11 +37,11 @@ func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 	plain := map[string]bool{}
 	for _, c := range p.Changes {
 		names := strings.SplitN(strings.TrimPrefix(c.Path, "/history"), "/", 4) // the history of /locks/a is /history/locks/a
-		if len(names) < 3 || names[0] != "" || c.Old != nil && c.New != nil && !c.changesData() {
+		if len(names) < 3 || names[0] != "" || (c.Old != nil && c.New != nil && !c.changesData()) {
 			continue
 		}
 		r, ok := recipes[names[1]]
-		if !ok || strings.HasPrefix(c.Path, "/history/") && !strings.HasPrefix(r.mark, "/history") {
+		if !ok || (strings.HasPrefix(c.Path, "/history/") && !strings.HasPrefix(r.mark, "/history")) {
 			continue
 		}
 		node := op.Join("/"+names[1], names[2])
@@ -52,7 +52,7 @@ func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 			bypass.Instead = "a file without the nodes claims/due-*, because delays can't be copied; their items are then due at once"
 			return bypass
 		}
-		if plain[node] || c.Old == nil && op.Within(mark, c.Path) && c.Path == node {
+		if plain[node] || (c.Old == nil && op.Within(mark, c.Path) && c.Path == node) {
 			plain[node] = true
 			continue
 		}

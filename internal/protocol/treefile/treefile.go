@@ -66,7 +66,7 @@ func (n *Node) ownACL() []op.ACL {
 
 // foreign reports whether the node belongs to a session or to the cluster, like /zookeeper.
 func (n *Node) foreign() bool {
-	return n.Stat.Kind == op.Ephemeral || n.Stat.Czxid == 0 && n.Path != op.Root
+	return n.Stat.Kind == op.Ephemeral || (n.Stat.Czxid == 0 && n.Path != op.Root)
 }
 
 // top is the name of a subtree's own node in a file.

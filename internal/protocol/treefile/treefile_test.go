@@ -362,7 +362,7 @@ func TestRecipes(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = p.CheckRecipes(func(path string) (bool, error) { _, ok := c.m.View().Usage(path); return ok, nil })
-		if e, _ := errors.AsType[*RecipeError](err); (err == nil) != (want == "") || e != nil && e.Recipe != want {
+		if e, _ := errors.AsType[*RecipeError](err); (err == nil) != (want == "") || (e != nil && e.Recipe != want) {
 			t.Errorf("%s: %v", text, err)
 		} else if e != nil && strings.Contains(e.Instead, "delays") != strings.Contains(text, "due-") {
 			t.Errorf("%s: the advice is %q", text, e.Instead)
@@ -375,7 +375,7 @@ func TestValueAsComment(t *testing.T) {
 		"color: #ff0000": true, "color: #ff0000\nb: 1": true, "a: 1\ncolor:\n  data: #ff0000\n  kind: container": true, "a: {}\r\nb: #x\r\n": true,
 		"a: # none": false, "a: null #x": false, "a: 1 #x": false, "a: #x\n  data: 1": false, "a:\n#x\nb:": false, "a: '#ff0000'": false,
 	} {
-		if _, err := Parse("", []byte(text)); (err != nil) != refused || refused && !strings.Contains(err.Error(), "is a comment") {
+		if _, err := Parse("", []byte(text)); (err != nil) != refused || (refused && !strings.Contains(err.Error(), "is a comment")) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -61,7 +61,9 @@ func (c *Conn) handshake() error {
 		return err
 	}
 	r.Int() // the version of the protocol
-	s.Timeout, s.ID, s.Password = time.Duration(r.Int())*time.Millisecond, op.SessionID(r.Long()), r.Buffer()
+	s.Timeout = time.Duration(r.Int()) * time.Millisecond
+	s.ID = op.SessionID(r.Long())
+	s.Password = r.Buffer()
 	if r.Err() == nil && s.Timeout <= 0 {
 		return ErrExpired
 	}

@@ -143,7 +143,7 @@ func Excuse(ctx context.Context, c recipe.Conn, err error, code op.Code) error {
 			last = nil
 		case isNever(stored):
 			return last
-		case moved(stored) || e != nil && e.Code == op.QuotaExceeded:
+		case moved(stored) || (e != nil && e.Code == op.QuotaExceeded):
 			last = err
 		default:
 			return stored

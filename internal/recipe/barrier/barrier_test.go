@@ -272,7 +272,7 @@ func TestDoubleOtherCount(t *testing.T) {
 		enter(2, 2)
 		w.Run()
 		refused := func(i int) bool { return errors.Is(results[i], &op.Error{Code: op.NodeExists}) }
-		if results[0] == nil || (results[1] == nil) != (results[2] == nil) || alone && (refused(0) || !refused(1) || !refused(2)) {
+		if results[0] == nil || (results[1] == nil) != (results[2] == nil) || (alone && (refused(0) || !refused(1) || !refused(2))) {
 			return fmt.Errorf("members with the counts 4, 2 and 2 get %v", results)
 		}
 		return nil

@@ -28,7 +28,9 @@ func TestDoubleAmongStrayNodes(t *testing.T) {
 			if _, err := w.Open().Do(ctx, &stray); err != nil {
 				t.Fatal(err)
 			}
-			writes, inside, done := 0, 0, 0
+			writes := 0
+			inside := 0
+			done := 0
 			w.Applied = func(*fsm.View) { writes++ }
 			for range 2 {
 				d, err := barrier.NewDouble(w.Open(), "x", 2)
@@ -60,7 +62,9 @@ func TestDoubleAmongStrayNodes(t *testing.T) {
 // TestDoubleWakesOnce checks that waiting members don't wake up for each member that enters or leaves.
 func TestDoubleWakesOnce(t *testing.T) {
 	const n = 200
-	w, ctx, done := recipetest.New(1), context.Background(), 0
+	w := recipetest.New(1)
+	ctx := context.Background()
+	done := 0
 	for range n {
 		d, err := barrier.NewDouble(w.Open(), "x", n)
 		if err != nil {

@@ -29,7 +29,9 @@ func TestSeeds(t *testing.T) {
 func playSeed(seed uint64) (failure error) {
 	w, ctx := recipetest.New(seed), context.Background()
 	bounds := counter.Bounds{Min: 0, Max: 9}
-	reached, acked, started := map[int64]bool{}, int64(0), int64(0)
+	reached := map[int64]bool{}
+	acked := int64(0)
+	started := int64(0)
 	for range 4 {
 		conn := w.Guest()
 		task := w.Go(func() {

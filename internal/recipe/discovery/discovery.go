@@ -138,7 +138,7 @@ func (r *Registry) Deregister(ctx context.Context, service, id string, mine bool
 		return err
 	}
 	err := r.group(service).Leave(ctx, id, mine)
-	if mine || err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {
+	if mine || (err != nil && !errors.Is(err, &op.Error{Code: op.NoNode})) {
 		return err
 	}
 	if o, readErr := r.readOverride(ctx, service, id); o == nil {

@@ -150,7 +150,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-func isLabel(r rune) bool { return r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-' }
+func isLabel(r rune) bool { return (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') || r == '-' }
 
 // Check returns an error if the instance can't be registered: bad_request, bad_path or too_large. An empty status means
 // Passing.

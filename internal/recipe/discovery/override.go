@@ -66,7 +66,9 @@ func (r *Registry) override(ctx context.Context, x Instance) (Instance, []op.Op,
 		return x, nil, err
 	}
 	if x.own != (health{}) { // the instance reports only changes, so it wouldn't repeat this status
-		x.Status, x.Reason, x.own = x.own.Status, x.own.Reason, health{}
+		x.Status = x.own.Status
+		x.Reason = x.own.Reason
+		x.own = health{}
 	}
 	return x, []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
 }

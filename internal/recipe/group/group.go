@@ -166,7 +166,7 @@ func (g *Group) Quit(ctx context.Context, m Member) (err error) {
 	for range races {
 		var now Member
 		now, err = g.Member(ctx, m.ID, op.ReadOptions{Level: op.Linearizable})
-		if is(err, op.NoNode) || err == nil && now.Stat.Czxid != m.Stat.Czxid {
+		if is(err, op.NoNode) || (err == nil && now.Stat.Czxid != m.Stat.Czxid) {
 			return g.gone(m)
 		}
 		if err != nil {

@@ -43,7 +43,9 @@ func has(err error, code op.Code) bool { return errors.Is(err, &op.Error{Code: c
 func TestMembership(t *testing.T) {
 	w, ctx := recipetest.New(1), context.Background()
 	one, two := w.Open(), w.Open()
-	a, b, anybody := open(t, one), open(t, two), open(t, w.Guest())
+	a := open(t, one)
+	b := open(t, two)
+	anybody := open(t, w.Guest())
 	want := func(members ...string) {
 		t.Helper()
 		list, _, err := anybody.Members(ctx, op.ReadOptions{Level: op.Linearizable})
@@ -55,7 +57,7 @@ func TestMembership(t *testing.T) {
 	join := func(g *group.Group, id, data string, replace bool, code op.Code) {
 		t.Helper()
 		m, err := g.Join(ctx, id, []byte(data), replace)
-		if code != op.OK && !has(err, code) || code == op.OK && (err != nil || string(m.Data) != data) {
+		if (code != op.OK && !has(err, code)) || (code == op.OK && (err != nil || string(m.Data) != data)) {
 			t.Errorf("%s: %+v, %v, not %s", id, m, err, code)
 		}
 	}

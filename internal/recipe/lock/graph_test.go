@@ -120,7 +120,7 @@ func TestFence(t *testing.T) {
 	} {
 		f, err := Pass(t.Context(), c, "db", test.token)
 		e, _ := errors.AsType[*op.Error](err)
-		if (err == nil) != (test.want == op.OK) || err != nil && e.Code != test.want {
+		if (err == nil) != (test.want == op.OK) || (err != nil && e.Code != test.want) {
 			t.Errorf("token %d: %v", test.token, err)
 		}
 		if err == nil && f.Token != test.token {

@@ -239,7 +239,9 @@ func (l *Lock) join() (*queuePosition, error) {
 		if !ok || l.spec.Scheme != "" || namingScheme(p.rank.First) == scheme {
 			return nil, errors.Join(mixedError(l.dir, other), l.leave(p))
 		}
-		prefix, scheme, leave = next, namingScheme(p.rank.First), l.leaving(p)
+		prefix = next
+		scheme = namingScheme(p.rank.First)
+		leave = l.leaving(p)
 	}
 	return nil, op.Errorf(op.MixedDialect, "the naming scheme of the clients in %s keeps changing; try again", l.dir)
 }
@@ -403,7 +405,9 @@ func (l *Lock) confirm(ctx context.Context, p *queuePosition) (bool, error) {
 	case res.Else:
 		return false, l.refresh(ctx, p)
 	}
-	p.record, p.zxid, p.marker = res.Results[record].Path, res.Zxid, ""
+	p.record = res.Results[record].Path
+	p.zxid = res.Zxid
+	p.marker = ""
 	return true, nil
 }
 

@@ -127,7 +127,7 @@ func Held(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Gran
 		if token != 0 && token != h.Token {
 			continue
 		}
-		if kept, err := l.minHoldToken(ctx); err != nil || kept != 0 && kept != h.Token {
+		if kept, err := l.minHoldToken(ctx); err != nil || (kept != 0 && kept != h.Token) {
 			return nil, errors.Join(err, l.notHeldBySession(ctx, name, token))
 		}
 		record, err := recordOf(ctx, c, dir, h.Token)

@@ -76,7 +76,9 @@ func (g *game) fail(format string, args ...any) {
 }
 
 func (g *game) play() {
-	g.over, g.granted, g.owners = map[op.SessionID]op.Zxid{}, map[op.Zxid]Spec{}, map[op.SessionID]string{}
+	g.over = map[op.SessionID]op.Zxid{}
+	g.granted = map[op.Zxid]Spec{}
+	g.owners = map[op.SessionID]string{}
 	g.applied = func(r *op.Request, _ *op.Result) { g.checkLeft(r) }
 	specs := [][]Spec{
 		{{Mode: Exclusive}},
@@ -133,7 +135,9 @@ func (g *game) client(ctx context.Context, t *task) {
 			c = g.begin(t)
 		}
 		spec := g.mode()
-		spec.Name, spec.Owner, spec.Rand = "x", t.name, g
+		spec.Name = "x"
+		spec.Owner = t.name
+		spec.Rand = g
 		inner, cancel := context.WithCancel(ctx)
 		t.cancel = cancel
 		l, err := NewLock(c, spec)
@@ -294,7 +298,7 @@ func (g *game) check() {
 			exclusive++
 		}
 	}
-	if exclusive > 1 || exclusive == 1 && others > 0 || slots > 2 {
+	if exclusive > 1 || (exclusive == 1 && others > 0) || slots > 2 {
 		g.fail("%d exclusive holders, %d readers, %d slots at once", exclusive, others, slots)
 	}
 }

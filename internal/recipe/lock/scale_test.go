@@ -28,7 +28,9 @@ func BenchmarkParticipants(b *testing.B) {
 				w := recipetest.New(1)
 				step := s.begin(b, w, n)
 				w.Settle()
-				writes, woken, read := 0, 0, w.Read
+				writes := 0
+				woken := 0
+				read := w.Read
 				w.Applied = func(*fsm.View) { writes++ }
 				for i := 0; b.Loop(); i++ {
 					step(i)

@@ -66,7 +66,7 @@ func (l *Lock) followsDowngrades() bool { return l.spec.Scheme == curatorRW && l
 func (l *waitQueue) downgraded(ctx context.Context, first string) (string, error) {
 	own, _ := locknode.Number(first)
 	for n, err := range recipe.Children(ctx, l.conn, l.dir) {
-		if seq, ok := locknode.Number(n.Path); err != nil || ok && seq < own && locknode.Shared(n.Path) {
+		if seq, ok := locknode.Number(n.Path); err != nil || (ok && seq < own && locknode.Shared(n.Path)) {
 			return n.Path, err
 		}
 	}
@@ -107,7 +107,7 @@ func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.
 	}
 	err = l.awaitEvents(ctx, p, f, func(list []op.Event) bool {
 		for _, ev := range list {
-			gone = gone || ev.Path == p.path && deleted(ev)
+			gone = gone || (ev.Path == p.path && deleted(ev))
 			if logs && !gone && ev.Type == op.Created && l.isStranger(ctx, p, ev) {
 				logs = false
 				log.Error("a client with another naming scheme may hold this lock too; give coord the scheme of that client",
@@ -139,7 +139,7 @@ func (i *Info) addStrangers(first Participant) {
 	used, closed := map[string]bool{}, map[string]bool{} // schemes with a participant, and with an exclusive one
 	passes := func(p Participant) bool {
 		s := locknode.Family(p.Path)
-		holds := p.foreign && s != "" && s != own && (!used[s] || p.Shared && !closed[s])
+		holds := p.foreign && s != "" && s != own && (!used[s] || (p.Shared && !closed[s]))
 		used[s], closed[s] = true, closed[s] || !p.Shared
 		return holds
 	}

@@ -181,7 +181,7 @@ func (o *Once) Mine(ctx context.Context, token op.Zxid) (*Run, error) {
 		return nil, err
 	}
 	b := begun(&op.Node{Data: res.Data, Stat: *res.Stat})
-	if b.Session != o.conn.Session() || token != 0 && b.Token != token {
+	if b.Session != o.conn.Session() || (token != 0 && b.Token != token) {
 		return nil, o.notMine(res.Zxid, fmt.Sprintf("it is run by %s with token %d", b.Owner, b.Token))
 	}
 	return &Run{o, b.Token, b.Owner, b.Since}, nil

@@ -39,7 +39,9 @@ func playSeed(seed uint64, atMostOnce bool) (failure error) {
 		}
 	}
 	var running *recipetest.Conn
-	begun, finished, expired := 0, 0, 0
+	begun := 0
+	finished := 0
+	expired := 0
 	for i := range 4 {
 		conn := w.Open()
 		w.Go(func() {

@@ -257,7 +257,7 @@ func TestManyConsumers(t *testing.T) {
 		writes = 0
 		push(t, producer, "x")
 		w.Run()
-		if got != i+1 || i > 0 && writes > 5 {
+		if got != i+1 || (i > 0 && writes > 5) {
 			t.Fatalf("%d items, %d received, %d writes for the last one", i+1, got, writes)
 		}
 	}

@@ -169,7 +169,9 @@ func (c outrun) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 // TestSlowConsumer: losing many races for the first item is no error.
 func TestSlowConsumer(t *testing.T) {
 	w, ctx := recipetest.New(1), context.Background()
-	q, left, last := open(t, w.Open()), 1100, ""
+	q := open(t, w.Open())
+	left := 1100
+	last := ""
 	for range left {
 		last = must(q.Push(ctx, nil, 0))
 	}

@@ -129,7 +129,9 @@ func (q *Queue) Items(ctx context.Context, p Page, o op.ReadOptions) (list []Ite
 func (x *Item) setClaim(n *op.Node) {
 	switch s := &n.Stat; {
 	case s.Kind != op.TTL:
-		x.Claim, x.Session, x.Claimed = s.Czxid, s.EphemeralOwner, s.Ctime
+		x.Claim = s.Czxid
+		x.Session = s.EphemeralOwner
+		x.Claimed = s.Ctime
 	case s.Mzxid != s.Czxid: // it has lingered
 		x.Due, x.Reason = dueOf(s), Lost
 	default:

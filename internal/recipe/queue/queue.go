@@ -239,7 +239,10 @@ func (q *Queue) full(ctx context.Context, err error) error {
 		return err
 	}
 	out := *e
-	out.Path, out.Detail, out.Limit, out.Have = q.dir, errcode.QueueFull, 0, 0
+	out.Path = q.dir
+	out.Detail = errcode.QueueFull
+	out.Limit = 0
+	out.Have = 0
 	// The error has the limit of the quota, but not its unit.
 	if dir, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, op.ReadOptions{Level: op.Eventual, MinZxid: e.Zxid}); err == nil {
 		switch l := limitsOf(dir.Data); e.Limit {

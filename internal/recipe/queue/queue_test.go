@@ -73,7 +73,7 @@ func TestBounds(t *testing.T) {
 	push := func(data string, want op.Code) {
 		t.Helper()
 		_, err := q.Push(ctx, []byte(data), 0)
-		if e, _ := errors.AsType[*op.Error](err); want == op.OK && err != nil || want != op.OK && (e == nil || e.Code != want) {
+		if e, _ := errors.AsType[*op.Error](err); (want == op.OK && err != nil) || (want != op.OK && (e == nil || e.Code != want)) {
 			t.Errorf("push of %q: %v, not %s", data, err, want)
 		}
 	}

@@ -61,7 +61,7 @@ func (q *Queue) TryReceive(ctx context.Context) (*Delivery, error) {
 // taken reports whether a claim has failed because another consumer has received the item first.
 func (q *Queue) taken(err error, id string) bool {
 	e, ok := errors.AsType[*op.Error](err)
-	return ok && (e.Code == op.NodeExists && e.Path == q.claim(id) || e.Code == op.NoNode && e.Path == q.item(id))
+	return ok && ((e.Code == op.NodeExists && e.Path == q.claim(id)) || (e.Code == op.NoNode && e.Path == q.item(id)))
 }
 
 // Receive is like TryReceive, but waits for an item. The error is that of ctx, or session_expired.
@@ -279,7 +279,9 @@ func (q *Queue) delivered(res *op.Result, err error) (*Delivery, error) {
 	if err != nil {
 		return nil, err
 	}
-	item, claim, count := &res.Results[0], &res.Results[1], &res.Results[2]
+	item := &res.Results[0]
+	claim := &res.Results[1]
+	count := &res.Results[2]
 	id := op.Base(claim.Path)
 	return &Delivery{
 		id, item.Data, priorityOf(id), claim.Stat.Czxid, item.Stat.Ctime, attemptsOf(count.Stat), limitsOf(res.Results[3].Data).Attempts,
@@ -332,7 +334,9 @@ func (q *Queue) first(ctx context.Context, o op.ReadOptions) (string, op.Zxid, e
 // scan is first for members of releases up to 0.3. It reads one more item than there are claims and delays, so at least one
 // of them is available. It skips items that are newer than the claims that it has read, because their delays are too.
 func (q *Queue) scan(ctx context.Context, o op.ReadOptions) (string, op.Zxid, error) {
-	claimed, delayed, at := map[string]bool{}, map[op.Zxid]bool{}, op.Zxid(0)
+	claimed := map[string]bool{}
+	delayed := map[op.Zxid]bool{}
+	at := op.Zxid(0)
 	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, o) {
 		at = cmp.Or(at, n.at)
 		switch {

@@ -167,7 +167,9 @@ func TestWarnings(t *testing.T) {
 	if w := c.Warnings(4_000_000_000); len(w) > 0 {
 		t.Errorf("the defaults: %q", w)
 	}
-	c.Listen, c.PeerListen, c.ElectionTimeout = ":7070", "10.0.0.1:7071", 2*second
+	c.Listen = ":7070"
+	c.PeerListen = "10.0.0.1:7071"
+	c.ElectionTimeout = 2 * second
 	if err := (members{&c.Cluster}).Set("a=h:1,b=h:2,c=h:3,d=h:4,e=h:5,f=h:6,g=h:7,h=h:8"); err != nil {
 		t.Fatal(err)
 	}

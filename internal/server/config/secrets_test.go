@@ -25,7 +25,9 @@ func TestReadableSecrets(t *testing.T) {
 	must(os.WriteFile("tls/tls.key", nil, 0o600))
 	must(os.Symlink("tls/tls.key", "link"))
 	c := New()
-	c.TLSDir, c.ZooKeeper.Keytab, c.ZooKeeper.SASLUsers = "tls", "link", filepath.Join(dir, "tls/tls.key")
+	c.TLSDir = "tls"
+	c.ZooKeeper.Keytab = "link"
+	c.ZooKeeper.SASLUsers = filepath.Join(dir, "tls/tls.key")
 
 	t.Setenv("container", "")
 	for _, x := range []struct {

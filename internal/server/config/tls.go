@@ -49,9 +49,13 @@ func (c *Config) warnOfPlainPorts(warn func(format string, args ...any)) {
 		return
 	}
 	const setTLSDir = "run coord serve with tls-dir (see coord tls init --help)"
-	plain, forClients, forMembers := c.Listen, setTLSDir, setTLSDir
+	plain := c.Listen
+	forClients := setTLSDir
+	forMembers := setTLSDir
 	if c.TLSDir != "" {
-		plain, forClients, forMembers = c.PlainListen, "remove plain-listen once all clients use TLS", "remove tls-peers once all members have tls-dir"
+		plain = c.PlainListen
+		forClients = "remove plain-listen once all clients use TLS"
+		forMembers = "remove tls-peers once all members have tls-dir"
 	}
 	if plain != "" && exposed(plain) {
 		warn("clients connect to %s without encryption: %s, or set insecure if you trust the network", plain, forClients)

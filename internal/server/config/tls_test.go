@@ -28,7 +28,9 @@ func TestTLSOptions(t *testing.T) {
 		"cluster: a=h:1,A=h:2,c=h:3\ntls-dir: d":                   `names a and A`,
 	} {
 		c := New()
-		c.Name, c.DataDir, c.File = "a", "data", filepath.Join(t.TempDir(), "coord.yaml")
+		c.Name = "a"
+		c.DataDir = "data"
+		c.File = filepath.Join(t.TempDir(), "coord.yaml")
 		if err := os.WriteFile(c.File, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -65,7 +65,10 @@ func Run(ctx context.Context) {
 func run(ctx context.Context, collected <-chan struct{}) {
 	look := time.NewTimer(interval)
 	defer look.Stop()
-	set, rate, before, at := 100, 0.0, allocated(), time.Now()
+	set := 100
+	rate := 0.0
+	before := allocated()
+	at := time.Now()
 	rest := time.NewTimer(restAfter)
 	defer rest.Stop()
 	released, releasedAt := uint64(0), time.Time{} // allocated bytes and the time when memory was last returned

@@ -93,7 +93,9 @@ func (s *Spool) drain() {
 		}
 		s.bytes[l.from] -= len(l.text)
 		s.lines[0] = line{}
-		s.lines, s.moved, s.err = s.lines[1:], time.Now(), err
+		s.lines = s.lines[1:]
+		s.moved = time.Now()
+		s.err = err
 	}
 }
 

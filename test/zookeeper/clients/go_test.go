@@ -140,7 +140,9 @@ var goChecks = map[string]func(t *testing.T, c *zk.Conn, addr, dir string){
 		equal(t, receive(t, later).Type, zk.EventNodeCreated)
 	},
 	"lock": func(t *testing.T, c *zk.Conn, addr, dir string) {
-		first, second, acquired := zk.NewLock(c, dir, open), zk.NewLock(connect(t, addr, nil), dir, open), make(chan error, 1)
+		first := zk.NewLock(c, dir, open)
+		second := zk.NewLock(connect(t, addr, nil), dir, open)
+		acquired := make(chan error, 1)
 		must(t, first.Lock())
 		go func() { acquired <- second.Lock() }()
 		servers.Until(t, "the second client waits", func() bool {

@@ -140,7 +140,10 @@ func (p *pytest) start() {
 	cmd := command(t.Context(), "/usr/bin/python3", "-B", "-m", "pytest", "-p", "stand_in", "-p", "no:cacheprovider",
 		"-p", "no:faulthandler", "--assert=plain", "--tb=short", "--rootdir", kazooTests, kazooTests)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+plugins, "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", "SERVERS="+p.cluster.Connect())
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = t.TempDir(), log, log, []*os.File{asking, reading, log}
+	cmd.Dir = t.TempDir()
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.ExtraFiles = []*os.File{asking, reading, log}
 	must(t, cmd.Start())
 	for _, f := range cmd.ExtraFiles {
 		f.Close()

@@ -93,7 +93,9 @@ func (r *realm) testNames(t *testing.T) {
 
 // testCluster has rules that name no address. Both clients keep their sessions while the key changes and each member is killed.
 func (r *realm) testCluster(t *testing.T) {
-	keytab, alice, hbase := r.keytabs[service], principals["alice"], principals["hbase"]
+	keytab := r.keytabs[service]
+	alice := principals["alice"]
+	hbase := principals["hbase"]
 	c := servers.Coord(t, servers.Options{Members: 3, Flags: []string{"--zk-keytab", keytab, "--super", "sasl:" + hbase}})
 	admin := func(m *servers.Member, args ...string) []string {
 		return append([]string{servers.Binary(t), "-e", "unix:" + m.Dir + "/admin.sock", "--timeout", "3m"}, args...)
@@ -103,7 +105,9 @@ func (r *realm) testCluster(t *testing.T) {
 	run(t, admin(first, "rules", "set", "/", "x509:CN=ops=admin")...)
 	run(t, admin(first, "rules", "set", "/app", "sasl:"+alice+"=admin")...)
 
-	java, kazoo, later := r.java(t).send("open", "alice", c.Connect()), r.kazoo(t, alice, c.Connect()), r.java(t)
+	java := r.java(t).send("open", "alice", c.Connect())
+	kazoo := r.kazoo(t, alice, c.Connect())
+	later := r.java(t)
 	useBoth := func() {
 		t.Helper()
 		java.send("use", "/app/java").expect(alice)

@@ -81,7 +81,7 @@ func (p *pair) avoids(client int, r request) bool {
 	switch {
 	case r.Op == jute.OpCreateTTL && r.TTL < 0 && !hasTTL(r): // ZooKeeper's process ends
 	case r.Op == jute.OpSync && strings.ContainsFunc(r.Path, func(c rune) bool { return c >= 0xfffd }): // it garbles the echo
-	case slices.ContainsFunc(r.Ops, func(r request) bool { return r.Path == null || isCreate(r) && r.ACL == nil }): // it takes no zxid
+	case slices.ContainsFunc(r.Ops, func(r request) bool { return r.Path == null || (isCreate(r) && r.ACL == nil) }): // it takes no zxid
 	case r.Op == jute.OpGetAllChildrenNumber && r.Path == "": // it counts the root too
 	case r.Op == jute.OpDeleteContainer: // for its servers only; coord answers as to an unknown opcode
 	case anywhere(r, hasOddDigest): // coord refuses these
@@ -108,10 +108,10 @@ func (p *pair) changedIn39(client int, r request) bool {
 			return true
 		}
 	case jute.OpRemoveWatches: // 3.8 has no types for persistent watches, and removes half of one as a data or child watch
-		return r.Number == 4 || r.Number == 5 || r.Number != anyWatch && p.modes[client][r.Path] > oneShot
+		return r.Number == 4 || r.Number == 5 || (r.Number != anyWatch && p.modes[client][r.Path] > oneShot)
 	case jute.OpMulti, jute.OpMultiRead:
 		return slices.ContainsFunc(r.Ops, func(r request) bool {
-			return r.Op == jute.OpCreate2 || isCreate(r) && !modeFits(r)
+			return r.Op == jute.OpCreate2 || (isCreate(r) && !modeFits(r))
 		})
 	}
 	return !p.claimModes(client, r)

@@ -87,7 +87,7 @@ func TestWhoIsDisconnected(t *testing.T) {
 				if err = x.act(c, s.addr); err == nil {
 					_, _, err = c.Call(jute.OpPing, nil)
 				}
-				if e, ok := err.(net.Error); (err == nil) != x.stays || ok && e.Timeout() {
+				if e, ok := err.(net.Error); (err == nil) != x.stays || (ok && e.Timeout()) {
 					t.Errorf("%s, a client that %s: the error is %v", []string{"ZooKeeper", "coord"}[i], x.name, err)
 				}
 			})

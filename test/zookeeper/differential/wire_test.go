@@ -120,7 +120,11 @@ type reply struct {
 	Fault   string  // what is wrong with the frame, whatever the other server sends
 }
 
-const handshake, notification, closed = "handshake", "notification", "end of the connection"
+const (
+	handshake    = "handshake"
+	notification = "notification"
+	closed       = "end of the connection"
+)
 
 func decodeHandshake(frame []byte) (r reply, password []byte) {
 	in := jute.NewReader(frame)
@@ -143,7 +147,10 @@ func decodeReply(frame []byte, o jute.Opcode) reply {
 	r := reply{Kind: o.String(), Xid: in.Int(), Zxid: op.Zxid(in.Long()), Code: jute.Code(in.Int())}
 	switch {
 	case r.Xid == jute.XidNotification:
-		r.Kind, r.Event, r.Numbers, r.Path = notification, jute.EventType(in.Int()), []int32{in.Int()}, in.String()
+		r.Kind = notification
+		r.Event = jute.EventType(in.Int())
+		r.Numbers = []int32{in.Int()}
+		r.Path = in.String()
 	case r.Xid == jute.XidPing:
 		r.Kind = jute.OpPing.String()
 	case r.Code == jute.OK:

@@ -20,7 +20,9 @@ func TestLargest(t *testing.T) {
 	t.Parallel()
 	cluster := servers.Coord(t, servers.Options{Members: 3, Flags: append([]string{"--request-timeout", "3m"}, longSessionFlags...)})
 	first := slices.Index(cluster.Members, cluster.Leader())
-	leader, follower, late := cluster.Members[first], cluster.Members[(first+1)%3], cluster.Members[(first+2)%3]
+	leader := cluster.Members[first]
+	follower := cluster.Members[(first+1)%3]
+	late := cluster.Members[(first+2)%3]
 	run := func(m *servers.Member, args ...string) {
 		t.Helper()
 		_, err := try(t, append(args, "-e", "unix:"+filepath.Join(m.Dir, "admin.sock"), "--timeout", "3m")...)
@@ -51,7 +53,9 @@ func TestLargest(t *testing.T) {
 		}
 	}
 	dir := t.TempDir()
-	tree, backup, again := filepath.Join(dir, "app.yaml"), filepath.Join(dir, "backup"), filepath.Join(dir, "again")
+	tree := filepath.Join(dir, "app.yaml")
+	backup := filepath.Join(dir, "backup")
+	again := filepath.Join(dir, "again")
 	run(follower, "export", "/app", tree)
 	run(follower, "import", "/new", tree)
 	check("export and import", leader, "/new")

@@ -209,7 +209,9 @@ func (x *trip) disturbed(args string, withFault bool) string {
 func (x *trip) plan(args string) {
 	step := steps[args][(int(*seed)+x.runs[args])%len(steps[args])]
 	x.runs[args]++
-	victim, kind, choice := x.random.IntN(3), []string{"killed", "suspended"}[x.random.IntN(2)], x.random.IntN(60)
+	victim := x.random.IntN(3)
+	kind := []string{"killed", "suspended"}[x.random.IntN(2)]
+	choice := x.random.IntN(60)
 	var once sync.Once
 	before := func(command string) {
 		if strings.Contains(command, step) {

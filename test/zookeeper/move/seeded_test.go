@@ -144,7 +144,9 @@ func TestSeeded(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	whole, withoutSessions, live := filepath.Join(dir, "whole"), filepath.Join(dir, "without"), filepath.Join(dir, "live")
+	whole := filepath.Join(dir, "whole")
+	withoutSessions := filepath.Join(dir, "without")
+	live := filepath.Join(dir, "live")
 	coord(t, "zookeeper", "import", z.Dir, whole)
 	coord(t, "zookeeper", "import", z.Dir, withoutSessions, "--no-sessions")
 	forgetSnapshots(t, z.Dir)
@@ -207,7 +209,9 @@ func importFromEachSnapshot(t *testing.T, dataDir string) {
 	t.Helper()
 	snapshots := files(t, dataDir, "snapshot")
 	slices.SortFunc(snapshots, func(a, b string) int { return zxidOf(a) - zxidOf(b) })
-	dir, backup, want := t.TempDir(), filepath.Join(t.TempDir(), "backup"), ""
+	dir := t.TempDir()
+	backup := filepath.Join(t.TempDir(), "backup")
+	want := ""
 	for _, name := range snapshots {
 		must(t, os.Symlink(name, filepath.Join(dir, filepath.Base(name))))
 		if !coord(t, "zookeeper", "import", dir, backup, "--log-dir", dataDir, "--no-sessions").DigestMatches {

@@ -64,7 +64,9 @@ func newCluster(t testing.TB, o Options, prefix string) *Cluster {
 	c := &Cluster{t: t}
 	for i := range max(o.Members, 1) {
 		m := &Member{Name: fmt.Sprint(prefix, i+1), Peer: testenv.FreeAddr(t), t: t}
-		m.Addr, m.Dir, m.log = testenv.FreeAddr(t), filepath.Join(dir, m.Name), filepath.Join(dir, m.Name+".log")
+		m.Addr = testenv.FreeAddr(t)
+		m.Dir = filepath.Join(dir, m.Name)
+		m.log = filepath.Join(dir, m.Name+".log")
 		if o.Ports != nil {
 			m.Addr = loopback(o.Ports[i])
 		}

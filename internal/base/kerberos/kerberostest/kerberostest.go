@@ -98,7 +98,9 @@ func (l *Login) Request() []byte {
 	if l.Mutual {
 		types.SetFlag(&req.APOptions, flags.APOptionMutualRequired)
 	}
-	l.key, l.keyFlag, l.next = l.SessionKey, 0, uint64(uint32(l.Authenticator.SeqNumber))
+	l.key = l.SessionKey
+	l.keyFlag = 0
+	l.next = uint64(uint32(l.Authenticator.SeqNumber))
 	if l.Authenticator.SubKey.KeyType != 0 {
 		l.key = l.Authenticator.SubKey
 	}
@@ -130,7 +132,9 @@ func (l *Login) checkProof(body []byte) error {
 	if err != nil || part.Unmarshal(plain) != nil || part.CTime.Unix() != l.Authenticator.CTime.Unix() || part.Cusec != l.Authenticator.Cusec {
 		return errors.New("the server hasn't proved that it has the key")
 	}
-	l.key, l.keyFlag, l.next = part.Subkey, 4, uint64(part.SequenceNumber)
+	l.key = part.Subkey
+	l.keyFlag = 4
+	l.next = uint64(part.SequenceNumber)
 	return nil
 }
 

@@ -101,8 +101,14 @@ type checkpoints struct {
 }
 
 func (q *checkpoints) init(c *Core, s Start) {
-	q.c, q.min, q.tailMax, q.index = c, minCheckpointBytes, maxTailBytes, s.Index
-	q.conf, q.sending, q.catchUpMax, q.gapMax = s.ConfState, map[uint64]uint64{}, maxCatchUpBytes, minCheckpointBytes
+	q.c = c
+	q.min = minCheckpointBytes
+	q.tailMax = maxTailBytes
+	q.index = s.Index
+	q.conf = s.ConfState
+	q.sending = map[uint64]uint64{}
+	q.catchUpMax = maxCatchUpBytes
+	q.gapMax = minCheckpointBytes
 }
 
 // SetCheckpointBytes sets how many bytes of log are between two checkpoints. A quarter of that is kept before a checkpoint.
@@ -116,13 +122,16 @@ func (q *checkpoints) applied(n int) {
 	if q.c.applied%CheckpointEvery == 0 {
 		q.gap = 0
 	}
-	if q.busy || q.c.quarantine.halted() || q.c.applied%CheckpointEvery != 0 || !q.wanted && q.since < q.within() {
+	if q.busy || q.c.quarantine.halted() || q.c.applied%CheckpointEvery != 0 || (!q.wanted && q.since < q.within()) {
 		return
 	}
 	if q.c.applied < q.c.confIndex {
 		return // the state was frozen, and the configuration is ahead of it
 	}
-	q.busy, q.busyConf, q.wanted, q.since = true, q.c.conf, false, 0
+	q.busy = true
+	q.busyConf = q.c.conf
+	q.wanted = false
+	q.since = 0
 	q.c.history.Cut()
 	if q.c.journal != nil {
 		q.c.journal.Cut(q.c.machine.State)
@@ -157,7 +166,7 @@ func (q *checkpoints) tick() {
 	}
 	q.pause = max(0, q.pause-1)
 	frees := q.surplus > 0 && !q.roomy()
-	if len(q.newcomers) == 0 && !frees || q.busy {
+	if (len(q.newcomers) == 0 && !frees) || q.busy {
 		return
 	}
 	last, err := c.log.Snapshot()
@@ -226,7 +235,9 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 	if err := c.log.CreateSnapshot(index, c.checkpoints.busyConf); err != nil {
 		return // a snapshot from the leader has replaced it
 	}
-	c.checkpoints.size, c.checkpoints.index, c.checkpoints.conf = size, index, c.checkpoints.busyConf
+	c.checkpoints.size = size
+	c.checkpoints.index = index
+	c.checkpoints.conf = c.checkpoints.busyConf
 	tail := c.checkpoints.tail(index)
 	keep := c.checkpoints.catchUpFrom(tail)
 	if keep < tail {
@@ -263,7 +274,9 @@ func (q *checkpoints) catchUpFrom(tail uint64) uint64 {
 	if c.cfg.MaxData > 0 {
 		limit = min(limit, c.cfg.MaxData) // a restart reads the whole log into memory
 	}
-	keep, at, base := tail, tail, c.FirstIndex()-1
+	keep := tail
+	at := tail
+	base := c.FirstIndex() - 1
 	slices.Sort(needs)
 	for _, need := range slices.Backward(needs) {
 		for ; need >= base && at > need && limit >= 0; at-- {
@@ -387,9 +400,13 @@ func (q *checkpoints) installed(s *raftpb.Snapshot) {
 
 // replaceState replaces the state with a received one.
 func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
-	c.machine, c.applied, c.appliedTerm = in.Machine, index, term
+	c.machine = in.Machine
+	c.applied = index
+	c.appliedTerm = term
 	c.checkpoints.busy = c.checkpoints.busy && c.checkpoints.next == nil // one that hasn't begun is dropped
-	c.checkpoints.since, c.checkpoints.next, c.checkpoints.index = 0, nil, index
+	c.checkpoints.since = 0
+	c.checkpoints.next = nil
+	c.checkpoints.index = index
 	c.checkpoints.conf = in.Message.GetSnapshot().GetMetadata().GetConfState()
 	c.digests.reset()
 	c.replaceHistory(in.History)

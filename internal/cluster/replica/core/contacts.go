@@ -62,8 +62,13 @@ func decodeMemberState(payload []byte) (MemberState, error) {
 	r := wire.NewReader(payload)
 	b := MemberState{Index: r.Uint()}
 	r.Fixed(b.Digest[:])
-	b.Free, b.Speaks, b.Level, b.Halt = int64(r.Uint()), uint32(r.Uint()), uint32(r.Uint()), StateHealth(r.Uint())
-	b.Term, b.Leads, b.End = r.Uint(), r.Bool(), logEnd{r.Uint(), r.Uint()}
+	b.Free = int64(r.Uint())
+	b.Speaks = uint32(r.Uint())
+	b.Level = uint32(r.Uint())
+	b.Halt = StateHealth(r.Uint())
+	b.Term = r.Uint()
+	b.Leads = r.Bool()
+	b.End = logEnd{r.Uint(), r.Uint()}
 	if b.Halt > Quarantined {
 		r.Fail("unknown state health %d", b.Halt)
 	}
@@ -105,7 +110,9 @@ func (k *contacts) receive(from uint64, payload []byte) error {
 	if !k.sends(from) {
 		x.link = link{at: c.now.Mono} // it may be another process, and it gets some time to answer
 	}
-	x.MemberState, x.at, x.behind = b, c.now.Mono, c.committed-min(c.committed, b.Index)
+	x.MemberState = b
+	x.at = c.now.Mono
+	x.behind = c.committed - min(c.committed, b.Index)
 	c.cfg.OnPeerApplied(from, b.Index)
 	c.truncatedLog.receive(from, &b)
 	c.digests.receive(from, &b)

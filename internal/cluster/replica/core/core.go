@@ -240,7 +240,10 @@ func New(cfg Config, start Start) (*Core, error) {
 	if cfg.CheckpointBytes > 0 {
 		c.SetCheckpointBytes(cfg.CheckpointBytes)
 	}
-	c.election.c, c.handover.c, c.latency.c, c.commits.c = c, c, c, c
+	c.election.c = c
+	c.handover.c = c
+	c.latency.c = c
+	c.commits.c = c
 	c.reaper.c, c.wallClocks.c = c, c
 	c.history.SetRules(c.machine.Access())
 	c.pub.View = c.machine.View()
@@ -499,7 +502,10 @@ func (c *Core) noticeLeader() {
 	}
 	was := c.lead
 	// Even a new leader isn't leading yet. Its state may lack committed entries until it has applied one of its own term.
-	c.lead, c.term, c.leading, c.upgrade.proposed = lead, term, false, 0
+	c.lead = lead
+	c.term = term
+	c.leading = false
+	c.upgrade.proposed = 0
 	if lead != 0 && lead != was {
 		c.changes++
 	}

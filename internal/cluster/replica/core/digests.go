@@ -45,7 +45,9 @@ func (d *digests) init(c *Core) {
 // reset forgets all digests, because the state was replaced.
 func (d *digests) reset() {
 	d.recent, d.sparse = [recentDigests]digestAt{}, [sparseDigests]digestAt{}
-	d.ahead, d.same, d.differ = map[uint64]digestAt{}, map[uint64]uint64{}, map[uint64]uint64{}
+	d.ahead = map[uint64]digestAt{}
+	d.same = map[uint64]uint64{}
+	d.differ = map[uint64]uint64{}
 	d.record(d.c.applied)
 	d.told = d.recent[d.c.applied%recentDigests]
 }

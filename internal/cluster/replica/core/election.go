@@ -94,7 +94,9 @@ func (c *Core) Campaign() { c.election.arm(0) }
 func (t *election) arm(dead uint64) {
 	others := slices.DeleteFunc(slices.Clone(t.c.conf.GetVoters()), func(id uint64) bool { return id == dead })
 	slices.Sort(others)
-	t.armed, t.ticks, t.term = true, 0, t.c.raft.BasicStatus().GetTerm()
+	t.armed = true
+	t.ticks = 0
+	t.term = t.c.raft.BasicStatus().GetTerm()
 	t.place, t.of = slices.Index(others, t.c.cfg.Self), max(1, len(others))
 	t.now = t.place == 0
 }

@@ -160,13 +160,13 @@ func (c *Core) stepChecked(from uint64, m *raftpb.Message) error {
 	if err := c.check(from, m); err != nil {
 		return fmt.Errorf("invalid %v message: %w", m.GetType(), err)
 	}
-	if m.GetType() == raftpb.MsgTimeoutNow && !c.mayLead() || c.truncatedLog.refuses(m) {
+	if (m.GetType() == raftpb.MsgTimeoutNow && !c.mayLead()) || c.truncatedLog.refuses(m) {
 		return nil
 	}
 	if !c.fitsLog(m) {
 		return nil // the leader will send them again
 	}
-	if m.GetType() == raftpb.MsgPreVote && !c.election.preVote(m) || c.reaper.holds(m) {
+	if (m.GetType() == raftpb.MsgPreVote && !c.election.preVote(m)) || c.reaper.holds(m) {
 		return nil
 	}
 	if c.fatal == nil {

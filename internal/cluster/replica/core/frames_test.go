@@ -12,7 +12,9 @@ import (
 // A follower confirms an entry once, and again if that confirmation was lost.
 func TestAcks(t *testing.T) {
 	c := newCluster(t, 3)
-	leader, acks, lost := c.cores[1].Leader(), 0, false
+	leader := c.cores[1].Leader()
+	acks := 0
+	lost := false
 	c.drop = func(e envelope) bool {
 		var m raftpb.Message
 		if e.m.Kind != FrameRaft || proto.Unmarshal(e.m.Payload, &m) != nil || m.GetType() != raftpb.MsgAppResp {

@@ -69,7 +69,9 @@ func newCluster(t *testing.T, n int) *cluster {
 
 // found starts a cluster with n members. The first one leads.
 func (c *cluster) found(n int, cfg Config) {
-	c.cores, c.disks, c.dead = map[uint64]*Core{}, map[uint64]*memDisk{}, map[uint64]bool{}
+	c.cores = map[uint64]*Core{}
+	c.disks = map[uint64]*memDisk{}
+	c.dead = map[uint64]bool{}
 	c.syncTime, c.taken = map[uint64]time.Duration{}, map[uint64]Write{}
 	c.now, c.wrong = Clock{Wall: 1_000_000_000, Mono: 1}, map[uint64]op.Time{}
 	conf := &raftpb.ConfState{}
@@ -293,7 +295,7 @@ func (c *cluster) checkVerbs(id uint64, entries []*raftpb.Entry) {
 }
 
 func (c *cluster) deliver(e envelope) {
-	if c.dead[e.from] || c.dead[e.m.To] || c.drop != nil && c.drop(e) {
+	if c.dead[e.from] || c.dead[e.m.To] || (c.drop != nil && c.drop(e)) {
 		if e.m.Kind == FrameSnapshot && !c.dead[e.from] {
 			c.cores[e.from].SnapshotSent(e.m.To, errLost)
 		}
@@ -307,8 +309,8 @@ func (c *cluster) arrive(e envelope) {
 		c.transfer(e)
 		return
 	}
-	if version := c.disks[e.m.To].cfg.MaxLevel; version == 1 && e.m.Kind > FrameSnapshotRequest || version == 2 && e.m.Kind > FrameTransfer ||
-		version == 3 && e.m.Kind > FrameWall {
+	if version := c.disks[e.m.To].cfg.MaxLevel; (version == 1 && e.m.Kind > FrameSnapshotRequest) || (version == 2 && e.m.Kind > FrameTransfer) ||
+		(version == 3 && e.m.Kind > FrameWall) {
 		c.t.Errorf("%d, which speaks state version %d, was sent a frame of kind %d", e.m.To, version, e.m.Kind)
 	}
 	if c.cores[e.m.To].Paused() {

@@ -39,18 +39,26 @@ func TestHostileRaftMessages(t *testing.T) {
 		{"an empty question", message(raftpb.MsgReadIndex, 2, 1, 1, nil), "one question"},
 		{"an empty snapshot", message(raftpb.MsgSnap, 2, 1, 1, nil), "outside of a snapshot stream"},
 		{"entries with a hole", message(raftpb.MsgApp, 2, 1, 9, func(m *raftpb.Message) {
-			m.Index, m.LogTerm, m.Entries = proto.Uint64(1), proto.Uint64(1), []*raftpb.Entry{entry(2, 1), entry(4, 1)}
+			m.Index = proto.Uint64(1)
+			m.LogTerm = proto.Uint64(1)
+			m.Entries = []*raftpb.Entry{entry(2, 1), entry(4, 1)}
 		}), "in the place of entry 3"},
 		{"terms that fall", message(raftpb.MsgApp, 2, 1, 9, func(m *raftpb.Message) {
-			m.Index, m.LogTerm, m.Entries = proto.Uint64(1), proto.Uint64(5), []*raftpb.Entry{entry(2, 4)}
+			m.Index = proto.Uint64(1)
+			m.LogTerm = proto.Uint64(5)
+			m.Entries = []*raftpb.Entry{entry(2, 4)}
 		}), "term 4"},
 		{"what contradicts a decision", message(raftpb.MsgApp, 2, 1, 9, func(m *raftpb.Message) {
-			m.Index, m.LogTerm, m.Entries = proto.Uint64(0), proto.Uint64(0), []*raftpb.Entry{entry(1, 7)}
+			m.Index = proto.Uint64(0)
+			m.LogTerm = proto.Uint64(0)
+			m.Entries = []*raftpb.Entry{entry(1, 7)}
 		}), "contradicts"},
 		{"a change of membership", message(raftpb.MsgApp, 2, 1, 9, func(m *raftpb.Message) {
 			e := entry(3, 1)
 			e.Type = raftpb.EntryConfChange.Enum()
-			m.Index, m.LogTerm, m.Entries = proto.Uint64(2), proto.Uint64(1), []*raftpb.Entry{e}
+			m.Index = proto.Uint64(2)
+			m.LogTerm = proto.Uint64(1)
+			m.Entries = []*raftpb.Entry{e}
 		}), "membership"},
 		{"an acknowledgement of what isn't there", message(raftpb.MsgAppResp, 2, 1, 1, func(m *raftpb.Message) { m.Index = proto.Uint64(99) }), "acknowledges"},
 		{"entries in a vote", message(raftpb.MsgVote, 2, 1, 9, func(m *raftpb.Message) { m.Entries = []*raftpb.Entry{entry(1, 1)} }), "entries"},

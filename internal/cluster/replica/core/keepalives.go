@@ -84,7 +84,9 @@ type confirm struct {
 }
 
 func (l *keepalives) init(c *Core, t *session.Tracker) {
-	l.c, l.tracker, l.next = c, t, c.firstNumber()
+	l.c = c
+	l.tracker = t
+	l.next = c.firstNumber()
 	l.pending = map[op.SessionID]pendingKeepAlives{}
 	l.reports = map[uint64][]keepAliveAt{}
 	l.asks = map[uint64]*TimeLeft{}
@@ -235,7 +237,7 @@ func (l *keepalives) receive(from, report uint64, list []keepAliveEntry) {
 		}
 		// Usually the session has no record in the log, remove returns false, and the keep-alive may be confirmed. See
 		// deadlines for the other cases.
-		if l.tracker.Outdated(s.session, l.ticks(s.ago)) && l.deadlines.onlyFormer(s.session) || !l.deadlines.remove(s.session) {
+		if (l.tracker.Outdated(s.session, l.ticks(s.ago)) && l.deadlines.onlyFormer(s.session)) || !l.deadlines.remove(s.session) {
 			c.sessions = append(c.sessions, s.session)
 		}
 	}

@@ -33,7 +33,7 @@ func (c *cluster) change(o op.Op, refusal string) {
 	if *res == nil {
 		c.t.Fatalf("no response to %+v", o)
 	}
-	if err := (*res).Err; (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+	if err := (*res).Err; (err == nil) != (refusal == "") || (err != nil && !strings.Contains(err.Error(), refusal)) {
 		c.t.Fatalf("%+v: got %v, want %q", o, err, refusal)
 	}
 }

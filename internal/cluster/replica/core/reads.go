@@ -78,8 +78,8 @@ func (c *Core) InRound() bool { return c.reads.round != nil }
 // A new leader first has to apply an entry of its own term. Raft ensures this itself, except in a cluster with one
 // member: there, the commit index after a restart may be lower than that of acknowledged entries.
 func (q *reads) iterate() {
-	due := q.c.ticked && (q.c.leading && q.c.keepalives.wantRound() || q.wantsProof())
-	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || len(q.waiting) == 0 && !due && (q.serving || q.fresh[0].start != 0) {
+	due := q.c.ticked && ((q.c.leading && q.c.keepalives.wantRound()) || q.wantsProof())
+	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || (len(q.waiting) == 0 && !due && (q.serving || q.fresh[0].start != 0)) {
 		return
 	}
 	// The round takes only what waits now. A later read may follow a write that the round's index lacks.
@@ -157,7 +157,9 @@ func (q *reads) settle() {
 			return
 		}
 		// The start of the round counts, not this moment. Otherwise a member that is always far behind would seem current.
-		q.freshAt, q.provedAt, q.serving = first.start, first.start, true
+		q.freshAt = first.start
+		q.provedAt = first.start
+		q.serving = true
 		q.fresh[0] = q.fresh[1]
 		if first == q.fresh[1] {
 			q.fresh = [2]freshness{}
@@ -166,7 +168,11 @@ func (q *reads) settle() {
 }
 
 // halt stops serving. Reads continue to wait.
-func (q *reads) halt() { q.serving, q.freshAt, q.fresh = false, 0, [2]freshness{} }
+func (q *reads) halt() {
+	q.serving = false
+	q.freshAt = 0
+	q.fresh = [2]freshness{}
+}
 
 // answer answers all reads for which the published view is fresh enough.
 func (q *reads) answer() {

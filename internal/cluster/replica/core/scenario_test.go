@@ -208,7 +208,9 @@ func memberID(t *testing.T, text string) uint64 {
 
 func (s *scenario) found(w *words) {
 	s.c = &cluster{t: s.t, drop: s.lost, fact: s.warn, firstTicks: int(w.uint("ticks"))}
-	s.rules, s.held, s.calls = nil, nil, nil
+	s.rules = nil
+	s.held = nil
+	s.calls = nil
 	s.c.found(w.number(0), Config{MaxLevel: uint32(w.uint("max-level"))})
 }
 
@@ -362,7 +364,7 @@ func (s *scenario) heal(*words) { s.rules = nil }
 func (s *scenario) lost(e envelope) bool {
 	for i := range s.rules {
 		r := &s.rules[i]
-		if r.over || r.from != 0 && r.from != e.from || r.to != 0 && r.to != e.m.To || r.kind != "" && r.kind != kindOf(s.t, e.m) {
+		if r.over || (r.from != 0 && r.from != e.from) || (r.to != 0 && r.to != e.m.To) || (r.kind != "" && r.kind != kindOf(s.t, e.m)) {
 			continue
 		}
 		if r.hold {

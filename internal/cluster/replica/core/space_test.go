@@ -9,7 +9,9 @@ import (
 // TestFrees: a full cluster accepts requests that free space, and those that end something and write a short note about
 // it.
 func TestFrees(t *testing.T) {
-	gone, note, large := &op.Delete{Path: "/a"}, &op.Set{Path: "/b", Data: []byte("ended")}, &op.Set{Path: "/b", Data: make([]byte, 2000)}
+	gone := &op.Delete{Path: "/a"}
+	note := &op.Set{Path: "/b", Data: []byte("ended")}
+	large := &op.Set{Path: "/b", Data: make([]byte, 2000)}
 	txn := func(ops ...op.Op) op.Op { return &op.Txn{Then: ops} }
 	for _, test := range []struct {
 		o    op.Op

@@ -66,7 +66,9 @@ func (l *keepalives) timeLeftFrame(from uint64, payload []byte) error {
 
 func (l *keepalives) timeLeftReplyFrame(payload []byte) error {
 	r := wire.NewReader(payload)
-	n, left, ok := r.Uint(), r.Uint(), r.Bool()
+	n := r.Uint()
+	left := r.Uint()
+	ok := r.Bool()
 	if err := r.Done(); err != nil {
 		return err
 	}

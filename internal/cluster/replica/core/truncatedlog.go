@@ -25,7 +25,9 @@ type truncatedLog struct {
 // logEnd is the last entry of a log.
 type logEnd struct{ term, index uint64 }
 
-func (e logEnd) below(o logEnd) bool { return e.term < o.term || e.term == o.term && e.index < o.index }
+func (e logEnd) below(o logEnd) bool {
+	return e.term < o.term || (e.term == o.term && e.index < o.index)
+}
 
 func (t *truncatedLog) init(c *Core) {
 	t.c, t.restricted = c, c.cfg.LogTruncated
@@ -50,7 +52,7 @@ func (t *truncatedLog) leaderChanged() { t.goal = logEnd{} }
 
 // iterate ends the restriction when this member has caught up with the leader, or leads itself.
 func (t *truncatedLog) iterate() {
-	if !t.restricted || !t.c.leading && !t.reached() {
+	if !t.restricted || (!t.c.leading && !t.reached()) {
 		return
 	}
 	t.restricted, t.c.writes.next.LogComplete = false, true
@@ -62,7 +64,7 @@ func (t *truncatedLog) reached() bool {
 		return false
 	}
 	term, err := t.c.log.Term(t.goal.index)
-	return t.c.committed >= t.goal.index || err == nil && term == t.goal.term
+	return t.c.committed >= t.goal.index || (err == nil && term == t.goal.term)
 }
 
 // permits reports whether this member may vote for a candidate whose log ends there.

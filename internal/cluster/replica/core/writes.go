@@ -81,10 +81,14 @@ func (w *writes) add(rd raft.Ready) {
 	p.Sync = p.Sync || rd.MustSync
 	if hs := rd.HardState; hs != nil {
 		p.barrier = p.barrier || hs.GetTerm() != w.term || hs.GetVote() != w.vote
-		p.HardState, w.term, w.vote = hs, hs.GetTerm(), hs.GetVote()
+		p.HardState = hs
+		w.term = hs.GetTerm()
+		w.vote = hs.GetVote()
 	}
 	if slices.ContainsFunc(rd.CommittedEntries, isChange) {
-		p.HardState, p.Sync, p.barrier = c.raft.BasicStatus().HardState, true, true
+		p.HardState = c.raft.BasicStatus().HardState
+		p.Sync = true
+		p.barrier = true
 	}
 	// The log in memory gets the entries now, before the disk. At a barrier, passBarrier adds them, after the snapshot that
 	// they may follow.
@@ -136,7 +140,9 @@ func (w *writes) addSnapshots(install *ReceivedSnapshot, discard []*ReceivedSnap
 		return
 	}
 	p := &w.next
-	p.Install, p.Discard, p.barrier = install, discard, true
+	p.Install = install
+	p.Discard = discard
+	p.barrier = true
 	p.Sync = p.Sync || install != nil
 	if install != nil && !install.Keep {
 		p.Entries, p.bytes = nil, 0 // they belong to the log that the snapshot replaces
@@ -198,7 +204,9 @@ func (c *Core) TakeWrite() Write {
 	// The two writes swap their arrays of messages. Persisted has emptied that of the previous write.
 	w.running, w.next = w.next, pendingWrite{messages: w.running.messages}
 	w.running.Flush = w.running.Flush && !w.running.Sync // the series goes on after all
-	w.busy, w.began, w.idle = true, c.now.Mono, false
+	w.busy = true
+	w.began = c.now.Mono
+	w.idle = false
 	return w.running.Write
 }
 
@@ -216,7 +224,9 @@ func (c *Core) Persisted() {
 	w := &c.writes
 	c.latency.wrote(w.running.Write, w.age())
 	p := w.running
-	w.running, w.busy, w.dirty = pendingWrite{messages: p.messages[:0]}, false, !p.Flush
+	w.running = pendingWrite{messages: p.messages[:0]}
+	w.busy = false
+	w.dirty = !p.Flush
 	if p.barrier {
 		c.passBarrier()
 	}

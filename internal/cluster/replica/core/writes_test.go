@@ -50,7 +50,7 @@ func TestNoHandoverToAnIsolatedMember(t *testing.T) {
 	for id := uint64(1); id <= 4; id++ {
 		c.syncTime[id] = 150 * time.Millisecond
 	}
-	c.drop = func(e envelope) bool { return e.from == 5 && e.m.To != 1 || e.m.To == 5 && e.from != 1 }
+	c.drop = func(e envelope) bool { return (e.from == 5 && e.m.To != 1) || (e.m.To == 5 && e.from != 1) }
 	for range 80 {
 		c.submit(2, &op.Request{Op: &op.Create{Path: "/a", Replace: true}})
 		c.ticks(5)

@@ -152,7 +152,11 @@ func (l *Log) ApplySnapshot(s *raftpb.Snapshot) error {
 	if at.GetIndex() <= l.snapshot.GetMetadata().GetIndex() {
 		return raft.ErrSnapOutOfDate
 	}
-	l.snapshot, l.base, l.all, l.cached, l.bytes = s, at.GetIndex(), []summary{{term: at.GetTerm()}}, nil, 0
+	l.snapshot = s
+	l.base = at.GetIndex()
+	l.all = []summary{{term: at.GetTerm()}}
+	l.cached = nil
+	l.bytes = 0
 	return nil
 }
 

@@ -13,7 +13,9 @@ import (
 // raft.MemoryStorage is the model, and also stands for the disk.
 func TestAgainstMemoryStorage(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	l, model, reads := New(nil, nil), raft.NewMemoryStorage(), 0
+	l := New(nil, nil)
+	model := raft.NewMemoryStorage()
+	reads := 0
 	l.Read = func(lo, hi uint64) ([]*raftpb.Entry, error) { reads++; return model.Entries(lo, hi, math.MaxUint64) }
 	between := func(lo, hi uint64) uint64 { return lo + r.Uint64N(hi-lo+1) }
 	var applied, last uint64
@@ -34,7 +36,7 @@ func TestAgainstMemoryStorage(t *testing.T) {
 		case n < 95:
 			applied = between(applied, last)
 			l.Evict(applied, 1000)
-			if l.firstCached() > applied+1 || l.firstCached() <= applied && len(l.cached)*overhead > 1000 {
+			if l.firstCached() > applied+1 || (l.firstCached() <= applied && len(l.cached)*overhead > 1000) {
 				t.Fatalf("entries %d to %d are in memory, with %d applied", l.firstCached(), last, applied)
 			}
 		case n < 99:

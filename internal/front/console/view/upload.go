@@ -121,7 +121,9 @@ func Undo(ctx context.Context, x handler.Request, r *past.Reader, in *Upload) (*
 	if err != nil {
 		return nil, err
 	}
-	in.File, in.Bytes, in.Prune = "the old state", file, true
+	in.File = "the old state"
+	in.Bytes = file
+	in.Prune = true
 	return Import(ctx, x, in)
 }
 

@@ -142,7 +142,7 @@ func (b *Binding) Read(in any, args string, q *Query, body []byte) error {
 		*x.Body() = body
 	}
 	Fill(in, b.Query, q)
-	if len(b.Body) == 0 || len(body) == 0 && b.optionalBody {
+	if len(b.Body) == 0 || (len(body) == 0 && b.optionalBody) {
 		Check(in, q)
 		return nil
 	}

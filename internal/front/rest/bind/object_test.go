@@ -135,7 +135,7 @@ func FuzzTxn(f *testing.F) {
 		}
 		if err != nil {
 			e, ok := errors.AsType[*op.Error](err)
-			if !ok || e.Code != op.BadRequest && e.Code != op.UnknownField {
+			if !ok || (e.Code != op.BadRequest && e.Code != op.UnknownField) {
 				t.Fatalf("%q: %v", body, err)
 			}
 			encode.Marshal(problem.New(err, false))

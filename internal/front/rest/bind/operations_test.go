@@ -14,7 +14,7 @@ func TestRecipeDir(t *testing.T) {
 	} {
 		o, _ := ParseObject(fmt.Appendf(nil, `{"dir":%q,"token":"1"}`, test.name))
 		got, err := o.Operation("holder").Op().(*op.Holder).Dir, o.Finish()
-		if (err == nil) != (test.want != "") || err == nil && got != test.want {
+		if (err == nil) != (test.want != "") || (err == nil && got != test.want) {
 			t.Errorf("%q became %q, %v", test.name, got, err)
 		}
 	}

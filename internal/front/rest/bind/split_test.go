@@ -31,7 +31,7 @@ func FuzzSplit(f *testing.F) {
 		text = bytes.TrimSpace(text)
 		var items []json.RawMessage
 		json.Unmarshal(text, &items)
-		if got, ok := o.elements("a", text); ok != (items != nil) || len(items) <= MaxElements && !slices.EqualFunc(got, items, same) {
+		if got, ok := o.elements("a", text); ok != (items != nil) || (len(items) <= MaxElements && !slices.EqualFunc(got, items, same)) {
 			t.Errorf("%s has the elements %q, want %q", text, got, items)
 		}
 		var s string

@@ -237,7 +237,9 @@ func TestClose(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var cancelled atomic.Int32
 			l, dial := servePipes(t, slow(&cancelled))
-			idle, busy, began := dial(""), dial(get), time.Now()
+			idle := dial("")
+			busy := dial(get)
+			began := time.Now()
 			l.Close()
 			answers(idle)
 			if time.Since(began) > 0 {

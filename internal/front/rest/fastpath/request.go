@@ -65,7 +65,9 @@ func (r *request) parseStart(line string) bool {
 		return false
 	}
 	u, err := url.ParseRequestURI(target)
-	r.Method, r.RequestURI, r.URL = method, target, u
+	r.Method = method
+	r.RequestURI = target
+	r.URL = u
 	return err == nil && proto == r.Proto && target[0] == '/' && printable(target)
 }
 

@@ -67,7 +67,7 @@ func (w *response) WriteHeader(status int) {
 			}
 			b = appendField(b, f.name, value)
 			w.framed = w.framed || f.name == "Content-Length"
-			w.last = w.last || f.name == "Connection" && value == "close"
+			w.last = w.last || (f.name == "Connection" && value == "close")
 		}
 	}
 	if now := time.Now(); now.Unix() != w.second {

@@ -42,7 +42,7 @@ func New(err error, keyed bool) *spec.Problem {
 	p := &spec.Problem{
 		Type: "urn:coord:error:" + e.Code.String(), Title: m.Title, Status: status, Detail: Detail(e),
 		Code: e.Code.String(), Outcome: e.Outcome.String(), ZKCode: m.ZooKeeper,
-		Retryable: m.Retry != errcode.Never || e.Code == op.OutcomeUnknown && keyed,
+		Retryable: m.Retry != errcode.Never || (e.Code == op.OutcomeUnknown && keyed),
 		Path:      e.Path, Zxid: e.Zxid, Oldest: e.Oldest, Limit: e.Limit, Have: e.Have,
 		Operation: h.At, FieldErrors: h.Fields, Hint: cmp.Or(h.Hint, WithURLs(m.HTTP, e.Path)),
 	}

@@ -40,7 +40,10 @@ func TestProblems(t *testing.T) {
 		if got.Hint == "" || got.Title == "" || got.Type != "urn:coord:error:"+got.Code {
 			t.Errorf("%v: %+v", test.err, got)
 		}
-		got.Type, got.Title, got.Hint, got.ZKCode = "", "", "", 0
+		got.Type = ""
+		got.Title = ""
+		got.Hint = ""
+		got.ZKCode = 0
 		if string(encode.Marshal(got)) != string(encode.Marshal(test.want)) {
 			t.Errorf("%v:\n got %s\nwant %s", test.err, encode.Marshal(got), encode.Marshal(test.want))
 		}
