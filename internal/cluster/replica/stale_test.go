@@ -20,7 +20,7 @@ func TestStalledMemberIsStale(t *testing.T) {
 			r.pub.Store(&p)
 			why, changed := r.Stale()
 			if why != nil {
-				t.Fatal(why)
+				t.Fatalf("serving=%t: Stale() = %v before CurrentUntil has passed, want nil", serving, why)
 			}
 			<-changed
 			why, _ = r.Stale()

@@ -400,7 +400,7 @@ func (c *cluster) agree() {
 			c.t.Errorf("%d has digest %v, %d has %v", id, got, ids[0], want)
 		}
 		if c.cores[id].Fatal() != nil {
-			c.t.Errorf("%d: %v", id, c.cores[id].Fatal())
+			c.t.Errorf("member %d: Fatal() = %v, want nil", id, c.cores[id].Fatal())
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestHistoryObeysRules(t *testing.T) {
 		core.history.Publish([]op.Event{event("/private"), event("/public")}, zxid+1)
 		stream, _ := core.history.Subscribe(watch.Filter{Path: "/", Scope: watch.Subtree}, core.history.Oldest())
 		if events, _, err := stream.Take(10); len(events) != 1 || events[0].Path != "/public" {
-			t.Errorf("%s: %v, %v", name, events, err)
+			t.Errorf("%s core: Take(10) = %v, %v; want only the event of /public", name, events, err)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestFrees(t *testing.T) {
 		{&op.Txn{Then: []op.Op{gone}, Else: []op.Op{note}}, false},
 	} {
 		if frees(test.o) != test.want {
-			t.Errorf("%s %+v: %t", test.o.Verb(), test.o, !test.want)
+			t.Errorf("frees(%s %+v) = %t, want %t", test.o.Verb(), test.o, !test.want, test.want)
 		}
 	}
 }
