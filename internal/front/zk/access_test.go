@@ -226,7 +226,7 @@ func TestWords(t *testing.T) {
 			{"stmk", `stmk is not executed because it is not in the whitelist\.\n`},
 		} {
 			if got := w.word(test[0]); !regexp.MustCompile(`^` + test[1] + `$`).MatchString(got) {
-				w.Errorf("%q: %q", test[0], got)
+				w.Errorf("the answer to %q is %q, want a match of %q", test[0], got, test[1])
 			}
 		}
 	})

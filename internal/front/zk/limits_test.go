@@ -28,7 +28,8 @@ func TestWatchConditions(t *testing.T) {
 			w.Helper()
 			time.Sleep(1500 * time.Millisecond)
 			if w.hasCondition(condition.WatchesNearlyFull) != near || w.hasCondition(condition.WatchesRefused) != refused {
-				w.Errorf("%s: %v", when, w.server.Conditions.Current())
+				w.Errorf("%s: Conditions.Current() = %v; want WatchesNearlyFull raised: %t, WatchesRefused raised: %t",
+					when, w.server.Conditions.Current(), near, refused)
 			}
 		}
 		for i := range 10 {
