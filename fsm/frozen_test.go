@@ -46,6 +46,6 @@ func TestLevel1IsFrozen(t *testing.T) {
 		"7c64e331e7de18f58abff4dea75cc3ce1f8bfae6d68fbe71e73c1c6fd49ab8b6 " +
 		"db6c548bb5daea4b6850a6dedd0dbd40e798cfd0eea9eee8945e3f29386c87ac"
 	if got != want {
-		t.Errorf("%s\n%s", got, answers)
+		t.Errorf("the digest and the hashes of the checkpoint and of the answers are\n%s\nwant\n%s\nThe answers:\n%s", got, want, answers)
 	}
 }

@@ -74,7 +74,7 @@ func (l *lockMachine) apply(o op.Op, session op.SessionID) (op.Result, []EndReas
 	for _, e := range done.Turns {
 		got = append(got, fmt.Sprint(e.Path, " ", e.Kind))
 		if e.Request != 1 || e.Came != 7 {
-			l.t.Fatalf("%+v", e)
+			l.t.Fatalf("Apply(%s) returned the lock event %+v, want Request 1 and Came 7", o.Verb(), e)
 		}
 		if e.Kind != LockGranted {
 			why = append(why, e.Why)

@@ -50,7 +50,7 @@ func TestUndecodableRequests(t *testing.T) {
 		for _, r := range []*op.Request{{Op: c.op}, {Op: c.op, Key: &op.Key{Key: "k"}}} {
 			res := m.Apply(&op.Batch{Requests: []*op.Request{r}}).Results[0]
 			if res.Err == nil || res.Err.Code != c.code {
-				t.Errorf("%+v: %v", c.op, res.Err)
+				t.Errorf("Apply(%+v) with the key %v returned the error %v, want the code %v", c.op, r.Key, res.Err, c.code)
 			}
 			m.Apply(&op.Batch{Age: 3_600_000})
 		}

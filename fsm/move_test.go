@@ -59,7 +59,7 @@ func TestImport(t *testing.T) {
 		{Op: &op.CloseSession{Session: 1 << 56, Killed: true}, Auth: super},
 	}})
 	if done.Results[0].Path != "/d/n-0000000005" || len(done.Events) != 4 {
-		t.Errorf("%+v", done)
+		t.Errorf("Apply(create /d/n-, close the session) = %+v, want the path /d/n-0000000005 and 4 events", done)
 	}
 	audit(t, m)
 }

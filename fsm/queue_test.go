@@ -86,6 +86,6 @@ func TestQueueIndexDecidesNothing(t *testing.T) {
 	x := &op.Txn{Then: []op.Op{&op.Create{Path: "/queues/a/items/99-0", Parents: true}, &op.Rank{Path: "/queues/a/items"}}}
 	res := New().Apply(&op.Batch{Requests: []*op.Request{{Op: x}}}).Results[0]
 	if res.Err == nil || res.Err.Code != op.BadRequest {
-		t.Errorf("%+v", res)
+		t.Errorf("Apply(a transaction that creates and ranks a queue item) = %+v, want the code %v", res, op.BadRequest)
 	}
 }

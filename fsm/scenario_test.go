@@ -83,7 +83,7 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 			s.do(&full, strings.TrimSpace(request))
 			code, _, _ := strings.Cut(strings.TrimPrefix(full.String(), "decided "), " ")
 			if code != want {
-				t.Errorf("%s: %s: %s", d.Pos, line, &full)
+				t.Errorf("%s: the request %q returned %q, want the code %s", d.Pos, request, &full, want)
 			}
 		}
 	case "batch":

@@ -19,7 +19,7 @@ func TestGetAll(t *testing.T) {
 	}
 	for _, k := range keys {
 		if all[k] != (entry[int, int]{k, -k}) {
-			t.Fatalf("%d: %v", k, all[k])
+			t.Fatalf("GetAll returned %v for the key %d, want %v", all[k], k, entry[int, int]{k, -k})
 		}
 	}
 }
