@@ -205,7 +205,7 @@ func TestReceiveRefuses(t *testing.T) {
 		_, err := receive(s, info, content)
 		var corrupt *CorruptError
 		if !errors.As(err, &corrupt) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: receive returned %v, want a CorruptError", what, err)
 		}
 	}
 	for at := range content {

@@ -175,7 +175,7 @@ func TestEveryFlippedManifestByte(t *testing.T) {
 		}
 		var corrupt *CorruptError
 		if !errors.As(err, &corrupt) || corrupt.File != path.Join(testDir, manifestName) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: open and Chunk(1) returned %v, want a CorruptError for the file %s", what, err, path.Join(testDir, manifestName))
 		}
 	}
 	for key, value := range img.values {

@@ -208,7 +208,7 @@ func TestHugeNumbersInTheLog(t *testing.T) {
 	for name, c := range cases {
 		var corrupt *CorruptError
 		if err := put(c.kind, c.payload); !errors.As(err, &corrupt) || (corrupt.Offset != segmentStart && name != "a commit beyond the log") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: open returned %v, want a CorruptError (at offset %d, except for a commit beyond the log)", name, err, segmentStart)
 		}
 	}
 }

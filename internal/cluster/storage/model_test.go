@@ -245,11 +245,11 @@ func (w *workload) recoverAndCheck(what string) {
 	w.t.Helper()
 	s, r, err := w.d.open()
 	if err != nil {
-		w.t.Fatalf("%s: %v", what, err)
+		w.t.Fatalf("%s: open failed: %v; want success", what, err)
 	}
 	content, err := loadCheckpoint(s)
 	if err != nil {
-		w.t.Fatalf("%s: %v", what, err)
+		w.t.Fatalf("%s: loadCheckpoint failed: %v; want success", what, err)
 	}
 	if r.Boot < w.boots[0] || r.Boot > w.boots[1] {
 		w.t.Fatalf("%s: boot number %d, want one of %v", what, r.Boot, w.boots)
