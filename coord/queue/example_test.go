@@ -35,7 +35,7 @@ func Example() {
 
 	queue.New(client, "jobs").Push(ctx, []byte("resize cat.png"), queue.Priority(9))
 
-	err = queue.Keep(ctx, client.Keeper(nil), "jobs", resize, queue.Parallel(4), queue.JobTimeout(10*time.Minute))
+	err = queue.Keep(ctx, client.Keeper(nil), "jobs", resize, queue.Parallel(4), queue.JobTimeout(10*time.Minute), queue.Drain(time.Minute))
 	fmt.Println(err)
 	// Output:
 	// attempt 1: resize cat.png

@@ -110,6 +110,107 @@ func TestStopCostsNoAttempt(t *testing.T) {
 	})
 }
 
+// TestOverdueJob: a job that ignores its context loses its item and keeps its slot. The other slots go on, also in the next session.
+// When none is left, the worker reports that.
+func TestOverdueJob(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), queue.New(w.Client, "jobs")
+		if err := q.Configure(ctx, queue.Limits{Attempts: 1}); err != nil {
+			t.Fatal(err)
+		}
+		var gap atomic.Pointer[error]
+		release := make(chan struct{})
+		stop := keep(w, func(err error) { gap.Store(&err) }, func(_ context.Context, x *queue.Item) error {
+			if string(x.Data) == "hang" {
+				<-release
+			}
+			return nil
+		}, queue.Parallel(2), queue.JobTimeout(2*time.Second))
+		after := func(what, data string, want queue.Info, wantGap error) {
+			t.Helper()
+			clustertest.Must(q.Push(ctx, []byte(data)))
+			time.Sleep(time.Minute)
+			want.Limits = queue.Limits{Items: 10_000, Bytes: 64 << 20, Attempts: 1}
+			if got := clustertest.Must(q.Info(ctx)); got != want || !errors.Is(*gap.Load(), wantGap) {
+				t.Errorf("%s: Info = %+v, gap %v; want %+v, gap %v", what, got, *gap.Load(), want, wantGap)
+			}
+		}
+		after("one job hangs", "hang", queue.Info{Failed: 1}, nil)
+		w.Cluster.Kill(0)
+		time.Sleep(time.Minute)
+		w.Cluster.Restart(0)
+		after("in the next session", "ok", queue.Info{Failed: 1}, nil)
+		after("both jobs hang", "hang", queue.Info{Failed: 2}, coord.ErrTimeout)
+		after("no slot is free", "ok", queue.Info{Len: 1, Failed: 2}, coord.ErrTimeout)
+		release <- struct{}{}
+		after("one job has returned", "ok", queue.Info{Failed: 2}, nil)
+		stop() // doesn't wait for the other one
+		close(release)
+		const want = "not finished within 2s; the job ignores its context"
+		if got := clustertest.Must(failedItems(ctx, q))[0].Reason; !strings.HasPrefix(got, want) {
+			t.Errorf("the reason is %q; want %q", got, want)
+		}
+	})
+}
+
+// TestDrain: a stopped worker takes no new item, lets a short job finish, and interrupts a long one without counting its attempt.
+func TestDrain(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), queue.New(w.Session(), "jobs")
+		for _, data := range []string{"20s", "1h", "1s"} {
+			clustertest.Must(q.Push(ctx, []byte(data)))
+		}
+		stop := keep(w, nil, func(ctx context.Context, x *queue.Item) error {
+			select {
+			case <-time.After(clustertest.Must(time.ParseDuration(string(x.Data)))):
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}, queue.Parallel(2), queue.Drain(30*time.Second))
+		time.Sleep(time.Second)
+		began := time.Now()
+		if err := stop(); err != context.Canceled || time.Since(began).Round(time.Second) != 30*time.Second {
+			t.Errorf("Keep = %v, %s after the stop; want context.Canceled after 30s", err, time.Since(began))
+		}
+		for _, want := range []string{"1h", "1s"} {
+			if x := clustertest.Must(q.TryReceive(ctx)); string(x.Data) != want || x.Attempts != 1 {
+				t.Errorf("TryReceive = %s in attempt %d; want %s in attempt 1", x.Data, x.Attempts, want)
+			}
+		}
+	})
+}
+
+// TestCrashFailsOneItem: a job that ends its worker's session each time, as a crash does, makes no other item fail.
+func TestCrashFailsOneItem(t *testing.T) {
+	for _, items := range []string{"crash a b", "a crash b", "a b crash"} {
+		clustertest.Run(t, 1, func(w *clustertest.World) {
+			ctx, q := w.Context(), queue.New(w.Client, "jobs")
+			for data := range strings.FieldsSeq(items) {
+				clustertest.Must(q.Push(ctx, []byte(data)))
+			}
+			stop := keep(w, nil, func(job context.Context, x *queue.Item) error {
+				time.Sleep(2 * time.Second)
+				if string(x.Data) == "crash" {
+					w.Cluster.Kill(0)
+					time.AfterFunc(time.Minute, func() { w.Cluster.Restart(0) })
+				}
+				select {
+				case <-time.After(20 * time.Second):
+				case <-job.Done():
+				}
+				return job.Err()
+			}, queue.Parallel(3))
+			time.Sleep(15 * time.Minute)
+			stop()
+			failed := clustertest.Must(failedItems(ctx, q))
+			if left := clustertest.Must(q.Info(ctx)).Len; left != 0 || len(failed) != 1 || string(failed[0].Data) != "crash" {
+				t.Errorf("items %s: %d are left, and these have failed: %+v; want only the failure of crash", items, left, failed)
+			}
+		})
+	}
+}
+
 // TestKeepFaults: a worker reports a full quota once and waits for its end. It ends if it may not use the queue.
 func TestKeepFaults(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {

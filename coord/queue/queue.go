@@ -150,8 +150,7 @@ type Item struct {
 
 	q       *Queue
 	receipt *queue.Delivery
-	ctx     context.Context
-	end     context.CancelCauseFunc
+	held    *hold.Watched
 }
 
 // Receive receives the first available item, and waits if there is none. The error is ctx's, or the reason why the
@@ -181,13 +180,13 @@ func (q *Queue) receive(ctx context.Context, how receiving) (*Item, error) {
 		return nil, following.Why(c, err)
 	}
 	x := &Item{ID: d.ID, Data: d.Data, Priority: d.Priority, Pushed: d.Pushed.Std(), Token: d.Claim, Attempts: int(d.Attempts), q: q, receipt: d}
-	x.ctx, x.end = context.WithCancelCause(c.Context())
+	x.held = hold.Watch(c, func(ctx context.Context) error { return q.q.Lost(ctx, d) })
 	return x, nil
 }
 
 // Do receives an item, waits if there is none, and calls f. If f returns nil, Do acknowledges the item. If f returns an
 // error or panics, Do calls Fail with the text of the error. If ctx was cancelled, Do returns the item instead, and the attempt
-// doesn't count. f's context ends with ctx, and when the session is lost. Another consumer may then receive the item, so f should
+// doesn't count. f's context ends with ctx, and when the item or the session is lost. Another consumer may then receive the item, so f should
 // return soon. Keep does this for one item after the other.
 //
 // Do returns f's error. If this consumer has lost the item in the meantime, the error also matches ErrNotHeld or
@@ -197,7 +196,7 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 	if err != nil {
 		return err
 	}
-	within, cancel := hold.Within(ctx, x.ctx)
+	within, cancel := hold.Within(ctx, x.Context())
 	defer cancel()
 	failure := errors.New("the consumer panicked")
 	defer func() {
@@ -210,7 +209,7 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 }
 
 // settled reports whether the item was acknowledged or returned.
-func (x *Item) settled() bool { return context.Cause(x.ctx) == context.Canceled }
+func (x *Item) settled() bool { return context.Cause(x.Context()) == context.Canceled }
 
 // finish ends the receipt according to the result of the work. The error of a consumer that is stopping says nothing about the item.
 func (x *Item) finish(ctx context.Context, failure error, stopping bool) error {
@@ -224,8 +223,9 @@ func (x *Item) finish(ctx context.Context, failure error, stopping bool) error {
 }
 
 // Context returns a context that ends when the item is acknowledged or returned, with the cause context.Canceled, and
-// when the session is lost. A suspended process may notice the end late, as with coord.Session.Context.
-func (x *Item) Context() context.Context { return x.ctx }
+// when the session is lost. If another client takes the item away, for example by deleting the queue, the cause is ErrNotHeld.
+// A suspended process may notice the end late, as with coord.Session.Context.
+func (x *Item) Context() context.Context { return x.held.Context() }
 
 // Ack acknowledges the item, which deletes it. If this consumer no longer has the item, the error is ErrNotHeld or
 // coord.ErrSessionExpired. Another consumer then receives the item. If ctx ends before the response arrives, the client
@@ -247,14 +247,14 @@ func (x *Item) Fail(ctx context.Context, reason string) error {
 type settling = func(*queue.Queue, context.Context, string, op.Zxid) error
 
 func (x *Item) settle(ctx context.Context, how settling) error {
-	if err := context.Cause(x.ctx); err != nil && err != context.Canceled {
-		return err
+	if x.q.via.Conn().Context().Err() != nil && !x.settled() {
+		return context.Cause(x.q.via.Conn().Context())
 	}
 	id, token := x.ID, x.Token
 	return background.Finish(ctx, x.q.via.Conn(), func(ctx context.Context) error {
-		err := how(x.q.q, ctx, id, token)
+		err := x.held.GiveUp(func() error { return how(x.q.q, ctx, id, token) })
 		if err == nil {
-			x.end(context.Canceled)
+			x.held.Close()
 		}
 		return err
 	})

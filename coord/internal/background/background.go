@@ -24,11 +24,14 @@ import (
 const grace = 500 * time.Millisecond
 
 // Graced returns a context that ends a grace period after ctx, with the same cause.
-func Graced(ctx context.Context) (context.Context, context.CancelFunc) {
+func Graced(ctx context.Context) (context.Context, context.CancelFunc) { return After(ctx, grace) }
+
+// After returns a context that ends d after ctx, with the same cause.
+func After(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	late, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		select {
-		case <-time.After(grace):
+		case <-time.After(d):
 			cancel(context.Cause(ctx))
 		case <-late.Done():
 		}

@@ -360,6 +360,7 @@ type Hold struct {
 	// Optional:
 	Final bool                                      // the grant has had an effect that a second attempt would run into, so it isn't waited for again
 	Stdin io.Reader                                 // for the program (default: that of this command)
+	Drain time.Duration                             // see child.Command
 	Ended func(context.Context, child.Result) error // called instead of Release after the program has ended, with the command's context
 }
 
@@ -391,7 +392,7 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 		Args: args, Stdin: stdin, Stdout: a.IO.Out, Stderr: a.IO.Err, Grace: w.grace, Deadline: s.ValidUntil(), Reserve: reserve,
 		Env: append(t.Env, "COORD_SESSION="+s.ID(), "COORD_OUTER_SESSIONS="+strings.Join(a.OuterSessions(), " "),
 			"COORD_ENDPOINTS="+strings.Join(a.Endpoints, ",")),
-		SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
+		Drain: t.Drain, SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
 	})
 	late := time.Since(began)
 	if err != nil {

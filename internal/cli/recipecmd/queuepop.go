@@ -24,6 +24,7 @@ type popFlags struct {
 	try, keep  bool
 	parallel   int
 	jobTimeout time.Duration
+	drain      time.Duration
 }
 
 func popItem(g *command.Globals) *cobra.Command {
@@ -40,8 +41,9 @@ coord queues limits changes both numbers. If this command is interrupted and the
 available again at once, and the attempt doesn't count.
 
 With --keep, the command is a worker: it receives one item after the other, also after failed jobs, lost sessions and
-outages. After SIGINT or SIGTERM, it waits for the running programs and exits with 0. It fails only if it may not use the
-queue, or can't start the program.
+outages. After SIGINT or SIGTERM, it takes no new item, forwards the signal to the running programs, waits for them and
+exits with 0. With --drain, the programs first get that time to finish; a second signal ends it. The worker fails only if it
+may not use the queue, or can't start the program.
 ` + fmt.Sprintf(command.WrapperEnv, "the item") + `
   COORD_QUEUE           the name of the queue
   COORD_ITEM            the id of the item
@@ -51,7 +53,7 @@ queue, or can't start the program.
 
 Without a program, the exit code is 3 if there was no item with --try, or none before the end of --wait.`,
 		Example: `  coord queues pop jobs --try
-  coord queues pop jobs --keep --parallel 4 --job-timeout 10m -- ./work.sh`,
+  coord queues pop jobs --keep --parallel 4 --job-timeout 10m --drain 1m -- ./work.sh`,
 		RunE: g.AsksForever(o.run),
 	}
 	o.AddTo(c, "consumer", "name of the consumer, for people")
@@ -59,6 +61,7 @@ Without a program, the exit code is 3 if there was no item with --try, or none b
 	c.Flags().BoolVar(&o.keep, "keep", false, "keep receiving items until interrupted")
 	c.Flags().IntVar(&o.parallel, "parallel", 1, "with --keep: maximum number of programs that run at once")
 	c.Flags().DurationVar(&o.jobTimeout, "job-timeout", 0, "with --keep: time after which a program is stopped, as a failed attempt (default: no limit)")
+	c.Flags().DurationVar(&o.drain, "drain", 0, "time that a running program has to finish before it gets the SIGINT or SIGTERM of this command")
 	command.Exclusive(c, "try", "wait", "keep")
 	return g.MaybeWrapper(c, aName("queue", 0))
 }
@@ -72,6 +75,10 @@ func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string
 		return command.UsageError(a.Cmd, fmt.Errorf("--parallel %d: use 1 or more", o.parallel))
 	case o.jobTimeout < 0:
 		return command.UsageError(a.Cmd, fmt.Errorf("--job-timeout %s: use 0 or more", o.jobTimeout))
+	case o.drain < 0:
+		return command.UsageError(a.Cmd, fmt.Errorf("--drain %s: use 0 or more", o.drain))
+	case o.drain > 0 && len(args) == 1:
+		return command.UsageError(a.Cmd, errors.New("--drain needs a program"))
 	case (o.parallel > 1 || o.jobTimeout > 0) && (!o.keep || len(args) == 1):
 		return command.UsageError(a.Cmd, errors.New("--parallel and --job-timeout need --keep and a program"))
 	case o.keep:
@@ -107,6 +114,12 @@ func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []strin
 			return command.CannotRun(args[1], err)
 		}
 	}
+	if o.drain > 0 {
+		defer context.AfterFunc(ctx, func() {
+			a.Note("stopping: running programs have %s to finish (--drain); a second signal is forwarded at once", o.drain)
+		})()
+	}
+	slots := algorithm.NewSlots(o.parallel)
 	var failure error
 	last := "" // the reason in the last note
 	err := a.InSessions(ctx, o.Holder, o.TTL(), func(s *coord.Session) (again bool) {
@@ -120,7 +133,7 @@ func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []strin
 		if last == "" && (a.Verbose || command.IsTerminal(a.IO.Err)) {
 			a.Note("receiving the items of queue %q until interrupted", args[0])
 		}
-		err := algorithm.Consume(ctx, o.parallel, receive, func(x *queue.Item) error { return o.process(ctx, a, s, x, args) })
+		err := algorithm.Consume(ctx, slots, receive, func(x *queue.Item, _ *algorithm.Slot) error { return o.process(ctx, a, s, x, args) })
 		_, fatal := errors.AsType[*command.Error](err)
 		switch {
 		case ctx.Err() != nil:
@@ -180,7 +193,7 @@ func (j *job) run(ctx context.Context, o *popFlags) error {
 	}
 	return o.RunProgram(ctx, j.a, j.s, command.Hold{
 		What: fmt.Sprintf("item %s of queue %q", x.ID, j.queue), See: command.Proposal("queues show", j.queue),
-		Ctx: held, Stdin: bytes.NewReader(x.Data),
+		Ctx: held, Stdin: bytes.NewReader(x.Data), Drain: o.drain,
 		Env:     []string{"COORD_QUEUE=" + j.queue, "COORD_ITEM=" + x.ID, fmt.Sprintf("COORD_ITEM_TOKEN=%d", x.Token), fmt.Sprintf("COORD_ITEM_ATTEMPTS=%d", x.Attempts)},
 		Release: func(context.Context) error { return j.settle(ctx, "could not be run") },
 		Ended: func(ctx context.Context, r child.Result) error {

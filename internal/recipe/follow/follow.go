@@ -127,6 +127,19 @@ func Until[T any](ctx context.Context, c recipe.Conn, filter watch.Filter, read 
 	}
 }
 
+// UntilDeleted waits until the node that was created at czxid no longer exists.
+func UntilDeleted(ctx context.Context, c recipe.Conn, path string, czxid op.Zxid) error {
+	read := func(ctx context.Context, o op.ReadOptions) (gone bool, at op.Zxid, err error) {
+		res, err := c.Read(ctx, &op.Exists{Path: path}, o)
+		if err != nil {
+			return false, 0, err
+		}
+		return res.Stat == nil || res.Stat.Czxid != czxid, res.Zxid, nil
+	}
+	_, err := Until(ctx, c, watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}, read, func(gone bool) bool { return gone })
+	return err
+}
+
 // During returns a context that ends with ctx or the connection's session.
 func During(ctx context.Context, c recipe.Conn) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)

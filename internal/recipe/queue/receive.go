@@ -93,8 +93,12 @@ func (q *Queue) deliver(ctx context.Context, claim func() (*op.Result, error)) (
 	for {
 		res, err := claim()
 		d, err := q.delivered(res, err)
-		if err != nil || d.Attempts <= d.most {
-			return d, err
+		if err != nil {
+			return nil, err
+		}
+		if d.Attempts <= d.most {
+			slotOf(ctx).received(d)
+			return d, nil
 		}
 		err = q.setAside(context.WithoutCancel(ctx), d.ID, d.Claim, d.Data, About{d.Attempts - 1, d.Pushed, Lost})
 		if is(err, op.QuotaExceeded) { // there are too many failed items, so it is delivered once more
@@ -209,6 +213,17 @@ func (q *Queue) counting(id string) op.Op {
 	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: attemptsKept, Parents: true, Replace: true}
 }
 
+// Lost waits until a receipt has ended, and returns the reason: not_holder or session_expired. If ctx ends first, Lost returns
+// its error.
+func (q *Queue) Lost(ctx context.Context, d *Delivery) error {
+	if err := follow.UntilDeleted(ctx, q.conn, q.claim(d.ID), d.Claim); err != nil {
+		return err
+	}
+	return &op.Error{
+		Code: op.NotHolder, Outcome: op.Decided, Path: q.item(d.ID), Detail: "another client has acknowledged, returned or deleted the item",
+	}
+}
+
 // recountOps is the number of receipts that one transaction counts again.
 const recountOps = 100
 
@@ -310,6 +325,9 @@ func (q *Queue) next(ctx context.Context, o op.ReadOptions) (c candidate, at op.
 		return c, at, err
 	}
 	attempts, l, _, err := q.standing(ctx, c.id, op.ReadOptions{Level: op.Eventual, MinZxid: at})
+	if err == nil && isLast(attempts+1, l.Attempts) && slotOf(ctx).besideLast() {
+		return c, at, errSecondLast
+	}
 	if attempts+1 < l.Attempts { // after the last attempt, the item only has to be set aside
 		c.delay = l.delayAfter(attempts + 1)
 	}
