@@ -57,7 +57,7 @@ func (c conn) Watch(ctx context.Context, f watch.Filter, from op.Zxid) (recipe.E
 	}
 	want := watchOf(f)
 	want.Start, want.Since = frame.FromSince, from
-	return events{c.t.e.subscribe(want)}, nil
+	return events{c.t.e.subscribeRecipe(want, nil)}, nil
 }
 
 func (c conn) Await(ctx context.Context, f watch.Filter, from op.Zxid, o op.Op) (*op.Result, error) {
@@ -66,8 +66,11 @@ func (c conn) Await(ctx context.Context, f watch.Filter, from op.Zxid, o op.Op) 
 	}
 	want := watchOf(f)
 	want.Start, want.Since = frame.FromSince, from
-	s := c.t.e.subscribeTo(want, o)
-	it, err := s.next(ctx)
+	s := c.t.e.subscribeRecipe(want, o)
+	it, err := s.nextOrGap(ctx)
+	if err == errNoWatch {
+		return c.Read(ctx, o, op.ReadOptions{Level: op.Eventual, MinZxid: from})
+	}
 	if err != nil {
 		c.t.e.unsubscribe(s)
 		return nil, err

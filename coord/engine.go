@@ -64,6 +64,7 @@ type engine struct {
 	lease   sessionDeadline
 	slept   time.Duration // value of cfg.asleep that the times here already include
 	expiry  *time.Timer
+	polled  bool // the log says that a watch was refused
 }
 
 const (

@@ -116,16 +116,22 @@ func (e *engine) position() op.Zxid {
 }
 
 // subscribe starts a watch.
-func (e *engine) subscribe(want frame.Watch) *subscription { return e.subscribeTo(want, nil) }
+func (e *engine) subscribe(want frame.Watch) *subscription { return e.start(newSubscription(e, want)) }
 
-// subscribeTo starts a watch. If o is not nil, it starts an await instead, which ends with the response to o; see frame.Await.
-func (e *engine) subscribeTo(want frame.Watch, o op.Op) *subscription {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+// subscribeRecipe starts a watch for a recipe. If o is not nil, it starts an await instead, which ends with the response to o; see
+// frame.Await.
+func (e *engine) subscribeRecipe(want frame.Watch, o op.Op) *subscription {
 	s := newSubscription(e, want)
 	s.awaits = o
+	s.polls = e.open != nil
+	return e.start(s)
+}
+
+func (e *engine) start(s *subscription) *subscription {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	if e.ended != nil {
-		s.fail(interrupt(want.Path, false, e.ended, nil))
+		s.fail(interrupt(s.want.Path, false, e.ended, nil))
 		return s
 	}
 	e.p.waiting = append(e.p.waiting, s)

@@ -209,6 +209,10 @@ func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
 		e.served()
 		return
 	}
+	if s.polls && err.Code == op.Overloaded {
+		e.refuseWatch(s, err)
+		return
+	}
 	e.fallBehind(err)
 	// The member's zxid may be ahead of the last event, which spares the next watch that part of the history.
 	if s.placed {

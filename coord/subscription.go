@@ -21,6 +21,7 @@ type subscription struct {
 	id      uint64 // on this connection; 0 if it hasn't been requested there
 	want    frame.Watch
 	awaits  op.Op   // read to execute at the first event, whose response ends the subscription; nil for a watch
+	polls   bool    // it ends with errNoWatch if the member has no room for it; see poll.go
 	pos     op.Zxid // all events up to here have arrived; valid if placed
 	placed  bool
 	running bool      // a member has confirmed the watch on this connection
@@ -185,7 +186,7 @@ type events struct{ s *subscription }
 // Next returns the events of the next whole transactions, and the zxid after them.
 func (x events) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 	for {
-		it, err := x.s.next(ctx)
+		it, err := x.s.nextOrGap(ctx)
 		if err != nil {
 			return nil, 0, err
 		}

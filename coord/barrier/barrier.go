@@ -174,15 +174,18 @@ func (d *Double) Leave(ctx context.Context) error {
 	}))
 }
 
-// Do enters the barrier, calls f, and leaves. f's context ends with ctx, and when the session is lost, because the
-// others may then continue without this participant. Do returns the errors of f and of leaving, joined.
+// Do enters the barrier, calls f, and leaves. f's context ends with ctx, and when the session is lost or removed from the
+// barrier, because the others may then continue without this participant. Do returns the errors of f and of leaving,
+// joined.
 func (d *Double) Do(ctx context.Context, f func(context.Context) error) (err error) {
 	if err := d.Enter(ctx); err != nil {
 		return err
 	}
-	within, cancel := hold.Within(ctx, d.s.Context())
+	in := hold.Watch(d.s.Conn(), d.d.Lost)
+	within, cancel := hold.Within(ctx, in.Context())
 	defer cancel()
 	defer func() {
+		in.Close()
 		if left := d.Leave(ctx); left != nil {
 			err = errors.Join(err, fmt.Errorf("couldn't wait until the others have left: %w", left))
 		}

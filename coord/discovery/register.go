@@ -278,7 +278,7 @@ func (r *Registration) note(i int, err error) Status {
 }
 
 // oversee ends the registration when the instance is deleted or replaced. Without permission to read the instance, it
-// tries again from time to time; a write detects the loss too.
+// polls with isFree, which notices only a deletion.
 func (r *Registration) oversee(s *coord.Session) {
 	path := op.Join(op.Join(discovery.Dir, r.at.Service), r.at.ID)
 	conn := s.Conn()
@@ -295,14 +295,24 @@ func (r *Registration) oversee(s *coord.Session) {
 	deleted := watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}
 	for logged := false; r.ctx.Err() == nil; logged = true {
 		_, err := follow.Until(r.ctx, conn, deleted, read, func(mine bool) bool { return !mine })
-		if err == nil {
+		if err == nil || isFree(r.ctx, conn, path) {
 			r.end(ErrGone)
 		} else if !logged && r.ctx.Err() == nil {
-			recipe.Log(conn).Warn("couldn't watch an instance, so its removal may go unnoticed", "path", path, "error", err)
+			recipe.Log(conn).Warn("couldn't watch an instance, so its replacement may go unnoticed", "path", path, "error", err)
 		}
 		select {
 		case <-r.ctx.Done():
-		case <-time.After(10 * time.Second):
+		case <-time.After(s.TTL() / 2):
 		}
 	}
+}
+
+// isFree reports whether there is no node at path, for a caller that may only create one. It sends a transaction that creates the
+// node and then fails at the root.
+func isFree(ctx context.Context, conn recipe.Conn, path string) bool {
+	_, err := conn.Do(ctx, &op.Txn{Then: []op.Op{
+		&op.Create{Path: path, Kind: op.Ephemeral, Parents: true}, &op.Check{Path: op.Root, If: op.Cond{Absent: true}},
+	}})
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && e.Outcome == op.Decided && e.Path == op.Root
 }

@@ -1,6 +1,7 @@
 package discovery_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -36,6 +37,27 @@ func TestRightMissing(t *testing.T) {
 		allow(op.OpenACL)
 		if x, err := b.Pick(w.Context()); err != nil || x.Port != 2 {
 			w.Error(x, err)
+		}
+	})
+}
+
+// TestRemovedWithoutRightToRead: a registration that may not read its instance stays, and learns of its removal.
+func TestRemovedWithoutRightToRead(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx := w.Context()
+		r := clustertest.Must(discovery.Register(ctx, w.Session(), discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80}))
+		writeOnly := []op.ACL{{Perms: op.AllPerm &^ op.Read, Scheme: "world", ID: "anyone"}}
+		clustertest.Must(w.Client.Conn().Do(ctx, &op.SetACL{Path: "/services/web/a", ACL: writeOnly, Version: op.AnyVersion}))
+		w.Cluster.Kill(0)
+		w.Cluster.Restart(0)
+		time.Sleep(time.Minute) // virtual time
+		if err := context.Cause(r.Context()); err != nil {
+			w.Errorf("the registration ended with %v; want it to stay", err)
+		}
+		clustertest.Must(w.Client.Conn().Do(ctx, &op.Delete{Path: "/services/web/a", If: op.Always}))
+		time.Sleep(clustertest.TTL)
+		if err := context.Cause(r.Context()); !errors.Is(err, discovery.ErrGone) {
+			w.Errorf("after the removal, the cause is %v; want ErrGone", err)
 		}
 	})
 }

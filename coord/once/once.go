@@ -15,7 +15,7 @@
 //
 // # Limitations
 //
-// The package can't stop a process. The context of a run ends when its session is lost, but a suspended process may
+// The package can't stop a process. The context of a run ends when the run is lost, but a suspended process may
 // continue after another client has started the job. Protect important writes with the fencing token of a lock.
 //
 // If the next attempt comes before the end of the period, it is skipped. Make the period a little shorter than the
@@ -88,8 +88,9 @@ func New(s *coord.Session, name string, every time.Duration, opts ...Option) *On
 
 // Run is a run that this client has started.
 type Run struct {
-	s *coord.Session
-	r *once.Run
+	s    *coord.Session
+	r    *once.Run
+	held *hold.Watched
 }
 
 // Begin starts a run. Call End or Fail to finish it. The error is ErrDone or ErrRunning if the job must not be started
@@ -111,11 +112,11 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Run{o.s, run}, nil
+	return &Run{o.s, run, hold.Watch(o.s.Conn(), run.Lost)}, nil
 }
 
-// Context returns the session's context. When the session is lost, so is the run.
-func (r *Run) Context() context.Context { return r.s.Context() }
+// Context returns a context that ends with the session, and if another client deletes the run before End or Fail.
+func (r *Run) Context() context.Context { return r.held.Context() }
 
 // End finishes the run and stores the status, of up to 512 bytes. The job isn't started again in this period. If ctx
 // ends before the response arrives, the client goes on trying.
@@ -125,10 +126,12 @@ func (r *Run) End(ctx context.Context, status string) error { return r.end(ctx, 
 func (r *Run) Fail(ctx context.Context, status string) error { return r.end(ctx, status, true) }
 
 func (r *Run) end(ctx context.Context, status string, failed bool) error {
-	return background.Finish(ctx, r.s.Conn(), func(ctx context.Context) error { return r.r.End(ctx, status, failed) })
+	return background.Finish(ctx, r.s.Conn(), func(ctx context.Context) error {
+		return r.held.GiveUp(func() error { return r.r.End(ctx, status, failed) })
+	})
 }
 
-// Do starts a run and calls f. f's context ends with ctx, and when the session is lost. If f returns an error, so does
+// Do starts a run and calls f. f's context ends with ctx, and when the run is lost. If f returns an error, so does
 // Do, and the next client starts the job again, also in this period. The same holds if f panics, except with AtMostOnce.
 // The error is ErrDone or ErrRunning if the job must not be started now.
 func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error) {
@@ -136,6 +139,7 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error
 	if err != nil {
 		return err
 	}
+	defer run.held.Close()
 	within, cancel := hold.Within(ctx, run.Context())
 	defer cancel()
 	status, failed := "panic", !o.conf.atMostOnce

@@ -119,3 +119,38 @@ func TestQueueWorker(t *testing.T) {
 		t.Errorf("after the stop comes attempt %q", out)
 	}
 }
+
+// TestWorkerDrains: with --drain, a running program finishes after SIGTERM, and the next item stays in the queue.
+func TestWorkerDrains(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.command("queue", "push", "jobs", "one").says(0)
+	c.command("queue", "push", "jobs", "two").says(0)
+	w := c.command("queue", "pop", "jobs", "--keep", "--drain", "10m", "--", "sh", "-c", "echo begun; "+binary+" latches wait go")
+	w.line()
+	w.cmd.Process.Signal(syscall.SIGTERM)
+	c.command("latches", "set", "go", "1").says(0)
+	c.command("latches", "count", "go").says(0)
+	w.says(0, "running programs have 10m0s to finish")
+	if out, _ := c.command("queue", "pop", "jobs", "--try").ends(); out != "two\n" {
+		t.Errorf("after the stop, pop prints %q; want the second item", out)
+	}
+}
+
+// TestProgramStopsAtLoss: a program is stopped when an operator deletes what its command holds.
+func TestProgramStopsAtLoss(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.command("queue", "push", "x", "one").says(0)
+	running := map[string]*command{}
+	for dir, args := range map[string]string{
+		"/queues": "queue pop x", "/once": "once x --every 1h", "/double-barriers": "barrier x --count 1",
+	} {
+		running[dir] = c.command(append(strings.Fields(args), "--", "sh", "-c", "echo begun; while :; do sleep 0.05; done")...)
+	}
+	for dir, r := range running {
+		r.line()
+		c.members[0].must(t, "DELETE", "/v1/nodes"+dir+"/x?recursive", "", nil)
+		r.says(123, "was lost while sh ran")
+	}
+}

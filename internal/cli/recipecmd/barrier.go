@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	algorithm "github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -67,9 +68,12 @@ func (o *barrierFlags) run(ctx context.Context, a *command.Invocation, args []st
 		},
 		Failed: func(err error) error { return o.notBegun(ctx, name, err) },
 		Use: func(s *coord.Session) error {
+			in, lose := context.WithCancelCause(s.Context())
+			defer lose(nil)
+			go func() { lose(removedFrom(in, s, name, o.count)) }()
 			return o.RunProgram(ctx, a, s, command.Hold{
 				What: fmt.Sprintf("the session in barrier %q", name), See: command.Proposal("ls", membersOf(name)),
-				Ctx: s.Context(), Release: d.Leave, Env: []string{"COORD_BARRIER=" + name},
+				Ctx: in, Release: d.Leave, Env: []string{"COORD_BARRIER=" + name},
 				Final: true, // the others have begun
 				Ended: func(ctx context.Context, _ child.Result) error {
 					err := d.Leave(ctx)
@@ -81,6 +85,15 @@ func (o *barrierFlags) run(ctx context.Context, a *command.Invocation, args []st
 			}, args[1:])
 		},
 	})
+}
+
+// removedFrom waits until the session is no longer in a double barrier, and returns the reason.
+func removedFrom(ctx context.Context, s *coord.Session, name string, count int) error {
+	d, err := algorithm.NewDouble(s.Conn(), name, count)
+	if err != nil {
+		return err
+	}
+	return d.Lost(ctx)
 }
 
 func membersOf(barrier string) string { return "/double-barriers/" + barrier + "/members" }

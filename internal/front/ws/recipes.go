@@ -181,6 +181,9 @@ func (c *conn) runRecipe(ctx context.Context, x *recipeConn, k *recipeRequest) {
 		case e.Code == op.NotHolder:
 			c.lose(k, "broken", e.Detail)
 			return
+		case e.Code == op.Denied: // no retry would notice a loss
+			c.lose(k, e.Code.String(), e.Detail)
+			return
 		}
 		c.s.log.Debug("couldn't find out whether a lock is held", "connection", c.who().Request.String(), "error", err)
 		select { // assume that the lock is still held, and retry

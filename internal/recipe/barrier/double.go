@@ -286,6 +286,9 @@ func (d *Double) Quit(ctx context.Context) error { return d.leave(ctx) }
 func (d *Double) Lost(ctx context.Context) error {
 	g := group.At(d.conn, d.members())
 	m, err := g.Member(ctx, d.conn.Session().String(), op.ReadOptions{Level: op.Linearizable})
+	if is(err, op.NoNode) {
+		return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: d.members(), Detail: "another client has removed this participant"}
+	}
 	if err != nil {
 		return err
 	}

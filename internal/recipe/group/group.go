@@ -229,15 +229,7 @@ func (g *Group) Member(ctx context.Context, id string, o op.ReadOptions) (Member
 // Lost waits until m is no longer in the group, and returns the reason: not_holder or session_expired. If ctx ends
 // first, Lost returns its error.
 func (g *Group) Lost(ctx context.Context, m Member) error {
-	path := op.Join(g.dir, m.ID)
-	read := func(ctx context.Context, o op.ReadOptions) (gone bool, at op.Zxid, err error) {
-		res, err := g.conn.Read(ctx, &op.Exists{Path: path}, o)
-		if err != nil {
-			return false, 0, err
-		}
-		return res.Stat == nil || res.Stat.Czxid != m.Stat.Czxid, res.Zxid, nil
-	}
-	_, err := follow.Until(ctx, g.conn, watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}, read, func(gone bool) bool { return gone })
+	err := follow.UntilDeleted(ctx, g.conn, op.Join(g.dir, m.ID), m.Stat.Czxid)
 	if err == nil {
 		return g.gone(m)
 	}

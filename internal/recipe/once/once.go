@@ -19,6 +19,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
+	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -152,6 +153,15 @@ func (r *Run) End(ctx context.Context, status string, failed bool) error {
 		return r.o.notMine(e.Zxid, "this is no longer the current run")
 	}
 	return err
+}
+
+// Lost waits until this is no longer the current run, and returns the reason: not_holder or session_expired. If ctx ends first,
+// Lost returns its error.
+func (r *Run) Lost(ctx context.Context) error {
+	if err := follow.UntilDeleted(ctx, r.o.conn, r.o.at("run"), r.Token); err != nil {
+		return err
+	}
+	return r.o.notMine(0, "another client has ended or deleted the run")
 }
 
 // Undo deletes a run whose job was never started, and its period. The record of the last run stays.

@@ -1,0 +1,48 @@
+package coord
+
+import (
+	"context"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// The recipes of a session poll while the member has no room for their watches. If such a watch were only retried, a holder would
+// never learn of its loss, and a waiter never of its turn. Giving up the lock instead would let any client that fills the member's
+// watches take it away.
+//
+// The refusal reaches the recipe as a gap in the history, after a pause. Every recipe then reads its state, and asks for a new
+// watch. A Client's watches are retried instead, because Client.State shows that they are behind.
+
+var errNoWatch = &Error{Code: op.HistoryGone, Detail: "the member had no room for the watch, so changes may have been missed"}
+
+// refuseWatch ends a watch whose reader polls. The caller holds e.mu.
+func (e *engine) refuseWatch(s *subscription, why *Error) {
+	if !e.polled {
+		e.polled = true
+		e.cfg.log.Warn("a member has refused a watch; the session's recipes poll until it has room", "session", e.session, "error", why)
+	}
+	s.fail(errNoWatch)
+}
+
+// pollPause returns the time between two reads. It leaves most of the session's timeout for the read itself.
+func (e *engine) pollPause() time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	most := min(e.lease.ttl/4, backoffCap)
+	return most/2 + time.Duration(e.cfg.float()*float64(most/2))
+}
+
+// nextOrGap is like next, but pauses before it returns errNoWatch.
+func (s *subscription) nextOrGap(ctx context.Context) (item, error) {
+	it, err := s.next(ctx)
+	if err != errNoWatch {
+		return it, err
+	}
+	select {
+	case <-time.After(s.e.pollPause()):
+		return item{}, err
+	case <-ctx.Done():
+		return item{}, ctx.Err()
+	}
+}
