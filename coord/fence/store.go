@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/atomicfile"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
@@ -122,22 +123,5 @@ func (f *File) Pass(_ context.Context, token coord.Zxid) error {
 
 // save replaces the file atomically: after a crash, it has either the old token or the new one.
 func (f *File) save(token coord.Zxid) error {
-	next := f.path + ".new"
-	file, err := os.Create(next)
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(strconv.FormatUint(uint64(token), 10) + "\n")
-	err = errors.Join(err, file.Sync(), file.Close())
-	if err != nil {
-		return err
-	}
-	if err := os.Rename(next, f.path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(f.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return atomicfile.WriteBytes(f.path, 0o644, []byte(strconv.FormatUint(uint64(token), 10)+"\n"))
 }

@@ -1,5 +1,6 @@
 // Package base groups the helpers that know nothing of coord, and could be libraries of their own:
 //
+//	atomicfile replaces a file, so that a crash leaves the old content or the new
 //	certs      reads, reloads and creates TLS certificates
 //	deadline   limits how long a request waits
 //	kerberos   checks a Kerberos login, with only a keytab

@@ -9,16 +9,14 @@ import (
 	"io"
 	"maps"
 	"math"
-	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/atomicfile"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -69,7 +67,7 @@ func Export(ctx context.Context, m *fsm.Machine, to Dirs, o ExportOptions) (stri
 		return "", nil, err
 	}
 	name := filepath.Join(to.Snapshots, fmt.Sprintf("snapshot.%x", uint64(e.Zxid)))
-	if err := save(name, e.write); err != nil {
+	if err := atomicfile.Write(name, 0o600, e.write); err != nil {
 		return "", nil, unreadable(to.Snapshots, err)
 	}
 	e.finish()
@@ -240,31 +238,4 @@ func appendNode(b []byte, n *fsm.StoredNode, kind op.NodeKind) []byte {
 	b = jute.AppendLong(jute.AppendLong(jute.AppendLong(jute.AppendLong(b, s.Czxid), s.Mzxid), s.Ctime), s.Mtime)
 	b = jute.AppendInt(jute.AppendInt(jute.AppendInt(b, s.Version), int32(min(n.Creates, math.MaxInt32))), s.Aversion)
 	return jute.AppendLong(jute.AppendLong(b, owner), s.Pzxid)
-}
-
-// save writes a file, which gets its name only when it is complete and durable.
-func save(name string, write func(io.Writer) error) error {
-	dir := filepath.Dir(name)
-	f, err := os.CreateTemp(dir, "partial-*") // ZooKeeper would read a name that begins with "snapshot."
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	if err = write(f); err == nil {
-		err = f.Sync()
-	}
-	if err = cmp.Or(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err == nil {
-		err = syncDir(dir)
-	}
-	return err
-}
-
-func syncDir(dir string) error {
-	if runtime.GOOS == "windows" { // which can't
-		return nil
-	}
-	return vfs.OS().SyncDir(dir)
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/atomicfile"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,25 +24,16 @@ const (
 
 // placeFence makes a fence durable. With the attempt 0, it only tries whether that would work.
 func placeFence(dir string, attempt op.Zxid) error {
-	f, err := os.CreateTemp(dir, "coord-*.tmp") // ZooKeeper would accept an empty fence
-	if err != nil {
+	name := fmt.Sprintf("%s%x", fencePrefix, uint64(attempt))
+	if attempt == 0 {
+		name = "coord-trial.tmp"
+		defer os.Remove(filepath.Join(dir, name))
+	}
+	// Atomically, because ZooKeeper would accept an empty fence.
+	if err := atomicfile.WriteBytes(filepath.Join(dir, name), 0o644, []byte(fenceText)); err != nil {
 		return unreadable(dir, err)
 	}
-	defer os.Remove(f.Name())
-	_, err = f.WriteString(fenceText)
-	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
-	if err != nil || attempt == 0 {
-		return err
-	}
-	err = os.Rename(f.Name(), filepath.Join(dir, fmt.Sprintf("%s%x", fencePrefix, uint64(attempt))))
-	if err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return nil
 }
 
 // liftFences removes the fences of this cluster's failed attempts, and reports whether one of its fences stays.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/atomicfile"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
@@ -52,7 +53,7 @@ func (e *export) clearTarget() error {
 		}
 		err := os.MkdirAll(dir, 0o700)
 		if err == nil {
-			err = syncDir(filepath.Dir(dir))
+			err = atomicfile.SyncDir(filepath.Dir(dir))
 		}
 		if err != nil {
 			return unreadable(dir, err)

@@ -2,6 +2,7 @@ package appconfig
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/atomicfile"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -73,44 +75,17 @@ func (s Saved) Save(file string) error {
 		c.Values, c.Data = nil, new([]byte(data))
 	}
 	config := encode(c)
-	if err := replaceFile(file, append(encode(savedFile{savedFormat, checksum(config), config}), '\n')); err != nil {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return fmt.Errorf("couldn't write %s: %w", file, err)
+	}
+	err := atomicfile.WriteBytes(file, 0o600, append(encode(savedFile{savedFormat, checksum(config), config}), '\n'))
+	if err != nil {
+		return fmt.Errorf("couldn't write %s: %w", file, cmp.Or(errors.Unwrap(err), err))
 	}
 	return nil
 }
 
 func checksum(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
-
-// replaceFile doesn't sync the directory: after a power failure, the file may have the version before.
-func replaceFile(file string, content []byte) error {
-	dir := filepath.Dir(file)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(dir, "."+filepath.Base(file)+"-*") // with mode 0600
-	if err != nil {
-		return withoutPath(err)
-	}
-	defer os.Remove(f.Name())
-	if _, err = f.Write(content); err == nil {
-		err = f.Sync()
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), file)
-	}
-	return withoutPath(err)
-}
-
-// withoutPath removes the name of a temporary file from an error, so that the same failure has the same text each time.
-func withoutPath(err error) error {
-	if inner := errors.Unwrap(err); inner != nil {
-		return inner
-	}
-	return err
-}
 
 // LoadSaved reads the file that Save has written for a name. Its errors contain no values.
 func LoadSaved(file, name string) (Saved, error) {
