@@ -49,6 +49,10 @@ type call struct {
 	broken     bool  // the request failed after its response had begun
 	overBudget error // why the response didn't fit into the memory budget
 
+	// Limits of the state; see awaitState.
+	requestBytes int64
+	keyWindow    time.Duration
+
 	values    [6]string // of the response's headers, see setHeader
 	ownValues int       // number of values in use
 }
@@ -57,8 +61,7 @@ type call struct {
 func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	start := s.now()
 	c := &call{s: s, w: w, r: r, leader: s.status.at(s, start)}
-	c.who = access.Caller{Caller: callerOf(r), Request: access.RequestID{Server: s.ids, Number: s.lastID.Add(1)}}
-	s.guard.Certify(&c.who, r.TLS)
+	c.identify(access.RequestID{Server: s.ids, Number: s.lastID.Add(1)})
 	s.metrics.RequestBegan(metrics.HTTP)
 	defer s.metrics.RequestEnded(metrics.HTTP)
 	c.setCommonHeaders()
@@ -69,6 +72,33 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	if c.broken {
 		panic(http.ErrAbortHandler) // net/http closes the connection
 	}
+}
+
+// identify sets the caller from its connection: the address, and the certificate.
+func (c *call) identify(id access.RequestID) {
+	c.who = access.Caller{Caller: callerOf(c.r), Request: id}
+	c.s.guard.Certify(&c.who, c.r.TLS)
+}
+
+// awaitState waits until the member has a state, if the route needs one. It comes before all that depends on the state: the
+// caller's identities and rights, the limits, and the state version.
+func (c *call) awaitState() error {
+	if !c.route.needsState {
+		c.requestBytes = op.DefaultLimits().RequestBytes
+		return nil
+	}
+	first := c.s.guard.StateVersion() == 0
+	v, err := c.s.guard.AwaitState(c.r.Context())
+	if err != nil {
+		return handler.ReadError(err)
+	}
+	if first {
+		c.identify(c.who.Request)
+	}
+	limits := v.Limits()
+	c.requestBytes = limits.RequestBytes
+	c.keyWindow = limits.KeyWindow
+	return nil
 }
 
 // id identifies the request in the log and in error answers.
@@ -131,6 +161,9 @@ func (c *call) run() (err error) {
 	c.route = c.s.routes[c.match.Select(&c.q).Info]
 	c.q.Advice, c.q.MaxWait = c.match, c.s.limits.PollMax
 	c.checkHeaders()
+	if err := c.awaitState(); err != nil {
+		return err
+	}
 	if err := c.authenticate(); err != nil {
 		return err
 	}
@@ -285,7 +318,7 @@ func (c *call) bodyLimit() (int64, error) {
 		return 0, problem.WithHint(http.StatusUnsupportedMediaType, op.BadRequest,
 			"Send the bytes alone, with curl --data-binary instead of -F.", "the body is multipart")
 	}
-	limit := handler.StateLimits(c.r.Context(), c.s.backend).RequestBytes
+	limit := c.requestBytes
 	switch c.route.body {
 	case noBody:
 		return 0, op.Errorf(op.BadRequest, "%s has no body here; put the parameters into the query of the URL", c.r.Method)

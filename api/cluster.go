@@ -97,7 +97,11 @@ func (c *call) setLimits(in *spec.Limits) error {
 		return err
 	}
 	// The new limits have been applied here.
-	c.respondJSON(spec.SetLimits.Status, handler.NewLimits(handler.StateLimits(c.r.Context(), c.s.backend)))
+	v, err := c.viewFor(op.Eventual)
+	if err != nil {
+		return &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown, Detail: "this member has stopped serving; read the limits at another one"}
+	}
+	c.respondJSON(spec.SetLimits.Status, handler.NewLimits(v.Limits()))
 	return nil
 }
 

@@ -168,8 +168,7 @@ func (c *call) key(session op.SessionID) *op.Key {
 func (c *call) setKeyed(key *op.Key) {
 	c.keyed = key != nil
 	if c.keyed {
-		window := handler.StateLimits(c.r.Context(), c.s.backend).KeyWindow
-		c.setHeader("Coord-Idempotency-Window", strconv.FormatInt(int64(window/time.Second), 10))
+		c.setHeader("Coord-Idempotency-Window", strconv.FormatInt(int64(c.keyWindow/time.Second), 10))
 	}
 }
 
@@ -184,7 +183,7 @@ func (c *call) requestHash() (h [16]byte) {
 	part(c.r.URL.RawQuery)
 	for _, name := range [...]string{"If-Match", "If-None-Match", "Coord-Fencing-Token"} {
 		value := strings.Join(c.r.Header[name], ",")
-		if name == "Coord-Fencing-Token" && value != "" && handler.KeysIgnoreTokens(c.s.backend) {
+		if name == "Coord-Fencing-Token" && value != "" && handler.KeysIgnoreTokens(c.s.guard) {
 			value = "" // the next holder can repeat the request
 		}
 		part(value)

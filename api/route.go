@@ -13,6 +13,7 @@ type route struct {
 	body        bodyKind
 	serve       func(*call) error
 	message     ws.Message // nil if WebSocket clients can't send this request
+	needsState  bool       // it waits while the member has no state; see awaitState
 	uncounted   bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
 	lasts       bool       // it may wait for a long time, or hold something
 	unthrottled bool       // the rate of an account doesn't apply, because it keeps something alive or ends it
@@ -53,6 +54,17 @@ func uncounted(rt route) route {
 	return rt
 }
 
+// stateless lets a route answer while the member has no state. Operators need such routes most when there is no leader.
+func stateless(rt route) route {
+	rt.needsState = false
+	return rt
+}
+
+func stateful(rt route) route {
+	rt.needsState = true
+	return rt
+}
+
 func unthrottled(rt route) route {
 	rt.unthrottled = true
 	return rt
@@ -69,13 +81,13 @@ func keepingAlive(rt route) route {
 	rt.uncounted = true
 	rt.unthrottled = true
 	rt.unchecked = true
-	return rt
+	return stateless(rt) // a member without a state refuses at once, so that the client has time to try another one
 }
 
 // newRoute returns a route that reads the parameters of a request into a new structure, and passes it to serve.
 func newRoute(i *spec.Info, metric string, newIn func() any, serve func(c *call, in any) error) route {
 	b := bind.NewBinding(i)
-	rt := route{name: metric, spec: i, uncounted: i.Waits(), lasts: i.Waits() || i.Event != ""}
+	rt := route{name: metric, spec: i, needsState: true, uncounted: i.Waits(), lasts: i.Waits() || i.Event != ""}
 	if i.Data != "" {
 		rt.body = rawBody
 	} else if len(b.Body) > 0 {

@@ -80,8 +80,13 @@ type conversation struct {
 
 // ask sends a request; the response is read by answer.
 func (b *bubble) ask(target string, headers ...string) *conversation {
+	return b.send(strings.Join(append([]string{"GET " + target}, headers...), "\n") + "\n\n")
+}
+
+// send sends a request, which is given as for onWire.
+func (b *bubble) send(request string) *conversation {
 	conn := b.connect()
-	go io.WriteString(conn, onWire(strings.Join(append([]string{"GET " + target}, headers...), "\n")+"\n\n"))
+	go io.WriteString(conn, onWire(request))
 	return &conversation{b: b, conn: conn, in: bufio.NewReader(conn)}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/front/ws"
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -36,7 +35,7 @@ func (c *call) webSocket(*spec.None) error {
 		return err
 	}
 	c.s.ws.Serve(conn, ws.Client{
-		Caller: c.who, RequestBytes: handler.StateLimits(c.r.Context(), c.s.backend).RequestBytes,
+		Caller: c.who, RequestBytes: c.requestBytes,
 		Ended: c.s.conns.upgraded(),
 	})
 	return nil

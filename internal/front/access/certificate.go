@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/tls"
 	"maps"
 	"slices"
@@ -20,9 +21,8 @@ func (g *Guard) Certify(c *Caller, state *tls.ConnectionState) {
 	names, stateVersion := certid.Of(state.PeerCertificates[0]), fsm.MaxLevel
 	if names.Old != names.ID || names.Partial {
 		g.renamed.add(names)
-		if v, _, err, ok := g.cfg.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
-			stateVersion = v.Level()
-		}
+		// Without a state, the newest version applies, which grants the fewest identities.
+		stateVersion = cmp.Or(g.StateVersion(), fsm.MaxLevel)
 	}
 	own, aliases := names.Identities(stateVersion)
 	if len(aliases) > 0 {

@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unique"
 
@@ -58,6 +59,7 @@ type Guard struct {
 	followers followers
 	strangers strangers
 	renamed   renamed
+	version   atomic.Uint32 // see StateVersion
 }
 
 // New returns a guard.
@@ -111,7 +113,7 @@ func (g *Guard) Current() *fsm.Access {
 	if m, ok := g.cfg.Member.(interface{ Access() *fsm.Access }); ok {
 		return cmp.Or(m.Access(), unloaded)
 	}
-	if v, _, err, ok := g.cfg.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
+	if v := g.stateNow(); v != nil {
 		return v.Access()
 	}
 	return unloaded

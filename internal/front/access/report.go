@@ -44,7 +44,7 @@ func (g *Guard) Begin(c *Caller, r *op.Request) *Write {
 }
 
 func (g *Guard) owner(path string) op.SessionID {
-	if v, _, err, ok := g.cfg.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
+	if v := g.stateNow(); v != nil {
 		return v.Owner(path)
 	}
 	return 0

@@ -81,7 +81,7 @@ func (c *Conn) Submit(ctx context.Context, r *op.Request) *op.Result {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	r.Session = c.ID
-	if c.Epoch != 0 && HasClaims(c.Backend) {
+	if c.Epoch != 0 && HasClaims(c.Guard) {
 		r.Epoch = c.Epoch
 	}
 	res := c.Guard.Do(ctx, c.Client.Caller(), r)

@@ -17,15 +17,6 @@ type Viewer interface {
 	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
 }
 
-// StateLimits returns the limits of the state, as this member knows them.
-func StateLimits(ctx context.Context, m Viewer) op.Limits {
-	v, _, err := m.View(ctx, op.ReadOptions{Level: op.Eventual})
-	if err != nil {
-		return op.DefaultLimits()
-	}
-	return v.Limits()
-}
-
 // ReadError returns the error that clients get for a failed read: a timeout if the context has ended.
 func ReadError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {

@@ -85,22 +85,21 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.s.limits.RequestTimeout)
 	defer cancel()
+	v, err := c.s.guard.AwaitState(ctx)
+	if err != nil {
+		return nil, handler.ReadError(err)
+	}
 	if err := c.signIn(ctx, f.Credentials); err != nil {
 		return nil, err
 	}
 	st := c.s.status()
-	limits := handler.StateLimits(ctx, c.s.backend)
 	w := &frame.Welcome{
-		ID: f.ID, Member: c.s.name, Cluster: st.Cluster, Oldest: st.Oldest, KeyWindow: limits.KeyWindow,
+		ID: f.ID, Member: c.s.name, Cluster: st.Cluster, Oldest: st.Oldest, KeyWindow: v.Limits().KeyWindow,
 		Message: uint64(c.limit), Requests: uint64(c.s.limits.ConnRequests), Watches: uint64(c.s.limits.ConnWatches),
 		Endpoints: c.s.endpoints,
 	}
 	o := sessionOp(f)
 	if o == nil {
-		v, _, err := c.s.backend.View(ctx, op.ReadOptions{Level: op.Eventual})
-		if err != nil {
-			return nil, handler.ReadError(err)
-		}
 		w.Zxid = v.Zxid()
 		return w, nil
 	}

@@ -43,7 +43,7 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 
 // doLater submits a write, which is answered when it was decided. It has no effect once the session has moved.
 func (c *conn) doLater(r *request, req op.Request) {
-	if req.Seq == 0 && req.Session != 0 && handler.HasClaims(c.s.backend) {
+	if req.Seq == 0 && req.Session != 0 && handler.HasClaims(c.s.guard) {
 		req.Epoch = c.session.Epoch()
 	}
 	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), &req)
@@ -86,7 +86,7 @@ func (s *Server) reuse(r *request) {
 
 func (c *conn) idempotencyKey(principal string, w *frame.Write) *op.Key {
 	k, o := &op.Key{Principal: principal, Key: w.Key}, w.Op
-	if x, ok := o.(*op.Txn); ok && handler.KeysIgnoreTokens(c.s.backend) {
+	if x, ok := o.(*op.Txn); ok && handler.KeysIgnoreTokens(c.s.guard) {
 		o = &op.Txn{If: withoutTokens(x.If), Then: withoutTokens(x.Then), Else: withoutTokens(x.Else)}
 	}
 	sum := sha256.Sum256(op.AppendOp([]byte("ws"), o)) // the prefix separates these hashes from those of the HTTP API
