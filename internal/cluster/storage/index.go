@@ -33,23 +33,37 @@ func (x logIndex) fromFile(seq uint64) logIndex {
 	return slices.Clone(x[sort.Search(len(x), func(i int) bool { return x[i].seq >= seq }):])
 }
 
-// Entries reads the entries from lo to before hi from the log's files, and verifies their checksums.
-func (s *Store) Entries(lo, hi uint64) (entries []*pb.Entry, err error) {
-	err = s.withLog(func(w *wal) error {
-		after := func(index uint64) int {
-			return sort.Search(len(w.index), func(i int) bool { return w.index[i].first > index })
-		}
-		if lo <= w.first || lo >= hi || hi > w.last.Index+1 || after(lo) == 0 {
-			return fmt.Errorf("the log has entries %d to %d, not %d to %d", w.first+1, w.last.Index, lo, hi-1)
-		}
-		records := w.index[after(lo)-1 : after(hi-1)]
-		all, err := w.read(records)
-		if err == nil {
-			entries = all[lo-records[0].first : hi-records[0].first]
-		}
-		return err
-	})
-	return entries, err
+// Entries reads the entries from lo to before hi from the log's files, and verifies their checksums. It doesn't wait for an Append
+// that is in progress, so the caller must ask only for entries whose Append has returned, and that no checkpoint may delete.
+func (s *Store) Entries(lo, hi uint64) ([]*pb.Entry, error) {
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	if s.wal == nil {
+		return nil, errNoCluster
+	}
+	records, err := s.wal.locate(lo, hi)
+	if err != nil {
+		return nil, err
+	}
+	all, err := s.wal.read(records)
+	if err != nil {
+		return nil, err
+	}
+	return all[lo-records[0].first : hi-records[0].first], nil
+}
+
+// locate returns the records with the entries from lo to before hi.
+func (w *wal) locate(lo, hi uint64) (logIndex, error) {
+	w.indexMu.Lock()
+	defer w.indexMu.Unlock()
+	after := func(index uint64) int {
+		return sort.Search(len(w.index), func(i int) bool { return w.index[i].first > index })
+	}
+	if lo <= w.first || lo >= hi || hi > w.last.Index+1 || after(lo) == 0 {
+		return nil, fmt.Errorf("the log has entries %d to %d, not %d to %d", w.first+1, w.last.Index, lo, hi-1)
+	}
+	return slices.Clone(w.index[after(lo)-1 : after(hi-1)]), nil
 }
 
 // read returns the entries of consecutive records, with one read for each file.

@@ -66,3 +66,15 @@ func TestEntriesWithoutFiles(t *testing.T) {
 		t.Errorf("later: %v, %v", got, err)
 	}
 }
+
+// The core reads old entries for a member that is behind, and must not stop while a sync does.
+func TestEntriesDuringAppend(t *testing.T) {
+	s := newStore(t, newDisk())
+	must(t, s.Append(nil, []*pb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Data: []byte("data")}}, true))
+	must(t, s.withLog(func(*wal) error {
+		if got, err := s.Entries(1, 2); len(got) != 1 {
+			t.Errorf("while the log is locked, Entries(1, 2) = %v, %v; want one entry", got, err)
+		}
+		return nil
+	}))
+}

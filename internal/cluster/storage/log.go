@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -11,7 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
-// wal writes the log. Only one goroutine at a time may use it.
+// wal writes the log. Only one goroutine at a time may use it, except for locate and read.
 type wal struct {
 	fs       vfs.FS
 	dir      string
@@ -36,10 +37,13 @@ type wal struct {
 	buf    []byte   // records that will be written at off
 	added  location // of the last record, without first
 
-	index logIndex
+	// indexMu is held to change the next three fields of an open log, and by locate. It is never held during I/O.
+	indexMu sync.Mutex
+	index   logIndex
+	last    Position // of the last entry
+	first   uint64   // index before the first entry of the log
+
 	files []walFile // all files; the last one is the current one
-	last  Position  // of the last entry
-	first uint64    // index before the first entry of the log
 	state *pb.HardState
 
 	stats LogStats
@@ -172,10 +176,12 @@ func (w *wal) addEntries(entries []*pb.Entry) ([]*pb.Entry, error) {
 		return nil, err
 	}
 	w.added.first = entries[0].GetIndex()
-	w.index = w.index.with(w.added)
 	done := entries[:len(entries)-len(rest)]
 	end := done[len(done)-1]
+	w.indexMu.Lock()
+	w.index = w.index.with(w.added)
 	w.last = Position{end.GetIndex(), end.GetTerm()}
+	w.indexMu.Unlock()
 	f := &w.files[len(w.files)-1]
 	// The index can go back when a leader replaces entries. The file still has the old ones.
 	f.max = max(f.max, w.last.Index)
@@ -407,7 +413,9 @@ func (w *wal) voidInstall() error {
 // continueAfter starts a new file after the installed snapshot, and returns the names of the files to delete.
 func (w *wal) continueAfter(at Position) ([]string, error) {
 	w.state = hardState(w.state.GetTerm(), w.state.GetVote(), max(w.state.GetCommit(), at.Index))
+	w.indexMu.Lock()
 	w.last, w.first = at, at.Index
+	w.indexMu.Unlock()
 	// Without space for a new file, the current one is used: the entries after its install record follow the snapshot.
 	if err := w.next(at, w.capacity); err != nil && !errors.Is(err, ErrNoSpace) {
 		return nil, err
@@ -420,7 +428,9 @@ func (w *wal) drop(index uint64) []string {
 	n := 0
 	// Only from the start, and never the current file: readLog ignores all files before a gap.
 	for ; n < len(w.files)-1 && w.files[n].max <= index; n++ {
+		w.indexMu.Lock()
 		w.first = max(w.first, w.files[n].max)
+		w.indexMu.Unlock()
 	}
 	return w.removeFiles(n)
 }
@@ -432,6 +442,8 @@ func (w *wal) removeFiles(n int) (names []string) {
 		names = append(names, path.Join(w.dir, segmentFile(f.seq)))
 	}
 	w.files = w.files[n:]
+	w.indexMu.Lock()
+	defer w.indexMu.Unlock()
 	w.index = w.index.fromFile(w.files[0].seq)
 	return names
 }
