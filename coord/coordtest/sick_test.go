@@ -36,16 +36,12 @@ func TestLockOutlastsSickMember(t *testing.T) {
 }
 
 func holdAtSickMember(t *testing.T, fault string, role, write int, after time.Duration) {
-	var slow, stalled [3]atomic.Bool
+	var stalled [3]atomic.Bool
 	cluster := Start(t, 3, InMemory(), func(c *config) {
 		c.disk = func(member int, under vfs.FS) vfs.FS {
 			return vfs.Hooked(under, func(o vfs.Op) vfs.Fault {
-				switch {
-				case !o.Changes():
-				case stalled[member].Load():
+				if o.Changes() && stalled[member].Load() {
 					<-t.Context().Done()
-				case slow[member].Load():
-					time.Sleep(50 * time.Millisecond)
 				}
 				return vfs.Fault{}
 			})
@@ -53,12 +49,7 @@ func holdAtSickMember(t *testing.T, fault string, role, write int, after time.Du
 	})
 	sick := (cluster.Leader() + role) % 3
 	var anywhere atomic.Bool
-	client := cluster.Client(t, coord.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if !anywhere.Load() && !strings.HasSuffix(cluster.Endpoints()[sick], addr) {
-			return nil, net.ErrClosed
-		}
-		return cluster.Dialer()(ctx, network, addr)
-	}))
+	client := clientAt(t, cluster, sick, &anywhere)
 	s, err := client.Session(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -68,9 +59,6 @@ func holdAtSickMember(t *testing.T, fault string, role, write int, after time.Du
 		t.Fatal(err)
 	}
 	anywhere.Store(true)
-	// The reader of a stream writes to a quick disk itself. If that write stalls, the next stream waits for a mutex, which stops
-	// virtual time. So the disk becomes slow first.
-	slow[sick].Store(fault == "stalled disk")
 	for next := time.Now().Add(3*time.Second + after); time.Now().Before(next); time.Sleep(100 * time.Millisecond) {
 		go client.Set(t.Context(), "/", nil)
 	}
@@ -93,5 +81,61 @@ func holdAtSickMember(t *testing.T, fault string, role, write int, after time.Du
 	<-end
 	if err := held.Unlock(t.Context()); err != nil {
 		t.Errorf("the lock: %v", err)
+	}
+}
+
+// clientAt returns a client with all endpoints that reaches only one member until anywhere is set.
+func clientAt(t *testing.T, cluster *Cluster, member int, anywhere *atomic.Bool) *coord.Client {
+	return cluster.Client(t, coord.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if !anywhere.Load() && !strings.HasSuffix(cluster.Endpoints()[member], addr) {
+			return nil, net.ErrClosed
+		}
+		return cluster.Dialer()(ctx, network, addr)
+	}))
+}
+
+// A quick disk pauses. The healthy majority goes on committing, for the clients of all members.
+func TestDiskPause(t *testing.T) {
+	roles := []string{"leader", "follower"}
+	for sick, sickRole := range roles {
+		for at, clientRole := range roles {
+			t.Run("disk of the "+sickRole+"/client at the "+clientRole, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { writeDuringDiskPause(t, sick, at) })
+			})
+		}
+	}
+}
+
+// writeDuringDiskPause takes the two members by their distance from the leader.
+func writeDuringDiskPause(t *testing.T, sick, at int) {
+	const pause, limit = 2 * time.Second, 200 * time.Millisecond
+	var until [3]atomic.Int64
+	cluster := Start(t, 3, InMemory(), func(c *config) {
+		c.disk = func(member int, under vfs.FS) vfs.FS {
+			return vfs.Hooked(under, func(o vfs.Op) vfs.Fault {
+				if o.Kind == vfs.OpSync {
+					time.Sleep(time.Until(time.Unix(0, until[member].Load())))
+				}
+				return vfs.Fault{}
+			})
+		}
+	})
+	leader := cluster.Leader()
+	client := clientAt(t, cluster, (leader+at)%3, new(atomic.Bool))
+	// Which goroutine begins the write depends on the scheduler, so there are several pauses. They are too rare for a handover.
+	for range 5 {
+		time.Sleep(12*time.Second + 7*time.Millisecond)
+		until[(leader+sick)%3].Store(time.Now().Add(pause).UnixNano())
+		for range 5 {
+			began := time.Now()
+			_, err := client.Set(t.Context(), "/", nil)
+			if took := time.Since(began); err != nil || took > limit {
+				t.Errorf("Set during a pause of %v took %v and returned %v, want success within %v", pause, took, err, limit)
+			}
+		}
+	}
+	time.Sleep(pause)
+	if now := cluster.Leader(); now != leader {
+		t.Errorf("member %d leads after single pauses, want still member %d", now, leader)
 	}
 }

@@ -26,8 +26,8 @@ func (m *Member) membersChanged() {
 	}
 }
 
-// followMembers keeps the peers of the network and this member's address in the state up to date. It returns when ctx
-// ends, or with an error when this member was removed.
+// followMembers keeps the peers of the network and of the manifest, and this member's address in the state, up to date. It returns
+// when ctx ends, or with an error when this member was removed.
 func (m *Member) followMembers(ctx context.Context, r *replica.Replica) error {
 	for !m.removed.Load() && !slices.Contains(r.Published().Removed, m.id) {
 		m.updatePeers(r)
@@ -84,7 +84,9 @@ func (m *Member) updatePeers(r *replica.Replica) {
 		}
 	}
 	m.mu.Unlock()
-	handler{m}.remember()
+	if err := m.rememberPeers(); err != nil {
+		m.log.Error("couldn't store the state of the other members", "error", err)
+	}
 	m.network.SetPeers(m.addrs())
 }
 

@@ -43,19 +43,18 @@ func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {
 	})
 }
 
-// handler handles the calls of the network.
+// handler handles the calls of the network. Only Snapshot and PeerInfo may wait for the disk: the other calls hold up a stream.
 type handler struct{ m *Member }
 
 // Receive passes a frame to the replica, or to the survey.
 func (h handler) Receive(from uint64, f peer.Frame, more bool) {
-	if h.m.receiveSurvey(from, f) {
-		if !more {
-			h.m.Drive() // the frames before this one have left that to it
-		}
-		return
-	}
-	if r := h.m.replica.Load(); r != nil {
+	surveyed := h.m.receiveSurvey(from, f)
+	switch r := h.m.replica.Load(); {
+	case r == nil:
+	case !surveyed:
 		r.Receive(from, f.Kind, f.Payload, more)
+	case !more:
+		r.Received()
 	}
 }
 
@@ -76,7 +75,7 @@ func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) er
 	return r.ReceiveSnapshot(from, in)
 }
 
-// PeerUp stores a member's boot number.
+// PeerUp notes a member's boot number. followMembers stores it.
 func (h handler) PeerUp(id, boot uint64) {
 	h.m.mu.Lock()
 	if p, ok := h.m.peers[id]; ok && boot > p.Boot {
@@ -84,21 +83,15 @@ func (h handler) PeerUp(id, boot uint64) {
 		h.m.peers[id] = p
 	}
 	h.m.mu.Unlock()
-	h.remember()
+	h.m.membersChanged()
 }
 
-// PeerDown tells the replica that a member can't be reached, and stores what it had acknowledged.
+// PeerDown tells the replica that a member can't be reached, and has followMembers store what it had acknowledged.
 func (h handler) PeerDown(id uint64) {
 	if r := h.m.replica.Load(); r != nil {
 		r.PeerDown(id)
 	}
-	h.remember()
-}
-
-func (h handler) remember() {
-	if err := h.m.rememberPeers(); err != nil {
-		h.m.log.Error("couldn't store the state of the other members", "error", err)
-	}
+	h.m.membersChanged()
 }
 
 // StreamUp does nothing: frames that couldn't be sent are repeated with the next tick.

@@ -23,8 +23,8 @@ import (
 // in large batches. This is called flat combining (Hendler, Incze, Shavit, Tzafrir: Flat Combining and the
 // Synchronization-Parallelism Tradeoff, SPAA 2010).
 //
-// The goroutine of an iteration also does the write that follows from it, but releases the lock for that. The loop runs on
-// two goroutines, so one of them is always free for ticks and inputs, whatever the disk does.
+// A write runs without the lock, on the loop or on a caller of Drive. The loop runs on two goroutines, so one of them is always
+// free for ticks and inputs, whatever the disk does.
 //
 // The lock is a channel, because tests run in virtual time (testing/synctest). There, time passes while goroutines wait
 // for a channel, but not while they wait for a mutex.
@@ -91,10 +91,11 @@ func (d *driver) count(inputs int) {
 // other goroutine or the loop processes the inbox. If no input is due (see urgency), they all wait for a later iteration.
 // The caller must not hold a lock that a callback of a request takes.
 //
-// Drive also does the resulting write if the disk has been quick. So one caller can get stuck when a disk stalls.
+// On the only voter of a cluster, Drive also does the resulting write if the disk has been quick. With other voters it never does:
+// they can commit while this disk pauses, and the caller would be stuck with a result that it can't send.
 func (r *Replica) Drive() { r.drive(true) }
 
-// drive is Drive. A caller with a deadline leaves the write to the loop.
+// drive is Drive. A caller with a deadline, or with a stream of another member to read, leaves the write to the loop.
 func (r *Replica) drive(mayWait bool) {
 	if !r.inbox.isDue() {
 		return
@@ -104,7 +105,7 @@ func (r *Replica) drive(mayWait bool) {
 	if !r.inbox.isDue() || !r.driver.tryLock() {
 		return
 	}
-	r.turn(false, mayWait && r.core.QuickDisk())
+	r.turn(false, mayWait && r.core.OnlyVoter() && r.core.QuickDisk())
 	if r.release() {
 		r.inbox.signal()
 	}

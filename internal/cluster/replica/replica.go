@@ -24,7 +24,7 @@ type Disk interface {
 	// Append writes entries and the hard state to the log. If sync is true, it makes everything durable that was
 	// written so far.
 	Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error
-	// Entries reads the entries from lo to before hi.
+	// Entries reads the entries from lo to before hi. It must not wait for an Append.
 	Entries(lo, hi uint64) ([]*raftpb.Entry, error)
 	// Flush makes everything durable that was written so far. It is called a tick after the last Append.
 	Flush() error
@@ -306,13 +306,17 @@ func (r *Replica) enqueue(do func(*Core)) bool {
 }
 
 // Receive takes a frame from another member. Frames must be in the order of their stream. more says that the next frame
-// has arrived already, so that one iteration can process both.
+// has arrived already, so that one iteration can process both. Receive never writes to the disk: the next frame may be the
+// acknowledgement that commits an entry without this member.
 func (r *Replica) Receive(from uint64, kind uint8, payload []byte, more bool) {
 	// On a full inbox this blocks the stream's reader, which slows down the sender.
 	if r.inbox.putWait(&frame{from, kind, payload}) && !more {
-		r.Drive()
+		r.drive(false)
 	}
 }
+
+// Received says that no frame follows after all, although the last call of Receive has announced one.
+func (r *Replica) Received() { r.drive(false) }
 
 // ReceiveSnapshot takes a snapshot from another member that is complete, checked and loaded. It returns nil when the
 // snapshot is installed. The sender must not send another one before that. In case of an error, the snapshot is

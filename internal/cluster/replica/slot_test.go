@@ -23,12 +23,13 @@ func TestSlot(t *testing.T) {
 			r.SubmitIn(&slot, op.Request{Op: &op.Create{Path: path, Data: data}}, func(got *op.Result) { res = got })
 			clear(data)
 			r.Drive()
+			synctest.Wait() // the loop may have taken the request or its write
 			stored := r.Published().View.Read(&op.Get{Path: path}, nil)
 			if size > 1<<20 && res.Err != nil && res.Err.Code == op.TooLarge {
 				continue
 			}
 			if res.Err != nil || res.Path != path || *res.Stat != *stored.Stat || string(stored.Data) != strings.Repeat("x", size) {
-				t.Errorf("%s: %+v, stored as %+v", path, res, stored)
+				t.Errorf("creating %s with %d bytes returned %+v, and the node is %+v; want the same stat and data", path, size, res, stored)
 			}
 		}
 		if kept.Path != "/kept" || kept.Stat.Czxid != kept.Zxid {
@@ -49,8 +50,9 @@ func TestSlotKeepsCallInUse(t *testing.T) {
 			r.SubmitIn(&slot, *create(path), func(res *op.Result) { created = append(created, res.Path) })
 		}
 		r.Drive()
+		synctest.Wait()
 		if got := strings.Join(created, " "); got != "/first /second" {
-			t.Errorf("created %q", got)
+			t.Errorf("two requests in one slot created %q, want /first /second", got)
 		}
 	})
 }

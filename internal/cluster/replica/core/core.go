@@ -567,6 +567,9 @@ func (c *Core) Config() Config { return c.cfg }
 // Leader returns the id of the leader, 0 if there is none.
 func (c *Core) Leader() uint64 { return c.lead }
 
+// OnlyVoter reports whether no other member votes, so that nothing is committed without this member's disk.
+func (c *Core) OnlyVoter() bool { return len(c.conf.GetVoters()) == 1 && c.isVoter(c.cfg.Self) }
+
 // Applied returns the index of the last applied entry.
 func (c *Core) Applied() uint64 { return c.applied }
 

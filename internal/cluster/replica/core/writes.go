@@ -47,6 +47,7 @@ type writes struct {
 type pendingWrite struct {
 	Write
 	barrier  bool
+	dropped  uint64            // index of the first entry that a snapshot has replaced before it was written; 0 if none
 	bytes    int64             // that the entries take in the log
 	messages []*raftpb.Message // for Raft itself and for other members
 	done     []func()
@@ -144,8 +145,9 @@ func (w *writes) addSnapshots(install *ReceivedSnapshot, discard []*ReceivedSnap
 	p.Discard = discard
 	p.barrier = true
 	p.Sync = p.Sync || install != nil
-	if install != nil && !install.Keep {
-		p.Entries, p.bytes = nil, 0 // they belong to the log that the snapshot replaces
+	if install != nil && !install.Keep && len(p.Entries) > 0 {
+		p.dropped = p.Entries[0].GetIndex() // the log in memory keeps them until passBarrier
+		p.Entries, p.bytes = nil, 0         // they belong to the log that the snapshot replaces
 	}
 }
 
@@ -179,9 +181,12 @@ func (w *writes) stalled() bool { return w.age() > millis(w.c.staleLimit()) }
 // durable returns the index up to which the log on the disk is that in memory.
 func (w *writes) durable() uint64 {
 	index := w.c.lastIndex()
-	for _, entries := range [...][]*raftpb.Entry{w.running.Entries, w.next.Entries} {
-		if len(entries) > 0 {
-			index = min(index, entries[0].GetIndex()-1)
+	for _, p := range [...]*pendingWrite{&w.running, &w.next} {
+		if len(p.Entries) > 0 {
+			index = min(index, p.Entries[0].GetIndex()-1)
+		}
+		if p.dropped != 0 {
+			index = min(index, p.dropped-1)
 		}
 	}
 	return index

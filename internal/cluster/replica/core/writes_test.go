@@ -31,6 +31,26 @@ func TestSnapshotBehindAWrite(t *testing.T) {
 	c.agree()
 }
 
+// Entries that a snapshot has dropped never reach the disk. A checkpoint of one of them would be ahead of the log.
+func TestDroppedEntriesArentDurable(t *testing.T) {
+	c := newCluster(t, 3)
+	c.ticks(3)
+	c.syncTime[3] = time.Second
+	c.do(1, &op.Create{Path: "/a"})
+	c.do(1, &op.Create{Path: "/b"})
+	w := &c.cores[3].writes
+	c.disks[3].write(c.taken[3])
+	c.cores[3].Persisted()
+	stored := w.durable()
+	if last := c.cores[3].lastIndex(); stored >= last {
+		t.Fatalf("durable() = %d, want less than the last index %d, whose write hasn't begun", stored, last)
+	}
+	w.addSnapshots(&ReceivedSnapshot{}, nil)
+	if got := w.durable(); got != stored {
+		t.Errorf("after a snapshot has dropped the unwritten entries, durable() = %d, want %d as before", got, stored)
+	}
+}
+
 // A quarantined member keeps its log, so it can take the majority's state only at an entry that its disk has.
 func TestHealingWaitsForTheLog(t *testing.T) {
 	c := newCluster(t, 3)
