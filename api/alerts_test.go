@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestLockGauges: holders and waiters are counted from the tree, whichever client created their nodes.
@@ -39,6 +41,7 @@ var metricName = regexp.MustCompile(`\bcoord_[a-z0-9_]+`)
 // TestAlertsAndDashboards: each metric that an alert or a dashboard names exists, each alert has its runbook, and promtool,
 // where it is installed, accepts the rules, their tests, and every expression of the dashboards.
 func TestAlertsAndDashboards(t *testing.T) {
+	testenv.NeedProcesses(t)
 	names := knownMetrics(t)
 	var expressions []string
 	for _, file := range glob(t, "../docs/grafana/*.json") {

@@ -5,11 +5,14 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestLinksNoServer: a program with the client links nothing of the server, and one module besides coord. On macOS, it also
 // links x/sys, because the standard library has no clock there that continues while the machine sleeps.
 func TestLinksNoServer(t *testing.T) {
+	testenv.NeedProcesses(t)
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -229,6 +230,7 @@ func readDocs(t *testing.T, name string) string {
 // TestAlerts: no alert is pending on a healthy cluster, and each fires after its fault and ends after the repair. promtool
 // evaluates the unchanged rules on the scrapes of the members. The commands of the runbook print what the page shows.
 func TestAlerts(t *testing.T) {
+	testenv.NeedProcesses(t)
 	rules, runbooks := readDocs(t, "prometheus/alerts.yml"), readDocs(t, "runbooks.md")
 	var tested []string
 	for _, c := range alertDrills {

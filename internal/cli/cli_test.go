@@ -30,6 +30,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -165,6 +166,9 @@ func (r result) show() string {
 //	env NAME=VALUE  sets the environment of those that follow; NAME=$LAST takes the last secret that was printed
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
+		if text, _ := os.ReadFile(path); bytes.Contains(text, []byte(" -- ")) { // a command runs a program
+			testenv.NeedProcesses(t)
+		}
 		t.Setenv("COORD_ENDPOINTS", startMember(t))
 		t.Setenv("COORD_TIMEOUT", slowest.String())
 		t.Setenv("XDG_CONFIG_HOME", t.TempDir())

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestConfigRunFiles: no file is written for two purposes, and no template is overwritten, whatever the names of the files.
 func TestConfigRunFiles(t *testing.T) {
+	testenv.NeedProcesses(t)
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{"a.tmpl": "a", "b.tmpl": "b"} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -39,6 +41,7 @@ func TestConfigRunFiles(t *testing.T) {
 
 // TestConfigRunFirstVersion: a template leaves out a node without a port, and --require also applies to the file of --fallback.
 func TestConfigRunFirstVersion(t *testing.T) {
+	testenv.NeedProcesses(t)
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("tmpl", []byte(`{{range service "web"}}{{.HostPort}};{{end}}`), 0o600); err != nil {
@@ -59,6 +62,7 @@ func TestConfigRunFirstVersion(t *testing.T) {
 
 // TestConfigRunKeepsWhatIsGood: neither a refused file nor an empty cluster replaces the files of the last start.
 func TestConfigRunKeepsWhatIsGood(t *testing.T) {
+	testenv.NeedProcesses(t)
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("tmpl", []byte(`{{value "a"}} {{range service "web"}}{{.Address}}{{end}}`), 0o600); err != nil {

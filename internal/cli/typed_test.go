@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // A suggested command keeps all arguments, and uses the same service.
@@ -36,6 +37,7 @@ var proposed = regexp.MustCompile(`(?m)^(?:see: |next: (?:.*: )?|there is more: 
 
 // TestProposalsWork: what a command proposes works when it is pasted into a shell, whatever the names are.
 func TestProposalsWork(t *testing.T) {
+	testenv.NeedProcesses(t)
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("there is no bash to paste into")

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // expect sends "METHOD PATH BODY" from this machine. The headers Host and From change the two ends of the request.
@@ -72,6 +74,7 @@ func TestRequests(t *testing.T) {
 
 // A shell passes every value to curl unchanged, and curl doesn't take it for the name of a file.
 func TestCommandsQuoteValues(t *testing.T) {
+	testenv.NeedProcesses(t)
 	for value, flag := range map[string]string{"plain": "-d", `it's "$HOME" $(echo x); \`: "-d", "two\nlines": "-d", "@file": "--data-raw"} {
 		command := request{member: "n1", method: "PUT", path: "/a?b&c", body: value}.curl()
 		out, err := exec.Command("sh", "-c", `n1=url; curl() { printf '%s|' "$@"; }; `+command).Output()

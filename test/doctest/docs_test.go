@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	_ "embed"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -27,6 +28,10 @@ var preamble string
 var binDir string // directory of the tested binary
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if testing.Short() { // the tests run the command
+		return
+	}
 	dir, err := os.MkdirTemp("", "coord-docs")
 	if err != nil {
 		panic(err)

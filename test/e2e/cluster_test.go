@@ -25,6 +25,10 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if testing.Short() { // all these tests start processes
+		return
+	}
 	dir, err := os.MkdirTemp("", "coord-e2e")
 	if err != nil {
 		panic(err)
@@ -40,7 +44,6 @@ func TestMain(m *testing.M) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	flag.Parse()
 	flag.Set("test.parallel", "8") // the tests mostly wait
 	code := m.Run()
 	os.RemoveAll(dir)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -31,14 +32,17 @@ var releases = []release{
 	{"0.4", 4, 12, true},
 }
 
-// TestUpgrade upgrades a cluster of each release one member at a time while clients write, goes back with one member, and
+// Each release costs a build of the whole program, so "go test ./..." would grow for ever with all of them.
+var olderReleases = flag.Bool("older-releases", false, "TestUpgrade starts from each release before the last one, instead of from the last")
+
+// TestUpgrade upgrades a cluster of a release one member at a time while clients write, goes back with one member, and
 // finishes the upgrade. No acknowledged write is lost, and all members always have the same state.
 func TestUpgrade(t *testing.T) {
-	if testing.Short() {
-		t.Skip("this test builds earlier releases")
-	}
 	t.Parallel()
 	for _, r := range releases {
+		if older := r.version != testenv.LastRelease; older != *olderReleases {
+			continue
+		}
 		t.Run(r.version, func(t *testing.T) { upgradeFrom(t, r) })
 	}
 }

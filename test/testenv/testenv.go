@@ -12,9 +12,10 @@ import (
 	"testing"
 )
 
-// NeedPrograms skips the test unless all programs are installed.
+// NeedPrograms skips the test unless all programs are installed. It implies NeedProcesses.
 func NeedPrograms(t testing.TB, names ...string) {
 	t.Helper()
+	NeedProcesses(t)
 	for _, name := range names {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skipf("the test needs %s, which isn't installed", name)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // World is a cluster on virtual time. All goroutines that a test starts must have ended at its end.
@@ -70,10 +71,9 @@ func Must[T any](v T, err error) T {
 	return v
 }
 
-// Seeds returns the number of random runs in a test: n, or 1 with -short. The race detector is used with -short,
-// because it makes these runs slow.
+// Seeds returns the number of random runs in a test: n, or 1 in a sample.
 func Seeds(n uint64) uint64 {
-	if testing.Short() {
+	if testenv.Sample() {
 		return 1
 	}
 	return n

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // show formats values by key, or an error.
@@ -161,6 +163,7 @@ func TestJSON(t *testing.T) {
 
 // Assignments that only a shell reads in a certain way are read as by a shell.
 func TestEnvAsShell(t *testing.T) {
+	testenv.NeedProcesses(t)
 	text := `A='x y'
 B='it'\''s'
 C="a \"b\" \\ \$c"

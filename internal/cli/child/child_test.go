@@ -5,6 +5,7 @@ package child_test
 import (
 	"bufio"
 	"errors"
+	"flag"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -32,6 +33,10 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 		os.Exit(p.Wait().Code)
+	}
+	flag.Parse()
+	if testing.Short() { // all these tests start processes
+		return
 	}
 	unignoreSignals()
 	os.Exit(m.Run())

@@ -3,6 +3,7 @@ package child_test
 import (
 	"bufio"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -20,6 +21,10 @@ import (
 func TestMain(m *testing.M) {
 	role := os.Args[len(os.Args)-1]
 	if !strings.HasPrefix(role, "as-") {
+		flag.Parse()
+		if testing.Short() { // all these tests start processes
+			return
+		}
 		os.Exit(m.Run())
 	}
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
