@@ -34,6 +34,11 @@ type Member struct {
 	Peers     net.Listener  // for other members; nil if there are none
 	Cluster   []peer.Member // all members
 
+	// A test that has its own network and disks sets these. Each may be nil.
+	Clients net.Listener         // replaces Listen
+	Admin   net.Listener         // replaces the administration socket of a member in memory
+	Adjust  func(*member.Config) // is called before the member is opened
+
 	plain string       // second address for clients, without TLS; "" for none
 	certs *certs.Store // nil without TLS
 
@@ -57,6 +62,14 @@ func (s *server) configured() (m Member, err error) {
 		}
 	}
 	return m, nil
+}
+
+// listen returns the listener for clients.
+func (m Member) listen() (net.Listener, error) {
+	if m.Clients != nil {
+		return m.Clients, nil
+	}
+	return net.Listen("tcp", m.Listen)
 }
 
 // running is a member with its front ends.
@@ -113,7 +126,7 @@ func (s *server) logOf(spec Member) *slog.Logger {
 }
 
 func (s *server) open(spec Member) (*running, error) {
-	ln, err := net.Listen("tcp", spec.Listen)
+	ln, err := spec.listen()
 	if err != nil {
 		return nil, fmt.Errorf("couldn't listen for clients: %w", err)
 	}
@@ -125,7 +138,7 @@ func (s *server) open(spec Member) (*running, error) {
 		ln.Close()
 		return nil, err
 	}
-	r := &running{member: m, listener: ln, certs: spec.certs, backups: s.backupSchedule(spec, m, metrics)}
+	r := &running{member: m, listener: ln, admin: spec.Admin, certs: spec.certs, backups: s.backupSchedule(spec, m, metrics)}
 	r.next = &nextStart{conditions: spec.conditions, running: s.optionsOf(spec), members: func() int { return len(m.Status().Members) }}
 	if !s.Development {
 		checkStorage(r.next.running, spec.conditions)
@@ -222,6 +235,9 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 	}
 	if spec.Memory {
 		c.Replica.MinFreeSpace = 0
+	}
+	if spec.Adjust != nil {
+		spec.Adjust(&c)
 	}
 	return c
 }

@@ -32,6 +32,9 @@ type Config struct {
 	Development bool         // see api.Config
 	Lab         http.Handler // may be nil
 	Ready       func()       // called when all front ends are listening; may be nil
+
+	// Guest leaves the process as it is: its signals, its garbage collector and its limits. A test that runs several servers sets it.
+	Guest bool
 }
 
 // FileError means that the files which an option names can't be used.
@@ -48,8 +51,10 @@ type server struct{ Config }
 // Run serves until ctx ends or a member fails. The package comment has the order in which it starts and stops the parts.
 func Run(ctx context.Context, c Config) error {
 	s := &server{c}
-	if err := enforceCoreLimit(); err != nil {
-		s.Log.Warn("couldn't turn off core dumps", "error", err)
+	if !s.Guest {
+		if err := enforceCoreLimit(); err != nil {
+			s.Log.Warn("couldn't turn off core dumps", "error", err)
+		}
 	}
 	if len(s.Members) == 0 {
 		m, err := s.configured()
@@ -82,9 +87,11 @@ func (s *server) conditions() *condition.List { return s.Members[0].conditions }
 
 func (s *server) run(ctx context.Context) error {
 	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	defer signal.Stop(hangups)
-	s.limitConns()
+	if !s.Guest {
+		signal.Notify(hangups, syscall.SIGHUP)
+		defer signal.Stop(hangups)
+		s.limitConns()
+	}
 	var running []*running
 	for _, spec := range s.Members {
 		r, err := s.open(spec)
@@ -101,7 +108,9 @@ func (s *server) run(ctx context.Context) error {
 	g, life := errgroup.WithContext(life)
 	clients, clientsGone := context.WithCancel(context.WithoutCancel(ctx)) // outlasts a member that stops first
 	defer clientsGone()
-	g.Go(func() error { gcpace.Run(life); return nil })
+	if !s.Guest {
+		g.Go(func() error { gcpace.Run(life); return nil })
+	}
 	for _, r := range running {
 		g.Go(func() error { return r.member.Run(life) })
 		if r.backups != nil {

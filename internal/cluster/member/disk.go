@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/cluster/journal"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -35,7 +36,7 @@ type Disk struct {
 	size   atomic.Int64 // bytes of the current checkpoint
 	logged atomic.Int64 // bytes of entries appended since the start
 
-	mu      sync.Mutex
+	mu      iolock.Mutex
 	stored  map[uint64]storage.ChunkInfo // history chunks in the manifest, by number
 	old     uint64                       // the log isn't needed up to this index
 	sending int                          // number of open snapshots

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/base/suspend"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
@@ -104,7 +105,7 @@ type Member struct {
 	told   map[uint64]string      // addresses from introductions
 	copies map[uint64]op.Transfer // snapshots that are being sent, by receiver
 
-	updating sync.Mutex    // held by updatePeers
+	updating iolock.Mutex  // held by updatePeers
 	changed  chan struct{} // has a token if the members may have changed
 	removed  atomic.Bool   // this member has left the cluster for good
 

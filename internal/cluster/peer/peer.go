@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -45,7 +46,7 @@ type peer struct {
 
 	// handlerMu serializes the Handler's calls about this peer, except Receive, and is held during them. It guards
 	// streams, and writes to boot and up.
-	handlerMu sync.Mutex
+	handlerMu iolock.Mutex
 	streams   map[streamKey]*stream
 
 	transfer  chan struct{} // has a token while the Handler receives a snapshot from this peer

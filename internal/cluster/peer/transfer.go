@@ -10,6 +10,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/iolock"
 )
 
 // Transfer is a snapshot that is being received. It is valid until Handler.Snapshot returns, and isn't safe for
@@ -24,7 +26,7 @@ type Transfer struct {
 	rest   []byte // rest of the current chunk
 	err    error  // that ended the reading
 
-	writing sync.Mutex
+	writing iolock.Mutex
 	out     *bufio.Writer
 }
 

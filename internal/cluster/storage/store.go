@@ -13,6 +13,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
@@ -75,7 +76,7 @@ type Store struct {
 	values *values
 
 	// mu guards the values from the manifest.
-	mu       sync.Mutex
+	mu       iolock.Mutex
 	identity Identity
 	boot     uint64
 	skipped  uint64  // boot numbers
@@ -85,7 +86,7 @@ type Store struct {
 
 	last atomic.Uint64 // see LastIndex
 
-	walMu sync.Mutex
+	walMu iolock.Mutex
 	wal   *wal // nil if the member has no cluster yet
 
 	statsMu  sync.Mutex

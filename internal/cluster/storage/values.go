@@ -9,7 +9,8 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
+
+	"github.com/coord-kv/coord/internal/base/iolock"
 )
 
 // values adds checksums to the values of a manifest. Each value begins with the CRC32C of its key and content. One more
@@ -21,7 +22,7 @@ type values struct {
 	*stickyError
 	measure func() (done func()) // is called at the start of each commit
 
-	mu   sync.Mutex
+	mu   iolock.Mutex
 	sums map[string]uint32 // checksums of all values, by key
 }
 

@@ -9,11 +9,12 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gorilla/websocket"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/coord-kv/coord/internal/base/iolock"
 )
 
 // A message is one line of JSON, a request or a response, followed by the body.
@@ -50,7 +51,7 @@ type Socket struct {
 	BodyTimeout  time.Duration
 	WriteTimeout time.Duration
 
-	writing sync.Mutex
+	writing iolock.Mutex
 }
 
 // Serve returns when the connection has ended or stop is closed. It closes the connection.
