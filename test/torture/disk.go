@@ -17,6 +17,8 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/coord-kv/coord/test/workload"
 )
 
 const (
@@ -203,7 +205,7 @@ func (v *volume) mount() error {
 func (v *volume) powerOn() error {
 	err := syscall.Unmount(v.dir, 0)
 	for limit := time.Now().Add(*patience); err == syscall.EBUSY && time.Now().Before(limit); err = syscall.Unmount(v.dir, 0) {
-		time.Sleep(pollTime) // the kernel may release the files of a process after its end
+		time.Sleep(workload.PollTime) // the kernel may release the files of a process after its end
 	}
 	if err != nil {
 		return fmt.Errorf("couldn't unmount %s: %w", v.dir, err)

@@ -1,12 +1,11 @@
 // Command torture tries to break a real cluster, and judges what its clients saw with the checkers of test/check.
 // README.md explains how to use it.
 //
-// A run consists of rounds, so that its memory doesn't grow. A round starts a new cluster and its clients (round.go, work.go),
+// A run consists of rounds, so that its memory doesn't grow. A round starts a new cluster (round.go) and the clients of test/workload,
 // injects a few faults (faults.go, slow.go), and leaves a record: all calls with their results, and the committed log as it appears
-// on the members' disks (logs.go). The record is saved, and then judged (judge.go).
+// on the members' disks (logs.go). The record is saved, and then judged.
 //
-// No verdict on safety depends on the speed of the machine. Where a checker needs the time of an event inside a member, it gets the
-// latest possible one. promises.go explains how the test judges slow faults.
+// No verdict on safety depends on the speed of the machine. promises.go explains how the test judges slow faults.
 package main
 
 // The exit codes besides 0.

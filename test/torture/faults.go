@@ -3,7 +3,7 @@
 package main
 
 import (
-	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -19,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
+	"github.com/coord-kv/coord/test/workload"
 )
 
 // fault is a kind of trouble. inject waits until it has seen the effect, so a fault that doesn't happen fails the run. The round
@@ -112,7 +113,7 @@ func (r *round) inject(f fault) {
 			return
 		}
 	}
-	r.violate("%d times in a row with the fault %s, %s", maxDoubts, f.name, r.current().Doubt)
+	r.Violate("%d times in a row with the fault %s, %s", maxDoubts, f.name, r.current().Doubt)
 }
 
 // injectOnce injects a fault, heals it, and waits for the recovery.
@@ -122,24 +123,24 @@ func (r *round) injectOnce(f fault, leads bool) {
 	if !leads {
 		victim, role = r.another(victim), ""
 	}
-	r.Faults = append(r.Faults, injection{Name: f.name, Victims: victim.name + role})
+	r.Faults = append(r.Faults, workload.Injection{Name: f.name, Victims: victim.Name + role})
 	r.begin()
 	f.inject(r, victim)
 	r.heal()
-	r.current().Healed = r.now().At
-	r.settle()
-	r.current().Recovered = r.now().At
-	r.awaitLeft()
+	r.current().Healed = r.Now().At
+	r.Settle()
+	r.current().Recovered = r.Now().At
+	r.AwaitLeft()
 }
 
 // begin notes that the current fault begins now. A fault that needs preparation calls it again.
 func (r *round) begin() time.Time {
-	r.current().From = r.now().At
-	r.note(func(*check.History) { r.longestGap = 0 })
+	r.current().From = r.Now().At
+	r.ForgetPauses()
 	return time.Now()
 }
 
-func (r *round) current() *injection { return &r.Faults[len(r.Faults)-1] }
+func (r *round) current() *workload.Injection { return &r.Faults[len(r.Faults)-1] }
 
 // all returns the members, as the victims of the current fault.
 func (r *round) all() []*machine {
@@ -158,12 +159,12 @@ func (r *round) another(m *machine) *machine { return r.others(m)[r.rng.IntN(len
 // endure calls begin for a fault that leaves a healthy majority. The fault lasts until each client has written again, and a holder
 // of a lock has kept it.
 func (r *round) endure(begin func()) {
-	r.keeper.prepare(r)
+	r.PrepareKeeper()
 	r.begin()
 	begin()
 	began := time.Now()
-	r.awaitProgress(writers)
-	r.keeper.check(r, began)
+	r.AwaitWriters()
+	r.checkKeeper(began)
 }
 
 // outage returns a fault that takes one member out of the cluster.
@@ -177,9 +178,9 @@ func outage(begin func(*round, *machine)) func(*round, *machine) {
 }
 
 func (r *round) awaitSilence(m, observer *machine) {
-	r.await(observer.name+" reports "+m.name+" as down", func() bool {
-		for _, x := range observer.plan().Members {
-			if x.Name == m.name && !x.Up {
+	r.Await(observer.Name+" reports "+m.Name+" as down", func() bool {
+		for _, x := range observer.Plan().Members {
+			if x.Name == m.Name && !x.Up {
 				return true
 			}
 		}
@@ -190,8 +191,8 @@ func (r *round) awaitSilence(m, observer *machine) {
 // isolate cuts a member off from the others. Clients still reach it.
 func (r *round) isolate(m *machine) {
 	for _, o := range r.others(m) {
-		m.mute(o.ip)
-		o.mute(m.ip)
+		m.mute(o.IP)
+		o.mute(m.IP)
 	}
 }
 
@@ -205,7 +206,7 @@ func (r *round) oneWay(m *machine) {
 			if outgoing {
 				from, to = m, o
 			}
-			from.mute(to.ip)
+			from.mute(to.IP)
 		}
 		r.awaitSilence(from, to)
 	})
@@ -214,10 +215,10 @@ func (r *round) oneWay(m *machine) {
 // split cuts only the link between two members.
 func (r *round) split(m *machine) {
 	o := r.another(m)
-	r.current().Victims += ", and " + o.name
+	r.current().Victims += ", and " + o.Name
 	r.endure(func() {
-		m.mute(o.ip)
-		o.mute(m.ip)
+		m.mute(o.IP)
+		o.mute(m.IP)
 		r.awaitSilence(m, o)
 	})
 }
@@ -266,13 +267,13 @@ func (r *round) disturb(m *machine) {
 	case 1:
 		r.isolate(m)
 	default:
-		m.mute(r.another(m).ip)
+		m.mute(r.another(m).IP)
 	}
 }
 
 // fullDisk takes all space, also the reserve that the member frees.
 func (r *round) fullDisk(m *machine) {
-	r.filled.Store(true)
+	r.Filled.Store(true)
 	f, err := os.Create(m.dir + "/ballast")
 	must(err)
 	done := make(chan struct{})
@@ -290,12 +291,12 @@ func (r *round) fullDisk(m *machine) {
 				select {
 				case <-done:
 					return
-				case <-time.After(pollTime):
+				case <-time.After(workload.PollTime):
 				}
 			}
 		})
-		r.await(m.name+" reports its full disk", func() bool {
-			return slices.ContainsFunc(m.status().Conditions, func(c struct{ Name string }) bool { return c.Name == "disk-space" })
+		r.Await(m.Name+" reports its full disk", func() bool {
+			return slices.ContainsFunc(m.Status().Conditions, func(c workload.Condition) bool { return c.Name == "disk-space" })
 		})
 		r.writeBallast(r.another(m), 3*segmentBytes) // more than its log has room for
 	})
@@ -304,9 +305,9 @@ func (r *round) fullDisk(m *machine) {
 func (r *round) writeBallast(at *machine, bytes int) {
 	value := strings.Repeat("x", 900<<10)
 	for ; bytes > 0; bytes -= len(value) {
-		r.await("a large write succeeds", func() bool {
-			r.logs.pace(int64(len(value)))
-			_, ok := at.request("PUT", "/v1/nodes/ballast", value)
+		r.Await("a large write succeeds", func() bool {
+			r.logs.pace(len(value))
+			_, ok := at.Request("PUT", "/v1/nodes/ballast", value)
 			return ok
 		})
 	}
@@ -323,22 +324,22 @@ func (r *round) leaveBehind(m *machine, beforeStart func()) {
 	others := r.others(m)
 	r.writeBallast(others[0], kept+segmentBytes)
 	var beyond uint64
-	r.await(others[0].name+" answers", func() bool { beyond = others[0].status().Applied; return beyond > 0 })
+	r.Await(others[0].Name+" answers", func() bool { beyond = others[0].Status().Applied; return beyond > 0 })
 	for _, o := range others {
-		for written := 0; written < 4*kept && o.status().CheckpointIndex < beyond; written += segmentBytes {
+		for written := 0; written < 4*kept && o.Status().CheckpointIndex < beyond; written += segmentBytes {
 			r.writeBallast(o, segmentBytes)
 		}
 	}
 	beforeStart()
 	r.start(m)
-	r.await(m.name+" has "+received, func() bool { return r.logged(m, received) > before })
+	r.Await(m.Name+" has "+received, func() bool { return r.logged(m, received) > before })
 }
 
 // change asks a member for a change of the members, and disturbs one of them while that is in progress.
 func (r *round) change(at *machine, method, name, body string) {
-	key := fmt.Sprint("change-", r.now().Order)
-	r.await(fmt.Sprintf("%s of member %s is accepted", method, name), func() bool {
-		_, ok := at.request(method, "/v1/cluster/members/"+name, body, "Idempotency-Key", key)
+	key := fmt.Sprint("change-", r.Now().Order)
+	r.Await(fmt.Sprintf("%s of member %s is accepted", method, name), func() bool {
+		_, ok := at.Request(method, "/v1/cluster/members/"+name, body, "Idempotency-Key", key)
 		return ok
 	})
 	r.linger(200 * time.Millisecond)
@@ -351,21 +352,21 @@ func (r *round) change(at *machine, method, name, body string) {
 func (r *round) replace(m *machine) {
 	r.wipe(m)
 	r.start(m)
-	r.change(r.another(m), "PUT", m.name, `{"replace":true}`)
+	r.change(r.another(m), "PUT", m.Name, `{"replace":true}`)
 }
 
 // move adds the spare machine, and removes a member.
 func (r *round) move(m *machine) {
 	const exitRemoved = 65
 	spare := r.machines[slices.IndexFunc(r.machines, func(o *machine) bool { return !slices.Contains(r.members, o) })]
-	r.current().Victims += ", to " + spare.name
+	r.current().Victims += ", to " + spare.Name
 	r.members = append(r.members, spare)
 	r.start(spare)
-	r.change(m, "PUT", spare.name, "{}")
-	r.settle()
+	r.change(m, "PUT", spare.Name, "{}")
+	r.Settle()
 	r.members = r.others(m)
 	m.process.mayEnd.Store(true)
-	r.change(spare, "DELETE", m.name, "")
+	r.change(spare, "DELETE", m.Name, "")
 	r.awaitExit(m, exitRemoved)
 	r.wipe(m)
 }
@@ -373,33 +374,33 @@ func (r *round) move(m *machine) {
 // upgrade restarts each member with the current release, and then raises the state version. The ZooKeeper port needs that.
 func (r *round) upgrade(*machine) {
 	for _, m := range r.all() {
-		r.awaitProgress(func(t *task) bool { return t.writes && t.protocol != zooKeeper })
+		r.AwaitWriters(workload.ZooKeeper)
 		r.stop(m)
 		m.program = currentProgram()
 		r.start(m)
-		r.settle()
+		r.Settle()
 	}
 	for _, m := range r.members {
-		r.await("coord upgrade has raised the state version", func() bool {
-			return coordCommand("upgrade", "-e", "unix:"+m.socket()) == nil && m.status().StateLevel == fsm.MaxLevel
+		r.Await("coord upgrade has raised the state version", func() bool {
+			return coordCommand("upgrade", "-e", "unix:"+m.socket()) == nil && m.Status().StateLevel == fsm.MaxLevel
 		})
 	}
-	r.old.Store(false)
+	r.Old.Store(false)
 }
 
 // renew replaces the keys and certificates of all members while they run.
 func (r *round) renew(*machine) {
 	for _, m := range r.all() {
-		must(os.Remove(filepath.Join(certsDir, m.name, "tls.key")))
+		must(os.Remove(filepath.Join(certsDir, m.Name, "tls.key")))
 	}
 	must(coordCommand("tls", "init", certsDir))
 	r.endure(func() {
 		for _, m := range r.members {
-			want, err := tls.LoadX509KeyPair(filepath.Join(certsDir, m.name, "tls.crt"), filepath.Join(certsDir, m.name, "tls.key"))
+			want, err := tls.LoadX509KeyPair(filepath.Join(certsDir, m.Name, "tls.crt"), filepath.Join(certsDir, m.Name, "tls.key"))
 			must(err)
 			m.signal(syscall.SIGHUP)
-			r.await(m.name+" presents its new certificate", func() bool {
-				conn, err := tls.DialWithDialer(&net.Dialer{Timeout: callTime}, "tcp", m.ip+httpPort, r.tls)
+			r.Await(m.Name+" presents its new certificate", func() bool {
+				conn, err := tls.DialWithDialer(&net.Dialer{Timeout: workload.CallTime}, "tcp", m.IP+workload.HTTPPort, r.TLS)
 				if err != nil {
 					return false
 				}
@@ -414,13 +415,12 @@ const backupFile = scratch + "/backup"
 
 // takeBackup takes a backup under load. The round restores it at its end.
 func (r *round) takeBackup(m *machine) {
-	a := r.newActor(goProtocol, nil)
-	c := &check.Call{Client: a.id, Request: &op.Request{Op: &op.Subtree{Path: registersDir}}, Read: new(op.ReadOptions)}
-	r.await(m.name+" sends a backup", func() bool {
-		c.Start = r.now()
+	c := &check.Call{Client: r.NewCaller(workload.Go), Request: &op.Request{Op: &op.Subtree{Path: workload.RegistersDir}}, Read: new(op.ReadOptions)}
+	r.Await(m.Name+" sends a backup", func() bool {
+		c.Start = r.Now()
 		return coordCommand("backup", backupFile, "-e", "unix:"+m.socket()) == nil
 	})
-	c.End = r.now()
+	c.End = r.Now()
 	f, err := os.Open(backupFile)
 	must(err)
 	defer f.Close()
@@ -432,33 +432,36 @@ func (r *round) takeBackup(m *machine) {
 // restore replaces the cluster by one from the backup. What that has in its registers is the result of a linearizable read that
 // lasted as long as taking the backup.
 func (r *round) restore() {
-	if r.violated() {
+	if r.Violated() {
 		return
 	}
-	r.Faults = append(r.Faults, injection{Name: "restore", From: r.now().At})
+	r.Faults = append(r.Faults, workload.Injection{Name: "restore", From: r.Now().At})
 	kill(r.all()...)
 	for _, m := range r.members {
 		must(os.RemoveAll(m.dataDir()))
 	}
 	first := r.members[r.rng.IntN(len(r.members))]
-	if err := coordCommand("restore", backupFile, "--name", first.name, "--data-dir", first.dataDir(), "--cluster", r.list()); err != nil {
-		r.violate("%v", err)
+	if err := coordCommand("restore", backupFile, "--name", first.Name, "--data-dir", first.dataDir(), "--cluster", r.list()); err != nil {
+		r.Violate("%v", err)
 		return
 	}
 	r.heal()
-	r.current().Healed = r.now().At
-	r.settle()
-	r.current().Recovered = r.now().At
-	client := newGoClient(r)
-	defer client.close(false)
+	r.current().Healed = r.Now().At
+	r.Settle()
+	r.current().Recovered = r.Now().At
+	client := r.NewClient(r.Machines)
+	defer client.Close()
 	var read, wrote *op.Result
-	r.await("the restored cluster serves a client", func() bool {
-		read, _ = client.do(r.backup.Request.Op, r.backup.Read)
-		wrote, _ = client.do(&op.Create{Path: "/restored", Replace: true}, nil)
-		return read != nil && wrote != nil && cmp.Or(read.Err, wrote.Err) == nil
+	r.Await("the restored cluster serves a client", func() bool {
+		ctx, cancel := context.WithTimeout(context.Background(), workload.CallTime)
+		defer cancel()
+		var errRead, errWrite error
+		read, errRead = client.Conn().Read(ctx, r.backup.Request.Op, *r.backup.Read)
+		wrote, errWrite = client.Conn().Do(ctx, &op.Create{Path: "/restored", Replace: true})
+		return r.Worked(errRead) && r.Worked(errWrite)
 	})
-	if wrote.Zxid <= r.newest {
-		r.violate("the restored cluster has used zxid %d, but the old one had reached %d", wrote.Zxid, r.newest)
+	if wrote.Zxid <= r.Newest() {
+		r.Violate("the restored cluster has used zxid %d, but the old one had reached %d", wrote.Zxid, r.Newest())
 	}
 	read.Zxid, r.backup.Result = r.backup.Info.Zxid, read
 	r.History.Calls = append(r.History.Calls, r.backup)

@@ -3,15 +3,12 @@
 package main
 
 import (
-	"bytes"
 	"io"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"syscall"
-
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/internal/cluster/storage"
 )
@@ -21,10 +18,9 @@ type collector struct {
 	r      *round
 	unread atomic.Int64 // estimated bytes that clients have written since the last collection
 
-	mu      sync.Mutex
-	disks   map[*machine]*position // nil while a disk must not be used
-	entries []*raftpb.Entry        // by index-1; nil where one is missing
-	buffer  []byte                 // so large that it begins at a page, as direct I/O needs it
+	mu     sync.Mutex
+	disks  map[*machine]*position // nil while a disk must not be used
+	buffer []byte                 // so large that it begins at a page, as direct I/O needs it
 }
 
 type position struct {
@@ -35,12 +31,12 @@ type position struct {
 // A member keeps 32 MiB or 20,000 entries of its log. Clients stay far below that between two collections.
 const (
 	maxUnread  = 8 << 20
-	writeBytes = 1 << 10 // the least that a write counts
+	writeBytes = 1 << 10 // what a write counts beside its data
 )
 
 // pace is called before each write. It blocks the writers while a collection is due.
-func (c *collector) pace(bytes int64) {
-	if c.unread.Add(bytes) > maxUnread {
+func (c *collector) pace(bytes int) {
+	if c.unread.Add(int64(writeBytes+bytes)) > maxUnread {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.unread.Load() > maxUnread {
@@ -49,12 +45,10 @@ func (c *collector) pace(bytes int64) {
 	}
 }
 
-// collect returns the highest index so far.
-func (c *collector) collect() uint64 {
+func (c *collector) collect() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.collectLocked()
-	return uint64(len(c.entries))
 }
 
 // without calls f while the disks of some machines aren't read. Afterwards, they may have other content.
@@ -91,7 +85,7 @@ func (c *collector) collectLocked() {
 			}
 			if entries, err := at.Scan(name, c.read(name)); err == nil { // otherwise the file was just deleted
 				at.file = name
-				c.add(m, entries)
+				c.r.Log.Add(m.Machine, entries)
 			}
 		}
 	}
@@ -109,20 +103,4 @@ func (c *collector) read(name string) []byte {
 	defer f.Close()
 	n, _ := io.ReadFull(f, c.buffer)
 	return c.buffer[:n]
-}
-
-func (c *collector) add(m *machine, entries []*raftpb.Entry) {
-	for _, e := range entries {
-		for uint64(len(c.entries)) < e.GetIndex() {
-			c.entries = append(c.entries, nil)
-		}
-		switch known := c.entries[e.GetIndex()-1]; {
-		case known == nil:
-			c.entries[e.GetIndex()-1] = e
-		case known.GetTerm() != e.GetTerm() || !bytes.Equal(known.GetData(), e.GetData()):
-			c.r.violate("%s has committed entry %d in term %d, but another entry of term %d was committed there before",
-				m.name, e.GetIndex(), e.GetTerm(), known.GetTerm())
-			return
-		}
-	}
 }

@@ -4,9 +4,7 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -17,24 +15,15 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/op"
-)
-
-// Each machine has its own address, so all use the same ports.
-const (
-	httpPort      = ":28070"
-	peerPort      = ":28071"
-	zooKeeperPort = ":28081"
+	"github.com/coord-kv/coord/test/workload"
 )
 
 // machine is a network namespace and a disk. It runs one member at most. Only the goroutine of the faults changes it.
 type machine struct {
-	name, ip string
+	*workload.Machine
 	volume
 	program string
 	process *process // nil if none was started since the last one was stopped
-	admin   *http.Client
 	stderr  *logPipe
 }
 
@@ -45,16 +34,16 @@ type process struct {
 }
 
 func newMachine(n int) *machine {
-	m := &machine{name: fmt.Sprint("n", n), ip: fmt.Sprint("10.77.0.", n), program: currentProgram()}
-	m.dir = filepath.Join(scratch, m.name)
-	m.admin = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
+	m := &machine{Machine: &workload.Machine{Name: fmt.Sprint("n", n), IP: fmt.Sprint("10.77.0.", n)}, program: currentProgram()}
+	m.dir = filepath.Join(scratch, m.Name)
+	m.Admin = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext:       func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", m.socket()) },
 	}}
 	return m
 }
 
-func (m *machine) namespace() string { return "--net=/run/netns/" + m.name }
+func (m *machine) namespace() string { return "--net=/run/netns/" + m.Name }
 func (m *machine) dataDir() string   { return m.dir + "/data" }
 func (m *machine) socket() string    { return m.dataDir() + "/admin.sock" }
 
@@ -62,7 +51,7 @@ func (m *machine) socket() string    { return m.dataDir() + "/admin.sock" }
 func (r *round) list() string {
 	var all []string
 	for _, m := range r.members {
-		all = append(all, m.name+"="+m.ip+peerPort)
+		all = append(all, m.Name+"="+m.IP+workload.PeerPort)
 	}
 	return strings.Join(all, ",")
 }
@@ -70,7 +59,7 @@ func (r *round) list() string {
 // segmentBytes is the least that a member accepts, so that it often starts a new file.
 const segmentBytes = 1 << 20
 
-func (r *round) logOf(m *machine) string { return filepath.Join(r.dir, m.name+".log") }
+func (r *round) logOf(m *machine) string { return filepath.Join(r.dir, m.Name+".log") }
 
 // logged returns how often a text is in the log of a machine.
 func (r *round) logged(m *machine, text string) int {
@@ -80,15 +69,15 @@ func (r *round) logged(m *machine, text string) int {
 
 func (r *round) start(m *machine) {
 	args := []string{
-		m.namespace(), m.program, "serve", "--name", m.name, "--data-dir", m.dataDir(), "--cluster", r.list(), "--insecure",
-		"--listen", m.ip + httpPort, "--peer-listen", m.ip + peerPort,
+		m.namespace(), m.program, "serve", "--name", m.Name, "--data-dir", m.dataDir(), "--cluster", r.list(), "--insecure",
+		"--listen", m.IP + workload.HTTPPort, "--peer-listen", m.IP + workload.PeerPort,
 		"--segment-size", fmt.Sprint(segmentBytes, "B"), "--space-mark", "4MiB", "--request-timeout", "2s",
 	}
 	if m.program == currentProgram() {
-		args = append(args, "--zk-listen", m.ip+zooKeeperPort, "--journal-size", "256MiB")
+		args = append(args, "--zk-listen", m.IP+workload.ZooKeeperPort, "--journal-size", "256MiB")
 	}
-	if r.tls != nil {
-		args = append(args, "--tls-dir", filepath.Join(certsDir, m.name))
+	if r.TLS != nil {
+		args = append(args, "--tls-dir", filepath.Join(certsDir, m.Name))
 	}
 	p := &process{Cmd: exec.Command("nsenter", args...), ended: make(chan struct{})}
 	p.Stdout, p.Stderr = m.stderr.in, m.stderr.in
@@ -96,10 +85,10 @@ func (r *round) start(m *machine) {
 	m.process = p
 	go func() {
 		defer close(p.ended)
-		defer r.ended.Add(1)
+		defer r.Ended.Add(1)
 		p.Wait()
 		if !p.mayEnd.Load() {
-			r.violate("%s ended by itself (%v); see %s", m.name, p.ProcessState, r.logOf(m))
+			r.Violate("%s ended by itself (%v); see %s", m.Name, p.ProcessState, r.logOf(m))
 		}
 	}()
 }
@@ -134,7 +123,7 @@ func (r *round) stop(m *machine) {
 }
 
 func (r *round) awaitExit(m *machine, want int) {
-	r.await(m.name+" ends", func() bool {
+	r.Await(m.Name+" ends", func() bool {
 		select {
 		case <-m.process.ended:
 			return true
@@ -143,7 +132,7 @@ func (r *round) awaitExit(m *machine, want int) {
 		}
 	})
 	if state := m.process.ProcessState; state.ExitCode() != want {
-		r.violate("%s ended with %v instead of exit status %d; see %s", m.name, state, want, r.logOf(m))
+		r.Violate("%s ended with %v instead of exit status %d; see %s", m.Name, state, want, r.logOf(m))
 	}
 	m.process = nil
 }
@@ -166,52 +155,6 @@ func (m *machine) divert(ip string, to net.HardwareAddr) {
 
 // mute loses the packets for an address. The sender gets no error.
 func (m *machine) mute(ip string) { m.divert(ip, absentStation) }
-
-// request sends a request to the administration socket, which no partition affects. It returns the body of a successful response.
-func (m *machine) request(method, path, body string, header ...string) ([]byte, bool) {
-	resp, err := send(context.Background(), m.admin, method, "http://localhost"+path, body, header...)
-	if err != nil {
-		return nil, false
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	return answer, err == nil && resp.StatusCode < 300
-}
-
-// get leaves answer as it is if the member doesn't answer.
-func (m *machine) get(path string, answer any) {
-	text, _ := m.request("GET", path, "")
-	json.Unmarshal(text, answer)
-}
-
-// addToken returns a new token of the account, or "".
-func (m *machine) addToken(name string) string {
-	var issued spec.IssuedToken
-	text, _ := m.request("PUT", account+"/tokens/"+name, "")
-	json.Unmarshal(text, &issued)
-	return issued.Token
-}
-
-type status struct {
-	Ready           bool
-	Leader, Digest  string
-	Term, Applied   uint64
-	Zxid            op.Zxid
-	StateLevel      uint32 `json:"state_level"`
-	CheckpointIndex uint64 `json:"checkpoint_index"`
-	Conditions      []struct{ Name string }
-}
-
-// status returns the zero value if the member doesn't answer, and so does plan.
-func (m *machine) status() (s status) {
-	m.get("/v1/cluster", &s)
-	return s
-}
-
-func (m *machine) plan() (p spec.Members) {
-	m.get("/v1/cluster/members", &p)
-	return p
-}
 
 // coordCommand runs a command of the current release.
 func coordCommand(args ...string) error { return command(exec.Command(currentProgram(), args...)) }

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/coord-kv/coord/test/workload"
 )
 
 var (
@@ -129,12 +131,12 @@ func run(asked []fault) (int, error) {
 		r.Began = time.Since(began)
 		err := r.play(hand, enough)
 		dealt += len(hand)
-		r.More = !enough(r.count())
+		r.More = !enough(r.Decided())
 		if err == nil {
-			err = r.save(r.dir)
+			err = r.Save(r.dir)
 		}
 		if err == nil {
-			err = all.add(r.record)
+			err = all.add(r.Record)
 		}
 		if err != nil {
 			return 0, fmt.Errorf("round %d: %w", r.Number, err)
@@ -171,7 +173,7 @@ func savedRounds() (dirs []string) {
 func judgeSaved() (int, error) {
 	all := new(report)
 	for _, dir := range savedRounds() {
-		r, err := load(dir)
+		r, err := workload.Load(dir)
 		if errors.Is(err, os.ErrNotExist) { // the round was interrupted
 			continue
 		}

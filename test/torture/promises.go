@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/test/check"
+	"github.com/coord-kv/coord/test/workload"
 )
 
 // What coord promises about slow faults has time limits, which a busy machine can break. So the test waits with all its patience for
@@ -23,6 +25,13 @@ import (
 
 // doubt notes a broken promise that a busy machine could explain.
 func (r *round) doubt(format string, args ...any) { r.current().Doubt = fmt.Sprintf(format, args...) }
+
+// checkKeeper checks that a holder keeps its lock through the fault.
+func (r *round) checkKeeper(began time.Time) {
+	if err := r.CheckKeeper(began); err != nil {
+		r.doubt("%v", err)
+	}
+}
 
 // maxDoubts is the number of doubts in a row that make a violation.
 const maxDoubts = 3
@@ -36,23 +45,17 @@ func (r *round) timed(what string, f func()) {
 	r.measure(what, time.Since(began))
 }
 
-// pause returns the longest time without an acknowledged write since the current fault began.
-func (r *round) pause() (gap time.Duration) {
-	r.note(func(*check.History) { gap = max(r.longestGap, time.Since(r.began)-r.lastWrite) })
-	return gap
-}
-
 // leader returns the leader that a member reports, or nil.
 func (r *round) leader(asked *machine) *machine {
-	name := asked.status().Leader
-	if i := slices.IndexFunc(r.members, func(m *machine) bool { return m.name == name }); i >= 0 {
+	name := asked.Status().Leader
+	if i := slices.IndexFunc(r.members, func(m *machine) bool { return m.Name == name }); i >= 0 {
 		return r.members[i]
 	}
 	return nil
 }
 
 func (r *round) awaitLeader() (leader *machine) {
-	r.await("there is a leader", func() bool {
+	r.Await("there is a leader", func() bool {
 		leader = r.leader(r.members[0])
 		return leader != nil
 	})
@@ -76,28 +79,26 @@ func (r *round) awaitSteady(machines []*machine) (working time.Time) {
 	var since check.Moment
 	var term uint64
 	var trouble error
-	r.awaitSuccess("the cluster works steadily", func() error {
-		time.Sleep(4 * pollTime)
+	r.AwaitSuccess("the cluster works steadily", func() error {
+		time.Sleep(4 * workload.PollTime)
 		for _, m := range machines {
-			switch s := m.status(); {
+			switch s := m.Status(); {
 			case !s.Ready:
-				trouble = fmt.Errorf("%s wasn't ready", m.name)
+				trouble = fmt.Errorf("%s wasn't ready", m.Name)
 			case s.Term != term:
-				trouble, term = fmt.Errorf("%s was in a new term", m.name), s.Term
+				trouble, term = fmt.Errorf("%s was in a new term", m.Name), s.Term
 			default:
 				continue
 			}
-			since, working = r.now(), time.Time{}
+			since, working = r.Now(), time.Time{}
 		}
-		for _, t := range r.tasks {
-			if t.writes && t.progress.Load() < since.Order {
-				return fmt.Errorf("%w, and a client of %s hasn't written since", trouble, t.protocol)
-			}
+		if p := r.IdleWriter(since); p != "" {
+			return fmt.Errorf("%w, and a client of %s hasn't written since", trouble, p)
 		}
 		if working.IsZero() {
 			working = time.Now()
 		}
-		if r.now().At-since.At < steadyTime {
+		if r.Now().At-since.At < steadyTime {
 			return trouble
 		}
 		return nil
@@ -107,12 +108,12 @@ func (r *round) awaitSteady(machines []*machine) (working time.Time) {
 
 // probe checks that a member answers its probes and coord status.
 func (r *round) probe(m *machine, unhealthy bool) {
-	c := newHTTPClient(r)
-	defer c.close(false)
+	c := &http.Client{Transport: &http.Transport{TLSClientConfig: r.TLS}, Timeout: workload.CallTime}
+	defer c.CloseIdleConnections()
 	for _, path := range []string{"/readyz", "/metrics"} {
 		r.timed("answer of "+path, func() {
-			r.awaitSuccess(m.name+" answers "+path, func() error {
-				resp, err := send(context.Background(), c.http, "GET", r.url(m)+path, "")
+			r.AwaitSuccess(m.Name+" answers "+path, func() error {
+				resp, err := workload.Send(context.Background(), c, "GET", r.URL(m.Machine)+path, "")
 				if err != nil {
 					return err
 				}
@@ -125,14 +126,14 @@ func (r *round) probe(m *machine, unhealthy bool) {
 			})
 		})
 	}
-	r.awaitSuccess("coord status shows the state of "+m.name, func() (err error) {
+	r.AwaitSuccess("coord status shows the state of "+m.Name, func() (err error) {
 		var report health.Report
 		r.timed("answer of coord status", func() { err = r.operate("status", &report) })
 		switch {
 		case err != nil:
 			return err
-		case !slices.ContainsFunc(report.Members, func(x health.Member) bool { return x.Name == m.name && x.Answered() }):
-			return fmt.Errorf("%s doesn't answer", m.name)
+		case !slices.ContainsFunc(report.Members, func(x health.Member) bool { return x.Name == m.Name && x.Answered() }):
+			return fmt.Errorf("%s doesn't answer", m.Name)
 		case unhealthy && report.Status == health.Healthy:
 			return errors.New("the cluster is called healthy")
 		}
@@ -142,14 +143,14 @@ func (r *round) probe(m *machine, unhealthy bool) {
 
 // awaitFinding waits until coord doctor names a member together with the cause of its trouble.
 func (r *round) awaitFinding(m *machine, cause *regexp.Regexp) {
-	r.awaitSuccess(fmt.Sprintf("coord doctor names %s and %s", m.name, cause), func() error {
+	r.AwaitSuccess(fmt.Sprintf("coord doctor names %s and %s", m.Name, cause), func() error {
 		var report struct{ Findings []health.Finding }
 		if err := r.operate("doctor", &report); err != nil {
 			return err
 		}
 		var problems []string
 		for _, f := range report.Findings {
-			if strings.Contains(f.Problem, m.name) && cause.MatchString(f.Problem) {
+			if strings.Contains(f.Problem, m.Name) && cause.MatchString(f.Problem) {
 				return nil
 			}
 			problems = append(problems, f.Problem)
@@ -163,9 +164,9 @@ func (r *round) awaitFinding(m *machine, cause *regexp.Regexp) {
 func (r *round) operate(command string, answer any) error {
 	cmd := exec.Command(currentProgram(), command, "-o", "json")
 	for _, m := range r.members {
-		cmd.Args = append(cmd.Args, "-e", r.url(m))
+		cmd.Args = append(cmd.Args, "-e", r.URL(m.Machine))
 	}
-	if r.tls != nil {
+	if r.TLS != nil {
 		cmd.Args = append(cmd.Args, "--tls-dir", certsDir)
 	}
 	var complaint strings.Builder

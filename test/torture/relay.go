@@ -134,8 +134,8 @@ func (r *round) degrade(q quality, machines ...*machine) *relay {
 	y.hit.Store(0)
 	for _, m := range machines {
 		for _, o := range r.others(m) {
-			m.divert(o.ip, relayStation)
-			o.divert(m.ip, relayStation)
+			m.divert(o.IP, relayStation)
+			o.divert(m.IP, relayStation)
 		}
 	}
 	return y

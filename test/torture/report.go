@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coord-kv/coord/test/workload"
 )
 
 // report has what remains of the rounds after they are judged.
@@ -36,7 +38,7 @@ type report struct {
 type summary struct {
 	Number, Operations int
 	Setup              string
-	Violations         []violation
+	Violations         []workload.Violation
 	chart
 	faults []string // in the order in which they happened
 }
@@ -48,10 +50,10 @@ var reportPage = template.Must(template.New("").Funcs(template.FuncMap{"number":
 
 func reportFile() string { return filepath.Join(*out, "report.html") }
 
-// add judges a round, prints a line about it, and writes the page again.
-func (p *report) add(r *record) error {
+// add workload.Judges a round, prints a line about it, and writes the page again.
+func (p *report) add(r *workload.Record) error {
 	began := time.Now()
-	violations, counts := r.judge()
+	violations, counts := r.Judge()
 	if p.counts == nil {
 		p.counts = map[string]int{}
 		p.faults = map[string]int{}
@@ -77,11 +79,11 @@ func (p *report) add(r *record) error {
 	p.Unfinished = r.More
 	p.Seed = r.Seed
 	p.Skipped = r.Skipped
-	p.Operations = p.counts[operationsCount]
+	p.Operations = p.counts[workload.OperationsCount]
 	p.length = r.Began + r.History.Recovery.End.At
-	p.Rounds = append(p.Rounds, &summary{r.Number, counts[operationsCount], r.Setup, violations, newChart(r), names})
+	p.Rounds = append(p.Rounds, &summary{r.Number, counts[workload.OperationsCount], r.Setup, violations, newChart(r), names})
 	fmt.Printf("round %d: %s: %s operations in %.0f s, judged in %.1f s\n", r.Number, strings.Join(names, ", "),
-		number(counts[operationsCount]), r.History.Recovery.End.At.Seconds(), time.Since(began).Seconds())
+		number(counts[workload.OperationsCount]), r.History.Recovery.End.At.Seconds(), time.Since(began).Seconds())
 	var page bytes.Buffer
 	if err := reportPage.Execute(&page, p); err != nil {
 		return err
@@ -127,7 +129,7 @@ func (p *report) Figures() []Figure {
 func (p *report) Faults() []Figure { return figuresOf(p.faults) }
 
 // Checkers returns the names of the checkers.
-func (*report) Checkers() string { return strings.Join(judges, ", ") }
+func (*report) Checkers() string { return strings.Join(workload.Judges, ", ") }
 
 func figuresOf(counts map[string]int) (all []Figure) {
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
@@ -202,7 +204,7 @@ const (
 	bucketTime              = 250 * time.Millisecond
 )
 
-func newChart(r *record) (c chart) {
+func newChart(r *workload.Record) (c chart) {
 	length := r.History.Recovery.End.At + bucketTime
 	x := func(t time.Duration) float64 { return math.Round(float64(t)/float64(length)*chartWidth*10) / 10 }
 	for i, f := range r.Faults {

@@ -127,7 +127,7 @@ func layOutNetwork() error {
 		script += fmt.Sprintf(`
 			ip netns add %[1]s; ip link add %[1]s type veth peer name eth0 netns %[1]s; ip link set %[1]s master switch up
 			nsenter %[2]s sh -ec 'ip link set lo up; ip addr add %[3]s/24 dev eth0; ip link set eth0 address %[4]s up'`,
-			m.name, m.namespace(), m.ip, station(byte(n)))
+			m.Name, m.namespace(), m.IP, station(byte(n)))
 	}
 	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
 		return skip("couldn't create the network: " + string(bytes.TrimSpace(out)))

@@ -57,24 +57,24 @@ type ailment struct {
 // one checks that the other members do the work of a sick one.
 func (a ailment) one(r *round, m *machine) {
 	healthy := r.others(m)
-	r.keeper.prepare(r)
+	r.PrepareKeeper()
 	led := r.leader(m) == m
 	stale := r.timesStale(healthy)
 	began := r.begin()
 	a.cause(r, []*machine{m}, func() {
 		if a.deposes {
-			r.await("another member than "+m.name+" leads", func() bool { return slices.Contains(healthy, r.leader(healthy[0])) })
+			r.Await("another member than "+m.Name+" leads", func() bool { return slices.Contains(healthy, r.leader(healthy[0])) })
 			if led {
 				r.measure("hand-over of a sick leader", time.Since(began))
 			}
 		}
 		r.measure("time until the others of a sick member work steadily", r.awaitSteady(healthy).Sub(began))
-		r.measure("pause of writes with a sick member", r.pause())
+		r.measure("pause of writes with a sick member", r.Pause())
 		if !led && r.timesStale(healthy) > stale {
-			r.doubt("a healthy member has become stale because of the follower %s", m.name)
+			r.doubt("a healthy member has become stale because of the follower %s", m.Name)
 		}
 		a.diagnose(r, m)
-		r.keeper.check(r, began)
+		r.checkKeeper(began)
 	})
 }
 
@@ -84,11 +84,11 @@ func (a ailment) all(r *round, m *machine) {
 		a.cause(r, r.all(), func() { a.diagnose(r, m) })
 		return
 	}
-	r.keeper.prepare(r)
+	r.PrepareKeeper()
 	stale, began := r.timesStale(r.members), r.begin()
 	a.cause(r, r.all(), func() {
 		r.measure("time until slow members work steadily", r.awaitSteady(r.members).Sub(began))
-		r.measure("pause of writes with slow members", r.pause())
+		r.measure("pause of writes with slow members", r.Pause())
 		if r.timesStale(r.members) > stale {
 			r.doubt("a member has become stale, although all were slow alike")
 		}
@@ -97,10 +97,10 @@ func (a ailment) all(r *round, m *machine) {
 		rest := r.others(leader)
 		kill(leader)
 		r.timed("election among slow members", func() {
-			r.await("a slow member is elected", func() bool { return slices.Contains(rest, r.leader(rest[0])) })
+			r.Await("a slow member is elected", func() bool { return slices.Contains(rest, r.leader(rest[0])) })
 		})
-		r.awaitProgress(writers)
-		r.keeper.check(r, began)
+		r.AwaitWriters()
+		r.checkKeeper(began)
 	})
 }
 
@@ -115,7 +115,7 @@ func (a ailment) diagnose(r *round, m *machine) {
 func links(q quality) func(*round, []*machine, func()) {
 	return func(r *round, sick []*machine, during func()) {
 		y := r.degrade(q, sick...)
-		r.await("the bad link has lost or delayed packets", func() bool { return y.hit.Load() >= 3 })
+		r.Await("the bad link has lost or delayed packets", func() bool { return y.hit.Load() >= 3 })
 		during()
 	}
 }
@@ -127,7 +127,7 @@ func slowDisks(flush time.Duration) func(*round, []*machine, func()) {
 			defer m.tell("0s") // also after a violation: a member can't end while it waits for its disk
 		}
 		for _, m := range sick {
-			r.await(m.name+" waits for its disk", func() bool { return m.delayedFlushes() > 0 })
+			r.Await(m.Name+" waits for its disk", func() bool { return m.delayedFlushes() > 0 })
 		}
 		during()
 	}
@@ -138,7 +138,7 @@ func (r *round) stallDisks(sick []*machine, during func()) {
 		stale := r.timesStale(sick)
 		slowDisks(time.Hour)(r, sick, func() {
 			during()
-			r.await("a member with a stalled disk is stale", func() bool { return r.timesStale(sick) > stale })
+			r.Await("a member with a stalled disk is stale", func() bool { return r.timesStale(sick) > stale })
 		})
 	}, sick...)
 }
@@ -163,7 +163,7 @@ func (r *round) blockLogs(sick ...*machine) {
 		})
 		r.probe(m, true)
 	}()
-	r.await("the messages that "+m.name+" couldn't write arrive", func() bool { return r.logged(m, "\n") > lines })
+	r.Await("the messages that "+m.Name+" couldn't write arrive", func() bool { return r.logged(m, "\n") > lines })
 }
 
 // overload sends more writes to some members than the cluster can replicate within its request-timeout, and sends more when those
@@ -178,17 +178,13 @@ func (r *round) overload(targets ...*machine) {
 	r.degrade(narrow, r.members...)
 	value := strings.Repeat("x", size)
 	var failed atomic.Int64
-	r.await("writes fail because there are too many", func() bool {
+	r.Await("writes fail because there are too many", func() bool {
 		r.logs.collect()
 		var flood sync.WaitGroup
 		for i := range callers {
 			flood.Go(func() {
-				c := newHTTPClient(r)
-				defer c.close(false)
 				for range waves {
-					r.logs.pace(size)
-					c.at = slices.Index(r.machines, targets[i%len(targets)])
-					if res, _ := c.ask(nil, "PUT", fmt.Sprint("/v1/nodes/ballast-", i%8), value); res == nil || res.Err != nil {
+					if !r.Put(targets[i%len(targets)].Machine, fmt.Sprint("/ballast-", i%8), value) {
 						failed.Add(1)
 					}
 				}
@@ -207,5 +203,5 @@ func (r *round) catchUp(m *machine) {
 	r.leaveBehind(m, func() {
 		r.degrade(quality{rate: 2 * narrow.rate, buffer: narrow.buffer}, m)
 	})
-	r.settle()
+	r.Settle()
 }

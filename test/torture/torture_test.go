@@ -11,12 +11,13 @@ import (
 
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
+	"github.com/coord-kv/coord/test/workload"
 )
 
 // story returns a record in which one client creates a node and sets it. It loses the response to a second change, which happens too.
 // Then another client reads the node.
-func story() *record {
-	r := &record{Number: 1, Protocols: []protocol{httpProtocol, zooKeeper}}
+func story() *workload.Record {
+	r := &workload.Record{Number: 1, Protocols: []workload.Protocol{workload.HTTP, workload.ZooKeeper}}
 	ns := check.NewNamespace()
 	order := int64(0)
 	h := &r.History
@@ -35,7 +36,7 @@ func story() *record {
 	h.Calls[2].End, h.Calls[2].Result = check.Moment{}, nil
 	get := &op.Get{Path: "/a"}
 	h.Calls = append(h.Calls, &check.Call{
-		Client: 1, Start: now(), End: now(), Request: &op.Request{Op: get}, Read: new(op.ReadOptions), Result: new(ns.Read(get)), Info: unknownAge(3, nil),
+		Client: 1, Start: now(), End: now(), Request: &op.Request{Op: get}, Read: new(op.ReadOptions), Result: new(ns.Read(get)), Info: op.ReadInfo{Zxid: 3, Staleness: -1},
 	})
 	h.Recovery.End = now()
 	return r
@@ -44,20 +45,20 @@ func story() *record {
 // A saved record is judged like the original one, and the report shows the calls of a violation.
 func TestJudgeSaved(t *testing.T) {
 	for name, c := range map[string]struct {
-		change  func(*record)
+		change  func(*workload.Record)
 		code    int
 		checker string
 		page    string
 	}{
-		"correct":    {func(*record) {}, 0, "", "PASSED"},
-		"skipped":    {func(r *record) { r.Skipped = []string{"power: no FUSE"} }, exitSkipped, "", "Skipped power: no FUSE"},
-		"unfinished": {func(r *record) { r.More = true }, exitSkipped, "", "the run hasn&#39;t finished"},
-		"stuck":      {func(r *record) { r.Broken = "waited in vain" }, exitViolation, "run", "waited in vain"},
-		"lost":       {func(r *record) { r.History.Log = r.History.Log[:1] }, exitViolation, "durable", "<td>zxid 2, version 1"},
-		"refused, but done": {func(r *record) {
+		"correct":    {func(*workload.Record) {}, 0, "", "PASSED"},
+		"skipped":    {func(r *workload.Record) { r.Skipped = []string{"power: no FUSE"} }, exitSkipped, "", "Skipped power: no FUSE"},
+		"unfinished": {func(r *workload.Record) { r.More = true }, exitSkipped, "", "the run hasn&#39;t finished"},
+		"stuck":      {func(r *workload.Record) { r.Broken = "waited in vain" }, exitViolation, "run", "waited in vain"},
+		"lost":       {func(r *workload.Record) { r.History.Log = r.History.Log[:1] }, exitViolation, "durable", "<td>zxid 2, version 1"},
+		"refused, but done": {func(r *workload.Record) {
 			r.History.Calls[2].Result, r.History.Calls[2].End = &op.Result{Err: op.Errorf(op.NoLeader, "")}, check.Moment{Order: 6}
 		}, exitViolation, "once", "no_leader (refused)"},
-		"stale": {func(r *record) {
+		"stale": {func(r *workload.Record) {
 			read := r.History.Calls[3]
 			read.Result, read.Info.Zxid = &op.Result{Zxid: 1, Data: []byte("<b>"), Stat: r.History.Calls[0].Result.Stat}, 1
 		}, exitViolation, "zxids", "<td>zxid 1, version 0, data &#34;&lt;b&gt;&#34;"},
@@ -69,11 +70,11 @@ func TestJudgeSaved(t *testing.T) {
 			if err := os.Mkdir(dir, 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := r.save(dir); err != nil {
+			if err := r.Save(dir); err != nil {
 				t.Fatal(err)
 			}
-			found, _ := r.judge()
-			if c.checker != "" && !slices.ContainsFunc(found, func(v violation) bool { return v.Checker == c.checker }) {
+			found, _ := r.Judge()
+			if c.checker != "" && !slices.ContainsFunc(found, func(v workload.Violation) bool { return v.Checker == c.checker }) {
 				t.Errorf("%s hasn't found it: %+v", c.checker, found)
 			}
 			code, err := judgeSaved()
@@ -90,8 +91,8 @@ func TestEvidenceOfLinearizable(t *testing.T) {
 	r := story()
 	read := r.History.Calls[3]
 	read.Result.Data = slices.Repeat([]byte{'x'}, 1000)
-	found, _ := r.judge()
-	i := slices.IndexFunc(found, func(v violation) bool { return v.Checker == "linearizable" })
+	found, _ := r.Judge()
+	i := slices.IndexFunc(found, func(v workload.Violation) bool { return v.Checker == "linearizable" })
 	if i < 0 {
 		t.Fatalf("linearizable hasn't found it: %+v", found)
 	}
@@ -116,7 +117,7 @@ func TestWire(t *testing.T) {
 }
 
 func TestJudgesExist(t *testing.T) {
-	for _, name := range judges {
+	for _, name := range workload.Judges {
 		if !slices.ContainsFunc(check.Checkers(), func(c check.Checker) bool { return c.Name == name }) {
 			t.Errorf("there is no checker %s", name)
 		}

@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"context"
@@ -9,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 
 // httpClient stays with a machine until a request fails there. It makes one call at a time.
 type httpClient struct {
-	r       *round
+	r       *Round
 	http    *http.Client
 	at      int // index of the machine
 	token   string
@@ -31,16 +30,27 @@ type httpClient struct {
 	}
 }
 
-func newHTTPClient(r *round) *httpClient {
-	transport := &http.Transport{TLSClientConfig: r.tls, DisableCompression: true}
-	return &httpClient{r: r, http: &http.Client{Transport: transport, Timeout: callTime}, at: rand.IntN(len(r.machines)), token: r.someToken()}
+func newHTTPClient(r *Round) *httpClient {
+	transport := &http.Transport{DialContext: r.NewDialer(), TLSClientConfig: r.TLS, DisableCompression: true}
+	return &httpClient{r: r, http: &http.Client{Transport: transport, Timeout: CallTime}, at: rand.IntN(len(r.Machines)), token: r.someToken()}
 }
 
-func (r *round) url(m *machine) string {
-	if r.tls != nil {
-		return "https://" + m.ip + httpPort
+// URL returns the address of a machine for clients.
+func (r *Round) URL(m *Machine) string {
+	if r.TLS != nil {
+		return "https://" + m.IP + HTTPPort
 	}
-	return "http://" + m.ip + httpPort
+	return "http://" + m.IP + HTTPPort
+}
+
+// Put writes a node that the checkers don't follow, on a new connection to a machine. It reports whether that has succeeded.
+func (r *Round) Put(at *Machine, path, value string) bool {
+	c := newHTTPClient(r)
+	defer c.close(false)
+	c.at = slices.Index(r.Machines, at)
+	r.beforeWrite(len(value))
+	res, _ := c.ask(nil, "PUT", "/v1/nodes"+path, value)
+	return res != nil && res.Err == nil
 }
 
 // problem is an error in JSON.
@@ -54,8 +64,8 @@ func (p *problem) err() *op.Error {
 	return &op.Error{Code: code, Outcome: map[string]op.Outcome{"decided": op.Decided, "unknown": op.Unknown}[p.Outcome], Detail: p.Detail}
 }
 
-// send sends a request. header has names and values in turn.
-func send(ctx context.Context, c *http.Client, method, url, body string, header ...string) (*http.Response, error) {
+// Send sends a request. header has names and values in turn.
+func Send(ctx context.Context, c *http.Client, method, url, body string, header ...string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -75,14 +85,14 @@ func (c *httpClient) askUntil(ctx context.Context, answer any, method, path, bod
 	if c.token != "" {
 		header = append(header, "Authorization", "Bearer "+c.token)
 	}
-	resp, err := send(ctx, c.http, method, c.r.url(c.r.machines[c.at])+path, body, header...)
+	resp, err := Send(ctx, c.http, method, c.r.URL(c.r.Machines[c.at])+path, body, header...)
 	var content []byte
 	if err == nil {
 		content, err = io.ReadAll(resp.Body)
 		resp.Body.Close()
 	}
 	if err != nil || resp.StatusCode >= 500 {
-		c.at = (c.at + 1 + rand.IntN(len(c.r.machines)-1)) % len(c.r.machines)
+		c.at = (c.at + 1 + rand.IntN(len(c.r.Machines)-1)) % len(c.r.Machines)
 	}
 	if err != nil {
 		return nil, nil
@@ -97,11 +107,11 @@ func (c *httpClient) askUntil(ctx context.Context, answer any, method, path, bod
 		err = json.Unmarshal(content, answer)
 	}
 	if err != nil {
-		c.r.violate("%s %s was answered with %s and %q: %v", method, path, resp.Status, content, err)
+		c.r.Violate("%s %s was answered with %s and %q: %v", method, path, resp.Status, content, err)
 		return nil, nil
 	}
 	if res.Err != nil && (res.Err.Code != op.Unauthenticated || !c.revoked) {
-		c.r.expect(httpProtocol, res.Err)
+		c.r.expect(HTTP, res.Err)
 	}
 	return res, resp.Header
 }
@@ -211,7 +221,7 @@ func (c *httpClient) set(n *nodeAnswer, x *op.Set, header ...string) *op.Result 
 		if res != nil && (res.Err == nil || res.Err.Outcome == op.Decided) {
 			return res
 		}
-		c.r.sleep(200 * time.Millisecond)
+		c.r.Sleep(200 * time.Millisecond)
 		if c.r.ctx.Err() != nil {
 			break
 		}
@@ -256,7 +266,7 @@ func (c *httpClient) lock() (token, at op.Zxid, unlock func() bool) {
 func (c *httpClient) wait(ctx context.Context) {
 	c.http.Timeout = 0
 	c.askUntil(ctx, nil, "POST", "/v1/locks/"+takenLock+[]string{"?wait=5m", "?hold"}[rand.IntN(2)], "", c.credentials()...)
-	c.http.Timeout = callTime
+	c.http.Timeout = CallTime
 }
 
 func (c *httpClient) receive() (id string, claim op.Zxid, ack func() bool, ok bool) {
@@ -287,7 +297,7 @@ func batchOf(events []spec.Event, at op.Zxid) check.WatchBatch {
 // changes is a long poll. Sometimes it goes to another member without a reason.
 func (c *httpClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bool) {
 	if rand.IntN(20) == 0 {
-		c.at = rand.IntN(len(c.r.machines))
+		c.at = rand.IntN(len(c.r.Machines))
 	}
 	var answer spec.Events
 	res, _ := c.ask(&answer, "GET", fmt.Sprint("/v1/watch", path, "?wait=1s&since=", from), "")

@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"context"
@@ -11,45 +9,47 @@ import (
 	"github.com/coord-kv/coord/test/check"
 )
 
-type protocol string
+// Protocol is a way to use the cluster.
+type Protocol string
 
+// The protocols.
 const (
-	httpProtocol protocol = "HTTP"
-	goProtocol   protocol = "Go"
-	webSocket    protocol = "WebSocket"
-	zooKeeper    protocol = "ZooKeeper"
+	HTTP      Protocol = "HTTP"
+	Go        Protocol = "Go"
+	WebSocket Protocol = "WebSocket"
+	ZooKeeper Protocol = "ZooKeeper"
 )
 
-func (p protocol) newClient(r *round) client {
+func (p Protocol) newClient(r *Round) client {
 	switch p {
-	case httpProtocol:
+	case HTTP:
 		return newHTTPClient(r)
-	case goProtocol:
+	case Go:
 		return newGoClient(r)
-	case webSocket:
-		return &wsClient{r: r, token: r.someToken()}
+	case WebSocket:
+		return &wsClient{r: r, dial: r.NewDialer(), token: r.someToken()}
 	}
 	return newZooKeeperClient(r)
 }
 
 // someToken returns the token of the account for every other client.
-func (r *round) someToken() string { return []string{"", r.token}[rand.IntN(2)] }
+func (r *Round) someToken() string { return []string{"", r.token}[rand.IntN(2)] }
 
 // expect fails the run if a client has got an error that neither its requests nor the faults explain.
-func (r *round) expect(p protocol, e *op.Error) {
+func (r *Round) expect(p Protocol, e *op.Error) {
 	switch e.Code {
 	case op.NoNode, op.NodeExists, op.BadVersion, op.StaleToken, op.LockHeld, op.NotHolder, op.NoLock:
 	case op.SessionExpired, op.NoSession, op.Superseded:
 	case op.NoLeader, op.NoQuorum, op.Starting, op.Draining, op.Overloaded, op.Timeout, op.OutcomeUnknown:
 	default:
-		if e.Code != op.NoSpace || !r.filled.Load() {
-			r.violate("a client of %s has got an unexpected error: %v", p, e)
+		if e.Code != op.NoSpace || !r.Filled.Load() {
+			r.Violate("a client of %s has got an unexpected error: %v", p, e)
 		}
 	}
 }
 
-// callTime is how long a client waits for a response. It is longer than the members' request-timeout.
-const callTime = 3 * time.Second
+// CallTime is how long a client waits for a response. It is longer than the members' request-timeout.
+const CallTime = 3 * time.Second
 
 // drift is the part of its timeout on which a client doesn't rely, like the Go client: members count in whole milliseconds.
 const drift = shortTTL / 100

@@ -1,11 +1,11 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +16,7 @@ import (
 
 // All clients use the same nodes, whatever their protocol.
 const (
-	registersDir = "/registers"
+	RegistersDir = "/registers"
 	registers    = 128
 	leasesDir    = "/leases"
 	lockName     = "contended"
@@ -36,23 +36,23 @@ const (
 	maxCalls = 1_000_000
 )
 
-func register(n int) string { return fmt.Sprintf("%s/%02d", registersDir, n%registers) }
+func register(n int) string { return fmt.Sprintf("%s/%02d", RegistersDir, n%registers) }
 
-// createNodes creates the nodes, with a call that the checkers see.
-func (r *round) createNodes() {
-	a := r.newActor(goProtocol, newGoClient(r))
+// CreateNodes creates the nodes, with a call that the checkers see.
+func (r *Round) CreateNodes() {
+	a := r.newActor(Go, newGoClient(r))
 	defer a.close(false)
-	r.await("the account is created", func() bool {
-		r.members[0].request("PUT", account, "")
-		r.token = r.members[0].addToken(fmt.Sprint("token-", r.now().Order))
+	r.Await("the account is created", func() bool {
+		r.Members()[0].Request("PUT", account, "")
+		r.token = r.Members()[0].addToken(fmt.Sprint("token-", r.Now().Order))
 		return r.token != ""
 	})
-	r.await("the queue is created", func() bool {
-		_, ok := r.members[0].request("POST", "/v1/queues/"+queueName+"/items", "first")
+	r.Await("the queue is created", func() bool {
+		_, ok := r.Members()[0].Request("POST", "/v1/queues/"+queueName+"/items", "first")
 		return ok
 	})
-	r.await("the nodes are created", func() bool {
-		paths, txn := []string{registersDir, leasesDir, "/locks", lockDir, guarded, large, expiringDir}, new(op.Txn)
+	r.Await("the nodes are created", func() bool {
+		paths, txn := []string{RegistersDir, leasesDir, "/locks", lockDir, guarded, large, expiringDir}, new(op.Txn)
 		for n := range registers {
 			paths = append(paths, register(n))
 		}
@@ -64,8 +64,9 @@ func (r *round) createNodes() {
 	r.takeLock()
 }
 
-func (r *round) startClients() {
-	for _, p := range []protocol{httpProtocol, goProtocol, webSocket, zooKeeper} {
+// StartClients starts the clients of all protocols.
+func (r *Round) StartClients() {
+	for _, p := range []Protocol{HTTP, Go, WebSocket, ZooKeeper} {
 		r.spawn(p, "takes the lock", shortTTL, (*actor).contend)
 		r.spawn(p, "takes the lock", shortTTL, (*actor).contend)
 		r.spawn(p, "uses the queue", shortTTL, (*actor).useQueue)
@@ -73,7 +74,7 @@ func (r *round) startClients() {
 			r.spawn(p, "", shortTTL, (*actor).holdLease)
 		}
 		r.spawn(p, "writes a large value", longTTL, (*actor).writeLarge)
-		if p == zooKeeper {
+		if p == ZooKeeper {
 			continue
 		}
 		r.spawn(p, "sees a TTL node expire", longTTL, (*actor).letExpire)
@@ -82,21 +83,21 @@ func (r *round) startClients() {
 		}
 	}
 	for range 3 {
-		r.spawn(goProtocol, "closes its session", longTTL, (*actor).interrupt)
+		r.spawn(Go, "closes its session", longTTL, (*actor).interrupt)
 	}
-	r.spawn(httpProtocol, "uses a token until it is removed", 0, (*actor).useToken)
-	r.spawn(webSocket, "watches", 0, func(a *actor) { a.follow(registersDir) })
-	r.spawn(httpProtocol, "watches", 0, func(a *actor) { a.follow(registersDir) })
-	r.spawn(goProtocol, "watches", 0, func(a *actor) { a.follow(op.Root) })
-	r.spawn(zooKeeper, "watches", longTTL, (*actor).watchOnce)
+	r.spawn(HTTP, "uses a token until it is removed", 0, (*actor).useToken)
+	r.spawn(WebSocket, "watches", 0, func(a *actor) { a.follow(RegistersDir) })
+	r.spawn(HTTP, "watches", 0, func(a *actor) { a.follow(RegistersDir) })
+	r.spawn(Go, "watches", 0, func(a *actor) { a.follow(op.Root) })
+	r.spawn(ZooKeeper, "watches", longTTL, (*actor).watchOnce)
 	for _, c := range []struct {
-		protocol
-		ttl     time.Duration
-		callers int
+		protocol Protocol
+		ttl      time.Duration
+		callers  int
 	}{
-		{httpProtocol, 0, 1}, {httpProtocol, 0, 1}, {httpProtocol, 0, 1}, {httpProtocol, 0, 1},
-		{goProtocol, 0, 64}, {goProtocol, longTTL, 48}, {goProtocol, longTTL, 48},
-		{webSocket, longTTL, 1}, {webSocket, longTTL, 1}, {zooKeeper, longTTL, 16}, {zooKeeper, longTTL, 16},
+		{HTTP, 0, 1}, {HTTP, 0, 1}, {HTTP, 0, 1}, {HTTP, 0, 1},
+		{Go, 0, 64}, {Go, longTTL, 48}, {Go, longTTL, 48},
+		{WebSocket, longTTL, 1}, {WebSocket, longTTL, 1}, {ZooKeeper, longTTL, 16}, {ZooKeeper, longTTL, 16},
 	} {
 		r.spawn(c.protocol, "writes", c.ttl, func(a *actor) { a.inParallel(c.callers, (*actor).useRegisters) }).writes = true
 	}
@@ -104,20 +105,47 @@ func (r *round) startClients() {
 
 // task is a client through all its sessions.
 type task struct {
-	protocol
+	protocol Protocol
 	does     string       // "" if it needn't make progress
 	writes   bool         // it must make progress during faults too
 	progress atomic.Int64 // order of the start of its last success
 }
 
-func writers(t *task) bool { return t.writes }
+// AwaitWriters waits until each client of the registers has made a write that it begins now or later. It leaves out the clients of
+// some protocols.
+func (r *Round) AwaitWriters(except ...Protocol) {
+	r.awaitProgress(func(t *task) bool { return t.writes && !slices.Contains(except, t.protocol) })
+}
 
-// spawn calls work with one new client after the other. With a ttl, each has a session.
-func (r *round) spawn(p protocol, does string, ttl time.Duration, work func(*actor)) *task {
+// IdleWriter returns the protocol of a client of the registers that hasn't written since a moment, or "".
+func (r *Round) IdleWriter(since check.Moment) Protocol {
+	for _, t := range r.tasks {
+		if t.writes && t.progress.Load() < since.Order {
+			return t.protocol
+		}
+	}
+	return ""
+}
+
+// Repeat adds a client that calls try again and again, with pauses up to a limit. After the last fault, try must succeed.
+func (r *Round) Repeat(p Protocol, does string, pause time.Duration, try func() bool) {
 	t := &task{protocol: p, does: does}
 	r.tasks = append(r.tasks, t)
 	r.clients.Go(func() {
-		for ; r.ctx.Err() == nil; r.sleep(100 * time.Millisecond) {
+		for ; r.ctx.Err() == nil; r.Sleep(pause) {
+			if start := r.Now(); try() {
+				t.progress.Store(start.Order)
+			}
+		}
+	})
+}
+
+// spawn calls work with one new client after the other. With a ttl, each has a session.
+func (r *Round) spawn(p Protocol, does string, ttl time.Duration, work func(*actor)) *task {
+	t := &task{protocol: p, does: does}
+	r.tasks = append(r.tasks, t)
+	r.clients.Go(func() {
+		for ; r.ctx.Err() == nil; r.Sleep(100*time.Millisecond + r.Pace.Think) {
 			a := r.newActor(p, p.newClient(r))
 			a.task = t
 			if ttl > 0 {
@@ -129,7 +157,7 @@ func (r *round) spawn(p protocol, does string, ttl time.Duration, work func(*act
 			a.close(a.abandons)
 			if a.abandons {
 				r.note(func(h *check.History) {
-					h.Lives = append(h.Lives, check.Life{Session: a.session, Last: r.now(), Timeout: ttl})
+					h.Lives = append(h.Lives, check.Life{Session: a.session, Last: r.Now(), Timeout: ttl})
 				})
 			}
 		}
@@ -138,17 +166,17 @@ func (r *round) spawn(p protocol, does string, ttl time.Duration, work func(*act
 }
 
 // awaitProgress waits until each of some tasks has succeeded in something that it begins now or later.
-func (r *round) awaitProgress(among func(*task) bool) {
-	now := r.now().Order
+func (r *Round) awaitProgress(among func(*task) bool) {
+	now := r.Now().Order
 	for _, t := range r.tasks {
 		if t.does != "" && among(t) {
-			r.await(fmt.Sprintf("a client of %s %s", t.protocol, t.does), func() bool { return t.progress.Load() > now })
+			r.Await(fmt.Sprintf("a client of %s %s", t.protocol, t.does), func() bool { return t.progress.Load() > now })
 		}
 	}
 }
 
-// sleep waits for a random time.
-func (r *round) sleep(most time.Duration) {
+// Sleep waits for a random time.
+func (r *Round) Sleep(most time.Duration) {
 	select {
 	case <-time.After(rand.N(most)):
 	case <-r.ctx.Done():
@@ -158,9 +186,9 @@ func (r *round) sleep(most time.Duration) {
 // actor makes one call at a time, and records it. It is a client for the checkers.
 type actor struct {
 	client
-	r        *round
+	r        *Round
 	task     *task
-	protocol protocol
+	protocol Protocol
 	id       int
 	session  op.SessionID
 	seen     op.Zxid
@@ -169,7 +197,7 @@ type actor struct {
 	abandons bool // it leaves its session to expire
 }
 
-func (r *round) newActor(p protocol, c client) *actor {
+func (r *Round) newActor(p Protocol, c client) *actor {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.Protocols = append(r.Protocols, p)
@@ -179,7 +207,7 @@ func (r *round) newActor(p protocol, c client) *actor {
 // inParallel calls work for n actors that share a's connection.
 func (a *actor) inParallel(n int, work func(*actor)) {
 	var all sync.WaitGroup
-	for range n {
+	for range min(n, cmp.Or(a.r.Pace.Callers, n)) {
 		b := a.r.newActor(a.protocol, a.client)
 		b.task = a.task
 		all.Go(func() { work(b) })
@@ -188,6 +216,14 @@ func (a *actor) inParallel(n int, work func(*actor)) {
 }
 
 func (a *actor) goesOn() bool { return !a.expired && a.r.ctx.Err() == nil }
+
+// rest pauses between two steps, for a random time that the pace of the round can extend.
+func (a *actor) rest(most time.Duration) {
+	most += a.r.Pace.Think
+	if most > 0 {
+		a.r.Sleep(most)
+	}
+}
 
 func (a *actor) succeeded(start check.Moment) { a.task.progress.Store(start.Order) }
 
@@ -201,13 +237,13 @@ func (a *actor) unique() []byte {
 func (a *actor) call(o op.Op, ro *op.ReadOptions) *op.Result {
 	r := a.r
 	if ro == nil {
-		size := writeBytes
+		size := 0
 		if set, ok := o.(*op.Set); ok {
-			size += len(set.Data)
+			size = len(set.Data)
 		}
-		r.logs.pace(int64(size))
+		r.beforeWrite(size)
 	}
-	c := &check.Call{Client: a.id, Request: &op.Request{Op: o}, Read: ro, Start: r.now()}
+	c := &check.Call{Client: a.id, Request: &op.Request{Op: o}, Read: ro, Start: r.Now()}
 	res, info := a.do(o, ro)
 	if res != nil && res.Err != nil {
 		switch res.Err.Code {
@@ -224,7 +260,7 @@ func (a *actor) call(o op.Op, ro *op.ReadOptions) *op.Result {
 	if res != nil {
 		c.Result = res
 		c.Info = info
-		c.End = r.now()
+		c.End = r.Now()
 	}
 	r.mu.Lock()
 	if ro == nil || c.Decided() {
@@ -240,12 +276,18 @@ func (a *actor) call(o op.Op, ro *op.ReadOptions) *op.Result {
 	full := r.decided > maxCalls
 	r.mu.Unlock()
 	if full || !c.Decided() {
-		r.sleep(100 * time.Millisecond)
+		r.Sleep(100 * time.Millisecond)
 	}
 	if !c.Decided() {
 		return nil
 	}
 	return res
+}
+
+func (r *Round) beforeWrite(bytes int) {
+	if r.BeforeWrite != nil {
+		r.BeforeWrite(bytes)
+	}
 }
 
 // unknownAge describes a read whose answer doesn't have the age of the state. A bounded one still promises its bound.
@@ -263,7 +305,7 @@ func (a *actor) hot() string { return register(int(a.r.order.Load()>>13) + rand.
 // read reads a register at a random level that the protocol has.
 func (a *actor) read(path string) *op.Result {
 	ro := &op.ReadOptions{Level: op.Level(rand.IntN(4))}
-	if a.protocol == zooKeeper {
+	if a.protocol == ZooKeeper {
 		ro.Level = min(ro.Level, op.Sequential)
 	}
 	switch ro.Level {
@@ -283,7 +325,8 @@ func (a *actor) useRegisters() {
 		if res == nil || res.Err != nil || rand.IntN(6) > 0 {
 			continue
 		}
-		set, start := &op.Set{Path: path, Data: a.unique(), If: op.Cond{Version: res.Stat.Version}}, a.r.now()
+		a.rest(0)
+		set, start := &op.Set{Path: path, Data: a.unique(), If: op.Cond{Version: res.Stat.Version}}, a.r.Now()
 		if rand.IntN(4) == 0 {
 			set.If = op.Always
 		}
@@ -295,8 +338,8 @@ func (a *actor) useRegisters() {
 
 // writeLarge writes and reads values of 2 to 512 KiB. All such clients together write about 200 KB a second.
 func (a *actor) writeLarge() {
-	for ; a.goesOn() && a.renew(); a.r.sleep(4 * time.Second) {
-		data, start := append(a.unique(), bytes.Repeat([]byte{'x'}, 2<<10<<rand.IntN(9))...), a.r.now()
+	for ; a.goesOn() && a.renew(); a.r.Sleep(4 * time.Second) {
+		data, start := append(a.unique(), bytes.Repeat([]byte{'x'}, 2<<10<<rand.IntN(9))...), a.r.Now()
 		if a.call(&op.Set{Path: large, Data: data, If: op.Always}, nil) != nil && a.read(large) != nil {
 			a.succeeded(start)
 		}
@@ -306,14 +349,14 @@ func (a *actor) writeLarge() {
 // letExpire creates a TTL node, and reads it until it is gone.
 func (a *actor) letExpire() {
 	const ttl = time.Second
-	data, start := a.unique(), a.r.now()
+	data, start := a.unique(), a.r.Now()
 	path := op.Join(expiringDir, string(data))
 	res := a.call(&op.Create{Path: path, Data: data, Kind: op.TTL, TTL: ttl}, nil)
 	for res != nil && a.goesOn() && a.renew() {
-		a.r.sleep(ttl / 4)
+		a.r.Sleep(ttl / 4)
 		if got, _ := a.do(&op.Get{Path: path}, new(op.ReadOptions)); got != nil && got.Err != nil && got.Err.Code == op.NoNode {
-			if lived := a.r.now().At - start.At; lived < ttl-drift {
-				a.r.violate("%s was gone after %v, although its time to live is %v", path, lived, ttl)
+			if lived := a.r.Now().At - start.At; lived < ttl-drift {
+				a.r.Violate("%s was gone after %v, although its time to live is %v", path, lived, ttl)
 			}
 			a.succeeded(start)
 			return
@@ -323,32 +366,32 @@ func (a *actor) letExpire() {
 
 // useToken adds a token, which each member must accept at once. Then it removes the token, and waits until a member refuses it.
 func (a *actor) useToken() {
-	c, start := a.client.(*httpClient), a.r.now()
+	c, start := a.client.(*httpClient), a.r.Now()
 	name := fmt.Sprint("token-", start.Order)
-	admin := func() *machine { return a.r.machines[rand.IntN(len(a.r.machines))] }
+	admin := func() *Machine { return a.r.Machines[rand.IntN(len(a.r.Machines))] }
 	c.token = admin().addToken(name)
 	if c.token != "" {
 		a.read(a.hot())
 	}
 	c.revoked = true
-	for ; a.goesOn() && c.token != ""; a.r.sleep(time.Second) {
-		admin().request("DELETE", account+"/tokens/"+name, "")
+	for ; a.goesOn() && c.token != ""; a.r.Sleep(time.Second) {
+		admin().Request("DELETE", account+"/tokens/"+name, "")
 		if res, _ := c.get(a.hot(), new(op.ReadOptions)); res != nil && res.Err != nil && res.Err.Code == op.Unauthenticated {
 			a.succeeded(start)
 			break
 		}
 	}
-	a.r.sleep(time.Second)
+	a.r.Sleep(time.Second)
 }
 
 // renew keeps the session alive, records what that promises, and reports whether it has worked.
 func (a *actor) renew() bool {
-	old, until := a.r.old.Load(), a.keepAlive()
+	old, until := a.r.Old.Load(), a.keepAlive()
 	if old || until.IsZero() { // after a stall, release 0.2 can end a session a tick early
 		return !until.IsZero()
 	}
 	a.r.note(func(h *check.History) {
-		h.Promises = append(h.Promises, check.Promise{Session: a.session, Told: a.r.now(), Timeout: until.Sub(a.r.began)})
+		h.Promises = append(h.Promises, check.Promise{Session: a.session, Told: a.r.Now(), Timeout: until.Sub(a.r.began)})
 	})
 	return true
 }
@@ -361,7 +404,7 @@ func (a *actor) holdLease() {
 	}
 	a.call(&op.Create{Path: op.Join(leasesDir, a.session.String()), Data: a.unique(), Kind: op.Ephemeral}, nil)
 	for n := rand.IntN(4); a.renew() && n > 0 && !a.r.calm.Load(); n-- {
-		a.r.sleep(shortTTL / 2)
+		a.r.Sleep(shortTTL / 2)
 	}
 	a.abandons = true
 }
@@ -370,8 +413,8 @@ func (a *actor) holdLease() {
 // abandons the lock.
 func (a *actor) contend() {
 	p := a.protocol
-	if p != goProtocol { // ZooKeeper has no tokens
-		p = httpProtocol
+	if p != Go { // ZooKeeper has no tokens
+		p = HTTP
 	}
 	helper := a.r.newActor(p, p.newClient(a.r))
 	defer helper.close(false)
@@ -380,31 +423,31 @@ func (a *actor) contend() {
 		res := helper.call(&op.Txn{If: []op.Op{&op.Holder{Dir: lockDir, Token: token}}, Then: []op.Op{set}}, nil)
 		return res != nil && res.Err != nil && res.Err.Code == op.StaleToken
 	}
-	for renewed := (time.Time{}); a.goesOn(); a.r.sleep(100 * time.Millisecond) {
+	for renewed := (time.Time{}); a.goesOn(); a.rest(100 * time.Millisecond) {
 		if time.Since(renewed) > shortTTL/4 {
 			renewed = time.Now()
 			if !a.renew() {
 				return
 			}
 		}
-		t := &check.Turn{Client: a.id, Dir: lockDir, Session: a.session, Asked: a.r.now()}
+		t := &check.Turn{Client: a.id, Dir: lockDir, Session: a.session, Asked: a.r.Now()}
 		var unlock func() bool
 		t.Token, t.Granted, unlock = a.lock()
 		if unlock == nil {
 			return
 		}
-		t.Told = a.r.now()
+		t.Told = a.r.Now()
 		a.r.note(func(h *check.History) { h.Turns = append(h.Turns, t) })
 		a.succeeded(t.Asked)
 		if fenced(t.Token) && a.keepAlive().After(time.Now()) {
-			a.r.violate("a client of %s has lost the lock with token %d, although its session %v is alive", a.protocol, t.Token, a.session)
+			a.r.Violate("a client of %s has lost the lock with token %d, although its session %v is alive", a.protocol, t.Token, a.session)
 		}
 		a.abandons = rand.IntN(300) == 0 && !a.r.calm.Load()
 		if a.abandons || !unlock() {
 			return
 		}
 		if rand.IntN(4) == 0 {
-			a.r.sleep(20 * time.Millisecond)
+			a.r.Sleep(20 * time.Millisecond)
 			fenced(t.Token)
 		}
 	}
@@ -414,8 +457,8 @@ func (a *actor) contend() {
 // transaction.
 func (a *actor) useQueue() {
 	c, receives := a.client.(consumer)
-	for ; a.goesOn() && a.renew(); a.r.sleep(50 * time.Millisecond) {
-		start := a.r.now()
+	for ; a.goesOn() && a.renew(); a.rest(50 * time.Millisecond) {
+		start := a.r.Now()
 		if a.r.backlog.Load() < 20 {
 			res := a.call(&op.Create{Path: queueDir + "/items/99-", Data: a.unique(), Sequence: true}, nil)
 			if res != nil && res.Err == nil {
@@ -436,7 +479,7 @@ func (a *actor) useQueue() {
 
 // consume receives an item if there is one, and acknowledges it. It returns false if the session may still have an item.
 func (a *actor) consume(c consumer) bool {
-	start := a.r.now()
+	start := a.r.Now()
 	id, claim, ack, ok := c.receive()
 	if id == "" {
 		if ok {
@@ -444,7 +487,7 @@ func (a *actor) consume(c consumer) bool {
 		}
 		return ok
 	}
-	x := &check.Receipt{Client: a.id, Session: a.session, Queue: queueDir, Item: queueDir + "/items/" + id, Claim: claim, Told: a.r.now(), Over: true}
+	x := &check.Receipt{Client: a.id, Session: a.session, Queue: queueDir, Item: queueDir + "/items/" + id, Claim: claim, Told: a.r.Now(), Over: true}
 	x.Acked = rand.IntN(100) > 0 && ack()
 	if x.Acked {
 		a.r.backlog.Add(-1)
@@ -459,16 +502,16 @@ func (a *actor) follow(path string) {
 	w := &check.Watch{Watcher: a.id, Path: path, Scope: check.Subtree}
 	a.r.note(func(h *check.History) { h.Watches = append(h.Watches, w) })
 	var at, goal op.Zxid
-	for since := a.r.now(); a.goesOn(); {
+	for since := a.r.Now(); a.goesOn(); {
 		b, ok := a.client.(watcher).changes(path, at)
 		if !ok {
-			a.r.sleep(100 * time.Millisecond)
+			a.r.Sleep(100 * time.Millisecond)
 			continue
 		}
 		w.Batches, at = append(w.Batches, b), b.At
 		if at >= goal {
 			a.succeeded(since)
-			since = a.r.now()
+			since = a.r.Now()
 			a.r.note(func(*check.History) { goal = a.r.newest })
 		}
 	}

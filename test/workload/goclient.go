@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"context"
@@ -20,7 +18,7 @@ import (
 
 // goClient leaves retries, failover and keep-alives to package coord.
 type goClient struct {
-	r       *round
+	r       *Round
 	client  *coord.Client
 	session *coord.Session // may be nil
 	tree    interface {    // the session if there is one, otherwise the client
@@ -31,40 +29,49 @@ type goClient struct {
 	hasty  bool // do cancels most calls early
 }
 
-func newGoClient(r *round) *goClient {
-	options := []coord.Option{coord.WithTLS(r.tls)}
+func newGoClient(r *Round) *goClient {
+	var options []coord.Option
 	if token := r.someToken(); token != "" {
 		options = append(options, coord.WithToken(token))
 	}
-	for _, m := range r.machines {
-		options = append(options, coord.WithEndpoints(m.ip+httpPort))
+	c := r.NewClient(r.Machines, options...)
+	return &goClient{r: r, client: c, tree: c}
+}
+
+// NewClient returns a Go client with the endpoints of some machines.
+func (r *Round) NewClient(machines []*Machine, options ...coord.Option) *coord.Client {
+	options = append([]coord.Option{coord.WithTLS(r.TLS), coord.WithDialer(r.NewDialer())}, options...)
+	for _, m := range machines {
+		options = append(options, coord.WithEndpoints(m.IP+HTTPPort))
 	}
 	c, err := coord.New(options...)
 	if err != nil {
 		panic(err) // the options are valid
 	}
-	return &goClient{r: r, client: c, tree: c}
+	return c
 }
 
 func limited() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), callTime)
+	return context.WithTimeout(context.Background(), CallTime)
 }
 
-// worked reports whether err is nil. It fails the run if err is unexpected.
-func (c *goClient) worked(err error) bool {
+func (c *goClient) worked(err error) bool { return c.r.Worked(err) }
+
+// Worked reports whether a call of the Go client has returned nil. It fails the run if the error is unexpected.
+func (r *Round) Worked(err error) bool {
 	if e, ok := errors.AsType[*op.Error](err); ok {
-		c.r.expect(goProtocol, e)
+		r.expect(Go, e)
 	} else if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, coord.ErrClosed) {
-		c.r.violate("a client of Go has got an unexpected error: %v", err)
+		r.Violate("a client of Go has got an unexpected error: %v", err)
 	}
 	return err == nil
 }
 
-// moment returns a time between some microseconds and callTime, so that it can end in any phase of a call.
-func moment() time.Duration { return rand.N(callTime >> rand.IntN(16)) }
+// moment returns a time between some microseconds and CallTime, so that it can end in any phase of a call.
+func moment() time.Duration { return rand.N(CallTime >> rand.IntN(16)) }
 
 func (c *goClient) do(o op.Op, ro *op.ReadOptions) (res *op.Result, info op.ReadInfo) {
-	limit := callTime
+	limit := CallTime
 	if c.hasty {
 		limit = moment()
 	}

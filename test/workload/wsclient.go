@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"context"
@@ -20,7 +18,8 @@ import (
 // wsClient speaks JSON over WebSocket, and makes one call at a time. After any trouble, it resumes its session at a random machine,
 // and sends its request again. It writes only in a session.
 type wsClient struct {
-	r        *round
+	r        *Round
+	dial     Dialer
 	token    string
 	conn     *websocket.Conn // may be nil
 	lastID   int
@@ -63,8 +62,8 @@ func (c *wsClient) connect() bool {
 	if c.conn != nil || c.expired {
 		return !c.expired
 	}
-	dialer := websocket.Dialer{TLSClientConfig: c.r.tls, HandshakeTimeout: callTime / 2}
-	url := strings.Replace(c.r.url(c.r.machines[rand.IntN(len(c.r.machines))]), "http", "ws", 1)
+	dialer := websocket.Dialer{NetDialContext: c.dial, TLSClientConfig: c.r.TLS, HandshakeTimeout: CallTime / 2}
+	url := strings.Replace(c.r.URL(c.r.Machines[rand.IntN(len(c.r.Machines))]), "http", "ws", 1)
 	conn, _, err := dialer.Dial(url+"/v1/ws", nil)
 	if err != nil {
 		return false
@@ -79,7 +78,7 @@ func (c *wsClient) connect() bool {
 		hello["session"] = fields{"ttl": c.ttl.String()}
 	}
 	c.conn = conn
-	c.send(hello, callTime)
+	c.send(hello, CallTime)
 	m := c.response()
 	if m == nil || !c.decode(m.OK, &c.session) {
 		c.hangUp()
@@ -92,7 +91,7 @@ func (c *wsClient) connect() bool {
 func (c *wsClient) decode(text []byte, answer any) bool {
 	err := json.Unmarshal(text, answer)
 	if err != nil && len(text) > 0 {
-		c.r.violate("a client of WebSocket has got %q: %v", text, err)
+		c.r.Violate("a client of WebSocket has got %q: %v", text, err)
 	}
 	return err == nil
 }
@@ -113,7 +112,7 @@ func (c *wsClient) receive() *wsMessage {
 	for _, p := range []*problem{m.Error, m.Ended} {
 		if p != nil {
 			e := p.err()
-			c.r.expect(webSocket, e)
+			c.r.expect(WebSocket, e)
 			c.expired = c.expired || e.Code == op.SessionExpired
 			usable = usable && m.ID != 0 && e.Outcome == op.Decided && !c.expired
 		}
@@ -150,7 +149,7 @@ func (c *wsClient) ask(request fields, limit time.Duration) *wsMessage {
 		} else if m := c.response(); m != nil {
 			return m
 		}
-		if c.r.old.Load() || c.r.ctx.Err() != nil { // release 0.3 goes on working for a session that has moved
+		if c.r.Old.Load() || c.r.ctx.Err() != nil { // release 0.3 goes on working for a session that has moved
 			break
 		}
 	}
@@ -179,7 +178,7 @@ func (c *wsClient) do(o op.Op, ro *op.ReadOptions) (*op.Result, op.ReadInfo) {
 			request["ttl"] = x.TTL.String()
 		}
 	}
-	m := c.ask(request, callTime)
+	m := c.ask(request, CallTime)
 	if m == nil && c.expired {
 		return &op.Result{Err: &op.Error{Code: op.SessionExpired, Outcome: op.Unknown}}, op.ReadInfo{}
 	} else if m == nil {
@@ -211,7 +210,7 @@ func (c *wsClient) open(ttl time.Duration) op.SessionID {
 
 func (c *wsClient) keepAlive() time.Time {
 	sent := time.Now()
-	if !c.works(nil, fields{"op": "ping"}, callTime) {
+	if !c.works(nil, fields{"op": "ping"}, CallTime) {
 		return time.Time{}
 	}
 	return sent.Add(c.ttl - drift)
@@ -219,14 +218,14 @@ func (c *wsClient) keepAlive() time.Time {
 
 func (c *wsClient) lock() (token, at op.Zxid, unlock func() bool) {
 	var grant struct{ Token op.Zxid }
-	if !c.works(&grant, fields{"op": "lock", "name": lockName, "wait": fmt.Sprint(lockTime)}, lockTime+callTime) {
+	if !c.works(&grant, fields{"op": "lock", "name": lockName, "wait": fmt.Sprint(lockTime)}, lockTime+CallTime) {
 		return 0, 0, nil
 	}
 	later, _ := c.do(&op.Get{Path: guarded}, new(op.ReadOptions)) // the grant has no zxid
 	if later == nil || later.Err != nil {
 		return 0, 0, nil
 	}
-	return grant.Token, later.Zxid, func() bool { return c.works(nil, fields{"op": "unlock", "name": lockName}, callTime) }
+	return grant.Token, later.Zxid, func() bool { return c.works(nil, fields{"op": "unlock", "name": lockName}, CallTime) }
 }
 
 func (c *wsClient) wait(ctx context.Context) {
@@ -243,10 +242,10 @@ func (c *wsClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bo
 		c.hangUp()
 	}
 	if !c.watching {
-		c.watching = c.works(nil, fields{"op": "watch", "path": path, "since": from, "data": false}, callTime)
+		c.watching = c.works(nil, fields{"op": "watch", "path": path, "since": from, "data": false}, CallTime)
 	}
 	if c.watching {
-		c.conn.SetReadDeadline(time.Now().Add(callTime / 2))
+		c.conn.SetReadDeadline(time.Now().Add(CallTime / 2))
 		if m := c.receive(); m != nil {
 			return batchOf(m.Events, max(m.Pos, m.Bookmark)), true
 		}
@@ -256,7 +255,7 @@ func (c *wsClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bo
 
 func (c *wsClient) close(abandon bool) {
 	if c.session.Session != 0 && !abandon {
-		c.ask(fields{"op": "bye"}, callTime)
+		c.ask(fields{"op": "bye"}, CallTime)
 	}
 	c.hangUp()
 }

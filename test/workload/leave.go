@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"context"
@@ -24,11 +22,11 @@ const takenLock = "taken"
 // endlessTTL keeps the end of a session from cleaning up what a member or the Go client has forgotten.
 const endlessTTL = 24 * time.Hour
 
-func (r *round) takeLock() {
-	r.await("the lock for waiters is taken", func() bool {
+func (r *Round) takeLock() {
+	r.Await("the lock for waiters is taken", func() bool {
 		var l spec.Lock
-		r.members[0].request("POST", fmt.Sprint("/v1/locks/", takenLock, "?ttl=", endlessTTL), "")
-		r.members[0].get("/v1/locks/"+takenLock, &l)
+		r.Members()[0].Request("POST", fmt.Sprint("/v1/locks/", takenLock, "?ttl=", endlessTTL), "")
+		r.Members()[0].get("/v1/locks/"+takenLock, &l)
 		return len(l.Holders) > 0
 	})
 }
@@ -36,14 +34,14 @@ func (r *round) takeLock() {
 // giveUp waits for the lock until it loses its patience or is sent away. It keeps its session until it has left the wait queue.
 func (a *actor) giveUp() {
 	r := a.r
-	ended := a.r.ended.Load()
-	old := a.r.old.Load()
+	ended := a.r.Ended.Load()
+	old := a.r.Old.Load()
 	ctx, cancel := context.WithTimeout(r.ctx, rand.N(8*time.Second))
 	defer cancel()
 	a.client.(waiter).wait(ctx)
 	// A request that began before state version 4 has no claim, even if the upgrade has been finished since. Its member can't
 	// remove it after an outage.
-	if old && a.protocol != goProtocol {
+	if old && a.protocol != Go {
 		return
 	}
 	r.note(func(*check.History) { r.leaving[a.session] = a.protocol })
@@ -51,8 +49,8 @@ func (a *actor) giveUp() {
 	observer := newHTTPClient(r)
 	defer observer.close(false)
 	// The waiters of a member that has ended stay, unless the client runs the recipe itself.
-	for a.goesOn() && (r.ended.Load() == ended || a.protocol == goProtocol) {
-		r.sleep(time.Second)
+	for a.goesOn() && (r.Ended.Load() == ended || a.protocol == Go) {
+		r.Sleep(time.Second)
 		var l spec.Lock
 		res, _ := observer.ask(&l, "GET", "/v1/locks/"+takenLock, "")
 		if res != nil && res.Err == nil && !slices.ContainsFunc(l.Waiters, func(p spec.Participant) bool { return p.Session == a.session }) {
@@ -62,12 +60,12 @@ func (a *actor) giveUp() {
 	}
 }
 
-// awaitLeft waits until the clients that have given up so far have left the wait queue.
-func (r *round) awaitLeft() {
-	var leaving map[op.SessionID]protocol
+// AwaitLeft waits until the clients that have given up so far have left the wait queue.
+func (r *Round) AwaitLeft() {
+	var leaving map[op.SessionID]Protocol
 	r.note(func(*check.History) { leaving = maps.Clone(r.leaving) })
 	for id, p := range leaving {
-		r.await(fmt.Sprintf("a client of %s that has given up, with session %v, leaves the wait queue of a lock", p, id), func() (left bool) {
+		r.Await(fmt.Sprintf("a client of %s that has given up, with session %v, leaves the wait queue of a lock", p, id), func() (left bool) {
 			r.note(func(*check.History) { left = r.leaving[id] == "" })
 			return left
 		})
@@ -76,14 +74,14 @@ func (r *round) awaitLeft() {
 
 // interrupt cancels calls of the Go client at random moments, and closes the session or the client while others are in progress.
 func (a *actor) interrupt() {
-	c, start := a.client.(*goClient), a.r.now()
+	c, start := a.client.(*goClient), a.r.Now()
 	c.hasty = true
 	var closed atomic.Bool
 	var closer sync.WaitGroup
 	closer.Go(func() {
 		defer closed.Store(true)
 		defer c.client.Close()
-		a.r.sleep(2 * time.Second)
+		a.r.Sleep(2 * time.Second)
 		ctx, cancel := context.WithTimeout(context.Background(), longTTL) // a member refuses the request before that
 		defer cancel()
 		if rand.IntN(4) > 0 && c.worked(c.session.Close(ctx)) {
@@ -91,7 +89,7 @@ func (a *actor) interrupt() {
 		}
 	})
 	a.inParallel(2, func(b *actor) {
-		for ; b.goesOn() && !closed.Load(); a.r.sleep(50 * time.Millisecond) {
+		for ; b.goesOn() && !closed.Load(); a.rest(50 * time.Millisecond) {
 			b.call(&op.Set{Path: b.hot(), Data: b.unique(), If: op.Always}, nil)
 			b.read(b.hot())
 		}

@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"context"
@@ -24,16 +22,17 @@ const (
 	healthyGap = keeperTTL / 6
 )
 
-// prepare makes sure that the keeper has a lock, and a recent keep-alive.
-func (k *keeper) prepare(r *round) {
-	r.await("a client holds a lock", func() bool {
+// PrepareKeeper makes sure that a Go client with all endpoints has a lock, and a recent keep-alive.
+func (r *Round) PrepareKeeper() {
+	k := &r.keeper
+	r.Await("a client holds a lock", func() bool {
 		if k.held != nil && k.held.Context().Err() == nil {
 			return time.Until(k.client.session.ValidUntil()) > keeperTTL*3/4
 		}
 		k.close()
 		k.client = newGoClient(r)
 		if k.client.open(keeperTTL) != 0 {
-			ctx, cancel := context.WithTimeout(r.ctx, callTime)
+			ctx, cancel := context.WithTimeout(r.ctx, CallTime)
 			defer cancel()
 			k.held, _ = lock.New(k.client.session, fmt.Sprint("kept-", k.client.session.ID())).Lock(ctx)
 		}
@@ -41,19 +40,22 @@ func (k *keeper) prepare(r *round) {
 	})
 }
 
-// check waits until a keep-alive that is sent during the fault is confirmed. From then on, the fault could last for ever.
-func (k *keeper) check(r *round, began time.Time) {
-	r.await("a holder has renewed its session or lost it", func() bool {
+// CheckKeeper waits until a keep-alive that is sent during a fault is confirmed. From then on, the fault could last for ever.
+// It returns an error if the client has lost its lock, but a long pause of the whole cluster explains that.
+func (r *Round) CheckKeeper(began time.Time) (doubt error) {
+	k := &r.keeper
+	r.Await("a holder has renewed its session or lost it", func() bool {
 		return k.held.Context().Err() != nil || k.client.session.ValidUntil().After(began.Add(keeperTTL))
 	})
-	gap := r.pause()
+	gap := r.Pause()
 	if lost := context.Cause(k.held.Context()); lost == nil {
 		r.Kept++
 	} else if gap < healthyGap {
-		r.violate("a client with all endpoints has lost its lock, although the cluster never paused for more than %v: %v", gap, lost)
+		r.Violate("a client with all endpoints has lost its lock, although the cluster never paused for more than %v: %v", gap, lost)
 	} else {
-		r.doubt("a client with all endpoints has lost its lock, and the cluster paused for %v: %v", gap, lost)
+		return fmt.Errorf("a client with all endpoints has lost its lock, and the cluster paused for %v: %w", gap, lost)
 	}
+	return nil
 }
 
 func (k *keeper) close() {

@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"bytes"
@@ -21,34 +19,35 @@ import (
 	"github.com/coord-kv/coord/test/check"
 )
 
-// judges are the checkers that apply. The others are about recipes that the clients don't use, or need times from inside a member.
-var judges = []string{
+// Judges are the checkers that apply. The others are about recipes that the clients don't use, or need times from inside a member.
+var Judges = []string{
 	"linearizable", "replicas", "zxids", "answers", "durable", "once", "reads", "sequences", "fencing", "grants", "exclusion",
 	"tokens", "fair", "queues", "watch", "sessions", "expiry", "ephemerals", "state", "membership",
 }
 
-// violation is a broken guarantee, with the calls that show it.
-type violation struct {
+// Violation is a broken guarantee, with the calls that show it.
+type Violation struct {
 	Checker, Text string
-	Calls         []shownCall
+	Calls         []ShownCall
 }
 
-type shownCall struct {
+// ShownCall is a call as text.
+type ShownCall struct {
 	Client           string
 	From, To         string
 	Request, Outcome string
 }
 
-// judge returns the violations of a round, and counts what has happened in it.
-func (r *record) judge() (found []violation, counts map[string]int) {
+// Judge returns the violations of a round, and counts what has happened in it.
+func (r *Record) Judge() (found []Violation, counts map[string]int) {
 	counts = map[string]int{}
 	if r.Broken != "" {
-		found = append(found, violation{Checker: "run", Text: r.Broken})
+		found = append(found, Violation{Checker: "run", Text: r.Broken})
 	}
 	if err := safely(func() error { return r.complete(counts) }); err != nil {
-		return append(found, violation{Checker: "log", Text: err.Error()}), counts
+		return append(found, Violation{Checker: "log", Text: err.Error()}), counts
 	}
-	checkers := slices.DeleteFunc(check.Checkers(), func(c check.Checker) bool { return !slices.Contains(judges, c.Name) })
+	checkers := slices.DeleteFunc(check.Checkers(), func(c check.Checker) bool { return !slices.Contains(Judges, c.Name) })
 	verdicts := make([]error, len(checkers))
 	var all errgroup.Group
 	all.SetLimit(runtime.GOMAXPROCS(0))
@@ -63,7 +62,7 @@ func (r *record) judge() (found []violation, counts map[string]int) {
 		if errors.Is(err, check.ErrSearchTime) { // zxids, answers and reads still show linearizability
 			counts["searches for a linearization that were given up"]++
 		} else if err != nil {
-			found = append(found, violation{checkers[i].Name, abridge(err.Error()), r.evidence(err.Error())})
+			found = append(found, Violation{checkers[i].Name, abridge(err.Error()), r.evidence(err.Error())})
 		}
 	}
 	return found, counts
@@ -87,7 +86,7 @@ func safely(f func() error) (err error) {
 }
 
 // complete adds to the history what the simulator sees from inside, as far as it follows from the log.
-func (r *record) complete(counts map[string]int) error {
+func (r *Record) complete(counts map[string]int) error {
 	h := &r.History
 	writes := map[string]*check.Call{}
 	turns := map[op.Zxid]*check.Turn{}
@@ -160,7 +159,7 @@ func logged(c *check.Call, d *check.Decision) {
 
 // dateEntries sets the time at which each entry was applied to the latest possible one: when a client first had a response with a
 // zxid of that entry or a later one.
-func (r *record) dateEntries(after []op.Zxid) {
+func (r *Record) dateEntries(after []op.Zxid) {
 	h := &r.History
 	for i := range h.Log {
 		h.Log[i].Applied = h.Recovery.End
@@ -182,7 +181,7 @@ func (r *record) dateEntries(after []op.Zxid) {
 	}
 }
 
-func (r *record) loadFinals(after []op.Zxid) error {
+func (r *Record) loadFinals(after []op.Zxid) error {
 	for i, saved := range r.Backups {
 		f := &r.History.Finals[i]
 		state, _, err := backup.Load(bytes.NewReader(saved), "the final state")
@@ -204,13 +203,14 @@ func (r *record) loadFinals(after []op.Zxid) error {
 	return nil
 }
 
-const operationsCount = "operations"
+// OperationsCount is the name under which Judge counts all decided calls.
+const OperationsCount = "operations"
 
-func (r *record) count(counts map[string]int) {
+func (r *Record) count(counts map[string]int) {
 	h := &r.History
 	type kind struct {
-		protocol
-		what string
+		protocol Protocol
+		what     string
 	}
 	calls := map[kind]int{}
 	for _, c := range h.Calls {
@@ -231,9 +231,9 @@ func (r *record) count(counts map[string]int) {
 		calls[kind{r.Protocols[c.Client], what}]++
 	}
 	for k, n := range calls {
-		counts[operationsCount] += n
+		counts[OperationsCount] += n
 		counts[k.what] += n
-		counts[operationsCount+", "+string(k.protocol)] += n
+		counts[OperationsCount+", "+string(k.protocol)] += n
 	}
 	for _, w := range h.Watches {
 		for _, b := range w.Batches {
@@ -255,7 +255,7 @@ var (
 
 // evidence returns the calls that a checker's message names, and the writes with the zxids in it. For a read that it names, it adds
 // the next write to that node.
-func (r *record) evidence(text string) (shown []shownCall) {
+func (r *Record) evidence(text string) (shown []ShownCall) {
 	numbers := func(pattern *regexp.Regexp) map[uint64]bool {
 		all := map[uint64]bool{}
 		for _, match := range pattern.FindAllStringSubmatch(text+" ", -1) {
@@ -284,7 +284,7 @@ func (r *record) evidence(text string) (shown []shownCall) {
 }
 
 // nextWrite returns the first acknowledged change of a node after a zxid, if there is one.
-func (r *record) nextWrite(path string, after op.Zxid) (next []*check.Call) {
+func (r *Record) nextWrite(path string, after op.Zxid) (next []*check.Call) {
 	least := op.Zxid(math.MaxInt64)
 	for _, c := range r.History.Calls {
 		if set, ok := c.Request.Op.(*op.Set); ok && set.Path == path && c.Decided() && c.Result.Err == nil && c.Result.Zxid > after && c.Result.Zxid < least {
@@ -294,8 +294,8 @@ func (r *record) nextWrite(path string, after op.Zxid) (next []*check.Call) {
 	return next
 }
 
-func (r *record) show(c *check.Call) shownCall {
-	s := shownCall{
+func (r *Record) show(c *check.Call) ShownCall {
+	s := ShownCall{
 		Client: fmt.Sprintf("%d (%s)", c.Client, r.Protocols[c.Client]), From: fmt.Sprintf("%.6f", c.Start.At.Seconds()),
 		Request: abridge(check.Describe(c.Request.Op)), Outcome: "unknown",
 	}

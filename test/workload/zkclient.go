@@ -1,18 +1,16 @@
-//go:build linux
-
-package main
+package workload
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
@@ -23,12 +21,13 @@ import (
 // zooKeeperClient behaves like ZooKeeper's clients: its calls share a connection and are never repeated, and it resumes its session
 // and its watch at another member. Its calls keep the session alive.
 type zooKeeperClient struct {
-	r        *round
+	r        *Round
+	dial     Dialer
 	lastZxid atomic.Uint64
 	notified atomic.Int64  // number of notifications so far
 	wake     chan struct{} // signals one
 
-	mu        sync.Mutex
+	mu        iolock.Mutex
 	session   zkclient.Session
 	expired   bool
 	link      *link  // may be nil or broken
@@ -53,8 +52,8 @@ type reply struct {
 	notified int64 // number of notifications before it
 }
 
-func newZooKeeperClient(r *round) *zooKeeperClient {
-	return &zooKeeperClient{r: r, wake: make(chan struct{}, 1)}
+func newZooKeeperClient(r *Round) *zooKeeperClient {
+	return &zooKeeperClient{r: r, dial: r.NewDialer(), wake: make(chan struct{}, 1)}
 }
 
 // connectLocked tries one machine, unless there is a connection.
@@ -69,11 +68,13 @@ func (c *zooKeeperClient) connectLocked() bool {
 	if c.expired || c.r.ctx.Err() != nil {
 		return false
 	}
-	conn, err := net.DialTimeout("tcp", c.r.machines[rand.IntN(len(c.r.machines))].ip+zooKeeperPort, callTime/2)
+	ctx, cancel := context.WithTimeout(context.Background(), CallTime/2)
+	defer cancel()
+	conn, err := c.dial(ctx, "tcp", c.r.Machines[rand.IntN(len(c.r.Machines))].IP+ZooKeeperPort)
 	if err != nil {
 		return false
 	}
-	conn.SetDeadline(time.Now().Add(callTime))
+	conn.SetDeadline(time.Now().Add(CallTime))
 	c.session.LastZxid = op.Zxid(c.lastZxid.Load())
 	zk, err := zkclient.Connect(conn, c.session)
 	c.expired = errors.Is(err, zkclient.ErrExpired)
@@ -115,13 +116,13 @@ func (c *zooKeeperClient) receive(l *link) {
 			p = <-l.waiting
 		}
 		if p.xid != got.Xid {
-			c.r.violate("a ZooKeeper client has got the response to xid %d instead of %d", got.Xid, p.xid)
+			c.r.Violate("a ZooKeeper client has got the response to xid %d instead of %d", got.Xid, p.xid)
 			return
 		}
 		if e, known := zooKeeperErrors[got.Code]; known {
-			c.r.expect(zooKeeper, &e)
+			c.r.expect(ZooKeeper, &e)
 		} else if got.Code != jute.OK {
-			c.r.violate("a client of ZooKeeper has got the unexpected error %d", got.Code)
+			c.r.Violate("a client of ZooKeeper has got the unexpected error %d", got.Code)
 		}
 		if got.Xid > 0 && int64(got.Zxid) > int64(c.lastZxid.Load()) {
 			c.lastZxid.Store(uint64(got.Zxid))
@@ -134,7 +135,7 @@ func (c *zooKeeperClient) receive(l *link) {
 	}
 }
 
-// request sends a request, after a sync if that is wanted. A ping may overtake other calls, so it must be the only one.
+// Request sends a request, after a sync if that is wanted. A ping may overtake other calls, so it must be the only one.
 func (c *zooKeeperClient) request(sync bool, o jute.Opcode, body []byte) (reply, bool) {
 	c.mu.Lock()
 	if !c.connectLocked() {
@@ -148,7 +149,7 @@ func (c *zooKeeperClient) request(sync bool, o jute.Opcode, body []byte) (reply,
 	l.send(o, body, to)
 	l.Flush() // after an error, the connection breaks
 	c.mu.Unlock()
-	defer time.AfterFunc(callTime, func() { l.Close() }).Stop()
+	defer time.AfterFunc(CallTime, func() { l.Close() }).Stop()
 	select {
 	case got := <-to:
 		return got, true
@@ -278,14 +279,14 @@ func (a *actor) watchOnce() {
 		got, ok = c.request(false, jute.OpGetData, readOf(path, watch))
 		a.expired = ok && got.Code == jute.SessionExpired
 		if !ok || got.Code != jute.OK {
-			a.r.sleep(100 * time.Millisecond)
+			a.r.Sleep(100 * time.Millisecond)
 			return got, 0, false
 		}
 		got.Body.Buffer()
 		return got, got.Body.Stat().Version, true
 	}
 	for a.goesOn() {
-		path, start := a.hot(), a.r.now()
+		path, start := a.hot(), a.r.Now()
 		c.watching = ""
 		set, version, ok := get(path, true)
 		if !ok {
@@ -294,15 +295,15 @@ func (a *actor) watchOnce() {
 		c.watching, c.watchedAt = path, set.notified
 		w := &check.Watch{Watcher: -int(start.Order), Path: path, From: set.Zxid, Batches: []check.WatchBatch{{At: set.Zxid}}}
 		a.r.note(func(h *check.History) { h.Watches = append(h.Watches, w) })
-		for fired := false; !fired && a.goesOn(); a.r.sleep(10 * time.Millisecond) {
-			if a.r.now().At > start.At+time.Second {
+		for fired := false; !fired && a.goesOn(); a.rest(10 * time.Millisecond) {
+			if a.r.Now().At > start.At+time.Second {
 				a.call(&op.Set{Path: path, Data: a.unique(), If: op.Always}, nil)
 			}
 			got, now, ok := get(path, false)
 			fired = ok && got.notified > set.notified
 			switch {
 			case fired && (now == version || got.notified > set.notified+1):
-				a.r.violate("a ZooKeeper client has watched %s at version %d, got %d notifications, and then read version %d",
+				a.r.Violate("a ZooKeeper client has watched %s at version %d, got %d notifications, and then read version %d",
 					path, version, got.notified-set.notified, now)
 			case fired:
 				a.succeeded(start)

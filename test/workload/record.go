@@ -1,6 +1,4 @@
-//go:build linux
-
-package main
+package workload
 
 import (
 	"bufio"
@@ -15,8 +13,8 @@ import (
 	"github.com/coord-kv/coord/test/check"
 )
 
-// record is what was observed in a round. It has nothing that was concluded, so that it can be judged again.
-type record struct {
+// Record is what was observed in a round. It has nothing that was concluded, so that it can be judged again.
+type Record struct {
 	Number  int
 	Seed    uint64        // of the run
 	Began   time.Duration // since the start of the run; all other times are since the start of the round
@@ -25,9 +23,9 @@ type record struct {
 	More    bool // the run had more rounds to play
 
 	History   check.History // complete fills in what follows from the log
-	Protocols []protocol    // by the id of a client
+	Protocols []Protocol    // by the id of a client
 	Backups   [][]byte      // the final state of each member in History.Finals
-	Faults    []injection
+	Faults    []Injection
 	Longest   map[string]time.Duration // measured times, by their kind
 	Kept      int                      // number of faults through which a holder has kept its lock
 	Left      int                      // number of waiters that have given up, and left the wait queue
@@ -35,17 +33,14 @@ type record struct {
 	Broken    string                   // the violation that has ended the round, if any
 }
 
-// injection is a fault that has happened.
-type injection struct {
+// Injection is a fault that has happened.
+type Injection struct {
 	Name, Victims           string
 	From, Healed, Recovered time.Duration // Recovered is 0 if the cluster never has
 	Doubt                   string        // why the fault was repeated, if it was
 }
 
-const (
-	roundDir    = "round-%03d"
-	historyFile = "history.gob.gz"
-)
+const historyFile = "history.gob.gz"
 
 func init() {
 	for _, o := range []op.Op{&op.Create{}, &op.Set{}, &op.Delete{}, &op.Txn{}, &op.Holder{}, &op.Get{}, &op.Children{}, &op.Subtree{}} {
@@ -53,8 +48,8 @@ func init() {
 	}
 }
 
-// save writes the record. Gob makes empty data null, so clients never write empty data.
-func (r *record) save(dir string) error {
+// Save writes the record. Gob makes empty data null, so clients never write empty data.
+func (r *Record) Save(dir string) error {
 	name := filepath.Join(dir, historyFile)
 	f, err := os.Create(name + ".partial")
 	if err != nil {
@@ -67,7 +62,8 @@ func (r *record) save(dir string) error {
 	return os.Rename(f.Name(), name)
 }
 
-func load(dir string) (*record, error) {
+// Load reads the record that Save has written.
+func Load(dir string) (*Record, error) {
 	f, err := os.Open(filepath.Join(dir, historyFile))
 	if err != nil {
 		return nil, err
@@ -77,6 +73,6 @@ func load(dir string) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := new(record)
+	r := new(Record)
 	return r, gob.NewDecoder(z).Decode(r)
 }
