@@ -24,6 +24,8 @@ func (m *model) write(r *op.Request, o op.Op) op.Result {
 		return m.setACL(r, x)
 	case *op.SetQuota:
 		return m.setQuota(r, x)
+	case *op.RaiseSequence:
+		return m.raiseSequence(r, x)
 	case *op.Lead:
 		return m.lead(r, x)
 	}
@@ -374,6 +376,23 @@ func (m *model) setQuota(r *op.Request, x *op.SetQuota) op.Result {
 		m.quotas[x.Path] = q
 	}
 	return op.Result{Stat: m.stat(x.Path)}
+}
+
+func (m *model) raiseSequence(r *op.Request, x *op.RaiseSequence) op.Result {
+	n, err := m.lookup(x.Path, r.Auth, op.Make)
+	switch {
+	case m.stateVersion < 5:
+		return no(op.Unsupported, "")
+	case x.Next > 9e9:
+		return no(op.BadRequest, x.Path)
+	case err != nil:
+		return op.Result{Err: err}
+	case n.kind == op.Ephemeral:
+		return no(op.ChildrenOfEphemeral, x.Path)
+	}
+	n.creates = max(n.creates, int64(x.Next))
+	m.nodes[x.Path] = n
+	return op.Result{}
 }
 
 func (m *model) setLimits(r *op.Request, x *op.SetLimits) op.Result {

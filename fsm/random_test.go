@@ -216,7 +216,7 @@ func (g *generator) create() *op.Create {
 
 // inTxn makes an operation that a transaction may contain.
 func (g *generator) inTxn() op.Op {
-	switch g.IntN(24) {
+	switch g.IntN(25) {
 	case 0, 1, 2, 3, 4, 5, 6, 7:
 		return g.create()
 	case 8, 9, 10:
@@ -245,6 +245,8 @@ func (g *generator) inTxn() op.Op {
 		return &op.GetACL{Path: g.path()}
 	case 21:
 		return &op.Rank{Path: g.sequencePath()}
+	case 23:
+		return &op.RaiseSequence{Path: g.path(), Next: pick[uint64](g, 0, 1, 3, 40, 1<<31, maxSkip, maxSkip+1)}
 	case 22:
 		return &op.Rank{Of: int32(g.IntN(4)), Path: "/a"}
 	}

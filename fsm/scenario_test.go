@@ -511,6 +511,8 @@ func (w *words) op() op.Op {
 		return &op.SetQuota{Path: path, Quota: op.Quota{
 			SoftCount: w.int("soft_count"), HardCount: w.int("count"), SoftBytes: w.int("soft_bytes"), HardBytes: w.int("bytes"),
 		}}
+	case "raise_sequence":
+		return &op.RaiseSequence{Path: path, Next: uint64(w.int("next"))}
 	case "get":
 		return &op.Get{Path: path}
 	case "exists":

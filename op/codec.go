@@ -381,6 +381,9 @@ func AppendQuota(b []byte, q Quota) []byte {
 // DecodeQuota decodes what AppendQuota appended.
 func DecodeQuota(r *wire.Reader) Quota { return Quota{r.Int(), r.Int(), r.Int(), r.Int()} }
 
+func (x *RaiseSequence) append(b []byte) []byte { return wire.Uint(wire.String(b, x.Path), x.Next) }
+func (x *RaiseSequence) decode(d *decoder)      { x.Path, x.Next = d.String(), d.Uint() }
+
 func (x *Txn) append(b []byte) []byte {
 	return appendOps(appendOps(appendOps(b, x.If), x.Then), x.Else)
 }

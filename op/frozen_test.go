@@ -66,6 +66,8 @@ var frozen = []struct {
 		"2801017302010001000301650104050c0107022f6102640003d00f10090a01"},
 	{&OpenStandby{time.Second, true},
 		"29d00f01"},
+	{&RaiseSequence{"/a", 300},
+		"2a022f61ac02"},
 	{&Expire{Sessions: []Expiry{{300, 2, 10 * time.Second}}},
 		"1501ac0202a09c01"},
 	{&Reap{Paths: []string{"/a", "/b"}},

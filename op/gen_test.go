@@ -89,6 +89,8 @@ func draw(t *rapid.T, x Op) {
 		*x = value[SetACL](t)
 	case *SetQuota:
 		*x = value[SetQuota](t)
+	case *RaiseSequence:
+		*x = value[RaiseSequence](t)
 	case *Get:
 		*x = value[Get](t)
 	case *Exists:

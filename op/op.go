@@ -47,6 +47,7 @@ const (
 	VerbClearHistory
 	VerbReplay
 	VerbOpenStandby
+	VerbRaiseSequence
 	numVerbs
 )
 
@@ -63,6 +64,7 @@ var verbNames = [numVerbs]string{
 	VerbOpenZooKeeperSession: "open_zookeeper_session", VerbAdopt: "adopt", VerbWithdraw: "withdraw",
 	VerbClearHistory: "clear_history",
 	VerbReplay:       "replay", VerbOpenStandby: "open_standby",
+	VerbRaiseSequence: "raise_sequence",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -91,7 +93,7 @@ func (v Verb) Internal() bool {
 func (v Verb) Administrative() bool { return v >= VerbSetAccount && v <= VerbInitMembers }
 
 // InTxn reports whether a transaction may contain the verb.
-func (v Verb) InTxn() bool { return v <= VerbLead && v != VerbTxn }
+func (v Verb) InTxn() bool { return (v <= VerbLead && v != VerbTxn) || v == VerbRaiseSequence }
 
 // Op is one operation. The types that implement it are pointers to the structs in this package.
 type Op interface {
@@ -163,6 +165,13 @@ type SetACL struct {
 type SetQuota struct {
 	Path  string
 	Quota Quota
+}
+
+// RaiseSequence makes the sequence numbers below Path continue at Next or higher, as a restored directory must. It never lowers
+// them, and causes no event. The caller needs Make on the node. It needs state version 5.
+type RaiseSequence struct {
+	Path string
+	Next uint64 // at most 9,000,000,000, so that the directory has numbers left
 }
 
 // Txn executes all of Then or nothing, at one zxid. Each operation sees the effects of those before it. If one of the
@@ -354,6 +363,8 @@ func (*SetLevel) Verb() Verb     { return VerbSetLevel }
 func (*SetLimits) Verb() Verb    { return VerbSetLimits }
 func (*SetDeadlines) Verb() Verb { return VerbSetDeadlines }
 
+func (*RaiseSequence) Verb() Verb { return VerbRaiseSequence }
+
 func newOp(v Verb) Op {
 	switch v {
 	case VerbCreate:
@@ -368,6 +379,8 @@ func newOp(v Verb) Op {
 		return new(SetACL)
 	case VerbSetQuota:
 		return new(SetQuota)
+	case VerbRaiseSequence:
+		return new(RaiseSequence)
 	case VerbTxn:
 		return new(Txn)
 	case VerbGet:

@@ -56,6 +56,7 @@ type Status struct {
 	Standby *Standby // nil unless the cluster is a standby that hasn't opened
 
 	History HistoryStatus // from which watches resume
+	Journal JournalStatus // zero if the member keeps none
 
 	Staleness time.Duration // upper bound of the state's age; negative if unknown
 	Uptime    time.Duration
@@ -77,6 +78,14 @@ type MemberCondition struct {
 	Repair   string `json:"repair"`
 	Command  string `json:"command,omitempty" doc:"the command with which the repair ends"`
 	Since    Time   `json:"since" doc:"when the member noticed it, by its clock"`
+}
+
+// JournalStatus says how far back a member has the history of all nodes. That of a subtree may reach further.
+type JournalStatus struct {
+	Zxid   Zxid   `json:"zxid" doc:"the journal has every later change"`
+	Time   Time   `json:"time" doc:"likewise"`
+	Reason string `json:"reason" doc:"why older changes are missing, for people"`
+	Bytes  int64  `json:"bytes" doc:"size of its files"`
 }
 
 // HistoryStatus describes the event history of a member.

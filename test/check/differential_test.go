@@ -225,6 +225,9 @@ func (g *requests) change(ns *Namespace) op.Op {
 		}
 		return &op.Exists{Path: g.path(ns)}
 	case 8:
+		if g.chance(25) {
+			return &op.RaiseSequence{Path: g.path(ns), Next: g.Uint64N(20)}
+		}
 		return g.check(ns)
 	case 9:
 		if g.chance(50) {

@@ -177,6 +177,8 @@ func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 		return n.setTimeout(r, x)
 	case *op.SetQuota:
 		return n.setQuota(x)
+	case *op.RaiseSequence:
+		return n.raiseSequence(x)
 	case *op.CloseSession:
 		return n.close(r, x)
 	case *op.SetLimits:
@@ -375,6 +377,25 @@ func (n *Namespace) setQuota(x *op.SetQuota) op.Result {
 	at.hasQuota = x.Quota != op.Quota{}
 	n.nodes[x.Path] = at
 	return op.Result{Stat: n.stat(x.Path)}
+}
+
+func (n *Namespace) raiseSequence(x *op.RaiseSequence) op.Result {
+	at := n.nodes[x.Path]
+	switch {
+	case n.stateVersion < 5:
+		return no(op.Unsupported)
+	case x.Next > 9e9:
+		return no(op.BadRequest)
+	case n.badPath(x.Path):
+		return no(op.BadPath)
+	case n.missing(x.Path):
+		return no(op.NoNode)
+	case at.owner != 0:
+		return no(op.ChildrenOfEphemeral)
+	}
+	at.creates = max(at.creates, x.Next)
+	n.nodes[x.Path] = at
+	return op.Result{}
 }
 
 // meets returns the error code if an existing node doesn't meet the condition.

@@ -42,7 +42,7 @@ func Writes(o op.Op) int {
 	switch x := o.(type) {
 	case *op.Txn:
 		return max(allWrites(x.Then), allWrites(x.Else))
-	case *op.Create, *op.Set, *op.Delete, *op.SetACL, *op.SetQuota, *op.Lead:
+	case *op.Create, *op.Set, *op.Delete, *op.SetACL, *op.SetQuota, *op.RaiseSequence, *op.Lead:
 		return 1
 	}
 	return 0

@@ -55,6 +55,8 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		recorded = s.Writes || (len(x.ACL) > 0 && !slices.Equal(x.ACL, op.OpenACL))
 	case *op.Set:
 		a.Path, recorded = x.Path, s.Writes
+	case *op.RaiseSequence:
+		a.Path, a.Detail = x.Path, fmt.Sprint("next=", x.Next)
 	case *op.Lead:
 		a.Path, recorded = x.Dir, s.Writes
 	case *op.OpenSession, *op.SetTimeout, *op.Adopt, *op.Withdraw:

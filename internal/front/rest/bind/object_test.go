@@ -107,10 +107,11 @@ func TestValues(t *testing.T) {
 	}
 }
 
-// TestOpReaders: exactly the operations that a transaction can contain have a JSON form.
+// TestOpReaders: exactly the operations that a transaction can contain have a JSON form. Only coord undo and coord import
+// raise sequences, over the binary protocol.
 func TestOpReaders(t *testing.T) {
 	for _, v := range op.Verbs() {
-		if _, ok := operationTypes[v.String()]; ok != v.InTxn() {
+		if _, ok := operationTypes[v.String()]; ok != (v.InTxn() && v != op.VerbRaiseSequence) {
 			t.Errorf("%s: can be written %t, may stand in a transaction %t", v, ok, v.InTxn())
 		}
 	}
