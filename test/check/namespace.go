@@ -27,6 +27,7 @@ type Namespace struct {
 
 	wall   op.Time
 	events []op.Event
+	before map[string]*node // in a transaction: the nodes that it has changed, as they were; nil for one that it has created
 }
 
 // node is never changed in place, so that a copy of the map is a copy of the tree.
@@ -200,12 +201,14 @@ func (n *Namespace) txn(r *op.Request, x *op.Txn) op.Result {
 			break
 		}
 	}
-	nodes, terms := maps.Clone(n.nodes), maps.Clone(n.terms)
+	terms := maps.Clone(n.terms)
+	n.before = map[string]*node{}
+	defer func() { n.before = nil }()
 	res := op.Result{Results: []op.Result{}, Else: otherwise}
 	for i, o := range list {
 		one := n.inTxn(r, o, list, res.Results)
 		if one.Err != nil {
-			n.nodes = nodes
+			n.restoreNodes()
 			n.terms = terms
 			n.events = nil
 			one.Err.Index = int32(len(x.If) + i)
@@ -319,13 +322,13 @@ func (n *Namespace) born(data []byte, kind op.NodeKind) node {
 
 func (n *Namespace) add(path string, added node) {
 	added.touched = n.clock(path, added.kind)
-	n.nodes[path] = added
+	n.put(path, added)
 	parent := n.nodes[op.Parent(path)]
 	at, _ := slices.BinarySearch(parent.children, op.Base(path))
 	parent.children = slices.Insert(slices.Clone(parent.children), at, op.Base(path))
 	parent.creates++
 	parent.pzxid = n.zxid
-	n.nodes[op.Parent(path)] = parent
+	n.put(op.Parent(path), parent)
 	n.event(op.Created, path, added)
 }
 
@@ -359,7 +362,7 @@ func (n *Namespace) changed(path string, at node) {
 	if at.version == -1 {
 		at.version = 0
 	}
-	n.nodes[path] = at
+	n.put(path, at)
 	n.event(op.Changed, path, at)
 }
 
@@ -375,7 +378,7 @@ func (n *Namespace) setQuota(x *op.SetQuota) op.Result {
 	}
 	at := n.nodes[x.Path]
 	at.hasQuota = x.Quota != op.Quota{}
-	n.nodes[x.Path] = at
+	n.put(x.Path, at)
 	return op.Result{Stat: n.stat(x.Path)}
 }
 
@@ -442,7 +445,7 @@ func (n *Namespace) remove(path string) int64 {
 	if parent.ofZooKeeper {
 		parent.touched = n.age
 	}
-	n.nodes[op.Parent(path)] = parent
+	n.put(op.Parent(path), parent)
 	return count
 }
 
@@ -452,6 +455,7 @@ func (n *Namespace) erase(path string) int64 {
 		count += n.erase(op.Join(path, name))
 	}
 	n.event(op.Deleted, path, n.nodes[path])
+	n.remember(path)
 	delete(n.nodes, path)
 	delete(n.terms, path)
 	return count
@@ -465,5 +469,32 @@ func (n *Namespace) stat(path string) *op.Stat {
 		Czxid: at.czxid, Mzxid: at.mzxid, Pzxid: at.pzxid, Ctime: at.ctime, Mtime: at.mtime, Version: at.version,
 		Cversion: int32(2*int64(at.creates) - int64(len(at.children))), Aversion: at.aversion, EphemeralOwner: at.owner,
 		DataLength: int32(len(at.data)), NumChildren: int32(len(at.children)), Kind: at.kind, TTL: at.ttl,
+	}
+}
+
+func (n *Namespace) put(path string, at node) {
+	n.remember(path)
+	n.nodes[path] = at
+}
+
+// remember must be called before each change of a node, so that a transaction can be taken back.
+func (n *Namespace) remember(path string) {
+	if _, known := n.before[path]; known || n.before == nil {
+		return
+	}
+	n.before[path] = nil
+	if at, ok := n.nodes[path]; ok {
+		n.before[path] = &at
+	}
+}
+
+// restoreNodes takes back what a transaction has done to nodes.
+func (n *Namespace) restoreNodes() {
+	for path, at := range n.before {
+		if at == nil {
+			delete(n.nodes, path)
+		} else {
+			n.nodes[path] = *at
+		}
 	}
 }

@@ -189,7 +189,7 @@ func (n *Namespace) owns(r *op.Request, path string) bool {
 func (n *Namespace) claim(r *op.Request, path string, claim uint64) {
 	if at := n.nodes[path]; n.owns(r, path) {
 		at.claim = claim
-		n.nodes[path] = at
+		n.put(path, at)
 	}
 }
 

@@ -90,6 +90,11 @@ func (r *Round) StartClients() {
 	r.spawn(HTTP, "watches", 0, func(a *actor) { a.follow(RegistersDir) })
 	r.spawn(Go, "watches", 0, func(a *actor) { a.follow(op.Root) })
 	r.spawn(ZooKeeper, "watches", longTTL, (*actor).watchOnce)
+	r.StartWriters()
+}
+
+// StartWriters starts only the clients of the registers.
+func (r *Round) StartWriters() {
 	for _, c := range []struct {
 		protocol Protocol
 		ttl      time.Duration
@@ -453,8 +458,8 @@ func (a *actor) contend() {
 	}
 }
 
-// useQueue pushes items, and receives some if its protocol can. The queue stays short, because the model copies all nodes for each
-// transaction.
+// useQueue pushes items, and receives some if its protocol can. The queue stays short, because the model copies the names of its
+// items for each change.
 func (a *actor) useQueue() {
 	c, receives := a.client.(consumer)
 	for ; a.goesOn() && a.renew(); a.rest(50 * time.Millisecond) {
