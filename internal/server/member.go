@@ -35,9 +35,10 @@ type Member struct {
 	Cluster   []peer.Member // all members
 
 	// A test that has its own network and disks sets these. Each may be nil.
-	Clients net.Listener         // replaces Listen
-	Admin   net.Listener         // replaces the administration socket of a member in memory
-	Adjust  func(*member.Config) // is called before the member is opened
+	Clients    net.Listener // replaces Listen
+	Admin      net.Listener // replaces the administration socket of a member in memory
+	DNSSockets dns.Sockets
+	Adjust     func(*member.Config) // is called before the member is opened
 
 	plain string       // second address for clients, without TLS; "" for none
 	certs *certs.Store // nil without TLS
@@ -174,7 +175,7 @@ func (s *server) open(spec Member) (*running, error) {
 		}
 	}
 	if spec.DNS != "" {
-		cfg := dns.Config{Source: m, Logger: log, Observe: metrics.DNSQueryDone}
+		cfg := dns.Config{Source: m, Logger: log, Observe: metrics.DNSQueryDone, Sockets: spec.DNSSockets}
 		if !s.Options.DNSStale {
 			cfg.Stale = c.Guard.Frontend().Stale
 		}

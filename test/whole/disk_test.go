@@ -88,14 +88,23 @@ type doom struct {
 	strike func() vfs.Fault
 }
 
-// logTap passes the entries that a member has stored as committed to the round.
+// logTap passes the entries that a member has stored as committed to the round. It also has the faults of the log alone.
 type logTap struct {
 	replica.Disk
+	p    *process
 	m    *machine
 	tail []*raftpb.Entry // stored, and not yet passed on; the replica makes one write at a time
 }
 
 func (t *logTap) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error {
+	full := false
+	t.p.n.until(context.Background(), func() bool {
+		full = t.m.logFull > 0
+		return t.m.logStalled == 0 || t.p.ended
+	})
+	if full && len(entries) > 0 {
+		return replica.ErrNoSpace
+	}
 	if err := t.Disk.Append(hs, entries, sync); err != nil {
 		return err
 	}

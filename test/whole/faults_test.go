@@ -53,8 +53,11 @@ func counted(add func(m *machine, n int)) fault {
 }
 
 var (
-	pause  = counted(func(m *machine, n int) { m.host.paused += n })
-	unplug = counted(func(m *machine, n int) { m.host.unplugged += n })
+	pause    = counted(func(m *machine, n int) { m.host.paused += n })
+	unplug   = counted(func(m *machine, n int) { m.host.unplugged += n })
+	stallLog = counted(func(m *machine, n int) { m.logStalled += n })
+	// refuseEntries is another program that takes the space which the disk has just promised to the log.
+	refuseEntries = counted(func(m *machine, n int) { m.logFull += n })
 	// stallClients hits the clients behind the proxy, whichever member it gets.
 	stallClients = counted(func(m *machine, n int) { m.w.proxy.unplugged += n })
 )

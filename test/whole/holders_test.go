@@ -35,7 +35,7 @@ type holder struct {
 }
 
 // admit records a grant, and fails the run if the holders then weigh more than the capacity.
-func (h *holders) admit(w *world, ctx context.Context, weight, capacity int, what string) {
+func (h *holders) admit(ctx context.Context, w *world, weight, capacity int, what string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.live = slices.DeleteFunc(append(h.live, holder{ctx, weight}), func(x holder) bool { return x.ctx.Err() != nil })
@@ -49,8 +49,11 @@ func (h *holders) admit(w *world, ctx context.Context, weight, capacity int, wha
 	w.count("grants to the Go client")
 }
 
-// hold keeps something for a moment, or until it is lost. Sometimes the moment is longer than a session's timeout.
-func hold(ctx context.Context) {
+// hold relies on a grant for a moment, or until it is lost. Sometimes the moment is longer than a session's timeout.
+func (h *holders) hold(ctx context.Context, w *world, weight, capacity int, what string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	h.admit(ctx, w, weight, capacity, what)
 	if rand.IntN(8) == 0 {
 		sleep(ctx, rand.N(2*holderTTL))
 	}
@@ -82,8 +85,7 @@ func (w *world) startHolders() {
 	take := func(all *holders, weight, capacity int, what string, mutex func(*coord.Session) *lock.Mutex) {
 		w.inSession("takes "+what, func(ctx context.Context, _ *coord.Client, s *coord.Session) bool {
 			return w.Worked(mutex(s).Do(ctx, func(ctx context.Context, _ coord.Token) error {
-				all.admit(w, ctx, weight, capacity, what)
-				hold(ctx)
+				all.hold(ctx, w, weight, capacity, what)
 				return nil
 			}))
 		})
@@ -93,15 +95,13 @@ func (w *world) startHolders() {
 		take(&readWrite, 1, 2, "a read-write lock", func(s *coord.Session) *lock.Mutex { return lock.NewRW(s, "table").Reader() })
 		w.inSession("leads", func(ctx context.Context, _ *coord.Client, s *coord.Session) bool {
 			return w.Worked(election.New(s, "primary").Run(ctx, func(ctx context.Context, _ *election.Term) error {
-				leaders.admit(w, ctx, 1, 1, "their leadership")
-				hold(ctx)
+				leaders.hold(ctx, w, 1, 1, "their leadership")
 				return nil
 			}))
 		})
 		w.inSession("runs a job once", func(ctx context.Context, _ *coord.Client, s *coord.Session) bool {
 			err := once.New(s, "report", 2*time.Second).Do(ctx, func(ctx context.Context) error {
-				runs.admit(w, ctx, 1, 1, "their run of a job")
-				hold(ctx)
+				runs.hold(ctx, w, 1, 1, "their run of a job")
 				return nil
 			})
 			return errors.Is(err, once.ErrDone) || errors.Is(err, once.ErrRunning) || w.Worked(err)

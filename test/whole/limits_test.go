@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -34,14 +33,6 @@ func limits() []scenario {
 	}
 }
 
-// must ends the run if a step has failed that nothing hinders.
-func (w *world) must(what string, err error) {
-	if err != nil {
-		w.Violate("in a healthy cluster, a client couldn't %s: %.500v", what, err)
-	}
-	w.wait(0)
-}
-
 // lockAtWatchLimit: a client that has used up its watches gets no lock, or learns of its loss.
 func (w *world) lockAtWatchLimit() {
 	ctx, cancel := context.WithTimeout(w.Context(), attemptTime)
@@ -60,17 +51,14 @@ func (w *world) lockAtWatchLimit() {
 
 // stuckJob: a job that ignores its context loses its item, and the other slots of its worker go on, also in a new session.
 func (w *world) stuckJob() {
-	const jobTimeout = 2 * time.Second
+	const jobTimeout, grace = 2 * time.Second, 5 * time.Second
 	var done sync.Map
-	var session atomic.Pointer[string]
 	release := make(chan struct{})
 	defer close(release)
 	c := w.client(w.Machines)
 	w.keep("queue.Keep", func(ctx context.Context, k *coord.Keeper) error {
 		return queue.Keep(ctx, k, "tasks", func(_ context.Context, item *queue.Item) error {
 			if string(item.Data) == "stuck" && item.Attempts == 1 {
-				info, _ := w.members[0].Request("GET", "/v1/queues/tasks", "")
-				session.Store(new(regexp.MustCompile(`s-[0-9a-f]+`).FindString(string(info))))
 				<-release
 			}
 			done.Store(string(item.Data), true)
@@ -80,15 +68,18 @@ func (w *world) stuckJob() {
 	expectDone := func(data, what string) {
 		_, err := queue.New(c, "tasks").Push(w.Context(), []byte(data))
 		w.must("push an item", err)
-		w.within(jobTimeout+settleTime, what, func() bool {
+		w.within(jobTimeout+grace+settleTime, what, func() bool {
 			_, ok := done.Load(data)
 			return ok
 		})
 	}
 	expectDone("stuck", "the item of a job that is past its time limit gets another attempt")
-	if answer, ok := w.members[0].Request("DELETE", "/v1/sessions/"+*session.Load(), ""); !ok {
-		w.must("end the worker's session", errors.New(string(answer)))
+	sessions, _ := w.leader().Request("GET", "/v1/sessions", "")
+	worker := regexp.MustCompile(`"(s-[0-9a-f]+)"[^{}]*"worker"`).FindSubmatch(sessions)
+	if worker == nil {
+		w.must("find the worker's session", errors.New(string(sessions)))
 	}
+	w.mustRequest(w.leader(), "DELETE", "/v1/sessions/"+string(worker[1]), "")
 	expectDone("healthy", "a worker with a stuck job goes on in a new session")
 }
 
@@ -227,9 +218,7 @@ func (w *world) expectUsable(path, what string) {
 
 // largeValue: a value that is larger in base64 than a client's share of the memory for responses.
 func (w *world) largeValue() {
-	if answer, ok := w.members[0].Request("PUT", "/v1/cluster/limits", `{"data_bytes":7340032}`); !ok {
-		w.must("raise data_bytes", errors.New(string(answer)))
-	}
+	w.mustRequest(w.members[0], "PUT", "/v1/cluster/limits", `{"data_bytes":7340032}`)
 	w.wait(time.Second)
 	value := bytes.Repeat([]byte{0xff}, 6<<20+512<<10)
 	w.must("store a large value", callAll(w.zooKeeper(w.newHost()), jute.OpCreate, creationOf("/big", nil), creationOf("/big/value", value)))

@@ -36,6 +36,9 @@ type machine struct {
 	process   atomic.Pointer[process] // the latest one
 	lostPower atomic.Bool             // since the latest start
 	wall      atomic.Int64            // how far its wall clock is ahead
+
+	// Numbers of faults that hit only the appends to the log. The lock of the network guards them.
+	logStalled, logFull int
 }
 
 // process is a member from its start to its end.
@@ -68,7 +71,8 @@ func (m *machine) options() *config.Config {
 	}
 	args := []string{
 		"--name", m.Name, "--data-dir", dataDir, "--cluster", strings.Join(list, ","), "--insecure",
-		"--listen", m.IP + workload.HTTPPort, "--peer-listen", m.IP + workload.PeerPort, "--segment-size=1MiB", "--space-mark=4MiB",
+		"--listen", m.IP + workload.HTTPPort, "--peer-listen", m.IP + workload.PeerPort, "--dns-listen", m.IP + dnsPort,
+		"--segment-size=1MiB", "--space-mark=4MiB",
 	}
 	c, flags := config.New(), pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	c.Register(flags)
@@ -92,15 +96,14 @@ func (m *machine) start() {
 	options := m.options()
 	own := server.Member{
 		Name: m.Name, Dir: dataDir, Memory: true, Listen: options.Listen, Cluster: options.Members(), Admin: p.admin, Adjust: p.adjust,
+		DNS: options.DNSListen, DNSSockets: p.dnsSockets,
 		Clients: p.listen(workload.HTTPPort), Peers: p.listen(workload.PeerPort), ZooKeeper: p.listen(workload.ZooKeeperPort),
 	}
 	log := slog.New(slog.NewTextHandler(&memberLog{p}, nil)).With("member", m.Name)
 	w.note("%v starts", m)
 	w.processes.Go(func() {
 		err := server.Run(ctx, server.Config{Options: options, Members: []server.Member{own}, Version: "whole", Log: log, Guest: true})
-		for _, ln := range []net.Listener{own.Clients, own.Peers, own.ZooKeeper} {
-			ln.Close()
-		}
+		p.closeListeners()
 		p.exited(err)
 	})
 }
@@ -132,7 +135,7 @@ func (p *process) adjust(c *member.Config) {
 	c.Replica.CheckpointBytes = w.checkpointBytes
 	c.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return p.dial(ctx, "tcp", addr) }
 	c.Intercept = func(o *replica.Options) {
-		tap := &logTap{Disk: o.Disk, m: p.m}
+		tap := &logTap{Disk: o.Disk, p: p, m: p.m}
 		tap.stored(o.Start.HardState, o.Start.Entries)
 		o.Disk = tap
 		now := o.Now

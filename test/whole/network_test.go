@@ -41,6 +41,7 @@ type program struct {
 	*host
 	n     *network
 	ended bool
+	ports []net.Listener
 }
 
 type listener struct {
@@ -105,8 +106,20 @@ func (p *program) listen(port string) net.Listener {
 	ln := memnet.Listen(addr)
 	p.n.mu.Lock()
 	defer p.n.mu.Unlock()
-	p.n.listeners[addr.String()] = listener{ln, p}
+	if !p.ended { // its successor may listen there already
+		p.n.listeners[addr.String()] = listener{ln, p}
+	}
+	p.ports = append(p.ports, ln)
 	return ln
+}
+
+// closeListeners does what the system does for a program that has ended.
+func (p *program) closeListeners() {
+	p.n.mu.Lock()
+	defer p.n.mu.Unlock()
+	for _, ln := range p.ports {
+		ln.Close()
+	}
 }
 
 // dial takes a round trip. It waits while packets are lost.

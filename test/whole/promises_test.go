@@ -186,7 +186,7 @@ func (w *world) oneSick(name string, f fault, victim *machine) {
 	}
 }
 
-// diskPause: a quick disk stops for a while, again and again. The healthy majority goes on, or elects another leader.
+// diskPause: a quick disk stops for a while, again and again. The healthy majority goes on after a few ticks.
 func (w *world) diskPause(atLeader bool) {
 	for range 4 {
 		victim := w.leader()
@@ -201,7 +201,7 @@ func (w *world) diskPause(atLeader bool) {
 		w.wait(lasts - 100*time.Millisecond)
 		w.expectProbesAnswered(victim)
 		w.wait(w.between(2*time.Second, 3*time.Second))
-		w.expectCalls(probes, victim, began, healthyWrite, 1400*time.Millisecond, fmt.Sprintf("when the disk of %v paused for %v", victim, lasts))
+		w.expectCalls(probes, victim, began, healthyWrite, 500*time.Millisecond, fmt.Sprintf("when the disk of %v paused for %v", victim, lasts))
 		probes[0].stop()
 	}
 }

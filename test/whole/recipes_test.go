@@ -54,7 +54,7 @@ func soon(ctx context.Context, holds func() bool) bool {
 
 // keep runs a worker, which must go on through all faults.
 func (w *world) keep(what string, run func(ctx context.Context, k *coord.Keeper) error) {
-	k := w.client(w.Machines).Keeper(func(error) {}, coord.TTL(holderTTL))
+	k := w.client(w.Machines).Keeper(func(error) {}, coord.TTL(holderTTL), coord.Name("worker"))
 	w.background(func(ctx context.Context) {
 		if err := run(ctx, k); ctx.Err() == nil {
 			w.Violate("%s has returned by itself: %v", what, err)
@@ -89,8 +89,7 @@ func (w *world) useWorkers() {
 		w.keep("queue.Keep", func(ctx context.Context, k *coord.Keeper) error {
 			return queue.Keep(ctx, k, "tasks", func(ctx context.Context, item *queue.Item) error {
 				all, _ := jobs.LoadOrStore(string(item.Data), new(holders))
-				all.(*holders).admit(w, ctx, 1, 1, "the item "+item.ID)
-				hold(ctx)
+				all.(*holders).hold(ctx, w, 1, 1, "the item "+item.ID)
 				if item.Attempts == 1 && rand.IntN(4) == 0 {
 					return errors.New("the first attempt fails")
 				}
@@ -185,6 +184,9 @@ func (w *world) useConfig() {
 	})
 }
 
+// serviceIP is the address of all instances.
+const serviceIP = "10.9.0.1"
+
 // useDiscovery: an instance is listed while it is registered, and a worker registers again after each outage.
 func (w *world) useDiscovery() {
 	listed := func(ctx context.Context, c *coord.Client, id string) (found, ok bool) {
@@ -192,7 +194,7 @@ func (w *world) useDiscovery() {
 		return slices.ContainsFunc(all, func(x discovery.Instance) bool { return x.ID == id }), w.Worked(err)
 	}
 	instance := func(id string) discovery.Instance {
-		return discovery.Instance{Service: "web", ID: id, Address: "10.9.0.1", Port: 80}
+		return discovery.Instance{Service: "web", ID: id, Address: serviceIP, Port: 80}
 	}
 	w.keep("discovery.Keep", func(ctx context.Context, k *coord.Keeper) error { return discovery.Keep(ctx, k, instance("kept")) })
 	w.keep("group.Keep", func(ctx context.Context, k *coord.Keeper) error { return group.Keep(ctx, k, "crew", "kept") })

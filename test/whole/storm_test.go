@@ -15,6 +15,8 @@ func storm(name string, lasts time.Duration) scenario {
 		w.StartClients()
 		w.startRecipes()
 		w.startHolders()
+		w.startRude()
+		w.useDNS()
 		calm := w.between(time.Second, 5*time.Second)
 		for end := time.Now().Add(lasts); !passed(end); w.wait(w.between(calm/4, calm)) {
 			w.injectRandom()
@@ -74,6 +76,8 @@ func (w *world) injectRandom() {
 		{"full disk", fillDisk, false},
 		{"wrong clock", wrongClock, false},
 		{"overload", overload, false},
+		{"stalled log", stallLog, true},
+		{"refused write", refuseEntries, true},
 		{"pause", pause, true},
 		{"unplug", unplug, true},
 		{"isolate", cut(true, w.members...), true},

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 var (
@@ -27,15 +29,15 @@ var (
 
 // notYet has the beginnings of the names of scenarios that fail today.
 var notYet = []string{
-	"disk-pause/leader", "bursts/", "bulk-uploads",
-	"limit/watches", "limit/stuck-job", "limit/neighbours", "limit/notifications", "limit/large-value",
+	"bursts/", "bulk-uploads",
+	"limit/neighbours", "limit/notifications", "limit/large-value",
 }
 
 func scenarios() []scenario {
-	if testing.Short() {
+	if testenv.Sample() {
 		return []scenario{storm("storm", 8*time.Second)}
 	}
-	all := slices.Concat([]scenario{storm("storm", 30*time.Second)}, promises(), limits())
+	all := slices.Concat([]scenario{storm("storm", 30*time.Second)}, promises(), rarities(), limits())
 	return slices.DeleteFunc(all, func(s scenario) bool {
 		return !*pending && slices.ContainsFunc(notYet, func(name string) bool { return strings.HasPrefix(s.name, name) })
 	})

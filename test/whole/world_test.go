@@ -2,6 +2,7 @@ package whole
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -258,4 +259,19 @@ func (t *trace) add(line string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.text = append(t.text, line...)
+}
+
+// must ends the run if a step has failed that nothing hinders.
+func (w *world) must(what string, err error) {
+	if err != nil {
+		w.Violate("in a healthy cluster, a client couldn't %s: %.500v", what, err)
+	}
+	w.wait(0)
+}
+
+// mustRequest is like must for a request to the administration socket.
+func (w *world) mustRequest(m *machine, method, path, body string, header ...string) {
+	if answer, ok := m.Request(method, path, body, header...); !ok {
+		w.must(method+" "+path, errors.New(string(answer)))
+	}
 }

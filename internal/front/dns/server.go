@@ -33,6 +33,7 @@ type Config struct {
 	// Observe is called after each query with its type (a, aaaa, srv or other) and its result: noerror, formerr,
 	// servfail, nxdomain, notimp, refused, badvers or dropped. It must be safe for concurrent use. It may be nil.
 	Observe func(kind, result string)
+	Sockets Sockets // default: those of the system
 
 	shuffle  func(n int, swap func(i, j int)) // default: rand.Shuffle
 	lookup   lookup                           // default: the resolver of this machine
@@ -76,19 +77,35 @@ func Listen(addr string, cfg Config) (*Server, error) {
 	if s.hosts.lookup == nil {
 		s.hosts.lookup = net.DefaultResolver.LookupNetIP
 	}
-	ln, err := net.Listen("tcp", addr)
+	if cfg.Sockets == nil {
+		cfg.Sockets = openSockets
+	}
+	ln, udp, err := cfg.Sockets(addr)
 	if err != nil {
 		return nil, fmt.Errorf("couldn't listen for DNS: %w", err)
 	}
-	if s.udp, err = net.ListenPacket("udp", ln.Addr().String()); err != nil {
-		ln.Close()
-		return nil, fmt.Errorf("couldn't listen for DNS: %w", err)
-	}
+	s.udp = udp
 	s.tcp = &frontend.Listener{
 		Listener: ln, WriteTimeout: cmp.Or(cfg.patience, writeTimeout),
 		Conns: &frontend.Pool{Name: "dns_connections", Unit: "DNS connections", Total: maxConns, Max: maxConnsPerIP, Logger: cfg.Logger},
 	}
 	return s, nil
+}
+
+// Sockets opens the two sockets of a server.
+type Sockets func(addr string) (tcp net.Listener, udp net.PacketConn, err error)
+
+func openSockets(addr string) (net.Listener, net.PacketConn, error) {
+	tcp, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, nil, err
+	}
+	udp, err := net.ListenPacket("udp", tcp.Addr().String())
+	if err != nil {
+		tcp.Close()
+		return nil, nil, err
+	}
+	return tcp, udp, nil
 }
 
 // Addr returns the address, which is the same for UDP and TCP.
