@@ -39,12 +39,20 @@ func TestCaught(t *testing.T) {
 				packages = strings.Fields(*tests)
 			}
 			for _, p := range packages {
-				out, err := gotool("test", overlay, "-vet=off", "-count=1", "-short", "-failfast", "./"+p)
+				dir, run, aimed := strings.Cut(p, ":")
+				choice := "-short"
+				if aimed {
+					choice = "-run=" + run
+				}
+				out, err := gotool("test", overlay, "-vet=off", "-count=1", choice, "-failfast", "./"+dir)
 				if strings.Contains(out, "[build failed]") || strings.Contains(out, "[setup failed]") {
 					t.Fatalf("the tests don't build:\n%s", out)
 				}
 				if err != nil {
 					t.Logf("caught by %s %s", p, failed.FindString(out))
+					if aimed {
+						t.Logf("%.600s", out)
+					}
 					return
 				}
 			}

@@ -51,6 +51,7 @@ func TestList(t *testing.T) {
 		}
 		seen[b.name] = true
 		for p := range strings.FieldsSeq(b.tests) {
+			p, _, _ = strings.Cut(p, ":")
 			if tests, _ := filepath.Glob(filepath.Join(root, strings.TrimSuffix(p, "/..."), "*_test.go")); len(tests) == 0 {
 				t.Errorf("%s should be caught in %s, which has no tests", b.name, p)
 			}

@@ -1,0 +1,55 @@
+package planted
+
+// Bugs in the driver, the front ends and the Go client, which the simulator doesn't run, and in rare meetings of a slow disk with
+// other events. Each names the scenario of test/whole that shows it.
+func init() {
+	const whole = "test/whole:TestWhole/"
+	bugs = append(bugs, []bug{
+		{"whole-reader-writes", "the reader of a stream writes to the log, and reads nothing while the disk pauses", []edit{
+			{"internal/cluster/replica/replica.go", "&& !more {\n\t\tr.drive(false)", "&& !more {\n\t\tr.drive(true)"},
+		}, whole + "disk-pause/leader"},
+		{"whole-one-loop", "the driver has no goroutine for ticks while it waits for the disk", []edit{
+			{"internal/cluster/replica/driver.go", `for range 2 {`, `for range 1 {`},
+		}, whole + "(disk-pause|no-majority)"},
+		{"whole-driver-no-sync", "the driver doesn't pass on that a write must be durable", []edit{
+			{"internal/cluster/replica/write.go", `w.Entries, w.Sync)`, `w.Entries, false)`},
+		}, whole + "rare/power-all"},
+		{"whole-refused-for-ever", "a write for which the log had no space is never repeated", []edit{
+			{"internal/cluster/replica/replica.go", `r.refused.due = true`, `r.refused.due = false`},
+		}, whole + "rare/refused-write"},
+		{"whole-poll-not-returned", "a long poll stays in its client's share", []edit{
+			{"api/watch.go", `defer c.s.frontend.Polls.Give(c.who.Client, 1)`, ``},
+		}, whole + "storm"},
+		{"whole-watch-not-returned", "a watch over WebSocket stays in its client's share", []edit{
+			{"internal/front/ws/watch.go", `c.s.frontend.Watches.Give(c.who().Client, 1)`, ``},
+		}, whole + "limit/watches"},
+		{"whole-key-ignored", "a write over HTTP is done again although it has an idempotency key", []edit{
+			{"api/headers.go", `if s == "" || !c.route.spec.Headers.HasKey() {`, `if s == "" || c.route.spec.Headers.HasKey() {`},
+		}, whole + "rare/lost-responses"},
+		{"whole-loss-unnoticed", "the context of a lock goes on when the lock is broken", []edit{
+			{"coord/internal/hold/hold.go", `h.end(lost(h.ctx))`, `lost(h.ctx)`},
+		}, whole + "limit/watches"},
+		{"whole-relies-too-long", "the Go client relies on its session for longer than its timeout", []edit{
+			{"coord/deadline.go", `at.Add(l.ttl - l.ttl/driftShare)`, `at.Add(l.ttl + l.ttl/4)`},
+		}, whole + "rare/holder-cut-off"},
+		{"whole-worker-gives-up", "a worker returns when an outage keeps it from opening a session", []edit{
+			{"coord/keeper.go", `errors.Is(err, context.DeadlineExceeded), false`, `false, false`},
+		}, whole + "rare/long-outage"},
+
+		{"deliver-in-barrier", "Raft runs during a barrier, when its log is behind", []edit{
+			{"internal/cluster/replica/core/writes.go", "before it.\n\t\tw.route(m, false)", "before it.\n\t\tw.deliver(m)"},
+		}, "internal/cluster/replica/core:Barrier"},
+		{"evict-unwritten", "entries leave the memory before the disk has them", []edit{
+			{"internal/cluster/replica/core/apply.go", `c.log.Evict(min(c.applied, c.writes.durable()),`, `c.log.Evict(c.applied,`},
+		}, whole + "rare/unwritten-entries"},
+		{"checkpoint-stays-busy", "a member makes no more checkpoints after a snapshot has dropped one", []edit{
+			{"internal/cluster/replica/core/checkpoints.go", `c.checkpoints.busy = c.checkpoints.busy && c.checkpoints.next == nil`, ``},
+		}, whole + "rare/snapshot-over-checkpoint"},
+		{"last-write-ahead", "a member that stops writes a commit index beyond its log", []edit{
+			{"internal/cluster/replica/driver.go", `if r.core.Writing() { // the commit index`, `if false { // the commit index`},
+		}, whole + "rare/refused-write"},
+		{"end-hold-any-node", "the end of a connection releases a newer node with the path that it has held", []edit{
+			{"internal/front/handler/claim.go", `(n.Stat != nil && n.Stat.Czxid == h.Created)`, `n.Stat != nil`},
+		}, whole + "rare/node-taken-again"},
+	}...)
+}
