@@ -17,7 +17,7 @@
 // The way of a request. In reading order:
 //
 //	api            the settings, and the interface Backend
-//	server         starts and stops; conns limits the connections, and status keeps the member's recent status
+//	server         starts and stops; conns and headersize have limits, and status keeps the recent status
 //	routes         the table of all routes; route is one row, and handle has a function for each kind
 //	call           one request, from its admission to its response
 //	access         who calls, and who may; auth checks the secrets of sessions, and guard is shared with the other front ends

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/deadline"
 	"github.com/coord-kv/coord/internal/front/access"
@@ -143,6 +144,9 @@ func (c *call) run() (err error) {
 			err = errPanic
 		}
 	}()
+	if err := c.checkHeaderSize(); err != nil {
+		return err
+	}
 	allowed, unknown := c.find()
 	if err := c.admit(); err != nil {
 		return err
@@ -253,7 +257,11 @@ func foreignOrigin(what string, err error) error {
 
 // find finds the route. If the path supports only other methods, allowed lists them.
 func (c *call) find() (allowed string, err error) {
-	if c.match, c.arg, err = router.Find(c.r.Method, router.SentPath(c.r.URL)); err == nil {
+	path, err := router.OriginalPath(router.SentPath(c.r.URL), c.r.Header[spec.PathHeader])
+	if err != nil {
+		return "", err
+	}
+	if c.match, c.arg, err = router.Find(c.r.Method, path); err == nil {
 		c.route = c.s.routes[c.match.Info]
 		return "", nil
 	}
@@ -283,7 +291,7 @@ func (c *call) readBody() error {
 	}
 	limit = min(limit, c.s.frontend.Bodies.Alone())
 	if c.r.ContentLength > limit {
-		return tooLarge(c.r.ContentLength, limit)
+		return c.tooLarge(c.r.ContentLength, limit)
 	}
 	if err := c.s.frontend.Uploads.Take(c.who.Client, 1); err != nil {
 		return err
@@ -374,7 +382,7 @@ func (m meteredBody) Read(p []byte) (int, error) {
 
 func (c *call) bodyError(err error) error {
 	if e, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return tooLarge(e.Limit+1, e.Limit)
+		return c.tooLarge(e.Limit+1, e.Limit)
 	}
 	if _, ok := errors.AsType[*frontend.Refusal](err); ok {
 		return err
@@ -386,8 +394,18 @@ func (c *call) bodyError(err error) error {
 	return op.Errorf(op.BadRequest, "the body could not be read: %s", err)
 }
 
-func tooLarge(have, limit int64) error {
-	return &op.Error{Code: op.TooLarge, Have: have, Limit: limit}
+// tooLarge returns the error for a body that has at least have bytes.
+func (c *call) tooLarge(have, limit int64) error {
+	name := "request_bytes"
+	switch {
+	case limit == c.s.frontend.Bodies.Alone():
+		name = "option max-body-memory, and a 32nd of the member's memory"
+	case c.route.body == jsonBody:
+		name = "twice request_bytes"
+	}
+	e := op.Errorf(op.TooLarge, "the body has at least %d bytes, and the limit is %d (%s)", have, limit, name)
+	e.Have, e.Limit = have, limit
+	return e
 }
 
 // respond writes the whole response.

@@ -24,7 +24,7 @@ func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
 	if !tls { // a TLS client would take a plain answer for a port without TLS
 		l.Refuse, l.ReadFirst = refuseConn, true
 	}
-	return l
+	return meteringListener{l, s}
 }
 
 // refuseConn answers on a connection over the limit, whatever its request is.

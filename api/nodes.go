@@ -33,7 +33,13 @@ func (c *call) readNode(in *spec.NodeRead) error {
 	case in.Raw || f == spec.Raw:
 		c.respondRaw(res.Data)
 	default:
-		c.respondBytes(http.StatusOK, c.appendRead(o, res))
+		taken, err := c.s.frontend.TakeAnswer(c.who.Client, len(res.Data)) // a response without room isn't built
+		if err != nil {
+			return err
+		}
+		body := c.appendRead(o, res)
+		c.s.frontend.Answers.Give(c.who.Client, taken)
+		c.respondBytes(http.StatusOK, body)
 	}
 	return nil
 }
@@ -203,7 +209,7 @@ func (c *call) put(o op.Op) error {
 	c.setETag(res.Stat, spec.JSON)
 	if _, creates := o.(*op.Create); creates && res.Stat.Czxid == res.Zxid {
 		status = http.StatusCreated
-		c.setHeader("Location", spec.ReadNode.URL(path))
+		c.setLocation(spec.ReadNode.URL(path))
 	}
 	c.respondBytes(status, appendWritten(make([]byte, 0, statBytes+len(path)), path, res.Stat))
 	return nil

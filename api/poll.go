@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -34,7 +35,11 @@ func (c *call) waitFor(p *spec.Patience, def time.Duration) time.Duration {
 // servePoll answers with the next events, or with none when the wait is over. In both cases, the field next has the position to
 // continue from. It advances even if no event matches, so that the history still has the position of a quiet watch.
 func (w *watching) servePoll() error {
-	events, err := w.poll()
+	taken, err := w.poll()
+	var events []frame.Event
+	if err == nil && len(taken) > 0 {
+		events, err = w.withData(taken, w.pos)
+	}
 	if err != nil {
 		return err
 	}
@@ -47,18 +52,13 @@ func (w *watching) servePoll() error {
 	return nil
 }
 
-func (w *watching) appendPoll(b []byte, events []op.Event) []byte {
+func (w *watching) appendPoll(b []byte, events []frame.Event) []byte {
 	b = append(b, '{')
 	if w.page != nil {
 		b = append(encode.AppendNodes(append(b, `"nodes":`...), w.page.Nodes), ',')
 	}
 	b = append(b, `"events":`...)
-	if len(events) == 0 {
-		b = append(b, "[]"...)
-	} else {
-		show := w.showing(events)
-		w.c.s.frontend.CatchUp(len(events), func() { b = show.appendEvents(b, events) })
-	}
+	w.c.s.frontend.CatchUp(len(events), func() { b = w.appendEvents(b, events) })
 	return append(encode.AppendZxid(append(b, ','), "next", w.pos), '}', '\n')
 }
 

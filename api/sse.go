@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -142,13 +143,8 @@ func (w *watching) sendInitial() error {
 // sends a reset and returns the error.
 func (w *watching) sendEvents() (bool, error) {
 	var events []op.Event
-	var b []byte
 	var err error
-	w.c.s.frontend.CatchUp(w.behind, func() {
-		if events, err = w.take(); err == nil && len(events) > 0 {
-			b = w.showing(events).appendChanges(nil, events)
-		}
-	})
+	w.c.s.frontend.CatchUp(w.behind, func() { events, err = w.take() })
 	w.behind = len(events)
 	if lost := handler.PositionLost(err); lost || errors.Is(err, &op.Error{Code: op.Denied}) {
 		if lost {
@@ -159,25 +155,34 @@ func (w *watching) sendEvents() (bool, error) {
 	if err != nil || len(events) == 0 {
 		return false, err
 	}
-	err = w.send(b)
-	if err == nil {
-		w.c.s.metrics.Delivered(events[0].Zxid, w.live)
+	for end := w.pos; len(events) > 0; {
+		first, err := w.withData(events, end)
+		if err != nil {
+			return true, err
+		}
+		var b []byte
+		w.c.s.frontend.CatchUp(len(first), func() { b = w.appendChanges(nil, first) })
+		if err := w.send(b); err != nil {
+			return true, err
+		}
+		w.c.s.metrics.Delivered(first[0].Zxid, w.live)
+		events = events[len(first):]
 	}
-	return true, err
+	return true, nil
 }
 
 // appendChanges appends a message for each transaction.
-func (s *eventWriter) appendChanges(b []byte, events []op.Event) []byte {
+func (w *watching) appendChanges(b []byte, events []frame.Event) []byte {
 	for len(events) > 0 {
 		n := transaction(events)
-		b = s.appendChange(b, events[:n])
+		b = w.appendChange(b, events[:n])
 		events = events[n:]
 	}
 	return b
 }
 
 // transaction returns how many events at the beginning of events belong to the same transaction.
-func transaction(events []op.Event) int {
+func transaction(events []frame.Event) int {
 	n := 1
 	for n < len(events) && events[n].Zxid == events[0].Zxid {
 		n++
@@ -185,9 +190,9 @@ func transaction(events []op.Event) int {
 	return n
 }
 
-func (s *eventWriter) appendChange(b []byte, events []op.Event) []byte {
+func (w *watching) appendChange(b []byte, events []frame.Event) []byte {
 	b = encode.AppendZxid(append(b, "event: change\ndata: {"...), "zxid", events[0].Zxid)
-	b = s.appendEvents(append(b, `,"events":`...), events)
+	b = w.appendEvents(append(b, `,"events":`...), events)
 	return appendID(append(b, "}\n"...), events[0].Zxid)
 }
 

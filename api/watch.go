@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -145,43 +146,35 @@ func (w *watching) readPage(after string) (*op.Result, error) {
 	return handler.ReadInitial(w.state, &w.filter, after)
 }
 
-// eventWriter encodes the events of one response.
-type eventWriter struct {
-	w    *watching
-	data handler.EventData
+// withData returns the first events, as many as one response has, and moves the position back to the last of those. pos is the zxid
+// after all events. It may wait briefly, because events are published before the state that contains them.
+func (w *watching) withData(events []op.Event, pos op.Zxid) ([]frame.Event, error) {
+	ctx, cancel := w.c.withTimeout()
+	defer cancel()
+	v, _, err := w.c.s.backend.View(ctx, op.ReadOptions{Level: op.Eventual, MinZxid: events[len(events)-1].Zxid})
+	if err != nil {
+		return nil, handler.ReadError(err)
+	}
+	var first []frame.Event
+	w.c.s.frontend.CatchUp(len(events), func() { first = handler.WithData(v, w.filter.Auth, events) })
+	w.pos = pos
+	if n := len(first); n < len(events) {
+		w.pos = first[n-1].Zxid
+	}
+	return first, nil
 }
 
-func (w *watching) showing(events []op.Event) *eventWriter {
-	return &eventWriter{w, handler.EventData{View: w.after(events[len(events)-1].Zxid), Auth: w.filter.Auth, Room: handler.AnswerData}}
-}
-
-func (s *eventWriter) appendEvents(b []byte, events []op.Event) []byte {
+func (w *watching) appendEvents(b []byte, events []frame.Event) []byte {
 	b = append(b, '[')
 	for i := range events {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = s.appendEvent(b, &events[i])
-		s.w.c.s.metrics.EventSent(events[i].Type)
+		e := &events[i]
+		b = encode.AppendEvent(b, &e.Event, e.Data, e.HasData)
+		w.c.s.metrics.EventSent(e.Type)
 	}
 	return append(b, ']')
-}
-
-func (s *eventWriter) appendEvent(b []byte, ev *op.Event) []byte {
-	data, ok := s.data.Of(ev)
-	return encode.AppendEvent(b, ev, data, ok)
-}
-
-// after returns a state that has reached z. Events are published before the state that contains them, so it may wait briefly. It
-// returns nil if there is no such state in time. The events are then sent without data.
-func (w *watching) after(z op.Zxid) *fsm.View {
-	ctx, cancel := w.c.withTimeout()
-	defer cancel()
-	v, _, err := w.c.s.backend.View(ctx, op.ReadOptions{Level: op.Eventual, MinZxid: z})
-	if err != nil {
-		return nil
-	}
-	return v
 }
 
 // setPosition sets the headers with the zxid to continue from.

@@ -204,6 +204,9 @@ func notSent(err error) bool {
 	return (ok && e.Op == "dial") || errors.Is(err, errNoConnection) || handshakeFailed(err)
 }
 
+// longURL is the length from which some servers close the connection, instead of saying that the URL is too long.
+const longURL = 8 << 10
+
 // conclude returns the error of the request.
 func (f *failures) conclude(ctx context.Context, r *Request) error {
 	var reasons []string
@@ -211,6 +214,9 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 		reasons = append(reasons, fmt.Sprintf("%s: %s%s", e, why(f.last[e]), f.proxy(e)))
 	}
 	silent := strings.Join(reasons, "; ")
+	if n := len(r.Path) + len(r.Query.Encode()); f.inDoubt && n > longURL {
+		silent += fmt.Sprintf("; the URL has %d bytes, which may be too long for a proxy, or for max-header-size up to release 0.4", n)
+	}
 	switch {
 	case f.final && f.answer.Outcome == Decided:
 		return f.answer

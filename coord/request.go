@@ -13,11 +13,13 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/op"
 )
@@ -97,6 +99,9 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 	return a, err
 }
 
+// fragile matches what some proxies change in the path of a URL: an escaped slash, backslash or percent sign, and a semicolon.
+var fragile = regexp.MustCompile(`(?i)%(2F|5C|25|3B)|;`)
+
 // begin sends a request, and waits for the header of the response.
 func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*http.Response, error) {
 	body := bytes.Clone(r.Body) // net/http may still read it after the call has returned
@@ -109,6 +114,9 @@ func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*h
 	}
 	if a := c.authorization(); a != "" {
 		req.Header.Set("Authorization", a)
+	}
+	if fragile.MatchString(r.Path) {
+		req.Header.Set(spec.PathHeader, r.Path)
 	}
 	req.Header.Set("User-Agent", clientName)
 	return roundTrip(cmp.Or(c.sockets[e.Socket], c.http), req)
@@ -125,7 +133,10 @@ func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) 
 	case err != nil:
 		return nil, err
 	case len(body) > maxMessage:
-		return nil, fmt.Errorf("the response is longer than %d bytes", maxMessage)
+		return nil, &Error{
+			Code: op.TooLarge, Outcome: Unknown, Limit: maxMessage,
+			Detail: fmt.Sprintf("the response has more than the %d bytes that this client reads; ask for a smaller part", maxMessage),
+		}
 	case resp.StatusCode >= 300:
 		err = c.answerError(e, resp, body)
 	}
@@ -218,6 +229,12 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 		e.Code = op.Denied
 	case status == http.StatusNotFound:
 		e.Code = op.NoMember
+	case status == http.StatusRequestEntityTooLarge:
+		e.Code = op.TooLarge
+		e.Detail += "; raise the proxy's limit for a request's body"
+	case status == http.StatusRequestURITooLong || status == http.StatusRequestHeaderFieldsTooLarge:
+		e.Code = op.TooLarge
+		e.Detail += "; the URL or header is too long for a proxy, or for the member's option max-header-size"
 	case status >= 502 && status <= 504:
 		e.Code, e.Outcome = op.NoQuorum, Unknown // a proxy may have lost the member's response
 	case status >= 500:

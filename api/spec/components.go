@@ -9,10 +9,13 @@ that it requests, and its response reports that level and the zxid.
 
 Zxids number the decisions of the cluster. In JSON they are decimal strings, because JavaScript loses precision above 2^53.
 Durations have Go's format ("15s", "1h30m"), and times that of RFC 3339. Bytes are in "data" if they are UTF-8 text or null,
-otherwise in "data_base64".
+otherwise in "data_base64". So is a text above 1 MiB of which more than a sixth are control characters.
 
 The {path} of a node is the rest of the URL path: its percent-encoded names, joined by single slashes. A slash may be sent as
 %2F. A path with an empty, "." or ".." segment, or with a slash at the end, is refused.
+
+Some proxies decode %2F, which turns the lock /a into the lock a. Repeat such a URL's path, from /v1 on, in the header X-Coord-Path:
+the member then restores it, or refuses a request whose path has changed in another way.
 
 Unknown parameters and fields are refused.`
 

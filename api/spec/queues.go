@@ -209,6 +209,7 @@ type Received struct {
 	Token    op.Zxid `json:"token" doc:"of the receipt"`
 	Priority int     `json:"priority"`
 	Pushed   op.Time `json:"pushed"`
+	Attempts int64   `json:"attempts,omitempty" doc:"number of receipts of the item, including this one"`
 	Value
 	Lease
 	Ack string `json:"ack" doc:"URL that acknowledges the item, by DELETE"`

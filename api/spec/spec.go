@@ -135,6 +135,10 @@ func (i *Info) URL(values ...string) string {
 	return path
 }
 
+// PathHeader is the request header that repeats the path of the URL, from /v1 on. With it, a name stays the same although a proxy
+// decodes %2F. It doesn't begin with Coord-, because members up to release 0.4 refuse such headers.
+const PathHeader = "X-Coord-Path"
+
 var all []*Info
 
 // All returns the routes in the order of their declarations.

@@ -50,9 +50,9 @@ func (c *cluster) backend(service, id, text, fields string) {
 	c.members[0].must(c.t, "PUT", "/v1/services/"+service+"/instances/"+id+"?replace", body, nil)
 }
 
-// fromDocs returns the first block of a language in docs/discovery.md, with replacements that must all apply.
-func fromDocs(t *testing.T, language string, oldNew ...string) []byte {
-	page, err := os.ReadFile("../../docs/discovery.md")
+// fromDocs returns the first block of a language in a page of docs, with replacements that must all apply.
+func fromDocs(t *testing.T, name, language string, oldNew ...string) []byte {
+	page, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,6 +67,15 @@ func fromDocs(t *testing.T, language string, oldNew ...string) []byte {
 	return []byte(block)
 }
 
+// localNginx begins the block http of an nginx that writes only to dir.
+func localNginx(dir string) string {
+	text := "http {\naccess_log off;\n"
+	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+		text += kind + "_temp_path " + filepath.Join(dir, kind) + ";\n"
+	}
+	return text
+}
+
 // TestNginxFollows runs the template of the docs. nginx follows the instances, also while the newest version can't be used.
 // In an outage it starts from the fallback, and afterwards it follows again.
 func TestNginxFollows(t *testing.T) {
@@ -76,11 +85,7 @@ func TestNginxFollows(t *testing.T) {
 	dir := t.TempDir()
 	proxy := testenv.FreeAddr(t)
 	at := func(name string) string { return filepath.Join(dir, name) }
-	local := "http {\naccess_log off;\n"
-	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		local += kind + "_temp_path " + at(kind) + ";\n"
-	}
-	os.WriteFile(at("tmpl"), fromDocs(t, "nginx", "http {\n", local, `service "web"`, `service (value "backend") "v1"`), 0o600)
+	os.WriteFile(at("tmpl"), fromDocs(t, "discovery.md", "nginx", "http {\n", localNginx(dir), `service "web"`, `service (value "backend") "v1"`), 0o600)
 	start := func() (p *program, stop func()) {
 		p = run(t, []string{"COORD_ENDPOINTS=http://" + c.members[0].http, "COORD_TIMEOUT=" + slowest.String(), "XDG_CONFIG_HOME=" + dir},
 			binary, "config", "run", "shop", "--template", at("tmpl")+":"+at("conf"), "--reload", "SIGHUP", "--settle", "0",
@@ -132,7 +137,7 @@ func TestPrometheusDiscovers(t *testing.T) {
 	web := testenv.FreeAddr(t)
 	c.backend("web", "a", "visits 42\n", `,"tags":["metrics"],"status":"critical","meta":{"k8s.io/zone":"ä \"1\""}`)
 	file := filepath.Join(dir, "prometheus.yml")
-	os.WriteFile(file, fromDocs(t, "yaml", "localhost:7070", c.members[0].http, "15s", "200ms",
+	os.WriteFile(file, fromDocs(t, "discovery.md", "yaml", "localhost:7070", c.members[0].http, "15s", "200ms",
 		"scrape_configs:", "global: {scrape_interval: 1s}\nscrape_configs:"), 0o600)
 	prometheus := exec.Command("prometheus", "--config.file", file, "--storage.tsdb.path", dir, "--web.listen-address", web)
 	if err := prometheus.Start(); err != nil {

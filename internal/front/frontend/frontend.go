@@ -135,14 +135,18 @@ const LargeAnswer = 64 << 10
 
 // TakeAnswer counts a response of n bytes until the client has read it. Otherwise, clients that request much and read nothing
 // would fill the memory. It returns the bytes to give back to Answers.
+//
+// A response counts for at most three quarters of what a client alone may have. JSON makes a value up to twice as large, so a stored
+// value could otherwise be refused for ever.
 func (f *Frontend) TakeAnswer(c Client, n int) (taken int64, err error) {
 	if n < LargeAnswer {
 		return 0, nil
 	}
-	if err := f.Answers.Take(c, int64(n)); err != nil {
+	taken = min(int64(n), f.Answers.Alone()*3/4)
+	if err := f.Answers.Take(c, taken); err != nil {
 		return 0, err
 	}
-	return int64(n), nil
+	return taken, nil
 }
 
 // StartDraining announces that the member stops. It may be called more than once.

@@ -84,7 +84,7 @@ func (c *Conn) Submit(ctx context.Context, r *op.Request) *op.Result {
 	if c.Epoch != 0 && HasClaims(c.Guard) {
 		r.Epoch = c.Epoch
 	}
-	res := c.Guard.Do(ctx, c.Client.Caller(), r)
+	res := Submit(ctx, c.Backend, c.Guard, c.Client.Caller(), r)
 	if res.Err != nil {
 		c.claim.record(o, res.Err)
 		return res

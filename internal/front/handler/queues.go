@@ -131,7 +131,7 @@ func ReceiveItem(ctx context.Context, x Acquirer, in *spec.Receive) (*spec.Recei
 		return nil, err
 	}
 	return &spec.Received{
-		Queue: in.Name, ID: d.ID, Token: d.Claim, Priority: d.Priority, Pushed: d.Pushed, Value: spec.NewValue(d.Data),
+		Queue: in.Name, ID: d.ID, Token: d.Claim, Priority: d.Priority, Pushed: d.Pushed, Attempts: d.Attempts, Value: spec.NewValue(d.Data),
 		Lease: x.Lease(""), Ack: spec.AckItem.URL(in.Name, d.ID) + "?token=" + strconv.FormatUint(uint64(d.Claim), 10),
 	}, nil
 }

@@ -2,8 +2,10 @@ package handler
 
 import (
 	"errors"
+	"math"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -12,7 +14,7 @@ import (
 
 const (
 	TakeEvents  = 1000    // events of one response, unless a transaction has more
-	AnswerData  = 4 << 20 // bytes of node data in one response; events beyond come without
+	AnswerData  = 4 << 20 // bytes of paths and data after which a response has no further transaction
 	initialPage = 1000    // nodes in one message of an initial state
 )
 
@@ -43,6 +45,26 @@ func ReadInitial(v *fsm.View, f *watch.Filter, after string) (*op.Result, error)
 func PositionLost(err error) bool {
 	return errors.Is(err, &op.Error{Code: op.HistoryGone}) || errors.Is(err, &op.Error{Code: op.ClusterChanged}) ||
 		errors.Is(err, &op.Error{Code: op.FutureZxid})
+}
+
+// WithData returns the events of one response: those of the first transactions, up to AnswerData and at least one transaction. The
+// caller sends the others later. So only the event of a node that has changed again, or can't be read, lacks its data. The limits of
+// a request bound the size of a transaction. v must include the events, or be nil for no data.
+func WithData(v *fsm.View, auth []op.Identity, events []op.Event) []frame.Event {
+	values := EventData{View: v, Auth: auth, Room: math.MaxInt}
+	out := make([]frame.Event, 0, len(events))
+	size := 0
+	for i := range events {
+		if size >= AnswerData && events[i].Zxid != events[i-1].Zxid {
+			break
+		}
+		e := frame.Event{Event: events[i]}
+		e.ACL = nil
+		e.Data, e.HasData = values.Of(&events[i])
+		size += len(e.Path) + len(e.Data)
+		out = append(out, e)
+	}
+	return out
 }
 
 // EventData finds the data of nodes that one response sends with their events, up to a limit. If a node has changed again, its

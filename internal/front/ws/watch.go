@@ -49,6 +49,8 @@ type subscription struct {
 	pos    op.Zxid       // all matching events up to here were sent
 	told   op.Zxid       // the last zxid that was sent to the client
 	live   op.Zxid       // events after it are new, not replayed
+	rest   []op.Event    // taken from the stream, and too much for the last message
+	end    op.Zxid       // the zxid of the stream after rest
 }
 
 // startWatch adds the watch, and waits for the state at which it starts.
@@ -113,6 +115,7 @@ func (w *subscription) close() {
 	if w.stream != nil {
 		w.stream.Close()
 		w.stream, w.state = nil, nil
+		w.rest = nil
 		w.gauge()
 	}
 }
@@ -265,7 +268,7 @@ func (c *conn) deliver(w *subscription) error {
 	case w.state != nil:
 		return c.deliverInitial(w)
 	}
-	events, pos, err := w.stream.Take(handler.TakeEvents)
+	events, pos, err := c.nextEvents(w)
 	if err != nil {
 		return c.endWatch(w, err)
 	}
@@ -282,6 +285,17 @@ func (c *conn) deliver(w *subscription) error {
 		return c.endWatch(w, err)
 	}
 	return c.appended()
+}
+
+// nextEvents returns the next events of a watch, and the zxid after them.
+func (c *conn) nextEvents(w *subscription) ([]op.Event, op.Zxid, error) {
+	if w.rest == nil {
+		return w.stream.Take(handler.TakeEvents)
+	}
+	events := w.rest
+	w.rest = nil
+	c.again(w) // this turn may be the one that the stream has asked for
+	return events, w.end, nil
 }
 
 func (c *conn) deliverInitial(w *subscription) error {
@@ -319,25 +333,31 @@ func (c *conn) endWatch(w *subscription, err error) error {
 	return c.appended()
 }
 
-// appendEvents appends whole transactions up to pos. An event includes the node's data unless the node has changed
-// again.
+// appendEvents appends the transactions up to pos that fit into one message, and keeps the others for the watch's next turn. An event
+// includes the node's data unless the node has changed again.
 func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) error {
-	f := &frame.Events{Watch: w.id, Pos: pos, Events: make([]frame.Event, len(events))}
-	show := handler.EventData{Room: handler.AnswerData, Auth: w.filter.Auth}
+	var v *fsm.View
 	if w.data {
-		show.View = c.viewAt(events[len(events)-1].Zxid)
+		var err error
+		if v, err = c.viewAt(events[len(events)-1].Zxid); err != nil {
+			return err
+		}
 	}
+	f := &frame.Events{Watch: w.id, Pos: pos}
 	err := c.appendLarge(len(events), func() {
-		for i := range events {
-			e := &f.Events[i]
-			e.Event = events[i]
-			e.ACL = nil
-			e.Data, e.HasData = show.Of(&events[i])
+		f.Events = handler.WithData(v, w.filter.Auth, events)
+		if n := len(f.Events); n < len(events) {
+			f.Pos = events[n-1].Zxid
 		}
 		c.out.buf = c.codec.append(c.out.buf, f)
 	})
 	if err != nil {
 		return err
+	}
+	if n := len(f.Events); n < len(events) {
+		w.rest, w.end = events[n:], pos
+		events, pos = events[:n], f.Pos
+		c.again(w)
 	}
 	for i := range events {
 		c.s.metrics.EventSent(events[i].Type)
@@ -351,20 +371,17 @@ func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) err
 	return nil
 }
 
-// viewAt returns a state that has reached z, or nil after a timeout. It may have to wait for a moment, because events
-// are published before the state that contains them.
-func (c *conn) viewAt(z op.Zxid) *fsm.View {
+// viewAt returns a state that has reached z. It may have to wait for a moment, because events are published before the state that
+// contains them.
+func (c *conn) viewAt(z op.Zxid) (*fsm.View, error) {
 	o := op.ReadOptions{Level: op.Eventual, MinZxid: z}
-	if v, _, _, ok := c.s.backend.ViewNow(o); ok {
-		return v
+	if v, _, err, ok := c.s.backend.ViewNow(o); ok {
+		return v, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.s.limits.RequestTimeout)
 	defer cancel()
 	v, _, err := c.s.backend.View(ctx, o)
-	if err != nil {
-		return nil
-	}
-	return v
+	return v, handler.ReadError(err)
 }
 
 // appendUnwatched appends the response of unwatch.

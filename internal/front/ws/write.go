@@ -1,6 +1,7 @@
 package ws
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"slices"
 	"strings"
@@ -33,6 +34,10 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 	}
 	if err := c.s.guard.Throttle(c.who()); err != nil {
 		c.finishWith(r, err)
+		return
+	}
+	if !r.repeat && handler.SeemsTooLarge(c.s.backend, w.Op) {
+		c.viewLater(r, op.ReadOptions{Level: op.Linearizable}) // result refuses it
 		return
 	}
 	c.s.guard.Charge(c.who(), access.Writes(w.Op))
@@ -142,12 +147,17 @@ func (r *request) result() *op.Result {
 	if r.err != nil {
 		return &op.Result{Err: problem.Of(handler.ReadError(r.err)).What}
 	}
+	if r.view != nil {
+		raised := op.Errorf(op.Overloaded, "this member has only just applied a higher limit data_bytes; send the request again")
+		return &op.Result{Err: cmp.Or(handler.CheckData(r.view, r.op), raised)}
+	}
 	return r.res
 }
 
 func (c *conn) appendWritten(r *request) error {
 	res := r.result()
 	r.audit.End(res)
+	res = handler.NameLimit(c.s.backend, r.op, res)
 	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
 		e := *res.Err // an earlier copy may have taken effect
 		e.Outcome = op.Unknown

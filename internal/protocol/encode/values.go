@@ -64,13 +64,28 @@ func appendEscape(b []byte, first, last byte) []byte {
 	return append(b, '\\', 'u', '0', '0', hexDigits[first>>4], hexDigits[first&15])
 }
 
+// IsText reports whether JSON has these bytes as a string, and not in base64. JSON needs six bytes for most control characters, so
+// a large value with many of them isn't text: its response could exceed what a client reads.
+func IsText(v []byte) bool {
+	if len(v) <= 1<<20 || !utf8.Valid(v) {
+		return utf8.Valid(v)
+	}
+	control := 0
+	for _, c := range v {
+		if c < ' ' && c != '\n' && c != '\r' && c != '\t' {
+			control++
+		}
+	}
+	return control <= len(v)/6
+}
+
 // AppendValue appends the member called name, or name_base64, with the bytes v.
 func AppendValue(b []byte, name string, v []byte) []byte {
 	b = append(append(b, '"'), name...)
 	switch {
 	case v == nil:
 		return append(b, `":null`...)
-	case utf8.Valid(v):
+	case IsText(v):
 		return AppendString(append(b, `":`...), v)
 	}
 	b = append(b, `_base64":"`...)

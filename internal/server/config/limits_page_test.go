@@ -68,7 +68,7 @@ func limitTables(t *testing.T) map[string][][]any {
 			option("zk-max-watches", "[watches](#watches) of one client; by default it depends on the memory", "`overloaded`; a ZooKeeper client is disconnected"),
 			option("max-body-memory", "request bodies of one client", op.Overloaded),
 			option("max-answer-memory", "unread responses of 64KiB and more of one client", "`overloaded`; an event stream ends and can be continued"),
-			option("max-header-size", "a request's header", "431"),
+			option("max-header-size", "a request's header without its URL; 4KiB more are tolerated", "`too_large` (431)"),
 			option("header-timeout", "the time to send a header", "closed"),
 			option("body-timeout", "the time to send a body", "408"),
 			option("request-timeout", "the time for a request, without waiting for events", "`timeout` or `no_leader`; `outcome_unknown` if a write may take effect"),

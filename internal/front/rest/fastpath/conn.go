@@ -189,6 +189,9 @@ func (c *passedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// NetConn returns the connection that the listener has accepted.
+func (c *passedConn) NetConn() net.Conn { return c.Conn }
+
 // SyscallConn gives access to the socket, once that has all further input.
 func (c *passedConn) SyscallConn() (syscall.RawConn, error) {
 	if raw := socket.Of(c.Conn); raw != nil && c.unread == nil {

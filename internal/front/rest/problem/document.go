@@ -72,7 +72,7 @@ func Detail(e *op.Error) string {
 	case e.Detail != "":
 		return e.Detail
 	case e.Limit != 0:
-		return fmt.Sprintf("it comes to %d, the limit is %d", e.Have, e.Limit)
+		return fmt.Sprintf("the request exceeds a limit of %d, by %d", e.Limit, e.Have-e.Limit)
 	case e.Stat != nil:
 		return fmt.Sprintf("%s is at version %d, ETag %q", e.Path, e.Stat.Version, e.Stat.ETag())
 	case e.Code == op.HistoryGone:

@@ -24,7 +24,7 @@ func TestProblems(t *testing.T) {
 		{&op.Error{Code: op.HistoryGone, Oldest: 5},
 			spec.Problem{Status: 410, Code: "history_gone", Outcome: "refused", Oldest: 5, Detail: "the oldest zxid kept is 5"}},
 		{&op.Error{Code: op.TooLarge, Limit: 10, Have: 11},
-			spec.Problem{Status: 413, Code: "too_large", Outcome: "refused", Limit: 10, Have: 11, Detail: "it comes to 11, the limit is 10"}},
+			spec.Problem{Status: 413, Code: "too_large", Outcome: "refused", Limit: 10, Have: 11, Detail: "the request exceeds a limit of 10, by 1"}},
 		{&op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown},
 			spec.Problem{Status: 504, Code: "outcome_unknown", Outcome: "unknown", Detail: "It is not known whether this took effect"}},
 		{&op.Error{Code: op.NoLeader},

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -66,6 +68,28 @@ func SentPath(u *url.URL) string {
 		return u.RawPath
 	}
 	return u.EscapedPath()
+}
+
+// OriginalPath returns the URL path that the client has sent, given the one that has arrived and the values of spec.PathHeader. The
+// header only restores slashes and backslashes. Otherwise it would get around a proxy that allows some paths and not others.
+func OriginalPath(arrived string, header []string) (string, error) {
+	if len(header) == 0 {
+		return arrived, nil
+	}
+	if len(header) > 1 || proxied(header[0]) != proxied(arrived) {
+		return "", problem.WithHint(0, op.BadRequest, "A proxy must pass the path on as it is, apart from a prefix that it removes.",
+			"the URL has the path %.200q, but %s says that it was %.200q", arrived, spec.PathHeader, strings.Join(header, ", "))
+	}
+	return header[0], nil
+}
+
+// proxied returns a path as the proxies that change the most pass it on: decoded, with slashes for backslashes, and with those merged.
+func proxied(escaped string) string {
+	path, err := url.PathUnescape(escaped)
+	if err != nil {
+		return escaped
+	}
+	return strings.Join(strings.FieldsFunc(path, func(c rune) bool { return c == '/' || c == '\\' }), "/")
 }
 
 // plainPath decodes characters of a URL path that need no percent-encoding (RFC 3986, 6.2.2.2). For example, /v1/node%73 becomes

@@ -1,0 +1,77 @@
+package e2e
+
+import (
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// TestProxies runs the configurations of the manual with the real programs, and an nginx that decodes URLs. Behind each, a lock has
+// one holder, whatever its name.
+func TestProxies(t *testing.T) {
+	const keeps = "proxy_pass http://coord$coord_uri;"
+	for _, test := range []struct {
+		name, program string
+		changes       []string
+		decodes       bool
+	}{
+		{name: "nginx", program: "nginx"},
+		{name: "haproxy", program: "haproxy"},
+		{name: "nginx that decodes", program: "nginx", changes: []string{keeps, "proxy_pass http://coord/;"}, decodes: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			testenv.NeedPrograms(t, test.program)
+			t.Parallel()
+			c := startCluster(t, 1)
+			direct := c.members[0]
+			addr := startProxy(t, test.program, direct.http, test.changes)
+			proxy := &process{name: test.name, http: addr + "/coord"}
+			endpoint := "--endpoints=http://" + proxy.http
+
+			for _, name := range []string{"/billing", "/a/renew", "%2F", `a\b`, "a;b", "a b+c?d#é"} {
+				lock := "/v1/locks/" + url.PathEscape(name) + "?wait=0s&ttl=1h"
+				direct.must(t, "POST", lock, "", nil)
+				if out, err := c.output(nil, "locks", "acquire", endpoint, "--ttl=1h", "--", name); err == nil || !strings.Contains(err.Error(), "lock_held") {
+					t.Errorf("locks acquire %q: %s, %v; want lock_held", name, out, err)
+				}
+				if test.decodes {
+					continue
+				}
+				if _, text, _ := proxy.do(t.Context(), "POST", lock, "", nil); !strings.Contains(text, `"code":"lock_held"`) {
+					t.Errorf("POST %s: %s; want lock_held", lock, text)
+				}
+			}
+			c.command("lock", "/billing", endpoint, "--try", "--", "true").says(124) // over WebSocket
+
+			long := "/v1/nodes/" + strings.Repeat("n", map[string]int{"nginx": 65_534, "haproxy": 8000}[test.program])
+			proxy.must(t, "PUT", long, strings.Repeat("x", 1<<20), nil)
+			if text, _ := proxy.must(t, "GET", long+"?raw", "", nil); len(text) != 1<<20 {
+				t.Errorf("GET of a long path: %d bytes; want 1 MiB", len(text))
+			}
+		})
+	}
+}
+
+// startProxy starts a program with its configuration in the manual, in front of one member. It returns the proxy's address.
+func startProxy(t *testing.T, program, member string, changes []string) string {
+	dir, addr := t.TempDir(), testenv.FreeAddr(t)
+	conf := filepath.Join(dir, "conf")
+	changes = append(changes, "10.0.0.1:7070", member, "10.0.0.2:7070", member, "10.0.0.3:7070", member)
+	args := []string{"-db", "-f", conf}
+	if program == "nginx" {
+		changes = append(changes, "listen 8080", "listen "+addr, "http {\n", localNginx(dir))
+		args = []string{"-e", "stderr", "-c", conf, "-g", "daemon off; master_process off; pid " + filepath.Join(dir, "pid") + ";"}
+	} else {
+		changes = append(changes, "bind :8080", "bind "+addr, "defaults\n", "global\n    maxconn 100\ndefaults\n")
+	}
+	if err := os.WriteFile(conf, fromDocs(t, "install.md", program, changes...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(t, nil, program, args...)
+	serves(t, addr, "/coord/readyz", "200")
+	return addr
+}
