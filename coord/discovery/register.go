@@ -295,7 +295,7 @@ func (r *Registration) oversee(s *coord.Session) {
 	deleted := watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}
 	for logged := false; r.ctx.Err() == nil; logged = true {
 		_, err := follow.Until(r.ctx, conn, deleted, read, func(mine bool) bool { return !mine })
-		if err == nil || isFree(r.ctx, conn, path) {
+		if err == nil || (errors.Is(err, coord.ErrDenied) && isFree(r.ctx, conn, path)) {
 			r.end(ErrGone)
 		} else if !logged && r.ctx.Err() == nil {
 			recipe.Log(conn).Warn("couldn't watch an instance, so its replacement may go unnoticed", "path", path, "error", err)
