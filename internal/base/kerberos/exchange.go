@@ -37,6 +37,13 @@ const (
 	replyPrefix   = mechanism + "\x02\x00"
 )
 
+// With these flags in its authenticator (RFC 4121, 4.1.1.1), a client asks for the check of its sequence numbers. Without them, the
+// numbers mean nothing (RFC 2743, 1.2.3): gokrb5 announces a random one, and then uses 0. The replay cache stops a recording anyway.
+const (
+	detectReplays  = 4
+	detectDisorder = 8
+)
+
 // Exchange is one login. After an error, or after its last step, it must not be used again.
 type Exchange struct {
 	Keys    *Keys
@@ -47,6 +54,7 @@ type Exchange struct {
 	key            types.EncryptionKey // of the wrap tokens
 	keyFlag        byte                // acceptorSubkey or 0
 	sent, expected uint64              // their sequence numbers
+	ordered        bool                // the client has asked for the check of its sequence numbers
 	offered        bool
 }
 
@@ -87,7 +95,7 @@ func (x *Exchange) accept(token []byte, now time.Time) ([]byte, *Error) {
 	}
 	t, a := &req.Ticket.DecryptedEncPart, &req.Authenticator
 	client := Principal{t.CName.NameString, t.CRealm} // the KDC vouches only for the name in the ticket
-	if err = cmp.Or(checkTicket(t, client, now), openAuthenticator(req, client, now)); err != nil {
+	if err = cmp.Or(checkTicket(t, client, x.Keys.realm, now), openAuthenticator(req, client, now)); err != nil {
 		return nil, err
 	}
 	name, err := x.Names.of(client, x.Keys.realm)
@@ -99,6 +107,7 @@ func (x *Exchange) accept(token []byte, now time.Time) ([]byte, *Error) {
 	}
 	x.name, x.key = name, contextKey(req)
 	x.expected = uint64(uint32(a.SeqNumber)) // some clients encode it as a signed number (RFC 4120, 5.5.1)
+	x.ordered = binary.LittleEndian.Uint32(a.Cksum.Checksum[20:])&(detectReplays|detectDisorder) != 0
 	if req.APOptions.At(flags.APOptionMutualRequired) == 1 {
 		return x.prove(t.Key, a)
 	}
@@ -119,11 +128,12 @@ func parseRequest(token []byte) (*messages.APReq, *Error) {
 
 // checkTicket makes the checks of RFC 4120, 3.2.3, but one: it ignores the addresses in a ticket, which are wrong behind NAT or a
 // proxy.
-func checkTicket(t *messages.EncTicketPart, client Principal, now time.Time) *Error {
+func checkTicket(t *messages.EncTicketPart, client Principal, home string, now time.Time) *Error {
 	start := t.StartTime
 	if start.IsZero() { // RFC 4120, 5.3
 		start = t.AuthTime
 	}
+	stray := strayRealm(t.Transited.Contents, client.Realm, home)
 	switch {
 	case start.Sub(now) > maxSkew:
 		return fail(Clock, "the ticket of %q begins in %v by this member's clock; at most %v is allowed", client, start.Sub(now).Round(time.Second), maxSkew)
@@ -133,8 +143,9 @@ func checkTicket(t *messages.EncTicketPart, client Principal, now time.Time) *Er
 		return fail(Expired, "the ticket of %q expired at %s", client, t.EndTime.UTC().Format(time.RFC3339))
 	case !isAES(t.Key):
 		return fail(Cipher, "the session key of %q is %s; only AES is supported", client, cipherName(t.Key.KeyType))
-	case len(t.Transited.Contents) > 0 && t.Flags.At(flags.TransitedPolicyChecked) == 0: // RFC 4120, 2.7
-		return fail(Invalid, "the ticket of %q has passed through other realms, and the KDC hasn't checked them", client)
+	case stray != "" && t.Flags.At(flags.TransitedPolicyChecked) == 0: // RFC 4120, 2.7
+		return fail(Invalid, "the ticket of %q has passed the realm %.200q, which isn't between its own and %s, and the KDC hasn't checked that; "+
+			"let the two realms trust each other directly", client, stray, home)
 	case slices.Equal(client.Parts, []string{"WELLKNOWN", "ANONYMOUS"}): // RFC 6112, 3: anybody can get such a ticket
 		return fail(Invalid, "the ticket is anonymous")
 	}
@@ -246,7 +257,7 @@ func (x *Exchange) finish(token []byte) *Error {
 // unwrap returns the data of the client's wrap token (RFC 4121, 4.2.4), or nil if the token is invalid.
 func (x *Exchange) unwrap(token []byte) []byte {
 	if len(token) <= headerBytes || token[0] != 5 || token[1] != 4 || token[2]&(sentByAcceptor|acceptorSubkey) != x.keyFlag || token[3] != 0xff ||
-		binary.BigEndian.Uint64(token[8:]) != x.expected {
+		(x.ordered && binary.BigEndian.Uint64(token[8:]) != x.expected) {
 		return nil
 	}
 	header, body := bytes.Clone(token[:headerBytes]), token[headerBytes:]

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jcmturner/gokrb5/v8/gssapi"
 	"github.com/jcmturner/gokrb5/v8/iana/flags"
 	"github.com/jcmturner/gokrb5/v8/types"
 
@@ -133,7 +134,7 @@ func TestRefused(t *testing.T) {
 		{Invalid, "doesn't belong", func(l *kt.Login) { l.SessionKey = keyOf("thief", 0, kt.AES256).Secret() }},
 		{Invalid, "another client", func(l *kt.Login) { l.Ticket.CRealm = "OTHER.TEST" }},
 		{Invalid, "another client", func(l *kt.Login) { l.Authenticator.CName = types.NewPrincipalName(1, "root") }},
-		{Invalid, "other realms", func(l *kt.Login) { l.Ticket.Transited.Contents = []byte("OTHER.TEST") }},
+		{Invalid, `passed the realm "OTHER.TEST"`, func(l *kt.Login) { l.Ticket.Transited.Contents = []byte("OTHER.TEST") }},
 		{Invalid, "anonymous", func(l *kt.Login) { *l = *kt.NewLogin("WELLKNOWN/ANONYMOUS@COORD.TEST", current, now) }},
 		{Invalid, "isn't NAME@REALM", func(l *kt.Login) { *l = *kt.NewLogin("a/b/c@COORD.TEST", current, now) }},
 		{Invalid, "isn't one of GSSAPI", func(l *kt.Login) { l.Authenticator.Cksum = types.Checksum{} }},
@@ -196,6 +197,51 @@ func TestLastToken(t *testing.T) {
 	offer, _, _ := x.Step(l.Request(), now)
 	if _, name, _ := x.Step(offer, now); name != "" {
 		t.Error("the server's own token is accepted")
+	}
+}
+
+// TestSequenceNumber: gokrb5 gives its last token the number 0, whatever it has announced.
+func TestSequenceNumber(t *testing.T) {
+	const protect = gssapi.ContextFlagInteg | gssapi.ContextFlagConf
+	for asked, want := range map[byte]string{protect: alice, protect | gssapi.ContextFlagReplay: "", protect | gssapi.ContextFlagSequence: ""} {
+		l := kt.NewLogin(alice, current, now)
+		l.Authenticator.Cksum.Checksum[kt.FlagsAt] = asked
+		name, err := logIn(t, l, func([]byte) []byte {
+			wrap, _ := gssapi.NewInitiatorWrapToken(choice, l.SessionKey)
+			token, _ := wrap.Marshal()
+			return token
+		})
+		if name != want {
+			t.Errorf("the login with the flags %#x gives %q, %v; want %q", asked, name, err, want)
+		}
+	}
+}
+
+// TestForest: Active Directory never marks the realms of a ticket as checked.
+func TestForest(t *testing.T) {
+	l := kt.NewLogin("ann@DEV.EU.COORD.TEST", current, now)
+	l.Ticket.Transited.Contents = []byte("EU.COORD.TEST")
+	if name, err := logIn(t, l, nil); name != "ann@DEV.EU.COORD.TEST" {
+		t.Errorf("the login through a parent realm gives %q, %v; want the client's name", name, err)
+	}
+	const service = "US.CORP.TEST"
+	for _, test := range []struct{ client, transited, stray string }{
+		{"EU.CORP.TEST", "", ""},
+		{"EU.CORP.TEST", "CORP.TEST", ""},
+		{"eu.corp.test", "Corp.Test\x00", ""},
+		{"DEV.EU.CORP.TEST", "CORP.TEST,EU.", ""},
+		{"DEV.EU.CORP.TEST", ",CORP.TEST,", ""},
+		{"EU.OTHER.LOCAL", "OTHER.LOCAL,CORP.TEST", ""},
+		{"EU.CORP.TEST", "TEST", "TEST"},
+		{"EU.CORP.TEST", "CORP.TEST,ASIA.", "ASIA.CORP.TEST"},
+		{"EU.CORP.TEST", "DEV.EU.CORP.TEST", "DEV.EU.CORP.TEST"},
+		{"EU.CORP.TEST", "ORP.TEST", "ORP.TEST"},
+		{"EU.CORP.TEST", `X\,CORP.TEST`, `X\`},
+		{service, "CORP.TEST", "CORP.TEST"},
+	} {
+		if got := strayRealm([]byte(test.transited), test.client, service); got != test.stray {
+			t.Errorf("strayRealm(%q, %s, %s) = %q, want %q", test.transited, test.client, service, got, test.stray)
+		}
 	}
 }
 

@@ -28,6 +28,9 @@ const (
 	RC4     = 23
 )
 
+// FlagsAt is the place of the GSSAPI flags in the checksum of an authenticator. NewLogin sets those of the Java client.
+const FlagsAt = 20
+
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -83,7 +86,7 @@ func NewLogin(client string, k Key, now time.Time) *Login {
 		Ticket: messages.EncTicketPart{Flags: types.NewKrbFlags(), Key: session, CRealm: realm, CName: name, AuthTime: now, EndTime: now.Add(time.Hour)},
 		Authenticator: types.Authenticator{
 			AVNO: 5, CRealm: realm, CName: name, CTime: now, Cusec: 7, SeqNumber: 1234,
-			Cksum: types.Checksum{CksumType: 0x8003, Checksum: append([]byte{16}, make([]byte, 23)...)},
+			Cksum: types.Checksum{CksumType: 0x8003, Checksum: []byte{0: 16, FlagsAt: 4 | 8 | 16 | 32, 23: 0}},
 		},
 	}
 }
