@@ -4,6 +4,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // TestIsSending: that ends when the other side doesn't read.
@@ -32,5 +34,11 @@ func TestIsSending(t *testing.T) {
 		case <-giveUp:
 			t.Fatal("the connection sends although nothing is read")
 		}
+	}
+}
+
+func TestIsSendingWithoutData(t *testing.T) {
+	if isSending(&unix.TCPInfo{State: 1, Rtt: 100, Snd_cwnd: 10}, time.Second) {
+		t.Error("isSending is true for a system that doesn't report what it has sent, want false")
 	}
 }
