@@ -116,10 +116,10 @@ func ResemblesToken(text string) bool {
 	return false
 }
 
-// HideTokens returns a text without the tokens in it, for messages that repeat what a user has written.
+// HideTokens returns a text without the tokens in it, even incomplete ones, for messages that repeat what a user has written.
 func HideTokens(text string) string {
 	return tokenPattern.ReplaceAllStringFunc(text, func(word string) string {
-		if IsToken(word) {
+		if IsToken(word) || ResemblesToken(word) {
 			return tokenPrefix + "xxx"
 		}
 		return word

@@ -134,17 +134,27 @@ func readSASLUsers(file string) (users map[string]string, err error) {
 	}
 	raw, err := userfile.Read(file, maxUsersFile)
 	if err == nil {
-		users, err = userfile.Values(file, raw)
-	}
-	for name, password := range users {
-		if password == "" {
-			err = fmt.Errorf("%q has no password", name)
-		}
+		users, err = parseSASLUsers(file, raw)
 	}
 	if err != nil {
 		return nil, &FileError{"zk-sasl-users", fmt.Errorf("couldn't read the SASL users in %s: %w", file, err)}
 	}
 	return users, nil
+}
+
+// parseSASLUsers returns errors without any text of the file. Every account can read them as findings, and after a mistake even a key
+// may be a password.
+func parseSASLUsers(file string, raw []byte) (map[string]string, error) {
+	users, err := userfile.Values(file, raw)
+	if e, ok := errors.AsType[*userfile.Error](err); ok {
+		return nil, &userfile.Error{Line: e.Line, What: `each user needs one line of the form NAME: "PASSWORD", in UTF-8`}
+	}
+	for _, password := range users {
+		if password == "" {
+			return nil, errors.New("a user has no password")
+		}
+	}
+	return users, err
 }
 
 func readClientCAs(file string) ([]*x509.Certificate, error) {

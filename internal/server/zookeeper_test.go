@@ -20,7 +20,8 @@ func TestSASLUsers(t *testing.T) {
 	for _, test := range []struct{ content, password, problem string }{
 		{"kafka: first\n", "first", ""},
 		{"\ufeffkafka: 007\r\nsolr: other\r\n", "007", ""},
-		{"kafka: \"\"\n", "007", `"kafka" has no password`},
+		{"kafka: \"\"\n", "007", `a user has no password`},
+		{"kafka: a\nsecret:\n", "007", `line 2: each user needs one line of the form NAME: "PASSWORD", in UTF-8`},
 		{"kafka: a\nkafka: b\n", "007", "line 2"},
 	} {
 		if err := os.WriteFile(file, []byte(test.content), 0o600); err != nil {

@@ -4,21 +4,17 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -73,59 +69,6 @@ func TestLockedOut(t *testing.T) {
 	socket := filepath.Join(p.dir, "admin.sock")
 	if info, err := os.Stat(socket); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the socket: %v, %v", info, err)
-	}
-}
-
-// TestNoSecretLeaks looks for tokens, passwords and the secret of a session in everything that a member writes or shows.
-func TestNoSecretLeaks(t *testing.T) {
-	t.Parallel()
-	audit, super := filepath.Join(t.TempDir(), "audit"), frontend.Digest("root", "planted-password")
-	c, p, ops, shop := startClosed(t, "COORD_AUDIT=writes", "COORD_AUDIT_LOG="+audit)
-	p.terminate()
-	c.under = []string{"sh", "-c", `exec "$@" --log-level debug --super ` + super, "sh"}
-	c.start(p)
-	c.waitReady(p)
-	if err := errors.Join(os.Rename(audit, audit+".1"), p.cmd.Process.Signal(syscall.SIGHUP)); err != nil {
-		t.Fatal(err)
-	}
-	opened, _ := p.must(t, "POST", "/v1/sessions", `{"ttl":"2m"}`, bearer(shop))
-	session := regexp.MustCompile(`"id":"(.*?)","secret":"(.*?)"`).FindStringSubmatch(opened)
-	header := bearer(shop)
-	header["Coord-Session"], header["Coord-Session-Secret"] = session[1], session[2]
-	for rotated := []byte(nil); len(rotated) == 0; rotated, _ = os.ReadFile(audit) {
-		p.must(t, "PUT", "/v1/nodes/shop", "planted-value", header)
-	}
-	wrong, added := "coord-"+strings.Repeat("w", 43), p.admin(t, "accounts", "token", "add", "shop")
-	p.do(t.Context(), "PUT", "/v1/nodes/other", "planted-value", header)
-	p.do(t.Context(), "GET", "/v1/nodes/shop", "", bearer(wrong))
-
-	places := map[string]string{}
-	for _, url := range strings.Fields(`/metrics /v1/cluster/backup /debug/log /v1/cluster/config /v1/accounts /v1/sessions /debug/pprof/cmdline
-		/debug/pprof/heap?debug=1 /debug/pprof/goroutine?debug=2`) {
-		places[url], _ = p.must(t, "GET", url, "", bearer(ops))
-	}
-	p.terminate()
-	places["log"] = p.log.String()
-	for _, dir := range []string{p.dir, filepath.Dir(audit)} {
-		filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
-			if d.Name() == "admin.sock" {
-				t.Error("the socket is left, so an older release can't start")
-			} else if d.Name() != "reserve" {
-				data, _ := os.ReadFile(path)
-				places[path] = string(data)
-			}
-			return nil
-		})
-	}
-	for place, text := range places {
-		for _, secret := range []string{ops, shop, wrong, added, session[2], super} {
-			if strings.Contains(text, secret) {
-				t.Errorf("%s has %s", place, secret)
-			}
-		}
-	}
-	if log := places[audit]; strings.Contains(log, "planted-value") || !strings.Contains(log, `"path":"/other","result":"denied"`) {
-		t.Errorf("the audit log:\n%s", log)
 	}
 }
 

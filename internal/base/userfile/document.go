@@ -88,7 +88,10 @@ var version12 = regexp.MustCompile(`(?m)^%YAML 1\.2\b`)
 // would put them at the wrong level.
 var noBreak = regexp.MustCompile(`(?m)^[ \x{a0}]*(?:- )?[\w."'/-]+:\x{a0}|^ *\x{a0}[ \x{a0}]*[\w."'/-]+:(?:\s|$)`)
 
-var yamlLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+var (
+	yamlLine     = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
+	unknownAlias = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
+)
 
 // yamlError returns an error with its line. The library's error has no line if it is the first one, or if a character
 // isn't allowed in YAML.
@@ -96,6 +99,9 @@ func yamlError(text string, err error) error {
 	m := yamlLine.FindStringSubmatch(err.Error())
 	if m == nil {
 		return errorAt(0, "it is not YAML: %v", err)
+	}
+	if alias := unknownAlias.FindStringSubmatch(err.Error()); alias != nil { // its name may be a password
+		return errorAt(lineAt(text, max(0, strings.Index(text, "*"+alias[1]))), "unknown alias; put quotes around a value that begins with *")
 	}
 	line, _ := strconv.Atoi(m[1])
 	if line == 0 {

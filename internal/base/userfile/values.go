@@ -64,7 +64,7 @@ func (f *flattener) resolve(n *yaml.Node) (*yaml.Node, error) {
 		return nil, errorAt(line, "its aliases make it larger than %d MiB", maxExpanded>>20)
 	}
 	if n.Style&yaml.TaggedStyle != 0 && !slices.Contains(plainTags, n.ShortTag()) {
-		return nil, errorAt(line, "unknown tag %s", n.Tag)
+		return nil, errorAt(line, "unknown tag; put quotes around a value that begins with !") // the tag may be a password
 	}
 	return n, nil
 }

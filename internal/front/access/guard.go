@@ -151,7 +151,7 @@ func Split(credentials string) (user, secret string) {
 // account or empty. Any other secret is the password of a digest identity.
 func (g *Guard) Login(ctx context.Context, c *Caller, user, secret string) error {
 	switch {
-	case spec.IsToken(user): // it would be stored and logged as the name of a digest identity
+	case spec.HideTokens(user) != user: // it would be stored and logged as the name of a digest identity
 		return op.Errorf(op.Unauthenticated, "the user name is a token; send the token as the password")
 	case !spec.IsToken(secret) && user == "":
 		return op.Errorf(op.Unauthenticated, "credentials must be a token (%s), or a user name and a password", spec.TokenForm)
@@ -184,20 +184,21 @@ func (g *Guard) Login(ctx context.Context, c *Caller, user, secret string) error
 
 // LoginAgain is Login with a token, for a connection that may have one already, and wants to change to a new token of its account.
 // ZooKeeper's clients repeat all their tokens when they reconnect, the Java client the newest first. So the connection keeps the
-// token that was added to the account later, and ignores a second one that isn't valid any more.
-func (g *Guard) LoginAgain(ctx context.Context, c *Caller, user, secret string) error {
+// token that was added to the account later. It ignores a second one that is invalid, and returns why. The caller must report that:
+// a removed token looks like a mistyped new one.
+func (g *Guard) LoginAgain(ctx context.Context, c *Caller, user, secret string) (ignored *op.Error, err error) {
 	if c.token == nil {
-		return g.Login(ctx, c, user, secret)
+		return nil, g.Login(ctx, c, user, secret)
 	}
 	var other Caller
-	err := g.Login(ctx, &other, user, secret)
-	switch {
-	case errors.Is(err, &op.Error{Code: op.Unauthenticated}):
-		return nil
+	err = g.Login(ctx, &other, user, secret)
+	switch e, _ := errors.AsType[*op.Error](err); {
+	case e != nil && e.Code == op.Unauthenticated:
+		return e, nil
 	case err != nil:
-		return err
+		return nil, err
 	case other.account() != c.account():
-		return op.Errorf(op.Unauthenticated, "the credentials have tokens of two accounts")
+		return nil, op.Errorf(op.Unauthenticated, "the credentials have tokens of two accounts")
 	}
 	account, _ := g.Current().Account(c.account())
 	place := func(t *op.Token) int {
@@ -206,7 +207,7 @@ func (g *Guard) LoginAgain(ctx context.Context, c *Caller, user, secret string) 
 	if place(other.token) > place(c.token) {
 		c.token = other.token
 	}
-	return nil
+	return nil, nil
 }
 
 func (g *Guard) findToken(a *fsm.Access, hash op.Hash) (account string, t op.Token, err *op.Error) {

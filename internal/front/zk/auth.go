@@ -8,6 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -43,12 +44,27 @@ func (c *conn) login(who *access.Caller, text string) error {
 	name, _, _ := strings.Cut(text, ":")
 	switch user, secret := access.Split(strings.TrimSpace(text)); {
 	case spec.IsToken(secret):
-		return c.s.Guard.LoginAgain(context.Background(), who, user, secret)
-	case spec.HideTokens(name) != name || spec.ResemblesToken(name):
+		ignored, err := c.s.Guard.LoginAgain(context.Background(), who, user, secret)
+		if ignored != nil {
+			c.reportToken(ignored)
+		}
+		return err
+	case spec.HideTokens(name) != name:
 		return op.Errorf(op.Unauthenticated, "the user name is a token; send the token as the password")
+	case spec.ResemblesToken(secret):
+		c.reportToken(op.Errorf(op.Unauthenticated, "the password resembles a token, but isn't %s", spec.TokenForm))
 	}
 	who.Auth = slices.Concat(who.Auth, c.s.pools.LoginText(text))
 	return nil
+}
+
+// reportToken is for an invalid token that gets OK. The client learns nothing of it, so the operator must, before the removal of
+// the old token ends the session.
+func (c *conn) reportToken(err *op.Error) {
+	c.s.Metrics.AuthFailed("bad_credentials")
+	c.s.Guard.Failed(c.who, audit.Action{Op: jute.OpAuth.String()}, err)
+	c.warn("a ZooKeeper client has sent an invalid token, and keeps its earlier identities", "identities", c.describeIdentities(), "error", err.Detail,
+		"repair", "unless the client repeats a token that was removed, correct its new token, and keep the old one until then")
 }
 
 // become makes who the caller, unless there is an error. Clients give up for good after AuthFailed, so other errors, such as a

@@ -171,6 +171,22 @@ func TestChangeOfToken(t *testing.T) {
 	})
 }
 
+// TestMistypedToken: the client goes on with its old token, and the operator can see that.
+func TestMistypedToken(t *testing.T) {
+	for _, mistyped := range []string{token[:len(token)-1] + "B", token[:len(token)-2] + "B"} {
+		run(t, nil, func(w *world) {
+			w.addAccount(0)
+			c := w.connect()
+			c.call(jute.OK, jute.OpAuth, digest(token))
+			c.call(jute.OK, jute.OpAuth, digest("shop:"+mistyped))
+			w.expectLogged(`has sent an invalid token.* identities="user:shop ip:10.0.0.1"`)
+			if got, want := w.audit.String(), `"result":"unauthenticated"`; !strings.Contains(got, want) {
+				w.Errorf("after a token of %d bytes, the audit log is %q; want %s in it", len(mistyped), got, want)
+			}
+		})
+	}
+}
+
 func TestSetQuotaWarns(t *testing.T) {
 	var log bytes.Buffer
 	run(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) }, func(w *world) {
