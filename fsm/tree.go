@@ -63,7 +63,7 @@ func (m *machine) count(path string, n *node) {
 	m.indexQueue(path, n.czxid, true)
 	m.kinds[n.kind]++
 	m.dataBytes += int64(n.dataLen)
-	m.textBytes += int64(len(path))
+	m.pathBytes += int64(len(path))
 }
 
 func (m *machine) erase(path string, n *node) {
@@ -73,7 +73,7 @@ func (m *machine) erase(path string, n *node) {
 	m.indexQueue(path, n.czxid, false)
 	m.kinds[n.kind]--
 	m.dataBytes -= int64(n.dataLen)
-	m.textBytes -= int64(len(path))
+	m.pathBytes -= int64(len(path))
 	m.release(n.acl())
 	m.dropQuota(path)
 	m.dropTerm(path)

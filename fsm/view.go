@@ -29,6 +29,7 @@ func (s *state) Digest() Digest {
 type Counts struct {
 	Nodes     map[op.NodeKind]int64
 	DataBytes int64
+	PathBytes int64 // of all nodes
 	Sessions  int64 // without leases
 	Leases    int64
 	Keys      int64
@@ -40,7 +41,7 @@ type Counts struct {
 // Counts returns the sizes of the state, in constant time.
 func (s *state) Counts() Counts {
 	c := Counts{
-		Nodes: make(map[op.NodeKind]int64, len(s.kinds)), DataBytes: s.dataBytes,
+		Nodes: make(map[op.NodeKind]int64, len(s.kinds)), DataBytes: s.dataBytes, PathBytes: s.pathBytes,
 		Sessions: int64(s.sessions.Len()) - s.leases, Leases: s.leases, Keys: int64(s.keys.Len()), KeptBytes: s.answerBytes,
 		ACLs: int64(s.acls.Len()), Quotas: int64(s.quotas.Len()),
 	}
@@ -55,5 +56,5 @@ const recordBytes = 256
 
 // Size returns the approximate memory that the state uses, including stored responses. It takes constant time.
 func (s *state) Size() int64 {
-	return s.dataBytes + s.answerBytes + s.textBytes + recordBytes*int64(s.nodes.Len()+s.sessions.Len())
+	return s.dataBytes + s.pathBytes + s.answerBytes + s.textBytes + recordBytes*int64(s.nodes.Len()+s.sessions.Len())
 }

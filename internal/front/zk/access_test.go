@@ -232,6 +232,19 @@ func TestWords(t *testing.T) {
 	})
 }
 
+// TestDataSize: as in ZooKeeper, paths count too.
+func TestDataSize(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.admin(&op.Create{Path: "/gone"})
+		w.admin(&op.Create{Path: "/a", Data: []byte("123")})
+		w.admin(&op.Delete{Path: "/gone", If: op.Always})
+		want := fmt.Sprintf("zk_approximate_data_size\t%d\n", len("/"+"/zookeeper"+"/zookeeper/config"+"/zookeeper/quota"+"/a"+"123"))
+		if got := w.word("mntr"); !strings.Contains(got, want) {
+			w.Errorf("mntr gives %q, want %q in it", got, want)
+		}
+	})
+}
+
 // TestSetWatchesRevealsNothing: a client without the right to read a node can't tell from its watch whether the node exists.
 func TestSetWatchesRevealsNothing(t *testing.T) {
 	run(t, nil, func(w *world) {

@@ -89,8 +89,8 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 	c.mu.Lock()
 	c.who, c.client = who, who.Client
 	c.mu.Unlock()
-	if err := c.welcome(); err != nil {
-		c.finish(noSession, "error", err.Error())
+	if no := c.welcome(); no != nil {
+		c.finish(no.reason, no.attrs...)
 		return false
 	}
 	c.follow(who)
@@ -134,7 +134,11 @@ func (c *conn) forbid(q request) {
 		return
 	}
 	c.refuse(q, 0, jute.NoAuth)
-	c.finish(notAdmitted, "identities", c.describeIdentities())
+	why := notAdmitted
+	if c.detached() {
+		why = notOwner
+	}
+	c.finish(why, "identities", c.describeIdentities())
 }
 
 // checkIdentities returns the identities without repetitions, or an error if they are too many or too long.

@@ -211,7 +211,7 @@ func (r *report) mntr(w io.Writer) {
 	put("znode_count", r.nodes())
 	put("watch_count", r.watches.count())
 	put("ephemerals_count", counts.Nodes[op.Ephemeral])
-	put("approximate_data_size", counts.DataBytes)
+	put("approximate_data_size", counts.DataBytes+counts.PathBytes)
 	if files, err := openFiles(); err == nil { // ZooKeeper has these only on Unix too
 		put("open_file_descriptor_count", files)
 		put("max_file_descriptor_count", r.Settings.MaxFiles)

@@ -111,7 +111,7 @@ func (c *Config) warnOfZooKeeper(warn func(format string, args ...any)) {
 		warn(`zk-kerberos-rules has \\, which stands for a backslash in a name: write \ once where zoo.cfg has it twice`)
 	}
 	if z.Portable {
-		warn("with zk-portable-sessions, anybody can end the sessions of ZooKeeper's clients: remove it once you no longer need the way back to ZooKeeper")
+		warn("with zk-portable-sessions, anybody can compute the passwords of ZooKeeper sessions, and only rules protect them: remove it once you no longer need the way back to ZooKeeper")
 	}
 	if z.TLSListen == "" && c.origins["zk-client-ca"]+c.origins["zk-tls-client-auth"] != "" {
 		warn("zk-client-ca and zk-tls-client-auth have no effect without zk-tls-listen")

@@ -1,0 +1,77 @@
+package fsm
+
+import (
+	"cmp"
+	"iter"
+	"net/netip"
+	"strings"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// grant says that the rule of a path has an entry for an identity. The policy has them sorted by identity and then by path, so
+// that no question about one caller reads all rules.
+type grant struct {
+	to   op.Identity // a network is in its canonical form
+	path string
+}
+
+func compareGrants(a, b grant) int {
+	return cmp.Or(strings.Compare(a.to.Scheme, b.to.Scheme), strings.Compare(a.to.ID, b.to.ID), strings.Compare(a.path, b.path))
+}
+
+func grantOf(path string, e op.ACL) grant {
+	if e.Scheme == "ip" {
+		if network, err := netip.ParsePrefix(e.ID); err == nil {
+			e.ID = network.Masked().String()
+		}
+	}
+	return grant{op.Identity{Scheme: e.Scheme, ID: e.ID}, path}
+}
+
+// namesFrom reports whether a rule names the caller whose path is at least from, and begins with prefix.
+func (a *policy) namesFrom(from, prefix string, auth []op.Identity) bool {
+	for id := range a.grantees(auth) {
+		if g := a.firstGrant(grant{id, from}); g.to == id && strings.HasPrefix(g.path, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// firstGrant returns the first grant that isn't below from, or the zero value.
+func (a *policy) firstGrant(from grant) grant {
+	for g := range a.grants.Ascend(from) {
+		return g
+	}
+	return grant{}
+}
+
+// grantees yields each identity by which a rule can name the caller. The networks of its address come last, because they are many.
+func (a *policy) grantees(auth []op.Identity) iter.Seq[op.Identity] {
+	return func(yield func(op.Identity) bool) {
+		if !yield(op.Identity{Scheme: "world", ID: "anyone"}) {
+			return
+		}
+		for _, id := range auth {
+			if !yield(id) {
+				return
+			}
+		}
+		if a.firstGrant(grant{to: op.Identity{Scheme: "ip"}}).to.Scheme != "ip" {
+			return
+		}
+		for _, id := range auth {
+			addr, err := netip.ParseAddr(id.ID)
+			if id.Scheme != "ip" || err != nil || addr.Zone() != "" {
+				continue
+			}
+			addr = addr.Unmap()
+			for bits := range addr.BitLen() + 1 {
+				if !yield(op.Identity{Scheme: "ip", ID: netip.PrefixFrom(addr, bits).Masked().String()}) {
+					return
+				}
+			}
+		}
+	}
+}
