@@ -30,7 +30,7 @@ var (
 // notYet has the beginnings of the names of scenarios that fail today.
 var notYet = []string{
 	"bursts/", "bulk-uploads",
-	"limit/neighbours", "limit/notifications", "limit/large-value",
+	"limit/large-value",
 }
 
 func scenarios() []scenario {

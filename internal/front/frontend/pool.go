@@ -32,6 +32,7 @@ type Pool struct {
 	due    map[Client]time.Time // when a client in held will have paid off what it has taken at Rate
 	over   int64                // refusals because of the client's own use
 	full   int64                // refusals because of the use of others
+	waits  int64                // of holders
 	logged time.Time            // when a client was last named in the log
 }
 
@@ -56,12 +57,16 @@ func (p *Pool) TryTake(c Client, n int64) bool {
 	if held+n > p.shareLocked(held) {
 		return false
 	}
+	p.takeLocked(c, n)
+	return true
+}
+
+func (p *Pool) takeLocked(c Client, n int64) {
 	if p.held == nil {
 		p.held = make(map[Client]int64)
 	}
-	p.held[c] = held + n
+	p.held[c] += n
 	p.used += n
-	return true
 }
 
 // Take is TryTake with a [Refusal] as the error.
@@ -79,6 +84,10 @@ func (p *Pool) Give(c Client, n int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.giveLocked(c, n)
+}
+
+func (p *Pool) giveLocked(c Client, n int64) {
 	p.used -= n
 	p.held[c] -= n
 	if p.held[c] == 0 {
@@ -188,6 +197,7 @@ type Usage struct {
 	Largest int64 // what the client holds that holds most
 	Over    int64 // refusals because of the client's own use
 	Full    int64 // refusals because of the use of others
+	Waits   int64 // times that a [Holder] had to wait
 
 	Share      int64 // of the client that holds most
 	NearlyFull bool  // that client has 80 % of its share, or all clients have 80 % of the pool
@@ -197,7 +207,7 @@ type Usage struct {
 func (p *Pool) Usage() Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	u := Usage{Used: p.used, Over: p.over, Full: p.full}
+	u := Usage{Used: p.used, Over: p.over, Full: p.full, Waits: p.waits}
 	for _, held := range p.held {
 		u.Largest = max(u.Largest, held)
 	}

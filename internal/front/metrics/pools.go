@@ -9,8 +9,8 @@ import (
 // poolCollector reads the pools at each scrape. No label names a client, because clients could then create any number of
 // series.
 type poolCollector struct {
-	pools                         []*frontend.Pool
-	total, used, largest, refused *prometheus.Desc
+	pools                                []*frontend.Pool
+	total, used, largest, refused, waits *prometheus.Desc
 }
 
 func newPoolCollector(pools []*frontend.Pool) *poolCollector {
@@ -20,12 +20,13 @@ func newPoolCollector(pools []*frontend.Pool) *poolCollector {
 		used:    desc("capacity_used", "What all clients of this member hold.", "resource"),
 		largest: desc("capacity_largest_share", "What the client holds that holds most.", "resource"),
 		refused: desc("capacity_refusals_total", "Refusals because of the client's own use (share), or because of the use of others (full).", "resource", "reason"),
+		waits:   desc("capacity_waits_total", "Times that a connection of the ZooKeeper port had to wait for its client's share.", "resource"),
 	}
 }
 
 // Describe implements [prometheus.Collector].
 func (c *poolCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.total, c.used, c.largest, c.refused} {
+	for _, d := range []*prometheus.Desc{c.total, c.used, c.largest, c.refused, c.waits} {
 		ch <- d
 	}
 }
@@ -40,6 +41,7 @@ func (c *poolCollector) Collect(ch chan<- prometheus.Metric) {
 		send(c.total, prometheus.GaugeValue, p.Total)
 		send(c.used, prometheus.GaugeValue, u.Used)
 		send(c.largest, prometheus.GaugeValue, u.Largest)
+		send(c.waits, prometheus.CounterValue, u.Waits)
 		send(c.refused, prometheus.CounterValue, u.Over, "share")
 		send(c.refused, prometheus.CounterValue, u.Full, "full")
 	}

@@ -273,7 +273,7 @@ func TestLostEvents(t *testing.T) {
 	run(t, nil, func(w *world) {
 		watcher, other := w.connect(), w.connect()
 		watcher.call(jute.NoNode, jute.OpExists, read("/a", true))
-		w.server.watches.with(func(*fsm.View) { w.server.watches.stream.Close() })
+		w.server.watches.with(w.server.connected()[0], false, func(*fsm.View) { w.server.watches.stream.Close() })
 		other.call(jute.OK, jute.OpCreate, newNode("/a", jute.Persistent))
 		w.server.watches.signal()
 		watcher.expectClosed()
