@@ -312,3 +312,17 @@ func escapeAll(s string) string {
 	}
 	return b.String()
 }
+
+// TestWebSocketHolderDenied: a holder that may no longer watch its lock is told that it has lost it.
+func TestWebSocketHolderDenied(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetRule{Path: "/locks", ACL: only("shop")}, &op.SetRule{Path: "/history", ACL: only("shop")})
+	c, _ := f.dialJSON(`{"id":1,"op":"hello","session":{"ttl":"5m"},"credentials":"` + tokenOf("shop") + `"}`)
+	if s := c.ask(`{"id":2,"op":"lock","name":"x"}`); s.OK == nil {
+		t.Fatalf("lock: %+v; want the lock", s.Error)
+	}
+	f.administer(&op.SetRule{Path: "/locks", ACL: only("eve")})
+	if s := c.next(); s.Lock == nil || s.Lock.Lost != "denied" {
+		t.Errorf("after the change of the rule: %+v; want lost: denied", s)
+	}
+}
