@@ -131,7 +131,7 @@ var doctorDrills = map[string]struct {
 			d.Error("the slow member still leads")
 		}
 		d.nodes[0].syncTime.Store(0)
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute)
 		d.must("coord members lead n1")
 		if r := d.finds(2, "the disk of n1 was slow"); strings.Contains(r.out, "members lead") {
 			d.Error("doctor advises to move the leadership off a disk that has recovered")

@@ -23,7 +23,7 @@ func init() {
 			{core + "/handover.go", `h.forceAt = c.cfg.ElectionTicks`, ``},
 		}, core},
 		{"slow-alike-hands-over", "a slow leader hands over although the others are as slow", []edit{
-			{core + "/handover.go", `known && muchSlower(own, cost)`, `known && muchSlower(own, 0*cost)`},
+			{core + "/speed.go", `known && muchSlower(own, cost)`, `known && muchSlower(own, 0*cost)`},
 		}, core},
 		{"slow-preference-circles", "two members that prefer each other exchange leadership every 10 seconds", []edit{
 			{core + "/handover.go", `h.preferAt = c.now.Mono + h.backoff`, ``},

@@ -98,6 +98,7 @@ type process struct {
 	lead     uint64
 
 	installFailed bool
+	conditions    map[*condition.Kind]bool
 }
 
 // replacement is a received state. It may be wrong.
@@ -121,7 +122,7 @@ func (m *member) start() {
 		m.stateVersion = 0
 		m.w.count.Upgrades++
 	}
-	l := &process{m: m, w: m.w, began: m.w.now, batchAt: m.w.now, access: &diskAccess{d: m.disk}}
+	l := &process{m: m, w: m.w, began: m.w.now, batchAt: m.w.now, access: &diskAccess{d: m.disk}, conditions: map[*condition.Kind]bool{}}
 	if m.w.chance(m.w.profile.CrashAtStart) {
 		l.access.failAfter(1+m.w.rng.IntN(20), nil)
 	}
@@ -201,7 +202,7 @@ func (l *process) makeReplica(begin replica.Start) error {
 			Self: l.m.id, Boot: l.boot, LogTruncated: l.logTruncated, Tick: l.w.profile.Tick, ElectionTicks: l.w.profile.ElectionTicks,
 			MaxLevel: l.m.stateVersion, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: l.w.profile.RequestTimeout,
 			Name: func(id uint64) string { return l.w.memberOf(id).name }, Addr: l.w.addresses(), OnMembers: l.membersChanged,
-			PreferredLeaders: l.w.profile.preferredBy(l.m), Raise: l.raise, Clear: func(*condition.Kind, string) {},
+			PreferredLeaders: l.w.profile.preferredBy(l.m), Raise: l.raise, Clear: l.clear,
 		},
 		Start: begin, Disk: slowDisk{l.disk, l}, Network: l, Now: l.clock, Logger: slog.New(noting{l}),
 	})
@@ -403,10 +404,13 @@ func (l *process) receive(from uint64, f *frame) {
 // raise writes a condition to the trace. Frames are never damaged, so a member must not refuse one.
 func (l *process) raise(k *condition.Kind, subject, cause string, _ ...any) {
 	l.w.note("%v: %s (%s): %s", l.m, k.Problem, subject, cause)
+	l.conditions[k] = true
 	if k == condition.InvalidMessage {
 		l.w.fail("%v refuses a valid frame of %s: %s", l.m, subject, cause)
 	}
 }
+
+func (l *process) clear(k *condition.Kind, _ string) { delete(l.conditions, k) }
 
 func (l *process) streamDown(other *member, class int) {
 	if class == bulk {

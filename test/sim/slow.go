@@ -44,6 +44,38 @@ func (w *world) setSlowdown(s slowdown, members []*member) {
 	w.net.all((*stream).transmit)
 }
 
+// inBursts repeats a fault until end is called: begin causes it, it lasts for on, and the next one follows after off.
+func (w *world) inBursts(on, off time.Duration, begin func() (end func())) (end func()) {
+	over := false
+	w.spawn(func(t *task) {
+		for !over && !w.ending {
+			end := begin()
+			t.sleep(on)
+			end()
+			t.sleep(off)
+		}
+	})
+	return func() { over = true }
+}
+
+// starve gives the processes of members only a part of the time, like a CPU quota.
+func (w *world) starve(pause, run time.Duration, members ...*member) (end func()) {
+	w.note("%v run for %v after each pause of %v", members, run, pause)
+	return w.inBursts(pause, run, func() func() {
+		for _, m := range members {
+			if l := m.process; l != nil {
+				l.paused = max(l.paused, w.now+pause)
+			}
+		}
+		return func() {}
+	})
+}
+
+// flap gives members a slowdown that comes and goes.
+func (w *world) flap(s slowdown, on, off time.Duration, members ...*member) (end func()) {
+	return w.inBursts(on, off, func() func() { return w.slowDown(s, members...) })
+}
+
 // injectSlowFaults causes random slow faults until the end of the active phase. They overlap with each other, and with
 // those of injectFaults.
 func (w *world) injectSlowFaults(t *task) {
@@ -54,7 +86,7 @@ func (w *world) injectSlowFaults(t *task) {
 		}
 		victims, lasts := w.victims(), w.between(500*time.Millisecond, 12*time.Second)
 		var s slowdown
-		switch w.rng.IntN(8) {
+		switch w.rng.IntN(9) {
 		case 0:
 			w.count.SlowDisks++
 			s.sync = w.between(20*time.Millisecond, 600*time.Millisecond)
@@ -81,8 +113,15 @@ func (w *world) injectSlowFaults(t *task) {
 				w.setClock(m)
 			}
 			continue
+		case 8: // no slowdown: the processes lack CPU time
 		}
-		if !w.hasWrongState() {
+		switch on, off := w.between(100*time.Millisecond, 2*time.Second), w.between(20*time.Millisecond, 2*time.Second); {
+		case w.hasWrongState():
+		case s == slowdown{}:
+			w.after(lasts, w.starve(on/4, off/10, victims...))
+		case w.chance(25):
+			w.after(lasts, w.flap(s, on, off, victims...))
+		default:
 			w.after(lasts, w.slowDown(s, victims...))
 		}
 	}

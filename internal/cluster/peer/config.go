@@ -27,7 +27,7 @@ func (id Identity) String() string {
 type Class uint8
 
 const (
-	Urgent Class = 1 + iota // small frames that must not be delayed: heartbeats, votes, their responses, keep-alives and their confirmations
+	Urgent Class = 1 + iota // small frames that must not be delayed: heartbeats, votes, acknowledgements, keep-alives and their confirmations
 	Bulk                    // large frames: log entries, forwarded requests
 )
 

@@ -62,7 +62,7 @@ type queueing interface {
 
 // Observer receives measurements for metrics. Its methods must not block.
 type Observer interface {
-	SyncDone(d time.Duration)
+	SyncDone(d time.Duration) // without the time in which the process was paused
 	ProposalDone(d time.Duration, outcome op.Outcome)
 	ReadRound(d time.Duration) // duration of a linearizable read
 	CheckpointDone(what string, d time.Duration, err error)
@@ -104,6 +104,7 @@ type Replica struct {
 	jobs    Jobs
 	jobsCtx context.Context
 
+	syncTime time.Duration             // of the latest write; only for the goroutine that does the write
 	status   atomic.Pointer[op.Status] // the latest result of Status
 	accepted func([]*raftpb.Entry)     // see Stepper; may be nil
 }

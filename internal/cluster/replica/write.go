@@ -67,9 +67,7 @@ func (r *Replica) append(w core.Write) error {
 		if err := r.opt.Disk.Append(w.HardState, w.Entries, w.Sync); err != nil {
 			return err
 		}
-		if w.Sync && r.opt.Observe != nil {
-			r.opt.Observe.SyncDone(time.Since(start))
-		}
+		r.syncTime = time.Since(start)
 	}
 	if w.Flush {
 		return r.opt.Disk.Flush()
@@ -93,6 +91,9 @@ func (r *Replica) written(w core.Write, err error) error {
 	r.refused = nil
 	r.watch.now = time.Time{}
 	r.core.SetClock(r.opt.Now())
+	if w.Sync && r.opt.Observe != nil {
+		r.opt.Observe.SyncDone(max(0, r.syncTime-r.core.PausedInWrite()))
+	}
 	r.core.Persisted()
 	// After Persisted, because it must not be called while a write runs.
 	r.core.LogRoom(r.opt.Disk.LogRoom())

@@ -124,6 +124,10 @@ var (
 		Name: "slow-disk", Severity: Warning, Problem: "the data directory's disk is slow",
 		Repair: "check the disk of that member for errors, throttling and other load; give the data directory a disk of its own",
 	})
+	Starved = define(Kind{
+		Name: "cpu", Severity: Warning, Problem: "the member's process gets too little CPU time",
+		Repair: "raise or remove its CPU limit, or stop other programs on its machine; also check that the machine doesn't swap",
+	})
 	DirectoryMoved = define(Kind{
 		Name: "data-dir", Severity: Critical, Error: true, Problem: "the data directory was moved, replaced or emptied, so this member stores no writes",
 		Repair: "move the original directory back, and copy it only while the member is stopped; if it is gone, replace the member; " +

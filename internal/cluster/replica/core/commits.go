@@ -12,11 +12,13 @@ import (
 type commits struct {
 	c *Core
 
-	// On a leader. One entry at a time is timed: the last one in the log when the previous one was committed.
-	timed   uint64 // its index; 0 if there is none
-	timedAt uint64 // Clock.Mono when that began
-	late    uint64 // the latest wait that was too long, in milliseconds
-	lateAt  uint64 // Clock.Mono
+	// On a leader. One entry at a time is timed: the last one in the log when the previous one was committed. That shows a link that is
+	// too narrow. The wait for any commit shows one that has stopped, however long the backlog is.
+	timed    uint64 // its index; 0 if there is none
+	forTimed wait
+	forAny   wait
+	late     uint64 // the latest delay that was too long, in milliseconds
+	lateAt   uint64 // Clock.Mono
 
 	// On every member.
 	seen   uint64 // the commit index in the previous tick
@@ -24,13 +26,24 @@ type commits struct {
 	raised bool
 }
 
+// wait is a leader's wait for a commit.
+type wait struct {
+	since uint64 // Clock.Mono
+	bytes int    // that have to pass a link before the commit is possible
+}
+
+// delay returns how much longer the wait has been than the bytes explain. Any leader would have to wait for these.
+func (w wait) delay(now uint64) uint64 { return minus(now, w.since+uint64(w.bytes)/leastRate) }
+
 const (
-	// leastRate is the bytes per millisecond of the narrowest link that still counts as healthy. Without it, a leader
-	// would give up its office in the middle of a large entry, and its successor would have to begin again.
+	// leastRate is the bytes per millisecond of the narrowest link that still counts as healthy.
 	leastRate = 512
 
-	// lateMemory is for how many milliseconds a late commit counts in a member's cost. If the links of all members are too
-	// narrow, or the load is too high for any leader, leadership then goes round once in this time, and not every few seconds.
+	// smallBacklog is the bytes that don't fill a network's queues. Many small writes have that much in flight to a distant member.
+	smallBacklog = 256 << 10
+
+	// lateMemory is for how many milliseconds a late commit counts in a member's cost. As a follower, it can't find out whether
+	// the fault is over.
 	lateMemory = 60_000
 )
 
@@ -41,25 +54,40 @@ func (m *commits) tick() {
 	m.watchIndex()
 }
 
+// timeEntry comes before watchIndex, which updates seen.
 func (m *commits) timeEntry() {
-	c := m.c
+	c, now := m.c, m.c.now.Mono
 	if !c.isLeader() {
 		return
 	}
+	if c.lastIndex() > c.committed && (c.committed != m.seen || m.timed == 0) {
+		// Raft may send the next entry in one message with later ones.
+		m.forAny = wait{now, min(c.requests.uncommitted, max(c.log.Size(c.committed+1), maxMessageBytes))}
+	}
 	if m.timed > c.committed {
-		allowed := millis(c.electionTimeout()) + 3*c.latency.estimate() + uint64(c.log.Size(c.committed+1))/leastRate
-		if wait := c.now.Mono - m.timedAt; wait > allowed {
-			m.late, m.lateAt = max(wait, m.delay()), c.now.Mono
+		allowed := millis(c.electionTimeout()) + 3*c.latency.replication()
+		if delay := max(m.forTimed.delay(now), m.forAny.delay(now)); delay > allowed {
+			m.late, m.lateAt = max(delay, m.delay()), now
 		}
 		return
 	}
-	if inTime := m.timed == 0 || m.lateAt <= m.timedAt; inTime && !c.handover.active() {
+	if inTime := m.timed == 0 || m.lateAt <= m.forTimed.since; inTime && !c.handover.active() {
 		m.late = 0
 	}
-	m.timed, m.timedAt = 0, c.now.Mono
+	m.timed, m.forTimed = 0, wait{now, c.requests.uncommitted}
 	if c.lastIndex() > c.committed {
 		m.timed = c.lastIndex()
 	}
+}
+
+// queueing returns for how long this leader's backlog may delay its small frames. They have their own streams, but share the queues of
+// the network. The limit keeps a backlog from hiding a link that is very slow.
+func (m *commits) queueing() uint64 {
+	if !m.c.isLeader() {
+		return 0
+	}
+	bytes := max(0, m.forTimed.bytes-smallBacklog)
+	return min(uint64(bytes)/leastRate, millis(m.c.electionTimeout()))
 }
 
 // delay returns how long this member has waited for a commit, if that was too long and is recent; otherwise 0.

@@ -164,6 +164,9 @@ type Core struct {
 	election         election
 	handover         handover
 	latency          latency
+	pauses           pauses
+	slowness         slowness
+	speed            speed
 	commits          commits
 	space            space
 	writes           writes
@@ -242,7 +245,10 @@ func New(cfg Config, start Start) (*Core, error) {
 	}
 	c.election.c = c
 	c.handover.c = c
-	c.latency.c = c
+	c.latency = latency{c: c, waits: newWindow(cfg.ElectionTicks)}
+	c.pauses.c = c
+	c.slowness.init(c)
+	c.speed.c = c
 	c.commits.c = c
 	c.reaper.c, c.wallClocks.c = c, c
 	c.history.SetRules(c.machine.Access())
@@ -327,6 +333,7 @@ func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 			return nil, nil
 		}
 	}
+	c.pauses.readLog = true
 	entries, err := c.cfg.ReadLog(lo, hi)
 	logged := c.noFiles
 	c.noFiles = errors.Is(err, ErrNoFiles)
@@ -459,7 +466,10 @@ func (c *Core) settle() {
 // don't make up for missed ticks. Otherwise a stalled disk would expire all sessions at once.
 func (c *Core) Tick() {
 	// Before the check: a stalled disk pauses the core, and is what operators most need to be told.
-	c.latency.report()
+	skipped := int(c.pauses.lateness() / max(1, millis(c.cfg.Tick)))
+	c.latency.measure(skipped)
+	c.slowness.tick(skipped)
+	c.pauses.tick()
 	if c.Paused() {
 		return
 	}
@@ -511,6 +521,7 @@ func (c *Core) noticeLeader() {
 	}
 	c.cfg.Log(Info, "leader changed", "leader", c.Name(lead), "term", term, "self", lead == c.cfg.Self)
 	c.handover.leaderChanged()
+	c.speed.leaderChanged()
 	c.commits.leaderChanged()
 	c.requests.leaderChanged()
 	c.reads.leaderChanged()

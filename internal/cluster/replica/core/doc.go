@@ -65,9 +65,11 @@
 //
 //	contacts       the one table of the other members
 //	election       when a follower gives up its leader, and who is the next candidate
-//	latency        how fast each member's disk and links are
-//	commits        whether the leader's entries get committed
-//	handover       when a leader makes way for another member, and for which one
+//	latency        how long requests would wait with each member as the leader; with pauses and window
+//	commits        whether the leader's entries get committed in time
+//	speed          whether another leader would be much faster
+//	handover       how a leader makes way for another member, and for which one
+//	slowness       the conditions of a slow disk and of a process that doesn't run
 //	stale, status  whether clients should use this member
 //
 // What happens rarely:
@@ -100,8 +102,10 @@
 // Tick counts time, acts on timeouts, and sends the frames that are repeated on every tick. The expiry of sessions needs the
 // current leader, so it waits for Ready, where Core.ticked is set.
 //
+//   - The measurements come first, because they go on while the core is paused. pauses is the last of them: it ends the pause that
+//     the others record.
 //   - contacts comes before latency: the receiver starts to measure a link when it gets the sender's state.
-//   - commits comes before latency and handover, which use its result in this member's cost.
+//   - commits comes before handover, which uses its result.
 //   - handover comes before membership, which proposes no change during an attempt.
 //   - All other calls may be swapped.
 //

@@ -72,9 +72,9 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 		c.checkpoints.send(m, payload)
 		return
 	}
-	// Heartbeats and votes have a stream of their own, so that large entries can't delay them and cause an election.
-	bulk := m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgAppResp
-	c.send(m.GetTo(), !bulk, FrameRaft, payload)
+	// Heartbeats and votes have a stream of their own, so that large entries can't delay them and cause an election. Acknowledgements
+	// use it too: behind a follower's forwarded uploads, they would hold up all commits. Members of all releases take any frame from either stream.
+	c.send(m.GetTo(), m.GetType() != raftpb.MsgApp, FrameRaft, payload)
 }
 
 // ack is a follower's confirmation that its log matches the leader's up to an index.

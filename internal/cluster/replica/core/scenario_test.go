@@ -721,7 +721,7 @@ func (s *scenario) status(w *words) {
 		default:
 			line += "serves"
 		}
-		if core.isLeader() {
+		if core.Status().Role == "leader" {
 			line += " (leader)"
 		}
 		s.say("%s", line)

@@ -25,6 +25,9 @@ func (c *Core) Status() op.Status {
 		SessionsTakenOver: c.sessionCounts.takenOver, HighSequences: c.sequenceWarnings.count,
 		Staleness: c.pub.info(op.Eventual, c.now.Mono).Staleness,
 	}
+	if c.mayBeDeposed() {
+		s.Role, s.Leader = c.role(raft.StateFollower), 0
+	}
 	s.Ready, s.Reason = c.serves()
 	s.Readable = c.reads.serving
 	s.Members = c.members()
@@ -33,6 +36,12 @@ func (c *Core) Status() op.Status {
 	}
 	s.NextLevel, s.NextLevelIn = c.upgrade.next()
 	return s
+}
+
+// mayBeDeposed reports whether this leader has been paused by its disk for so long that the others elect another one. It
+// can't learn of that before the write ends.
+func (c *Core) mayBeDeposed() bool {
+	return c.isLeader() && !c.OnlyVoter() && c.Paused() && c.writes.age() > millis(c.electionTimeout())
 }
 
 // serves reports whether new clients should use this member, and why not. That excludes a stale member, and also one
@@ -88,7 +97,7 @@ func (c *Core) members() []op.MemberStatus {
 	add := func(ids []uint64, learner bool) {
 		for _, id := range ids {
 			all = append(all, op.MemberStatus{
-				ID: id, Learner: learner, Self: id == c.cfg.Self, Leader: id == c.lead, Speaks: c.speaks(id),
+				ID: id, Learner: learner, Self: id == c.cfg.Self, Leader: id == c.lead && !c.mayBeDeposed(), Speaks: c.speaks(id),
 			})
 		}
 	}

@@ -2,6 +2,7 @@ package core
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -37,6 +38,7 @@ type writes struct {
 	running pendingWrite
 	busy    bool   // the driver has taken running, and hasn't called Persisted yet
 	began   uint64 // Clock.Mono when it took the latest write
+	paused  uint64 // pauses.total at that time
 	dirty   bool   // something was written since the last flush
 	idle    bool   // no write has begun since the last tick
 
@@ -174,6 +176,17 @@ func (w *writes) age() uint64 {
 	return w.c.now.Mono - w.began
 }
 
+// pausedFor returns for how many milliseconds of the current write the process didn't run.
+func (w *writes) pausedFor() uint64 { return minus(w.c.pauses.total(), w.paused) }
+
+// diskTime is age without the pauses of the process.
+func (w *writes) diskTime() uint64 { return minus(w.age(), w.pausedFor()) }
+
+// PausedInWrite returns for how long the process didn't run since TakeWrite. That time isn't the disk's.
+func (c *Core) PausedInWrite() time.Duration {
+	return time.Duration(c.writes.pausedFor()) * time.Millisecond
+}
+
 // stalled reports whether the disk has stopped. The member then pauses, so that the others treat it as down, and so that
 // what waits for the disk doesn't grow for ever.
 func (w *writes) stalled() bool { return w.age() > millis(w.c.staleLimit()) }
@@ -211,6 +224,7 @@ func (c *Core) TakeWrite() Write {
 	w.running.Flush = w.running.Flush && !w.running.Sync // the series goes on after all
 	w.busy = true
 	w.began = c.now.Mono
+	w.paused = c.pauses.total()
 	w.idle = false
 	return w.running.Write
 }
@@ -227,7 +241,7 @@ func (c *Core) LastWrite() Write {
 // Persisted says that the write is done. Call SetClock before it, and Ready after it.
 func (c *Core) Persisted() {
 	w := &c.writes
-	c.latency.wrote(w.running.Write, w.age())
+	c.latency.wrote(w.running.Write, w.diskTime())
 	p := w.running
 	w.running = pendingWrite{messages: p.messages[:0]}
 	w.busy = false
