@@ -139,3 +139,28 @@ func writeDuringDiskPause(t *testing.T, sick, at int) {
 		t.Errorf("member %d leads after single pauses, want still member %d", now, leader)
 	}
 }
+
+// A member that has just restarted can't open a session until it has found the leader, and a client greets one member at a time. So the
+// member must not accept the WebSocket before. The client then reaches another one well within the 10 s of a command.
+func TestSessionOpensDuringRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 4 * time.Second
+		cluster := Start(t, 3, InMemory())
+		restarted := (cluster.Leader() + 1) % 3
+		client := cluster.Client(t, coord.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if !strings.HasSuffix(cluster.Endpoints()[restarted], addr) {
+				time.Sleep(2 * time.Second) // so that the restarted member is the first to accept
+			}
+			return cluster.Dialer()(ctx, network, addr)
+		}))
+		cluster.Kill(restarted)
+		cluster.Partition(restarted)
+		cluster.members[restarted].start() // Restart would wait until it serves
+		time.Sleep(100 * time.Millisecond)
+		began := time.Now()
+		_, err := client.Session(t.Context())
+		if took := time.Since(began); err != nil || took > limit {
+			t.Errorf("Session took %v and returned %v, want a session within %v", took, err, limit)
+		}
+	})
+}
