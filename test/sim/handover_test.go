@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // The tests in this file check that a leader hands over when that helps, and only then.
@@ -43,6 +44,9 @@ var bursts = []burst{
 func TestPromiseBursts(t *testing.T) {
 	for _, fault := range bursts {
 		for _, target := range targets[:2] {
+			if target == "follower" && testenv.Sample() {
+				continue
+			}
 			eachSeed(t, fault.name+"/"+target, *trials, func(t *testing.T, seed uint64) {
 				x := newSteadyTrial(t, seed)
 				before, sick := x.latencies(0, nil), x.target(target)[0]
