@@ -92,6 +92,14 @@ func TestLargeValueStaysOutOfLog(t *testing.T) {
 	}
 }
 
+// TestLongLockName: the session that is made for a request names the lock in its metadata, which has a limit.
+func TestLongLockName(t *testing.T) {
+	const want = "the new session's metadata"
+	if r := newFixture(t).send("POST", "/v1/locks/"+strings.Repeat("n", 5000), ""); !strings.Contains(string(r.body), want) {
+		t.Errorf("a lock with a name of 5,000 bytes: %.300s; want %q", r.body, want)
+	}
+}
+
 // TestLargeHeader: the refusal is a problem document.
 func TestLargeHeader(t *testing.T) {
 	f := newFixture(t)

@@ -132,9 +132,9 @@ func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 		all = slices.Concat(txn.If, txn.Then, txn.Else)
 	}
 	has := func(f func(op.Op) bool) bool { return slices.ContainsFunc(all, f) }
+	_, opens := o.(*op.OpenSession)
 	if e.Code == op.QuotaExceeded {
 		u, _ := v.Usage(e.Path)
-		_, opens := o.(*op.OpenSession)
 		ephemeral := u.Quota == (op.Quota{}) && has(func(o op.Op) bool { x, ok := o.(*op.Create); return ok && x.Kind == op.Ephemeral })
 		add(u.Quota.HardCount, !opens, limit{"of its quota", "the subtree would have %d nodes"})
 		add(u.Quota.HardBytes, !opens, limit{"of its quota", "the subtree would have %d bytes"})
@@ -146,6 +146,8 @@ func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 	if e.Code != op.TooLarge {
 		return nil
 	}
+	add(op.MaxMetadata, opens, limit{"of metadata", "the new session's metadata, such as the path that it is made for, has %d bytes"})
+	add(op.MaxLabel, opens, limit{"of labels", "the new session's name or identity has %d bytes"})
 	add(l.RequestBytes, e.Outcome != op.Decided, limit{"request_bytes", "the request has %d bytes"})
 	add(l.DataBytes, has(func(o op.Op) bool { _, data := dataOf(o); return int64(len(data)) == e.Have }), dataLimit)
 	add(l.TxnOps, isTxn && int64(len(all)) == e.Have, limit{"txn_ops", "the transaction has %d operations"})
