@@ -30,7 +30,7 @@ func init() {
 			{port + "/output.go", `int64(c.in.bytes)`, `0`},
 		}, port},
 		{"notes-neighbour-closed", "the client that needs room for notifications is closed, not the one that holds it", []edit{
-			{port + "/shares.go", `other.backlog.n > most`, `false`},
+			{port + "/shares.go", `other.backlog.n > most`, `other.backlog.n > most && false`},
 		}, port},
 		{"fanout-twice", "the backlog notifies a connection that has fetched its notifications", []edit{
 			{port + "/fanout.go", `c.nextFiring <= t.first+uint64(n)`, `true`},
