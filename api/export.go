@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/past"
+	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -26,17 +27,32 @@ func (c *call) export(in *spec.Export) error {
 		return err
 	}
 	size, _ := v.Usage(in.Path)
-	if in.At == "" {
-		return c.sendFile(in, size, handler.SubtreeSource(v, in.Path, c.who.Auth))
+	now := op.Time(c.s.now().UnixMilli())
+	if in.At == "" && in.Deleted == "" {
+		src := handler.SubtreeSource(v, in.Path, c.who.Auth)
+		if in.ForRestore {
+			src = treefile.ForRestore(in.Path, src, now, func(string) bool { return true })
+		}
+		return c.sendFile(in, size, src)
 	}
 	return c.withPast(v, func(r *past.Reader) error {
-		tree, err := c.treeAt(r, in.Path, true, in.At)
+		tree, err := c.exportedTree(r, in)
 		if err != nil {
 			return err
 		}
 		size.Bytes = fsm.PageBytes // the old size is unknown
+		if in.ForRestore {
+			return c.sendFile(in, size, tree.ForRestore(c.r.Context(), now))
+		}
 		return c.sendFile(in, size, tree.Source(c.r.Context()))
 	})
+}
+
+func (c *call) exportedTree(r *past.Reader, in *spec.Export) (*past.Tree, error) {
+	if first, last, ok := history.ParseRange(in.Deleted); ok {
+		return r.Deleted(c.r.Context(), in.Path, first, last)
+	}
+	return c.treeAt(r, in.Path, true, in.At)
 }
 
 // sendFile walks the subtree twice, because a refusal must come before the status.

@@ -20,17 +20,30 @@ import (
 // journaling is a Backend that may have a journal.
 type journaling interface{ Journal() history.Journal }
 
+// journalFinder is a Backend that can ask the other members about their journals.
+type journalFinder interface {
+	FurtherJournal(ctx context.Context, path string, recursive bool) (member string, horizon history.Moment)
+}
+
 // withPast calls use with a reader of the history up to v, and frees its memory afterwards.
 func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 	var held int64
 	defer func() { c.s.frontend.Answers.Give(c.who.Client, held) }()
-	r := &past.Reader{View: v, Auth: c.who.Auth, Charge: func(bytes int) error {
+	r := &past.Reader{View: v, Auth: c.who.Auth, Client: c.who.Client, Charge: func(bytes int) error {
+		// A retry wouldn't help. An export needs two pages besides.
+		if most := c.s.frontend.Answers.Alone() - 2*fsm.PageBytes; held > 0 && held+int64(bytes) > most {
+			return op.Errorf(op.TooLarge, "so many nodes have changed since then that this needs more than max-answer-memory allows (%d bytes); "+
+				"name a smaller subtree or a later time, or raise that option", c.s.frontend.Answers.Alone())
+		}
 		taken, err := c.s.frontend.TakeAnswer(c.who.Client, bytes)
 		held += taken
 		return err
 	}}
 	if b, ok := c.s.backend.(journaling); ok {
 		r.Journal = b.Journal()
+	}
+	if b, ok := c.s.backend.(journalFinder); ok {
+		r.Further = b.FurtherJournal
 	}
 	err := use(r)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.HistoryGone {
@@ -117,12 +130,22 @@ func (c *call) readHistory(in *spec.HistoryPage) error {
 				return err
 			}
 			for _, d := range all {
-				out.Subtrees = append(out.Subtrees, spec.DeletedSubtree{Path: d.Path, Nodes: d.Nodes, Before: d.Before, Zxid: d.Last})
+				out.Subtrees = append(out.Subtrees, deletedSubtree(d))
 			}
 		}
 		c.respondJSON(http.StatusOK, out)
 		return nil
 	})
+}
+
+func deletedSubtree(d *past.Deletion) spec.DeletedSubtree {
+	out := spec.DeletedSubtree{
+		Path: d.Path, Nodes: d.Nodes, Before: d.Before, Zxid: d.Last, Requests: d.Requests, Time: d.Time, Caller: d.Caller, Session: d.Session,
+	}
+	for _, e := range d.Wider {
+		out.Wider = append(out.Wider, spec.WiderDeletion{Path: e.Path, Nodes: e.Nodes, Before: e.Before, Time: e.Time})
+	}
+	return out
 }
 
 func nodeChange(x *history.Record) spec.NodeChange {

@@ -1,5 +1,7 @@
 package spec
 
+import "github.com/coord-kv/coord/internal/protocol/history"
+
 // ExportSubtree downloads a subtree as a file.
 var ExportSubtree = newRoute[Export, None](Info{
 	Method: "GET", Path: "/v1/export/{path}", ID: "exportSubtree", Group: "nodes", Headers: Reading,
@@ -14,6 +16,9 @@ type Export struct {
 	NodePath
 	Format string `json:"format" enum:"json,yaml" doc:"json (the default) or yaml"`
 	At     string `json:"at" doc:"export the subtree as it was at this zxid or RFC 3339 time; Coord-Zxid is that of the state"`
+
+	Deleted    string `json:"deleted" doc:"only the nodes that were deleted at this zxid, or in a range such as 40-45 by the caller of its last request; each as it was before"`
+	ForRestore bool   `json:"for_restore" doc:"add the next sequence number of each directory, and write the delays of queues with the time that is left"`
 }
 
 // Check reports an unknown format or an invalid moment.
@@ -23,5 +28,8 @@ func (e *Export) Check(fault func(name, reason string)) {
 	}
 	if e.At != "" {
 		checkMoment("at", e.At, fault)
+	}
+	if _, _, ok := history.ParseRange(e.Deleted); e.Deleted != "" && (!ok || e.At != "") {
+		fault("deleted", "must be a zxid or a range such as 40-45, and can't be combined with at")
 	}
 }

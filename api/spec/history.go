@@ -93,12 +93,26 @@ type History struct {
 	Subtrees []DeletedSubtree `json:"subtrees,omitempty" doc:"with deleted and recursive, on the first page: the latest deleted subtrees, regardless of since"`
 }
 
-// DeletedSubtree is a subtree that one caller has deleted, perhaps with many requests.
+// DeletedSubtree has the nodes at and below a path that one caller has deleted, perhaps with many requests.
 type DeletedSubtree struct {
 	Path   string  `json:"path"`
 	Nodes  int     `json:"nodes"`
 	Before op.Zxid `json:"before" doc:"zxid of the last state with all its nodes"`
 	Zxid   op.Zxid `json:"zxid" doc:"of the last request"`
+
+	Requests int             `json:"requests,omitempty" doc:"absent up to release 0.4, like the fields below"`
+	Time     op.Time         `json:"time,omitzero" doc:"of the first request"`
+	Caller   string          `json:"caller,omitempty"`
+	Session  op.SessionID    `json:"session,omitzero" doc:"without one, the requests may be those of several programs at one address"`
+	Wider    []WiderDeletion `json:"wider,omitempty" doc:"the deletion may have begun earlier: the other candidates, the smallest first"`
+}
+
+// WiderDeletion is a DeletedSubtree together with earlier requests of its caller.
+type WiderDeletion struct {
+	Path   string  `json:"path"`
+	Nodes  int     `json:"nodes"`
+	Before op.Zxid `json:"before" doc:"zxid of the last state with all its nodes"`
+	Time   op.Time `json:"time" doc:"of the first request"`
 }
 
 // NodeChange is one change of a node.

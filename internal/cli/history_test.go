@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestUndo finds a change in the history, reads the state before it by its time, and restores that.
@@ -26,13 +28,16 @@ func TestUndo(t *testing.T) {
 	run(0, `(?s)3 +ip:127.0.0.1 +changed +/app/db/url +"old"`, "history", "/app", "-R", "--since", "1h")
 	run(0, "old\n", "get", "/app/db/url", "--at", "2")
 	run(0, `at \S+ \(zxid 5\)`, "export", "/app", "--at", "0s ago")
-	run(3, "didn't exist at zxid 4", "undo", "/app", "--to", "4")
+	run(3, "(?s)didn't exist at zxid 4.*add -y", "undo", "/app", "--to", "4")
+	run(3, "didn't exist at zxid 4", "undo", "/mistyped", "--to", "4", "-y")
+	run(0, `^- /app/new.*\n- /app\n`, "undo", "/app", "--to", "4", "--dry-run")
+	run(0, `at \S+ \(zxid 5\)`, "export", "/app", "--at", fmt.Sprint(time.Now().Unix()+1))
 	run(7, `(?s)/app at \d{4}-.*reaches back to`, "undo", "/app", "--to", "1h ago")
-	run(0, `(?s)- /app/new.*\+ /app/db/url`, "undo", "/app", "--to", "2")
+	run(0, `(?s)- /app/new.*\+ /app/db/url.*WARNING: this undo deletes 1 node without asking`, "undo", "/app", "--to", "2", "-q")
 	if after := run(0, "", "export", "/app"); after != before || !strings.Contains(after, "hard_count") {
 		t.Errorf("after the undo:\n%s\nnot:\n%s", after, before)
 	}
-	run(0, "^erased the history of /app/db\n$", "history", "clear", "/app/db")
+	run(0, "^erased the history of /app/db\n", "history", "clear", "/app/db")
 	run(0, "is the path right", "history", "clear", "/app/bd")
 	run(7, "was erased", "get", "/app/db/url", "--at", "2")
 
@@ -49,17 +54,112 @@ func TestUndoOfPart(t *testing.T) {
 		{"rm /app/db/url", ""},
 		{"rm /app/db", ""},
 		{"rm /app", ""},
-		{"history /app", "to bring back 3 nodes: coord undo /app --to 1\n$"},
-		{"history / -R --deleted", "to bring back 3 nodes: coord undo /app --to 1\n$"},
+		{"history /app", "had no session.*\nto bring back 3 nodes that ip:127.0.0.1 deleted at .*: coord undo /app --deleted 2-4\n$"},
+		{"history / -R --deleted", "coord undo /app --deleted 2-4\n$"},
 		{"undo /app --to 3 -n", "/app was already partly deleted; for all 3 nodes: coord undo /app --to 1\n"},
 		{"undo /app/db --to 1 -n", "/app is missing too"},
 		{"undo /app --to 1", "zxid 1\n3 changes applied"},
 	} {
 		r := execute(t.Context(), "", strings.Fields(step.command)...)
 		if r.code != 0 || !regexp.MustCompile(step.want).MatchString(r.err) {
-			t.Fatalf("%s: exit %d\n%s%s", step.command, r.code, r.out, r.err)
+			t.Fatalf("%s: exit %d\n%s%s\nwant exit 0 and %q", step.command, r.code, r.out, r.err, step.want)
 		}
 	}
+}
+
+// playUndo runs commands on a new member. Each line has a command, and after " => " a pattern for its output. ADVICE is the first
+// coord undo that the command before has printed.
+func playUndo(t *testing.T, script string) {
+	t.Helper()
+	endpoint, last := startMember(t), result{}
+	for line := range strings.Lines(strings.TrimSpace(script)) {
+		command, want, _ := strings.Cut(strings.TrimSpace(line), " => ")
+		if advice := regexp.MustCompile(`coord (undo .*)`).FindStringSubmatch(last.err); advice != nil {
+			command = strings.Replace(command, "ADVICE", advice[1], 1)
+		}
+		last = execute(t.Context(), last.out, append([]string{"-e", endpoint}, strings.Fields(command)...)...)
+		got := fmt.Sprintf("%s%sexit %d", last.out, last.err, last.code)
+		if !regexp.MustCompile("(?s)"+want).MatchString(got) || (last.code != 0 && !strings.Contains(want, "exit")) {
+			t.Fatalf("coord %s:\n%s\nwant %q", command, got, want)
+		}
+	}
+}
+
+func TestUndoKeepsLaterWrites(t *testing.T) {
+	playUndo(t, `
+		set /shop/orders/o1 paid -p
+		set /shop/tmp/t1 x -p
+		rm /shop/tmp/t1
+		set /shop/last o1
+		rm -R /shop
+		set /shop/last o2 -p
+		set /shop/orders/o2 paid -p
+		history /shop -R => unsure where.*\n5 nodes since \S+: coord undo /shop --deleted 5\n6 nodes since \S+: coord undo /shop --deleted 3-5\n
+		ADVICE => /shop/last exists again
+		export /shop => ^\.: null\nlast: o2\norders: null\norders/o1: paid\norders/o2: paid\ntmp: null\nexit
+		undo /shop --deleted 5 => nothing to change
+		undo /shop --deleted 4 => has deleted no node.*exit 3
+		undo /shop --deleted 5-3 => a range such as.*exit 2
+		undo /shop --deleted 5 --to 3 => either.*exit 2`)
+}
+
+func TestUndoContinuesNumbers(t *testing.T) {
+	playUndo(t, `
+		queues push jobs a
+		queues push jobs b
+		queues push jobs c --delay 1h
+		queues pop jobs --try
+		export /queues/jobs --for-restore => claims/99-0000000002:.*next_sequence: 3
+		import /queues/copy -
+		queues push copy d => 99-0000000003
+		queues pop copy --try => ^b
+		queues pop copy --try => ^d
+		queues rm jobs
+		queues push jobs x => 99-0000000000
+		queues push jobs y => 99-0000000001
+		history /queues/jobs -R
+		ADVICE => /items/99-00000000010  "b".*have the ids of 1 old
+		history /queues/jobs -R
+		ADVICE => nothing to change
+		queues push jobs z => 99-0000000004
+		queues pop jobs --try => ^x
+		queues pop jobs --try => ^y
+		queues pop jobs --try => ^b
+		queues pop jobs --try => ^z
+		queues pop jobs --try => exit [1-9]`)
+}
+
+func TestUndoLeavesRecipes(t *testing.T) {
+	playUndo(t, `
+		set /fences/db 5 -p
+		set /a/x 1 -p
+		set /history/locks/cron/t-1 old -p
+		set /fences/db 9
+		set /history/locks/cron/t-2 new
+		set /history/locks/later/t-1 new -p
+		rm -R /a
+		undo / --to 3 -y => \+ /a/x.*stay as they are: the lock later, the lock cron, the fence register db\n2 changes
+		rm -R /fences
+		undo /fences --to 3 => /fences/db  "9"
+		config set pay old=1
+		rm -R /config/pay
+		config set pay new=2
+		history /config -R --deleted
+		ADVICE => the configuration pay was created again.*nothing to change`)
+}
+
+// TestClearConfiguration follows the advice for a password in a configuration.
+func TestClearConfiguration(t *testing.T) {
+	playUndo(t, `
+		config set pay key=SECRET
+		config set pay key=other
+		history clear /config/pay/key => coord rm -R /config/pay/.history && coord history clear /config/pay\n
+		rm -R /config/pay/.history
+		history clear /config/pay/key => may have the value too
+		history clear /config/pay => ^erased the history of /config/pay\nthe write-ahead log
+		history /config/pay -R => ^TIME[^\n]*\n[^\n]*history_cleared[^\n]*\nthe history reaches
+		config set pay key=third
+		config history pay key => ^[^\n]*\n3 [^\n]*third[^\n]*\nexit`)
 }
 
 // TestHistoryOfBestMember: of several endpoints, the command uses the one whose journal reaches back furthest.

@@ -338,6 +338,21 @@ func TestHistory(t *testing.T) {
 	p.inspect("undo")
 	p.confirm("Restore")
 	m.wantData("/shop/prices/tea", "3")
+
+	// An earlier deletion may be a part of the mistake, and a later write stays.
+	m.do("DELETE", "/nodes/shop/prices/tea", "")
+	m.do("DELETE", "/nodes/shop?recursive", "")
+	m.set("/shop/opened", "today")
+	p.visit("tree//")
+	p.click("button", "Show versions")
+	p.see("[aria-label=Deletions] li", "It is unsure where this deletion begins")
+	p.inspect("candidates")
+	p.click("[aria-label=Deletions] button", "Undo…")
+	p.see("dialog ins", "/shop/motd")
+	p.gone("dialog ins", "/shop/prices/tea")
+	p.confirm("Restore")
+	m.wantData("/shop/motd", "Welcome\n<b>open</b>\nsince 1999")
+	m.wantData("/shop/opened", "today")
 }
 
 // TestValuesMakeVersions: the tree changes the values of a configuration by commits, and other nodes below /config plainly.

@@ -19,13 +19,14 @@ import (
 )
 
 func newExport(g *command.Globals) *cobra.Command {
-	var at string
+	in := &spec.Export{}
 	c := &cobra.Command{
 		Use:   "export PATH [FILE]",
 		Short: "Write a subtree as a YAML or JSON file",
 		Long: `Write a node and everything below it to FILE, or to standard output. The file has the data, access control lists and
 quotas of one state, and nothing that changes by itself, so it suits git. Ephemeral nodes are left out. coord import
-applies the file; docs/export.md describes it.
+applies the file; docs/export.md describes it. If the file is to replace the subtree after a loss, add --for-restore:
+otherwise sequence numbers and the ids of queues can be used twice.
 
 The format is YAML, or JSON with -o json or if FILE ends in .json. FILE is replaced only when the export is complete.
 
@@ -34,9 +35,10 @@ Exit code 3: the node doesn't exist. 6: you may not read all of the subtree.`,
 		Args:              command.PathArgs(1),
 		Annotations:       map[string]string{command.OutputsAnnotation: "yaml"},
 		ValidArgsFunction: pathThenFile(g),
-		RunE:              g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error { return export(ctx, a, args, at) }),
+		RunE:              g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error { return export(ctx, a, args, in) }),
 	}
-	c.Flags().Var(momentFlag{&at}, "at", "export the subtree as it was at "+momentHelp)
+	c.Flags().Var(momentFlag{&in.At}, "at", "export the subtree as it was at "+momentHelp)
+	c.Flags().BoolVar(&in.ForRestore, "for-restore", false, "add the next sequence numbers, and the time that is left of the delays of queues")
 	return g.WithFlags(c)
 }
 
@@ -50,21 +52,21 @@ func pathThenFile(g *command.Globals) cobra.CompletionFunc {
 	}
 }
 
-func export(ctx context.Context, a *command.Invocation, args []string, at string) error {
+func export(ctx context.Context, a *command.Invocation, args []string, in *spec.Export) error {
 	file, err := userfile.Path(append(args, "-")[1])
 	if err != nil || file == "" {
 		return command.UsageError(a.Cmd, errors.Join(errors.New("the name of the file isn't valid"), err))
 	}
-	format := treefile.YAML
+	in.Path, in.Format = args[0], string(treefile.YAML)
 	if a.Output == "json" || (a.Output != "yaml" && strings.EqualFold(filepath.Ext(file), ".json")) {
-		format = treefile.JSON
+		in.Format = string(treefile.JSON)
 	}
 	var text []byte
-	if at == "" {
-		text, err = download(ctx, a, exportRequest(a, args[0], format), args[0])
+	if in.At == "" {
+		text, err = download(ctx, a, exportRequest(a, in), args[0])
 	} else {
 		err = withJournal(ctx, a, args[0], true, func(a *command.Invocation) (err error) {
-			text, _, err = exportAt(ctx, a, args[0], format, at)
+			text, _, err = exportAt(ctx, a, in)
 			return err
 		})
 	}
@@ -100,10 +102,18 @@ func exportFailed(a *command.Invocation, err error, root string) error {
 	return failed
 }
 
-func exportRequest(a *command.Invocation, root string, format treefile.Format) *coord.Request {
-	return &coord.Request{
-		Method: spec.ExportSubtree.Method, Path: spec.ExportSubtree.URL(root), Query: url.Values{"format": {string(format)}}, Header: a.ReadHeader(),
+func exportRequest(a *command.Invocation, in *spec.Export) *coord.Request {
+	query := url.Values{"format": {in.Format}}
+	if in.At != "" {
+		query.Set("at", in.At)
 	}
+	if in.Deleted != "" {
+		query.Set("deleted", in.Deleted)
+	}
+	if in.ForRestore {
+		query.Set("for_restore", "true")
+	}
+	return &coord.Request{Method: spec.ExportSubtree.Method, Path: spec.ExportSubtree.URL(in.Path), Query: query, Header: a.ReadHeader()}
 }
 
 // download returns a whole file, because a part of a YAML file would look complete.

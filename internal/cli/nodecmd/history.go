@@ -14,9 +14,8 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -29,7 +28,8 @@ func newHistory(g *command.Globals) *cobra.Command {
 exist any more. This requires the member's option journal-size, and the permissions admin and read. Ephemeral nodes
 have no history.
 
-coord get --at prints an old value, and coord undo restores a subtree; see docs/history.md.`,
+After a deletion, it also prints the coord undo that brings back the nodes. coord get --at prints an old value; see
+docs/history.md.`,
 		Example:           "  coord history /app/db-url\n  coord history /app -R --since 1h\n  coord history / -R --deleted",
 		Args:              command.PathArgs(0),
 		ValidArgsFunction: g.CompletePath,
@@ -49,6 +49,9 @@ coord get --at prints an old value, and coord undo restores a subtree; see docs/
 func listHistory(ctx context.Context, a *command.Invocation, in *spec.HistoryPage) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
+	if err := resolveNumber(ctx, a, &in.Since); err != nil {
+		return err
+	}
 	page, answer, err := coord.Ask(ctx, a.Client, spec.ReadHistory, in, a.ReadHeader())
 	if err != nil {
 		return pastFailed(err, "read the history of", in.Path, "")
@@ -79,11 +82,8 @@ func listHistory(ctx context.Context, a *command.Invocation, in *spec.HistoryPag
 	case z < h.Zxid && t < h.Time:
 		a.Note("the history reaches back to %s (zxid %d): %s", localTime(h.Time), h.Zxid, h.Reason)
 	}
-	// The zxid before that of the newest row isn't the one to go back to, if the deletion took several requests.
-	if in.After == "" && len(page.Changes) > 0 && page.Changes[0].Type == op.Deleted.String() {
-		if all := deletedSubtrees(ctx, a, in.Path, 1); len(all) > 0 && all[0].Zxid == page.Changes[0].Zxid {
-			a.Note("to bring back %s: %s", phrase.Plural(all[0].Nodes, "node"), undoOf(all[0]))
-		}
+	if in.After == "" {
+		adviseUndo(ctx, a, in.Path, page.Changes)
 	}
 	return nil
 }
@@ -95,7 +95,9 @@ func newClearHistory(g *command.Globals) *cobra.Command {
 		Short: "Erase the history of a subtree on all members",
 		Long: `Erase the old values of a node and of all nodes below it from the journals of all members, for example a password that
 was written by mistake. Replace or delete the current value first: otherwise its next change records it again. A member
-that is down erases its journal when it catches up. At a terminal, the command asks for confirmation unless you add -y.`,
+that is down erases its journal when it catches up. At a terminal, the command asks for confirmation unless you add -y.
+
+The command names the copies that remain, such as the versions of a configuration.`,
 		Example:           "  coord history clear /app/db-password",
 		Args:              command.PathArgs(0),
 		ValidArgsFunction: g.CompletePath,
@@ -116,6 +118,7 @@ that is down erases its journal when it catches up. At a terminal, the command a
 				if unread == nil && len(page.Changes) == 0 {
 					a.Note("this member had no changes of %s or below it: is the path right?", path)
 				}
+				noteCopies(ctx, a, path)
 				return nil
 			})
 		}),
@@ -124,76 +127,34 @@ that is down erases its journal when it catches up. At a terminal, the command a
 	return g.WithFlags(c)
 }
 
-func newUndo(g *command.Globals) *cobra.Command {
-	o, to := &importFlags{verb: "undo", prune: true}, ""
-	c := &cobra.Command{
-		Use:   "undo PATH --to TIME|ZXID",
-		Short: "Restore a node and everything below it to an earlier state",
-		Long: `Show how a subtree differs from its state at a time or zxid, and restore that state: deleted nodes come back, newer
-ones are deleted, and data and access control lists get their old values. At a terminal, the command asks for
-confirmation unless you add -y. The state at a zxid includes the change with that zxid. The member must have had the
-option journal-size since then.
-
-This is coord export --at, followed by coord import --prune. So it makes new writes, which can be undone too. Ephemeral
-nodes stay as they are, and the nodes of recipes need --force.
-
-Exit code 3: the node didn't exist then. 4: another client has changed a node since it was compared. 7: the history
-doesn't reach back that far.`,
-		Example:           "  coord undo /app --to 14:02\n  coord undo /app --to '10m ago' --dry-run\n  coord undo /app/db-url --to 4711 -y",
-		Args:              command.PathArgs(0),
-		ValidArgsFunction: g.CompletePath,
-		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			root := args[0]
-			if to == "" {
-				return &command.Error{
-					Code: command.ExitUsage, Err: errors.New("--to is missing"), Why: "it takes " + momentHelp, Next: "coord history -R " + command.Pasteable(root),
-				}
-			}
-			return o.undo(ctx, a, root, to)
-		}),
+// noteCopies names the copies of old values that erasing the history of a subtree leaves.
+func noteCopies(ctx context.Context, a *command.Invocation, path string) {
+	app := path
+	for op.Depth(app) > 2 {
+		app = op.Parent(app)
 	}
-	c.Flags().Var(momentFlag{&to}, "to", "the state to restore: "+momentHelp)
-	o.addTo(c)
-	return g.WithFlags(c)
-}
-
-// undo restores a subtree. It warns of the two ways in which that brings back only a part of what was deleted.
-func (o *importFlags) undo(ctx context.Context, a *command.Invocation, root, to string) error {
-	var text []byte
-	var notes []string
-	err := withJournal(ctx, a, root, true, func(a *command.Invocation) (err error) {
-		var zxid op.Zxid
-		text, zxid, err = exportAt(ctx, a, root, treefile.JSON, to)
-		if err != nil {
-			return err
-		}
-		for _, d := range deletedSubtrees(ctx, a, root, 100) {
-			if d.Before < zxid && zxid < d.Zxid {
-				notes = append(notes, fmt.Sprintf("at zxid %d, %s was already partly deleted; for all %s: %s", zxid, d.Path, phrase.Plural(d.Nodes, "node"), undoOf(d)))
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	plan, err := o.compare(ctx, a, root, "the old state", text)
-	if err != nil {
-		return err
-	}
-	if root != op.Root {
-		res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: op.Parent(root)}, op.Eventual)
-		if err == nil && res.Stat == nil { // the steps report a lasting error
-			notes = append(notes, op.Parent(root)+" is missing too: it is created without its old data and ACL, unless you undo it instead")
+	versions := app + "/.history"
+	switch {
+	case op.Within(appconfig.Dir, path):
+		warn(a, "each configuration keeps its own versions in %s/APP/.history, which its readers still see; delete that subtree, and erase the history again", appconfig.Dir)
+	case op.Parent(app) == appconfig.Dir:
+		erase := "coord history clear " + command.Pasteable(app)
+		switch found, err := nodeExists(ctx, a)(versions); {
+		case found || err != nil:
+			warn(a, "the configuration keeps its own versions, which coord config history still shows; to erase them: coord rm -R %s && %s", command.Pasteable(versions), erase)
+		case path != app:
+			warn(a, "the history of the configuration's versions may have the value too; to erase it: %s", erase)
 		}
 	}
-	plan.Notes = append(plan.Notes, notes...)
-	return o.apply(ctx, a, root, plan)
+	a.Note("the write-ahead log, checkpoints and backups keep old values until they are replaced: change a password anyway")
 }
 
 // getAt prints the data that a node had.
 func getAt(ctx context.Context, a *command.Invocation, path, at string, raw bool) error {
 	return withJournal(ctx, a, path, false, func(a *command.Invocation) error {
+		if err := resolveNumber(ctx, a, &at); err != nil {
+			return err
+		}
 		n, answer, err := coord.Ask(ctx, a.Client, spec.ReadNodeAt, &spec.NodeAt{NodeRead: spec.NodeRead{NodePath: spec.NodePath{Path: path}}, At: at}, a.ReadHeader())
 		if err != nil {
 			return pastFailed(err, "get", path, at)
@@ -205,9 +166,12 @@ func getAt(ctx context.Context, a *command.Invocation, path, at string, raw bool
 }
 
 // exportAt returns the file of a subtree as it was, and the zxid of that state. a must be a client of one journal.
-func exportAt(ctx context.Context, a *command.Invocation, root string, format treefile.Format, at string) ([]byte, op.Zxid, error) {
-	r := exportRequest(a, root, format)
-	r.Query.Set("at", at)
+func exportAt(ctx context.Context, a *command.Invocation, in *spec.Export) ([]byte, op.Zxid, error) {
+	if err := resolveNumber(ctx, a, &in.At); err != nil {
+		return nil, 0, err
+	}
+	root, at := in.Path, in.At
+	r := exportRequest(a, in)
 	zxid, t, _ := spec.ParseMoment(at)
 	var unresolved error // it has no details, so the error of the download comes first
 	if t != 0 {          // a download has no headers
@@ -223,6 +187,9 @@ func exportAt(ctx context.Context, a *command.Invocation, root string, format tr
 		})
 	}
 	text, err := download(ctx, a, r, root)
+	if unknownParameter(err) { // the caller may try without it
+		return nil, 0, err
+	}
 	err = cmp.Or(err, unresolved)
 	if err != nil {
 		return nil, 0, pastFailed(err, "read the old state of", root, at)
@@ -231,26 +198,8 @@ func exportAt(ctx context.Context, a *command.Invocation, root string, format tr
 	return text, zxid, nil
 }
 
-// deletedSubtrees returns the latest deletions at and below a path. They only serve for advice, so an error is a note.
-func deletedSubtrees(ctx context.Context, a *command.Invocation, path string, limit int) []spec.DeletedSubtree {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	in := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: true, Deleted: true, Since: afterAll, Limit: limit}
-	page, _, err := coord.Ask(ctx, a.Client, spec.ReadHistory, in, a.ReadHeader())
-	if err != nil {
-		a.Note("couldn't look for deleted subtrees: %s", command.Reason(err))
-		return nil
-	}
-	return page.Subtrees
-}
-
 // afterAll is the Since of a request that needs no changes.
 var afterAll = command.Decimal(op.Zxid(math.MaxInt64))
-
-// undoOf returns the command that restores a subtree.
-func undoOf(d spec.DeletedSubtree) string {
-	return fmt.Sprintf("coord undo %s --to %d", command.Pasteable(d.Path), d.Before)
-}
 
 // pastFailed is command.Failed for a read of the history. It names the time that was asked for, because 14:02 can be yesterday.
 func pastFailed(err error, what, path, at string) error {

@@ -75,6 +75,9 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 
 // apply shows a plan, asks, and applies it.
 func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root string, plan *treefile.Plan) error {
+	if err := fit(ctx, a, plan); err != nil {
+		return command.Failed(err, "read the state version")
+	}
 	if err := showPlan(a, plan); err != nil {
 		return err
 	}
@@ -95,6 +98,10 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 	case !o.yes && !command.Confirm(a.IO, fmt.Sprintf("Apply %s to %s?", changes, root)):
 		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
 	}
+	if n := plan.Deletions(); n > 0 && !o.yes && !atTerminal(a) {
+		warn(a, "this %s deletes %s without asking, because there is no terminal; --dry-run shows them first, and coord history -R %s tells how to bring them back",
+			o.verb, phrase.Plural(n, "node"), command.Pasteable(root))
+	}
 	for i, s := range steps {
 		a.Progress("%sing %s: transaction %d of %d", o.verb, root, i+1, len(steps))
 		err := s.Apply(func(txn op.Op) error {
@@ -111,6 +118,29 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 	return nil
 }
 
+// fit adapts a plan to the state version of the cluster.
+func fit(ctx context.Context, a *command.Invocation, plan *treefile.Plan) error {
+	if !plan.RaisesSequences() {
+		return nil
+	}
+	return within(ctx, a.Timeout, func(ctx context.Context) error {
+		status, _, err := coord.Ask(ctx, a.Client, spec.ShowCluster, &spec.None{})
+		if err == nil {
+			plan.Fit(status.StateLevel)
+		}
+		return err
+	})
+}
+
+func atTerminal(a *command.Invocation) bool {
+	return command.IsTerminal(a.IO.In) && command.IsTerminal(a.IO.Err)
+}
+
+// warn prints what a user must not miss, also with --quiet.
+func warn(a *command.Invocation, format string, args ...any) {
+	fmt.Fprintln(a.IO.Messages(), "WARNING: "+command.OneLine(fmt.Sprintf(format, args...)))
+}
+
 // plan reads the file and the subtree.
 func (o *importFlags) plan(ctx context.Context, a *command.Invocation, root, name string) (*treefile.Plan, error) {
 	name, err := userfile.Path(name)
@@ -124,15 +154,18 @@ func (o *importFlags) plan(ctx context.Context, a *command.Invocation, root, nam
 	if name == "-" {
 		name = "standard input"
 	}
-	return o.compare(ctx, a, root, name, raw)
+	if o.prune {
+		return o.compare(ctx, a, root, name, raw, treefile.Prune)
+	}
+	return o.compare(ctx, a, root, name, raw, treefile.Merge)
 }
 
 // compare compares the content of a file with the subtree.
-func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, name string, raw []byte) (*treefile.Plan, error) {
+func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, name string, raw []byte, mode treefile.Mode) (*treefile.Plan, error) {
 	wrong := func(err error) error {
 		next := "correct the file; docs/export.md describes the format"
 		if o.verb == "undo" {
-			next = "write it with coord export --at, correct the file, and apply it with coord import --prune"
+			next = "write it with coord export --at --for-restore, correct the file, and apply it with coord import --prune"
 		}
 		return &command.Error{
 			Code: command.ExitUsage, Err: fmt.Errorf("%s: %w", name, err), Why: "nothing was changed",
@@ -148,7 +181,7 @@ func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, 
 	r := &subtreeReader{a: a, root: root}
 	var plan *treefile.Plan
 	if err = within(ctx, a.Timeout, r.readSettings); err == nil {
-		plan, err = file.Plan(root, r.source(ctx), r.limits, o.prune)
+		plan, err = file.Plan(root, r.source(ctx), r.limits, mode)
 	}
 	if _, ok := errors.AsType[*userfile.Error](err); ok {
 		return nil, wrong(err)
@@ -161,14 +194,7 @@ func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, 
 
 // checkRecipes refuses a plan that bypasses a recipe. With --force or --dry-run, it only prints a note.
 func (o *importFlags) checkRecipes(ctx context.Context, a *command.Invocation, root string, plan *treefile.Plan) error {
-	r := &subtreeReader{a: a}
-	err := plan.CheckRecipes(func(path string) (bool, error) {
-		res, err := r.read(ctx, &op.Exists{Path: path}, op.Eventual)
-		if errors.Is(err, coord.ErrDenied) {
-			return false, nil // the caller can't use such a recipe either
-		}
-		return err == nil && res.Stat != nil, err
-	})
+	err := plan.CheckRecipes(nodeExists(ctx, a))
 	switch bypass, ok := errors.AsType[*treefile.RecipeError](err); {
 	case err == nil:
 	case !ok:
@@ -178,12 +204,27 @@ func (o *importFlags) checkRecipes(ctx context.Context, a *command.Invocation, r
 	case o.dryRun:
 		a.Note("%v, so the %s would be refused; use %s", err, o.verb, bypass.Instead)
 	default:
+		next := "use " + bypass.Instead
+		if o.verb == "undo" {
+			next = "name a smaller subtree, bring back only deleted nodes with --deleted, or " + next
+		}
 		return &command.Error{
 			Code: command.ExitUsage, Err: fmt.Errorf("couldn't %s %s", o.verb, root),
-			Why: fmt.Sprintf("%v, which an %s would bypass; nothing was changed", err, o.verb), Next: "use " + bypass.Instead,
+			Why: fmt.Sprintf("%v, which an %s would bypass; nothing was changed", err, o.verb), Next: next,
 		}
 	}
 	return nil
+}
+
+// nodeExists returns a function that reports whether there is a node that the caller may read.
+func nodeExists(ctx context.Context, a *command.Invocation) func(path string) (bool, error) {
+	return func(path string) (bool, error) {
+		res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: path}, op.Eventual)
+		if errors.Is(err, coord.ErrDenied) {
+			return false, nil
+		}
+		return err == nil && res.Stat != nil, err
+	}
 }
 
 // notApplied returns the error for a step that failed after others were done.
@@ -243,6 +284,9 @@ func showPlan(a *command.Invocation, plan *treefile.Plan) error {
 	for _, note := range plan.Notes {
 		a.Note("%s", note)
 	}
+	for _, text := range plan.Warnings {
+		warn(a, "%s", text)
+	}
 	if plan.Extra > 0 {
 		a.Note("the file lacks %s, which only --prune deletes", phrase.Plural(plan.Extra, "node"))
 	}
@@ -289,7 +333,7 @@ func (r *subtreeReader) source(ctx context.Context) treefile.Source {
 		g, ctx := errgroup.WithContext(ctx)
 		g.SetLimit(64)
 		for i, n := range res.Nodes {
-			page[i] = treefile.Node{Node: n, ACL: op.OpenACL, Quota: r.quotas[n.Path]}
+			page[i] = treefile.Node{Node: n, ACL: op.OpenACL, Quota: r.quotas[n.Path], NextSequence: childrenCreated(&n.Stat)}
 			if !n.Unreadable() {
 				g.Go(func() error { return r.readACL(ctx, &page[i]) })
 			}
@@ -299,6 +343,10 @@ func (r *subtreeReader) source(ctx context.Context) treefile.Source {
 		return page, res.More, g.Wait()
 	}
 }
+
+// childrenCreated computes a node's next sequence number from its stat, which counts creations and deletions. From 2^31 on, the result is
+// too low. A plan then raises the sequence to a number that it has already, which does no harm.
+func childrenCreated(s *op.Stat) uint64 { return uint64(uint32(s.Cversion+s.NumChildren) / 2) }
 
 func (r *subtreeReader) readACL(ctx context.Context, n *treefile.Node) error {
 	res, err := r.read(ctx, &op.GetACL{Path: n.Path}, op.Eventual) // the client reads no older state than it has seen

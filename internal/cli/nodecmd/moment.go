@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"context"
 	"errors"
 	"math"
 	"regexp"
@@ -13,6 +14,8 @@ import (
 )
 
 const momentHelp = `a time such as 14:02 or "2026-03-01 14:02", "10m ago", or a zxid`
+
+var errNoMoment = errors.New("expected " + momentHelp)
 
 // momentFlag takes a moment as people write it, and stores it as the API takes it.
 type momentFlag struct{ p *string }
@@ -34,71 +37,94 @@ func parseMoment(s string, now time.Time) (string, error) {
 	if z, err := strconv.ParseUint(digits, base, 63); err == nil {
 		return command.Decimal(op.Zxid(z)), nil
 	}
-	t, ok := parseAge(s, now)
-	if !ok {
-		t, ok = parseTime(s, now)
+	if unixSeconds.MatchString(s) {
+		seconds, _ := strconv.ParseFloat(strings.TrimPrefix(s, "@"), 64)
+		return formatMoment(time.UnixMilli(int64(math.Round(seconds * 1000)))), nil
 	}
-	if !ok {
-		return "", errors.New("expected " + momentHelp)
+	if t, ok := parseAge(s, now); ok {
+		return formatMoment(t), nil
 	}
-	return string(op.Time(t.UnixMilli()).Append(nil)), nil
+	t, err := parseTime(s, now)
+	if err != nil {
+		return "", err
+	}
+	return formatMoment(t), nil
 }
 
-var longUnit = regexp.MustCompile(`(day|hour|hr|minute|min|second|sec)s?`)
+func formatMoment(t time.Time) string { return string(op.Time(t.UnixMilli()).Append(nil)) }
 
-// parseAge reads "10m", "1h30m ago" or "2 days ago".
-func parseAge(s string, now time.Time) (time.Time, bool) {
-	s = longUnit.ReplaceAllStringFunc(strings.TrimSuffix(s, "ago"), func(unit string) string { return unit[:1] })
-	age, unit := strings.ReplaceAll(s, " ", ""), time.Duration(1)
-	if days, ok := strings.CutSuffix(age, "d"); ok {
-		age, unit = days+"h", 24
+// unixSeconds matches the forms of a Unix time that can't be a zxid.
+var unixSeconds = regexp.MustCompile(`^(@\d{1,11}(\.\d+)?|\d{10}\.\d+)$`)
+
+// resolveNumber replaces a number that is above the cluster's zxid by the Unix time that it is, in seconds or milliseconds.
+func resolveNumber(ctx context.Context, a *command.Invocation, moment *string) error {
+	n, _ := strconv.ParseInt(*moment, 10, 64)
+	t, ok := asUnixTime(n, time.Now())
+	if !ok {
+		return nil
 	}
-	d, err := time.ParseDuration(age)
-	return now.Add(-d * unit), err == nil && d >= 0 && d < math.MaxInt64/unit
-}
-
-// timeParts matches a date, a time of day and a zone. Of the names of zones it takes only UTC and GMT: others are ambiguous.
-var timeParts = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d|today|yesterday)[ t])?([\d:.,]+ ?(?:am|pm)?) ?(z|utc|gmt|[+-]\d\d(?::?\d\d)?)?$`)
-
-// parseTime reads a time in lower case. Without a zone, it is in that of now. Without a date, it is the latest such time.
-func parseTime(s string, now time.Time) (time.Time, bool) {
-	m := timeParts.FindStringSubmatch(s)
-	if m == nil {
-		t, err := time.ParseInLocation(time.DateOnly, s, now.Location())
-		return t, err == nil
-	}
-	clock, zone := strings.ReplaceAll(m[2], " ", ""), strings.ReplaceAll(m[3], ":", "")
-	switch zone {
-	case "":
-	case "z", "utc", "gmt":
-		now = now.UTC()
+	res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: op.Root}, op.Linearizable)
+	e, refused := errors.AsType[*op.Error](err)
+	var zxid op.Zxid
+	switch {
+	case err == nil:
+		zxid = res.Zxid
+	case refused && e.Code == op.Denied: // a refusal has the zxid too
+		zxid = e.Zxid
 	default:
-		t, err := time.Parse("-0700", (zone + "00")[:5])
-		if err != nil {
-			return t, false
-		}
-		_, offset := t.Zone()
-		now = now.In(time.FixedZone("", offset))
+		return command.Failed(err, "read the current zxid")
 	}
-	on := func(date string) (time.Time, bool) {
-		for _, layout := range []string{"15:04", "15:04:05", "3pm", "3:04pm", "3:04:05pm"} {
-			if t, err := time.ParseInLocation(time.DateOnly+" "+layout, date+" "+clock, now.Location()); err == nil {
-				return t, true
-			}
-		}
-		return time.Time{}, false
+	if op.Zxid(n) > zxid {
+		*moment = formatMoment(t)
 	}
-	today, yesterday := now.Format(time.DateOnly), now.AddDate(0, 0, -1).Format(time.DateOnly)
-	switch m[1] {
-	case "":
-		if t, ok := on(today); !t.After(now) {
-			return t, ok
+	return nil
+}
+
+// asUnixTime returns the time that n is, if that is in the ten years before tomorrow.
+func asUnixTime(n int64, now time.Time) (time.Time, bool) {
+	for _, t := range []time.Time{time.Unix(n, 0), time.UnixMilli(n)} {
+		if t.After(now.AddDate(-10, 0, 0)) && t.Before(now.AddDate(0, 0, 1)) {
+			return t, true
 		}
-		return on(yesterday)
-	case "today":
-		return on(today)
+	}
+	return time.Time{}, false
+}
+
+var (
+	agePart  = regexp.MustCompile(`^(\d+(?:\.\d+)?|an? ) ?([a-zµ]+),? ?`)
+	ageUnits = map[string]time.Duration{
+		"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "ms": time.Millisecond,
+		"s": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
+		"h": time.Hour, "hr": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour,
+		"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
+	}
+)
+
+// parseAge reads "10m", "1d2h ago" or "2 weeks ago". As for date(1), "yesterday" is this time of the day before.
+func parseAge(s string, now time.Time) (time.Time, bool) {
+	switch s {
+	case "now":
+		return now, true
 	case "yesterday":
-		return on(yesterday)
+		return now.AddDate(0, 0, -1), true
 	}
-	return on(m[1])
+	age := 0.0
+	for s = strings.TrimSuffix(s, "ago"); ; {
+		m := agePart.FindStringSubmatch(s)
+		if m == nil {
+			return now, false
+		}
+		unit, ok := ageUnits[m[2]]
+		if !ok {
+			unit, ok = ageUnits[strings.TrimSuffix(m[2], "s")]
+		}
+		count, err := strconv.ParseFloat(m[1], 64)
+		if err != nil { // "a" or "an"
+			count = 1
+		}
+		age, s = age+count*float64(unit), s[len(m[0]):]
+		if !ok || s == "" {
+			return now.Add(-time.Duration(age)), ok && age < math.MaxInt64
+		}
+	}
 }

@@ -30,8 +30,9 @@ func indexName(d fsm.Digest) string { return fmt.Sprintf("index-2-%x", d[:]) }
 // Open returns the journal for the state that a member starts with, and deletes all files that don't belong to that. It can't fail:
 // Work reports the faults.
 func Open(opt Options, s fsm.State, now op.Time) *Journal {
-	j := &Journal{opt: opt, files: make(chan struct{}, 1), scanning: make(chan struct{}, 1), tailBytes: maxTail}
+	j := &Journal{opt: opt, files: make(chan struct{}, 1), tailBytes: maxTail}
 	j.queue = queue{limit: queueBytes, recording: s.Journaled(), state: s.Size(), wake: make(chan struct{}, 1)}
+	j.scans = turns{running: make(chan struct{}, maxScans), clients: map[any]*line{}}
 	sizes := j.list()
 	j.index = indexName(s.Digest())
 	size, ok := sizes[j.index]
@@ -41,6 +42,7 @@ func Open(opt Options, s fsm.State, now op.Time) *Journal {
 	}
 	delete(sizes, j.index)
 	j.removeAll(sizes)
+	j.horizon.Store(new(j.horizonOf(op.Root, true)))
 	return j
 }
 

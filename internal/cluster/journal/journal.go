@@ -23,6 +23,8 @@ import (
 	"syscall"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/op"
 )
 
 // Options are the settings of a journal.
@@ -36,10 +38,11 @@ type Options struct {
 
 // Journal is the journal of a member. Add, Cut and Reset may be called by one goroutine at a time, the others by any.
 type Journal struct {
-	opt      Options
-	queue    queue
-	written  atomic.Int64  // bytes in files
-	scanning chan struct{} // a lock: one scan runs at a time
+	opt     Options
+	queue   queue
+	written atomic.Int64                    // bytes in files
+	horizon atomic.Pointer[history.Horizon] // of the whole tree, at the last drain
+	scans   turns
 
 	files   chan struct{} // a lock for the fields below, and for all segments
 	groups  [groups]group
@@ -81,6 +84,32 @@ func (j *Journal) Work(ctx context.Context) error {
 
 // Written returns the size of the files, all of which the journal gives up if the disk needs it.
 func (j *Journal) Written() int64 { return j.written.Load() }
+
+// Status returns how far back the journal has reached a moment ago. It doesn't wait for the disk.
+func (j *Journal) Status() op.JournalStatus {
+	h := j.horizon.Load()
+	return op.JournalStatus{Zxid: h.Zxid, Time: h.Time, Reason: h.Why, Bytes: j.Written()}
+}
+
+// Horizon returns how far back the journal reaches for a node or subtree, apart from erased records and the queue.
+func (j *Journal) Horizon(ctx context.Context, path string, recursive bool) (history.Horizon, error) {
+	if err := j.lock(ctx); err != nil {
+		return history.Horizon{}, err
+	}
+	defer j.unlock()
+	return j.horizonOf(path, recursive), nil
+}
+
+func (j *Journal) horizonOf(path string, recursive bool) (h history.Horizon) {
+	for _, g := range j.groupsOf(path, recursive) {
+		for _, l := range g {
+			if l.mayHave(path, recursive) {
+				h = h.Max(l.horizon)
+			}
+		}
+	}
+	return h
+}
 
 // take takes a lock that is a channel, so that a query can give up waiting.
 func take(ctx context.Context, lock chan struct{}) error {

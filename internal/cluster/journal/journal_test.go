@@ -28,6 +28,7 @@ type rig struct {
 	fs    *vfs.Mem
 	opt   Options
 	free  int64
+	pause op.Time // by which the clock is ahead of the zxid
 	fault func(vfs.Op) error
 
 	checkpoint bytes.Buffer
@@ -44,9 +45,11 @@ func newRig(t *testing.T, size int64) *rig {
 	return r
 }
 
+func (r *rig) wall() op.Time { return 1000 + r.pause + op.Time(r.m.Zxid()) }
+
 // do applies a batch.
 func (r *rig) do(ops ...op.Op) {
-	b := &op.Batch{Wall: 1000 + op.Time(r.m.Zxid())}
+	b := &op.Batch{Wall: r.wall()}
 	for _, o := range ops {
 		b.Requests = append(b.Requests, &op.Request{Op: o, Auth: []op.Identity{{Scheme: "ip", ID: "10.0.0.5"}, {Scheme: "digest", ID: "ann:HASH"}}})
 	}
@@ -162,6 +165,7 @@ func TestRecord(t *testing.T) {
 	all, _ := r.scan("/a")
 	want := history.Record{
 		Moment: history.Moment{Zxid: 4, Time: 1003}, Type: op.Deleted, Caller: "digest:ann ip:10.0.0.5", ACL: acl, Quota: quota,
+		Complete: true, Rule: op.OpenACL,
 		Node: op.Node{Path: "/a", Data: []byte("one"), Stat: op.Stat{Czxid: 1, Mzxid: 1, Mtime: 1000, Kind: op.TTL, TTL: 5e9}},
 	}
 	if len(all) != 2 || fmt.Sprint(*all[1]) != fmt.Sprint(want) {

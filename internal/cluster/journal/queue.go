@@ -24,9 +24,11 @@ type queue struct {
 // entry is a change, or a step that must keep its place among the changes.
 type entry struct {
 	fsm.Replaced
-	time op.Time
-	auth []op.Identity
-	step func()
+	time      op.Time
+	auth      []op.Identity
+	session   op.SessionID
+	recursive bool // the request was a recursive deletion
+	step      func()
 }
 
 func (e *entry) moment() history.Moment { return history.Moment{Zxid: e.Zxid, Time: e.time} }
@@ -49,7 +51,9 @@ func (j *Journal) Add(batch *op.Batch, changes []fsm.Replaced, s fsm.State) {
 	urgent := false
 	for i := range changes {
 		c := &changes[i]
-		q.entries = append(q.entries, entry{Replaced: *c, time: batch.Wall, auth: batch.Requests[c.Request].Auth})
+		r := batch.Requests[c.Request]
+		d, deletes := r.Op.(*op.Delete)
+		q.entries = append(q.entries, entry{Replaced: *c, time: batch.Wall, auth: r.Auth, session: r.Session, recursive: deletes && d.Recursive})
 		q.bytes += c.Size()
 		urgent = urgent || c.Type == 0
 	}
@@ -142,6 +146,7 @@ func (j *Journal) drain() {
 			j.store(e)
 		}
 	}
+	j.horizon.Store(new(j.horizonOf(op.Root, true)))
 	j.spare = nil
 	if cap(entries) <= maxSpare {
 		clear(entries)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 
 // A record has a checksum and its length, of four bytes each, then a head with the zxid, time, place, type and path, and then the rest.
 // The checksum also covers the record's offset, so a record that was written elsewhere is damage too.
+//
+// New fields go to the end. Release 0.4 ignores what follows the quota, so both releases read each other's files.
 const frameBytes = 8
 
 var (
@@ -93,7 +96,25 @@ func appendRecord(b []byte, e *entry, place int32) []byte {
 	if e.Quota != nil {
 		b = op.AppendQuota(b, *e.Quota)
 	}
+	ruled := e.Access.HasRules()
+	b = wire.Bool(b, ruled)
+	if ruled {
+		b = op.AppendACL(b, readers(e.Access.RuleFor(e.Path).ACL))
+	}
+	b = wire.Uint(b, uint64(e.session))
+	if e.Type == op.Deleted {
+		b = wire.Uint(wire.Bool(b, e.recursive), e.NextSequence)
+	}
 	return b
+}
+
+// readers returns the entries of a rule that grant Read.
+func readers(rule []op.ACL) []op.ACL {
+	other := func(a op.ACL) bool { return a.Perms&op.Read == 0 }
+	if !slices.ContainsFunc(rule, other) {
+		return rule
+	}
+	return slices.DeleteFunc(slices.Clone(rule), other)
 }
 
 // appendCaller leaves out the hashes of passwords.
@@ -145,6 +166,19 @@ func decode(raw []byte) *history.Record {
 	}
 	if hasQuota := r.Bool(); hasQuota {
 		x.Quota = op.DecodeQuota(&r)
+	}
+	x.Complete = r.Len() > 0
+	if !x.Complete {
+		return x
+	}
+	x.Rule = op.OpenACL
+	if ruled := r.Bool(); ruled {
+		x.Rule = op.DecodeACL(&r)
+	}
+	x.Session = op.SessionID(r.Uint())
+	if x.Type == op.Deleted {
+		x.Recursive = r.Bool()
+		x.NextSequence = r.Uint()
 	}
 	return x
 }

@@ -14,10 +14,11 @@ import (
 
 // Scan implements history.Journal. It has the lock of the files only while it reads a segment.
 func (j *Journal) Scan(ctx context.Context, q history.Query, f func(*history.Record, history.Ref) bool) (h history.Horizon, err error) {
-	if err := take(ctx, j.scanning); err != nil {
+	done, err := j.scans.await(ctx, q.Client)
+	if err != nil {
 		return h, err
 	}
-	defer func() { <-j.scanning }()
+	defer done()
 	if err := j.lock(ctx); err != nil {
 		return h, err
 	}

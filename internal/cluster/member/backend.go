@@ -100,6 +100,9 @@ func (m *Member) Status() op.Status {
 		s = r.Status()
 		m.describe(s.Members)
 		m.applyPlan(&s)
+		if j := m.disk.Journal; j != nil {
+			s.Journal = j.Status()
+		}
 	} else {
 		s = op.Status{Member: m.id, Staleness: -1, Reason: m.whyNot(), Members: m.listed()}
 	}

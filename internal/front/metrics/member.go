@@ -87,6 +87,8 @@ func (c *collector) describeStatus() {
 	gauge("state_differs", "1 if this member's state differs from a majority's.", func(s *op.Status) float64 { return truth(s.Differs) })
 	gauge("watch_history_events", "Events kept for resuming watches.", func(s *op.Status) float64 { return float64(s.History.Events) })
 	gauge("watch_history_bytes", "Bytes of the events kept for resuming watches, packed.", func(s *op.Status) float64 { return float64(s.History.Bytes) })
+	gauge("journal_horizon_timestamp_seconds", "Unix time since which this member has the history of all nodes; 0 without a journal.",
+		func(s *op.Status) float64 { return float64(s.Journal.Time / 1000) })
 	gauge("watches_behind", "Watches that have not been sent everything yet.", func(s *op.Status) float64 { return float64(s.History.Behind) })
 	gauge("ready", "1 if this member serves, else 0.", func(s *op.Status) float64 { return truth(s.Ready) })
 	gauge("tls_certificate_expiry_timestamp_seconds", "Unix time at which the member's certificate or its CA expires; 0 without TLS.",

@@ -9,51 +9,136 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Deletion is the deletion of a subtree. ZooKeeper's clients delete one with many requests, children first, so the state before
-// the last request would have only a part of it.
-type Deletion struct {
-	Path   string  `json:"path"`
-	Nodes  int     `json:"nodes"`
-	Caller string  `json:"caller"`
-	Time   op.Time `json:"time"`   // of the first request
-	Before op.Zxid `json:"before"` // the last state with all nodes
-	Last   op.Zxid `json:"zxid"`   // of the last request
+// ZooKeeper's clients delete a subtree with many requests, children first, and nothing marks the first one. So the journal can't
+// prove where a mistake begins. Deletions reports the requests that belong together beyond doubt, and lists the other possible
+// beginnings instead of guessing: too early a beginning brings back nodes that an application has deleted on purpose.
+
+// Extent has the nodes at and below Path that one author has deleted after the zxid Before.
+type Extent struct {
+	Path     string  `json:"path"`
+	Nodes    int     `json:"nodes"`
+	Requests int     `json:"requests"`
+	Time     op.Time `json:"time"`   // of the first request
+	Before   op.Zxid `json:"before"` // the last state with all nodes
 }
 
-// deletionPause is the longest time between two requests of one deletion, in milliseconds.
-const deletionPause = 10_000
+// Deletion is one or more requests of an author that have deleted nodes.
+type Deletion struct {
+	Extent
+	Caller  string       `json:"caller"`
+	Session op.SessionID `json:"session,omitzero"`
+	Last    op.Zxid      `json:"zxid"`            // of the last request
+	Wider   []Extent     `json:"wider,omitempty"` // other candidates, which begin earlier; the smallest first
+}
+
+// Pauses between two requests, in milliseconds.
+const (
+	runPause   = 2_000  // a program that deletes a subtree rarely waits longer
+	widerPause = 60_000 // it may have waited for a leader, or a user may have repeated it
+)
+
+// spareRuns is the number of runs beyond the limit of a list that can still be a part of a candidate.
+const spareRuns = 32
+
+// author tells apart those who delete. Programs at one address differ only by their sessions.
+type author struct {
+	caller  string
+	session op.SessionID
+}
+
+func authorOf(x *history.Record) author { return author{x.Caller, x.Session} }
+
+// run has the deletions of an author in one top-level directory, between two pauses or other changes of the caller. It grows
+// backwards in time.
+type run struct {
+	Extent
+	author
+	last    op.Zxid
+	lastAt  op.Time
+	top     string  // the highest node of the last request; the others are below it, or beside it
+	whole   bool    // the last request has deleted top recursively, so it needs no earlier ones
+	certain *Extent // the run up to its first doubtful request; nil if it has none
+}
+
+func newRun(x *history.Record) *run {
+	e := Extent{Path: x.Path, Nodes: 1, Requests: 1, Time: x.Time, Before: x.Zxid - 1}
+	return &run{Extent: e, author: authorOf(x), last: x.Zxid, lastAt: x.Time, top: x.Path, whole: x.Recursive}
+}
+
+// add adds an earlier deletion.
+func (r *run) add(x *history.Record) {
+	if x.Zxid <= r.Before {
+		if r.certain == nil && (r.whole || !op.Within(x.Path, r.top)) {
+			r.certain = new(r.Extent)
+		}
+		r.Requests++
+	}
+	r.Path = commonAncestor(r.Path, x.Path)
+	r.Nodes++
+	r.Time = x.Time
+	r.Before = x.Zxid - 1
+}
+
+func commonAncestor(a, b string) string {
+	for !op.Within(b, a) {
+		a = op.Parent(a)
+	}
+	return a
+}
+
+func topLevel(path string) string {
+	for op.Depth(path) > 1 {
+		path = op.Parent(path)
+	}
+	return path
+}
 
 // Deletions returns the latest deletions at and below a path that the caller may see, newest first.
 func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Deletion, error) {
 	if err := r.check(path); err != nil {
 		return nil, err
 	}
+	runs, err := r.runs(ctx, path, limit+spareRuns)
+	if err != nil {
+		return nil, err
+	}
 	var all []*Deletion
-	open := map[string]*Deletion{} // by path
-	newestFirst := func(a, b *Deletion) int { return cmp.Compare(b.Last, a.Last) }
-	q := history.Query{Path: path, Recursive: true, UpTo: r.View.Zxid()}
+	for i, one := range runs[:min(limit, len(runs))] {
+		candidates := candidates(one, runs[i+1:])
+		for j := range candidates {
+			candidates[j].Path = r.highestMissing(candidates[j].Path)
+		}
+		all = append(all, &Deletion{Extent: candidates[0], Caller: one.caller, Session: one.session, Last: one.last, Wider: candidates[1:]})
+	}
+	return all, nil
+}
+
+// runs returns the latest runs, newest first.
+func (r *Reader) runs(ctx context.Context, path string, limit int) ([]*run, error) {
+	var all, open []*run // earlier deletions can still join the open ones
 	visible := r.filter(path)
-	_, err := r.Journal.Scan(ctx, q, func(x *history.Record, _ history.Ref) bool {
-		if x.Type == op.Created { // an earlier deletion of this path is another one
-			delete(open, x.Path)
-		}
-		if !visible(x) || x.Type != op.Deleted {
+	_, err := r.Journal.Scan(ctx, r.query(path, true), func(x *history.Record, _ history.Ref) bool {
+		if !visible(x) || x.Type >= history.Cleared {
 			return true
 		}
-		if d := joined(open, x); d != nil {
-			d.Nodes = d.Nodes + 1
-			d.Time = x.Time
-			d.Before = x.Zxid - 1
+		dir := topLevel(x.Path)
+		near := func(o *run) bool { return op.Within(o.top, dir) }
+		open = slices.DeleteFunc(open, func(o *run) bool { return near(o) && o.endsAt(x) })
+		if x.Type != op.Deleted {
 			return true
 		}
-		d := &Deletion{Path: x.Path, Nodes: 1, Caller: x.Caller, Time: x.Time, Before: x.Zxid - 1, Last: x.Zxid}
-		at, _ := slices.BinarySearchFunc(all, &Deletion{Last: x.Zxid - 1}, newestFirst)
+		if i := slices.IndexFunc(open, func(o *run) bool { return near(o) && o.author == authorOf(x) }); i >= 0 {
+			open[i].add(x)
+			return true
+		}
+		at, _ := slices.BinarySearchFunc(all, x.Zxid-1, func(o *run, z op.Zxid) int { return cmp.Compare(z, o.last) })
 		if at == limit { // it is too old for the list, but older records may still belong to those in it
-			return slices.ContainsFunc(all, func(d *Deletion) bool { return d.Time-x.Time <= deletionPause })
+			return slices.ContainsFunc(open, func(o *run) bool { return o.Time-x.Time <= runPause })
 		}
-		all, open[x.Path] = slices.Insert(all, at, d), d
+		all = slices.Insert(all, at, newRun(x))
+		open = append(open, all[at])
 		if len(all) > limit {
-			delete(open, all[limit].Path)
+			open = slices.DeleteFunc(open, func(o *run) bool { return o == all[limit] })
 			all = all[:limit]
 		}
 		return true
@@ -61,12 +146,47 @@ func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Dele
 	return all, err
 }
 
-// joined returns the deletion of an ancestor that x is a part of, or nil.
-func joined(open map[string]*Deletion, x *history.Record) *Deletion {
-	for dir := op.Parent(x.Path); dir != ""; dir = op.Parent(dir) {
-		if d := open[dir]; d != nil && d.Caller == x.Caller && d.Time-x.Time <= deletionPause {
-			return d
-		}
+// endsAt reports whether an earlier record shows that the run has begun after it. A program that deletes a subtree writes nothing else.
+func (r *run) endsAt(x *history.Record) bool {
+	switch {
+	case x.Zxid > r.Before:
+		return false
+	case x.Type == op.Created && x.Path == r.top:
+		return true
 	}
-	return nil
+	return r.Time-x.Time > runPause || (x.Type != op.Deleted && authorOf(x) == r.author)
+}
+
+// candidates returns the extents that the deletion which ends with a run may have, the smallest first. Of the earlier runs below it, only
+// the nearest one and all together count, so that the list stays short.
+func candidates(r *run, earlier []*run) (all []Extent) {
+	if r.certain != nil {
+		all = append(all, *r.certain)
+	}
+	all = append(all, r.Extent)
+	e, most := r.Extent, len(all)+2
+	for _, o := range earlier {
+		if o.author != r.author || !op.Within(o.Path, r.Path) {
+			continue
+		}
+		if e.Time-o.lastAt > widerPause || o.top == r.top {
+			break // the same node can only be deleted twice if it was created again
+		}
+		e = Extent{Path: r.Path, Nodes: e.Nodes + o.Nodes, Requests: e.Requests + o.Requests, Time: o.Time, Before: o.Before}
+		all = append(all[:min(len(all), most-1)], e)
+	}
+	return all
+}
+
+// highestMissing returns path, or its highest ancestor that is gone too, as a container is after its last child. Bringing back the
+// nodes then also brings back those parents as they were.
+func (r *Reader) highestMissing(path string) string {
+	for path != op.Root {
+		parent := op.Parent(path)
+		if _, exists := r.View.Usage(parent); exists || !r.administers(parent) {
+			break
+		}
+		path = parent
+	}
+	return path
 }

@@ -53,7 +53,8 @@ func (r *Reader) List(ctx context.Context, l Listing) (*Page, error) {
 			all, older = all[:need], all[need-1].zxid
 		}
 	}
-	q := history.Query{Path: l.Path, Recursive: l.Recursive, After: l.Since, UpTo: r.View.Zxid()}
+	q := r.query(l.Path, l.Recursive)
+	q.After = l.Since
 	visible, newest := r.filter(l.Path), cmp.Or(l.After.Zxid, q.UpTo)
 	h, err := r.Journal.Scan(ctx, q, func(x *history.Record, ref history.Ref) bool {
 		switch {
@@ -61,7 +62,7 @@ func (r *Reader) List(ctx context.Context, l Listing) (*Page, error) {
 			return false
 		case x.Type == history.Erased:
 			if op.Within(l.Path, x.Path) {
-				erased = erased.Max(erasure(x))
+				erased = erased.Max(erasure(x, visible(x)))
 				return false
 			}
 		case visible(x) && x.Zxid <= newest && (x.Type == op.Deleted || !l.Deleted):

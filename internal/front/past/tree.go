@@ -22,18 +22,46 @@ type Tree struct {
 	r       *Reader
 	root    string
 	changed map[string]was // the paths that have changed since
+	partial bool           // it has only the nodes in changed; see Deleted
 	existed []string       // those of them that had a node, in the order of a listing
 }
 
 // was is what a path had. The data stays on the disk, because a busy subtree can have a million of these.
 type was struct {
-	ref   history.Ref // nil if there was no node
-	quota *op.Quota   // of the node when it was deleted; may be nil
+	ref    history.Ref // nil if there was no node
+	quota  *op.Quota   // of the node when it was deleted; may be nil
+	hidden bool        // the caller may not see the record
+
+	// About all deletions of the path since.
+	last            history.Ref // the newest one; nil if there was none
+	nextSequence    uint64      // the highest of the deleted nodes
+	unknownSequence bool        // a record of release 0.4 lacks it
+}
+
+// choose makes a record the one that has the old node.
+func (w *was) choose(x *history.Record, ref history.Ref, visible bool) {
+	w.ref, w.hidden = ref, !visible
+	switch {
+	case x.Type != op.Deleted:
+	case x.Quota == op.Quota{}:
+		w.quota = nil
+	default:
+		w.quota = new(x.Quota)
+	}
+}
+
+// noteDeletion takes what a restore needs from the record of a deletion. The newest one comes first.
+func (w *was) noteDeletion(x *history.Record, ref history.Ref, visible bool) {
+	if w.last == nil && visible {
+		w.last = ref
+	}
+	w.nextSequence = max(w.nextSequence, x.NextSequence)
+	w.unknownSequence = w.unknownSequence || !x.Complete
 }
 
 // The approximate memory of a changed path without its text, and the unit in which it is charged.
 const (
-	wasBytes    = 160
+	wasBytes    = 192
 	chargeBytes = 256 << 10
 )
 
@@ -43,7 +71,7 @@ func (r *Reader) At(ctx context.Context, path string, recursive bool, at history
 	if err := r.check(path); err != nil {
 		return nil, err
 	}
-	q := history.Query{Path: path, Recursive: recursive, UpTo: r.View.Zxid()}
+	q := r.query(path, recursive)
 	if at.Time != 0 {
 		var err error
 		at.Zxid, err = r.zxidAt(ctx, q, at.Time)
@@ -56,7 +84,7 @@ func (r *Reader) At(ctx context.Context, path string, recursive bool, at history
 	}
 	t := &Tree{Zxid: at.Zxid, r: r, root: path, changed: map[string]was{}}
 	q.After.Zxid = at.Zxid
-	if err := t.collect(ctx, q); err != nil {
+	if err := t.collect(ctx, q, func(*history.Record) bool { return true }); err != nil {
 		return nil, err
 	}
 	for path, w := range t.changed {
@@ -71,9 +99,7 @@ func (r *Reader) At(ctx context.Context, path string, recursive bool, at history
 func (r *Reader) zxidAt(ctx context.Context, q history.Query, t op.Time) (op.Zxid, error) {
 	q.After.Time = t
 	zxid, top := q.UpTo, q
-	for op.Depth(top.Path) > 1 {
-		top.Path = op.Parent(top.Path)
-	}
+	top.Path = topLevel(q.Path)
 	top.Recursive = q.Recursive || q.Path != op.Root
 	earliest := func(x *history.Record, _ history.Ref) bool {
 		if x.Type != history.Cleared {
@@ -86,32 +112,37 @@ func (r *Reader) zxidAt(ctx context.Context, q history.Query, t op.Time) (op.Zxi
 		h, err = r.Journal.Scan(ctx, q, earliest)
 	}
 	if err == nil && t < h.Time {
-		err = gone(q, h)
+		err = r.gone(ctx, q, h)
 	}
 	return zxid, err
 }
 
-// collect finds the first record of each path.
-func (t *Tree) collect(ctx context.Context, q history.Query) error {
+// collect finds for each path the first of the records that counts. counts gets all records of nodes, the newest first.
+func (t *Tree) collect(ctx context.Context, q history.Query, counts func(*history.Record) bool) error {
 	var erased history.Horizon
 	var refused error
-	unpaid := 0
+	unpaid, filter := 0, t.r.filter(t.root)
 	h, err := t.r.Journal.Scan(ctx, q, func(x *history.Record, ref history.Ref) bool {
 		w, known := t.changed[x.Path]
+		visible := filter(x)
 		switch x.Type {
 		case history.Cleared:
 			return true
 		case history.Erased:
-			erased = erased.Max(erasure(x))
+			erased = erased.Max(erasure(x, visible))
 			return false
 		case op.Created:
-			ref, w.quota = nil, nil
+			ref = nil
 		case op.Deleted:
-			if x.Quota != (op.Quota{}) {
-				w.quota = new(x.Quota)
-			}
+			w.noteDeletion(x, ref, visible)
 		}
-		t.changed[x.Path] = was{ref, w.quota}
+		switch {
+		case counts(x):
+			w.choose(x, ref, visible)
+		case x.Type != op.Deleted:
+			return true
+		}
+		t.changed[x.Path] = w
 		if !known {
 			unpaid += wasBytes + len(x.Path)
 		}
@@ -122,7 +153,7 @@ func (t *Tree) collect(ctx context.Context, q history.Query) error {
 	})
 	h = h.Max(erased)
 	if err == nil && t.Zxid < h.Zxid {
-		err = gone(q, h)
+		err = t.r.gone(ctx, q, h)
 	}
 	return cmp.Or(err, refused)
 }
@@ -163,31 +194,35 @@ func (t *Tree) Node(ctx context.Context) (op.Node, error) {
 // old returns a node from the journal, or only its path if the caller may not read it.
 func (t *Tree) old(ctx context.Context, path string) (treefile.Node, error) {
 	w := t.changed[path]
+	if w.hidden {
+		return treefile.Node{Node: op.Node{Path: path}}, nil
+	}
 	x, err := w.ref.Load(ctx)
-	if err != nil || !t.r.mayRead(x, t.root) {
-		return treefile.Node{Node: op.Node{Path: path}}, err
+	if err != nil {
+		return treefile.Node{}, err
 	}
 	t.r.mask(x)
 	x.Stat.Pzxid = x.Zxid // the stat of a built-in node could be zero otherwise, which means unreadable
 	// Quotas have no history. An import must neither remove the current one, nor leave a restored node without its own.
 	now, _ := t.r.View.Usage(path)
-	n := treefile.Node{Node: x.Node, ACL: t.aclOf(x.ACL, x.Inherited), Quota: cmp.Or(now.Quota, *cmp.Or(w.quota, &op.Quota{}))}
+	n := treefile.Node{Node: x.Node, ACL: t.aclOf(path, x.ACL, x.Inherited), Quota: cmp.Or(now.Quota, *cmp.Or(w.quota, &op.Quota{}))}
+	n.NextSequence, n.UnknownSequence = max(w.nextSequence, t.r.View.NextSequence(path)), w.unknownSequence
 	return n, nil
 }
 
 // aclOf returns the ACL that an export has for a node. That of a recipe is only written at the recipe's own node, if the subtree has
 // that: it may have changed since the node has.
-func (t *Tree) aclOf(acl []op.ACL, inherited bool) []op.ACL {
-	if inherited && op.Depth(t.root) <= 2 {
-		return op.OpenACL
+func (t *Tree) aclOf(path string, acl []op.ACL, inherited bool) []op.ACL {
+	if !inherited || op.Depth(t.root) > 2 || (t.partial && t.recipeDiffers(path, acl)) {
+		return acl
 	}
-	return acl
+	return op.OpenACL
 }
 
 // Source returns the subtree, for an export.
 func (t *Tree) Source(ctx context.Context) treefile.Source {
 	return func(after string) (page []treefile.Node, more bool, err error) {
-		if after == "" {
+		if after == "" && !t.partial {
 			if _, err := t.Node(ctx); err != nil {
 				return nil, false, err
 			}
@@ -220,7 +255,7 @@ func (t *Tree) nodes(ctx context.Context, after string) iter.Seq2[treefile.Node,
 			return true
 		}
 		current := handler.SubtreeSource(v, t.root, t.r.Auth)
-		for more := true; more; {
+		for more := !t.partial; more; {
 			page, rest, err := current(after)
 			if err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {
 				yield(treefile.Node{}, err)
@@ -231,7 +266,7 @@ func (t *Tree) nodes(ctx context.Context, after string) iter.Seq2[treefile.Node,
 				if _, changed := t.changed[n.Path]; changed || v.Owner(n.Path) != 0 {
 					continue
 				}
-				n.ACL, n.Covers = t.aclOf(n.ACL, v.InheritsACL(n.Path)), false
+				n.ACL, n.Covers = t.aclOf(n.Path, n.ACL, v.InheritsACL(n.Path)), false
 				if !oldBefore(n.Path) || !yield(n, nil) {
 					return
 				}

@@ -4,6 +4,7 @@ package vitals
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -86,10 +87,15 @@ func (r *Recorder) record() {
 }
 
 func (r *Recorder) measure(st *op.Status) sample {
-	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: st.FreeBytes}
+	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: freeBytes(st)}
 	s.Load = Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, st.MemoryUsed}
 	s.syncs, s.slowSyncs = r.Metrics.Syncs()
 	return s
+}
+
+// freeBytes counts the journal as free, because it gives way before the disk is full. Its growth is therefore no trend.
+func freeBytes(st *op.Status) int64 {
+	return st.FreeBytes + min(st.Journal.Bytes, math.MaxInt64-max(0, st.FreeBytes))
 }
 
 // Load returns the load of the last hour, the oldest first.
@@ -125,10 +131,11 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 	v := &health.Vitals{
 		Time: now.wall, Started: now.wall - op.Time(st.Uptime.Milliseconds()), ClockJump: largestJump(all).Milliseconds(),
 		Syncs: now.syncs - before.syncs, SlowSyncs: now.slowSyncs - before.slowSyncs, StillSlow: now.slowSyncs > lately.slowSyncs,
-		DiskFree:     max(0, st.FreeBytes-st.CheckpointBytes),
+		DiskFree:     max(0, now.free-st.CheckpointBytes),
 		DiskGrowth:   growth(all, func(s sample) int64 { return -s.free }),
 		MemoryGrowth: growth(all, func(s sample) int64 { return s.Memory }),
 		Conditions:   st.Conditions,
+		Journal:      st.Journal,
 	}
 	v.LastBackup, v.BacksUp = r.Metrics.LastBackup()
 	if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {

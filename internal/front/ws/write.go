@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -113,6 +114,13 @@ func withoutTokens(ops []op.Op) []op.Op {
 	return ops
 }
 
+func raisesSequence(o op.Op) bool {
+	if x, ok := o.(*op.Txn); ok {
+		return slices.ContainsFunc(x.If, raisesSequence) || slices.ContainsFunc(x.Then, raisesSequence) || slices.ContainsFunc(x.Else, raisesSequence)
+	}
+	return o.Verb() == op.VerbRaiseSequence
+}
+
 // checkWrite refuses invalid writes. A client can't send Attach, because hello does that.
 func (c *conn) checkWrite(w *frame.Write) error {
 	verb := w.Op.Verb()
@@ -126,6 +134,8 @@ func (c *conn) checkWrite(w *frame.Write) error {
 		return op.Errorf(op.Unsupported, "%s is only available on the ZooKeeper port", verb)
 	case verb.Administrative() || verb == op.VerbClearHistory:
 		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
+	case raisesSequence(w.Op) && c.s.guard.StateVersion() < stateversion.RaiseSequence: // an older member couldn't decode the request
+		return op.Errorf(op.Unsupported, "%s needs state version %d: see coord upgrade", op.VerbRaiseSequence, stateversion.RaiseSequence)
 	case w.Seq != 0 && c.session.ID() == 0:
 		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
 	case verb == op.VerbSetTimeout && c.session.ID() == 0:

@@ -11,13 +11,15 @@ type Vitals struct {
 	SlowSyncs int64 `json:"slow_syncs" doc:"how many of them took 100 ms or more"`
 	StillSlow bool  `json:"still_slow,omitempty" doc:"one of these was in about the last 30 seconds"`
 
-	DiskFree     int64 `json:"disk_free" doc:"free bytes on the disk, less the size of the next checkpoint"`
+	DiskFree     int64 `json:"disk_free" doc:"free bytes on the disk, with those of the journal, which gives way, and less the size of the next checkpoint"`
 	DiskGrowth   int64 `json:"disk_growth" doc:"bytes per hour by which the free space has been falling steadily"`
 	MemoryGrowth int64 `json:"memory_growth" doc:"bytes per hour by which the data has been growing steadily"`
 
 	Started    op.Time `json:"started" doc:"when the member started"`
 	BacksUp    bool    `json:"backs_up" doc:"the member writes backups on a schedule"`
 	LastBackup op.Time `json:"last_backup,omitzero" doc:"when the last scheduled backup succeeded"`
+
+	Journal op.JournalStatus `json:"journal,omitzero" doc:"how far back the member has the history of all nodes; absent without a journal"`
 
 	Largest      string        `json:"largest,omitempty" doc:"the deepest visible subtree with more than half of the data"`
 	HotPaths     []HotPath     `json:"hot_paths,omitempty" doc:"the nodes that were read most in the last one to two minutes"`

@@ -4,6 +4,9 @@ package history
 
 import (
 	"context"
+	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -25,7 +28,17 @@ type Record struct {
 	ACL       []op.ACL // the one that applied
 	Inherited bool     // the ACL was that of a recipe
 	Quota     op.Quota // only of a deleted node
+
+	// The records of release 0.4 lack the fields below.
+	Complete     bool
+	Rule         []op.ACL     // the one that applied; op.OpenACL if the cluster had no rules
+	Session      op.SessionID // of the request; may be 0
+	Recursive    bool         // the deletion was a request for a whole subtree
+	NextSequence uint64       // of a deleted node
 }
+
+// Transient reports whether the same request has written the old value, so that no state ever had it.
+func (r *Record) Transient() bool { return r.Stat.Mzxid == r.Zxid }
 
 // Moment is a point in the history.
 type Moment struct {
@@ -40,15 +53,17 @@ func (m Moment) Max(o Moment) Moment { return Moment{max(m.Zxid, o.Zxid), max(m.
 // Horizon says how far back the journal reaches: it has every change with a higher zxid, and every change with a later time.
 type Horizon struct {
 	Moment
-	Why string // the journal has nothing older
+	Why    string // the journal has nothing older
+	Erased bool   // by a client, and so on all members
 }
 
 // Max returns the horizon that holds for the records of both.
 func (h Horizon) Max(o Horizon) Horizon {
 	if o.Zxid > h.Zxid || h.Why == "" {
-		h.Why = o.Why
+		h.Why, h.Erased = o.Why, o.Erased
 	}
-	return Horizon{h.Moment.Max(o.Moment), h.Why}
+	h.Moment = h.Moment.Max(o.Moment)
+	return h
 }
 
 // Query selects records.
@@ -57,6 +72,7 @@ type Query struct {
 	Recursive bool
 	After     Moment  // both the zxid and the time of a record must be later
 	UpTo      op.Zxid // at most that of a view which the member has published
+	Client    any     // who asks; the scans of one client run one after the other
 }
 
 // Concerns reports whether a record is about a node of the query, or may have been before it was erased.
@@ -76,4 +92,23 @@ type Journal interface {
 type Ref interface {
 	// Load returns the record, or history_gone if the journal has lost or erased it since the scan.
 	Load(ctx context.Context) (*Record, error)
+}
+
+// ParseRange reads the zxids of the first and the last request of a deletion, such as "40-45", or "45" for one request.
+func ParseRange(s string) (first, last op.Zxid, ok bool) {
+	from, to, several := strings.Cut(s, "-")
+	if !several {
+		to = from
+	}
+	a, err := strconv.ParseUint(from, 10, 63)
+	b, err2 := strconv.ParseUint(to, 10, 63)
+	return op.Zxid(a), op.Zxid(b), err == nil && err2 == nil && 0 < a && a <= b
+}
+
+// FormatRange is the inverse of ParseRange.
+func FormatRange(first, last op.Zxid) string {
+	if first == last {
+		return fmt.Sprintf("%d", last)
+	}
+	return fmt.Sprintf("%d-%d", first, last)
 }

@@ -31,9 +31,21 @@ func (p *Plan) Steps() (steps []Step) {
 		s := &steps[len(steps)-1]
 		s.ops, s.lines = append(s.ops, ops...), append(s.lines, slices.Repeat([]int{line}, len(ops))...)
 	}
+	// A directory gets its sequence in the step that creates it, because an application may use it at once. A container gets it after
+	// its children: it would count as used, and be deleted while it is empty.
+	late := func(c *Change) bool { return c.Old == nil && c.New.Stat.Kind == op.Container }
 	for _, c := range p.Changes {
-		if ops := c.ops(c.Path == p.root); len(ops) > 0 {
+		ops := c.ops(c.Path == p.root)
+		if c.raisesSequence() && !late(&c) {
+			ops = append(ops, c.raise())
+		}
+		if len(ops) > 0 {
 			add(c.line, costOf(c.Path, ops...), ops...)
+		}
+	}
+	for _, c := range p.Changes {
+		if c.raisesSequence() && late(&c) {
+			add(c.line, costOf(c.Path, c.raise()), c.raise())
 		}
 	}
 	// A subtree may be larger than its quota, so a quota that becomes stricter is set after the nodes.
@@ -43,7 +55,24 @@ func (p *Plan) Steps() (steps []Step) {
 			add(c.line, costOf(c.Path, o), o)
 		}
 	}
+	for i, s := range steps {
+		steps[i] = s.sequencesLast()
+	}
 	return steps
+}
+
+func (c *Change) raise() op.Op { return &op.RaiseSequence{Path: c.Path, Next: c.New.NextSequence} }
+
+// sequencesLast returns the step with the sequences at its end. Each creation of a child would raise them further.
+func (s Step) sequencesLast() (out Step) {
+	for _, last := range []bool{false, true} {
+		for i, o := range s.ops {
+			if (o.Verb() == op.VerbRaiseSequence) == last {
+				out.ops, out.lines = append(out.ops, o), append(out.lines, s.lines[i])
+			}
+		}
+	}
+	return out
 }
 
 func (c *Change) ops(isRoot bool) (ops []op.Op) {

@@ -38,8 +38,29 @@ func (c *Change) changesData() bool {
 
 func (c *Change) changesACL() bool { return !slices.Equal(c.Old.ACL, c.New.ACL) }
 
+func (c *Change) raisesSequence() bool {
+	return c.New != nil && c.New.NextSequence > cmp.Or(c.Old, &Node{}).NextSequence
+}
+
+// skipsNumbers reports whether the node's sequence rises further than by the creation of its children.
+func (c *Change) skipsNumbers() bool {
+	return c.raisesSequence() && (c.Old != nil || c.New.NextSequence > uint64(c.New.Stat.NumChildren))
+}
+
+func (c *Change) empty() bool {
+	return c.Old != nil && c.New != nil && !c.changesData() && !c.changesACL() && c.Old.Quota == c.New.Quota && !c.raisesSequence()
+}
+
 // Details describes the change for people, in lines of bounded length. Values are quoted.
-func (c *Change) Details() (lines []string) {
+func (c *Change) Details() []string {
+	lines := c.settings()
+	if c.skipsNumbers() {
+		lines = append(lines, fmt.Sprint("next_sequence: ", c.New.NextSequence))
+	}
+	return lines
+}
+
+func (c *Change) settings() (lines []string) {
 	if c.Old == nil || c.New == nil {
 		n := cmp.Or(c.Old, c.New)
 		if n.Data != nil {

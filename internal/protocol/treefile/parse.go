@@ -36,6 +36,9 @@ type entry struct {
 	acl     []op.ACL
 	quota   *op.Quota
 	implied bool // the file has only nodes below it
+
+	nextSequence    uint64
+	unknownSequence bool
 }
 
 // Parse reads a file. Its name, which may be empty, helps to tell the format. The error is a *userfile.Error with the
@@ -179,8 +182,16 @@ func (p *parser) field(e *entry, key, value *yaml.Node) (err error) {
 		e.acl, err = p.acl(value)
 	case "quota":
 		e.quota, err = p.quota(value)
+	case "next_sequence":
+		e.unknownSequence = value.Value == unknownSequence
+		if !e.unknownSequence {
+			e.nextSequence, err = strconv.ParseUint(value.Value, 10, 64)
+		}
+		if err != nil || e.nextSequence > maxNextSequence {
+			return errorAt(key.Line, "next_sequence must be a whole number up to %d", uint64(maxNextSequence))
+		}
 	default:
-		return errorAt(key.Line, "unknown field %.64q; a node has data, data_base64, kind, ttl, acl and quota, "+
+		return errorAt(key.Line, "unknown field %.64q; a node has data, data_base64, kind, ttl, acl, quota and next_sequence, "+
 			"and a child has a key of its own, such as %.200q", key.Value, strings.TrimPrefix(e.name+"/"+key.Value, "./"))
 	}
 	return err

@@ -8,26 +8,43 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
 // Plan is the difference between a subtree and a file.
 type Plan struct {
-	Changes []Change // deletions, children first; then the others, parents first
-	Extra   int      // nodes that only pruning would delete
-	Notes   []string // differences that remain
+	Changes  []Change // deletions, children first; then the others, parents first
+	Extra    int      // nodes that only pruning would delete
+	Notes    []string // differences that remain
+	Warnings []string // what can harm an application
 
 	root   string
 	limits op.Limits
+	mode   Mode
+	again  map[string]bool // with BringBack, the nodes of the file that exist
 }
 
-// Plan compares the file with the subtree at root, which needn't exist. What the file doesn't mention stays: nodes, data,
-// ACLs and quotas. With prune, it is deleted or reset instead, except for the nodes of sessions and those above them.
+// Mode says what a plan does with the nodes that exist.
+type Mode int
+
+// The modes. None changes the nodes of sessions, or deletes those above them.
+const (
+	Merge     Mode = iota // what the file doesn't mention stays: nodes, data, ACLs and quotas
+	Prune                 // it is deleted or reset instead
+	Remove                // like Prune, but the top node is deleted too; the file is empty
+	BringBack             // all nodes stay as they are, except that their sequence numbers may rise
+)
+
+// Plan compares the file with the subtree at root, which needn't exist.
 // limits are those of the cluster. The error is that of src, or a *userfile.Error with the line that can't be applied.
-func (f *File) Plan(root string, src Source, limits op.Limits, prune bool) (*Plan, error) {
+func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan, error) {
 	want, err := f.byPath(root, limits)
 	if err != nil {
 		return nil, err
+	}
+	if mode == Remove {
+		clear(want)
 	}
 	have := map[string]*Node{}
 	for n, err := range src.nodes() {
@@ -40,12 +57,30 @@ func (f *File) Plan(root string, src Source, limits op.Limits, prune bool) (*Pla
 		}
 		have[n.Path] = n
 	}
-	p := &Plan{root: root, limits: limits}
-	p.deleteOthers(have, want, prune)
+	p := &Plan{root: root, limits: limits, mode: mode, again: map[string]bool{}}
+	if mode == BringBack {
+		p.renameItems(have, want)
+	} else {
+		p.deleteOthers(have, want, mode != Merge)
+	}
+	children := map[string]int32{}
+	for path := range want {
+		children[op.Parent(path)]++
+	}
+	var unknown []string
 	for _, path := range slices.Sorted(maps.Keys(want)) {
-		if err := p.compare(path, have[path], want[path], prune); err != nil {
+		e := want[path]
+		if e.unknownSequence {
+			unknown = append(unknown, path)
+		}
+		if have[path] == nil {
+			p.create(path, e, children[path])
+		} else if err := p.compare(have[path], e); err != nil {
 			return nil, err
 		}
+	}
+	if len(unknown) > 0 {
+		p.Warnings = append(p.Warnings, "release 0.4 has deleted "+some(unknown)+", and hasn't recorded their sequence numbers: "+numbersRepeat)
 	}
 	return p, nil
 }
@@ -115,39 +150,104 @@ func (p *Plan) deleteOthers(have map[string]*Node, want map[string]*entry, prune
 	}
 }
 
-// compare adds the change that makes old, which may be nil, equal to e.
-func (p *Plan) compare(path string, old *Node, e *entry, prune bool) error {
-	kind, quota := *cmp.Or(e.kind, new(op.Persistent)), *cmp.Or(e.quota, &op.Quota{})
+// create adds the creation of a node, which gets that many children.
+func (p *Plan) create(path string, e *entry, children int32) {
+	stat := op.Stat{Kind: *cmp.Or(e.kind, new(op.Persistent)), TTL: e.ttl, NumChildren: children}
+	n := &Node{Node: op.Node{Path: path, Data: e.data, Stat: stat}, ACL: e.acl, Quota: *cmp.Or(e.quota, &op.Quota{}), NextSequence: e.nextSequence}
+	p.Changes = append(p.Changes, Change{Path: path, New: n, line: e.line})
+}
+
+// compare adds the change that makes old equal to e.
+func (p *Plan) compare(old *Node, e *entry) error {
 	switch {
-	case old == nil:
-		n := &Node{Node: op.Node{Path: path, Data: e.data, Stat: op.Stat{Kind: kind, TTL: e.ttl}}, ACL: e.acl, Quota: quota}
-		p.Changes = append(p.Changes, Change{Path: path, New: n, line: e.line})
-		return nil
 	case old.Unreadable():
-		return errorAt(e.line, "no permission to read %s", path)
-	case old.Stat.Kind == op.Ephemeral:
-		return errorAt(e.line, "%s is ephemeral: it belongs to session %s", path, old.Stat.EphemeralOwner)
+		return errorAt(e.line, "no permission to read %s", old.Path)
+	case old.Stat.Kind == op.Ephemeral && p.mode != BringBack:
+		return errorAt(e.line, "%s is ephemeral: it belongs to session %s", old.Path, old.Stat.EphemeralOwner)
 	case e.implied:
 		return nil
 	}
-	n := *old
-	if e.hasData || prune {
-		n.Data = e.data
-	}
-	if e.quota != nil || prune {
-		n.Quota = quota
-	}
-	if e.acl != nil && !slices.Equal(e.acl, op.OpenACL) {
-		n.ACL = e.acl
-	} else if (e.acl != nil || prune) && old.ownACL() != nil {
-		n.ACL = op.OpenACL
-	}
-	if (e.kind != nil || prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL) {
+	c := Change{old.Path, old, e.applied(*old, p.mode != Merge), e.line}
+	switch kind := *cmp.Or(e.kind, new(op.Persistent)); {
+	case p.mode == BringBack:
+		p.again[c.Path] = true
+		if c.changesData() || c.changesACL() {
+			p.Notes = append(p.Notes, c.Path+" exists again, and keeps its new data and ACL")
+		}
+		c.New = new(*old)
+	case (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL):
 		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s; for %s, delete it first",
-			path, kindText(old.Stat.Kind, old.Stat.TTL), kindText(kind, e.ttl)))
+			c.Path, kindText(old.Stat.Kind, old.Stat.TTL), kindText(kind, e.ttl)))
 	}
-	if c := (Change{path, old, &n, e.line}); c.changesData() || c.changesACL() || n.Quota != old.Quota {
+	if old.Stat.Kind != op.Ephemeral {
+		c.New.NextSequence = max(old.NextSequence, e.nextSequence)
+	}
+	if !c.empty() {
 		p.Changes = append(p.Changes, c)
 	}
 	return nil
+}
+
+// applied returns n with the data, ACL and quota of e. With reset, what e doesn't mention gets its default.
+func (e *entry) applied(n Node, reset bool) *Node {
+	if e.hasData || reset {
+		n.Data = e.data
+	}
+	if e.quota != nil || reset {
+		n.Quota = *cmp.Or(e.quota, &op.Quota{})
+	}
+	if e.acl != nil && !slices.Equal(e.acl, op.OpenACL) {
+		n.ACL = e.acl
+	} else if (e.acl != nil || reset) && n.ownACL() != nil {
+		n.ACL = op.OpenACL
+	}
+	return &n
+}
+
+// numbersRepeat is the harm of a directory without its sequence.
+const numbersRepeat = "their sequence nodes can get numbers that were used before. ClickHouse then drops inserts"
+
+// Deletions returns the number of nodes that the plan deletes.
+func (p *Plan) Deletions() (n int) {
+	for _, c := range p.Changes {
+		if c.New == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// RaisesSequences reports whether the plan depends on the state version.
+func (p *Plan) RaisesSequences() bool {
+	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.raisesSequence() })
+}
+
+// Fit leaves out what a cluster with this state version can't do, and adds a warning.
+func (p *Plan) Fit(stateVersion uint32) {
+	if stateVersion >= stateversion.RaiseSequence {
+		return
+	}
+	var restart []string
+	for _, c := range p.Changes {
+		if c.skipsNumbers() {
+			restart = append(restart, c.Path)
+		}
+		if c.New != nil {
+			c.New.NextSequence = 0
+		}
+	}
+	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.empty() })
+	if len(restart) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("state version %d can't continue the sequence of %s: %s. To avoid that, first run coord upgrade",
+			stateVersion, some(restart), numbersRepeat))
+	}
+}
+
+// some names the first few of a list.
+func some(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
 }

@@ -5,9 +5,9 @@ import "github.com/coord-kv/coord/op"
 // PageNodes is a good number of nodes for a page of a Source.
 const PageNodes = 1000
 
-// FromState returns a Source that reads the subtree at root in a member. read executes a read as the caller, and quota
-// returns the quota of a node. If both use one state, the subtree is that of one zxid.
-func FromState(root string, read func(op.Op) op.Result, quota func(path string) op.Quota) Source {
+// FromState returns a Source that reads the subtree at root in a member. read executes a read as the caller, and
+// settings returns the quota and the next sequence number of a node. If both use one state, the subtree is that of one zxid.
+func FromState(root string, read func(op.Op) op.Result, settings func(path string) (op.Quota, uint64)) Source {
 	return func(after string) ([]Node, bool, error) {
 		res := read(&op.Subtree{Path: root, After: after, Limit: PageNodes})
 		if res.Err != nil {
@@ -16,7 +16,8 @@ func FromState(root string, read func(op.Op) op.Result, quota func(path string) 
 		page := make([]Node, len(res.Nodes))
 		for i, n := range res.Nodes {
 			acl := read(&op.GetACL{Path: n.Path}) // fails only for an unreadable node
-			page[i] = Node{Node: n, ACL: acl.ACL, Covers: acl.More, Quota: quota(n.Path)}
+			page[i] = Node{Node: n, ACL: acl.ACL, Covers: acl.More}
+			page[i].Quota, page[i].NextSequence = settings(n.Path)
 		}
 		return page, res.More, nil
 	}

@@ -2,7 +2,7 @@
 // a file and a subtree. docs/export.md describes the format.
 //
 // A file maps paths to nodes. The paths are relative to the top of the subtree, which is ".". A file has nothing that
-// changes by itself, such as zxids, times or ephemeral nodes, so equal subtrees give equal files.
+// changes by itself, such as zxids, times or ephemeral nodes, so equal subtrees give equal files. [ForRestore] is the exception.
 //
 // The package does no I/O of its own. A [Source] reads the subtree, in a member or over a connection.
 package treefile
@@ -22,7 +22,11 @@ type Node struct {
 	Covers bool     // the ACL also applies to the nodes below; see op.GetACL
 	Quota  op.Quota
 
-	inherited bool // the ACL is that of a node above
+	NextSequence    uint64 // the lowest number that a sequence node below it can get
+	UnknownSequence bool   // the node may have given out higher numbers
+
+	inherited  bool // the ACL is that of a node above
+	forRestore bool // a file has its sequence
 }
 
 // Source returns the page of a subtree that follows the path after, like op.Subtree, and whether there are more nodes.

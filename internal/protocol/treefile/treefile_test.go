@@ -60,9 +60,9 @@ func (c *cluster) ephemeral(path string) {
 
 func (c *cluster) source(root string) Source {
 	v := c.m.View()
-	return FromState(root, func(o op.Op) op.Result { return v.Read(o, c.auth) }, func(path string) op.Quota {
+	return FromState(root, func(o op.Op) op.Result { return v.Read(o, c.auth) }, func(path string) (op.Quota, uint64) {
 		u, _ := v.Usage(path)
-		return u.Quota
+		return u.Quota, v.NextSequence(path)
 	})
 }
 
@@ -80,7 +80,11 @@ func (c *cluster) plan(root, text string, prune bool) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.Plan(root, c.source(root), c.m.View().Limits(), prune)
+	mode := Merge
+	if prune {
+		mode = Prune
+	}
+	return f.Plan(root, c.source(root), c.m.View().Limits(), mode)
 }
 
 func (c *cluster) apply(p *Plan) error {
@@ -364,7 +368,7 @@ func TestRecipes(t *testing.T) {
 		err = p.CheckRecipes(func(path string) (bool, error) { _, ok := c.m.View().Usage(path); return ok, nil })
 		if e, _ := errors.AsType[*RecipeError](err); (err == nil) != (want == "") || (e != nil && e.Recipe != want) {
 			t.Errorf("%s: %v", text, err)
-		} else if e != nil && strings.Contains(e.Instead, "delays") != strings.Contains(text, "due-") {
+		} else if e != nil && strings.Contains(e.Instead, "--for-restore") != strings.Contains(text, "due-") {
 			t.Errorf("%s: the advice is %q", text, e.Instead)
 		}
 	}
@@ -389,5 +393,36 @@ func TestImpliedParents(t *testing.T) {
 	}
 	if _, err := newCluster(t).plan("/x", text.String(), false); err == nil || !strings.Contains(err.Error(), "split the file") {
 		t.Error(err)
+	}
+}
+
+// TestSequences: a directory has its sequence from the step that creates it, and a container from the step of its last child.
+func TestSequences(t *testing.T) {
+	c := newCluster(t)
+	limits := op.DefaultLimits()
+	limits.TxnOps = 3
+	c.must(&op.SetLimits{Limits: limits})
+	const text = "{a: {next_sequence: 50}, a/1: , a/2: , b: {kind: container, next_sequence: 7}, b/1: , b/2: , b/3: , c: {next_sequence: unknown}}"
+	p, err := c.plan("/x", text, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, s := range p.Steps() {
+		if err := s.Apply(c.do); err != nil {
+			t.Fatal(err)
+		}
+		if next, due := c.m.NextSequence("/x/a"), c.m.Due(0, 1); next < 50 || len(due) > 0 {
+			t.Errorf("after step %d, /x/a continues at %d, and %q can be reaped; want at least 50, and none", i, next, due)
+		}
+	}
+	if next := c.m.NextSequence("/x/b"); next != 7 {
+		t.Errorf("/x/b continues at %d; want 7", next)
+	}
+
+	p, _ = c.plan("/y", text, false)
+	p.Fit(4)
+	warnings := strings.Join(p.Warnings, "\n")
+	if p.RaisesSequences() || !strings.Contains(warnings, "release 0.4 has deleted /y/c,") || !strings.Contains(warnings, "the sequence of /y/a, /y/b:") {
+		t.Errorf("for state version 4, the plan raises sequences: %t, and warns:\n%s\nwant false, and warnings about /y/c, /y/a and /y/b", p.RaisesSequences(), warnings)
 	}
 }

@@ -93,7 +93,7 @@ func Write(w io.Writer, root string, src Source, f Format) error {
 	return out.Flush()
 }
 
-// field is a property of a node. Its value is nil, a string, a []string or an op.Quota.
+// field is a property of a node. Its value is nil, a string, a []string, a uint64 or an op.Quota.
 type field struct {
 	name  string
 	value any
@@ -118,6 +118,13 @@ func fieldsOf(n *Node) []field {
 	}
 	if n.Quota != (op.Quota{}) {
 		fields = append(fields, field{"quota", n.Quota})
+	}
+	switch {
+	case !n.forRestore:
+	case n.UnknownSequence:
+		fields = append(fields, field{"next_sequence", unknownSequence})
+	case n.NextSequence > 0:
+		fields = append(fields, field{"next_sequence", n.NextSequence})
 	}
 	return fields
 }
@@ -158,6 +165,8 @@ func jsonValue(value any) string {
 	switch v := value.(type) {
 	case string:
 		return quote(v)
+	case uint64:
+		return fmt.Sprint(v)
 	case []string:
 		var quoted []string
 		for _, s := range v {
@@ -232,6 +241,8 @@ func yamlValue(value any, indent string) string {
 		default:
 			return lines(" |-", "", strings.Split(body, "\n"))
 		}
+	case uint64:
+		return fmt.Sprintf(" %d\n", v)
 	case []string:
 		for i, s := range v {
 			v[i] = yamlString(s)

@@ -34,6 +34,8 @@ const (
 	FrameOptions                              // Config.SharedOptions: number, (name, value)*; needs state version 4
 	FrameConditionsRequest                    // empty; needs state version 4. Package member handles this kind and the next, so a stuck core doesn't delay them
 	FrameConditions                           // the sender's conditions, as JSON
+	FrameHorizonRequest                       // asks how far back the journal reaches: question, path, recursive; needs state version 5. Package member handles it too
+	FrameHorizon                              // question, whether there is a journal, zxid, time
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.

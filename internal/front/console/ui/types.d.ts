@@ -87,7 +87,8 @@ type NodeHistory = {
   next?: string
   oldest: { time: string; reason: string }
 }
-type Deletion = { path: string; nodes: number; caller: string; time: string; before: string; zxid: string }
+type Extent = { path: string; nodes: number; requests: number; time: string; before: string }
+type Deletion = Extent & { caller: string; session?: string; zxid: string; wider?: Extent[] }
 type Upload = {
   tag: string
   counts: Record<string, number>

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -29,12 +30,25 @@ var comparing = make(chan struct{}, 1)
 
 // Upload is a file in the format of coord export, for the subtree at Path.
 type Upload struct {
-	Path  string `json:"path"`
-	File  string `json:"file"`  // its name
-	Prune bool   `json:"prune"` // delete what the file lacks
-	Apply string `json:"apply"` // Difference.Tag of a comparison; without it, nothing changes
-	At    string `json:"at"`    // the zxid of an older state, which takes the place of the file; see Undo
+	Path    string `json:"path"`
+	File    string `json:"file"`    // its name
+	Prune   bool   `json:"prune"`   // delete what the file lacks
+	Apply   string `json:"apply"`   // Difference.Tag of a comparison; without it, nothing changes
+	At      string `json:"at"`      // the zxid of an older state, which takes the place of the file; see Undo
+	Deleted string `json:"deleted"` // likewise the zxids of a deletion, whose nodes come back
 	spec.Data
+}
+
+func (in *Upload) undoes() bool { return in.At != "" || in.Deleted != "" }
+
+func (in *Upload) mode() treefile.Mode {
+	switch {
+	case in.Deleted != "":
+		return treefile.BringBack
+	case in.Prune || in.At != "":
+		return treefile.Prune
+	}
+	return treefile.Merge
 }
 
 // Difference is what an upload changes.
@@ -68,13 +82,18 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	if err != nil {
 		return nil, err
 	}
-	err = plan.CheckRecipes(func(path string) (bool, error) {
+	exists := func(path string) (bool, error) {
 		_, exists := x.State().Usage(path)
 		return exists && x.State().Access().Allows(path, x.Auth(), op.Read), nil
-	})
+	}
+	if in.undoes() {
+		err = plan.LeaveRecipes(exists, false)
+	}
+	plan.Fit(x.State().Level())
+	err = cmp.Or(err, plan.CheckRecipes(exists))
 	if bypass, ok := errors.AsType[*treefile.RecipeError](err); ok {
 		what := "an upload"
-		if in.At != "" {
+		if in.undoes() {
 			what = "an undo"
 		}
 		return nil, op.Errorf(op.BadRequest, "%v, which %s would bypass; nothing was changed. Use %s", bypass, what, bypass.Instead)
@@ -104,27 +123,40 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	return out, nil
 }
 
-// Undo is Import with the subtree at the zxid in.At as the file.
-func Undo(ctx context.Context, x handler.Request, r *past.Reader, in *Upload) (*Difference, error) {
-	var at journal.Moment
-	if err := cmp.Or(op.CheckPath(in.Path), at.Zxid.UnmarshalText([]byte(in.At))); err != nil {
-		return nil, err
-	}
-	tree, err := r.At(ctx, in.Path, true, at)
+// Undo is Import with the subtree at the zxid in.At, or with the nodes of in.Deleted, as the file.
+func Undo(ctx context.Context, x handler.Request, r *past.Reader, in *Upload, now op.Time) (*Difference, error) {
+	tree, err := oldTree(ctx, r, in)
 	if err == nil {
 		err = r.Charge(maxUndoBytes)
 	}
 	var file undoFile
 	if err == nil {
-		err = treefile.Write(&file, in.Path, tree.Source(ctx), treefile.JSON)
+		err = treefile.Write(&file, in.Path, tree.ForRestore(ctx, now), treefile.JSON)
 	}
 	if err != nil {
 		return nil, err
 	}
 	in.File = "the old state"
 	in.Bytes = file
-	in.Prune = true
 	return Import(ctx, x, in)
+}
+
+func oldTree(ctx context.Context, r *past.Reader, in *Upload) (*past.Tree, error) {
+	if err := op.CheckPath(in.Path); err != nil {
+		return nil, err
+	}
+	if in.Deleted != "" {
+		first, last, ok := journal.ParseRange(in.Deleted)
+		if !ok {
+			return nil, op.Errorf(op.BadRequest, "deleted must be a zxid, or a range such as 40-45")
+		}
+		return r.Deleted(ctx, in.Path, first, last)
+	}
+	var at journal.Moment
+	if err := at.Zxid.UnmarshalText([]byte(in.At)); err != nil {
+		return nil, err
+	}
+	return r.At(ctx, in.Path, true, at)
 }
 
 // undoFile is a writer of up to maxUndoBytes.
@@ -143,7 +175,7 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 	switch below, _ := v.Usage(in.Path); {
 	case !v.Access().Allows(in.Path, x.Auth(), op.Read), below.Nodes > 0 && !v.May(in.Path, x.Auth(), op.Read):
 		return nil, &op.Error{Code: op.Denied, Path: in.Path}
-	case len(in.Bytes) > maxUploadBytes && in.At == "", below.Nodes > maxUploadNodes:
+	case len(in.Bytes) > maxUploadBytes && !in.undoes(), below.Nodes > maxUploadNodes:
 		return nil, op.Errorf(op.TooLarge, "the console uploads files of up to 1 MiB to subtrees of up to 100,000 nodes; use coord import")
 	}
 	var plan *treefile.Plan
@@ -152,7 +184,7 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 		if nodes, paths := file.Size(in.Path); nodes > maxUploadNodes || paths > maxUploadPaths {
 			return nil, op.Errorf(op.TooLarge, "the console uploads up to 100,000 nodes with up to 32 MiB of paths; use coord import")
 		}
-		plan, err = file.Plan(in.Path, handler.SubtreeSource(v, in.Path, x.Auth()), v.Limits(), in.Prune)
+		plan, err = file.Plan(in.Path, handler.SubtreeSource(v, in.Path, x.Auth()), v.Limits(), in.mode())
 	}
 	if _, known := errors.AsType[*op.Error](err); err != nil && !known {
 		err = op.Errorf(op.BadRequest, "%.200s: %v", in.File, err)
@@ -161,7 +193,7 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 }
 
 func newDifference(plan *treefile.Plan) *Difference {
-	out := &Difference{Counts: map[string]int{}, Changes: []change{}, Notes: first(plan.Notes, maxShown), Extra: plan.Extra}
+	out := &Difference{Counts: map[string]int{}, Changes: []change{}, Notes: first(slices.Concat(plan.Warnings, plan.Notes), maxShown), Extra: plan.Extra}
 	tag := sha256.New()
 	for _, c := range plan.Changes {
 		out.Counts[c.Verb()]++

@@ -14,28 +14,41 @@ const maxLines = 200
 const historyURL = (path = '') => '/v1/history' + escapePath(path)
 const verbs = { created: 'Created', changed: 'Changed', deleted: 'Deleted', acl_changed: 'ACL changed', history_cleared: 'History erased' }
 
-/** @type {(path: string, at: string, tag?: string) => Command} */
-const undoing = (path, at, tag = '') => ({
-  title: 'Undo', method: 'POST', url: '/ui/views/import?' + new URLSearchParams({ path, at, ...(tag && { apply: tag }) }), coord: ['undo', path, '--to', at],
+/**
+ * What an undo applies: the state at a zxid, or the nodes of a deletion.
+ * @typedef {{path: string, time: string, at?: string, deleted?: string}} Target
+ */
+
+/** @type {(target: Target, tag?: string) => Command} */
+const undoing = ({ path, at = '', deleted }, tag = '') => ({
+  title: 'Undo', method: 'POST', url: '/ui/views/import?' + new URLSearchParams({ path, ...(deleted ? { deleted } : { at }), ...(tag && { apply: tag }) }),
+  coord: ['undo', path, ...(deleted ? ['--deleted', deleted] : ['--to', at])],
 })
 
-/** A button that shows how a subtree differs from its state at a zxid, and asks whether to restore that. */
-function Undo({ path = '', at = '', time = '' }) {
+/**
+ * A button that shows what an undo changes, and asks whether to apply that.
+ * @param {Target} target
+ */
+function Undo(target) {
+  const { path, at, deleted, time } = target
   const [{ busy, problem }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem}} */ ({}))
   async function compare() {
     setState({ busy: true })
     /** @type {Live<Upload>} */
-    const { data, problem } = await send(undoing(path, at))
+    const { data, problem } = await send(undoing(target))
     setState({ problem })
     if (!data) return
     if (!data.steps && !data.notes) return announce('Nothing to change')
+    const effect = deleted ? `The nodes that were deleted from ${date(time)} on come back as they were. What was written since stays.`
+      : `The node and all below it get their state from before ${date(time)}, at zxid ${at}.`
     ask({
-      title: `Restore ${path}?`, button: 'Restore', done: 'Restored', command: undoing(path, at, data.tag),
-      text: html`The node and all below it get their state from before ${date(time)}, at zxid ${at}.<${Changes} of=${data} />`,
+      title: `Restore ${path}?`, button: 'Restore', done: 'Restored', command: undoing(target, data.tag),
+      text: html`${effect}<${Changes} of=${data} />`,
       retype: data.counts.delete ? path.split('/').at(-1) || 'root' : undefined,
     })
   }
-  return html`<${Action} kind="right" disabled=${busy} aria-label="Undo: restore ${path} to zxid ${at}" onClick=${compare}>Undo…<//>
+  const label = deleted ? `Undo: bring back what zxid ${deleted} has deleted of ${path}` : `Undo: restore ${path} to zxid ${at}`
+  return html`<${Action} kind="right" disabled=${busy} aria-label=${label} onClick=${compare}>Undo…<//>
     ${problem && html`<div role="alert" class="whole"><${Failure} problem=${problem} /></div>`}`
 }
 
@@ -64,9 +77,24 @@ function Difference({ from, to }) {
 /** @param {{time: string, caller?: string}} props */
 const Origin = ({ time, caller }) => html`<span class="note">${date(time)}, by <bdi>${caller || 'coord itself'}</bdi></span>`
 
+/** @param {{of: Extent, last: string}} props */
+function BringBack({ of: e, last }) {
+  const first = String(BigInt(e.before) + 1n)
+  return html`<${Undo} path=${e.path} deleted=${first === last ? last : `${first}-${last}`} time=${e.time} />`
+}
+
 /** @param {{of: Deletion}} props */
-const Deleted = ({ of: d }) => html`<span class="tag">${plural(d.nodes, 'node')}</span><${Origin} ...${d} />
-  <${Undo} path=${d.path} at=${d.before} time=${d.time} />`
+const Deleted = ({ of: d }) => html`<span class="tag">${plural(d.nodes, 'node')}</span><${Origin} ...${d} /><${BringBack} of=${d} last=${d.zxid} />`
+
+/**
+ * Shows where else a deletion may have begun.
+ * @param {{of: Deletion}} props
+ */
+const Doubts = ({ of: d }) => d.wider
+  ? html`<p class="note">It is unsure where this deletion begins. These candidates are larger, and may include nodes that were deleted on purpose:</p>
+    ${d.wider.map(e => html`<div class="line wraps"><bdi class="m">${e.path}</bdi><span class="tag">${plural(e.nodes, 'node')}</span>
+      <span class="note">since ${date(e.time)}</span><${BringBack} of=${e} last=${d.zxid} /></div>`)}`
+  : d.requests > 1 && d.caller && !d.session && html`<p class="note">It is unsure whether all ${d.requests} requests came from one program, because they had no session.</p>`
 
 /** @param {{path: string, node?: TreeNode, changes: NodeHistory['changes'], deletions: Deletion[]}} props */
 function Versions({ path, node, changes, deletions }) {
@@ -81,6 +109,7 @@ function Versions({ path, node, changes, deletions }) {
         return html`<li key=${`${c.zxid} ${i}`}>
           <div class="line wraps"><b>${verbs[c.type]}</b>${deletion ? html`<${Deleted} of=${deletion} />` : html`<${Origin} ...${c} />`}
             ${c.old && c.type !== 'deleted' && html`<${Undo} path=${path} at=${String(BigInt(c.zxid) - 1n)} time=${c.time} />`}</div>
+          ${deletion && html`<${Doubts} of=${deletion} />`}
           ${known && html`<${Difference} from=${c.old} to=${c.type === 'deleted' ? undefined : written} />`}
           ${c.old?.acl && html`<p class="note">Before: ${c.old.acl.map(a => `${a.scheme}:${a.id ?? ''}:${a.perms}`).join(' ')}</p>`}
         </li>`
@@ -92,7 +121,7 @@ function Versions({ path, node, changes, deletions }) {
 const Deletions = ({ rows }) => rows.length > 0 && html`<ol class="entries" aria-label="Deletions">
   ${rows.map(d => html`<li key=${d.path + d.before}><div class="line wraps">
     <b>Deleted</b><a class="m" href=${href('tree', d.path)}><bdi>${d.path}</bdi></a><${Deleted} of=${d} />
-  </div></li>`)}
+  </div><${Doubts} of=${d} /></li>`)}
 </ol>`
 
 /** @param {{path: string, node?: TreeNode}} props */

@@ -1,0 +1,90 @@
+package nodecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/op"
+)
+
+// adviseUndo prints how to bring back the deletions of a listing that are most likely a mistake: the newest change, and the largest one.
+// An application goes on after a mistake, so that needn't be the newest.
+func adviseUndo(ctx context.Context, a *command.Invocation, path string, changes []spec.NodeChange) {
+	if !slices.ContainsFunc(changes, func(c spec.NodeChange) bool { return c.Type == op.Deleted.String() }) {
+		return
+	}
+	all := slices.DeleteFunc(deletedSubtrees(ctx, a, path), func(d spec.DeletedSubtree) bool { return d.Zxid < changes[len(changes)-1].Zxid })
+	if len(all) == 0 {
+		return
+	}
+	largest := slices.MaxFunc(all, func(x, y spec.DeletedSubtree) int { return cmp.Compare(x.Nodes, y.Nodes) })
+	if newest := all[0]; newest.Zxid == changes[0].Zxid && newest.Zxid != largest.Zxid {
+		advise(a, newest)
+	}
+	advise(a, largest)
+}
+
+func advise(a *command.Invocation, d spec.DeletedSubtree) {
+	if d.Requests == 0 { // it doesn't tell an application's deletions from the mistake, and can only go back in time
+		a.Note("this member has release 0.4, so it is unsure where the deletion of %s begins; check the list above, then: coord undo %s --to %d --dry-run",
+			phrase.Plural(d.Nodes, "node"), command.Pasteable(d.Path), d.Before)
+		return
+	}
+	caller := command.Plain(cmp.Or(d.Caller, "coord"))
+	if len(d.Wider) > 0 {
+		a.Note("it is unsure where this deletion by %s begins; the larger candidates may include nodes that were deleted on purpose:", caller)
+		for _, e := range candidatesOf(d) {
+			a.Note("%s since %s: %s", phrase.Plural(e.Nodes, "node"), localTime(e.Time), undoOf(e, d.Zxid))
+		}
+		return
+	}
+	if d.Requests > 1 && d.Session == 0 && d.Caller != "" {
+		a.Note("it is unsure whether all %d requests of this deletion came from one program, because they had no session; check it with --dry-run", d.Requests)
+	}
+	a.Note("to bring back %s that %s deleted at %s: %s", phrase.Plural(d.Nodes, "node"), caller, localTime(d.Time), undoOf(candidatesOf(d)[0], d.Zxid))
+}
+
+// candidatesOf returns the extents that a deletion may have, the smallest first.
+func candidatesOf(d spec.DeletedSubtree) []spec.WiderDeletion {
+	return append([]spec.WiderDeletion{{Path: d.Path, Nodes: d.Nodes, Before: d.Before, Time: d.Time}}, d.Wider...)
+}
+
+// undoOf returns the command that brings back the nodes of a deletion, which ends with the request last.
+func undoOf(e spec.WiderDeletion, last op.Zxid) string {
+	return fmt.Sprintf("coord undo %s --deleted %s", command.Pasteable(e.Path), history.FormatRange(e.Before+1, last))
+}
+
+// partlyDeleted returns a note for each deletion below root that was under way at a zxid.
+func partlyDeleted(ctx context.Context, a *command.Invocation, root string, zxid op.Zxid) (notes []string) {
+	for _, d := range deletedSubtrees(ctx, a, root) {
+		all := candidatesOf(d)
+		i := slices.IndexFunc(all, func(e spec.WiderDeletion) bool { return e.Before <= zxid })
+		if i < 0 || all[i].Before == zxid || zxid >= d.Zxid {
+			continue
+		}
+		e := all[i]
+		notes = append(notes, fmt.Sprintf("at zxid %d, %s was already partly deleted; for all %s: coord undo %s --to %d",
+			zxid, e.Path, phrase.Plural(e.Nodes, "node"), command.Pasteable(e.Path), e.Before))
+	}
+	return notes
+}
+
+// deletedSubtrees returns the latest deletions at and below a path. They only serve for advice, so an error is a note.
+func deletedSubtrees(ctx context.Context, a *command.Invocation, path string) []spec.DeletedSubtree {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	in := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: true, Deleted: true, Since: afterAll, Limit: 100}
+	page, _, err := coord.Ask(ctx, a.Client, spec.ReadHistory, in, a.ReadHeader())
+	if err != nil {
+		a.Note("couldn't look for deleted subtrees: %s", command.Reason(err))
+		return nil
+	}
+	return page.Subtrees
+}

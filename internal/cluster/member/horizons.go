@@ -1,0 +1,137 @@
+package member
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/op/wire"
+)
+
+// horizons has the questions between members about how far back their journals reach. They only improve an error message, so a
+// question that is lost or late isn't repeated.
+type horizons struct {
+	answering atomic.Int32
+
+	mu   sync.Mutex
+	last uint64                // number of the latest question
+	open map[uint64]chan reach // by question
+}
+
+// reach is the response of one member.
+type reach struct {
+	member  uint64
+	keeps   bool // it has a journal
+	horizon history.Moment
+}
+
+const (
+	horizonWait  = 500 * time.Millisecond
+	maxHorizons  = 8 // open questions, and likewise responses in progress: they share their stream with the heartbeats
+	maxAskedPath = 1024
+)
+
+// FurtherJournal returns the member whose journal of a node or subtree reaches back furthest, or "" if none is known to reach further
+// than this member's.
+func (m *Member) FurtherJournal(ctx context.Context, path string, recursive bool) (name string, horizon history.Moment) {
+	ctx, cancel := context.WithTimeout(ctx, horizonWait)
+	defer cancel()
+	own, err := m.disk.Journal.Horizon(ctx, path, recursive)
+	question, answers := m.survey.horizons.begin()
+	defer m.survey.horizons.end(question)
+	if err != nil || answers == nil || len(path) > maxAskedPath {
+		return "", horizon
+	}
+	asked, payload := 0, wire.Bool(wire.String(wire.Uint(nil, question), path), recursive)
+	for _, x := range m.Status().Members {
+		if !x.Self && x.Up && x.Speaks >= stateversion.HorizonFrames && m.network.Send(x.ID, peer.Urgent, core.FrameHorizonRequest, payload) {
+			asked++
+		}
+	}
+	horizon = own.Moment
+	for range asked {
+		select {
+		case a := <-answers:
+			if a.keeps && a.horizon.Zxid < horizon.Zxid {
+				name, horizon = m.nameOf(a.member), a.horizon
+			}
+		case <-ctx.Done():
+			return name, horizon
+		}
+	}
+	return name, horizon
+}
+
+// begin opens a question. The channel is nil if too many are open.
+func (h *horizons) begin() (uint64, chan reach) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.open == nil {
+		h.open = map[uint64]chan reach{}
+	}
+	h.last++
+	if len(h.open) < maxHorizons {
+		h.open[h.last] = make(chan reach, maxPeers)
+	}
+	return h.last, h.open[h.last]
+}
+
+func (h *horizons) end(question uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.open, question)
+}
+
+// sendHorizon answers a question. It doesn't block the stream: the journal may be waiting for the disk.
+func (m *Member) sendHorizon(to uint64, payload []byte) {
+	r := wire.NewReader(payload)
+	question, path := r.Uint(), r.String()
+	recursive := r.Bool()
+	if r.Done() != nil || op.CheckPath(path) != nil {
+		m.conditions.Raise(condition.InvalidMessage, "", "couldn't decode its question about the journal", "peer", to)
+		return
+	}
+	answering := &m.survey.horizons.answering
+	if answering.Add(1) > maxHorizons {
+		answering.Add(-1)
+		return
+	}
+	go func() {
+		defer answering.Add(-1)
+		ctx, cancel := context.WithTimeout(context.Background(), horizonWait)
+		defer cancel()
+		var h history.Horizon
+		keeps := m.Journal() != nil
+		if keeps {
+			var err error
+			h, err = m.disk.Journal.Horizon(ctx, path, recursive)
+			keeps = err == nil // a journal that doesn't respond would help nobody
+		}
+		response := wire.Int(wire.Uint(wire.Bool(wire.Uint(nil, question), keeps), uint64(h.Zxid)), int64(h.Time))
+		m.network.Send(to, peer.Urgent, core.FrameHorizon, response)
+	}()
+}
+
+func (m *Member) receiveHorizon(from uint64, payload []byte) {
+	r := wire.NewReader(payload)
+	question := r.Uint()
+	a := reach{from, r.Bool(), history.Moment{Zxid: op.Zxid(r.Uint()), Time: op.Time(r.Int())}}
+	if err := r.Done(); err != nil {
+		m.conditions.Raise(condition.InvalidMessage, "", "couldn't decode the horizon of its journal: "+err.Error(), "peer", from)
+		return
+	}
+	h := &m.survey.horizons
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	select {
+	case h.open[question] <- a: // nil for a question that has ended
+	default:
+	}
+}

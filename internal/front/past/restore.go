@@ -1,0 +1,115 @@
+package past
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/op"
+)
+
+// Deleted returns the nodes at and below path that were deleted from the zxid first to last, by the author of the request last. Each is
+// as it was right before its deletion. The tree also has those of their parents that have been deleted since, by anybody.
+func (r *Reader) Deleted(ctx context.Context, path string, first, last op.Zxid) (*Tree, error) {
+	if err := r.check(path); err != nil {
+		return nil, err
+	}
+	who, err := r.authorAt(ctx, path, last)
+	if err != nil {
+		return nil, err
+	}
+	t := &Tree{Zxid: first - 1, r: r, root: path, changed: map[string]was{}, partial: true}
+	q := r.query(path, true)
+	q.After.Zxid = t.Zxid
+	// The deletion whose record counts so far, for each path. A transaction may have changed a node before it has deleted it.
+	type choice struct {
+		zxid     op.Zxid
+		mistaken bool
+	}
+	chosen := map[string]choice{}
+	err = t.collect(ctx, q, func(x *history.Record) bool {
+		c := chosen[x.Path]
+		if x.Type != op.Deleted {
+			return x.Zxid == c.zxid
+		}
+		mistaken := x.Zxid <= last && authorOf(x) == who
+		if c.mistaken && !mistaken {
+			return false
+		}
+		chosen[x.Path] = choice{x.Zxid, mistaken}
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	needed := map[string]bool{}
+	for deleted, c := range chosen {
+		if !c.mistaken || t.changed[deleted].ref == nil {
+			continue
+		}
+		for p := deleted; p != "" && !needed[p]; p = op.Parent(p) {
+			needed[p] = true
+		}
+	}
+	maps.DeleteFunc(t.changed, func(p string, w was) bool { return !needed[p] || w.ref == nil })
+	t.existed = slices.SortedFunc(maps.Keys(t.changed), comparePaths)
+	if slices.ContainsFunc(t.existed, func(p string) bool { return t.changed[p].hidden }) { // even their names may be secret
+		detail := "this deletion has nodes that you may not read; name a smaller subtree, or ask an administrator"
+		return nil, &op.Error{Code: op.Denied, Path: path, Detail: detail}
+	}
+	return t, nil
+}
+
+// authorAt returns who has deleted nodes of a subtree at a zxid.
+func (r *Reader) authorAt(ctx context.Context, path string, zxid op.Zxid) (who author, err error) {
+	q := r.query(path, true)
+	if zxid > q.UpTo {
+		return who, op.Errorf(op.FutureZxid, "zxid %d is ahead of the current one, %d", zxid, q.UpTo)
+	}
+	q.After.Zxid = zxid - 1
+	found, visible := false, r.filter(path)
+	var erased history.Horizon
+	h, err := r.Journal.Scan(ctx, q, func(x *history.Record, _ history.Ref) bool {
+		switch may := visible(x); {
+		case x.Type == history.Erased:
+			erased = erased.Max(erasure(x, may))
+		case x.Type == op.Deleted && x.Zxid == zxid && may:
+			who, found = authorOf(x), true
+		}
+		return !found
+	})
+	h = h.Max(erased)
+	switch {
+	case err != nil || found:
+		return who, err
+	case zxid <= h.Zxid:
+		return who, r.gone(ctx, q, h)
+	}
+	detail := fmt.Sprintf("zxid %d has deleted no node at or below %s that you may read", zxid, path)
+	return who, &op.Error{Code: op.NoNode, Path: path, Detail: detail}
+}
+
+// recipeDiffers reports whether the recipe of path exists, and has another ACL. A queue that a producer has created again is open to
+// all, and mustn't reveal the items that come back.
+func (t *Tree) recipeDiffers(path string, acl []op.ACL) bool {
+	for op.Depth(path) > 2 {
+		path = op.Parent(path)
+	}
+	now := t.r.View.Read(&op.GetACL{Path: path}, []op.Identity{op.Super})
+	return now.Err == nil && !slices.Equal(now.ACL, acl)
+}
+
+// ForRestore is Source with what treefile.ForRestore adds. A fence register has the last token that it has accepted: with an older
+// one, it would let a stale holder pass.
+func (t *Tree) ForRestore(ctx context.Context, now op.Time) treefile.Source {
+	for path, w := range t.changed {
+		if op.Parent(path) == "/fences" && w.ref != nil && w.last != nil {
+			w.ref = w.last
+			t.changed[path] = w
+		}
+	}
+	return treefile.ForRestore(t.root, t.Source(ctx), now, func(path string) bool { return t.changed[path].last != nil })
+}
