@@ -68,6 +68,7 @@ spec:
             - {name: zk-tls, containerPort: 2281}
           envFrom:
             - configMapRef: {name: coord-no-new-cluster, optional: true}
+            - configMapRef: {name: coord-journal, optional: true}
           env:
             - name: COORD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
