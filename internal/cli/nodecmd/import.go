@@ -99,8 +99,7 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
 	}
 	if n := plan.Deletions(); n > 0 && !o.yes && !atTerminal(a) {
-		warn(a, "this %s deletes %s without asking, because there is no terminal; --dry-run shows them first, and coord history -R %s tells how to bring them back",
-			o.verb, phrase.Plural(n, "node"), command.Pasteable(root))
+		warn(a, "this %s deletes %s without asking, because there is no terminal; --dry-run shows them first", o.verb, phrase.Plural(n, "node"))
 	}
 	for i, s := range steps {
 		a.Progress("%sing %s: transaction %d of %d", o.verb, root, i+1, len(steps))
