@@ -22,6 +22,6 @@ func init() {
 		}, ""},
 		{"handover-pause-blames-disk", "a pause of the process counts as time of the disk", []edit{
 			{core + "/writes.go", `minus(w.age(), w.pausedFor())`, `w.age()`},
-		}, ""},
+		}, core},
 	}...)
 }

@@ -29,7 +29,6 @@ var (
 
 // notYet has the beginnings of the names of scenarios that fail today.
 var notYet = []string{
-	"bursts/", "bulk-uploads",
 	"limit/large-value",
 }
 

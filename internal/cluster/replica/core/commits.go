@@ -87,7 +87,7 @@ func (m *commits) queueing() uint64 {
 		return 0
 	}
 	bytes := max(0, m.forTimed.bytes-smallBacklog)
-	return min(uint64(bytes)/leastRate, millis(m.c.electionTimeout()))
+	return min(uint64(bytes)/leastRate, 3*millis(m.c.electionTimeout()))
 }
 
 // delay returns how long this member has waited for a commit, if that was too long and is recent; otherwise 0.

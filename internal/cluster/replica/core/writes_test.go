@@ -1,9 +1,11 @@
 package core
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -77,5 +79,26 @@ func TestNoHandoverToAnIsolatedMember(t *testing.T) {
 	}
 	if term := c.cores[2].term; term != 1 {
 		t.Errorf("the cluster is in term %d", term)
+	}
+}
+
+// Each write spans a pause of the process. That isn't the fault of the disk.
+func TestPausesArentSyncs(t *testing.T) {
+	c := newCluster(t, 1)
+	c.syncTime[1] = time.Millisecond
+	var warnings []string
+	c.fact = func(_ uint64, level LogLevel, what string) {
+		if level == Warn {
+			warnings = append(warnings, what)
+		}
+	}
+	for range 30 {
+		c.submit(1, &op.Request{Op: &op.Create{Path: "/a", Replace: true}})
+		c.run()
+		c.pass(300 * time.Millisecond)
+		c.ticks(1)
+	}
+	if want := []string{condition.Starved.Problem}; !slices.Equal(warnings, want) {
+		t.Errorf("after 30 pauses of 300 ms during writes, the member has warned %q, want %q", warnings, want)
 	}
 }
