@@ -111,6 +111,18 @@ var doctorDrills = map[string]struct {
 		d.must("coord members replace n3 --timeout 5m")
 		time.Sleep(time.Minute)
 	}},
+	"history": {3, func(_ *drill, n *drillNode) {
+		n.cfg.JournalBytes = 4 << 20
+		if n.cfg.Name == "n3" {
+			n.cfg.JournalBytes = 16 << 10
+		}
+	}, func(d *drill) {
+		time.Sleep(3 * time.Minute)
+		d.write(600)
+		time.Sleep(5 * time.Second)
+		d.finds(0, "note [history] the history of n3 reaches back …, and that of n1 …: the journal has reached journal-size\nname all members in --endpoints")
+		time.Sleep(5 * time.Minute)
+	}},
 	"lag": {3, nil, func(d *drill) {
 		d.nodes[2].syncTime.Store(int64(4 * time.Second))
 		d.write(1100)

@@ -49,7 +49,7 @@ var checks = []struct {
 }{
 	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
 	{"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
-	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups},
+	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups}, {"history", histories},
 	{"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
 
