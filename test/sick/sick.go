@@ -58,7 +58,7 @@ func TransferTime(bytes, rate int) time.Duration {
 
 // Properties of TCP.
 const (
-	packetBytes = 1400                   // the most that a packet carries; a wrong MTU loses all packets of that size
+	PacketBytes = 1400                   // the most that a packet carries; a wrong MTU loses all packets of that size
 	minRTO      = 200 * time.Millisecond // Linux waits for a round trip and this time before it repeats a packet
 )
 
@@ -76,7 +76,7 @@ func (r Route) Delay() time.Duration { return max(r.From.Delay, r.To.Delay) }
 
 // Blocks reports whether that many bytes can't arrive, however often TCP repeats them.
 func (r Route) Blocks(bytes int) bool {
-	return bytes >= packetBytes && (r.From.LosesLargeOut || r.To.LosesLargeIn)
+	return bytes >= PacketBytes && (r.From.LosesLargeOut || r.To.LosesLargeIn)
 }
 
 // Retransmissions returns how often TCP repeats lost packets among that many bytes, and the time that this takes. Its timeout doubles
@@ -86,7 +86,7 @@ func (r Route) Retransmissions(rng *rand.Rand, bytes int, roundTrip, limit time.
 	if loss == 0 {
 		return 0, 0
 	}
-	lost := rng.Float64() < 1-math.Pow(1-loss, float64(1+bytes/packetBytes))
+	lost := rng.Float64() < 1-math.Pow(1-loss, float64(1+bytes/PacketBytes))
 	for timeout := minRTO + roundTrip; lost && wait < limit; timeout *= 2 {
 		n++
 		wait += timeout

@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
+	"github.com/coord-kv/coord/test/sick"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -225,7 +226,7 @@ func (c *client) someOp() op.Op {
 	c.n++
 	data := fmt.Appendf(nil, "c%d.%d", c.id, c.n)
 	if c.w.chance(3) {
-		data = append(data, make([]byte, packetBytes<<c.w.rng.IntN(4))...)
+		data = append(data, make([]byte, sick.PacketBytes<<c.w.rng.IntN(4))...)
 	}
 	path := c.somePath()
 	switch c.w.rng.IntN(9) {

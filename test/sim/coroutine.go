@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/test/sick"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -96,19 +97,19 @@ type slowDisk struct {
 
 // sync makes the running coroutine wait for the duration of a sync.
 func (l *process) sync() error {
-	for l.m.slow.stalled && l.running != nil {
+	for l.m.slow.Stalled && l.running != nil {
 		if err := l.pause(l.w.profile.Tick); err != nil {
 			return err
 		}
 	}
-	return l.pause(l.m.slow.sync + l.w.between(l.w.profile.SyncLow, l.w.profile.SyncHigh))
+	return l.pause(l.m.slow.Sync + l.w.between(l.w.profile.SyncLow, l.w.profile.SyncHigh))
 }
 
 // write calls f, and takes the time for its bytes and for each sync that the store makes. The caller says whether there is
 // one for certain. The wait for that one comes first. If the process ends meanwhile, f may still have done a part of its work.
 func (d slowDisk) write(sync bool, bytes int, f func() error) error {
 	l, paid := d.l, 0
-	err := l.pause(10*time.Microsecond + transferTime(bytes, l.m.slow.diskRate))
+	err := l.pause(10*time.Microsecond + sick.TransferTime(bytes, l.m.slow.DiskRate))
 	if err == nil && sync {
 		err, paid = l.sync(), 1
 	}

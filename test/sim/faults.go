@@ -46,7 +46,7 @@ func (w *world) injectFaults(t *task) {
 			}
 		case 7:
 			w.count.Stalls++
-			w.after(w.between(100*time.Millisecond, 3*time.Second), w.slowDown(slowdown{sync: w.between(20*time.Millisecond, 1500*time.Millisecond)}, m))
+			w.after(w.between(100*time.Millisecond, 3*time.Second), w.slowDown(slowdown{Sync: w.between(20*time.Millisecond, 1500*time.Millisecond)}, m))
 		case 8:
 			if m.process != nil {
 				w.count.Pauses++
@@ -108,7 +108,7 @@ func (w *world) healthy() bool {
 	low, high := uint64(math.MaxUint64), uint64(0)
 	for _, m := range w.members {
 		l := m.process
-		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[m.index], true) || m.slow.losesLargeOut {
+		if l == nil || m.corrupted || !l.replica.Published().Serving || w.now < l.paused || slices.Contains(w.net.cut[m.index], true) || m.slow.LosesLargeOut {
 			return false
 		}
 		low, high = min(low, l.core.Applied()), max(high, l.core.Applied())

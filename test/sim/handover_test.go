@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/sick"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -34,10 +35,10 @@ var bursts = []burst{
 	starvation(250*time.Millisecond, 60*time.Millisecond),
 	starvation(200*time.Millisecond, 20*time.Millisecond),
 	starvation(400*time.Millisecond, 400*time.Millisecond),
-	flapping("stalled-disk", slowdown{stalled: true}, 2*time.Second, 2500*time.Millisecond),
-	flapping("delay", slowdown{delay: 150 * time.Millisecond}, 2*time.Second, 2500*time.Millisecond),
-	flapping("long-delay", slowdown{delay: 400 * time.Millisecond}, 300*time.Millisecond, 700*time.Millisecond),
-	flapping("large-packets", slowdown{losesLargeOut: true, losesLargeIn: true}, 2*time.Second, 2500*time.Millisecond),
+	flapping("stalled-disk", slowdown{Stalled: true}, 2*time.Second, 2500*time.Millisecond),
+	flapping("delay", slowdown{Delay: 150 * time.Millisecond}, 2*time.Second, 2500*time.Millisecond),
+	flapping("long-delay", slowdown{Delay: 400 * time.Millisecond}, 300*time.Millisecond, 700*time.Millisecond),
+	flapping("large-packets", slowdown{LosesLargeOut: true, LosesLargeIn: true}, 2*time.Second, 2500*time.Millisecond),
 }
 
 // A member that is slow in bursts is treated like one that is slow all the time.
@@ -134,7 +135,7 @@ func (x *trial) upload(at []*member, clients, size int) *[]incident {
 // newBulkTrial returns a cluster in which each leader can send that many bytes a second to each follower.
 func newBulkTrial(t *testing.T, seed uint64, rate int) *trial {
 	x := newTrial(t, quietProfile(seed), 0, 0)
-	x.slowDown(slowdown{linkRate: rate * (len(x.members) - 1)}, x.members...)
+	x.slowDown(slowdown{LinkRate: rate * (len(x.members) - 1)}, x.members...)
 	return x
 }
 
@@ -166,7 +167,7 @@ func TestPromiseFaultUnderBulkWrites(t *testing.T) {
 		lead := x.target("leader")[0]
 		x.upload(x.except(lead), 16, 500<<10)
 		x.wait(3 * time.Second)
-		x.slowDown(slowdown{linkRate: lead.slow.linkRate, losesLargeOut: true}, lead)
+		x.slowDown(slowdown{LinkRate: lead.slow.LinkRate, LosesLargeOut: true}, lead)
 		x.wait(settleTime)
 		if x.leader() == lead {
 			t.Errorf("%v still leads", lead)
@@ -188,24 +189,24 @@ func TestPromiseNoFutileHandovers(t *testing.T) {
 // A successor that falls sick hands over too: at once if its disk is slow or it commits nothing, otherwise if it had helped at first.
 func TestPromiseSickSuccessor(t *testing.T) {
 	for _, c := range []struct {
-		namedSlowdown
+		sick.Fault
 		after time.Duration
 	}{
-		{namedSlowdown{"slow-disk", slowdown{sync: 200 * time.Millisecond}}, 0},
-		{namedSlowdown{"large-packets", slowdown{losesLargeOut: true}}, 0},
-		{namedSlowdown{"delay", slowdown{delay: 150 * time.Millisecond}}, settleTime},
+		{sick.Fault{Name: "slow-disk", Slowdown: slowdown{Sync: 200 * time.Millisecond}}, 0},
+		{sick.Fault{Name: "large-packets", Slowdown: slowdown{LosesLargeOut: true}}, 0},
+		{sick.Fault{Name: "delay", Slowdown: slowdown{Delay: 150 * time.Millisecond}}, settleTime},
 	} {
-		eachSeed(t, c.name, *trials, func(t *testing.T, seed uint64) {
+		eachSeed(t, c.Name, *trials, func(t *testing.T, seed uint64) {
 			x := newSteadyTrial(t, seed)
 			first := x.target("leader")[0]
-			heal := x.slowDown(slowdown{delay: 150 * time.Millisecond}, first)
+			heal := x.slowDown(slowdown{Delay: 150 * time.Millisecond}, first)
 			if !x.await(settleTime, func() bool { return x.leader() != nil && x.leader() != first }) {
 				t.Fatalf("%v still leads", first)
 			}
 			heal()
 			second := x.leader()
 			x.wait(c.after)
-			x.slowDown(c.slowdown, second)
+			x.slowDown(c.Slowdown, second)
 			x.wait(settleTime + 2*time.Second) // the third member's cost includes the first one's fault for a while
 			if x.leader() == second {
 				t.Errorf("%v still leads", second)

@@ -89,14 +89,14 @@ func (a *arrival) Read(p []byte) (int, error) {
 // cross waits until the next piece has arrived.
 func (l *process) cross(to *member, receiver *process, bytes int) error {
 	r := route{l.m, to}
-	blocked := r.blocks(bytes)
+	blocked := r.links().Blocks(bytes)
 	wait := l.w.between(l.w.profile.DelayHigh, 10*l.w.profile.DelayHigh) + r.delay() + r.retransmissions(bytes)
 	if blocked {
 		wait, bytes = silence, 0
 	}
 	err := l.pause(wait)
-	for err == nil && bytes > 0 && r.narrow() {
-		part, wait := r.takeTurn(bytes)
+	for err == nil && bytes > 0 && r.links().Narrow() {
+		part, wait := r.links().TakeTurn(r.from.w.now, bytes)
 		bytes, err = bytes-part, l.pause(wait)
 	}
 	if err != nil {

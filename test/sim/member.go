@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
+	"github.com/coord-kv/coord/test/sick"
 )
 
 // member is a member of the cluster, whether its process is running or not.
@@ -30,8 +31,7 @@ type member struct {
 	distance   time.Duration // additional latency of its frames
 	acceptsCut bool          // it starts with --accept-cut-tail
 
-	slow            slowdown
-	outBusy, inBusy time.Duration // until when the two directions of a narrow link are in use
+	slow sick.Link
 
 	drift float64       // relative error of its monotonic clock
 	wall  time.Duration // error of its wall clock

@@ -180,10 +180,10 @@ func (s *stream) push(kind uint8, payload []byte) {
 func (s *stream) transmit() {
 	for len(s.waiting) > 0 && !s.transmitting {
 		switch f := s.waiting[0]; {
-		case s.blocks(f.size()):
+		case s.links().Blocks(f.size()):
 			s.block(f)
 			return
-		case s.narrow() && s.passed < f.size():
+		case s.links().Narrow() && s.passed < f.size():
 			s.pass()
 		default:
 			s.waiting = s.waiting[1:]
@@ -199,13 +199,13 @@ func (s *stream) block(f *frame) {
 	if s.blocked != f {
 		s.blocked = f
 		s.n.w.count.BlockedFrames++
-		s.breakIfSilent(func() bool { return len(s.waiting) > 0 && s.waiting[0] == f && s.blocks(f.size()) })
+		s.breakIfSilent(func() bool { return len(s.waiting) > 0 && s.waiting[0] == f && s.links().Blocks(f.size()) })
 	}
 }
 
 // pass sends the next part of the waiting frames through a narrow route.
 func (s *stream) pass() {
-	part, wait := s.takeTurn(s.waitingBytes - s.passed)
+	part, wait := s.links().TakeTurn(s.from.w.now, s.waitingBytes-s.passed)
 	s.transmitting, s.passed = true, s.passed+part
 	s.n.w.after(wait, func() {
 		s.transmitting = false

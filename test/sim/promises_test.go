@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/sick"
 )
 
 // The tests in this file check what the manual promises for slow faults, one fault at a time. All times are simulated.
@@ -21,33 +22,15 @@ func newSteadyTrial(t *testing.T, seed uint64) *trial {
 	return newTrial(t, quietProfile(seed), steadyClients, steadyPause)
 }
 
-type namedSlowdown struct {
-	name string
-	slowdown
-}
-
-// sicknesses are the faults of a single member.
-var sicknesses = []namedSlowdown{
-	{"slow-disk", slowdown{sync: 200 * time.Millisecond}},
-	{"very-slow-disk", slowdown{sync: 700 * time.Millisecond}},
-	{"stalled-disk", slowdown{stalled: true}},
-	{"delay", slowdown{delay: 150 * time.Millisecond}},
-	{"long-delay", slowdown{delay: time.Second}},
-	{"loss", slowdown{loss: 15}},
-	{"narrow-link", slowdown{linkRate: 48 << 10}},
-	{"large-packets", slowdown{losesLargeOut: true, losesLargeIn: true}},
-	{"large-packets-out", slowdown{losesLargeOut: true}},
-}
-
 // After settleTime, a cluster with one sick member works about as well as if that member were off. No client loses its session.
 func TestPromiseOneSickMember(t *testing.T) {
 	const observed = 12 * time.Second // so that a session that is confirmed no more expires before the end
-	for _, fault := range sicknesses {
+	for _, fault := range sick.OfOne {
 		for _, target := range targets[:2] {
-			eachSeed(t, fault.name+"/"+target, *trials, func(t *testing.T, seed uint64) {
+			eachSeed(t, fault.Name+"/"+target, *trials, func(t *testing.T, seed uint64) {
 				x := newSteadyTrial(t, seed)
 				before, sick := x.latencies(0, nil), x.target(target)[0] // a cluster is no faster without one of its members
-				heal := x.slowDown(fault.slowdown, sick)
+				heal := x.slowDown(fault.Slowdown, sick)
 				x.wait(settleTime)
 				settled := x.now
 				x.wait(observed)
@@ -72,8 +55,8 @@ func TestPromiseOneSickMember(t *testing.T) {
 // A preferred member gets to lead without a failed call. If it falls sick, the preference doesn't bring it back at once.
 // A fault that only large entries show is forgotten after a minute, and then the member gets another chance.
 func TestPromisePreferredLeader(t *testing.T) {
-	for _, fault := range sicknesses {
-		eachSeed(t, fault.name, *trials, func(t *testing.T, seed uint64) {
+	for _, fault := range sick.OfOne {
+		eachSeed(t, fault.Name, *trials, func(t *testing.T, seed uint64) {
 			p := quietProfile(seed)
 			p.Preferred = [][]string{{"m2"}}
 			x := newTrial(t, p, steadyClients, steadyPause)
@@ -83,7 +66,7 @@ func TestPromisePreferredLeader(t *testing.T) {
 			}
 			x.wait(time.Second)
 			x.forbid(x.moves(), 0)
-			x.slowDown(fault.slowdown, preferred)
+			x.slowDown(fault.Slowdown, preferred)
 			x.wait(settleTime)
 			settled := x.now
 			x.wait(25 * time.Second) // longer than the pause between two attempts to hand over for a preference
@@ -95,17 +78,12 @@ func TestPromisePreferredLeader(t *testing.T) {
 
 // If all members are slow alike, nothing fails, no member becomes stale, and the leader stays. An election still succeeds.
 func TestPromiseAllSlow(t *testing.T) {
-	for _, fault := range []namedSlowdown{
-		{"slow-disk", slowdown{sync: 200 * time.Millisecond}},
-		{"delay", slowdown{delay: 150 * time.Millisecond}},
-		{"loss", slowdown{loss: 1}},
-		{"narrow-link", slowdown{linkRate: 512 << 10}},
-	} {
+	for _, fault := range sick.OfAll {
 		for _, end := range []string{"kill", "power"} {
-			eachSeed(t, fault.name+"/"+end, *trials, func(t *testing.T, seed uint64) {
+			eachSeed(t, fault.Name+"/"+end, *trials, func(t *testing.T, seed uint64) {
 				x := newSteadyTrial(t, seed)
 				lead, began := x.target("leader")[0], x.now
-				x.slowDown(fault.slowdown, x.members...)
+				x.slowDown(fault.Slowdown, x.members...)
 				x.wait(2 * settleTime)
 				t.Logf("slow since %.3f: %v", began.Seconds(), x.latencies(began, nil))
 				x.expectUndisturbed(lead, began)
@@ -160,14 +138,14 @@ func TestPromiseClockSteps(t *testing.T) {
 
 // A cluster that commits nothing has no ready member, and it recovers when the fault ends.
 func TestPromiseNoCommitsNotReady(t *testing.T) {
-	for _, fault := range []namedSlowdown{
-		{"stalled-disk", slowdown{stalled: true}},
-		{"large-packets", slowdown{losesLargeOut: true}},
+	for _, fault := range []sick.Fault{
+		{Name: "stalled-disk", Slowdown: slowdown{Stalled: true}},
+		{Name: "large-packets", Slowdown: slowdown{LosesLargeOut: true}},
 	} {
-		eachSeed(t, fault.name, *trials, func(t *testing.T, seed uint64) {
+		eachSeed(t, fault.Name, *trials, func(t *testing.T, seed uint64) {
 			x := newSteadyTrial(t, seed)
 			before := x.latencies(0, nil)
-			heal := x.slowDown(fault.slowdown, x.members...)
+			heal := x.slowDown(fault.Slowdown, x.members...)
 			x.wait(3 * settleTime)
 			t.Logf("nothing was committed for %v", x.sinceCommit())
 			heal()
@@ -182,7 +160,7 @@ func TestPromiseOverload(t *testing.T) {
 	for _, target := range targets {
 		eachSeed(t, target, *trials, func(t *testing.T, seed uint64) {
 			x := newSteadyTrial(t, seed)
-			x.slowDown(slowdown{diskRate: diskRate}, x.members...)
+			x.slowDown(slowdown{DiskRate: diskRate}, x.members...)
 			began := x.now
 			x.wait(3 * time.Second)
 			before := x.latencies(began, nil)
@@ -213,7 +191,7 @@ func TestPromiseCatchUp(t *testing.T) {
 		x.overload(lead, 5*writeRate, value, 8*time.Second) // 100 nodes
 		x.wait(8 * time.Second)
 		x.overload(lead, writeRate, value, time.Hour)
-		x.slowDown(slowdown{linkRate: linkRate}, behind)
+		x.slowDown(slowdown{LinkRate: linkRate}, behind)
 		began := x.now
 		behind.start()
 		x.await(3*time.Minute, func() bool { return behind.ready() || x.count.Installs > 2 })
@@ -235,7 +213,7 @@ func TestPromiseFrozenLeader(t *testing.T) {
 			var pauses durations
 			eachSeed(t, "seed", 20**trials, func(t *testing.T, seed uint64) {
 				x := newTrial(t, quietProfile(seed), 3, steadyPause)
-				x.slowDown(slowdown{delay: c.roundTrip / 2}, x.members...)
+				x.slowDown(slowdown{Delay: c.roundTrip / 2}, x.members...)
 				x.wait(time.Second)
 				lead, frozen := x.target("leader")[0], x.now
 				lead.end(true)

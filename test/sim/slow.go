@@ -2,26 +2,16 @@ package sim
 
 import (
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/sick"
 )
 
 // This file has the faults that make a member slow without stopping it.
 
-// slowdown is how much worse a member's disk and link are than the profile says. The zero value is a healthy member.
-type slowdown struct {
-	sync     time.Duration // duration of each sync
-	stalled  bool          // no sync ends
-	diskRate int           // bytes of log per second; 0 for no limit
-
-	delay    time.Duration // of each packet from or to the member
-	loss     float64       // percentage of these packets that are lost
-	linkRate int           // bytes per second in each direction, for all streams together; 0 for no limit
-	// A wrong MTU: small packets arrive, and large ones never do. The smaller packets of package peer don't help here.
-	losesLargeOut, losesLargeIn bool
-}
+// slowdown is how much worse a member's disk and link are than the profile says.
+type slowdown = sick.Slowdown
 
 // slowDown gives members a slowdown until end is called, or until they get another one.
 func (w *world) slowDown(s slowdown, members ...*member) (end func()) {
@@ -29,7 +19,7 @@ func (w *world) slowDown(s slowdown, members ...*member) (end func()) {
 	w.setSlowdown(s, members)
 	return func() {
 		for _, m := range members {
-			if m.slow == s {
+			if m.slow.Slowdown == s {
 				w.note("%v is as fast as before", m)
 				w.setSlowdown(slowdown{}, []*member{m})
 			}
@@ -39,7 +29,7 @@ func (w *world) slowDown(s slowdown, members ...*member) (end func()) {
 
 func (w *world) setSlowdown(s slowdown, members []*member) {
 	for _, m := range members {
-		m.slow = s
+		m.slow.Slowdown = s
 	}
 	w.net.all((*stream).transmit)
 }
@@ -89,24 +79,24 @@ func (w *world) injectSlowFaults(t *task) {
 		switch w.rng.IntN(9) {
 		case 0:
 			w.count.SlowDisks++
-			s.sync = w.between(20*time.Millisecond, 600*time.Millisecond)
+			s.Sync = w.between(20*time.Millisecond, 600*time.Millisecond)
 		case 1:
 			w.count.StalledDisks++
-			s.stalled = true
+			s.Stalled = true
 		case 2:
 			w.count.Delays++
-			s.delay = w.between(20*time.Millisecond, time.Second)
+			s.Delay = w.between(20*time.Millisecond, time.Second)
 		case 3:
-			s.loss = float64(1 + w.rng.IntN(30))
+			s.Loss = float64(1 + w.rng.IntN(30))
 		case 4:
 			w.count.NarrowLinks++
-			s.linkRate = 8 << 10 << w.rng.IntN(5)
+			s.LinkRate = 8 << 10 << w.rng.IntN(5)
 		case 5:
-			s.losesLargeOut, s.losesLargeIn = true, w.chance(50)
+			s.LosesLargeOut, s.LosesLargeIn = true, w.chance(50)
 		case 6:
 			w.count.Overloads++
-			s.diskRate = 32 << 10
-			w.overload(victims, 2*s.diskRate, 1<<10, min(lasts, 3*time.Second))
+			s.DiskRate = 32 << 10
+			w.overload(victims, 2*s.DiskRate, 1<<10, min(lasts, 3*time.Second))
 			victims = w.members
 		case 7:
 			for _, m := range victims {
@@ -143,7 +133,7 @@ func (w *world) overload(at []*member, rate, size int, lasts time.Duration) {
 	w.note("%v get %d bytes of writes a second for %v", at, rate, lasts)
 	w.spawn(func(t *task) {
 		c := w.newClient(t, 450)
-		for end := w.now + lasts; w.now < end && !w.ending; t.sleep(transferTime(size, rate)) {
+		for end := w.now + lasts; w.now < end && !w.ending; t.sleep(sick.TransferTime(size, rate)) {
 			if l := pick(w, at).serving(); l != nil {
 				// Many concurrent writes of one node would make the search for a linearization too long.
 				x := &op.Create{Path: fmt.Sprint("/load", w.rng.IntN(100)), Data: make([]byte, size), Replace: true}
@@ -154,61 +144,18 @@ func (w *world) overload(at []*member, rate, size int, lasts time.Duration) {
 	})
 }
 
-// transferTime returns how long bytes take at a rate, which is 0 if there is no limit.
-func transferTime(bytes, rate int) time.Duration {
-	if rate == 0 {
-		return 0
-	}
-	return time.Duration(bytes) * time.Second / time.Duration(rate)
-}
-
 // route is the way of packets from one member to another.
 type route struct{ from, to *member }
 
-// Properties of TCP.
-const (
-	packetBytes = 1400                   // the most that a packet carries; a wrong MTU loses all packets of that size
-	minRTO      = 200 * time.Millisecond // Linux waits for a round trip and this time before it repeats a packet
-)
+func (r route) links() sick.Route { return sick.Route{From: &r.from.slow, To: &r.to.slow} }
 
 // delay returns the latency that distance and faults add in each direction.
-func (r route) delay() time.Duration {
-	return max(r.from.distance, r.to.distance) + max(r.from.slow.delay, r.to.slow.delay)
-}
+func (r route) delay() time.Duration { return max(r.from.distance, r.to.distance) + r.links().Delay() }
 
-// blocks reports whether that many bytes can't arrive, however often TCP repeats them.
-func (r route) blocks(bytes int) bool {
-	return bytes >= packetBytes && (r.from.slow.losesLargeOut || r.to.slow.losesLargeIn)
-}
-
-// retransmissions returns the time that TCP spends on repeating lost packets among that many bytes. Its timeout doubles
-// with each attempt.
-func (r route) retransmissions(bytes int) (wait time.Duration) {
-	w, loss := r.from.w, max(r.from.slow.loss, r.to.slow.loss)
-	if loss == 0 {
-		return 0
-	}
-	lost := w.chance(100 * (1 - math.Pow(1-loss/100, float64(1+bytes/packetBytes))))
-	for timeout := minRTO + 2*r.delay(); lost && wait < silence; timeout *= 2 {
-		w.count.LostPackets++
-		wait += timeout
-		lost = w.chance(loss)
-	}
+// retransmissions returns the time that TCP spends on repeating lost packets among that many bytes.
+func (r route) retransmissions(bytes int) time.Duration {
+	w := r.from.w
+	lost, wait := r.links().Retransmissions(w.rng, bytes, 2*r.delay(), silence)
+	w.count.LostPackets += lost
 	return wait
-}
-
-// narrow reports whether the rate of the route is limited.
-func (r route) narrow() bool { return r.from.slow.linkRate > 0 || r.to.slow.linkRate > 0 }
-
-// takeTurn puts the first part of that many bytes on a narrow route. It returns the size of the part, and how long it
-// takes to pass. Connections take turns with such parts, so they share the rate as with TCP, and a heartbeat waits for
-// one part of each other connection.
-func (r route) takeTurn(bytes int) (part int, wait time.Duration) {
-	const turnsPerSecond = 20
-	out, in := r.from.slow.linkRate, r.to.slow.linkRate
-	part = min(bytes, max(out, in)/turnsPerSecond)
-	now := r.from.w.now
-	r.from.outBusy = max(now, r.from.outBusy) + transferTime(part, out)
-	r.to.inBusy = max(now, r.to.inBusy) + transferTime(part, in)
-	return part, max(r.from.outBusy, r.to.inBusy) - now
 }
