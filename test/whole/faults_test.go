@@ -88,12 +88,19 @@ func slowDown(s sick.Slowdown) fault {
 	}
 }
 
-// breakConnections closes about half of a member's connections, as a firewall does that has lost its state.
-func breakConnections(m *machine) func() {
-	n := m.w.net
-	n.change(func() { n.closeAll(func(c *conn) bool { return c.host == m.host && n.rng.IntN(2) == 0 }) })
-	return func() {}
+// breaking returns a fault that closes about half of some connections of a member, as a firewall does that has lost its state.
+func breaking(among func(*conn) bool) fault {
+	return func(m *machine) func() {
+		n := m.w.net
+		n.change(func() { n.closeAll(func(c *conn) bool { return c.host == m.host && among(c) && n.rng.IntN(2) == 0 }) })
+		return func() {}
+	}
 }
+
+var (
+	breakConnections = breaking(func(*conn) bool { return true })
+	breakClients     = breaking(func(c *conn) bool { return !c.peer.member })
+)
 
 func crash(power bool) fault {
 	return func(m *machine) func() {

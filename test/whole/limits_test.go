@@ -152,9 +152,11 @@ func (w *world) slowNeighbours() {
 // burstOfNotifications: a ZooKeeper client that keeps reading gets all notifications, however many come at once.
 func (w *world) burstOfNotifications() {
 	const nodes = 200
-	var creations, reads, deletions [][]byte
+	dir := "/" + strings.Repeat("x", 55_000)
+	creations := [][]byte{creationOf(dir, []byte("x"))}
+	var reads, deletions [][]byte
 	for i := range nodes {
-		path := fmt.Sprint("/", i, strings.Repeat("x", 55_000))
+		path := fmt.Sprint(dir, "/", i)
 		creations = append(creations, creationOf(path, []byte("x")))
 		reads = append(reads, jute.AppendBool(jute.AppendString(nil, path), true))
 		deletions = append(deletions, jute.AppendInt(jute.AppendString(nil, path), -1))

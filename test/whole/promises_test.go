@@ -70,7 +70,7 @@ func (w *world) startProbe(at *machine) *probe {
 	}
 	c := w.client(machines)
 	p.stop = w.background(func(ctx context.Context) {
-		for n := 0; sleep(ctx, 50*time.Millisecond+rand.N(100*time.Millisecond)); n++ {
+		for n := 0; n == 0 || sleep(ctx, 50*time.Millisecond+rand.N(100*time.Millisecond)); n++ {
 			p.mu.Lock()
 			p.calls = append(p.calls, timedCall{began: time.Now()})
 			p.mu.Unlock()
@@ -193,11 +193,11 @@ func (w *world) diskPause(atLeader bool) {
 		if !atLeader {
 			victim = pick(w, w.others(victim)...)
 		}
-		// With a single client, the goroutine that receives its write at the leader is the first to meet the disk.
-		probes := []*probe{w.startProbe(pick(w, w.others(victim)...))}
 		w.wait(w.between(time.Second, 2*time.Second))
 		lasts, began := pick(w, 2*time.Second, 4*time.Second), time.Now()
 		w.inflict("disk pause", slowDown(sick.Slowdown{Stalled: true}), lasts, victim)
+		// The cluster is idle, so the goroutine that receives the first write of this client is the first to meet the disk.
+		probes := []*probe{w.startProbe(pick(w, w.others(victim)...))}
 		w.wait(lasts - 100*time.Millisecond)
 		w.expectProbesAnswered(victim)
 		w.wait(w.between(2*time.Second, 3*time.Second))

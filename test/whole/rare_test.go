@@ -70,7 +70,7 @@ func (w *world) lostResponses() {
 	const lasts = 5 * time.Second
 	w.StartWriters()
 	w.inflict("slow-disk", slowDown(sick.Slowdown{Sync: 100 * time.Millisecond}), lasts, w.members...)
-	w.inflict("broken connections in bursts", inBursts(breakConnections, 0, 200*time.Millisecond), lasts, w.others(w.leader())...)
+	w.inflict("broken connections in bursts", inBursts(breakClients, 0, 200*time.Millisecond), lasts, w.members...)
 }
 
 // holderCutOff: a holder reaches no member. It stops relying on its lock before the next holder gets that.

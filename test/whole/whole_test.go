@@ -24,26 +24,17 @@ var (
 	firstSeed = flag.Uint64("first-seed", 1, "the first seed; 0 for a random one, which is the default with -duration")
 	duration  = flag.Duration("duration", 0, "play one scenario after the other for this long, each time with a new seed")
 	out       = flag.String("out", "", "directory for the histories and logs of failed runs (default: a new one in the temporary directory)")
-	pending   = flag.Bool("pending", false, "also play the scenarios whose promise coord doesn't keep yet")
 )
-
-// notYet has the beginnings of the names of scenarios that fail today.
-var notYet = []string{
-	"limit/large-value",
-}
 
 func scenarios() []scenario {
 	if testenv.Sample() {
 		return []scenario{storm("storm", 8*time.Second)}
 	}
-	all := slices.Concat([]scenario{storm("storm", 30*time.Second)}, promises(), rarities(), limits())
-	return slices.DeleteFunc(all, func(s scenario) bool {
-		return !*pending && slices.ContainsFunc(notYet, func(name string) bool { return strings.HasPrefix(s.name, name) })
-	})
+	return slices.Concat([]scenario{storm("storm", 20*time.Second)}, promises(), rarities(), limits())
 }
 
 // stormsPerRound is how many storms a long run plays for each seed of the other scenarios, whose runs differ less.
-const stormsPerRound = 8
+const stormsPerRound = 12
 
 // TestWhole plays each scenario. The name of a subtest is the scenario and the seed.
 func TestWhole(t *testing.T) {

@@ -107,6 +107,9 @@ func (r *Record) complete(counts map[string]int) error {
 		encoded = op.AppendOp(encoded[:0], d.Request.Op)
 		if c := writes[string(encoded)]; c != nil {
 			logged(c, d)
+			if d.Fresh && d.Result.Err == nil && c.Decided() && c.Result.Err != nil {
+				return fmt.Errorf("%v has failed with %s, but was done with zxid %d", c, c.Result.Err.Code, d.Result.Zxid)
+			}
 		}
 		for _, e := range d.Events {
 			if t := turns[e.Zxid]; t != nil && e.Type == op.Created && op.Parent(e.Path) == t.Dir {
