@@ -135,7 +135,7 @@ func audit(t *testing.T, m *machine) {
 		texts += x.profile.texts()
 		slices.Sort(ephemerals[id])
 		if got := slices.Collect(x.ephemerals.After("")); !slices.Equal(got, ephemerals[id]) {
-			t.Errorf("%s has %v, should have %v", id, got, ephemerals[id])
+			t.Errorf("session %s lists the ephemeral nodes %v, want %v as in the tree", id, got, ephemerals[id])
 		}
 		delete(ephemerals, id)
 	}
@@ -162,13 +162,13 @@ func audit(t *testing.T, m *machine) {
 		auditExists(t, s, dir)
 	}
 	if have := maps.Collect(s.clients.Snapshot().All()); !maps.Equal(have, clients) {
-		t.Errorf("clients %v are %v", have, clients)
+		t.Errorf("stored usage by client = %v, want the recount %v", have, clients)
 	}
 	if have := maps.Collect(s.keyCounts.Snapshot().All()); !maps.Equal(have, holders) {
-		t.Errorf("holders %v are %v", have, holders)
+		t.Errorf("stored key counts = %v, want the recount %v", have, holders)
 	}
 	if size := data + kept + texts + recordBytes*int64(seen+s.sessions.Len()); size != s.Size() {
-		t.Errorf("size %d is %d", s.Size(), size)
+		t.Errorf("Size() = %d, want the recount %d", s.Size(), size)
 	}
 	if all != s.sum || kept != s.answerBytes || kinds != s.kinds || data != s.dataBytes || seen != s.nodes.Len() || len(ephemerals) != 0 {
 		t.Errorf("sum %x is %x; kept %d is %d; kinds %v are %v; data %d is %d; nodes %d are %d; orphans %v",
@@ -190,7 +190,7 @@ func auditDir(t *testing.T, s *state, p treeNode) {
 		bytes += int64(q.node.dataLen)
 	}
 	if haveNodes, haveBytes := p.node.subtreeSize(); nodes != haveNodes || bytes != haveBytes {
-		t.Errorf("%s weighs %d, %d; should weigh %d, %d", p.path, haveNodes, haveBytes, nodes, bytes)
+		t.Errorf("subtreeSize() of %s = %d, %d; want the recount %d, %d", p.path, haveNodes, haveBytes, nodes, bytes)
 	}
 	var names []string
 	if d := p.node.dir(); d != nil {
@@ -222,7 +222,7 @@ func auditDue(t *testing.T, s *state, p treeNode) {
 		}
 	}
 	if reapable != (listed == 1) {
-		t.Errorf("%s: reapable %t, listed %d times", p.path, reapable, listed)
+		t.Errorf("%s is reapable: %t, and is in %d due sets; want it in exactly one set if and only if it is reapable", p.path, reapable, listed)
 	}
 }
 

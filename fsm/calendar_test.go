@@ -54,7 +54,7 @@ func TestCalendar(t *testing.T) {
 			audit(t, m)
 			m = revive(t, m)
 			if due := slices.Sorted(slices.Values(m.DueAt(&test.next, 10))); !slices.Equal(due, test.want) {
-				t.Errorf("due: %q, want %q", due, test.want)
+				t.Errorf("DueAt(%+v, 10) = %q, want %q", test.next, due, test.want)
 			}
 			test.next.Requests = []*op.Request{{Op: &op.Reap{Paths: []string{"/a", "/at-least", "/lock-0000000001"}}}}
 			if n := m.Apply(&test.next).Results[0].Count; n != int64(len(test.want)) {

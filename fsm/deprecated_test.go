@@ -6,7 +6,8 @@ import "testing"
 func TestDeprecatedNames(t *testing.T) {
 	const number = "0000000007"
 	if name := "x" + SlotName(3) + number; name != "x-slot3-"+number || Slots(name) != 3 || Slots("x-lock-"+number) != 0 {
-		t.Errorf("%s has %d slots", name, Slots(name))
+		t.Errorf("name with SlotName(3) = %q, Slots(name) = %d, Slots(a lock's name) = %d; want %q, 3, 0",
+			name, Slots(name), Slots("x-lock-"+number), "x-slot3-"+number)
 	}
 	if len(Dialects) == 0 {
 		t.Error("there are no dialects")

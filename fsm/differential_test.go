@@ -62,7 +62,7 @@ func TestAgainstModel(t *testing.T) {
 		op.WindowFull, op.OutOfOrder, op.Superseded,
 	} {
 		if codes[c] == 0 {
-			t.Errorf("%s was never answered", c)
+			t.Errorf("no random request got the code %s, want at least one", c)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestHashIsFrozen(t *testing.T) {
 		{2, "the quick brown fox jumps over the lazy dog", "aa0f077ab448be63ad1478fb6fe1a0c2"},
 	} {
 		if got := Digest(hash(c.tag, []byte(c.record)).Bytes()).String(); got != c.want {
-			t.Errorf("%d %q: %s, not %s", c.tag, c.record, got, c.want)
+			t.Errorf("hash(%d, %q) = %s, want %s", c.tag, c.record, got, c.want)
 		}
 	}
 }
@@ -33,7 +33,7 @@ func TestHashIsFrozen(t *testing.T) {
 func TestDigestIsFrozen(t *testing.T) {
 	m := initial()
 	if got, want := m.Digest().String(), "27787ade407b0f703fdba25e7b6d16b5"; got != want {
-		t.Errorf("initial state: %s, not %s", got, want)
+		t.Errorf("Digest() of the initial state = %s, want %s", got, want)
 	}
 	m.Apply(&op.Batch{Wall: 1_700_000_000_000, Age: 7, Requests: []*op.Request{
 		{Op: &op.OpenSession{Secret: op.Hash{1}, Name: "n", Identity: "i", Metadata: []byte("m")}},
@@ -81,7 +81,7 @@ func TestHashOfSimilarRecords(t *testing.T) {
 	for i := range 100_000 {
 		h := hash(tagNode, []byte{byte(i), byte(i >> 8), byte(i >> 16), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0})
 		if seen[h.Hi] || seen[h.Lo] {
-			t.Fatalf("record %d collides", i)
+			t.Fatalf("hash of record %d shares a half with an earlier hash, want all halves distinct", i)
 		}
 		seen[h.Hi], seen[h.Lo] = true, true
 	}

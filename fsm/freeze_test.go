@@ -21,7 +21,7 @@ func TestApplyFreezing(t *testing.T) {
 	plain.Apply(batch())
 	frozen := freezing.ApplyFreezing(batch(), []int{1, 3}).Frozen
 	if len(frozen) != 2 || frozen[1].Request != 3 || version(frozen[0].View) != 0 || version(frozen[1].View) != 2 {
-		t.Errorf("got %+v", frozen)
+		t.Errorf("ApplyFreezing(batch, [1 3]).Frozen = %+v, want two views with the node at versions 0 and 2, the second for request 3", frozen)
 	}
 	if v := freezing.View(); version(v) != 3 || v.Digest() != plain.View().Digest() {
 		t.Errorf("after the batch, the version is %d, or the digest differs", version(v))

@@ -40,7 +40,7 @@ func FuzzApply(f *testing.F) {
 			audit(t, a)
 			b = revive(t, b)
 			if a.Digest() != b.Digest() {
-				t.Fatalf("%s and %s", a.Digest(), b.Digest())
+				t.Fatalf("Digest() = %s, and %s on the machine restored from a checkpoint; want them equal", a.Digest(), b.Digest())
 			}
 		}
 	})
@@ -88,7 +88,7 @@ func FuzzRestoreRecords(f *testing.F) {
 			t.Fatal(err)
 		}
 		if x, y := dump(&m.state), dump(&back.state); x != y {
-			t.Fatalf("%s\nand\n%s", x, y)
+			t.Fatalf("state after another checkpoint and restore:\n%s\nwant:\n%s", y, x)
 		}
 		audit(t, m)
 		for _, p := range batches {

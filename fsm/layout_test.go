@@ -43,12 +43,13 @@ func TestNodesSurviveCollection(t *testing.T) {
 		}
 		for i, res := range done.Results {
 			if got := v.Read(&op.Get{Path: fmt.Sprint("/", i)}, nil); res.Err != nil || got.Data == nil || !bytes.Equal(got.Data, data(i)) {
-				t.Fatalf("after %T (%v), /%d is %+v", b.Requests[i].Op, res.Err, i, got)
+				t.Fatalf("Apply(%T) = %v, and after a garbage collection Get(/%d) = %+v; want no error and the data %q",
+					b.Requests[i].Op, res.Err, i, got, data(i))
 			}
 		}
 	}
 	if back, err := restore(checkpoint(t, m)); err != nil || back.Digest() != m.Digest() {
-		t.Errorf("the checkpoint differs: %v", err)
+		t.Errorf("restore(checkpoint) failed or changed the digest (error: %v); want no error and the digest %s", err, m.Digest())
 	}
 }
 

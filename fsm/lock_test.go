@@ -32,7 +32,7 @@ func TestLongWaitQueue(t *testing.T) {
 			Token: first + op.Zxid(i), Predecessor: predecessor, Writer: writer, First: name(0),
 		}
 		if got := m.Read(&op.Rank{Path: "/l/" + name(i)}, nil); got.Err != nil || *got.Rank != want {
-			t.Errorf("%d: %+v, %v, not %+v", i, got.Rank, got.Err, want)
+			t.Errorf("Rank of waiter %d = %+v, %v; want %+v", i, got.Rank, got.Err, want)
 		}
 	}
 	check(0, 0, 0, "", "")
@@ -59,7 +59,7 @@ func TestLargestRequests(t *testing.T) {
 	}
 	for i, res := range m.Apply(b).Results {
 		if res.Err != nil {
-			t.Fatalf("ephemeral %d: %v", i, res.Err)
+			t.Fatalf("creating ephemeral node %d: %v", i, res.Err)
 		}
 	}
 	m.View()
@@ -67,7 +67,7 @@ func TestLargestRequests(t *testing.T) {
 	done := m.Apply(&op.Batch{Requests: []*op.Request{{Session: id, Op: &op.CloseSession{Session: id}}}})
 	t.Logf("the end of a session with %d ephemeral nodes took %s", len(done.Events), time.Since(start))
 	if len(done.Events) != n || m.Counts().Nodes[op.Ephemeral] != 0 {
-		t.Errorf("%d events, %+v", len(done.Events), m.Counts())
+		t.Errorf("CloseSession gave %d events and left %+v; want %d events and no ephemeral nodes", len(done.Events), m.Counts(), n)
 	}
 	audit(t, m)
 }

@@ -84,7 +84,7 @@ func (l *lockMachine) apply(o op.Op, session op.SessionID) (op.Result, []EndReas
 	slices.Sort(want)
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		l.t.Fatalf("%+v of %v: turns\n%s\nnot\n%s", o, session, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		l.t.Fatalf("Apply(%+v) in session %v gave the turns\n%s\nwant\n%s", o, session, strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	return done.Results[1], why
 }
@@ -160,7 +160,7 @@ func TestEndReasons(t *testing.T) {
 	expect := func(want EndReason, o op.Op, session op.SessionID) {
 		t.Helper()
 		if res, why := l.apply(o, session); res.Err != nil || !slices.Equal(why, []EndReason{want}) {
-			t.Errorf("%v, %v, not %v", res.Err, why, want)
+			t.Errorf("Apply(%+v) = %v with the end reasons %v; want no error and only %v", o, res.Err, why, want)
 		}
 	}
 	expect(ClosedByOwner, &op.Delete{Path: held, If: op.Always}, a)
@@ -191,7 +191,7 @@ func TestLockState(t *testing.T) {
 		}
 		want := []LockState{{Mutex, 1, 2, 100}, {SharedLock, 2, 2, 200}, {Semaphore, 2, 0, 0}, {SharedLock, 1, 0, 0}, {}}[i]
 		if got := l.m.View().Line(dir); got != want {
-			t.Errorf("%v: %+v, not %+v", names, got, want)
+			t.Errorf("Line() with the nodes %v = %+v, want %+v", names, got, want)
 		}
 	}
 }

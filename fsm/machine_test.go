@@ -12,7 +12,7 @@ func TestInitialState(t *testing.T) {
 	for path, want := range map[string]int32{"/": -1, "/zookeeper": -2, "/zookeeper/quota": 0, "/zookeeper/config": 0} {
 		res := m.View().Read(&op.Get{Path: path}, nil)
 		if res.Err != nil || res.Stat.Cversion != want {
-			t.Errorf("%s: %v, %+v; want cversion %d", path, res.Err, res.Stat, want)
+			t.Errorf("Get(%s) = %v, %+v; want cversion %d", path, res.Err, res.Stat, want)
 		}
 	}
 	for range 2 {
@@ -87,16 +87,16 @@ func TestSequenceEnds(t *testing.T) {
 		}
 		if c.path == "" {
 			if res.Err == nil || res.Err.Code != op.SequenceExhausted {
-				t.Errorf("after %d: %+v", c.creates, res)
+				t.Errorf("sequential Create after %d creates = %+v, want the error %s", c.creates, res, op.SequenceExhausted)
 			}
 			continue
 		}
 		if res.Err != nil || res.Path != c.path {
-			t.Errorf("after %d: %s, %v", c.creates, res.Path, res.Err)
+			t.Errorf("sequential Create after %d creates = %q, %v; want %q", c.creates, res.Path, res.Err, c.path)
 		}
 		stat := m.View().Read(&op.Exists{Path: "/s"}, nil).Stat
 		if want := int32(uint32(2*(c.creates+1)) - uint32(stat.NumChildren)); stat.Cversion != want {
-			t.Errorf("after %d: cversion %d, not %d", c.creates, stat.Cversion, want)
+			t.Errorf("Cversion after a sequential Create that follows %d creates = %d, want %d", c.creates, stat.Cversion, want)
 		}
 		audit(t, m)
 		m = revive(t, m)
@@ -107,7 +107,7 @@ func TestSequenceEnds(t *testing.T) {
 func TestVersionsPassOverAny(t *testing.T) {
 	for v, want := range map[int32]int32{0: 1, 1<<31 - 1: -1 << 31, -3: -2, -2: 0} {
 		if got := nextVersion(v); got != want {
-			t.Errorf("after %d comes %d, not %d", v, got, want)
+			t.Errorf("nextVersion(%d) = %d, want %d", v, got, want)
 		}
 	}
 }

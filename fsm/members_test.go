@@ -98,7 +98,7 @@ func TestMemberStories(t *testing.T) {
 			codeAs(m, "", initialMembers(test.voters))
 			for step := range strings.SplitSeq(test.story, ";") {
 				if code != op.OK {
-					t.Fatalf("%v before %s", code, step)
+					t.Fatalf("the step before %q returned %v, want OK: only the last step may fail", step, code)
 				}
 				view, before := m.View(), showMembers(m.Membership())
 				code = memberStep(m, step)
@@ -115,7 +115,7 @@ func TestMemberStories(t *testing.T) {
 				got = code.String()
 			}
 			if got != test.want {
-				t.Errorf("got %s, want %s", got, test.want)
+				t.Errorf("the story %q ends with %s, want %s", test.story, got, test.want)
 			}
 		})
 	}
@@ -142,11 +142,11 @@ func TestWhoChangesMembersWhen(t *testing.T) {
 		{op.MemberScheme, &op.TakeSeat{Name: "a", ID: 1, Addr: "moved:7071"}, op.OK},
 	} {
 		if got := codeAs(m, step.scheme, step.o); got != step.want {
-			t.Errorf("step %d: %v, want %v", i, got, step.want)
+			t.Errorf("step %d: %s as %q = %v, want %v", i, step.o.Verb(), step.scheme, got, step.want)
 		}
 	}
 	if got := m.Membership().ByID(1).Addr; got != "moved:7071" {
-		t.Errorf("the address is %q", got)
+		t.Errorf("address of member 1 after TakeSeat = %q, want moved:7071", got)
 	}
 	m.Rebase(100)
 	if len(revive(t, m).Membership().Members) > 0 {

@@ -43,13 +43,13 @@ func TestImport(t *testing.T) {
 		got = append(got, new(*n))
 	}
 	if want := importedNodes(); !reflect.DeepEqual(got, want) {
-		t.Errorf("got:\n%s", dump(&m.state))
+		t.Errorf("Nodes() after Import differs from importedNodes(), want them equal; the state is:\n%s", dump(&m.state))
 	}
 	if s, _ := m.Session(1 << 56); !s.ZooKeeper || s.EphemeralCount() != 3 || s.Timeout != time.Second || string(s.Metadata) != "mark" {
-		t.Errorf("session %+v", s)
+		t.Errorf("Session(1<<56) after Import = %+v, want a ZooKeeper session with 3 ephemeral nodes, a timeout of 1s and the metadata \"mark\"", s)
 	}
 	if order := slices.Collect(m.Order("/d")); len(order) != 1 || order[0].Name != "a-0000000001" {
-		t.Errorf("sequence nodes: %v", order)
+		t.Errorf("Order(/d) after Import = %v, want only a-0000000001", order)
 	}
 	if now, later := m.Due(0, 9), m.Due(containerDelay, 9); len(now) > 0 || !slices.Equal(later, []string{"/empty"}) {
 		t.Errorf("due now: %v, in a minute: %v", now, later)
@@ -82,7 +82,7 @@ func TestImportRefusesImpossibleStates(t *testing.T) {
 		"a TTL node of 0 s": {1 << 56, importedSessions, withoutTTL},
 	} {
 		if _, err := Import(c.zxid, c.sessions, slices.Values(c.nodes), atOnce{}); err == nil {
-			t.Errorf("%s: no error", name)
+			t.Errorf("Import with %s succeeded, want an error", name)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestMembersAgree(t *testing.T) {
 			a.View()
 			for j := range doneA.Results {
 				if x, y := describe(doneA.Results[j]), describe(doneB.Results[j]); x != y {
-					t.Fatalf("seed %d, batch %d: %s and %s", seed, i, x, y)
+					t.Fatalf("seed %d, batch %d: Apply = %s on one member and %s on the other, want equal results", seed, i, x, y)
 				}
 			}
 			if x, y := eventLines(doneA.Events), eventLines(doneB.Events); x != y {
@@ -51,7 +51,7 @@ func TestMembersAgree(t *testing.T) {
 			}
 		}
 		if x, y := dump(&a.state), dump(&b.state); x != y {
-			t.Fatalf("seed %d:\n%s\nand\n%s", seed, x, y)
+			t.Fatalf("seed %d: one member has the state\n%s\nwant the same as the other:\n%s", seed, x, y)
 		}
 	}
 }
@@ -100,7 +100,8 @@ func TestBatchingIsInvisible(t *testing.T) {
 			}
 		}
 		if whole.Digest() != single.Digest() {
-			t.Fatalf("seed %d: %s and %s", seed, whole.Digest(), single.Digest())
+			t.Fatalf("seed %d: Digest() = %s after whole batches and %s after single requests, want them equal",
+				seed, whole.Digest(), single.Digest())
 		}
 	}
 }
@@ -124,7 +125,7 @@ func TestViewsAreImmutable(t *testing.T) {
 	}
 	for i, k := range views {
 		if dump(k.v.State.(*state)) != k.dump {
-			t.Fatalf("view %d has changed", i)
+			t.Fatalf("view %d has changed after later batches, want the same dump as when it was taken", i)
 		}
 	}
 }
@@ -142,7 +143,7 @@ func TestReadersBesideTheWriter(t *testing.T) {
 				file := checkpoint(t, &machine{state: *v.State.(*state), view: v})
 				back, err := restore(file)
 				if err != nil || back.Digest() != before {
-					t.Errorf("restored %v, digest %v, was %s", err, back, before)
+					t.Errorf("restore(checkpoint of a view) = %v, %v; want a machine with the digest %s", back, err, before)
 				}
 			}
 		}()

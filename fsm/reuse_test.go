@@ -17,7 +17,7 @@ func TestReleaseChangesNothing(t *testing.T) {
 		b := decode(t, p)
 		got, want := reusing.Apply(b), plain.Apply(decode(t, p))
 		if !reflect.DeepEqual(got.Results, want.Results) || eventLines(got.Events) != eventLines(want.Events) {
-			t.Fatalf("batch %d:\n%+v\nwant\n%+v", i, got, want)
+			t.Fatalf("Apply(batch %d) =\n%+v\nwant\n%+v", i, got, want)
 		}
 		reusing.Release(got)
 		b.Release()

@@ -184,7 +184,7 @@ func revive(t *testing.T, m *machine) *machine {
 		t.Fatal(err)
 	}
 	if got, want := dump(&back.state), dump(&m.state); got != want {
-		t.Fatalf("restored:\n%s\nwritten:\n%s", got, want)
+		t.Fatalf("restore(checkpoint) gave the state\n%s\nwant the written state\n%s", got, want)
 	}
 	return back
 }
@@ -193,7 +193,7 @@ func checkpoint(tb testing.TB, m *machine) []byte {
 	tb.Helper()
 	var buf bytes.Buffer
 	if n, err := m.View().WriteTo(&buf); err != nil || n != int64(buf.Len()) {
-		tb.Fatalf("%d bytes of %d: %v", n, buf.Len(), err)
+		tb.Fatalf("WriteTo() = %d, %v; want %d (the bytes written), nil", n, err, buf.Len())
 	}
 	return buf.Bytes()
 }
@@ -391,7 +391,7 @@ func (w *words) uint(name string) uint64 { return uint64(w.int(name)) }
 func (w *words) known(name string) uint64 {
 	z, ok := w.zxids[name]
 	if !ok {
-		w.t.Fatalf("nothing is called @%s", name)
+		w.t.Fatalf("the scenario uses @%s, want a name that an earlier step has defined", name)
 	}
 	return z
 }

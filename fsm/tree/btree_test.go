@@ -43,7 +43,8 @@ func checkTree[K any, P page[K, P]](t *testing.T, root *node[K, P], compare func
 			return
 		}
 		if len(n.children) != len(keys)+1 || len(n.children) > maxChildren {
-			t.Fatalf("%d children and %d bounds", len(n.children), len(keys))
+			t.Fatalf("an inner node has %d children and %d bounds, want one more child than bounds and at most %d children",
+				len(n.children), len(keys), maxChildren)
 		}
 		sum := 0
 		for i, child := range n.children {
@@ -58,7 +59,7 @@ func checkTree[K any, P page[K, P]](t *testing.T, root *node[K, P], compare func
 			sum += child.n
 		}
 		if sum != n.n {
-			t.Fatalf("counts %d of %d keys", n.n, sum)
+			t.Fatalf("an inner node counts %d keys, want %d, the sum of its children", n.n, sum)
 		}
 	}
 	walk(root, nil, nil, 0)
@@ -82,7 +83,7 @@ func follow[K comparable](t *testing.T, got iter.Seq[K], want []K) {
 	i := 0
 	for k := range got {
 		if i == len(want) || k != want[i] {
-			t.Fatalf("yields %v at %d, want %v", k, i, want[min(i, len(want)):])
+			t.Fatalf("the iterator yields %v at position %d, want the rest to be %v", k, i, want[min(i, len(want)):])
 		}
 		i++
 		if i == 5 {
@@ -90,7 +91,7 @@ func follow[K comparable](t *testing.T, got iter.Seq[K], want []K) {
 		}
 	}
 	if i != len(want) {
-		t.Fatalf("yields %d, want %d", i, len(want))
+		t.Fatalf("the iterator yields %d elements, want %d", i, len(want))
 	}
 }
 
@@ -136,7 +137,7 @@ func TestNamesVersions(t *testing.T) {
 				name := word(rng)
 				i, had := slices.BinarySearch(model, name)
 				if s.Has(name) != had {
-					t.Fatalf("op %d: Has(%q) = %v", op, name, !had)
+					t.Fatalf("op %d: Has(%q) = %v, want %v", op, name, !had, had)
 				}
 				after := i
 				if had {
@@ -150,7 +151,7 @@ func TestNamesVersions(t *testing.T) {
 				if rng.IntN(10) < 2 == growing {
 					s, ok = s.Delete(e, name)
 					if ok != had {
-						t.Fatalf("op %d: Delete(%q) = %v", op, name, ok)
+						t.Fatalf("op %d: Delete(%q) = %v, want %v", op, name, ok, had)
 					}
 					if had {
 						model = slices.Delete(model, i, i+1)
@@ -158,7 +159,7 @@ func TestNamesVersions(t *testing.T) {
 				} else {
 					s, ok = s.Insert(e, name)
 					if ok == had {
-						t.Fatalf("op %d: Insert(%q) = %v", op, name, ok)
+						t.Fatalf("op %d: Insert(%q) = %v, want %v", op, name, ok, !had)
 					}
 					if !had {
 						model = slices.Insert(model, i, name)
@@ -203,13 +204,13 @@ func TestSetVersions(t *testing.T) {
 		}
 		for i, k := range want {
 			if s.At(i) != k || s.Rank(k) != i || !s.Has(k) {
-				t.Fatalf("At(%d) = %v, Rank(%v) = %d, Has = %v", i, s.At(i), k, s.Rank(k), s.Has(k))
+				t.Fatalf("At(%d) = %v, Rank(%v) = %d, Has = %v; want %v, %d, true", i, s.At(i), k, s.Rank(k), s.Has(k), k, i)
 			}
 		}
 		low, okLow := s.Min()
 		high, okHigh := s.Max()
 		if okLow != (len(want) > 0) || okHigh != okLow || (okLow && (low != want[0] || high != want[len(want)-1])) {
-			t.Fatalf("Min() = %v, %v, Max() = %v, %v", low, okLow, high, okHigh)
+			t.Fatalf("Min() = %v, %v, Max() = %v, %v; want the ends of %v, or false if it is empty", low, okLow, high, okHigh, want)
 		}
 	}
 	e, rng := new(Epoch), rand.New(rand.NewPCG(5, 6))
@@ -232,7 +233,7 @@ func TestSetVersions(t *testing.T) {
 		if rng.IntN(10) < 2 == growing {
 			s, ok = s.Delete(e, k)
 			if ok != had {
-				t.Fatalf("op %d: Delete(%v) = %v", op, k, ok)
+				t.Fatalf("op %d: Delete(%v) = %v, want %v", op, k, ok, had)
 			}
 			if had {
 				model = slices.Delete(model, i, i+1)
@@ -240,7 +241,7 @@ func TestSetVersions(t *testing.T) {
 		} else {
 			s, ok = s.Insert(e, k)
 			if ok == had {
-				t.Fatalf("op %d: Insert(%v) = %v", op, k, ok)
+				t.Fatalf("op %d: Insert(%v) = %v, want %v", op, k, ok, !had)
 			}
 			if !had {
 				model = slices.Insert(model, i, k)
@@ -350,7 +351,7 @@ func TestSpaceFollowsContent(t *testing.T) {
 			e.Bump()
 			used := func(leaves, n int) int { return n * 100 / (leaves * perLeaf) }
 			if got := used(checkTree(t, s.root, strings.Compare), s.Len()); got < order.least {
-				t.Errorf("leaves are %d %% full", got)
+				t.Errorf("after the inserts the leaves are %d %% full, want at least %d %%", got, order.least)
 			}
 			for _, i := range rng.Perm(count)[:count*99/100] {
 				s, _ = s.Delete(e, fmt.Sprintf("%08d", i))
@@ -359,7 +360,7 @@ func TestSpaceFollowsContent(t *testing.T) {
 				t.Errorf("after deletes leaves are %d %% full", got)
 			}
 			if full.Len() != count || s.Len() != count/100 {
-				t.Errorf("%d and %d names", full.Len(), s.Len())
+				t.Errorf("Len() = %d in the version before the deletes and %d after them, want %d and %d", full.Len(), s.Len(), count, count/100)
 			}
 			i := 0
 			for name := range full.After("") {
@@ -417,7 +418,7 @@ func FuzzNames(f *testing.F) {
 			case 0:
 				s, ok = s.Insert(e, name)
 				if ok == had {
-					t.Fatalf("Insert(%q) = %v", name, ok)
+					t.Fatalf("Insert(%q) = %v, want %v", name, ok, !had)
 				}
 				if !had {
 					model = slices.Insert(model, i, name)
@@ -425,7 +426,7 @@ func FuzzNames(f *testing.F) {
 			case 1:
 				s, ok = s.Delete(e, name)
 				if ok != had {
-					t.Fatalf("Delete(%q) = %v", name, ok)
+					t.Fatalf("Delete(%q) = %v, want %v", name, ok, had)
 				}
 				if had {
 					model = slices.Delete(model, i, i+1)
@@ -475,7 +476,7 @@ func FuzzPacked(f *testing.F) {
 				i := at % (len(model) + 1)
 				l, r := p.cut(i)
 				if got := slices.Collect(func(y func(string) bool) { l.each(0, y) }); !slices.Equal(got, model[:i]) {
-					t.Fatalf("cut(%d) begins with %q", i, got)
+					t.Fatalf("the left page of cut(%d) holds %q, want %q", i, got, model[:i])
 				}
 				if l.join(r) != p {
 					t.Fatalf("cut(%d) and join differ", i)
@@ -486,7 +487,7 @@ func FuzzPacked(f *testing.F) {
 				t.Fatalf("each(%d) yields %q, want %q", from, got, model[from:])
 			}
 			if from < len(model) && p.at(from) != model[from] {
-				t.Fatalf("at(%d) = %q", from, p.at(from))
+				t.Fatalf("at(%d) = %q, want %q", from, p.at(from), model[from])
 			}
 		}
 	})

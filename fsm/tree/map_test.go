@@ -142,7 +142,7 @@ func TestDirectoryGrowsAndShrinks(t *testing.T) {
 	e.Bump()
 	for i := range n {
 		if v, ok := m.Delete(strconv.Itoa(i)); !ok || v != i {
-			t.Fatalf("Delete(%d) = %d, %v", i, v, ok)
+			t.Fatalf("Delete(%d) = %d, %v; want %d, true", i, v, ok, i)
 		}
 		if i%(n/20) == 0 {
 			checkShape(t, &m.now)
@@ -152,7 +152,7 @@ func TestDirectoryGrowsAndShrinks(t *testing.T) {
 	checkShape(t, &full.table)
 	for i := range n {
 		if v, ok := full.Get(strconv.Itoa(i)); !ok || v != i {
-			t.Fatalf("old version: Get(%d) = %d, %v", i, v, ok)
+			t.Fatalf("old version: Get(%d) = %d, %v; want %d, true", i, v, ok, i)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func TestChainVersions(t *testing.T) {
 				k, growing := rng.IntN(60), op/(ops/6)%2 == 0
 				b, i := first.find(tag(k), k)
 				if _, had := model[k]; had != (b != nil) {
-					t.Fatalf("op %d: find(%d) = %v", op, k, b != nil)
+					t.Fatalf("op %d: find(%d) found the key: %v, want %v", op, k, b != nil, had)
 				}
 				switch remove := rng.IntN(10) < 2 == growing; {
 				case remove && b != nil:
@@ -226,13 +226,13 @@ func TestMapKeys(t *testing.T) {
 	}
 	m.Set(point{7, -7}, "seven")
 	if v, ok := m.Get(point{7, -7}); !ok || v != "seven" {
-		t.Errorf("Get = %q, %v", v, ok)
+		t.Errorf("Get({7, -7}) = %q, %v; want \"seven\", true", v, ok)
 	}
 	if v, ok := m.Delete(point{7, -7}); !ok || v != "seven" {
-		t.Errorf("Delete = %q, %v", v, ok)
+		t.Errorf("Delete({7, -7}) = %q, %v; want \"seven\", true", v, ok)
 	}
 	if v, ok := m.Get(point{7, -7}); ok {
-		t.Errorf("Get after Delete = %q", v)
+		t.Errorf("Get({7, -7}) after Delete = %q, true; want false", v)
 	}
 	if _, ok := m.Delete(point{7, 7}); ok || m.Len() != 999 {
 		t.Errorf("Delete of what isn't there: %v, then Len = %d", ok, m.Len())
@@ -265,7 +265,7 @@ func TestAllStops(t *testing.T) {
 		}
 	}
 	if n != 100 {
-		t.Errorf("yielded %d", n)
+		t.Errorf("All() yielded %d entries to a loop that breaks at 100, want 100", n)
 	}
 }
 
