@@ -117,7 +117,7 @@ func TestDriveDoesWhatWaits(t *testing.T) {
 		}
 		r.Drive()
 		if got := strings.Join(answers, " "); got != "/0 /1 /2" { // needs no lock, because Drive called the callbacks on this goroutine
-			t.Errorf("answered %q", got)
+			t.Errorf("Drive() answered %q, want \"/0 /1 /2\"", got)
 		}
 	})
 }
@@ -276,7 +276,7 @@ func TestManyDrive(t *testing.T) {
 		}
 		all.Wait()
 		if after, _ := r.Published().View.Usage("/"); after.Nodes-before.Nodes != 16*100 {
-			t.Errorf("%d nodes more", after.Nodes-before.Nodes)
+			t.Errorf("Usage(/) grew by %d nodes after the concurrent creates, want %d", after.Nodes-before.Nodes, 16*100)
 		}
 	})
 }
@@ -298,6 +298,7 @@ func TestCoreThatPanics(t *testing.T) {
 	cmd.Env = append(os.Environ(), "CORE_PANICS=1")
 	out, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "panic: the core is broken") || strings.Contains(string(out), "recovered") {
-		t.Errorf("%v, and it said:\n%s", err, out)
+		t.Errorf("the process with a panicking core ended with %v; want a failure with \"panic: the core is broken\" and without \"recovered\" in its output:\n%s",
+			err, out)
 	}
 }

@@ -12,7 +12,7 @@ func TestPlanAndTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, stop, ended := startReplica(t, &gatedDisk{})
 		if p, err := r.Plan(t.Context()); err != nil || len(p.Members) != 1 || !p.Members[0].Up || p.WaitingFor != "" {
-			t.Errorf("the plan is %+v, %v", p, err)
+			t.Errorf("Plan() = %+v, %v; want one member that is up, and WaitingFor empty", p, err)
 		}
 		if err := r.TransferTo(t.Context(), "1"); err != nil {
 			t.Error("to the leader:", err)

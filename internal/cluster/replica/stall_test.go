@@ -57,7 +57,7 @@ func TestStalledDiskBlocksNobody(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		if s := r.Status(); s.Ready || !strings.Contains(s.Reason, "disk has stalled") {
-			t.Errorf("ready: %v, reason: %q", s.Ready, s.Reason)
+			t.Errorf("Status() with a stalled disk: Ready = %v, Reason = %q; want false and \"disk has stalled\"", s.Ready, s.Reason)
 		}
 	})
 }

@@ -22,7 +22,7 @@ func TestPatientLockRequest(t *testing.T) {
 			r.Drive()
 			synctest.Wait()
 			if len(answers) != want {
-				t.Fatalf("%d answers, want %d", len(answers), want)
+				t.Fatalf("%d answers in all after Submit and Drive, want %d", len(answers), want)
 			}
 		}
 		enter := []op.Op{&op.Create{Path: "/l/x-lock-", Kind: op.Ephemeral, Sequence: true, Parents: true}, &op.Rank{Of: 1}}

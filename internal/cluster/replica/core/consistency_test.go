@@ -124,7 +124,7 @@ func TestBoundPasses(t *testing.T) {
 	c := newLagging(t)
 	o := op.ReadOptions{Level: op.Bounded, Max: time.Second}
 	if got, _ := c.read(3, o); got != "old" {
-		t.Errorf("read %q at first", got)
+		t.Errorf("bounded read at the lagging member within the bound = %q, want \"old\"", got)
 	}
 	c.ticks(21)
 	if got, _ := c.read(3, o); got != "" {
@@ -139,10 +139,10 @@ func TestReadsWithoutAQuorum(t *testing.T) {
 	c.kill(2)
 	c.ticks(100)
 	if got, _ := c.read(3, op.ReadOptions{Level: op.Eventual}); got != "old" {
-		t.Errorf("eventual: %q", got)
+		t.Errorf("eventual read without a quorum = %q, want \"old\"", got)
 	}
 	if got, _ := c.read(3, op.ReadOptions{}); got != "" {
-		t.Errorf("linearizable: %q", got)
+		t.Errorf("linearizable read without a quorum = %q, want no data", got)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestReportsAtEveryMember(t *testing.T) {
 			}
 		}
 		if len(members) != 5 {
-			t.Errorf("%d has the members %v", id, members)
+			t.Errorf("Plan().Members at member %d = %v, want 5 members", id, members)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestDeafMemberIsDown(t *testing.T) {
 	c.drop = func(e envelope) bool { return e.m.To == 3 }
 	c.ticks(5 * DefaultElectionTicks)
 	if !c.cores[1].contacts.up(2) || c.cores[1].contacts.up(3) {
-		t.Errorf("while 3 receives nothing: %+v", c.cores[1].Plan().Members)
+		t.Errorf("Plan().Members while member 3 receives nothing = %+v, want 2 up and 3 down", c.cores[1].Plan().Members)
 	}
 	c.drop = nil
 	c.ticks(2)

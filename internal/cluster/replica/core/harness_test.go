@@ -397,7 +397,7 @@ func (c *cluster) agree() {
 	want := c.cores[ids[0]].machine.Digest()
 	for _, id := range ids {
 		if got := c.cores[id].machine.Digest(); got != want {
-			c.t.Errorf("%d has digest %v, %d has %v", id, got, ids[0], want)
+			c.t.Errorf("Digest() of member %d = %v, want that of member %d, %v", id, got, ids[0], want)
 		}
 		if c.cores[id].Fatal() != nil {
 			c.t.Errorf("member %d: Fatal() = %v, want nil", id, c.cores[id].Fatal())

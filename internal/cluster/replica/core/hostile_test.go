@@ -69,7 +69,7 @@ func TestHostileRaftMessages(t *testing.T) {
 			payload, _ := proto.Marshal(test.m)
 			err := c.cores[1].Step(2, FrameRaft, payload)
 			if err == nil || !strings.Contains(err.Error(), test.want) {
-				t.Errorf("answered %v, want %q", err, test.want)
+				t.Errorf("Step() = %v, want an error that contains %q", err, test.want)
 			}
 			if res := c.do(1, &op.Create{Path: "/y"}); res.Err != nil {
 				t.Error(res.Err)
@@ -88,7 +88,7 @@ func TestLostLogStopsTheMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := c.cores[1].Fatal(); err == nil || !strings.Contains(err.Error(), "its disk has lost entries") {
-		t.Errorf("it goes on: %v", err)
+		t.Errorf("Fatal() after a heartbeat that commits beyond the log = %v, want \"its disk has lost entries\"", err)
 	}
 }
 

@@ -18,6 +18,6 @@ func TestRaftLogNamesMembers(t *testing.T) {
 	}}
 	raftLogger{c}.Warningf("%x stepped down at term %d, index %d, unlike %x", uint64(id), 7, 1234567890123, uint64(id+1))
 	if want := "raft: n1 stepped down at term 7, index 1234567890123, unlike 93caf19203a1b2c4"; got != want {
-		t.Errorf("logged %q, want %q", got, want)
+		t.Errorf("Warningf logged %q, want %q", got, want)
 	}
 }

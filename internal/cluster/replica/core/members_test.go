@@ -31,10 +31,10 @@ func (c *cluster) change(o op.Op, refusal string) {
 	res := c.submit(1, asAdmin(o))
 	c.run()
 	if *res == nil {
-		c.t.Fatalf("no response to %+v", o)
+		c.t.Fatalf("submit(%+v) got no response, want one", o)
 	}
 	if err := (*res).Err; (err == nil) != (refusal == "") || (err != nil && !strings.Contains(err.Error(), refusal)) {
-		c.t.Fatalf("%+v: got %v, want %q", o, err, refusal)
+		c.t.Fatalf("submit(%+v) = %v, want the refusal %q (no error if that is empty)", o, err, refusal)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestNewMemberIsReadyWithItsFinalRole(t *testing.T) {
 	c.voters(1, "[1]")
 	c.waitsFor("2 to come up")
 	if s := c.cores[2].Status(); s.Ready || !strings.Contains(s.Reason, "joining") {
-		t.Errorf("as a learner: %t, %s", s.Ready, s.Reason)
+		t.Errorf("Status() of a learner: Ready = %t, Reason = %q; want false and \"joining\"", s.Ready, s.Reason)
 	}
 	c.drop = nil
 	c.voters(1, "[1] [1 2]")
@@ -207,12 +207,13 @@ func TestRemovedOnlyAfterAMajorityHasApplied(t *testing.T) {
 	c.drop = func(e envelope) bool { return e.m.To == 2 }
 	c.ticks(4)
 	if c.cores[1].isMember(3) || len(c.cores[1].pub.Removed) > 0 {
-		t.Errorf("members %v, removed %v", c.cores[1].conf, c.cores[1].pub.Removed)
+		t.Errorf("before a majority has applied the removal: configuration %v, Removed = %v; want no member 3, and Removed empty",
+			c.cores[1].conf, c.cores[1].pub.Removed)
 	}
 	c.drop = nil
 	c.ticks(4)
 	if !slices.Equal(c.cores[1].pub.Removed, []uint64{3}) {
-		t.Errorf("removed %v", c.cores[1].pub.Removed)
+		t.Errorf("Removed after a majority has applied the removal = %v, want [3]", c.cores[1].pub.Removed)
 	}
 }
 
@@ -253,7 +254,7 @@ func TestCheckpointHasTheConfigurationOfItsIndex(t *testing.T) {
 	c.ticks(1)
 	c.cut(1, slow)
 	if s, err := c.cores[1].log.Snapshot(); err != nil || !inConf(s.GetMetadata().GetConfState(), 3) {
-		t.Errorf("the snapshot is %v, %v", s, err)
+		t.Errorf("Snapshot() = %v, %v; want a configuration that still has member 3", s, err)
 	}
 }
 
@@ -325,13 +326,13 @@ func TestTransferToANamedMember(t *testing.T) {
 	c.kill(5)
 	for name, want := range map[string]string{"5": "come up", "6": "isn't a voter", "7": "no_member"} {
 		if _, err := c.cores[2].TransferTo(name); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("to %s: %v, want %q", name, err, want)
+			t.Errorf("TransferTo(%q) = %v, want an error that contains %q", name, err, want)
 		}
 	}
 	for _, name := range []string{"4", "1", "3"} {
 		for _, want := range []bool{false, true} {
 			if done, err := c.cores[6].TransferTo(name); done != want || err != nil {
-				t.Fatalf("to %s: %t, %v", name, done, err)
+				t.Fatalf("TransferTo(%q) = %t, %v; want %t, nil", name, done, err, want)
 			}
 			c.ticks(1)
 		}
@@ -349,7 +350,7 @@ func TestInvalidChangesAreRefused(t *testing.T) {
 	} {
 		data, _ := proto.Marshal(cc)
 		if _, err := DecodeChange(&raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Data: data}); err == nil {
-			t.Errorf("accepted %v", cc)
+			t.Errorf("DecodeChange(%v) succeeded, want an error", cc)
 		}
 	}
 	c := changing(t, 1)

@@ -70,6 +70,6 @@ func TestRaftCopiesProposals(t *testing.T) {
 	}
 	clear(data)
 	if got := node.Ready().Entries[0].GetData(); string(got) != "entry" {
-		t.Errorf("the entry is %q", got)
+		t.Errorf("data of the proposed entry after the caller cleared its buffer = %q, want \"entry\"", got)
 	}
 }

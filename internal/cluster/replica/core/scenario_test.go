@@ -400,7 +400,7 @@ func (s *scenario) submit(id uint64, what string, r *op.Request, then func(*op.R
 	done := false
 	k := &Call{Request: r, Body: r.AppendBody(nil), Done: func(res *op.Result) {
 		if done {
-			s.t.Errorf("n%d %s: answered twice", id, what)
+			s.t.Errorf("n%d %s: Done was called twice, want once", id, what)
 		}
 		done = true
 		s.say("n%d %s: %s", id, what, answer(res))
@@ -474,7 +474,7 @@ func (s *scenario) open(w *words) {
 
 func (s *scenario) session(name string) *op.SessionInfo {
 	if s.sessions[name] == nil {
-		s.t.Fatalf("no session %q", name)
+		s.t.Fatalf("the scenario uses the session %q, want one that an earlier step has opened", name)
 	}
 	return s.sessions[name]
 }

@@ -17,7 +17,7 @@ func TestHighSequences(t *testing.T) {
 		core.announce(&op.Batch{}, &fsm.Applied{High: []string{"/s/n-1932735283", "/s/n-1932735284"}}, core.machine.Zxid())
 	}
 	if n := core.Status().HighSequences; n != 6 || said != 1 {
-		t.Errorf("%d counted, %d logged", n, said)
+		t.Errorf("after 3 announcements of 2 high sequence numbers: HighSequences = %d with %d log lines, want 6 with 1", n, said)
 	}
 	core.now.Mono += sequenceWarningInterval
 	core.announce(&op.Batch{}, &fsm.Applied{High: []string{"/s/n-1932735285"}}, core.machine.Zxid())

@@ -180,7 +180,7 @@ func TestProbesAreSmall(t *testing.T) {
 	}
 	c.ticks(100)
 	if sent == 0 || sent > 256<<10 {
-		t.Errorf("%d bytes were sent", sent)
+		t.Errorf("member 3, which receives only urgent messages, was sent %d other bytes; want more than 0 and at most 256 KiB", sent)
 	}
 	c.drop = nil
 	c.ticks(2)

@@ -42,7 +42,7 @@ func TestAgainstMemoryStorage(t *testing.T) {
 		case n < 99:
 			_, want := model.CreateSnapshot(applied, nil, nil)
 			if got := l.CreateSnapshot(applied, nil); got != want {
-				t.Fatalf("snapshot: %v, want %v", got, want)
+				t.Fatalf("CreateSnapshot(%d) = %v, want %v", applied, got, want)
 			}
 			i := between(l.base, applied)
 			model.Compact(i)
@@ -59,7 +59,7 @@ func TestAgainstMemoryStorage(t *testing.T) {
 		i := between(max(l.base, 1)-1, last+1)
 		want, wantErr := model.Term(i)
 		if got, err := l.Term(i); got != want || err != wantErr {
-			t.Fatalf("term of %d: %d, %v; want %d, %v", i, got, err, want, wantErr)
+			t.Fatalf("Term(%d) = %d, %v; want %d, %v", i, got, err, want, wantErr)
 		}
 		if i > last {
 			continue
@@ -68,7 +68,7 @@ func TestAgainstMemoryStorage(t *testing.T) {
 		entries, wantErr := model.Entries(i, hi, limit)
 		var err error
 		if held, err = l.Entries(i, hi, limit); !slices.Equal(held, entries) || err != wantErr {
-			t.Fatalf("entries %d to %d: %v, %v; want %v, %v", i, hi, held, err, entries, wantErr)
+			t.Fatalf("Entries(%d, %d, %d) = %v, %v; want %v, %v", i, hi, limit, held, err, entries, wantErr)
 		}
 		copied = slices.Clone(held)
 	}
