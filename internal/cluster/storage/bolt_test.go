@@ -20,7 +20,7 @@ func TestManifests(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			if _, err := opener(dir, false); !errors.Is(err, fs.ErrNotExist) {
-				t.Fatalf("opening none: %v", err)
+				t.Fatalf("opening a missing manifest = %v, want fs.ErrNotExist", err)
 			}
 			m, err := opener(dir, true)
 			must(t, err)
@@ -30,13 +30,13 @@ func TestManifests(t *testing.T) {
 			m, err = opener(dir, false)
 			must(t, err)
 			if got := scan(t, m, ""); got != "a/1=1 a/2= b=3 " {
-				t.Errorf("it holds %s", got)
+				t.Errorf("scan of the reopened manifest = %q, want \"a/1=1 a/2= b=3 \"", got)
 			}
 			if got := scan(t, m, "a/"); got != "a/1=1 a/2= " {
 				t.Errorf("under a/ it holds %s", got)
 			}
 			if v, err := m.Get("b"); string(v) != "3" || err != nil {
-				t.Errorf("b is %q, %v", v, err)
+				t.Errorf("Get(b) = %q, %v; want \"3\", nil", v, err)
 			}
 			if v, err := m.Get("c"); v != nil || err != nil {
 				t.Errorf("what was dropped is %q, %v", v, err)
@@ -114,7 +114,7 @@ func TestBoltDamage(t *testing.T) {
 		case err != nil:
 			t.Fatalf("byte %d: an error of no kind: %v", at, err)
 		case !maps.Equal(got, want):
-			t.Fatalf("byte %d: silently wrong", at)
+			t.Fatalf("reading with a flipped bit in byte %d returned other values and no error, want the original values or a CorruptError", at)
 		}
 	}
 	if refused == 0 {
@@ -201,7 +201,7 @@ func boltValues(t *testing.T, dir string) map[string]string {
 	got, err := tryBoltValues(dir)
 	must(t, err)
 	if len(got) < 400 {
-		t.Fatalf("only %d values", len(got))
+		t.Fatalf("tryBoltValues() returned %d values, want at least 400", len(got))
 	}
 	return got
 }

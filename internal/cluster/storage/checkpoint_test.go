@@ -117,7 +117,7 @@ func TestCheckpointErrorsOfOthersPassThrough(t *testing.T) {
 	})
 	must(t, err)
 	if int64(paced) != info.Size {
-		t.Errorf("paced %d of %d bytes", paced, info.Size)
+		t.Errorf("WriteCheckpoint reported %d bytes to the pace function, want the checkpoint's size, %d", paced, info.Size)
 	}
 	if _, err := NewCheckpointReader(iotest.ErrReader(boom), "x"); !errors.Is(err, boom) {
 		t.Errorf("an error below a reader: %v", err)
@@ -147,7 +147,7 @@ func TestLongCheckpointIsSyncedInSteps(t *testing.T) {
 		}
 	}
 	if syncs != 4 {
-		t.Errorf("%d syncs for %d strides", syncs, 3)
+		t.Errorf("WriteCheckpoint synced %d times for %d strides, want 4 times", syncs, 3)
 	}
 }
 
@@ -159,7 +159,7 @@ func TestReceiveInPieces(t *testing.T) {
 	in, err := s.Receive(info)
 	must(t, err)
 	if _, err := s.Receive(info); !errors.Is(err, errReceiving) {
-		t.Errorf("two at once: %v", err)
+		t.Errorf("Receive during another Receive = %v, want %v", err, errReceiving)
 	}
 	half := len(content) / 2
 	_, err = in.Write(content[:half])
@@ -178,7 +178,7 @@ func TestReceiveInPieces(t *testing.T) {
 	got, err := in.Finish()
 	must(t, err)
 	if got.File == "" || got.Sum != info.Sum {
-		t.Errorf("finished as %+v", got)
+		t.Errorf("Finish() = %+v, want a file name and the sum %v", got, info.Sum)
 	}
 	in.Abort()
 	if _, err := in.Write(nil); !errors.Is(err, errEnded) {
@@ -186,7 +186,7 @@ func TestReceiveInPieces(t *testing.T) {
 	}
 	must(t, s.InstallSnapshot(got, nil))
 	if text, err := loadCheckpoint(s); err != nil || text != contentAt(100, 3) {
-		t.Errorf("installed %.30q, %v", text, err)
+		t.Errorf("loadCheckpoint after InstallSnapshot = %.30q, %v; want %.30q", text, err, contentAt(100, 3))
 	}
 	if err := s.InstallSnapshot(got, nil); err == nil {
 		t.Error("the same snapshot was installed twice")
@@ -234,7 +234,7 @@ func TestReceiveRefuses(t *testing.T) {
 	}
 	d.mem.SetFree(int64(len(content)) - 1)
 	if _, err := s.Receive(info); !errors.Is(err, ErrNoSpace) {
-		t.Errorf("without room: %v", err)
+		t.Errorf("Receive with one byte too little free space = %v, want ErrNoSpace", err)
 	}
 	d.mem.SetFree(-1)
 	if _, err := receive(s, other, otherContent); err != nil {
@@ -311,7 +311,8 @@ func TestGoBackToAMajoritysCheckpoint(t *testing.T) {
 	defer s.Close()
 	text, err := loadCheckpoint(s)
 	if r.Checkpoint.Index != 5 || text != contentAt(5, 1) || err != nil || show(r.Entries) != "1-8@1" || r.HardState.GetCommit() != 8 {
-		t.Errorf("checkpoint %d, log %s, commit %d, %v", r.Checkpoint.Index, show(r.Entries), r.HardState.GetCommit(), err)
+		t.Errorf("after reopening: checkpoint %d, log %s, commit %d, loadCheckpoint = %.30q, %v; want 5, 1-8@1, 8, %.30q, nil",
+			r.Checkpoint.Index, show(r.Entries), r.HardState.GetCommit(), text, err, contentAt(5, 1))
 	}
 }
 

@@ -123,7 +123,7 @@ func TestEveryFlippedByte(t *testing.T) {
 	}
 	for _, must := range []string{"wal corrupt", "wal cut", "checkpoint corrupt", "watermark whole", "wal refused"} {
 		if counts[must] == 0 {
-			t.Errorf("no flip gave %q: %v", must, counts)
+			t.Errorf("no flipped byte had the outcome %q, want at least one; the outcomes are %v", must, counts)
 		}
 	}
 	if counts["checkpoint whole"]+counts["checkpoint cut"] > 0 {
@@ -145,7 +145,8 @@ func TestEveryTruncation(t *testing.T) {
 		}
 	}
 	if counts["checkpoint whole"]+counts["checkpoint cut"] > 0 || counts["wal corrupt"] == 0 || counts["wal cut"] == 0 {
-		t.Errorf("unexpected outcomes: %v", counts)
+		t.Errorf("outcomes of the truncations = %v, want \"wal corrupt\" and \"wal cut\", and neither \"checkpoint whole\" nor \"checkpoint cut\"",
+			counts)
 	}
 }
 

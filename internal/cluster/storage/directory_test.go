@@ -71,7 +71,7 @@ func TestDirectoriesThatAreRefused(t *testing.T) {
 				}
 			}
 			if after := names(t, dir); c.name != "empty manifest" && c.name != "manifest is no database" && after != before {
-				t.Errorf("files before: %s; after: %s", before, after)
+				t.Errorf("files after the refused Open = %s, want them unchanged: %s", after, before)
 			}
 		})
 	}
@@ -127,7 +127,7 @@ func TestDirectoriesThatAreAccepted(t *testing.T) {
 	deep := filepath.Join(root, "a", "b", "data")
 	must(t, openReal(deep))
 	if info, err := os.Stat(deep); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("made with mode %v, %v", info.Mode(), err)
+		t.Errorf("Stat of the directory that Open created: mode %v, %v; want the permissions 0700", info.Mode(), err)
 	}
 	for _, name := range []string{"lost+found", ".snapshot", ".zfs", ".snapshots", ".snap", ".other.tmp", "#recycle"} {
 		must(t, os.MkdirAll(filepath.Join(deep, name, "content"), 0o755))
@@ -156,7 +156,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	}
 	must(t, openReal(dir))
 	if after := names(t, dir); after != before {
-		t.Errorf("files before: %s; after: %s", before, after)
+		t.Errorf("files after Open = %s, want the leftovers removed: %s", after, before)
 	}
 }
 
@@ -248,7 +248,7 @@ func TestFilesThatDontBelongTogether(t *testing.T) {
 				t.Errorf("the error doesn't name %s and say %q: %v", c.about, c.want, err)
 			}
 			if after := strings.Join(fileNames(t, d.mem), " "); after != before {
-				t.Errorf("files before: %s; after: %s", before, after)
+				t.Errorf("files after the failed Open = %s, want them unchanged: %s", after, before)
 			}
 			if _, err := d.mem.Lock(path.Join(testDir, lockName)); err != nil {
 				t.Errorf("the refused directory stays locked: %v", err)
@@ -314,10 +314,10 @@ func TestManifestMissing(t *testing.T) {
 	err = openReal(dir)
 	var refused *RefusedError
 	if !errors.As(err, &refused) || !strings.Contains(err.Error(), "missing") {
-		t.Errorf("without a manifest: %v", err)
+		t.Errorf("Open without a manifest = %v, want a RefusedError that contains \"missing\"", err)
 	}
 	if after := names(t, dir); after != before {
-		t.Errorf("files before: %s; after: %s", before, after)
+		t.Errorf("files after Open without a manifest = %s, want them unchanged: %s", after, before)
 	}
 }
 
@@ -358,7 +358,7 @@ func TestFilesThatCantBeUsed(t *testing.T) {
 			_, _, err := d.open()
 			var refused *RefusedError
 			if !errors.As(err, &refused) || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s fails with %v: %v", kind, cause, err)
+				t.Errorf("Open when %s fails with %v = %v, want a RefusedError that contains %q", kind, cause, err, want)
 			}
 		}
 	}

@@ -64,7 +64,7 @@ func FuzzEntries(f *testing.F) {
 		}
 		back, err := parseEntries(again)
 		if err != nil || show(back) != show(es) {
-			t.Fatalf("%s came back as %s, %v", show(es), show(back), err)
+			t.Fatalf("parseEntries of the encoding of %s = %s, %v; want the same entries", show(es), show(back), err)
 		}
 	})
 }
@@ -106,7 +106,7 @@ func FuzzCheckpoint(f *testing.F) {
 		var corrupt *CorruptError
 		if err != nil {
 			if !errors.As(err, &corrupt) || corrupt.Offset > int64(len(b)) {
-				t.Fatalf("%d bytes: %v", len(b), err)
+				t.Fatalf("reading a checkpoint of %d bytes = %v, want a CorruptError with an offset inside the file", len(b), err)
 			}
 			return
 		}
@@ -169,7 +169,7 @@ func FuzzInfo(f *testing.F) {
 		}
 		again, err := ParseInfo(i.Append(nil))
 		if err != nil || !bytes.Equal(again.Append(nil), i.Append(nil)) || i.Size < 0 {
-			t.Fatalf("%+v came back as %+v, %v", i, again, err)
+			t.Fatalf("ParseInfo of the encoding of %+v = %+v, %v; want the same Info, with a size that isn't negative", i, again, err)
 		}
 	})
 }

@@ -36,7 +36,7 @@ func TestEntries(t *testing.T) {
 		want = want[:1+w.rng.IntN(len(want))]
 		lo := want[0].GetIndex()
 		if got, err := w.s.Entries(lo, lo+uint64(len(want))); err != nil || !slices.EqualFunc(got, want, same) {
-			t.Fatalf("step %d: got %v, %v; want %v", step, got, err, want)
+			t.Fatalf("step %d: Entries(%d, %d) = %v, %v; want %v", step, lo, lo+uint64(len(want)), got, err, want)
 		}
 	}
 }
@@ -48,7 +48,7 @@ func TestEntriesDetectsDamage(t *testing.T) {
 	}
 	s.wal.f.WriteAt([]byte("x"), s.wal.off-1)
 	if got, err := s.Entries(1, 2); !errors.As(err, new(*CorruptError)) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("Entries(1, 2) of a damaged log = %v, %v; want a CorruptError", got, err)
 	}
 }
 
@@ -59,11 +59,11 @@ func TestEntriesWithoutFiles(t *testing.T) {
 	fs := s.wal.fs
 	s.wal.fs = vfs.Hooked(fs, func(vfs.Op) vfs.Fault { return vfs.Fault{Err: syscall.EMFILE} })
 	if _, err := s.Entries(1, 2); !errors.Is(err, ErrNoFiles) {
-		t.Errorf("the error is %v", err)
+		t.Errorf("Entries(1, 2) without free file descriptors = %v, want ErrNoFiles", err)
 	}
 	s.wal.fs = fs
 	if got, err := s.Entries(1, 2); len(got) != 1 {
-		t.Errorf("later: %v, %v", got, err)
+		t.Errorf("Entries(1, 2) with file descriptors free again = %v, %v; want one entry", got, err)
 	}
 }
 

@@ -271,7 +271,7 @@ func (w *workload) checkOn(what string) {
 	w.t.Helper()
 	w.run(6)
 	if w.failed != nil {
-		w.t.Fatalf("%s, and then: %v", what, w.failed)
+		w.t.Fatalf("%s: further work on the recovered store failed with %v, want no error", what, w.failed)
 	}
 	if err := w.s.Close(); err != nil {
 		w.t.Fatalf("%s, and then Close: %v", what, err)

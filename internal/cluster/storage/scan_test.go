@@ -34,7 +34,7 @@ func TestLogScanner(t *testing.T) {
 			got += fmt.Sprintf("%d/%d ", e.GetIndex(), e.GetTerm())
 		}
 		if got != want || err != nil {
-			t.Errorf("got %q, %v; want %q", got, err, want)
+			t.Errorf("Scan() = %q, %v; want %q", got, err, want)
 		}
 	}
 	begin(1)

@@ -40,7 +40,7 @@ func TestFacts(t *testing.T) {
 
 	s, r = open()
 	if r.Fresh || r.Identity.MemberID != 5 || r.Identity.Name != "five" || r.Identity.ClusterID != 0 {
-		t.Errorf("identified, it is %+v", r.Identity)
+		t.Errorf("Open after Identify: Fresh = %t, Identity = %+v; want false, and member 5 named \"five\" with cluster ID 0", r.Fresh, r.Identity)
 	}
 	conf := &pb.ConfState{Voters: []uint64{5, 7}, Learners: []uint64{8}, VotersOutgoing: []uint64{5}, LearnersNext: []uint64{9}, AutoLeave: new(true)}
 	must(t, s.SetCluster(77, conf))
@@ -49,7 +49,7 @@ func TestFacts(t *testing.T) {
 	}
 	for want := uint64(1); want <= 3; want++ {
 		if n, err := s.NextBoot(); n != want || err != nil {
-			t.Errorf("boot %d, %v; want %d", n, err, want)
+			t.Errorf("NextBoot() = %d, %v; want %d", n, err, want)
 		}
 	}
 	peers := map[uint64]Peer{7: {Boot: 3, Acked: 1 << 40}, 1 << 63: {Boot: 1}}
@@ -61,16 +61,16 @@ func TestFacts(t *testing.T) {
 	s, r = open()
 	defer s.Close()
 	if r.Identity.ClusterID != 77 || r.Identity.ConfState.Equivalent(conf) != nil || !r.Identity.ConfState.GetAutoLeave() {
-		t.Errorf("founded, it is %+v", r.Identity)
+		t.Errorf("Open after SetCluster: Identity = %+v, want cluster ID 77 and the configuration %v with AutoLeave", r.Identity, conf)
 	}
 	if err := r.ConfState.Equivalent(conf); err != nil {
 		t.Errorf("raft would start from %v", err)
 	}
 	if r.Boot != 3 || !maps.Equal(r.Peers, peers) {
-		t.Errorf("boot %d, peers %v", r.Boot, r.Peers)
+		t.Errorf("Open: Boot = %d, Peers = %v; want 3, %v", r.Boot, r.Peers, peers)
 	}
 	if r.HardState.GetTerm() != 4 || r.HardState.GetVote() != 7 || r.HardState.GetCommit() != 2 || show(r.Entries) != "1-3@4" {
-		t.Errorf("%v and %s", r.HardState, show(r.Entries))
+		t.Errorf("Open: HardState = %v, Entries = %s; want term 4, vote 7, commit 2, and 1-3@4", r.HardState, show(r.Entries))
 	}
 }
 
@@ -89,7 +89,7 @@ func TestChunks(t *testing.T) {
 	must(t, s.CommitChunks(ChunkChange{Add: []Chunk{chunk(4, 46, 50)}}))
 	for seq, want := range map[uint64]string{1: "", 2: "\x02", 4: "\x04", 9: ""} {
 		if b, err := s.Chunk(seq); string(b) != want || err != nil {
-			t.Errorf("chunk %d is %q, %v", seq, b, err)
+			t.Errorf("Chunk(%d) = %q, %v; want %q", seq, b, err, want)
 		}
 	}
 	must(t, s.Close())
@@ -184,10 +184,11 @@ func TestStatsAndObserver(t *testing.T) {
 		t.Errorf("one append: %+v, then %+v; observed %v", before.Log, after.Log, seen)
 	}
 	if after.Log.Written < before.Log.Written+100 || after.Log.Bytes != 1024 || after.Log.Files != 1 {
-		t.Errorf("log: %+v", after.Log)
+		t.Errorf("Stats().Log after an append = %+v, want Written at least %d, Bytes 1024 and Files 1", after.Log, before.Log.Written+100)
 	}
 	if after.Reserved != 5000 || after.Checkpoint != info.Size || after.Manifest <= before.Manifest {
-		t.Errorf("after all: %+v", after)
+		t.Errorf("Stats() after Reserve and a checkpoint = %+v, want Reserved 5000, Checkpoint %d and Manifest above %d",
+			after, info.Size, before.Manifest)
 	}
 }
 
