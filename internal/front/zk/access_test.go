@@ -43,7 +43,7 @@ func TestRules(t *testing.T) {
 		w.rule("/shop", op.AllPerm, "user", "shop")
 		early.expectClosed()
 		if got := w.word("mntr"); got != "mntr is not executed because it is not in the whitelist.\n" {
-			w.Errorf("with rules: %q", got)
+			w.Errorf("mntr in a cluster with rules = %q, want the refusal that it is not in the whitelist", got)
 		}
 
 		w.rule("/zookeeper", op.Read, "ip", "10.0.0.0/24")
@@ -56,7 +56,7 @@ func TestRules(t *testing.T) {
 		c.call(jute.OK, jute.OpCreate, newNode("/shop/lock", jute.Ephemeral))
 		expectEvents(stranger)
 		if missed != nil {
-			w.Errorf("setWatches reveals %q", missed)
+			w.Errorf("setWatches by a stranger reported the missed events %q, want none", missed)
 		}
 
 		w.admin(&op.RemoveToken{Account: "shop", Name: "first"})
@@ -85,7 +85,7 @@ func TestCredentials(t *testing.T) {
 			c.call(jute.OK, jute.OpAuth, digest(credentials))
 			c.call(jute.OK, jute.OpAuth, digest(credentials))
 			if got := c.identities(); got != want {
-				w.Errorf("%q proves %q", credentials, got)
+				w.Errorf("identities after auth with %q = %q, want %q", credentials, got, want)
 			}
 		}
 		c := w.connect()
@@ -106,7 +106,7 @@ func TestRate(t *testing.T) {
 			c.call(jute.OK, jute.OpSetData, set("/", nil))
 		}
 		if took := time.Since(start); took < 2*time.Second {
-			w.Errorf("30 writes took %s", took)
+			w.Errorf("30 writes under the account's rate limit took %s, want at least 2s", took)
 		}
 	})
 }
@@ -158,7 +158,7 @@ func TestVerifyDigest(t *testing.T) {
 	const response = `charset=utf-8,username="chris",realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",nc=00000001,cnonce="OA6MHXh6VqTrRk",` +
 		`digest-uri="imap/elwood.innosoft.com",response=d388dad90d4bbd760a152321f2143af7,qop=auth`
 	if name, proof, err := verifyDigest(response, "OA6MG9tEQGm2hh", passwordOf); name != "chris" || proof != "ea40f60335c427b5527b84dbabcdfffd" {
-		t.Errorf("got %q, %q, %v", name, proof, err)
+		t.Errorf("verifyDigest(a valid response) = %q, %q, %v; want chris and the proof ea40f60335c427b5527b84dbabcdfffd", name, proof, err)
 	}
 	for _, test := range []struct {
 		name, response, nonce string
@@ -170,7 +170,7 @@ func TestVerifyDigest(t *testing.T) {
 		{"another identity", response + `,authzid="root"`, "OA6MG9tEQGm2hh", passwordOf},
 	} {
 		if _, _, err := verifyDigest(test.response, test.nonce, test.passwordOf); err == nil {
-			t.Errorf("%s is accepted", test.name)
+			t.Errorf("verifyDigest with %s succeeded, want an error", test.name)
 		}
 	}
 }

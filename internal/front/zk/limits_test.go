@@ -162,7 +162,7 @@ func TestChangeOfToken(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, c := range append(clients, login(second, token)) {
 			if got := c.identities(); got != "user:shop ip:10.0.0.1 " {
-				w.Errorf("the client is %q", got)
+				w.Errorf("identities after the first token was removed = %q, want \"user:shop ip:10.0.0.1 \"", got)
 			}
 		}
 		login(second).call(jute.AuthFailed, jute.OpAuth, digest(foreign))
@@ -196,7 +196,7 @@ func TestSetQuotaWarns(t *testing.T) {
 		c.call(jute.OK, jute.OpSetData, set("/zookeeper/quota/app/zookeeper_limits", []byte("count=-1,bytes=9;countHardLimit=5")))
 	})
 	if want := "coord quotas set '/app' --soft-count 0 --soft-bytes 9 --hard-count 5 --hard-bytes 0"; !strings.Contains(log.String(), want) {
-		t.Errorf("the log is %q", &log)
+		t.Errorf("the log after setData on a quota node = %q, want it to contain %q", &log, want)
 	}
 }
 

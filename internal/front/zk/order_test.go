@@ -86,7 +86,7 @@ func TestReadWaitsForWrites(t *testing.T) {
 		c.Flush()
 		release()
 		if got := []int32{c.next().Body.Stat().Version, c.next().Body.Stat().Version, c.next().Body.Stat().Version}; !slices.Equal(got, []int32{1, 1, 2}) {
-			w.Errorf("the versions are %v", got)
+			w.Errorf("versions in the replies to a write, a read and a write = %v, want [1 1 2]", got)
 		}
 	})
 }
@@ -120,7 +120,7 @@ func TestOvertakenWrite(t *testing.T) {
 		release()
 		for i := range 5 {
 			if r := c.next(); r.Code != jute.OK || r.Body.String() != fmt.Sprintf("/q/%010d", i) {
-				w.Errorf("write %d: %+v", i, r)
+				w.Errorf("reply to create %d = %+v, want OK and the path /q/%010d", i, r, i)
 			}
 		}
 	})
@@ -146,7 +146,8 @@ func TestNotificationWaitsForReply(t *testing.T) {
 		synctest.Wait()
 		answer()
 		if first, second := c.next(), c.next(); first.Xid != xid || second.Xid != jute.XidNotification {
-			w.Errorf("got xid %d, then %d", first.Xid, second.Xid)
+			w.Errorf("the next two frames have the xids %d and %d, want the reply (%d) and then a notification (%d)",
+				first.Xid, second.Xid, xid, jute.XidNotification)
 		}
 	})
 }
@@ -180,7 +181,8 @@ func TestRefusedWrites(t *testing.T) {
 			if test.closes {
 				c.expectClosed()
 			} else if b, c := c.next(), c.next(); b.Code != jute.BadArguments || b.Zxid != first.Zxid+1 || c.Code != jute.OK {
-				w.Errorf("%v: got %+v and %+v", test.err, b, c)
+				w.Errorf("with /b refused by %v, the replies to create /b and /c = %+v and %+v; want BadArguments at zxid %d, and OK",
+					test.err, b, c, first.Zxid+1)
 			}
 			if done := w.admin(&op.Exists{Path: "/c"}).Stat != nil; first.Code != jute.OK || done == test.closes {
 				w.Errorf("%v: the write before it has %d, the one behind it is done: %t", test.err, first.Code, done)
@@ -192,7 +194,7 @@ func TestRefusedWrites(t *testing.T) {
 func expectEvents(c *client, want ...string) {
 	c.w.Helper()
 	if got := c.events(); !slices.Equal(got, want) {
-		c.w.Errorf("got %q, want %q", got, want)
+		c.w.Errorf("events() = %q, want %q", got, want)
 	}
 }
 
@@ -261,7 +263,8 @@ func TestSetWatches(t *testing.T) {
 			w.Errorf("the response moves the client's zxid from %d to %d", since, reply.Zxid)
 		}
 		if !slices.Equal(got, []string{"changed /changed", "deleted /deleted", "created /parent/child", "children /parent"}) {
-			w.Errorf("missed events: %q", got)
+			w.Errorf("setWatches reported the missed events %q, want changed /changed, deleted /deleted, created /parent/child and children /parent",
+				got)
 		}
 		w.admin(&op.Txn{Then: []op.Op{&op.Create{Path: "/missing"}, &op.Create{Path: "/same/child"}, &op.Set{Path: "/changed", If: op.Always}}})
 		expectEvents(c, "created /missing", "children /same", "changed /changed")

@@ -65,7 +65,7 @@ func TestQuietClient(t *testing.T) {
 			time.Sleep(timeout * 3 / 4)
 			w.admin(&op.Set{Path: "/", If: op.Always})
 			if got := describe(c.next()); got != "changed /" {
-				w.Errorf("got %q", got)
+				w.Errorf("notification after a Set of / = %q, want \"changed /\"", got)
 			}
 			c.call(jute.OK, jute.OpPing, nil)
 		}
@@ -99,7 +99,7 @@ func TestSlowLink(t *testing.T) {
 		c.pingAlways()
 		for i := range int32(reads + 2) {
 			if r := c.next(); r.Xid != i+1 || r.Code != jute.OK {
-				w.Fatalf("reply %d is %+v", i+1, r)
+				w.Fatalf("reply %d = %+v, want that xid and the code OK", i+1, r)
 			}
 			time.Sleep(w.server.Limits.RequestTimeout * 2 / reads)
 			if used := w.server.pools.Answers.Usage().Used; used > 250_000 {
