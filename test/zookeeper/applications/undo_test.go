@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ import (
 type inserter struct {
 	mu    sync.Mutex
 	acked []string
+
+	refused atomic.Int64
 }
 
 func (in *inserter) run(replicas []*servers.Member, stop <-chan struct{}) {
@@ -27,6 +30,8 @@ func (in *inserter) run(replicas []*servers.Member, stop <-chan struct{}) {
 			in.mu.Lock()
 			in.acked = append(in.acked, strconv.Itoa(n))
 			in.mu.Unlock()
+		} else {
+			in.refused.Add(1)
 		}
 		select {
 		case <-stop:
@@ -119,7 +124,13 @@ func undoUnderClickHouse(t *testing.T, tool string) {
 	}
 	said = coord(strings.Fields(advice[1])...)
 	t.Log(advice[0], "\n", said[max(0, len(said)-600):])
-	in.awaitMore(t, 10) // ClickHouse drops these if their block numbers begin again
+
+	// ClickHouse drops an insert whose block number was used before if that part is merged, and refuses it otherwise.
+	before := in.refused.Load()
+	in.awaitMore(t, 10)
+	if n := in.refused.Load() - before; n > 1 {
+		t.Fatalf("after the undo, ClickHouse has refused %d inserts; want at most the one that was under way", n)
+	}
 
 	// The ephemeral nodes of the replicas don't come back, so docs/history.md says to restart such programs.
 	for _, r := range replicas {
