@@ -290,9 +290,10 @@ func TestDenied(t *testing.T) {
 		}
 		allow([]op.ACL{{Perms: op.AllPerm, Scheme: "auth"}})
 		await(t, v, func() bool { return errors.Is(v.Err(), coord.ErrDenied) })
-		time.Sleep(time.Minute)
+		// Not a full minute: both ends of the idle connection ping then, and on a pipe without a buffer their pongs can block each other.
+		time.Sleep(50 * time.Second)
 		if v.Get().Limit != 20 || told != 1 {
-			t.Error(v.Get(), told)
+			t.Errorf("Get() = %+v after %d calls of OnError; want the limit 20, and one call", v.Get(), told)
 		}
 		allow(op.OpenACL)
 		set(t, c, "limit=30")

@@ -10,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // closedMember starts a member on which shop may write everything. admin runs a command as an administrator. issue adds a
@@ -95,6 +96,7 @@ func TestCacheAndRules(t *testing.T) {
 
 // TestTokenReplaced: commands go on with the new token of a file or a context. With a fixed token, they fail.
 func TestTokenReplaced(t *testing.T) {
+	testenv.NeedProcesses(t)
 	url, file, admin, issue := closedMember(t)
 	withToken := func(f func()) {
 		token, _ := os.ReadFile(file)

@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // An instance is registered while its program runs, with the status of its check.
 func TestRegister(t *testing.T) {
+	testenv.NeedProcesses(t)
 	url := startMember(t)
 	var down atomic.Bool
 	health := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -67,6 +69,7 @@ func TestRegister(t *testing.T) {
 // An interrupt deregisters the instance at once. If another client deregisters it, the command reports that and stops the
 // program.
 func TestRegisterEnds(t *testing.T) {
+	testenv.NeedProcesses(t)
 	url := startMember(t)
 	registered := func(args ...string) *process {
 		p := start(t, append([]string{"service", "register", "web", "--port", "80", "--id", "a", "-e", url}, args...)...)
@@ -118,6 +121,7 @@ func TestRegisterHangs(t *testing.T) {
 
 // After losing its session, the command registers the instance again.
 func TestRegisterAgain(t *testing.T) {
+	testenv.NeedProcesses(t)
 	url := startMember(t)
 	end := filepath.Join(t.TempDir(), "end")
 	p := start(t, "service", "register", "web", "--port", "80", "--id", "a", "-e", url, "--",

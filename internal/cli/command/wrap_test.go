@@ -16,6 +16,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestOutOfTouch: a command that was paused doesn't report a failure of the service.
@@ -31,6 +32,7 @@ func TestOutOfTouch(t *testing.T) {
 // TestLostBeforeStart: no program is started under a session that is about to expire. The command waits again in a new
 // session, unless the grant is final.
 func TestLostBeforeStart(t *testing.T) {
+	testenv.NeedProcesses(t)
 	t.Parallel()
 	cluster := coordtest.Start(t, 1, coordtest.InMemory())
 	for _, final := range []bool{false, true} {

@@ -19,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/deadline"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -284,6 +285,7 @@ func TestManyDrive(t *testing.T) {
 // TestCoreThatPanics: if the core panics, the process ends, even if the driving goroutine recovers from panics, as
 // those of net/http do.
 func TestCoreThatPanics(t *testing.T) {
+	testenv.NeedProcesses(t)
 	if os.Getenv("CORE_PANICS") != "" {
 		synctest.Test(t, func(t *testing.T) {
 			disk := &gatedDisk{}

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 const quorumPeerMain = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
@@ -26,6 +28,7 @@ func fakeJava(t *testing.T, dir string, open *os.File, args ...string) (stop fun
 }
 
 func TestRuns(t *testing.T) {
+	testenv.NeedProcesses(t)
 	s, other := newSample(t), newSample(t)
 	data := filepath.Dir(s.Snapshots)
 	must(0, os.WriteFile(filepath.Join(data, "zoo.cfg"), []byte("dataDir="+data+"\r\n"), 0o600))
