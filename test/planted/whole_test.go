@@ -1,12 +1,13 @@
 package planted
 
 // Bugs in the driver, the front ends and the Go client, which the simulator doesn't run, and in rare meetings of a slow disk with
-// other events. Each names the scenario of test/whole that shows it.
+// other events. Each names the test that shows it, mostly a scenario of test/whole.
 func init() {
 	const whole = "test/whole:TestWhole/"
 	bugs = append(bugs, []bug{
 		{"whole-reader-writes", "the reader of a stream writes to the log, and reads nothing while the disk pauses", []edit{
 			{"internal/cluster/replica/replica.go", "&& !more {\n\t\tr.drive(false)", "&& !more {\n\t\tr.drive(true)"},
+			{"internal/cluster/replica/driver.go", `mayWait && r.core.OnlyVoter() &&`, `mayWait &&`},
 		}, whole + "disk-pause/leader"},
 		{"whole-one-loop", "the driver has no goroutine for ticks while it waits for the disk", []edit{
 			{"internal/cluster/replica/driver.go", `for range 2 {`, `for range 1 {`},
@@ -44,7 +45,7 @@ func init() {
 		}, whole + "rare/unwritten-entries"},
 		{"checkpoint-stays-busy", "a member makes no more checkpoints after a snapshot has dropped one", []edit{
 			{"internal/cluster/replica/core/checkpoints.go", `c.checkpoints.busy = c.checkpoints.busy && c.checkpoints.next == nil`, ``},
-		}, whole + "rare/snapshot-over-checkpoint"},
+		}, "internal/cluster/replica/core:Barrier"},
 		{"last-write-ahead", "a member that stops writes a commit index beyond its log", []edit{
 			{"internal/cluster/replica/driver.go", `if r.core.Writing() { // the commit index`, `if false { // the commit index`},
 		}, whole + "rare/refused-write"},

@@ -19,7 +19,10 @@ import (
 
 func rarities() []scenario {
 	often := func(size int) func(*world) { // checkpoints
-		return func(w *world) { w.size, w.checkpointBytes = size, 16<<10 }
+		return func(w *world) {
+			w.size, w.checkpointBytes = size, 16<<10
+			w.syncTime = 100 * time.Microsecond // so that many writes fit into a short fault
+		}
 	}
 	return []scenario{
 		{"rare/power-all", nil, (*world).powerAll},
@@ -48,10 +51,9 @@ func (w *world) fill(at *machine, writes int) {
 
 // disconnect isolates a member, and breaks its connections, so that it loses what is on its way.
 func disconnect(m *machine) func() {
-	end := cut(true, m.w.members...)(m)
 	n := m.w.net
 	n.change(func() { n.closeAll(func(c *conn) bool { return c.host == m.host && c.peer.member }) })
-	return end
+	return cut(true, m.w.members...)(m) // second, so that the others learn of the break
 }
 
 // powerAll: all machines lose power under load.
@@ -136,14 +138,18 @@ func (w *world) snapshotOverCheckpoint() {
 	const writes = 3 * core.CheckpointEvery
 	leader := w.leader()
 	behind := w.others(leader)[0]
-	w.inflict("stalled log", stallLog, 4*time.Second, behind)
+	w.wait(time.Second) // the follower's write for its first term would pause it
+	w.inflict("stalled log", stallLog, 4500*time.Millisecond, behind)
 	w.fill(leader, writes)
+	w.wait(200 * time.Millisecond) // during a write to a quick disk, inputs wait for a tick
 	reconnect := disconnect(behind)
+	w.wait(10 * time.Millisecond) // the leader keeps its log for a member that seems to be up
 	w.fill(leader, writes)
 	reconnect()
 	w.heal()
 	w.Settle()
-	before := behind.Status().CheckpointIndex
+	w.wait(time.Second)
+	before := behind.Status().Applied
 	w.fill(leader, writes)
 	w.within(settleTime, behind.Name+" makes a checkpoint after its snapshot", func() bool { return behind.Status().CheckpointIndex > before })
 }
@@ -174,22 +180,24 @@ func (w *world) nodeTakenAgain() {
 	leader := w.leader()
 	old := w.others(leader)[0]
 	var lease struct{ ID, Secret string }
-	answer, _ := leader.Request("POST", "/v1/leases", `{"ttl":"1m"}`)
+	answer, _ := leader.Request("POST", "/v1/leases", `{"ttl":"10m"}`)
 	w.must("open a session", json.Unmarshal(answer, &lease))
 	session := []string{"Coord-Session", lease.ID, "Coord-Session-Secret", lease.Secret}
 	c := w.httpClient(w.newHost())
 	defer c.CloseIdleConnections()
-	for range 3 {
+	for range 2 {
 		held, err := workload.Send(w.Context(), c, "PUT", w.URL(old.Machine)+node+"?hold", "", session...)
 		w.must("join a group", err)
-		w.inflict("isolate", cut(true, w.members...), 200*time.Millisecond, old)
+		w.inflict("pause", pause, 50*time.Millisecond, old)
+		w.inflict("one-way", cut(false, w.members...), 12*time.Second, old) // the release fails, and the member cleans up later
 		w.mustRequest(leader, "DELETE", node, "")
 		w.mustRequest(leader, "PUT", node, "", session...)
 		w.heal()
 		events, err := io.ReadAll(held.Body)
 		held.Body.Close()
 		w.must("learn that it was removed from a group", err)
-		w.wait(time.Second)
+		w.Settle()
+		w.wait(3 * time.Second)
 		if answer, ok := leader.Request("DELETE", node, ""); !ok {
 			w.Violate("the end of an earlier hold (%q) has taken a member out of its group that had joined again: %s", events, answer)
 		}
