@@ -97,7 +97,7 @@ func TestUndoKeepsLaterWrites(t *testing.T) {
 		history /shop -R => unsure where.*\n5 nodes since \S+: coord undo /shop --deleted 5\n6 nodes since \S+: coord undo /shop --deleted 3-5\n
 		ADVICE => /shop/last exists again
 		export /shop => ^\.: null\nlast: o2\norders: null\norders/o1: paid\norders/o2: paid\ntmp: null\nexit
-		undo /shop --deleted 5 => nothing to change
+		undo /shop --deleted 5 => 1 deleted node can't come back.*nothing was brought back
 		undo /shop --deleted 4 => has deleted no node.*exit 3
 		undo /shop --deleted 5-3 => a range such as.*exit 2
 		undo /shop --deleted 5 --to 3 => either.*exit 2`)
@@ -145,7 +145,7 @@ func TestUndoLeavesRecipes(t *testing.T) {
 		rm -R /config/pay
 		config set pay new=2
 		history /config -R --deleted
-		ADVICE => the configuration pay was created again.*nothing to change`)
+		ADVICE => the configuration pay was created again.*nothing was brought back`)
 }
 
 // TestClearConfiguration follows the advice for a password in a configuration.
@@ -178,4 +178,81 @@ func TestHistoryOfBestMember(t *testing.T) {
 			t.Errorf("exit %d\n%s%s", r.code, r.out, r.err)
 		}
 	}
+}
+
+// TestAdviceAfterManyJobs: the application goes on after the mistake, and finishes more jobs than a page or the advice covers.
+func TestAdviceAfterManyJobs(t *testing.T) {
+	playUndo(t, "set /e/cfg/db c -p\nset /e/jobs x\nrm -R /e/cfg\n"+strings.Repeat("set /e/jobs/j x\nrm /e/jobs/j\n", 140)+`
+		history /e -R --deleted => unsure which deletion.*2 nodes [^\n]*coord undo /e/cfg --deleted 3\nexit
+		history /e -R --deleted --since 3 => unsure which deletion[^\n]*\n[^\n]*coord undo /e/jobs/j --deleted 283\nexit`)
+}
+
+// TestUndoAfterTwoDeletions: the numbers of a directory, and the tokens of a register, were higher before an earlier deletion.
+func TestUndoAfterTwoDeletions(t *testing.T) {
+	playUndo(t, `
+		queues push jobs a
+		queues push jobs b
+		queues push jobs c
+		rm -R /queues/jobs
+		queues push jobs x => 99-0000000000
+		rm -R /queues/jobs
+		history /queues/jobs -R --deleted
+		ADVICE => "x"
+		queues push jobs y => 99-0000000003
+		set /fences/db 41 -p
+		rm /fences/db
+		set /fences/db 5
+		rm /fences/db
+		history /fences/db
+		ADVICE => /fences/db  "41"`)
+}
+
+func TestUndoWarnsOfRepeatedIDs(t *testing.T) {
+	playUndo(t, `
+		set /queues x
+		queues push jobs a
+		undo /queues --to 1 --force -y -q => WARNING: [^\n]*/queues/jobs/items[^\n]*begin at 0`)
+}
+
+func TestUndoNamesLostNodes(t *testing.T) {
+	playUndo(t, `
+		set /a/j0 old -p
+		set /a/j1 old
+		rm -R /a
+		set /a/j0 new -p
+		set /a/j1 new
+		undo /a --deleted 3 => WARNING: 2 deleted nodes can't come back[^\n]*: coord export /a --at 2\nnothing was brought back
+		export /a --at 2 => j0: old\nj1: old`)
+}
+
+func TestUndoOfRecipesThatExistAgain(t *testing.T) {
+	playUndo(t, `
+		set /fences/db 41 -p
+		rm -R /fences
+		set /fences/db 5 -p
+		undo /fences --to 1 -n => "5" -> "41".*\n1 change;
+		undo /fences --deleted 2 => "5" -> "41".*\n1 change applied
+		set /fences/db 50
+		undo /fences --deleted 2 => the fence register db[^\n]*\nnothing to change
+		counters add ids 100
+		rm -R /counters
+		counters add ids 1
+		history /counters -R --deleted
+		ADVICE --force => the counter ids was created again, and stays at 1; it was 100
+		config set shop a=1 b=2
+		config set shop a=3
+		rm -R /config
+		config set shop c=1
+		history /config -R --deleted
+		ADVICE --force => the configuration shop was created again.*WARNING.*nothing was brought back
+		get /config/shop/a => exit 3`)
+}
+
+func TestClearNamesCurrentValue(t *testing.T) {
+	playUndo(t, `
+		set /a/key SECRET -p
+		history clear /a/key => /a/key still has a value
+		history clear /a => /a and the nodes below it still have
+		rm /a/key
+		history clear /a/key => change a password anyway\nexit`)
 }

@@ -14,21 +14,52 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// adviseUndo prints how to bring back the deletions of a listing that are most likely a mistake: the newest change, and the largest one.
-// An application goes on after a mistake, so that needn't be the newest.
-func adviseUndo(ctx context.Context, a *command.Invocation, path string, changes []spec.NodeChange) {
+// maxDeletions is the number of the latest deletions that the advice knows. A member adds the highest older one.
+const maxDeletions = 100
+
+// adviseUndo prints how to bring back the deletions that are most likely a mistake. It also considers those on later pages of the
+// listing, because an application goes on after a mistake.
+func adviseUndo(ctx context.Context, a *command.Invocation, in *spec.HistoryPage, page *spec.History) {
+	changes := page.Changes
 	if !slices.ContainsFunc(changes, func(c spec.NodeChange) bool { return c.Type == op.Deleted.String() }) {
 		return
 	}
-	all := slices.DeleteFunc(deletedSubtrees(ctx, a, path), func(d spec.DeletedSubtree) bool { return d.Zxid < changes[len(changes)-1].Zxid })
+	zxid, since, _ := spec.ParseMoment(cmp.Or(in.Since, "0"))
+	all := slices.DeleteFunc(deletedSubtrees(ctx, a, in.Path), func(d spec.DeletedSubtree) bool {
+		onPage := d.Zxid >= changes[len(changes)-1].Zxid
+		return !onPage && (page.Next == "" || d.Zxid <= zxid || d.Time < since)
+	})
 	if len(all) == 0 {
 		return
 	}
-	largest := slices.MaxFunc(all, func(x, y spec.DeletedSubtree) int { return cmp.Compare(x.Nodes, y.Nodes) })
-	if newest := all[0]; newest.Zxid == changes[0].Zxid && newest.Zxid != largest.Zxid {
-		advise(a, newest)
+	likely := likelyMistakes(all, changes[0].Zxid)
+	if len(likely) > 1 || len(all) >= maxDeletions {
+		a.Note("it is unsure which deletion was the mistake, and it may be none of these; don't bring back what an application has deleted on purpose")
 	}
-	advise(a, largest)
+	for _, d := range likely {
+		advise(a, d)
+	}
+}
+
+// likelyMistakes returns of some deletions the one with the newest change, the largest, and those of the highest few subtrees.
+func likelyMistakes(all []spec.DeletedSubtree, newest op.Zxid) (likely []spec.DeletedSubtree) {
+	const mostHighest = 3
+	higher := func(x, y spec.DeletedSubtree) int { // a subtree comes before any single node
+		return cmp.Or(cmp.Compare(min(y.Nodes, 2), min(x.Nodes, 2)), cmp.Compare(op.Depth(x.Path), op.Depth(y.Path)))
+	}
+	largest := slices.MaxFunc(all, func(x, y spec.DeletedSubtree) int { return cmp.Compare(x.Nodes, y.Nodes) })
+	highest := slices.MinFunc(all, higher)
+	named := map[string]bool{}
+	for i, d := range all {
+		high := higher(d, highest) == 0 && !named[d.Path] && len(named) < mostHighest
+		if high {
+			named[d.Path] = true
+		}
+		if high || d.Zxid == newest || d.Zxid == largest.Zxid || i == maxDeletions {
+			likely = append(likely, d)
+		}
+	}
+	return likely
 }
 
 func advise(a *command.Invocation, d spec.DeletedSubtree) {
@@ -80,7 +111,7 @@ func partlyDeleted(ctx context.Context, a *command.Invocation, root string, zxid
 func deletedSubtrees(ctx context.Context, a *command.Invocation, path string) []spec.DeletedSubtree {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	in := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: true, Deleted: true, Since: afterAll, Limit: 100}
+	in := &spec.HistoryPage{NodePath: spec.NodePath{Path: path}, Recursive: true, Deleted: true, Since: afterAll, Limit: maxDeletions}
 	page, _, err := coord.Ask(ctx, a.Client, spec.ReadHistory, in, a.ReadHeader())
 	if err != nil {
 		a.Note("couldn't look for deleted subtrees: %s", command.Reason(err))

@@ -83,7 +83,7 @@ func listHistory(ctx context.Context, a *command.Invocation, in *spec.HistoryPag
 		a.Note("the history reaches back to %s (zxid %d): %s", localTime(h.Time), h.Zxid, h.Reason)
 	}
 	if in.After == "" {
-		adviseUndo(ctx, a, in.Path, page.Changes)
+		adviseUndo(ctx, a, in, page)
 	}
 	return nil
 }
@@ -119,6 +119,7 @@ The command names the copies that remain, such as the versions of a configuratio
 					a.Note("this member had no changes of %s or below it: is the path right?", path)
 				}
 				noteCopies(ctx, a, path)
+				noteCurrent(ctx, a, path)
 				return nil
 			})
 		}),
@@ -147,6 +148,20 @@ func noteCopies(ctx context.Context, a *command.Invocation, path string) {
 		}
 	}
 	a.Note("the write-ahead log, checkpoints and backups keep old values until they are replaced: change a password anyway")
+}
+
+// noteCurrent says that the values which a subtree has now will get into its history.
+func noteCurrent(ctx context.Context, a *command.Invocation, path string) {
+	const remedy = "if that is the secret, replace it and erase the history again"
+	switch res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: path}, op.Eventual); {
+	case err != nil:
+		a.Note("couldn't check whether %s still has a value, which its next change would record: %s", path, command.Reason(err))
+	case res.Stat == nil:
+	case res.Stat.NumChildren > 0:
+		a.Note("%s and the nodes below it still have their values, and the next change of one records it: %s", path, remedy)
+	case res.Stat.DataLength > 0:
+		a.Note("%s still has a value, which its next change records: %s", path, remedy)
+	}
 }
 
 // getAt prints the data that a node had.
@@ -215,7 +230,7 @@ func pastFailed(err error, what, path, at string) error {
 	case e.Code == op.HistoryGone:
 		out.Next = "use a later time, or name all members in --endpoints: each has its own journal; older states are in backups"
 	case e.Code == op.Unsupported:
-		out.Next = "older states are in backups; see coord backup show --help"
+		out.Next = "if another member keeps a history, name it in --endpoints; otherwise older states are in backups; see coord backup show --help"
 	}
 	return out
 }

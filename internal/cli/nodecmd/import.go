@@ -21,6 +21,7 @@ import (
 type importFlags struct {
 	verb                      string // the command
 	dryRun, prune, yes, force bool
+	incomplete                bool // some deleted nodes can't come back
 }
 
 func newImport(g *command.Globals) *cobra.Command {
@@ -89,6 +90,9 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 		a.Note("this is too large for one transaction: it takes %d, and others can see it partly applied", len(steps))
 	}
 	switch {
+	case len(steps) == 0 && o.incomplete:
+		a.Note("nothing was brought back")
+		return nil
 	case len(steps) == 0:
 		a.Note("nothing to change")
 		return nil

@@ -3,6 +3,7 @@ package nodecmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -82,7 +83,7 @@ func (o *importFlags) undo(ctx context.Context, a *command.Invocation, in *spec.
 	if err != nil {
 		return err
 	}
-	if err := plan.LeaveRecipes(nodeExists(ctx, a), o.force); err != nil {
+	if err := plan.LeaveRecipes(nodeExists(ctx, a)); err != nil {
 		return command.Failed(err, "read %s", in.Path)
 	}
 	if parent := op.Parent(in.Path); parent != "" {
@@ -92,6 +93,9 @@ func (o *importFlags) undo(ctx context.Context, a *command.Invocation, in *spec.
 		}
 	}
 	plan.Notes, plan.Warnings = slices.Concat(plan.Notes, old.notes), slices.Concat(plan.Warnings, old.warnings)
+	if first, _, ok := history.ParseRange(in.Deleted); ok {
+		o.incomplete = plan.WarnOfLost(fmt.Sprintf("coord export %s --at %d", command.Pasteable(in.Path), first-1))
+	}
 	return o.apply(ctx, a, in.Path, plan)
 }
 

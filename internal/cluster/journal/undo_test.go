@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,6 +78,22 @@ func TestCandidates(t *testing.T) {
 		if strings.Join(got, ", ") != want {
 			t.Errorf("%s: the candidates are %q; want %q", script, got, want)
 		}
+	}
+}
+
+// TestNamesFurtherMember: a listing that ends at the horizon names a member with more history, and so does a member without a journal.
+func TestNamesFurtherMember(t *testing.T) {
+	r := newRig(t, 1<<20)
+	r.fill("/a", 2000)
+	reader := r.reader()
+	reader.Further = func(context.Context, string, bool) (string, history.Moment) { return "n2", history.Moment{} }
+	listing := past.Listing{Path: "/a", Deleted: true, Limit: 10}
+	if page, err := reader.List(t.Context(), listing); err != nil || !strings.Contains(page.Horizon.Why, "member n2") {
+		t.Errorf("List() = %+v, %v; want a horizon that names n2", page, err)
+	}
+	reader.Journal = nil
+	if _, err := reader.List(t.Context(), listing); err == nil || !strings.Contains(err.Error(), "member n2") {
+		t.Errorf("List() without a journal = %v; want an error that names n2", err)
 	}
 }
 

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,7 +44,11 @@ const (
 func (m *Member) FurtherJournal(ctx context.Context, path string, recursive bool) (name string, horizon history.Moment) {
 	ctx, cancel := context.WithTimeout(ctx, horizonWait)
 	defer cancel()
-	own, err := m.disk.Journal.Horizon(ctx, path, recursive)
+	var err error
+	own := history.Horizon{Moment: history.Moment{Zxid: math.MaxInt64}} // any journal reaches further than none
+	if m.Journal() != nil {
+		own, err = m.disk.Journal.Horizon(ctx, path, recursive)
+	}
 	question, answers := m.survey.horizons.begin()
 	defer m.survey.horizons.end(question)
 	if err != nil || answers == nil || len(path) > maxAskedPath {

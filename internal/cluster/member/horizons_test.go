@@ -33,6 +33,10 @@ func TestFurtherJournal(t *testing.T) {
 		name, horizon := n3.FurtherJournal(t.Context(), "/first", true)
 		return name == n1.cfg.Name && horizon.Zxid < first
 	})
+	c.until("n2, which has no journal, names n1", func() bool {
+		name, _ := c.nodes[1].FurtherJournal(t.Context(), "/first", true)
+		return name == n1.cfg.Name
+	})
 	if name, _ := n1.FurtherJournal(t.Context(), "/first", true); name != "" {
 		t.Errorf("FurtherJournal() of n1 = %q; want none, because n2 has no journal and n3 a shorter one", name)
 	}

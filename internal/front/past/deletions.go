@@ -3,6 +3,7 @@ package past
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/history"
@@ -93,32 +94,71 @@ func topLevel(path string) string {
 	return path
 }
 
-// Deletions returns the latest deletions at and below a path that the caller may see, newest first.
+// Deletions returns the latest deletions at and below a path that the caller may see, newest first. An application that goes on can
+// push a mistake out of any limit. So the deletion of the highest directory follows, if it is older.
 func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Deletion, error) {
-	if err := r.check(path); err != nil {
+	if err := r.check(ctx, path, true); err != nil {
 		return nil, err
 	}
-	runs, err := r.runs(ctx, path, limit+spareRuns)
+	runs, err := r.runs(ctx, path, r.View.Zxid(), limit+spareRuns)
 	if err != nil {
 		return nil, err
 	}
 	var all []*Deletion
 	for i, one := range runs[:min(limit, len(runs))] {
-		candidates := candidates(one, runs[i+1:])
-		for j := range candidates {
-			candidates[j].Path = r.highestMissing(candidates[j].Path)
-		}
-		all = append(all, &Deletion{Extent: candidates[0], Caller: one.caller, Session: one.session, Last: one.last, Wider: candidates[1:]})
+		all = append(all, r.deletion(one, runs[i+1:]))
 	}
-	return all, nil
+	if len(runs) <= limit {
+		return all, nil
+	}
+	zxid, who, err := r.highestDeleted(ctx, path)
+	listed := func(o *run) bool { return o.author == who && o.Before < zxid && zxid <= o.last }
+	if err != nil || slices.ContainsFunc(runs[:limit], listed) {
+		return all, err
+	}
+	runs, err = r.runs(ctx, path, zxid, 1+spareRuns)
+	if len(runs) > 0 { // the journal may just have lost it
+		all = append(all, r.deletion(runs[0], runs[1:]))
+	}
+	return all, err
 }
 
-// runs returns the latest runs, newest first.
-func (r *Reader) runs(ctx context.Context, path string, limit int) ([]*run, error) {
+// deletion returns the deletion that ends with a run.
+func (r *Reader) deletion(last *run, earlier []*run) *Deletion {
+	all := candidates(last, earlier)
+	for i := range all {
+		all[i].Path = r.highestMissing(all[i].Path)
+	}
+	return &Deletion{Extent: all[0], Caller: last.caller, Session: last.session, Last: last.last, Wider: all[1:]}
+}
+
+// highestDeleted returns the latest request that has deleted a node of the least depth. Nodes that have ever had children come first.
+func (r *Reader) highestDeleted(ctx context.Context, path string) (zxid op.Zxid, who author, err error) {
+	best := math.MaxInt
+	visible := r.filter(path)
+	_, err = r.Journal.Scan(ctx, r.query(path, true), func(x *history.Record, _ history.Ref) bool {
+		if !visible(x) || x.Type != op.Deleted {
+			return true
+		}
+		rank := op.Depth(x.Path)
+		if x.Complete && x.NextSequence == 0 {
+			rank += math.MaxInt16
+		}
+		if rank < best || (rank == best && x.Zxid > zxid) {
+			best = rank
+			zxid, who = x.Zxid, authorOf(x)
+		}
+		return true
+	})
+	return zxid, who, err
+}
+
+// runs returns the latest runs up to a zxid, newest first.
+func (r *Reader) runs(ctx context.Context, path string, upTo op.Zxid, limit int) ([]*run, error) {
 	var all, open []*run // earlier deletions can still join the open ones
 	visible := r.filter(path)
 	_, err := r.Journal.Scan(ctx, r.query(path, true), func(x *history.Record, _ history.Ref) bool {
-		if !visible(x) || x.Type >= history.Cleared {
+		if !visible(x) || x.Type >= history.Cleared || x.Zxid > upTo {
 			return true
 		}
 		dir := topLevel(x.Path)

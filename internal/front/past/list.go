@@ -35,7 +35,7 @@ type Page struct {
 
 // List returns a page of the changes that the caller may see.
 func (r *Reader) List(ctx context.Context, l Listing) (*Page, error) {
-	if err := r.check(l.Path); err != nil {
+	if err := r.check(ctx, l.Path, l.Recursive); err != nil {
 		return nil, err
 	}
 	type found struct {
@@ -97,6 +97,9 @@ func (r *Reader) List(ctx context.Context, l Listing) (*Page, error) {
 		}
 		r.mask(x)
 		p.Changes, bytes = append(p.Changes, x), bytes+len(x.Path)+len(x.Data)+len(op.AppendACL(nil, x.ACL))
+	}
+	if h := &p.Horizon; p.Next == (Cursor{}) && !h.Erased && l.Since.Zxid < h.Zxid && l.Since.Time < h.Time {
+		h.Why += r.further(ctx, l.Path, l.Recursive) // the listing ends at the horizon
 	}
 	return p, nil
 }

@@ -14,7 +14,7 @@ import (
 // Deleted returns the nodes at and below path that were deleted from the zxid first to last, by the author of the request last. Each is
 // as it was right before its deletion. The tree also has those of their parents that have been deleted since, by anybody.
 func (r *Reader) Deleted(ctx context.Context, path string, first, last op.Zxid) (*Tree, error) {
-	if err := r.check(path); err != nil {
+	if err := r.check(ctx, path, true); err != nil {
 		return nil, err
 	}
 	who, err := r.authorAt(ctx, path, last)
@@ -102,14 +102,31 @@ func (t *Tree) recipeDiffers(path string, acl []op.ACL) bool {
 	return now.Err == nil && !slices.Equal(now.ACL, acl)
 }
 
-// ForRestore is Source with what treefile.ForRestore adds. A fence register has the last token that it has accepted: with an older
-// one, it would let a stale holder pass.
+// ForRestore is Source with what treefile.ForRestore adds, and with the highest numbers that its paths have ever had.
 func (t *Tree) ForRestore(ctx context.Context, now op.Time) treefile.Source {
-	for path, w := range t.changed {
-		if op.Parent(path) == "/fences" && w.ref != nil && w.last != nil {
-			w.ref = w.last
-			t.changed[path] = w
-		}
+	if err := t.raiseNumbers(ctx); err != nil {
+		return func(string) ([]treefile.Node, bool, error) { return nil, false, err }
 	}
-	return treefile.ForRestore(t.root, t.Source(ctx), now, func(path string) bool { return t.changed[path].last != nil })
+	return treefile.ForRestore(t.root, t.Source(ctx), now, func(path string) bool { return t.changed[path].deleted })
+}
+
+// raiseNumbers gives each deleted node the highest sequence number of all deletions of its path, and each fence register the highest
+// token. Those before the tree's zxid count too, because a node that an application creates again begins with low numbers.
+func (t *Tree) raiseNumbers(ctx context.Context) error {
+	tokens := map[string]uint64{}
+	filter := t.r.filter(t.root)
+	_, err := t.r.Journal.Scan(ctx, t.r.query(t.root, true), func(x *history.Record, ref history.Ref) bool {
+		w, visible := t.changed[x.Path], filter(x)
+		if x.Type != op.Deleted || w.ref == nil || !w.deleted {
+			return true
+		}
+		w.nextSequence = max(w.nextSequence, x.NextSequence)
+		if token := treefile.FenceToken(x.Path, x.Data); visible && token > tokens[x.Path] {
+			tokens[x.Path] = token
+			w.ref = ref
+		}
+		t.changed[x.Path] = w
+		return true
+	})
+	return err
 }

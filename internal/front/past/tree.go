@@ -33,9 +33,9 @@ type was struct {
 	hidden bool        // the caller may not see the record
 
 	// About all deletions of the path since.
-	last            history.Ref // the newest one; nil if there was none
-	nextSequence    uint64      // the highest of the deleted nodes
-	unknownSequence bool        // a record of release 0.4 lacks it
+	deleted         bool   // there was one
+	nextSequence    uint64 // the highest of the deleted nodes
+	unknownSequence bool   // a record of release 0.4 lacks it
 }
 
 // choose makes a record the one that has the old node.
@@ -50,11 +50,9 @@ func (w *was) choose(x *history.Record, ref history.Ref, visible bool) {
 	}
 }
 
-// noteDeletion takes what a restore needs from the record of a deletion. The newest one comes first.
-func (w *was) noteDeletion(x *history.Record, ref history.Ref, visible bool) {
-	if w.last == nil && visible {
-		w.last = ref
-	}
+// noteDeletion takes what a restore needs from the record of a deletion.
+func (w *was) noteDeletion(x *history.Record) {
+	w.deleted = true
 	w.nextSequence = max(w.nextSequence, x.NextSequence)
 	w.unknownSequence = w.unknownSequence || !x.Complete
 }
@@ -68,7 +66,7 @@ const (
 // At returns a node or a subtree as it was at a zxid, or at a time if that isn't 0. A time means the state before the first later
 // change that the journal has of the top-level directory, so that people can use the zxid for the nodes around it too.
 func (r *Reader) At(ctx context.Context, path string, recursive bool, at history.Moment) (*Tree, error) {
-	if err := r.check(path); err != nil {
+	if err := r.check(ctx, path, recursive); err != nil {
 		return nil, err
 	}
 	q := r.query(path, recursive)
@@ -134,7 +132,7 @@ func (t *Tree) collect(ctx context.Context, q history.Query, counts func(*histor
 		case op.Created:
 			ref = nil
 		case op.Deleted:
-			w.noteDeletion(x, ref, visible)
+			w.noteDeletion(x)
 		}
 		switch {
 		case counts(x):

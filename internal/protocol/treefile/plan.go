@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -23,6 +26,8 @@ type Plan struct {
 	limits op.Limits
 	mode   Mode
 	again  map[string]bool // with BringBack, the nodes of the file that exist
+	lost   map[string]bool // with BringBack, the nodes of the file whose data doesn't come back
+	undoes bool            // see LeaveRecipes
 }
 
 // Mode says what a plan does with the nodes that exist.
@@ -33,7 +38,7 @@ const (
 	Merge     Mode = iota // what the file doesn't mention stays: nodes, data, ACLs and quotas
 	Prune                 // it is deleted or reset instead
 	Remove                // like Prune, but the top node is deleted too; the file is empty
-	BringBack             // all nodes stay as they are, except that their sequence numbers may rise
+	BringBack             // all nodes stay as they are, except that sequence numbers and fencing tokens may rise
 )
 
 // Plan compares the file with the subtree at root, which needn't exist.
@@ -57,7 +62,7 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		}
 		have[n.Path] = n
 	}
-	p := &Plan{root: root, limits: limits, mode: mode, again: map[string]bool{}}
+	p := &Plan{root: root, limits: limits, mode: mode, again: map[string]bool{}, lost: map[string]bool{}}
 	if mode == BringBack {
 		p.renameItems(have, want)
 	} else {
@@ -170,11 +175,7 @@ func (p *Plan) compare(old *Node, e *entry) error {
 	c := Change{old.Path, old, e.applied(*old, p.mode != Merge), e.line}
 	switch kind := *cmp.Or(e.kind, new(op.Persistent)); {
 	case p.mode == BringBack:
-		p.again[c.Path] = true
-		if c.changesData() || c.changesACL() {
-			p.Notes = append(p.Notes, c.Path+" exists again, and keeps its new data and ACL")
-		}
-		c.New = new(*old)
+		c.New = p.keep(&c)
 	case (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL):
 		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s; for %s, delete it first",
 			c.Path, kindText(old.Stat.Kind, old.Stat.TTL), kindText(kind, e.ttl)))
@@ -186,6 +187,57 @@ func (p *Plan) compare(old *Node, e *entry) error {
 		p.Changes = append(p.Changes, c)
 	}
 	return nil
+}
+
+// keep returns what becomes of a deleted node that exists again.
+func (p *Plan) keep(c *Change) *Node {
+	p.again[c.Path] = true
+	kept := new(*c.Old)
+	switch {
+	case c.raisesToken():
+		kept.Data = c.New.Data
+	case c.changesData() && FenceToken(c.Path, c.Old.Data) > 0:
+		p.Notes = append(p.Notes, "the fence register "+op.Base(c.Path)+" has a higher token now, and keeps it")
+	case c.changesData():
+		p.lost[c.Path] = true
+		fallthrough
+	case c.changesACL():
+		p.Notes = append(p.Notes, cmp.Or(counterNote(c), c.Path+" exists again, and keeps its new data and ACL"))
+	}
+	return kept
+}
+
+// WarnOfLost adds a warning if deleted nodes can't come back, and reports that. export is the command that prints their old values.
+func (p *Plan) WarnOfLost(export string) bool {
+	if len(p.lost) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s can't come back, because the same names or recipes exist again; for the old values: %s",
+			phrase.Plural(len(p.lost), "deleted node"), export))
+	}
+	return len(p.lost) > 0
+}
+
+// sequential matches the path of a sequence node.
+var sequential = regexp.MustCompile(`\d{10}$`)
+
+// warnOfRestarts warns if the plan deletes directories that have given out numbers. Nothing remembers those afterwards.
+func (p *Plan) warnOfRestarts() {
+	numbered := map[string]bool{}
+	var dirs []string
+	for _, c := range p.Changes { // children come first
+		if c.New != nil {
+			continue
+		}
+		if sequential.MatchString(c.Path) {
+			numbered[op.Parent(c.Path)] = true
+		}
+		_, dir, _ := queuenode.Split(c.Path + "/id")
+		if numbered[c.Path] || (dir == queuenode.Items && op.Depth(c.Path) == 3 && c.Old.NextSequence > 0) {
+			dirs = append(dirs, c.Path)
+		}
+	}
+	if len(dirs) > 0 {
+		p.Warnings = append(p.Warnings, "this deletes "+some(dirs)+": if they are created again, their sequence numbers and ids begin at 0, and so are used twice")
+	}
 }
 
 // applied returns n with the data, ACL and quota of e. With reset, what e doesn't mention gets its default.

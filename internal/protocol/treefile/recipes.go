@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
@@ -69,7 +70,7 @@ func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 	plain := map[string]bool{}
 	for _, c := range p.Changes {
 		r, ok := recipeOf(c.Path)
-		if !ok || p.mode == BringBack || c.onlySettings() {
+		if !ok || p.mode == BringBack || c.onlySettings() || (p.undoes && c.raisesToken()) {
 			continue
 		}
 		bypass := &RecipeError{c.Path, r.String(), r.instead}
@@ -95,13 +96,45 @@ func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 
 func (c *Change) onlySettings() bool { return c.Old != nil && c.New != nil && !c.changesData() }
 
+// FenceToken returns the token of a fence register, or 0 for any other node.
+func FenceToken(path string, data []byte) uint64 {
+	if op.Parent(path) != "/fences" {
+		return 0
+	}
+	token, err := strconv.ParseUint(string(data), 10, 63)
+	if err != nil {
+		return 0
+	}
+	return token
+}
+
+// raisesToken reports whether a change gives a higher token to a fence register that exists.
+func (c *Change) raisesToken() bool {
+	if c.Old == nil || c.New == nil {
+		return false
+	}
+	now := FenceToken(c.Path, c.Old.Data)
+	return now > 0 && FenceToken(c.Path, c.New.Data) > now
+}
+
+// counterNote describes a counter that keeps its new value. It returns "" for any other node.
+func counterNote(c *Change) string {
+	now, err1 := strconv.ParseInt(string(c.Old.Data), 10, 64)
+	was, err2 := strconv.ParseInt(string(c.New.Data), 10, 64)
+	if op.Parent(c.Path) != "/counters" || err1 != nil || err2 != nil {
+		return ""
+	}
+	return fmt.Sprintf("the counter %s was created again, and stays at %d; it was %d", op.Base(c.Path), now, was)
+}
+
 // LeaveRecipes takes out of the plan of an undo what must stay as it is. The error is that of exists.
 //
 //   - Locks and elections. Their nodes describe who holds them now, and only an ACL or quota on their own node is worth restoring.
-//   - Fence registers that exist, because their tokens must never go down.
-//   - With BringBack and without force, a recipe that was created again, because its old and new nodes don't fit together. The items
+//   - Fence registers that exist, unless their tokens rise: those must never go down.
+//   - With BringBack, a recipe that was created again, because its old and new nodes don't fit together. The items
 //     of a queue do.
-func (p *Plan) LeaveRecipes(exists func(path string) (bool, error), force bool) error {
+func (p *Plan) LeaveRecipes(exists func(path string) (bool, error)) error {
+	p.undoes = true
 	created := map[string]bool{}
 	for _, c := range p.Changes {
 		created[c.Path] = c.Old == nil
@@ -110,10 +143,10 @@ func (p *Plan) LeaveRecipes(exists func(path string) (bool, error), force bool) 
 	var left []string
 	for _, c := range p.Changes {
 		r, ok := recipeOf(c.Path)
-		if _, known := stays[r.node]; !ok || known {
+		if _, known := stays[r.node]; !ok || known || c.raisesToken() {
 			continue
 		}
-		conflicts := p.again[r.node] && !force && !r.in(queuenode.Dir)
+		conflicts := p.again[r.node] && !r.in(queuenode.Dir)
 		stays[r.node] = r.hasHolders() && created[r.markPath()]
 		if !stays[r.node] && (conflicts || r.hasHolders() || r.in("/fences")) {
 			var err error
@@ -134,8 +167,15 @@ func (p *Plan) LeaveRecipes(exists func(path string) (bool, error), force bool) 
 	}
 	p.drop(func(c *Change) bool {
 		r, ok := recipeOf(c.Path)
-		return ok && stays[r.node] && !(c.Path == r.node && c.protects())
+		if !ok || !stays[r.node] || (c.Path == r.node && c.protects()) {
+			return false
+		}
+		if p.mode == BringBack && c.Old == nil && !r.hasHolders() {
+			p.lost[c.Path] = true
+		}
+		return true
 	})
+	p.warnOfRestarts()
 	return nil
 }
 

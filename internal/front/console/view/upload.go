@@ -87,7 +87,10 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 		return exists && x.State().Access().Allows(path, x.Auth(), op.Read), nil
 	}
 	if in.undoes() {
-		err = plan.LeaveRecipes(exists, false)
+		err = plan.LeaveRecipes(exists)
+	}
+	if first, _, ok := journal.ParseRange(in.Deleted); ok {
+		plan.WarnOfLost(fmt.Sprintf("coord export with --at %d", first-1))
 	}
 	plan.Fit(x.State().Level())
 	err = cmp.Or(err, plan.CheckRecipes(exists))

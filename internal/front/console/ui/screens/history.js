@@ -11,6 +11,7 @@ import { Changes } from './files.js'
 
 const period = 60_000 // a read can scan much of the journal
 const maxLines = 200
+const maxDeletions = 20
 const historyURL = (path = '') => '/v1/history' + escapePath(path)
 const verbs = { created: 'Created', changed: 'Changed', deleted: 'Deleted', acl_changed: 'ACL changed', history_cleared: 'History erased' }
 
@@ -129,7 +130,7 @@ function Past({ path, node }) {
   /** @type {Live<NodeHistory>} */
   const { data, problem } = useLive(eventual(historyURL(path), { limit: 20 }), period)
   /** @type {Live<{rows: Deletion[] | null}>} */
-  const deletions = useLive(view('deletions', { name: path, limit: 20 }), period)
+  const deletions = useLive(view('deletions', { name: path, limit: maxDeletions }), period)
   if (!data) return problem ? html`<p class="note">No history: ${problem.detail}.</p>` : html`<${Missing} />`
   const { changes, next, oldest } = data
   const rows = deletions.data?.rows ?? []
@@ -137,6 +138,7 @@ function Past({ path, node }) {
   const own = rows.filter(d => d.path === path && changes.some(c => c.zxid === d.zxid))
   return html`<${Versions} path=${path} node=${node} changes=${changes} deletions=${own} />
     ${deletions.data ? html`<${Deletions} rows=${rows.filter(d => !own.includes(d))} />` : html`<${Missing} problem=${deletions.problem} />`}
+    ${rows.length >= maxDeletions && html`<p class="note">These are the latest deletions, and that of the highest directory. An application may have made them on purpose.</p>`}
     <p class="note">${next ? html`<code>coord history</code> lists older changes.` : `The history reaches back to ${date(oldest.time)}: ${oldest.reason}.`}</p>`
 }
 
