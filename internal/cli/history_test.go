@@ -245,6 +245,7 @@ func TestUndoOfRecipesThatExistAgain(t *testing.T) {
 		config set shop c=1
 		history /config -R --deleted
 		ADVICE --force => the configuration shop was created again.*WARNING.*nothing was brought back
+		undo /config/shop/a --deleted 11 => the configuration shop exists.*nothing was brought back
 		get /config/shop/a => exit 3`)
 }
 

@@ -132,7 +132,7 @@ func counterNote(c *Change) string {
 //   - Locks and elections. Their nodes describe who holds them now, and only an ACL or quota on their own node is worth restoring.
 //   - Fence registers that exist, unless their tokens rise: those must never go down.
 //   - With BringBack, a recipe that was created again, because its old and new nodes don't fit together. The items
-//     of a queue do.
+//     of a queue do. A configuration takes no part of its nodes back either, because its values would change without a version.
 func (p *Plan) LeaveRecipes(exists func(path string) (bool, error)) error {
 	p.undoes = true
 	created := map[string]bool{}
@@ -146,7 +146,7 @@ func (p *Plan) LeaveRecipes(exists func(path string) (bool, error)) error {
 		if _, known := stays[r.node]; !ok || known || c.raisesToken() {
 			continue
 		}
-		conflicts := p.again[r.node] && !r.in(queuenode.Dir)
+		conflicts := p.mode == BringBack && (r.in("/config") || (p.again[r.node] && !r.in(queuenode.Dir)))
 		stays[r.node] = r.hasHolders() && created[r.markPath()]
 		if !stays[r.node] && (conflicts || r.hasHolders() || r.in("/fences")) {
 			var err error
@@ -158,6 +158,8 @@ func (p *Plan) LeaveRecipes(exists func(path string) (bool, error)) error {
 		case !stays[r.node]:
 		case r.hasHolders() || r.in("/fences"):
 			left = append(left, r.String())
+		case !p.again[r.node]:
+			p.Notes = append(p.Notes, fmt.Sprintf("%s exists, and changes only by new versions; use %s", r, r.instead))
 		default:
 			p.Notes = append(p.Notes, fmt.Sprintf("%s was created again, and stays as it is; use %s", r, r.instead))
 		}
