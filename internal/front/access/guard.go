@@ -150,9 +150,10 @@ func Split(credentials string) (user, secret string) {
 // Login adds the identities that credentials prove. A secret in the form of a token must be valid, and user must be its
 // account or empty. Any other secret is the password of a digest identity.
 func (g *Guard) Login(ctx context.Context, c *Caller, user, secret string) error {
+	if err := g.CheckUserName(user); err != nil {
+		return err
+	}
 	switch {
-	case spec.HideTokens(user) != user: // it would be stored and logged as the name of a digest identity
-		return op.Errorf(op.Unauthenticated, "the user name is a token; send the token as the password")
 	case !spec.IsToken(secret) && user == "":
 		return op.Errorf(op.Unauthenticated, "credentials must be a token (%s), or a user name and a password", spec.TokenForm)
 	case !spec.IsToken(secret):
@@ -172,7 +173,7 @@ func (g *Guard) Login(ctx context.Context, c *Caller, user, secret string) error
 	case err != nil:
 		return err
 	case user != "" && user != account:
-		return op.Errorf(op.Unauthenticated, "the token belongs to another account than %.64q", user)
+		return op.Errorf(op.Unauthenticated, "the token belongs to another account than %.64q", audit.UserName(user))
 	case c.token == nil:
 		c.token, c.Client = &token, unique.Make("user:"+account)
 		c.Auth = slices.Concat([]op.Identity{{Scheme: "user", ID: account}}, c.Auth)

@@ -113,13 +113,27 @@ func (s *Selector) deletion(session op.SessionID, x *op.Delete) (Action, bool) {
 func Name(scheme, id string) string {
 	if scheme == "digest" {
 		name, hash, _ := strings.Cut(id, ":")
-		id = name
+		id = UserName(name)
 		// A ZooKeeper client's credentials needn't have a colon. All of them are then the name, and may be a password.
 		if sum := sha1.Sum([]byte(name)); hash == base64.StdEncoding.EncodeToString(sum[:]) {
 			id = ""
 		}
 	}
 	return strings.TrimSuffix(scheme+":"+id, ":")
+}
+
+// longWord matches what may be most of a token.
+var longWord = regexp.MustCompile(`[\w-]{40,}`)
+
+// UserName returns a name that a caller has chosen, for messages. It shortens each word that may be a damaged token, or one of
+// another cluster. Long names of hosts and services have no capitals.
+func UserName(name string) string {
+	return longWord.ReplaceAllStringFunc(name, func(word string) string {
+		if word == strings.ToLower(word) || word == strings.ToUpper(word) {
+			return word
+		}
+		return word[:8] + "..."
+	})
 }
 
 func entries(acl []op.ACL) string {

@@ -42,16 +42,18 @@ func (c *conn) auth(q request, r *jute.Reader) {
 // stored in the log and in ACLs. An unknown token makes the owner wait for the leader.
 func (c *conn) login(who *access.Caller, text string) error {
 	name, _, _ := strings.Cut(text, ":")
-	switch user, secret := access.Split(strings.TrimSpace(text)); {
-	case spec.IsToken(secret):
+	user, secret := access.Split(strings.TrimSpace(text))
+	if spec.IsToken(secret) {
 		ignored, err := c.s.Guard.LoginAgain(context.Background(), who, user, secret)
 		if ignored != nil {
 			c.reportToken(ignored)
 		}
 		return err
-	case spec.HideTokens(name) != name:
-		return op.Errorf(op.Unauthenticated, "the user name is a token; send the token as the password")
-	case spec.ResemblesToken(secret):
+	}
+	if err := c.s.Guard.CheckUserName(name); err != nil {
+		return err
+	}
+	if spec.ResemblesToken(secret) {
 		c.reportToken(op.Errorf(op.Unauthenticated, "the password resembles a token, but isn't %s", spec.TokenForm))
 	}
 	who.Auth = slices.Concat(who.Auth, c.s.pools.LoginText(text))

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
@@ -84,7 +85,7 @@ func verifyDigest(response, nonce string, passwordOf func(string) (string, bool)
 			return name, digest(""), nil
 		}
 	}
-	return "", "", op.Errorf(op.Unauthenticated, "the SASL user %.64q isn't in zk-sasl-users, or has another password", name)
+	return "", "", op.Errorf(op.Unauthenticated, "the SASL user %.64q isn't in zk-sasl-users, or has another password", audit.UserName(name))
 }
 
 func md5Hex(parts ...string) string {
