@@ -89,6 +89,30 @@ func TestLossIsNoticed(t *testing.T) {
 	}
 }
 
+// TestDeletedItemIsNoticed: a consumer learns that its item was deleted without its claim, and leaves nothing of the receipt behind.
+func TestDeletedItemIsNoticed(t *testing.T) {
+	for name, end := range map[string]func(*queue.Item, context.Context) error{"Ack": (*queue.Item).Ack, "Return": (*queue.Item).Return} {
+		clustertest.Run(t, 1, func(w *clustertest.World) {
+			ctx := w.Context()
+			q := queue.New(w.Session(), "x")
+			clustertest.Must(q.Push(ctx, nil))
+			x := clustertest.Must(q.Receive(ctx))
+			time.Sleep(clustertest.TTL)
+			clustertest.Must(w.Client.Conn().Do(ctx, &op.Delete{Path: "/queues/x/items/" + x.ID, If: op.Always}))
+			time.Sleep(clustertest.TTL / 2)
+			if err := context.Cause(x.Context()); !errors.Is(err, queue.ErrNotHeld) {
+				w.Errorf("the cause after the deletion is %v; want ErrNotHeld", err)
+			}
+			if err := end(x, ctx); !errors.Is(err, queue.ErrNotHeld) {
+				w.Errorf("%s = %v; want ErrNotHeld", name, err)
+			}
+			if info := clustertest.Must(q.Info(ctx)); info.Received != 0 {
+				w.Errorf("after %s, Info = %+v; want no received item", name, info)
+			}
+		})
+	}
+}
+
 // TestWaiterWithoutWatches: a waiter gets its turn although the member has no room for its watch.
 func TestWaiterWithoutWatches(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {

@@ -259,7 +259,7 @@ func (q *Queue) full(ctx context.Context, err error) error {
 // returned, the error is not_holder. Another consumer may receive the item then.
 func (q *Queue) Ack(ctx context.Context, id string, claim op.Zxid) error {
 	done := []op.Op{exactly(q.claim(id), claim), &op.Delete{Path: q.item(id), If: op.Always, Recursive: true}}
-	return q.end(ctx, id, &op.Txn{
+	return q.endWithItem(ctx, id, claim, &op.Txn{
 		If:   []op.Op{&op.Check{Path: q.count(id), If: op.Always}},
 		Then: append(done[:2:2], &op.Delete{Path: q.count(id), If: op.Always}),
 		Else: done,
@@ -294,11 +294,28 @@ func (q *Queue) giveBack(ctx context.Context, id string, claim op.Zxid, reason s
 			return err
 		}
 	}
-	ops := []op.Op{exactly(q.claim(id), claim)}
+	ops := []op.Op{exactly(q.claim(id), claim), &op.Check{Path: q.item(id), If: op.Always}}
 	if d := l.delayAfter(attempts); delay && d > 0 {
 		ops = append(ops, &op.Create{Path: q.claim(id), Data: []byte(reason), Kind: op.TTL, TTL: d})
 	}
-	return q.end(ctx, id, &op.Txn{Then: ops})
+	return q.endWithItem(ctx, id, claim, &op.Txn{Then: ops})
+}
+
+// endWithItem is end for a transaction that needs the claim, and then the item. If somebody has deleted only the item, it deletes the
+// claim and the number of receipts. They would otherwise apply to a later item, which can have the same id.
+func (q *Queue) endWithItem(ctx context.Context, id string, claim op.Zxid, o *op.Txn) error {
+	if err := recipe.CheckName(id); err != nil {
+		return err
+	}
+	_, err := q.conn.Do(ctx, o)
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode && e.Path == q.item(id) {
+		rest := []op.Op{exactly(q.claim(id), claim), q.counting(id), &op.Delete{Path: q.count(id), If: op.Always}}
+		if err := q.end(ctx, id, &op.Txn{Then: rest}); err != nil {
+			return err
+		}
+		return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: q.item(id), Detail: "another client has deleted the item"}
+	}
+	return q.ended(id, err)
 }
 
 func (q *Queue) end(ctx context.Context, id string, o *op.Txn) error {
@@ -306,6 +323,11 @@ func (q *Queue) end(ctx context.Context, id string, o *op.Txn) error {
 		return err
 	}
 	_, err := q.conn.Do(ctx, o)
+	return q.ended(id, err)
+}
+
+// ended returns the error for a transaction that was to end a claim.
+func (q *Queue) ended(id string, err error) error {
 	if is(err, op.NoNode) || is(err, op.BadVersion) {
 		return lostClaim(q.item(id))
 	}

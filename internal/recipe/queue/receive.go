@@ -29,7 +29,8 @@ type Delivery struct {
 	Pushed   op.Time
 	Attempts int64 // number of receipts, including this one
 
-	most int64 // Limits.Attempts
+	most    int64   // Limits.Attempts
+	created op.Zxid // of the item's node
 }
 
 // ErrEmpty is the error of TryReceive if there is no item to receive.
@@ -213,10 +214,18 @@ func (q *Queue) counting(id string) op.Op {
 	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: attemptsKept, Parents: true, Replace: true}
 }
 
-// Lost waits until a receipt has ended, and returns the reason: not_holder or session_expired. If ctx ends first, Lost returns
-// its error.
+// Lost waits until a receipt has ended or its item is deleted, and returns the reason: not_holder or session_expired. If ctx ends
+// first, Lost returns its error.
 func (q *Queue) Lost(ctx context.Context, d *Delivery) error {
-	if err := follow.UntilDeleted(ctx, q.conn, q.claim(d.ID), d.Claim); err != nil {
+	// The recipe deletes the claim with the item, but an operator may delete either alone.
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan error, 2)
+	go func() { ended <- follow.UntilDeleted(ctx, q.conn, q.claim(d.ID), d.Claim) }()
+	go func() { ended <- follow.UntilDeleted(ctx, q.conn, q.item(d.ID), d.created) }()
+	err := <-ended
+	cancel()
+	<-ended
+	if err != nil {
 		return err
 	}
 	return &op.Error{
@@ -300,6 +309,7 @@ func (q *Queue) delivered(res *op.Result, err error) (*Delivery, error) {
 	id := op.Base(claim.Path)
 	return &Delivery{
 		id, item.Data, priorityOf(id), claim.Stat.Czxid, item.Stat.Ctime, attemptsOf(count.Stat), limitsOf(res.Results[3].Data).Attempts,
+		item.Stat.Czxid,
 	}, nil
 }
 
