@@ -137,6 +137,24 @@ func TestWorkerDrains(t *testing.T) {
 	}
 }
 
+// TestDrainEnds: a program that ignores SIGTERM is killed after the drain, and the attempt doesn't count. One that exceeds its time
+// limit during the drain has failed.
+func TestDrainEnds(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.command("queue", "push", "jobs", "one").says(0)
+	for _, x := range []struct{ flags, says string }{
+		{"--drain 100ms", "the drain is over"},
+		{"--drain 1h --job-timeout 2s", "attempt 1 of item 99-0000000000 has failed: sh was stopped: not finished within 2s"},
+	} {
+		args := strings.Fields("queue pop jobs --keep --grace 100ms " + x.flags)
+		w := c.command(append(args, "--", "sh", "-c", "trap '' TERM; echo begun; while :; do sleep 0.05; done")...)
+		w.line()
+		w.cmd.Process.Signal(syscall.SIGTERM)
+		w.says(0, x.says)
+	}
+}
+
 // TestProgramStopsAtLoss: a program is stopped when an operator deletes what its command holds.
 func TestProgramStopsAtLoss(t *testing.T) {
 	t.Parallel()

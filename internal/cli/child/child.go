@@ -77,6 +77,9 @@ type Command struct {
 	Grace time.Duration // time between SIGTERM and SIGKILL for processes left by the program; 0 is DefaultGrace
 	Drain time.Duration // delay between the first SIGINT or SIGTERM that this process receives and forwarding it
 
+	// Drained, if not nil, is called instead of forwarding that signal: after Drain, or at a second signal. It needs a Drain above 0.
+	Drained func(*Process)
+
 	// Deadline is when the program must have ended, unless SetDeadline moves it; zero is never. The program gets SIGTERM
 	// Reserve before that time, and SIGKILL at that time. On Linux and macOS, time during which the machine sleeps counts.
 	// Setting the first deadline after Start would be too late: this process can be suspended in between.

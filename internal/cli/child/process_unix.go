@@ -64,7 +64,7 @@ func Start(c Command) (*Process, error) {
 		signal.Stop(p.signals)
 		return nil, err
 	}
-	go p.forward(c.Drain)
+	go p.forward(c.Drain, c.Drained)
 	return p, nil
 }
 
@@ -153,7 +153,7 @@ func (p *Process) startProgram(plan *plan) error {
 }
 
 // forward forwards signals until no process of the program is left.
-func (p *Process) forward(drain time.Duration) {
+func (p *Process) forward(drain time.Duration, instead func(*Process)) {
 	defer close(p.done)
 	defer p.terminal.takeBack()
 	defer signal.Stop(p.signals)
@@ -168,6 +168,14 @@ func (p *Process) forward(drain time.Duration) {
 	}()
 	var drained <-chan time.Time
 	var told os.Signal
+	endDrain := func(s os.Signal) {
+		drained = nil
+		if instead != nil {
+			instead(p)
+		} else {
+			p.order(order{Signal: s.(syscall.Signal)})
+		}
+	}
 	for {
 		select {
 		case s := <-p.signals:
@@ -176,13 +184,16 @@ func (p *Process) forward(drain time.Duration) {
 					told, drained = s, time.After(drain)
 					continue
 				}
-				drained = nil // the second signal is forwarded instead of the first
+				if drained != nil {
+					endDrain(s) // the second signal is forwarded instead of the first
+					continue
+				}
 			}
 			if s != syscall.SIGCONT || p.terminal.giveTo(p.pid) {
 				p.order(order{Signal: s.(syscall.Signal)})
 			}
 		case <-drained:
-			p.order(order{Signal: told.(syscall.Signal)})
+			endDrain(told)
 		case p.last = <-last:
 			p.leave()
 			return

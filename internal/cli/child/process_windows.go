@@ -123,7 +123,11 @@ func (p *Process) supervise(c *Command) {
 		case <-p.signals:
 			drained, c.Drain = time.After(c.Drain), 0 // a second signal isn't delayed
 		case <-drained:
-			p.Signal(syscall.SIGTERM)
+			if c.Drained != nil {
+				c.Drained(p)
+			} else {
+				p.Signal(syscall.SIGTERM)
+			}
 		case <-poll.C:
 			p.checkDeadlines(c.Reserve)
 		}

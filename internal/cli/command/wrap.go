@@ -360,9 +360,11 @@ type Hold struct {
 	// Optional:
 	Final bool                                      // the grant has had an effect that a second attempt would run into, so it isn't waited for again
 	Stdin io.Reader                                 // for the program (default: that of this command)
-	Drain time.Duration                             // see child.Command
+	Drain time.Duration                             // time that the program has after SIGINT or SIGTERM, before it is stopped; 0 forwards them
 	Ended func(context.Context, child.Result) error // called instead of Release after the program has ended, with the command's context
 }
+
+var errDrained = errors.New("the drain is over")
 
 // RunProgram runs the program while t is held, releases t, and returns the result. Only Acquisition.Use may call it.
 func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Session, t Hold, args []string) error {
@@ -387,12 +389,20 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 	if t.Stdin != nil {
 		stdin = t.Stdin
 	}
+	var drained func(*child.Process)
+	if t.Drain > 0 {
+		drained = func(p *child.Process) {
+			a.Note("the drain is over: stopping the program of %s with SIGTERM, and with SIGKILL after %s (--grace)", t.What, w.grace)
+			p.Stop(errDrained, w.grace)
+		}
+	}
 	began, reserve := time.Now(), min(w.grace, s.TTL()/3)
 	p, err := child.Start(child.Command{
 		Args: args, Stdin: stdin, Stdout: a.IO.Out, Stderr: a.IO.Err, Grace: w.grace, Deadline: s.ValidUntil(), Reserve: reserve,
 		Env: append(t.Env, "COORD_SESSION="+s.ID(), "COORD_OUTER_SESSIONS="+strings.Join(a.OuterSessions(), " "),
 			"COORD_ENDPOINTS="+strings.Join(a.Endpoints, ",")),
-		Drain: t.Drain, SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
+		Drain: t.Drain, Drained: drained,
+		SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
 	})
 	late := time.Since(began)
 	if err != nil {
@@ -403,12 +413,19 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 		return CannotRun(args[0], err)
 	}
 	if ctx.Err() != nil { // before signals were the program's
-		p.Signal(syscall.SIGTERM)
+		if drained != nil {
+			defer time.AfterFunc(t.Drain, func() { drained(p) }).Stop()
+		} else {
+			p.Signal(syscall.SIGTERM)
+		}
 	}
 	late = max(late, w.guard(s, t.Ctx, p, reserve))
 	r := p.Wait()
-	if r.Reason == child.ErrTimeOver {
+	switch r.Reason {
+	case child.ErrTimeOver:
 		r.Reason = outOfTouch(late)
+	case errDrained: // nothing is lost, so the exit code counts
+		r.Reason = nil
 	}
 	var gone error
 	if t.Ended != nil {

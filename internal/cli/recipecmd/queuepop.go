@@ -42,8 +42,8 @@ available again at once, and the attempt doesn't count.
 
 With --keep, the command is a worker: it receives one item after the other, also after failed jobs, lost sessions and
 outages. After SIGINT or SIGTERM, it takes no new item, forwards the signal to the running programs, waits for them and
-exits with 0. With --drain, the programs first get that time to finish; a second signal ends it. The worker fails only if it
-may not use the queue, or can't start the program.
+exits with 0. With --drain, the programs first get that time to finish; a second signal ends it. Then they get
+SIGTERM, and SIGKILL after --grace. The worker fails only if it may not use the queue, or can't start the program.
 ` + fmt.Sprintf(command.WrapperEnv, "the item") + `
   COORD_QUEUE           the name of the queue
   COORD_ITEM            the id of the item
@@ -61,7 +61,7 @@ Without a program, the exit code is 3 if there was no item with --try, or none b
 	c.Flags().BoolVar(&o.keep, "keep", false, "keep receiving items until interrupted")
 	c.Flags().IntVar(&o.parallel, "parallel", 1, "with --keep: maximum number of programs that run at once")
 	c.Flags().DurationVar(&o.jobTimeout, "job-timeout", 0, "with --keep: time after which a program is stopped, as a failed attempt (default: no limit)")
-	c.Flags().DurationVar(&o.drain, "drain", 0, "time that a running program has to finish before it gets the SIGINT or SIGTERM of this command")
+	c.Flags().DurationVar(&o.drain, "drain", 0, "time that a running program has to finish after SIGINT or SIGTERM, before it is stopped")
 	command.Exclusive(c, "try", "wait", "keep")
 	return g.MaybeWrapper(c, aName("queue", 0))
 }
@@ -116,7 +116,7 @@ func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []strin
 	}
 	if o.drain > 0 {
 		defer context.AfterFunc(ctx, func() {
-			a.Note("stopping: running programs have %s to finish (--drain); a second signal is forwarded at once", o.drain)
+			a.Note("stopping: running programs have %s to finish (--drain); a second signal stops them at once", o.drain)
 		})()
 	}
 	slots := algorithm.NewSlots(o.parallel)
@@ -180,6 +180,7 @@ type job struct {
 	program []string
 
 	ran       bool
+	counts    bool   // the attempt has failed even if this command is draining, for example by the time limit
 	failure   string // the reason of a failed attempt
 	unsettled error  // why the receipt couldn't be ended
 }
@@ -200,6 +201,7 @@ func (j *job) run(ctx context.Context, o *popFlags) error {
 			j.ran = true
 			switch {
 			case r.Reason != nil:
+				j.counts = o.drain > 0
 				return j.settle(ctx, fmt.Sprintf("was stopped: %v", r.Reason))
 			case r.Code != 0:
 				return j.settle(ctx, fmt.Sprintf("exited with %d", r.Code))
@@ -216,7 +218,7 @@ func (j *job) settle(ctx context.Context, fate string) error {
 	switch {
 	case fate == "":
 		j.unsettled = j.x.Ack(limited)
-	case ctx.Err() != nil: // this command was interrupted, which says nothing about the item
+	case ctx.Err() != nil && !j.counts: // this command was interrupted, which says nothing about the item
 		j.unsettled = release(limited, j.s, j.queue, j.x)
 	default:
 		j.failure = j.program[0] + " " + fate
