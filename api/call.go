@@ -56,6 +56,8 @@ type call struct {
 
 	values    [6]string // of the response's headers, see setHeader
 	ownValues int       // number of values in use
+
+	answerBytes int64 // see takeAnswer
 }
 
 // serveHTTP serves a request. It does what all requests have in common: common headers, metrics and errors.
@@ -215,7 +217,10 @@ func (c *call) finish(err error) op.Code {
 	if e.Code == op.Internal {
 		level = slog.LevelError
 	}
-	c.s.log.Log(c.r.Context(), level, "a request failed", "request", c.id(), "op", c.routeName(), "code", e.Code.String(), "error", err)
+	if c.s.log.Enabled(c.r.Context(), level) {
+		text := spec.HideTokens(err.Error()) // it may quote a path, into which the client has put its token
+		c.s.log.Log(c.r.Context(), level, "a request failed", "request", c.id(), "op", c.routeName(), "code", e.Code.String(), "error", text)
+	}
 	c.broken = c.replied
 	if c.broken {
 		return e.Code
@@ -419,12 +424,12 @@ func (c *call) respondBytes(status int, body []byte) {
 	if c.route.lasts && c.r.Method == http.MethodGet && c.revoked() != nil {
 		return // serveWhileAdmitted answers
 	}
-	taken, err := c.s.frontend.TakeAnswer(c.who.Client, len(body))
+	taken, err := c.takeAnswer(len(body))
 	if err != nil && c.r.Method == http.MethodGet {
 		c.overBudget = err
 		return
 	}
-	defer c.s.frontend.Answers.Give(c.who.Client, taken)
+	defer c.giveAnswer(taken)
 	c.write(status, jsonType, body)
 }
 

@@ -57,11 +57,11 @@ func (c *call) exportedTree(r *past.Reader, in *spec.Export) (*past.Tree, error)
 
 // sendFile walks the subtree twice, because a refusal must come before the status.
 func (c *call) sendFile(in *spec.Export, size fsm.Usage, pages treefile.Source) error {
-	taken, err := c.s.frontend.TakeAnswer(c.who.Client, int(min(size.Bytes+size.Nodes*statBytes, 2*fsm.PageBytes)))
+	taken, err := c.takeAnswer(int(min(size.Bytes+size.Nodes*statBytes, 2*fsm.PageBytes)))
 	if err != nil {
 		return err
 	}
-	defer c.s.frontend.Answers.Give(c.who.Client, taken)
+	defer c.giveAnswer(taken)
 	src := func(after string) (page []treefile.Node, more bool, err error) {
 		c.s.frontend.CatchUp(int(size.Nodes), func() { page, more, err = pages(after) })
 		return page, more, cmp.Or(err, context.Cause(c.r.Context()))

@@ -28,14 +28,9 @@ type journalFinder interface {
 // withPast calls use with a reader of the history up to v, and frees its memory afterwards.
 func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 	var held int64
-	defer func() { c.s.frontend.Answers.Give(c.who.Client, held) }()
+	defer func() { c.giveAnswer(held) }()
 	r := &past.Reader{View: v, Auth: c.who.Auth, Client: c.who.Client, Charge: func(bytes int) error {
-		// A retry wouldn't help. An export needs two pages besides.
-		if most := c.s.frontend.Answers.Alone() - 2*fsm.PageBytes; held > 0 && held+int64(bytes) > most {
-			return op.Errorf(op.TooLarge, "so many nodes have changed since then that this needs more than max-answer-memory allows (%d bytes); "+
-				"name a smaller subtree or a later time, or raise that option", c.s.frontend.Answers.Alone())
-		}
-		taken, err := c.s.frontend.TakeAnswer(c.who.Client, bytes)
+		taken, err := c.takeAnswer(bytes)
 		held += taken
 		return err
 	}}
@@ -50,6 +45,27 @@ func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 		return &problem.Error{What: e, Hint: "Ask for a later zxid or time, or ask another member: each has its own journal."}
 	}
 	return handler.ReadError(err)
+}
+
+// takeAnswer is Frontend.TakeAnswer for a call that takes several times, as one that reads an old state does. If the sum exceeds
+// what a client alone may have, a retry wouldn't help.
+func (c *call) takeAnswer(n int) (taken int64, err error) {
+	most := c.s.frontend.Answers.Alone()
+	if need := c.answerBytes + c.s.frontend.AnswerCost(n); need > most {
+		e := op.Errorf(op.TooLarge, "so many nodes have changed since then that this needs more than max-answer-memory allows (%d bytes); "+
+			"name a smaller subtree or a later time, or raise that option", most)
+		e.Limit, e.Have = most, need
+		return 0, e
+	}
+	taken, err = c.s.frontend.TakeAnswer(c.who.Client, n)
+	c.answerBytes += taken
+	return taken, err
+}
+
+// giveAnswer returns what takeAnswer has taken.
+func (c *call) giveAnswer(taken int64) {
+	c.answerBytes -= taken
+	c.s.frontend.Answers.Give(c.who.Client, taken)
 }
 
 // readPast is withPast for a state that is as fresh as the caller asks.

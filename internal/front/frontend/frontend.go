@@ -135,18 +135,21 @@ const LargeAnswer = 64 << 10
 
 // TakeAnswer counts a response of n bytes until the client has read it. Otherwise, clients that request much and read nothing
 // would fill the memory. It returns the bytes to give back to Answers.
-//
-// A response counts for at most three quarters of what a client alone may have. JSON makes a value up to twice as large, so a stored
-// value could otherwise be refused for ever.
 func (f *Frontend) TakeAnswer(c Client, n int) (taken int64, err error) {
-	if n < LargeAnswer {
-		return 0, nil
-	}
-	taken = min(int64(n), f.Answers.Alone()*3/4)
+	taken = f.AnswerCost(n)
 	if err := f.Answers.Take(c, taken); err != nil {
 		return 0, err
 	}
 	return taken, nil
+}
+
+// AnswerCost returns what a response of n bytes counts for: at most three quarters of what a client alone may have. JSON makes a
+// value up to twice as large, so a stored value could otherwise be refused for ever.
+func (f *Frontend) AnswerCost(n int) int64 {
+	if n < LargeAnswer {
+		return 0
+	}
+	return min(int64(n), f.Answers.Alone()*3/4)
 }
 
 // StartDraining announces that the member stops. It may be called more than once.
