@@ -9,15 +9,20 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/base/kerberos/kerberostest"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/ws"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -48,7 +53,9 @@ func TestNothingLeaks(t *testing.T) {
 	l := startLeakTest(t)
 	l.plantNames()
 	l.failOverHTTP()
+	l.failOverWebSocket()
 	l.failOverZooKeeper()
+	l.failInCommand()
 	l.damageFiles()
 	l.readAllRoutes()
 	l.stopAndReadFiles()
@@ -92,7 +99,8 @@ func startLeakTest(t *testing.T) *leakTest {
 	}}
 	l.process = c.startMembers(t, 1).members[0]
 	l.ops, l.shop = l.admin(t, "accounts", "add", "ops"), l.admin(t, "accounts", "add", "shop")
-	l.secrets = []string{l.ops, l.shop, l.admin(t, "accounts", "add", hiddenMark), super, string(key.Secret().KeyValue)}
+	// A part of the token of shop is enough, because the test also sends it damaged.
+	l.secrets = []string{l.ops, l.shop[16:40], l.admin(t, "accounts", "add", hiddenMark), super, string(key.Secret().KeyValue)}
 	l.admin(t, "rules", "set", "/", "ops=admin")
 	l.admin(t, "rules", "set", "/shop", "shop=write")
 	l.admin(t, "rules", "set", "/"+hiddenMark, hiddenMark+"=write")
@@ -130,9 +138,11 @@ func (l *leakTest) ask(places map[string]string, method, path string, header map
 func (l *leakTest) misplaced() [][2]string {
 	wrong := "coord-" + secretMark + strings.Repeat("w", 43-len(secretMark))
 	short := wrong[:len(wrong)-1]
+	secret := strings.TrimPrefix(l.shop, "coord-")
 	return [][2]string{
 		{"shop", wrong}, {"shop", short}, {"ops", l.shop}, {"ann", secretMark}, {"root", secretMark + "x"},
 		{l.shop, "shop"}, {short, "shop"}, {short, l.shop}, {"Bearer " + l.shop, "x"},
+		{secret[:42], l.shop}, {secret[:42], "x"}, {l.shop[1:], "shop"}, {"C" + l.shop[1:], "shop"}, {secret, ""},
 	}
 }
 
@@ -158,6 +168,72 @@ func (l *leakTest) failOverHTTP() {
 	}
 	header["Coord-Session-Secret"] = secretMark
 	l.ask(l.toClients, "PUT", "/v1/nodes/shop", header)
+}
+
+func (l *leakTest) failOverWebSocket() {
+	// try keeps what the member sends, until it has answered all messages or closed the connection.
+	try := func(protocols []string, messages ...map[string]any) {
+		place := fmt.Sprint("WebSocket connection ", len(l.toClients))
+		conn, response, err := (&websocket.Dialer{Subprotocols: protocols}).Dial("ws://"+l.http+"/v1/ws", nil)
+		if response == nil {
+			l.Fatalf("the handshake of %s failed: %v", place, err)
+		}
+		l.toClients[place] = fmt.Sprint(response.Header, string(orPanic(io.ReadAll(response.Body))))
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		conn.SetReadDeadline(time.Now().Add(slowest))
+		for _, message := range messages {
+			conn.WriteJSON(message) // the read reports a failure
+			_, answer, err := conn.ReadMessage()
+			l.toClients[place] += fmt.Sprint(string(answer), err)
+			if err != nil {
+				return
+			}
+		}
+	}
+	hello := func(credentials string) map[string]any {
+		return map[string]any{"id": 1, "op": "hello", "credentials": credentials}
+	}
+	denied := map[string]any{"id": 2, "op": "get", "path": "/other"}
+	for _, pair := range l.misplaced() {
+		credentials := pair[0] + ":" + pair[1]
+		try(nil, hello(credentials), denied)
+		try([]string{ws.JSON, "coord.bearer." + base64.RawURLEncoding.EncodeToString([]byte(credentials))}, hello(""), denied)
+	}
+	try([]string{ws.JSON, "coord.bearer." + l.shop[1:]})
+	try([]string{l.shop})
+	try(nil, hello(l.shop), denied, map[string]any{"id": 3, "op": "delete", "path": "/", "recursive": true})
+	if last := l.toClients[fmt.Sprint("WebSocket connection ", len(l.toClients)-1)]; !strings.Contains(last, `"denied"`) {
+		l.Errorf("shop's read of /other over WebSocket gives %s; want denied", last)
+	}
+}
+
+// failInCommand runs the command as shop, and with its token damaged or misplaced.
+func (l *leakTest) failInCommand() {
+	run := func(token string, args ...string) string {
+		cmd := exec.Command(binary, args...)
+		cmd.Env = []string{"COORD_ENDPOINTS=http://" + l.http, "COORD_TOKEN=" + token, "COORD_TIMEOUT=" + slowest.String(), "XDG_CONFIG_HOME=" + l.dir}
+		out, err := cmd.CombinedOutput()
+		if len(out) == 0 {
+			l.Errorf("coord %s prints nothing, and ends with %v; want a result or an error", args, err)
+		}
+		l.toClients[fmt.Sprint("output ", len(l.toClients), " of coord ", args[0])] = string(out)
+		return string(out)
+	}
+	for _, token := range []string{l.shop[1:], l.shop[6:], "C" + l.shop[1:], l.shop[:48], "Bearer " + l.shop, l.misplaced()[0][1]} {
+		run(token, "get", "/shop")
+	}
+	for _, line := range []string{
+		"get /other", "ls /", "export /", "whoami", "status", "locks ls", "sessions ls", "get /" + l.shop, l.shop,
+		"get /shop -e http://shop:" + l.shop + "@" + l.http, "get /shop -e http://" + l.http + "?token=" + l.shop,
+	} {
+		run(l.shop, strings.Fields(line)...)
+	}
+	if out := run(l.shop, "whoami", "-v"); !strings.Contains(out, "shop") {
+		l.Errorf("coord whoami prints %q; want the account shop", out)
+	}
 }
 
 func (l *leakTest) failOverZooKeeper() {
@@ -188,7 +264,7 @@ func (l *leakTest) failOverZooKeeper() {
 	c := l.connectZK(l.T, withoutPings)
 	challenge, _ := callZK(l.T, c, jute.OpSASL, zkPath(""))
 	nonce := regexp.MustCompile(`nonce="\w+"`).FindString(challenge.Body.String())
-	if reply, _, err := c.Call(jute.OpSASL, zkPath(fmt.Sprintf(`username=%q,response=%s,%s`, l.shop, secretMark, nonce))); reply.Code != jute.AuthFailed {
+	if reply, _, err := c.Call(jute.OpSASL, zkPath(fmt.Sprintf(`username=%q,response=%s,%s`, l.shop+" "+l.shop[1:], secretMark, nonce))); reply.Code != jute.AuthFailed {
 		l.Errorf("SASL with a token as the name gives %d, %v; want AuthFailed", reply.Code, err)
 	}
 	for _, word := range strings.Fields("srvr stat mntr conf envi cons dump wchc wchp dirs") {
