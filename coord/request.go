@@ -229,6 +229,7 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 		e.Code = op.Denied
 	case status == http.StatusNotFound:
 		e.Code = op.NoMember
+		e.WithCause(endpoint.Foreign)
 	case status == http.StatusRequestEntityTooLarge:
 		e.Code = op.TooLarge
 		e.Detail += "; raise the proxy's limit for a request's body"
@@ -237,6 +238,7 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 		e.Detail += "; the URL or header is too long for a proxy, or for the member's option max-header-size"
 	case status >= 502 && status <= 504:
 		e.Code, e.Outcome = op.NoQuorum, Unknown // a proxy may have lost the member's response
+		e.WithCause(endpoint.Foreign)
 	case status >= 500:
 		e.Code, e.Outcome = op.Internal, Unknown
 	}

@@ -33,7 +33,7 @@ func Failed(err error, what string, args ...any) error {
 		}
 	}
 	switch {
-	case errors.Is(err, coord.ErrUnreachable), errors.Is(err, endpoint.HostName):
+	case errors.Is(err, coord.ErrUnreachable), errors.Is(err, endpoint.HostName), errors.Is(err, endpoint.Foreign):
 		out.Next = endpoint.FailureOf(err).Advice()
 	case errors.Is(err, context.Canceled):
 		out.Why, out.Next = "interrupted", "try again"
@@ -94,6 +94,9 @@ func Reason(err error) string {
 	text := err.Error()
 	if e, ok := err.(*op.Error); ok && e.Detail != "" { // which names the path if that helps
 		text = e.Code.String() + ": " + e.Detail
+	}
+	if errors.Is(err, endpoint.Foreign) { // the client has chosen these codes, and the cluster may be well
+		text = strings.NewReplacer(op.NoQuorum.String()+": ", "", op.NoMember.String()+": ", "").Replace(text)
 	}
 	return strings.NewReplacer("\n", " ", context.DeadlineExceeded.Error(), "gave up when --timeout was over").Replace(text)
 }

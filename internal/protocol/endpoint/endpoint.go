@@ -96,8 +96,10 @@ func Parse(s string, secure bool) (Endpoint, error) {
 		return Endpoint{}, fmt.Errorf("endpoint %q is not a URL such as %s", s, Default)
 	case u.Scheme != "http" && u.Scheme != "https":
 		return Endpoint{}, fmt.Errorf("endpoint %q has the scheme %s; it is http or https", s, u.Scheme)
-	case u.RawQuery != "" || u.Fragment != "" || (!schemed && strings.Trim(u.Path, "/") != ""):
-		return Endpoint{}, fmt.Errorf("endpoint %q has more than a scheme, a host and a port", s)
+	case u.RawQuery != "" || u.Fragment != "":
+		return Endpoint{}, fmt.Errorf("endpoint %q has more than a scheme, a host, a port and a prefix", s)
+	case !schemed && strings.Trim(u.Path, "/") != "":
+		return Endpoint{}, fmt.Errorf("endpoint %q has a path, so it must begin with http:// or https://", s)
 	case mistyped.MatchString(strings.TrimRight(u.Path, "/")):
 		return Endpoint{}, fmt.Errorf("endpoint %q has a path that isn't a prefix such as /coord", s)
 	case ownPath.MatchString(u.Path):

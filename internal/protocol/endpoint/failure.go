@@ -22,6 +22,7 @@ const (
 	NoSocket        Failure = "socket"
 	Unauthenticated Failure = "unauthenticated"
 	HostName        Failure = "host_name"
+	Foreign         Failure = "foreign" // a proxy or another server has answered instead of a member
 	Limit           Failure = "limit"
 	NeedsTLS        Failure = "needs_tls"
 	NoTLS           Failure = "no_tls"
@@ -32,14 +33,18 @@ const (
 
 func (f Failure) Error() string { return string(f) }
 
-// Runs reports whether the failure proves that a server runs at the endpoint.
-func (f Failure) Runs() bool { return f != Unreachable && f != Timeout && f != NoSocket && f != "" }
+// Runs reports whether the failure proves that a server runs at the endpoint. A proxy that answers for itself doesn't count.
+func (f Failure) Runs() bool {
+	return f != Unreachable && f != Timeout && f != NoSocket && f != Foreign && f != ""
+}
 
 // Advice returns the next step for the user of a command.
 func (f Failure) Advice() string {
 	switch f {
 	case HostName:
 		return "use an IP address in --endpoints, until the members have this name in --allow-host"
+	case Foreign:
+		return "a proxy or another server has answered: does --endpoints lack a prefix, as in http://HOST:PORT/coord? Does the proxy reach a member?"
 	case Limit:
 		return "raise the limit that the error names, or run this command from another address"
 	case Unauthenticated:

@@ -220,9 +220,9 @@ var table = map[op.Code]Info{
 	},
 	op.TooLarge: {
 		Title: "Too large", Status: 413, Exit: 1, ZooKeeper: -8,
-		HTTP:    "Send less at once: limit is the limit that was hit, have is what the request came to.",
-		Command: "send less at once",
-		Go:      "Send less at once: Limit says how much is allowed.",
+		HTTP:    "Send or ask for less at once: limit is the limit that was hit, have is what the request came to.",
+		Command: "send or ask for less at once",
+		Go:      "Send or ask for less at once: Limit says how much is allowed.",
 	},
 	op.InvalidACL: {
 		Title: "The access control list is not valid", Status: 422, Exit: 2, ZooKeeper: -114,
