@@ -119,14 +119,18 @@ func ResemblesToken(text string) bool {
 // HideTokens returns a text without the tokens in it, even incomplete ones, for messages that repeat what a user has written.
 func HideTokens(text string) string {
 	return tokenPattern.ReplaceAllStringFunc(text, func(word string) string {
-		if IsToken(word) || ResemblesToken(word) {
+		if (IsToken(word) || ResemblesToken(word)) && !backupTime.MatchString(word) {
 			return tokenPrefix + "xxx"
 		}
 		return word
 	})
 }
 
-var tokenPattern = regexp.MustCompile(tokenPrefix + `[\w-]+`)
+var (
+	tokenPattern = regexp.MustCompile(tokenPrefix + `[\w-]+`)
+	// backupTime is in the name of a scheduled backup. That name begins like a token if its member is called coord-0.
+	backupTime = regexp.MustCompile(`-\d{8}T\d{6}Z-`)
+)
 
 // AccountName names an account.
 type AccountName struct {
