@@ -89,3 +89,22 @@ func TestRightsAtStartingMember(t *testing.T) {
 		}
 	})
 }
+
+// TestWelcomeAfterJoining: a client would take a welcome without the cluster's id for one of another cluster.
+func TestWelcomeAfterJoining(t *testing.T) {
+	inNewestVersion(t, func(b *bubble) {
+		id := b.m.Status().Cluster
+		b.m.tell(func() { b.m.status.Cluster = 0 })
+		b.send("GET /v1/nodes/a\n\n").body() // the server caches the status
+		b.m.tell(func() { b.m.status.Cluster = id })
+		conn, err := wsOver(b.connect(), frame.Subprotocol)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		c := &binConn{t: b.T, ws: conn}
+		if got := c.plain().Cluster; got != id {
+			t.Errorf("the welcome names the cluster %x; want %x", got, id)
+		}
+	})
+}

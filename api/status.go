@@ -9,8 +9,13 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// lastStatus returns a status that is at most a little older than statusAge.
-func (s *Server) lastStatus() *op.Status { return s.status.get(s) }
+// lastStatus returns a status that is at most a little older than statusAge, and isn't from before the member joined its cluster.
+func (s *Server) lastStatus() *op.Status {
+	if st := s.status.get(s); st.Cluster != 0 {
+		return st
+	}
+	return new(s.backend.Status())
+}
 
 // leaderName returns the name of the leader, "" if none is known.
 func (s *Server) leaderName() string { return s.status.at(s, s.now()).leader }

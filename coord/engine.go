@@ -389,6 +389,9 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 // knowCluster checks whether the endpoints now belong to another cluster than before. If so, it ends all requests and watches:
 // zxids of the old cluster mean nothing in the new one, and waiting for one could last forever.
 func (e *engine) knowCluster(w *frame.Welcome) {
+	if w.Cluster == 0 { // up to release 0.4, from a member that has just joined
+		return
+	}
 	before := e.cluster
 	e.cluster = w.Cluster
 	if before == 0 || before == w.Cluster {

@@ -24,6 +24,7 @@ type service struct {
 	mu      sync.Mutex
 	rng     *rand.Rand
 	ttl     time.Duration
+	cluster uint64
 	zxid    op.Zxid
 	next    uint64 // sequence number
 	epoch   uint64
@@ -228,7 +229,7 @@ func (s *service) handle(l *fakeLink, f frame.Frame) {
 
 func (s *service) hello(l *fakeLink, f *frame.Hello) {
 	s.hellos++
-	w := &frame.Welcome{ID: f.ID, Zxid: s.zxid, Message: 1 << 20, Requests: 64, Watches: 100, TTL: s.ttl}
+	w := &frame.Welcome{ID: f.ID, Cluster: s.cluster, Zxid: s.zxid, Message: 1 << 20, Requests: 64, Watches: 100, TTL: s.ttl}
 	switch {
 	case s.ended && f.Resume != nil:
 		l.send(&frame.Failed{ID: f.ID, Err: &op.Error{Code: op.SessionExpired, Outcome: op.Decided}})
