@@ -28,6 +28,8 @@ const (
 	wsPath = "/v1/ws"
 	// maxMessage is the maximum size of a message from a member. Pages and events have at most a few MiB.
 	maxMessage = 64 << 20
+	// pongTimeout is long, because a write that times out breaks the connection.
+	pongTimeout = time.Minute
 )
 
 type socket struct {
@@ -82,6 +84,12 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func(bytes i
 		return nil, op.Errorf(op.Unsupported, "%s doesn't speak %s", t.Endpoint, frame.Subprotocol)
 	}
 	ws.SetReadLimit(maxMessage)
+	ws.SetPingHandler(func(data string) error {
+		// The library would write in the reader, but the member may read nothing until its response has been read.
+		// If this write fails, the next one reports that.
+		go ws.WriteControl(websocket.PongMessage, []byte(data), time.Now().Add(pongTimeout))
+		return nil
+	})
 	return &socket{ws: ws}, nil
 }
 

@@ -290,8 +290,7 @@ func TestDenied(t *testing.T) {
 		}
 		allow([]op.ACL{{Perms: op.AllPerm, Scheme: "auth"}})
 		await(t, v, func() bool { return errors.Is(v.Err(), coord.ErrDenied) })
-		// No multiple of the 20 s between the member's pings: on a pipe without a buffer, a pong and a response can block each other.
-		time.Sleep(50 * time.Second)
+		time.Sleep(time.Minute)
 		if v.Get().Limit != 20 || told != 1 {
 			t.Errorf("Get() = %+v after %d calls of OnError; want the limit 20, and one call", v.Get(), told)
 		}
