@@ -40,7 +40,7 @@ func (w *world) expectNoLeftovers(idle map[string]int) {
 	for _, m := range w.members {
 		w.awaitCalmly(m.Name+" has no condition", func() error {
 			for _, c := range m.Status().Conditions {
-				if !slices.Contains(lasting, c.Name) {
+				if !mayLast(condition.Find(c.Kind)) {
 					return fmt.Errorf("it has %+v", c)
 				}
 			}
@@ -49,9 +49,10 @@ func (w *world) expectNoLeftovers(idle map[string]int) {
 	}
 }
 
-// lasting are the conditions that a healthy member may have.
-var lasting = []string{
-	condition.Option.Name, // of the options that the test has chosen
+// mayLast reports whether a healthy member may have a condition: it is about the options that the test has chosen, or it reports
+// an event and ends by itself, later than the test waits.
+func mayLast(k *condition.Kind) bool {
+	return k.Name == condition.Option.Name || k.Lasts >= patience
 }
 
 // awaitCalmly is AwaitSuccess for a check that is expensive.

@@ -97,14 +97,13 @@ func creationOf(path string, data []byte) []byte {
 	return jute.AppendInt(jute.AppendACL(jute.AppendBuffer(jute.AppendString(nil, path), data), op.OpenACL), 0)
 }
 
-// callAll sends requests without waiting for responses, and then expects all to succeed.
+// callAll sends requests without waiting for responses, and expects all to succeed. It reads while it writes, as real clients do.
 func callAll(c *zkclient.Conn, code jute.Opcode, bodies ...[]byte) error {
 	for _, body := range bodies {
 		c.Send(code, body)
 	}
-	if err := c.Flush(); err != nil {
-		return err
-	}
+	flushed := make(chan error, 1)
+	go func() { flushed <- c.Flush() }()
 	for range bodies {
 		reply, err := c.Receive()
 		if err != nil {
@@ -114,7 +113,7 @@ func callAll(c *zkclient.Conn, code jute.Opcode, bodies ...[]byte) error {
 			return fmt.Errorf("ZooKeeper's error %d", reply.Code)
 		}
 	}
-	return nil
+	return <-flushed
 }
 
 // slowNeighbours: ZooKeeper clients with long pipelines that read slowly don't keep a client with the same address from writing.

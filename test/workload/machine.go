@@ -78,4 +78,4 @@ var Alarms = map[string]string{
 }
 
 // Condition is a lasting fault of a member.
-type Condition struct{ Name, Subject, Cause string }
+type Condition struct{ Kind, Name, Subject, Cause string }
