@@ -30,7 +30,8 @@ EXPOSE 7070 7071 2181 2281
 STOPSIGNAL SIGTERM
 # The check uses the socket in COORD_DATA_DIR, so it needs no address, certificate or token. It must pass without a quorum:
 # Docker Swarm publishes a container's name only after the check has passed, and replaces a container that fails it.
-# The start period is for reading a large data directory.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=10m CMD ["/coord", "check", "--live", "-q"]
+# A busy machine delays the checks of all its members at once, so only minutes without a response count. The command waits for a
+# third of its --timeout. The start period is for reading a large data directory.
+HEALTHCHECK --interval=10s --timeout=1m --retries=6 --start-period=10m CMD ["/coord", "check", "--live", "-q", "--timeout", "90s"]
 ENTRYPOINT ["/coord"]
 CMD ["serve"]

@@ -51,6 +51,7 @@ func healthCheck(text string) (*v1.HealthConfig, error) {
 	var flags flag.FlagSet
 	flags.DurationVar(&h.Interval, "interval", 0, "")
 	flags.DurationVar(&h.Timeout, "timeout", 0, "")
+	flags.IntVar(&h.Retries, "retries", 0, "")
 	flags.DurationVar(&h.StartPeriod, "start-period", 0, "")
 	options, command, _ := strings.Cut(text, "CMD ")
 	err := errors.Join(flags.Parse(strings.Fields(options)), json.Unmarshal([]byte(command), &h.Test))

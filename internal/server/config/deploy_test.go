@@ -161,7 +161,7 @@ func readImage(t *testing.T) image {
 			t.Errorf("the Dockerfile says %s %s; want %s", name, said[name], v)
 		}
 	}
-	if !strings.HasSuffix(said["HEALTHCHECK"], `CMD ["/coord", "check", "--live", "-q"]`) {
+	if !strings.HasSuffix(said["HEALTHCHECK"], `CMD ["/coord", "check", "--live", "-q", "--timeout", "90s"]`) {
 		t.Errorf("the image is checked by %s", said["HEALTHCHECK"])
 	}
 	return i
