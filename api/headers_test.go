@@ -17,7 +17,7 @@ import (
 var (
 	// A repetition changes nothing more.
 	ignoreKey = []string{
-		"releaseLock", "renewLock", "resign", "renewTerm", "passFence", "leaveBarrier", "endOnce", "failOnce", "putLeader", "raiseLevel",
+		"releaseLock", "renewLock", "resign", "renewTerm", "passFence", "leaveBarrier", "endOnce", "failOnce", "putLeader", "mayStop", "raiseLevel",
 	}
 	// They describe the member, not a state of the cluster.
 	ignoreLevel = regexp.MustCompile(`^/(debug/.*|[^/]+|v1/(whoami|ws|cluster(/(health|members|leader|config|backup|vitals))?))$`)

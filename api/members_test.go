@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -13,6 +14,8 @@ var twoVoters = &op.InitMembers{Members: []op.Member{
 }}
 
 func (upgraded) TransferTo(context.Context, string) error { return nil }
+
+func (upgraded) MayStop(context.Context) health.StopVerdict { return health.StopVerdict{MayStop: true} }
 
 func TestMemberRequests(t *testing.T) {
 	w := &world{fixture: newClosed(t)}

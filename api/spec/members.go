@@ -1,6 +1,9 @@
 package spec
 
-import "github.com/coord-kv/coord/op"
+import (
+	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/op"
+)
 
 const planAccepted = "The members, with the change in progress. `GET /v1/cluster/members` has no `waiting_for` once it is complete."
 
@@ -24,6 +27,13 @@ var (
 		Summary: "Transfer leadership to a member",
 		Detail:  "This fails with `precondition_failed` if the member is down, behind, or a learner.",
 		Answer:  "The members, after the transfer.",
+	})
+	MayStop = newRoute[None, health.StopVerdict](Info{
+		Method: "POST", Path: "/v1/cluster/may-stop", ID: "mayStop", Needs: Administrator, Headers: Headers{Repeatable: true},
+		Summary: "Ask whether this member may stop",
+		Detail: "A voter may stop if all other voters are ready, and none of them is about to stop. After a yes, the others get none until " +
+			"this member is back, or has gone on running for 5 minutes. After a no, ask again after a random pause of about half a second.",
+		Answer: "The verdict.",
 	})
 )
 

@@ -231,6 +231,9 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 		TLS:  peer.TLS{Certs: spec.certs, Optional: s.Options.PlainPeers()},
 		Disk: storage.Options{SegmentBytes: s.Options.SegmentBytes},
 	}
+	if s.Options.AdminTokenFile != "" {
+		c.AdminToken = s.adminToken
+	}
 	if s.Options.AutoReplace {
 		c.ReplaceAfter = s.Options.AutoReplaceAfter
 	}

@@ -196,6 +196,7 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 	case <-serving.Done():
 	}
 	for _, r := range all {
+		r.member.BeginStop()
 		r.http.StartDraining()
 	}
 	if len(all) == 1 && life.Err() == nil { // members of one process stop together, so no other one could take over

@@ -56,6 +56,9 @@ func upgradeFrom(t *testing.T, r release) {
 
 	load := startLoad(c)
 	for _, p := range n {
+		if r.version != "0.1" { // which has no administration socket
+			expectOutput(t, 0, p.name+" may stop", nil, binary, "members", "may-stop", "--timeout", slowest.String(), "-e", "unix:"+p.dir+"/admin.sock")
+		}
 		c.replace(p, binary)
 	}
 	c.sameState(r.stateVersion)

@@ -29,7 +29,7 @@ user, with -e unix:DATA_DIR/admin.sock.
 One change runs at a time. The commands wait until it is complete, or for --timeout if that flag is given. If they
 stop waiting, the change continues.`,
 	})
-	c.AddCommand(addMember(g), promoteMember(g), replaceMember(g), removeMember(g), leadMember(g))
+	c.AddCommand(addMember(g), promoteMember(g), replaceMember(g), removeMember(g), leadMember(g), mayStop(g))
 	return g.ListsAlone(c, &cobra.Command{
 		Use:   "ls",
 		Short: "List the members, and what a change of them waits for",

@@ -20,7 +20,7 @@ import (
 // Methods for the front ends. They return an error until the member has a cluster.
 
 func (m *Member) running() (*replica.Replica, error) {
-	if r := m.replica.Load(); r != nil {
+	if r := m.offered.Load(); r != nil {
 		return r, nil
 	}
 	return nil, op.Errorf(op.Starting, "%s", m.whyNot())
@@ -60,7 +60,7 @@ func (m *Member) Stale() (why *op.Error, changed <-chan struct{}) {
 	if m.stopped.Load() {
 		return op.Errorf(op.Draining, "this member is stopping; ask another one"), nil
 	}
-	if r := m.replica.Load(); r != nil {
+	if r := m.offered.Load(); r != nil {
 		return r.Stale()
 	}
 	return op.Errorf(op.Starting, "%s", m.whyNot()), m.started
@@ -103,6 +103,15 @@ func (m *Member) Status() op.Status {
 		if j := m.disk.Journal; j != nil {
 			s.Journal = j.Status()
 		}
+		if m.offered.Load() == nil {
+			s.Readable = false
+			if s.Ready {
+				s.Ready, s.Reason = false, m.whyNot()
+			}
+		}
+		if s.Ready {
+			m.noteReady()
+		}
 	} else {
 		s = op.Status{Member: m.id, Staleness: -1, Reason: m.whyNot(), Members: m.listed()}
 	}
@@ -127,8 +136,11 @@ func (m *Member) Status() op.Status {
 	return s
 }
 
-// whyNot returns the reason why the member doesn't serve before its replica runs.
+// whyNot returns the reason why the member doesn't serve before it offers its replica.
 func (m *Member) whyNot() string {
+	if m.cfg.AdminToken != nil && m.replica.Load() != nil {
+		return m.whyClosing()
+	}
 	if w := m.waiting.Load(); w != nil && m.intro.Load().Fresh {
 		if w.Refused || m.cfg.JoinOnly {
 			return "waiting to join: " + strings.Join(w.Why, "; ")

@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,11 +18,8 @@ import (
 // horizons has the questions between members about how far back their journals reach. They only improve an error message, so a
 // question that is lost or late isn't repeated.
 type horizons struct {
+	questions[reach]
 	answering atomic.Int32
-
-	mu   sync.Mutex
-	last uint64                // number of the latest question
-	open map[uint64]chan reach // by question
 }
 
 // reach is the response of one member.
@@ -35,7 +31,6 @@ type reach struct {
 
 const (
 	horizonWait  = 500 * time.Millisecond
-	maxHorizons  = 8 // open questions, and likewise responses in progress: they share their stream with the heartbeats
 	maxAskedPath = 1024
 )
 
@@ -49,7 +44,7 @@ func (m *Member) FurtherJournal(ctx context.Context, path string, recursive bool
 	if m.Journal() != nil {
 		own, err = m.disk.Journal.Horizon(ctx, path, recursive)
 	}
-	question, answers := m.survey.horizons.begin()
+	question, answers := m.survey.horizons.begin(m.boot)
 	defer m.survey.horizons.end(question)
 	if err != nil || answers == nil || len(path) > maxAskedPath {
 		return "", horizon
@@ -74,26 +69,6 @@ func (m *Member) FurtherJournal(ctx context.Context, path string, recursive bool
 	return name, horizon
 }
 
-// begin opens a question. The channel is nil if too many are open.
-func (h *horizons) begin() (uint64, chan reach) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.open == nil {
-		h.open = map[uint64]chan reach{}
-	}
-	h.last++
-	if len(h.open) < maxHorizons {
-		h.open[h.last] = make(chan reach, maxPeers)
-	}
-	return h.last, h.open[h.last]
-}
-
-func (h *horizons) end(question uint64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	delete(h.open, question)
-}
-
 // sendHorizon answers a question. It doesn't block the stream: the journal may be waiting for the disk.
 func (m *Member) sendHorizon(to uint64, payload []byte) {
 	r := wire.NewReader(payload)
@@ -104,7 +79,7 @@ func (m *Member) sendHorizon(to uint64, payload []byte) {
 		return
 	}
 	answering := &m.survey.horizons.answering
-	if answering.Add(1) > maxHorizons {
+	if answering.Add(1) > maxQuestions {
 		answering.Add(-1)
 		return
 	}
@@ -132,11 +107,5 @@ func (m *Member) receiveHorizon(from uint64, payload []byte) {
 		m.conditions.Raise(condition.InvalidMessage, "", "couldn't decode the horizon of its journal: "+err.Error(), "peer", from)
 		return
 	}
-	h := &m.survey.horizons
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	select {
-	case h.open[question] <- a: // nil for a question that has ended
-	default:
-	}
+	m.survey.horizons.deliver(question, a)
 }

@@ -50,6 +50,10 @@ type Config struct {
 	// JoinOnly forbids this member to create a cluster with empty directories.
 	JoinOnly bool
 
+	// AdminToken returns the hash of the first administrator's token. If it is set, the member serves a new cluster only
+	// after that has this account, and a rule that admits nobody else. It may be nil.
+	AdminToken func() (op.Hash, error)
+
 	// Conditions is the member's list, if other parts of the process raise conditions too. It may be nil.
 	Conditions *condition.List
 
@@ -91,7 +95,8 @@ type Member struct {
 	uptime    *suspend.Clock
 
 	replica atomic.Pointer[replica.Replica] // nil until the member has a cluster
-	started chan struct{}                   // closed when replica is set
+	offered atomic.Pointer[replica.Replica] // the same for the front ends; nil until they may use it
+	started chan struct{}                   // closed when offered is set
 	stopped atomic.Bool                     // Run has returned
 	intro   atomic.Pointer[peer.PeerInfo]
 	waiting atomic.Pointer[peer.Wait] // what the first start waits for, until the cluster exists
@@ -112,11 +117,13 @@ type Member struct {
 	conditions                           *condition.List
 	serving, changing, expiring, standby condition.Slot // see addConditions
 	survey                               survey
+	turn                                 turn
 
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
 
 	restoreWaits atomic.Pointer[string] // what the first start after a restore waits for
+	closeError   atomic.Pointer[error]  // of the last attempt to close a new cluster
 }
 
 // Observer gets measured durations, for metrics. Its methods must not block.
@@ -138,6 +145,7 @@ func Open(cfg Config) (*Member, error) {
 	m.expiring.List = m.conditions
 	m.standby.List = m.conditions
 	m.survey.askers, m.survey.open = make(chan uint64, maxPeers), map[uint64]*inquiry{}
+	m.turn.askers = make(chan turnAsker, maxPeers)
 	opt := cfg.Disk
 	opt.Dir = cfg.Dir
 	opt.Logger = cfg.Logger
@@ -185,7 +193,7 @@ func (m *Member) prepare() (err error) {
 		TLS:          m.cfg.TLS,
 
 		MaxLevel:      cmp.Or(m.cfg.Replica.MaxLevel, fsm.MaxLevel),
-		SlowRoundTrip: cmp.Or(m.cfg.Replica.Tick, replica.DefaultTick) * time.Duration(cmp.Or(m.cfg.Replica.ElectionTicks, replica.DefaultElectionTicks)) / 2,
+		SlowRoundTrip: m.electionTimeout() / 2,
 
 		RoundTrip:    m.roundTrip,
 		Introduction: m.introduction,
@@ -348,7 +356,17 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 		return err
 	}
 	m.replica.Store(r)
-	close(m.started)
+	if m.cfg.AdminToken == nil {
+		m.offer(r)
+	} else {
+		g.Go(func() error {
+			m.closeNewCluster(ctx, r)
+			if ctx.Err() == nil {
+				m.offer(r)
+			}
+			return nil
+		})
+	}
 	g.Go(func() error { return r.Run(ctx) })
 	g.Go(func() error { return m.watchQuotas(ctx) })
 	voters := begin.ConfState.GetVoters()
@@ -361,6 +379,16 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	g.Go(func() error { return m.followMembers(ctx, r) })
 	g.Go(func() error { return m.watchList(ctx) })
 	return m.network.Run(ctx)
+}
+
+// offer lets the front ends use the replica.
+func (m *Member) offer(r *replica.Replica) {
+	m.offered.Store(r)
+	close(m.started)
+}
+
+func (m *Member) electionTimeout() time.Duration {
+	return cmp.Or(m.cfg.Replica.Tick, replica.DefaultTick) * time.Duration(cmp.Or(m.cfg.Replica.ElectionTicks, replica.DefaultElectionTicks))
 }
 
 // torn reports whether the member has to vote with restrictions because its log was truncated.

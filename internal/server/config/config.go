@@ -52,11 +52,12 @@ type Config struct {
 
 	ZooKeeper ZooKeeper
 
-	AllowHosts   []string
-	AllowOrigins []string
-	Super        string
-	Audit        string // security, writes or off
-	AuditLog     string // empty for standard error
+	AllowHosts     []string
+	AllowOrigins   []string
+	Super          string
+	AdminTokenFile string // empty if a new cluster is open
+	Audit          string // security, writes or off
+	AuditLog       string // empty for standard error
 
 	BackupDir   string // empty without scheduled backups
 	BackupEvery time.Duration
@@ -167,6 +168,8 @@ func (c *Config) accessOptions() []Option {
 		option("allow-origin", "other web origins (https://host) whose pages may use the API",
 			list{&c.AllowOrigins, checkOrigin}),
 		option("super", "administrator with all permissions, as user:base64(sha1(user:password)), or as sasl:NAME on the ZooKeeper port", digest{&c.Super}),
+		option("admin-token-file", "file with a token; a new cluster then starts closed, with this token for its account admin. "+
+			"A cluster that has ever had a node doesn't read it (default: a new cluster is open)", path{&c.AdminTokenFile}),
 		option("audit", "what the audit log records: administration and refused requests (security), all writes as well, or nothing",
 			choice{&c.Audit, []string{"security", "writes", "off"}}),
 		option("audit-log", "file for the audit log, opened again on SIGHUP (default: standard error)", path{&c.AuditLog}),

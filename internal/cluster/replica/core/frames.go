@@ -36,6 +36,8 @@ const (
 	FrameConditions                           // the sender's conditions, as JSON
 	FrameHorizonRequest                       // asks how far back the journal reaches: question, path, recursive; needs state version 5. Package member handles it too
 	FrameHorizon                              // question, whether there is a journal, zxid, time
+	FrameTurnRequest                          // asks whether the sender may stop: question; needs state version 5. Package member handles it too
+	FrameTurn                                 // question, whether the sender wants to stop too, why the receiver must wait
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.

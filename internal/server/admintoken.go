@@ -1,0 +1,30 @@
+package server
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/op"
+)
+
+// adminToken returns the hash of the token in admin-token-file. Only a new cluster asks for it, so the file may be deleted afterwards.
+func (s *server) adminToken() (op.Hash, error) {
+	const limit = 4096
+	var text string
+	raw, err := userfile.Read(s.Options.AdminTokenFile, limit)
+	if err == nil {
+		text, err = userfile.Text(raw)
+	}
+	token := strings.TrimSpace(text)
+	if err == nil && !spec.IsToken(token) {
+		err = errors.New("it must contain only a token: " + spec.TokenForm)
+	}
+	if err != nil {
+		return op.Hash{}, fmt.Errorf("admin-token-file: %w", err)
+	}
+	return sha256.Sum256([]byte(token)), nil
+}
