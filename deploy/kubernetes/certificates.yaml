@@ -1,10 +1,4 @@
-# A CA for coord alone, and the members' certificate. It needs cert-manager; see docs/kubernetes.md.
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata: {name: self-signed}
-spec:
-  selfSigned: {}
----
+# Rendered from deploy/chart; see docs/kubernetes-manifests.md.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata: {name: coord-ca}
@@ -15,12 +9,6 @@ spec:
   duration: 87600h # 10 years
   privateKey: {algorithm: ECDSA, rotationPolicy: Never} # with a new key, a renewal would replace the CA
   issuerRef: {name: self-signed}
----
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata: {name: coord-ca}
-spec:
-  ca: {secretName: coord-ca}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -41,3 +29,16 @@ spec:
     - localhost
   ipAddresses: [127.0.0.1] # for kubectl exec and port-forward
   issuerRef: {name: coord-ca}
+---
+# A CA for coord alone, and the members' certificate. It needs cert-manager.
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: self-signed}
+spec:
+  selfSigned: {}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: coord-ca}
+spec:
+  ca: {secretName: coord-ca}

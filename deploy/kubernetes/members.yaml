@@ -1,4 +1,11 @@
-# Three members, for the namespace coord; see docs/kubernetes.md.
+# Rendered from deploy/chart; see docs/kubernetes-manifests.md.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: coord}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: coord}}
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,13 +24,6 @@ spec:
   selector: {app: coord}
   ports: [{name: https, port: 7070}, {name: zk, port: 2181}, {name: zk-tls, port: 2281}]
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {name: coord}
-spec:
-  maxUnavailable: 1
-  selector: {matchLabels: {app: coord}}
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: coord}
@@ -31,17 +31,17 @@ spec:
   serviceName: coord-members
   replicas: 3
   podManagementPolicy: Parallel # with OrderedReady, one pod that isn't ready would keep the later ones from being created
-  updateStrategy:
-    type: OnDelete # ./rollout replaces the pods. RollingUpdate ignores the budget, and stops a second pod while one is down
-    rollingUpdate: null # removes the default from a StatefulSet that had that strategy
+  updateStrategy: # it ignores the budget, and deletes a second pod while one is down; preStop keeps that pod running
+    type: RollingUpdate
+    rollingUpdate: {partition: 0}
   minReadySeconds: 30 # cached DNS answers may have a pod's old address
   selector: {matchLabels: {app: coord}}
   template:
     metadata: {labels: {app: coord}}
     spec:
+      terminationGracePeriodSeconds: 86400 # how long preStop can wait for a member that is down
       enableServiceLinks: false # their variables would begin with COORD_ too
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30 # more than preStop, hand-over-timeout and drain-timeout together
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532
@@ -87,6 +87,7 @@ spec:
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             periodSeconds: 2
             failureThreshold: 300
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet: {scheme: HTTPS, port: 7070, path: /readyz}
             periodSeconds: 2
@@ -94,11 +95,16 @@ spec:
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             timeoutSeconds: 5
             failureThreshold: 12
+            terminationGracePeriodSeconds: 30 # a process that hangs must not get a day
           lifecycle:
-            preStop: {sleep: {seconds: 5}} # the Service sends new connections until all nodes have removed the pod
+            preStop: # it gives up in time for hand-over-timeout and drain-timeout
+              exec: {command: [/coord, members, may-stop, --pre-stop, --timeout=23h45m]}
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
-            limits: {memory: 1Gi}
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /data}

@@ -1,4 +1,5 @@
-# Scrapes every member, ready or not. It needs the Prometheus Operator; see docs/kubernetes.md.
+# Rendered from deploy/chart; see docs/kubernetes-manifests.md.
+# Prometheus signs in with this certificate.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata: {name: coord-prometheus}
@@ -9,9 +10,11 @@ spec:
   usages: [digital signature, client auth]
   issuerRef: {name: coord-ca}
 ---
+# Scrapes every member, ready or not. It needs the Prometheus Operator.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata: {name: coord}
+metadata:
+  name: coord
 spec:
   jobLabel: app
   selector: {matchLabels: {app: coord, service: members}}

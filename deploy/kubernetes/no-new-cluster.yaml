@@ -1,6 +1,8 @@
-# Apply this once the cluster runs; see docs/kubernetes.md. Pods whose volumes are all empty then wait, instead of creating an
-# empty cluster without rules. Each container reads it at its start, so it needs no rollout.
+# Rendered from deploy/chart; see docs/kubernetes-manifests.md.
+# Applied once the cluster runs. Pods whose volumes are all empty then wait, instead of creating an empty cluster. Each container
+# reads it at its start, so it needs no rollout.
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: coord-no-new-cluster}
+metadata:
+  name: coord-no-new-cluster
 data: {COORD_CREATE_CLUSTER: "false"}

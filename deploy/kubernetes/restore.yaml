@@ -1,16 +1,19 @@
-# A new data volume for coord-0, and a pod in which "coord restore" fills it. Apply this only for a restore; see docs/kubernetes.md.
+# Rendered from deploy/chart; see docs/kubernetes-manifests.md.
+# Only for a restore: a new data volume for coord-0.
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: data-coord-0} # the StatefulSet finds it by this name
+metadata:
+  name: data-coord-0 # the StatefulSet finds it by this name
 spec:
   accessModes: [ReadWriteOnce]
   resources: {requests: {storage: 10Gi}}
 ---
+# Only for a restore: the pod in which "coord restore" fills the volume.
 apiVersion: v1
 kind: Pod
 metadata: {name: coord-restore} # without the label app, so that no Service selects it
 spec:
-  enableServiceLinks: false
+  enableServiceLinks: false # their variables would begin with COORD_ too
   automountServiceAccountToken: false
   securityContext:
     runAsNonRoot: true
@@ -27,8 +30,11 @@ spec:
         - name: COORD_CLUSTER # as in members.yaml
           value: coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071
       resources:
-        requests: {cpu: 500m, memory: 1Gi}
-        limits: {memory: 1Gi}
+        limits:
+          memory: 1Gi
+        requests:
+          cpu: 500m
+          memory: 1Gi
       securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       volumeMounts:
         - {name: data, mountPath: /data}

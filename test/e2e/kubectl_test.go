@@ -13,7 +13,8 @@ import (
 	"testing"
 )
 
-// kubectl runs the commands of docs/kubernetes.md. A pod is a process, and a volume a directory.
+// kubectl runs the commands of docs/kubernetes-manifests.md without Kubernetes, which test/kube has. A pod is a process, and a volume
+// a directory.
 type kubectl struct {
 	*cluster // with a process for each pod that the page ever has
 	all      map[string]*manifest
@@ -22,9 +23,6 @@ type kubectl struct {
 	lists    map[string]string // COORD_CLUSTER of the running pods
 	applied  map[string]bool   // by the name of the file
 	files    map[string][]byte // in the working directory
-
-	// control runs a command that changes the pods. Only TestKubernetesControllers does that with Kubernetes.
-	control func(t *testing.T, line string)
 }
 
 const rollout = "./rollout"
@@ -34,7 +32,7 @@ func newKubectl(t *testing.T) *kubectl {
 		cluster: &cluster{t: t}, all: readManifests(t), ca: newCA(t),
 		lists: map[string]string{}, applied: map[string]bool{}, files: map[string][]byte{},
 	}
-	k.tls, k.control = k.issue("coord-members"), k.imitate
+	k.tls = k.issue("coord-members")
 	for i := range 5 {
 		p := k.add(t)
 		p.name, p.https = "coord-"+strconv.Itoa(i), httpsClient(clientConfig(k.ca))
@@ -54,10 +52,12 @@ func (c container) list() *string {
 	return nil
 }
 
-// commandsOf returns the commands below a heading of the page, up to the next heading, without "kubectl -n coord".
+// commandsOf returns the commands below a heading of the page, up to the next heading, without "kubectl -n coord". What the page
+// of the plain manifests lacks is on that of the chart.
 func commandsOf(t *testing.T, heading string) (lines []string) {
 	t.Helper()
-	_, text, _ := strings.Cut(string(orPanic(os.ReadFile("../../docs/kubernetes.md"))), "# "+heading+"\n")
+	pages := string(orPanic(os.ReadFile("../../docs/kubernetes-manifests.md"))) + string(orPanic(os.ReadFile("../../docs/kubernetes.md")))
+	_, text, _ := strings.Cut(pages, "# "+heading+"\n")
 	text, _, _ = strings.Cut(text, "\n#")
 	for _, line := range regexp.MustCompile(`(?m)^(kubectl -n coord |\./).*`).FindAllString(text, -1) {
 		lines = append(lines, strings.TrimPrefix(line, "kubectl -n coord "))
@@ -83,7 +83,7 @@ func (k *kubectl) run(t *testing.T, line string, fails bool) {
 		k.exec(t, words[1:], fails)
 		return
 	}
-	k.control(t, line)
+	k.imitate(t, line)
 	switch {
 	case words[0] == "apply":
 		for _, file := range words {

@@ -34,8 +34,7 @@ type manifest struct {
 	Data       map[string]string // of a ConfigMap
 
 	Replicas    int
-	ServiceName string                `yaml:"serviceName"`
-	Strategy    struct{ Type string } `yaml:"updateStrategy"`
+	ServiceName string `yaml:"serviceName"`
 	Template    struct {
 		Spec struct {
 			Containers []container
@@ -70,7 +69,7 @@ type container struct {
 	} `yaml:"envFrom"`
 	Mounts    []map[string]string `yaml:"volumeMounts"`
 	Lifecycle struct {
-		PreStop struct{ Sleep struct{ Seconds int } } `yaml:"preStop"`
+		PreStop struct{ Exec struct{ Command []string } } `yaml:"preStop"`
 	}
 	Startup   probe `yaml:"startupProbe"`
 	Readiness probe `yaml:"readinessProbe"`
@@ -78,7 +77,8 @@ type container struct {
 }
 
 type probe struct {
-	Get struct{ Scheme, Port, Path string } `yaml:"httpGet"`
+	Get   struct{ Scheme, Port, Path string } `yaml:"httpGet"`
+	Grace int                                 `yaml:"terminationGracePeriodSeconds"`
 }
 
 // readManifests returns the objects by "kind/name".
@@ -173,10 +173,6 @@ func TestKubernetesManifests(t *testing.T) {
 	set := all["StatefulSet/coord"]
 	pod := set.Template.Spec.Containers[0]
 
-	if set.Strategy.Type != "OnDelete" {
-		t.Errorf("the update strategy %q stops a second pod while one is down", set.Strategy.Type)
-	}
-
 	cert := &x509.Certificate{DNSNames: all["Certificate/coord-members"].DNSNames}
 	for _, host := range []string{"coord.coord.svc", "coord-0." + set.ServiceName + ".coord.svc"} {
 		if err := errors.Join(cert.VerifyHostname(host), cert.VerifyHostname(host+".cluster.local")); err != nil {
@@ -207,9 +203,16 @@ func TestKubernetesManifests(t *testing.T) {
 		t.Errorf("restore.yaml has other members: %s", *restore.list())
 	}
 
-	defaults, sleep := config.New(), time.Duration(pod.Lifecycle.PreStop.Sleep.Seconds)*time.Second
-	if stop := sleep + defaults.HandOverTimeout + defaults.Limits.DrainTimeout; sleep == 0 || stop >= time.Duration(set.Template.Spec.Grace)*time.Second {
-		t.Errorf("preStop takes %s, a stop up to %s, and the grace period is %d s", sleep, stop, set.Template.Spec.Grace)
+	defaults, hook := config.New(), strings.Join(pod.Lifecycle.PreStop.Exec.Command, " ")
+	stop := defaults.HandOverTimeout + defaults.Limits.DrainTimeout
+	wait, err := time.ParseDuration(strings.TrimPrefix(hook, "/coord members may-stop --pre-stop --timeout="))
+	if grace := set.Template.Spec.Grace; err != nil || wait+stop >= time.Duration(grace)*time.Second {
+		t.Errorf("preStop is %q, a stop takes up to %s, and the grace period is %d s; want may-stop, and time for both", hook, stop, grace)
+	}
+	for _, p := range []probe{pod.Startup, pod.Liveness} {
+		if grace := time.Duration(p.Grace) * time.Second; grace <= stop || grace > time.Minute {
+			t.Errorf("a container that fails a probe gets %s to stop; want more than %s, and at most a minute", grace, stop)
+		}
 	}
 
 	admitted := map[string]string{}
@@ -225,7 +228,7 @@ func TestKubernetesManifests(t *testing.T) {
 }
 
 // TestKubernetesPods runs the pods of deploy/kubernetes as processes, with their probes and the ServiceMonitor's scrape,
-// and follows the steps of docs/kubernetes.md.
+// and follows the steps of docs/kubernetes-manifests.md.
 func TestKubernetesPods(t *testing.T) {
 	t.Parallel()
 	k := newKubectl(t)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -77,12 +76,11 @@ func refuseUnknownFields(node any) {
 // TestManifestSchemas: each object in deploy/kubernetes is valid, and wouldn't be with a misspelt field.
 func TestManifestSchemas(t *testing.T) {
 	kinds := map[string]*jsonschema.Schema{}
-	removals := regexp.MustCompile(`(?m)^ *\w+: null\b.*`) // kubectl apply removes these fields
 	for file, text := range must(readTree("../../deploy/kubernetes")) {
 		if filepath.Ext(file) != ".yaml" {
 			continue
 		}
-		for doc := range strings.SplitSeq(removals.ReplaceAllString(string(text), ""), "---\n") {
+		for doc := range strings.SplitSeq(string(text), "---\n") {
 			var object map[string]any
 			must(0, yaml.Unmarshal([]byte(doc), &object))
 			kind := object["apiVersion"].(string) + " " + object["kind"].(string)

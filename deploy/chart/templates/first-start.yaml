@@ -1,0 +1,28 @@
+{{- if and .Values.members (not .Values.restore) (not (lookup "v1" "ConfigMap" .Release.Namespace "coord-no-new-cluster")) }}
+# Holds back the next hook, coord-no-new-cluster, until the cluster runs. The Service leads only to members that are ready.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: coord-first-start
+  annotations: {helm.sh/hook: "post-install,post-upgrade", helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}
+spec:
+  template:
+    metadata: {labels: {app: coord-first-start}}
+    spec:
+      restartPolicy: Never
+      {{- include "coord.podSecurity" . | nindent 6 }}
+      containers:
+        - name: coord
+          image: {{ include "coord.image" . }}
+          args: [whoami, "--endpoints=https://coord.{{ .Release.Namespace }}.svc:7070", --cacert=/tls/ca.crt, --timeout=10m]
+          resources:
+            requests: {cpu: 10m, memory: 128Mi}
+            limits: {memory: 128Mi}
+          {{- include "coord.containerSecurity" . | nindent 10 }}
+          volumeMounts: [{name: tls, mountPath: /tls, readOnly: true}]
+      volumes:
+        - name: tls
+          projected:
+            sources:
+              - {{ include "coord.trust" . }}
+{{- end }}

@@ -1,0 +1,134 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: coord-members
+  labels: {app: coord, service: members}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # members must find each other to become ready
+  selector: {app: coord}
+  ports: [{name: https, port: 7070}, {name: peer, port: 7071}, {name: zk, port: 2181}, {name: zk-tls, port: 2281}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: coord}
+spec:
+  selector: {app: coord}
+  ports: [{name: https, port: 7070}, {name: zk, port: 2181}, {name: zk-tls, port: 2281}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: coord}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: coord}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: coord}
+spec:
+  serviceName: coord-members
+  replicas: {{ ternary 0 .Values.members .Values.restore }}
+  podManagementPolicy: Parallel # with OrderedReady, one pod that isn't ready would keep the later ones from being created
+  updateStrategy: # it ignores the budget, and deletes a second pod while one is down; preStop keeps that pod running
+    type: RollingUpdate
+    rollingUpdate: {partition: 0}
+  minReadySeconds: 30 # cached DNS answers may have a pod's old address
+  selector: {matchLabels: {app: coord}}
+  template:
+    metadata: {labels: {app: coord}}
+    spec:
+      terminationGracePeriodSeconds: 86400 # how long preStop can wait for a member that is down
+      {{- include "coord.podSecurity" . | nindent 6 }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app: coord}}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway # DoNotSchedule would exclude nodes without a zone
+          labelSelector: {matchLabels: {app: coord}}
+      containers:
+        - name: coord
+          image: {{ include "coord.image" . }}
+          args: [serve{{ include "coord.flags" . }}]
+          ports:
+            - {name: https, containerPort: 7070}
+            - {name: peer, containerPort: 7071}
+            - {name: zk, containerPort: 2181}
+            - {name: zk-tls, containerPort: 2281}
+          envFrom:
+            - configMapRef: {name: coord-no-new-cluster, optional: true}
+            - configMapRef: {name: coord-journal, optional: true}
+          env:
+            - name: COORD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: COORD_CLUSTER
+              value: {{ include "coord.cluster" . }}
+            - name: COORD_TLS_DIR
+              value: /tls
+            - name: COORD_AUTO_REPLACE # a pod that has lost its volume joins again
+              value: "true"
+            {{- if .Values.backups.enabled }}
+            - name: COORD_BACKUP_DIR
+              value: /backups/coord
+            {{- end }}
+            {{- if .Values.admin.enabled }}
+            - name: COORD_ADMIN_TOKEN_FILE
+              value: /admin/token
+            {{- end }}
+            # For ZooKeeper's clients, with TLS or without:
+            {{ if not .Values.zookeeper.tls }}# {{ end }}- {name: COORD_ZK_TLS_LISTEN, value: ":2281"}
+            {{ if not .Values.zookeeper.plain }}# {{ end }}- {name: COORD_ZK_LISTEN, value: ":2181"}
+          startupProbe: # ten minutes to read the data directory
+            httpGet: {scheme: HTTPS, port: 7070, path: /livez}
+            periodSeconds: 2
+            failureThreshold: 300
+            terminationGracePeriodSeconds: 30
+          readinessProbe:
+            httpGet: {scheme: HTTPS, port: 7070, path: /readyz}
+            periodSeconds: 2
+          livenessProbe: # not /readyz: a restart doesn't bring back a majority
+            httpGet: {scheme: HTTPS, port: 7070, path: /livez}
+            timeoutSeconds: 5
+            failureThreshold: 12
+            terminationGracePeriodSeconds: 30 # a process that hangs must not get a day
+          lifecycle:
+            preStop: # it gives up in time for hand-over-timeout and drain-timeout
+              exec: {command: [/coord, members, may-stop, --pre-stop, --timeout=23h45m]}
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          {{- include "coord.containerSecurity" . | nindent 10 }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            {{- if .Values.backups.enabled }}
+            - {name: backups, mountPath: /backups}
+            {{- end }}
+            {{- if .Values.admin.enabled }}
+            - {name: admin, mountPath: /admin, readOnly: true}
+            {{- end }}
+            - {name: tls, mountPath: /tls, readOnly: true} # no subPath: such mounts aren't updated
+      volumes:
+        {{- if .Values.admin.enabled }}
+        - name: admin # only a new cluster needs it
+          projected:
+            sources: [{secret: {name: {{ .Values.admin.secret | default "coord-admin" }}, optional: true}}]
+        {{- end }}
+        - name: tls
+          projected:
+            sources:
+              - {{ include "coord.trust" . }}
+              - secret:
+                  name: {{ include "coord.tlsSecret" . }}
+                  items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        {{- include "coord.claim" .Values.storage | nindent 8 }}
+    {{- if .Values.backups.enabled }}
+    - metadata: {name: backups} # on the data volume, they could fill it, and would be lost with it
+      spec:
+        {{- include "coord.claim" .Values.backups | nindent 8 }}
+    {{- end }}

@@ -1,0 +1,41 @@
+# docs/kubernetes.md explains these values. All objects have fixed names, so a namespace has room for one cluster.
+
+# Required, such as registry.example.com/coord:0.5.0.
+image: ""
+
+# The number of pods, each on its own node. To change it, follow the steps for scaling. 0 stops the cluster.
+members: 3
+
+# The volumes of each member. Kubernetes refuses to change these values after the installation. Without a class, its default applies.
+storage: {size: 10Gi, class: ""}
+backups: {enabled: true, size: 10Gi, class: ""}
+
+# A quarter of the memory limit is for data.
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+admin:
+  # A new cluster starts closed, with the account admin. With false, it is open to every pod that reaches it.
+  enabled: true
+  # Your own Secret with the key "token". By default, the chart creates coord-admin. Argo CD needs your own.
+  secret: ""
+
+tls:
+  # Your own Secret with tls.crt, tls.key and ca.crt. By default, cert-manager creates a CA and coord-members.
+  secret: ""
+  # A ConfigMap whose ca.crt replaces that of the Secret.
+  trust: ""
+  clusterDomain: cluster.local
+
+# The ports for ZooKeeper's clients: 2181 without TLS, and 2281 with it.
+zookeeper: {plain: false, tls: false}
+
+# Options of the members, as in docs/configuration.md, such as log-level: debug.
+options: {}
+
+# A ServiceMonitor and the alert rules, for the Prometheus Operator. Both get the labels.
+monitoring: {enabled: false, labels: {}}
+
+# Replaces the members with the pod coord-restore. Only for the steps of a restore.
+restore: false
