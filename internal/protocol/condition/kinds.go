@@ -274,8 +274,8 @@ var (
 		Repair: "keep ZooKeeper running; stop the members, empty their directories, and begin again", Command: "coord zookeeper import --help",
 	})
 	StandbyWithoutPort = define(Kind{
-		ID: "standby-without-port", Name: "standby", Severity: Warning, Problem: "this member of a standby has no ZooKeeper port",
-		Repair: "set zk-listen or zk-tls-listen to the address that ZooKeeper's clients use, and restart the member",
+		ID: "standby-without-port", Name: "standby", Severity: Warning, Problem: "this member of a standby couldn't serve ZooKeeper's clients",
+		Repair: "give it the addresses and logins that these clients use, and restart the member",
 	})
 	StandbyMark = define(Kind{
 		ID: "standby-mark", Name: "standby", Severity: Warning, Problem: "couldn't record whether the next start may bind the ZooKeeper port",
