@@ -158,8 +158,12 @@ func deletedSubtree(d *past.Deletion) spec.DeletedSubtree {
 	out := spec.DeletedSubtree{
 		Path: d.Path, Nodes: d.Nodes, Before: d.Before, Zxid: d.Last, Requests: d.Requests, Time: d.Time, Caller: d.Caller, Session: d.Session,
 	}
+	var wider []spec.WiderDeletion
 	for _, e := range d.Wider {
-		out.Wider = append(out.Wider, spec.WiderDeletion{Path: e.Path, Nodes: e.Nodes, Before: e.Before, Time: e.Time})
+		wider = append(wider, spec.WiderDeletion{Path: e.Path, Nodes: e.Nodes, Before: e.Before, Time: e.Time})
+	}
+	if wider != nil {
+		out.Wider = &wider
 	}
 	return out
 }

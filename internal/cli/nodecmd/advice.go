@@ -69,7 +69,7 @@ func advise(a *command.Invocation, d spec.DeletedSubtree) {
 		return
 	}
 	caller := command.Plain(cmp.Or(d.Caller, "coord"))
-	if len(d.Wider) > 0 {
+	if d.Wider != nil {
 		a.Note("it is unsure where this deletion by %s begins; the larger candidates may include nodes that were deleted on purpose:", caller)
 		for _, e := range candidatesOf(d) {
 			a.Note("%s since %s: %s", phrase.Plural(e.Nodes, "node"), localTime(e.Time), undoOf(e, d.Zxid))
@@ -84,7 +84,11 @@ func advise(a *command.Invocation, d spec.DeletedSubtree) {
 
 // candidatesOf returns the extents that a deletion may have, the smallest first.
 func candidatesOf(d spec.DeletedSubtree) []spec.WiderDeletion {
-	return append([]spec.WiderDeletion{{Path: d.Path, Nodes: d.Nodes, Before: d.Before, Time: d.Time}}, d.Wider...)
+	all := []spec.WiderDeletion{{Path: d.Path, Nodes: d.Nodes, Before: d.Before, Time: d.Time}}
+	if d.Wider != nil {
+		all = append(all, *d.Wider...)
+	}
+	return all
 }
 
 // undoOf returns the command that brings back the nodes of a deletion, which ends with the request last.
