@@ -39,8 +39,7 @@ func (a *actor) giveUp() {
 	ctx, cancel := context.WithTimeout(r.ctx, rand.N(8*time.Second))
 	defer cancel()
 	a.client.(waiter).wait(ctx)
-	// A request that began before state version 4 has no claim, even if the upgrade has been finished since. Its member can't
-	// remove it after an outage.
+	// A member of release 0.4 gives a request no claim while it starts, and then can't remove the request after an outage.
 	if old && a.protocol != Go {
 		return
 	}
