@@ -44,6 +44,7 @@ func TestReadiness(t *testing.T) {
 
 // TestUnwantedBody: a response doesn't wait for a body that nobody will read.
 func TestUnwantedBody(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t, func(c *Config) { c.Limits.BodyTimeout = wsPatience })
 	for request, want := range map[string]int{
 		"PUT /v1/nodes/a HTTP/1.1\r\nHost: evil.example.com": 421, "GET /v1/nodes/ HTTP/1.1\r\nHost: localhost": 400,

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // These routes ignore a header, because that does no harm. A new route belongs here only for the same reason.
@@ -27,6 +28,7 @@ var (
 // headers. The header must have its effect, or be refused. A read may ignore the guards of a write, and a write is linearizable
 // whatever it asks for.
 func TestEachHeaderOfEachRoute(t *testing.T) {
+	testenv.Long(t)
 	routes := map[string]*spec.Info{}
 	for _, i := range spec.All() {
 		routes[nameOfRoute(i)] = i

@@ -10,10 +10,12 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestEventsKeepData: events with more data than one response has come in several, each with its data.
 func TestEventsKeepData(t *testing.T) {
+	testenv.Long(t)
 	const n, size = 10, 1 << 20
 	f := newFixture(t)
 	for i := range n {

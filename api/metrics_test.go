@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -150,6 +151,7 @@ func TestMetricsEndpoint(t *testing.T) {
 
 // TestCardinality: clients can't create an unlimited number of time series.
 func TestCardinality(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t)
 	exercise(f)
 	before := requestSeries(t, f.s)

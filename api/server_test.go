@@ -22,6 +22,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestMain looks for goroutines that a test has left behind.
@@ -73,6 +74,7 @@ func TestEveryAnswer(t *testing.T) {
 // TestHosts: an unknown host name is refused, to prevent DNS rebinding. IP addresses are allowed, and health checks may use any
 // name.
 func TestHosts(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t, func(c *Config) { c.AllowedHosts = []string{"coord.example.com"} })
 	for host, want := range map[string]int{
 		"localhost": 200, "localhost:7070": 200, "LOCALHOST.": 200, "web.localhost:1": 200, "127.0.0.1:7070": 200, "127.1.2.3": 200,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -21,6 +22,7 @@ func sequence(path string) op.Op { return &op.Create{Path: path, Sequence: true}
 // TestWebSocketPipelining: all requests of one or several messages are answered. The writes of a session take effect in
 // the order of their sequence numbers, and are answered in this order.
 func TestWebSocketPipelining(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t, func(c *Config) { c.Limits.ConnRequests = 16 })
 	b := f.dialBin()
 	b.open()

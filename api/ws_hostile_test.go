@@ -17,6 +17,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestWebSocketHandshake: invalid handshakes are refused with the reason.
@@ -298,6 +299,7 @@ func TestWebSocketMemoryOfAll(t *testing.T) {
 // TestWebSocketManySubscriptions: each watch above the limit of a connection is refused without using memory, and the
 // connection continues to work.
 func TestWebSocketManySubscriptions(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t, func(c *Config) { c.Limits.ConnWatches = 1000; c.Limits.Subscriptions = 1500 })
 	subscribe := func(b *binConn, n int) (standing int) {
 		b.plain()

@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // contents has a digest of the data of each node, by path.
@@ -135,6 +136,7 @@ func (m *treeModel) at(z coord.Zxid) contents {
 // TestCacheAgainstModel: under random writes and faults, each state of a Cache is that of the model at its zxid, the callback
 // gets exactly the differences, AsOf promises nothing wrong, and the Cache ends up with the last state.
 func TestCacheAgainstModel(t *testing.T) {
+	testenv.Long(t)
 	for seed := range clustertest.Seeds(2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			clustertest.Run(t, 3, func(w *clustertest.World) { cacheAgainstModel(w, seed) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // grid is the unit of all times, so that events coincide and members fail during requests.
@@ -50,11 +51,13 @@ func disturb(cluster *coordtest.Cluster, done chan struct{}) {
 // Members are killed, paused and cut off. Writes of a session take effect once and in order, even if a response is lost. Writes
 // with a key take effect once. A watch sees all of them in order.
 func TestFailover(t *testing.T) {
+	testenv.Long(t)
 	bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) { testFailover(t, cluster, 200) })
 }
 
 // The same over sockets, in real time, where requests take their time and break off anywhere.
 func TestFailoverOverSockets(t *testing.T) {
+	testenv.Long(t)
 	testFailover(t, coordtest.Start(t, 3), 40)
 }
 

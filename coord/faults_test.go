@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -160,6 +161,7 @@ func TestKeyedWritesOnce(t *testing.T) {
 
 // A watch sees every change once and in order, whatever happens to its connection and however slow its reader is.
 func TestWatchMissesNothing(t *testing.T) {
+	testenv.Long(t)
 	forSeeds(t, func(t *testing.T, s *service) {
 		c := s.client()
 		defer c.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/coord/group"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // kept is something that a function Keep holds as an ephemeral node in a directory.
@@ -123,6 +124,7 @@ func (k *keeping) outage(begin, end func()) {
 
 // TestKeepWithoutMajority: members answer, but can't open a session. A change of the leader is no gap.
 func TestKeepWithoutMajority(t *testing.T) {
+	testenv.Long(t)
 	clustertest.Run(t, 3, func(w *clustertest.World) {
 		k := keptThings["instance"].start(w.T, w.Client)
 		k.expect(nil)
@@ -134,6 +136,7 @@ func TestKeepWithoutMajority(t *testing.T) {
 
 // TestKeepAndOthers: Keep waits while its id is taken, and gives up if another client removes it.
 func TestKeepAndOthers(t *testing.T) {
+	testenv.Long(t)
 	forKeptThings(t, func(w *clustertest.World, x kept) {
 		crashed := w.Cluster.Client(w)
 		first := x.start(w.T, crashed)

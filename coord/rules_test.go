@@ -32,6 +32,7 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // rule is a row of the table: a use of some exported functions that gives back whatever it gets.
@@ -481,6 +482,7 @@ func (w *tripwire) dial(ctx context.Context, network, addr string) (net.Conn, er
 // TestRules runs each rule with an outage that begins at its first message, at its second one, and so on, and with work
 // that cancels the context or panics. The call returns in time with the context's error, and leaves nothing behind.
 func TestRules(t *testing.T) {
+	testenv.Long(t)
 	for _, r := range rules {
 		t.Run(strings.Fields(r.covers)[0], func(t *testing.T) {
 			clustertest.Run(t, 1, func(w *clustertest.World) {

@@ -21,6 +21,7 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // link is a client with all endpoints, whose first connections all go to one member.
@@ -60,6 +61,7 @@ func (l *link) open() {
 
 // A watch and a waiter leave a frozen member within three seconds, whenever it freezes, and also if it was the leader.
 func TestFrozenMemberIsLeft(t *testing.T) {
+	testenv.Long(t)
 	for i := range 6 {
 		bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) {
 			frozen := (cluster.Leader() + i%2) % 3
@@ -159,6 +161,7 @@ func (c *narrowConn) Close() error {
 
 // A client stays at a member that is only slow, although the others answer at once.
 func TestSlowMemberIsKept(t *testing.T) {
+	testenv.Long(t)
 	for name, c := range map[string]struct {
 		delay            time.Duration
 		upload, download int
@@ -209,6 +212,7 @@ func TestSilentMemberWithoutAlternative(t *testing.T) {
 
 // Calls that are cancelled during an outage leave nothing behind in a session that survives it.
 func TestCancelledInOutage(t *testing.T) {
+	testenv.Long(t)
 	for _, waitsFirst := range []bool{true, false} {
 		bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) {
 			c, leader := clientAt(t, cluster, cluster.Leader()), cluster.Leader()

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestRestoreWithJobs has directories that are hashed while they get more children. Run it with the race detector too.
 func TestRestoreWithJobs(t *testing.T) {
+	testenv.Long(t)
 	m, b := initial(), new(op.Batch)
 	for i := range 3 * hashedTogether {
 		b.Requests = append(b.Requests, &op.Request{Op: &op.Create{

@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/coord/coordtest"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // inBubble runs a test on virtual time. All goroutines must have ended at its end.
@@ -319,6 +320,7 @@ func TestHiddenValue(t *testing.T) {
 // TestFaults: while members fail, a Value shows only complete versions, never an older one after a newer one, and the
 // newest one in the end.
 func TestFaults(t *testing.T) {
+	testenv.Long(t)
 	for seed := range clustertest.Seeds(4) {
 		inBubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) { playFaults(t, cluster, rand.New(rand.NewPCG(seed, 0))) })
 	}

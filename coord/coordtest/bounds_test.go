@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 const (
@@ -81,6 +82,7 @@ func inherit(t *testing.T, s *coord.Session) {
 // TestBounds: when a session stalls, another one can acquire everything it held within the time that docs/recipes.md
 // states, and not before the holder's context has ended. This holds whatever happens to the leader at the same time.
 func TestBounds(t *testing.T) {
+	testenv.Long(t)
 	for _, fault := range []string{"", "kill", "pause", "partition"} {
 		for _, after := range []time.Duration{0, boundTTL / 2, boundTTL - time.Second} {
 			if fault == "" && after > 0 {

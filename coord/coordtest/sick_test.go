@@ -13,13 +13,15 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // A client with all endpoints and the default timeout keeps its lock at a sick member, and its write completes at another one.
 // A member that is cut off or has a stalled disk still answers pings.
 func TestLockOutlastsSickMember(t *testing.T) {
+	testenv.Long(t)
 	phases := []time.Duration{2900 * time.Millisecond, 100 * time.Millisecond} // from a keep-alive to the fault
-	if testing.Short() {
+	if testenv.Sample() {
 		phases = phases[:1]
 	}
 	for _, fault := range []string{"stalled disk", "cut off", "frozen"} {
@@ -96,6 +98,7 @@ func clientAt(t *testing.T, cluster *Cluster, member int, anywhere *atomic.Bool)
 
 // A quick disk pauses. The healthy majority goes on committing, for the clients of all members.
 func TestDiskPause(t *testing.T) {
+	testenv.Long(t)
 	roles := []string{"leader", "follower"}
 	for sick, sickRole := range roles {
 		for at, clientRole := range roles {

@@ -14,12 +14,14 @@ import (
 	"github.com/coord-kv/coord/coord/coordtest"
 	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestNoGhosts: programs register, deregister, lose their sessions and stall, while members are killed, paused and cut
 // off. After all timeouts, exactly the instances of programs that still hold their registration are left, and each
 // watch has ended up with them.
 func TestNoGhosts(t *testing.T) {
+	testenv.Long(t)
 	for seed := range clustertest.Seeds(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) { playFaults(t, cluster, seed) })

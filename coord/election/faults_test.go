@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/coord/coordtest"
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // trial has the state that programs and observers of one election share, and checks that there is one leader at a time.
@@ -235,6 +236,7 @@ func TestLeaderCutOff(t *testing.T) {
 // TestNobodyWithoutMajority: when two of three members have failed, the leader's context ends before its session may
 // expire, and there is no new leader until the members are back.
 func TestNobodyWithoutMajority(t *testing.T) {
+	testenv.Long(t)
 	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, 3, func(w *clustertest.World) {
@@ -313,6 +315,7 @@ func TestCampaignOverFaults(t *testing.T) {
 
 // TestRandomFaults: the checks above hold while programs lead and resign, and members fail at random.
 func TestRandomFaults(t *testing.T) {
+	testenv.Long(t)
 	for seed := range clustertest.Seeds(3) {
 		clustertest.Run(t, 3, func(w *clustertest.World) {
 			runTrial(w, func(a *trial) { playFaults(a, rand.New(rand.NewPCG(seed, 0))) })

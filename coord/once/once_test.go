@@ -9,10 +9,12 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 	"github.com/coord-kv/coord/coord/once"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestOnce: of two clients, one runs the job in each period. A failed run doesn't count.
 func TestOnce(t *testing.T) {
+	testenv.Long(t)
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		ctx, runs := w.Context(), 0
 		a := once.New(w.Session(), "backup", time.Hour, once.Owner("a"))

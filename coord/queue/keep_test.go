@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/queue"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // All times in this file are virtual.
@@ -183,6 +184,7 @@ func TestDrain(t *testing.T) {
 
 // TestCrashFailsOneItem: a job that ends its worker's session each time, as a crash does, makes no other item fail.
 func TestCrashFailsOneItem(t *testing.T) {
+	testenv.Long(t)
 	for _, items := range []string{"crash a b", "a crash b", "a b crash"} {
 		clustertest.Run(t, 1, func(w *clustertest.World) {
 			ctx, q := w.Context(), queue.New(w.Client, "jobs")

@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestOrder: items are received by priority, and then in the order in which they were pushed. A returned item has its
@@ -296,6 +297,7 @@ func TestFailedItems(t *testing.T) {
 
 // TestManyFailedItems: Failed yields each item once and in order, although it reads them in pages.
 func TestManyFailedItems(t *testing.T) {
+	testenv.Long(t)
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		ctx, q := w.Context(), queue.New(w.Session(), "jobs")
 		if err := q.Configure(ctx, queue.Limits{Items: 2000, Bytes: 64 << 20, Attempts: 1}); err != nil {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // checkTree fails the test unless the tree is valid: its keys are ordered and counted correctly, all leaves have the
@@ -122,6 +124,7 @@ var vocabularies = map[string]func(*rand.Rand) string{
 // TestNamesVersions executes random operations on Names and on a sorted slice. It keeps old versions and checks at the
 // end that they haven't changed.
 func TestNamesVersions(t *testing.T) {
+	testenv.Long(t)
 	for vocabulary, word := range vocabularies {
 		t.Run(vocabulary, func(t *testing.T) {
 			type version struct {
@@ -315,6 +318,7 @@ func manyNames(e *Epoch, n int) (s Names) {
 // TestSpaceFollowsContent inserts 100,000 names in several orders and deletes most of them. The number of leaves must
 // match the size of the names.
 func TestSpaceFollowsContent(t *testing.T) {
+	testenv.Long(t)
 	const count, perLeaf = 100_000, leafBytes / 9
 	rng := rand.New(rand.NewPCG(7, 8))
 	for _, order := range []struct {

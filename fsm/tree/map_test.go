@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"unsafe"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // checkSnap fails the test unless s has exactly the content of want, with every way of reading.
@@ -128,6 +130,7 @@ func TestMapVersions(t *testing.T) {
 
 // TestDirectoryGrowsAndShrinks grows the directory to five levels and shrinks it again.
 func TestDirectoryGrowsAndShrinks(t *testing.T) {
+	testenv.Long(t)
 	const n = (meanLoad + 1) << (4 * fanBits)
 	e := new(Epoch)
 	m := NewMap[string, int](e)

@@ -166,7 +166,7 @@ func (r result) show() string {
 //	env NAME=VALUE  sets the environment of those that follow; NAME=$LAST takes the last secret that was printed
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		if text, _ := os.ReadFile(path); bytes.Contains(text, []byte(" -- ")) { // a command runs a program
+		if text, _ := os.ReadFile(path); regexp.MustCompile(` --(exec)? `).Match(text) { // a command runs a program
 			testenv.NeedProcesses(t)
 		}
 		t.Setenv("COORD_ENDPOINTS", startMember(t))
@@ -272,6 +272,7 @@ func TestHold(t *testing.T) {
 
 // TestHeldSessionEnds: if somebody ends the session, the command says so and ends.
 func TestHeldSessionEnds(t *testing.T) {
+	testenv.Long(t)
 	url := startMember(t)
 	r := start(t, "create", "/held", "-e", "--hold", "--session-ttl", "20s", "--endpoints", url)
 	until(t, "the session is named", func() bool { return strings.Contains(r.err.String(), "held by session s-") })
@@ -322,6 +323,7 @@ func TestHistoryGone(t *testing.T) {
 
 // TestLargeRemoval deletes a subtree that is too large for one request.
 func TestLargeRemoval(t *testing.T) {
+	testenv.Long(t)
 	url := startMember(t)
 	t.Setenv("COORD_ENDPOINTS", url)
 	if r := execute(t.Context(), "", "set", "/big/sub", "", "-p"); r.code != 0 {

@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // finds checks the exit code and the output of coord doctor.
@@ -300,6 +301,7 @@ var doctorDrills = map[string]struct {
 }
 
 func TestDoctor(t *testing.T) {
+	testenv.Long(t)
 	page := readDocs(t, "operations.md")
 	for _, check := range doctor.Checks() {
 		t.Run(check, func(t *testing.T) {
@@ -320,6 +322,7 @@ func TestDoctor(t *testing.T) {
 
 // TestConditions causes faults that only the members can see. After the repair, no condition is left.
 func TestConditions(t *testing.T) {
+	testenv.Long(t)
 	for name, c := range map[string]struct {
 		configure func(*drill, *drillNode)
 		run       func(*drill)
@@ -493,6 +496,7 @@ func TestHostNameAdvice(t *testing.T) {
 
 // TestDoctorHidesNames: without rules, anyone can read the vitals, but not the names that ACLs protect.
 func TestDoctorHidesNames(t *testing.T) {
+	testenv.Long(t)
 	runDrill(t, 1, nil, func(d *drill) {
 		private := []op.ACL{{Perms: op.Read, Scheme: "ip", ID: "192.0.2.1"}}
 		d.send("PUT", "/v1/nodes/team/hidden-node?parents", "")

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestUndo finds a change in the history, reads the state before it by its time, and restores that.
@@ -182,6 +184,7 @@ func TestHistoryOfBestMember(t *testing.T) {
 
 // TestAdviceAfterManyJobs: the application goes on after the mistake, and finishes more jobs than a page or the advice covers.
 func TestAdviceAfterManyJobs(t *testing.T) {
+	testenv.Long(t)
 	playUndo(t, "set /e/cfg/db c -p\nset /e/jobs x\nrm -R /e/cfg\n"+strings.Repeat("set /e/jobs/j x\nrm /e/jobs/j\n", 140)+`
 		history /e -R --deleted => unsure which deletion.*2 nodes [^\n]*coord undo /e/cfg --deleted 3\nexit
 		history /e -R --deleted --since 3 => unsure which deletion[^\n]*\n[^\n]*coord undo /e/jobs/j --deleted 283\nexit`)

@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 type slowConn struct {
@@ -53,6 +54,7 @@ func TestQueuesOnSlowNetwork(t *testing.T) {
 
 // TestRemoveLargeQueue removes a queue that is too large for one transaction. No delayed item becomes due meanwhile.
 func TestRemoveLargeQueue(t *testing.T) {
+	testenv.Long(t)
 	runDrill(t, 1, nil, func(d *drill) {
 		d.must("coord limits changed_nodes=10000")
 		d.must("coord queues limits jobs --items 10000")
@@ -76,6 +78,7 @@ func TestRemoveLargeQueue(t *testing.T) {
 
 // TestQueueDuringRemoval: the steps leave the directories, which have the queue's limits and its next id.
 func TestQueueDuringRemoval(t *testing.T) {
+	testenv.Long(t)
 	runDrill(t, 1, nil, func(d *drill) {
 		d.must("coord limits changed_nodes=10000")
 		d.must("coord queues limits jobs --items 1")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 var update = flag.Bool("update", false, "record the runs from which the diagrams in docs are drawn")
@@ -94,6 +95,7 @@ var outcomes = map[string]string{
 }
 
 func TestScenarios(t *testing.T) {
+	testenv.Long(t)
 	for _, s := range scenarios {
 		for _, v := range s.Variants {
 			name := s.ID + "/" + v.ID

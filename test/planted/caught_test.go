@@ -40,11 +40,11 @@ func TestCaught(t *testing.T) {
 			}
 			for _, p := range packages {
 				dir, run, aimed := strings.Cut(p, ":")
-				choice := "-short"
-				if aimed {
-					choice = "-run=" + run
+				args := []string{"-vet=off", "-count=1", "-run=" + run, "-failfast", "./" + dir}
+				if dir == "test/sim" {
+					args = append(args, "-seeds=20")
 				}
-				out, err := gotool("test", overlay, "-vet=off", "-count=1", choice, "-failfast", "./"+dir)
+				out, err := gotool("test", overlay, args...)
 				if strings.Contains(out, "[build failed]") || strings.Contains(out, "[setup failed]") {
 					t.Fatalf("the tests don't build:\n%s", out)
 				}

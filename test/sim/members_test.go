@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/cryptotest"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func playChanges(t *testing.T, seed uint64, out io.Writer) Report {
@@ -25,6 +27,7 @@ func playChanges(t *testing.T, seed uint64, out io.Writer) Report {
 
 // TestMembership is TestSeeds with an operator who changes the members at random.
 func TestMembership(t *testing.T) {
+	testenv.Long(t)
 	if *oneSeed != 0 {
 		if r := playChanges(t, *oneSeed, os.Stdout); r.Failed != nil {
 			t.Fatal(r.Failed)
@@ -52,6 +55,7 @@ func TestMembership(t *testing.T) {
 }
 
 func TestReplayChanges(t *testing.T) {
+	testenv.Long(t)
 	if first, second := playChanges(t, 7, nil).Trace, playChanges(t, 7, nil).Trace; first != second {
 		t.Error("two runs of one seed differ")
 	}
@@ -59,6 +63,7 @@ func TestReplayChanges(t *testing.T) {
 
 // TestObservers: 20 learners at a distance of 100 ms serve clients with all guarantees, and stay learners.
 func TestObservers(t *testing.T) {
+	testenv.Long(t)
 	for seed := *firstSeed; seed <= *firstSeed+uint64(*seeds/200); seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
 		p := NewProfile(seed)

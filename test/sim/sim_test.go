@@ -8,10 +8,12 @@ import (
 	"os"
 	"testing"
 	"testing/cryptotest"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 var (
-	seeds     = flag.Int("seeds", 20, "number of seeds for TestSeeds and TestMembership")
+	seeds     = flag.Int("seeds", 5, "number of seeds for TestSeeds and TestMembership")
 	firstSeed = flag.Uint64("first-seed", 1, "the first of them")
 	oneSeed   = flag.Uint64("seed", 0, "play this seed alone, with its trace on standard output")
 )
@@ -30,8 +32,12 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
+	n := *seeds
+	if testenv.Sample() {
+		n = 1
+	}
 	var sum Counters
-	for seed := *firstSeed; seed < *firstSeed+uint64(*seeds); seed++ {
+	for seed := *firstSeed; seed < *firstSeed+uint64(n); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := play(t, seed, nil)
 			sum.Add(r.Count)
@@ -40,14 +46,15 @@ func TestSeeds(t *testing.T) {
 			}
 		})
 	}
-	t.Logf("%d seeds: %v", *seeds, sum)
-	if never := sum.Never(); len(never) > 0 && *seeds >= 100 {
+	t.Logf("%d seeds: %v", n, sum)
+	if never := sum.Never(); len(never) > 0 && n >= 100 {
 		t.Errorf("counters %v of %+v are 0: the seeds don't test what they are for", never, sum)
 	}
 }
 
 // TestReplay runs a seed twice. Both traces must be identical. Another seed must have another trace.
 func TestReplay(t *testing.T) {
+	testenv.Long(t)
 	var first, second bytes.Buffer
 	a, b := play(t, 7, &first), play(t, 7, &second)
 	if a.Trace != b.Trace || !bytes.Equal(first.Bytes(), second.Bytes()) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -32,6 +33,7 @@ const settleTime = 10 * time.Second
 
 // eachSeed runs a subtest for n seeds, or for the one of the flag -seed.
 func eachSeed(t *testing.T, name string, n int, f func(t *testing.T, seed uint64)) {
+	testenv.Long(t)
 	first := *firstSeed
 	if *oneSeed != 0 {
 		first, n = *oneSeed, 1

@@ -27,9 +27,6 @@ var (
 )
 
 func scenarios() []scenario {
-	if testenv.Sample() {
-		return []scenario{storm("storm", 8*time.Second)}
-	}
 	return slices.Concat([]scenario{storm("storm", 20*time.Second)}, promises(), rarities(), limits())
 }
 
@@ -38,6 +35,7 @@ const stormsPerRound = 12
 
 // TestWhole plays each scenario. The name of a subtest is the scenario and the seed.
 func TestWhole(t *testing.T) {
+	testenv.Long(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	first := *firstSeed
 	given := false

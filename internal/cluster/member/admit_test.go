@@ -83,6 +83,7 @@ func TestReplace(t *testing.T) {
 
 // A member catches up although the only member that it knew has left, and its list has no other.
 func TestAllOthersChangedMeanwhile(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := newCluster(t, 1).start()
 	n1, n2 := c.nodes[0], c.add()

@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -270,6 +271,7 @@ func TestHistoryIsKeptWhileItIsSent(t *testing.T) {
 
 // An interrupted transfer continues at the offset where it ended. The history is sent again.
 func TestTransferResumes(t *testing.T) {
+	testenv.Long(t)
 	from := newSite(t, 1, small)
 	from.write(30)
 	from.checkpoint()
@@ -298,6 +300,7 @@ func TestTransferResumes(t *testing.T) {
 // The received part of a checkpoint is verified before the transfer continues. If it is damaged, the transfer starts
 // again. If the damage is detected only later, the transfer fails, and the next one starts again.
 func TestDamagedPartial(t *testing.T) {
+	testenv.Long(t)
 	from := newSite(t, 1, watch.Limits{})
 	from.write(30)
 	from.checkpoint()

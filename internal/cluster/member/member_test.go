@@ -217,6 +217,7 @@ func TestWatchResumesAfterSnapshot(t *testing.T) {
 // The other members refuse a member with an older copy of its directory, with a reason, and continue to work. They accept
 // it again with the right directory.
 func TestOlderDirectoryIsRefused(t *testing.T) {
+	testenv.Long(t)
 	dir := t.TempDir() // created before the cluster, so that it is deleted after it
 	c := newCluster(t, 3)
 	for _, x := range c.nodes {

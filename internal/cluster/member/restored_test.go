@@ -21,6 +21,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // rack has the machines of one list, in simulated time. Pipes connect those on the same side of a partition.
@@ -283,6 +284,7 @@ func TestRestoreOnEveryMember(t *testing.T) {
 
 // Each of three members keeps its directory, loses it, is restored, or is down, in each partition of a running cluster.
 func TestEveryStartHasOneCluster(t *testing.T) {
+	testenv.Long(t)
 	fates := []func(*rack, int){(*rack).restart, (*rack).startEmpty, (*rack).startRestored, (*rack).down}
 	for combination := range 4 * 4 * 4 {
 		fate := []int{combination / 16, combination / 4 % 4, combination % 4}
@@ -312,6 +314,7 @@ func TestEveryStartHasOneCluster(t *testing.T) {
 
 // Restores, empty directories, restarts and partitions follow each other at any stage of a start.
 func TestRandomOrdersHaveOneCluster(t *testing.T) {
+	testenv.Long(t)
 	served := 0
 	for seed := range uint64(18) {
 		r, n := rand.New(rand.NewPCG(seed, 0)), 3+int(seed%3)

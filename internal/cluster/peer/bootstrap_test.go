@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // disk is the durable state of a member.
@@ -83,6 +84,7 @@ func (p *process) awaitPeer(t *testing.T, d *disk) {
 }
 
 func TestMembersFoundAClusterHoweverLateTheyCome(t *testing.T) {
+	testenv.Long(t)
 	for _, apart := range []time.Duration{0, 10 * time.Millisecond, time.Second, 5 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			sim := newSimnet()

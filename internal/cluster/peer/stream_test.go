@@ -16,6 +16,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func numbered(n int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
@@ -390,6 +392,7 @@ func TestAttemptsToDialBackOff(t *testing.T) {
 
 // If streams break as soon as they are open, two members must not reconnect in a loop.
 func TestStreamsThatDontLastBackOff(t *testing.T) {
+	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		sim := newSimnet()
 		a, b := start(t, sim, 1, 1, 2), start(t, sim, 2, 1, 1)

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestManifests checks that both manifests behave alike.
@@ -92,6 +94,7 @@ func TestBoltInUse(t *testing.T) {
 // TestBoltDamage flips bits in all parts of a real file. For a third of these files, bbolt itself returns wrong or
 // missing values. With the checksums of values, each file is rejected or has the right content.
 func TestBoltDamage(t *testing.T) {
+	testenv.Long(t)
 	dir := t.TempDir()
 	good := boltFile(t, dir)
 	want := boltValues(t, dir)
@@ -124,6 +127,7 @@ func TestBoltDamage(t *testing.T) {
 
 // TestBoltTruncated truncates the file at every page, so that reading the mapped memory faults.
 func TestBoltTruncated(t *testing.T) {
+	testenv.Long(t)
 	dir := t.TempDir()
 	good := boltFile(t, dir)
 	want := boltValues(t, dir)

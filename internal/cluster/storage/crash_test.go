@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestCrashAtEveryOperation ends the process or the power before and after every operation that changes the disk. The
 // next start must find everything that was acknowledged, and may find the first part of the rest.
 func TestCrashAtEveryOperation(t *testing.T) {
+	testenv.Long(t)
 	lives := 0
 	for seed := range 6 {
 		for n := 1; ; n++ {
@@ -63,6 +65,7 @@ func (w *workload) crash(power bool) {
 // same call succeeds when it is repeated, or the store returns the error forever. In both cases, the next start must
 // find what was acknowledged.
 func TestEveryCallCanFail(t *testing.T) {
+	testenv.Long(t)
 	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
 		for _, after := range []bool{false, true} {
 			for seed := range 2 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // image is the content of a data directory. Tests damage it and open it many times.
@@ -109,6 +110,7 @@ func (img image) accepted(t testing.TB, what string, r *Recovered, content strin
 
 // TestEveryFlippedByte damages each byte of each file in three ways.
 func TestEveryFlippedByte(t *testing.T) {
+	testenv.Long(t)
 	img := smallDir(t)
 	counts := map[string]int{}
 	for name, content := range img.files {
@@ -133,6 +135,7 @@ func TestEveryFlippedByte(t *testing.T) {
 
 // TestEveryTruncation truncates each file at each length.
 func TestEveryTruncation(t *testing.T) {
+	testenv.Long(t)
 	img := smallDir(t)
 	counts := map[string]int{}
 	for name, content := range img.files {

@@ -18,6 +18,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // ZooKeeper 3.8 has written the files in testdata, in TestSample of test/zookeeper/move. Its session has got this password.
@@ -217,6 +218,7 @@ func TestBadInput(t *testing.T) {
 
 // No changed bit of a snapshot or log goes unnoticed, unless it has no meaning.
 func TestEveryDamageIsNoticed(t *testing.T) {
+	testenv.Long(t)
 	s := newSample(t)
 	snapshot, log := s.file(newestSnapshot), s.file(newestLog)
 	read := func(snapshot, log []byte) (*job, error) {

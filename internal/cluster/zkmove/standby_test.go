@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // trial has a simulated ensemble of three servers, their followers, and the state machine of a standby.
@@ -279,6 +280,7 @@ func (x *trial) sameAs(d Dirs) {
 // Servers, followers and attempts to open start and stop at random. Once the cluster is open, it equals an import, has every write
 // that a majority has logged, and ZooKeeper can't get a majority again.
 func TestStandbySeeds(t *testing.T) {
+	testenv.Long(t)
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			x := newTrial(t, seed)
@@ -348,6 +350,7 @@ func (x *trial) disturb(s *simulated, mayOpen bool) {
 
 // A standby begins after each record of a real server, and follows to the end.
 func TestStandbyOfSample(t *testing.T) {
+	testenv.Long(t)
 	followed := 0
 	for from := int64(1); from < sampleZxid; from++ {
 		s := newSample(t)
@@ -530,6 +533,7 @@ func TestStandbyEnds(t *testing.T) {
 
 // A multi exceeds one report, and its session and a node exceed the default limits.
 func TestStandbyTakesLargeRecords(t *testing.T) {
+	testenv.Long(t)
 	x := newTrial(t, 1)
 	const nodes, session = 70_000, 1<<56 | 1
 	add := func(kind jute.Opcode, txn []byte) {

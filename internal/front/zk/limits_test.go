@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func (w *world) hasCondition(k *condition.Kind) bool {
@@ -202,6 +203,7 @@ func TestSetQuotaWarns(t *testing.T) {
 
 // TestMultiThatFitsTheFrame: whatever its operations, no other limit refuses it. data_bytes raises them all.
 func TestMultiThatFitsTheFrame(t *testing.T) {
+	testenv.Long(t)
 	run(t, nil, func(w *world) {
 		c := w.connect()
 		long := "/" + strings.Repeat("a", 9000)

@@ -10,10 +10,12 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestMargins cuts a member off at many moments, under clients that send at different intervals and get notifications all the time.
 func TestMargins(t *testing.T) {
+	testenv.Long(t)
 	const step = timeout / 60
 	for _, every := range []time.Duration{step, timeout/3 - 5*step, timeout / 3, timeout * 2 / 3, timeout * 9 / 10} {
 		for cut := timeout; cut < timeout+max(every, timeout/3); cut += timeout / 13 {

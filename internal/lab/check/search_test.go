@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // randomHistory returns n operations of three clients on a cluster that has one log, and serves reads from any of its last
@@ -139,6 +140,7 @@ func (ops definitions) verdicts(bound time.Duration) map[string]bool {
 
 // The checkers agree with the definitions, and so respect the hierarchy of the models.
 func TestAgainstBruteForce(t *testing.T) {
+	testenv.Long(t)
 	weaker := map[string][]string{
 		"lin": {"bounded", "seq", "causal"}, "seq": {"session"}, "causal": {"session"}, "session": {"ryw", "mono"},
 	}

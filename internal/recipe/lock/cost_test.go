@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // most is the maximum number of nodes that one participant may read, independent of the number of participants: the
@@ -62,6 +63,7 @@ func (c *crowd) check(what string) {
 // TestManyWaiters checks that no participant reads the whole wait queue when it arrives, leaves, fails to get the lock,
 // gets it or releases it.
 func TestManyWaiters(t *testing.T) {
+	testenv.Long(t)
 	const n = 1000
 	for name, spec := range map[string]Spec{
 		"exclusive": {}, "write": {Mode: Write}, "semaphore": {Mode: Slot, Slots: 3},
@@ -115,6 +117,7 @@ func TestManyWaiters(t *testing.T) {
 
 // TestManyCandidates checks that no candidate reads all others when it arrives, leads or withdraws.
 func TestManyCandidates(t *testing.T) {
+	testenv.Long(t)
 	const n = 1000
 	c := newCrowd(t, n, func(ctx context.Context, conn *conn, i int) (func(context.Context) error, error) {
 		e, err := NewElection(conn, Candidacy{Name: "x", CandidateOptions: CandidateOptions{Priority: min(i, 1) - 1}, Rand: conn.w})

@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // withoutIndex is a connection to a member of a release up to 0.3. A consumer then reads what the clients of 0.3 read.
@@ -59,6 +60,7 @@ func passItem(tb testing.TB, q *queue.Queue) {
 // TestReceiptCost: a receipt reads as many nodes with 10,000 delayed items as with none. A consumer without the index uses the
 // same queue.
 func TestReceiptCost(t *testing.T) {
+	testenv.Long(t)
 	cost := func(delayed int) int {
 		w := recipetest.New(1)
 		q := withDelayed(t, w, delayed)
