@@ -44,6 +44,7 @@ func (r *release) linuxPackage(format, arch string, tree contents) ([]byte, erro
 	}
 	add(files.TypeFile, from+"coord.service", "/usr/lib/systemd/system/coord.service", "root", "root", 0o644)
 	add(files.TypeFile, from+"coord.yaml", "/usr/share/coord/coord.yaml", "root", "root", 0o644)
+	add(files.TypeConfigNoReplace, from+"logrotate", "/etc/logrotate.d/coord", "root", "root", 0o644)
 	add(files.TypeFile, "deploy/zookeeper/move.sh", "/usr/share/coord/zookeeper/move.sh", "root", "root", 0o755)
 	add(files.TypeFile, "deploy/zookeeper/site.sh", "/usr/share/coord/zookeeper/site.sh", "root", "root", 0o644)
 	tree = maps.Clone(tree)
