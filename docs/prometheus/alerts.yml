@@ -2,6 +2,8 @@
 # docs/runbooks.md that says what it means and what to do.
 #
 # A cluster is the targets that differ only in the label instance. Rules therefore aggregate with "without", never with "by".
+#
+# If a member can judge a fact by itself, the alert follows its condition, and so agrees with coord doctor.
 groups:
   - name: coord
     rules:
@@ -58,7 +60,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordnotready
       - alert: CoordCondition
         expr: >- # other alerts report the conditions that are left out
-          sum without (severity) (coord_conditions{severity!="note", condition!~"serving|memory|certificate"}) > 0
+          sum without (severity) (coord_conditions{severity!="note", condition!~"serving|memory|certificate|slow-disk"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -81,7 +83,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfrequentleaderchanges
       - alert: CoordFollowerLagging
         expr: >-
-          coord_raft_peer_match_lag_entries > 10000
+          coord_raft_peer_match_lag_entries > 1000
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -96,12 +98,12 @@ groups:
           summary: "{{ $labels.instance }} has no stream to member {{ $labels.peer }}."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordpeerlinkdown
       - alert: CoordSlowFsync
-        expr: >-
-          histogram_quantile(0.99, rate(coord_wal_fsync_duration_seconds_bucket[5m])) > 0.25
+        expr: >- # a disk that is slow in bursts has the condition again and again
+          max without (condition, severity) (max_over_time(coord_conditions{condition="slow-disk"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One sync in a hundred takes longer than {{ $value | humanizeDuration }} on {{ $labels.instance }}."
+          summary: "The disk of {{ $labels.instance }} is slow: syncs of the log take 100 ms or more."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordslowfsync
       - alert: CoordDiskWillFill
         expr: >-
@@ -121,7 +123,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordreadonly
       - alert: CoordQuotaNearlyFull
         expr: >-
-          max without (instance) (coord_tree_data_bytes / (coord_store_quota_bytes > 0)) > 0.9
+          max without (instance) (coord_tree_data_bytes / (coord_store_quota_bytes > 0)) >= 0.9
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -136,8 +138,8 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail for reasons of the service."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
       - alert: CoordRequestsSlow
-        expr: >-
-          histogram_quantile(0.99, sum without (instance, transport) (rate(coord_request_duration_seconds_bucket[5m]))) > 0.25
+        expr: >- # without probes, scrapes, pings, and the requests of operators
+          histogram_quantile(0.99, sum without (instance, transport) (rate(coord_request_duration_seconds_bucket{op!~"health|info|cluster|ping|backup|history|upgrade|standby|none"}[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -228,14 +230,14 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinvariantviolated
       - alert: CoordCertificateExpiring
         expr: >-
-          (coord_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
+          max without (condition, severity) (coord_conditions{condition="certificate"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The TLS certificate of {{ $labels.instance }} expires within 14 days, or has expired."
+          summary: "The TLS certificate of {{ $labels.instance }} or its CA expires soon, or has expired."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring
       - alert: CoordMemoryNearlyFull
         expr: >-
-          max without (instance) (coord_state_bytes / (coord_state_limit_bytes > 0)) > 0.8
+          max without (instance, condition, severity) (coord_conditions{condition="memory"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -296,9 +296,9 @@ tests:
   - name: a disk is slow, and with it requests, of which some fail
     interval: 1m
     input_series:
-      - {series: 'coord_wal_fsync_duration_seconds_bucket{job="coord", instance="n1", le="0.25"}', values: "0+0x40"}
-      - {series: 'coord_wal_fsync_duration_seconds_bucket{job="coord", instance="n1", le="1"}', values: "0+60x40"}
-      - {series: 'coord_wal_fsync_duration_seconds_bucket{job="coord", instance="n1", le="+Inf"}', values: "0+60x40"}
+      - {series: 'coord_conditions{job="coord", instance="n1", condition="slow-disk", severity="warning"}', values: "1x5 stale 1x5 stale 1x30"}
+      - {series: 'coord_request_duration_seconds_bucket{job="coord", instance="n1", op="info", le="0.5"}', values: "0+0x40"}
+      - {series: 'coord_request_duration_seconds_bucket{job="coord", instance="n1", op="info", le="+Inf"}', values: "0+4x40"}
       - {series: 'coord_request_duration_seconds_bucket{job="coord", instance="n1", op="put", le="0.5"}', values: "0+0x40"}
       - {series: 'coord_request_duration_seconds_bucket{job="coord", instance="n1", op="put", le="2.5"}', values: "0+60x40"}
       - {series: 'coord_request_duration_seconds_bucket{job="coord", instance="n1", op="put", le="+Inf"}', values: "0+60x40"}
@@ -312,7 +312,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coord, instance: n1}
             exp_annotations:
-              summary: "One sync in a hundred takes longer than 992.5ms on n1."
+              summary: "The disk of n1 is slow: syncs of the log take 100 ms or more."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordslowfsync
       - eval_time: 30m
         alertname: CoordRequestsSlow
@@ -328,11 +328,10 @@ tests:
             exp_annotations:
               summary: "10% of the requests to coord fail for reasons of the service."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
-  - name: a certificate expires in 14 days and 10 minutes, and a member has no TLS
+  - name: a certificate comes close to its end
     interval: 1m
     input_series:
-      - {series: 'coord_tls_certificate_expiry_timestamp_seconds{job="coord", instance="n1"}', values: "1210200+0x20"}
-      - {series: 'coord_tls_certificate_expiry_timestamp_seconds{job="plain", instance="n2"}', values: "0+0x20"}
+      - {series: 'coord_conditions{job="coord", instance="n1", condition="certificate", severity="warning"}', values: "_x10 1x10"}
     alert_rule_test:
       - {eval_time: 5m, alertname: CoordCertificateExpiring, exp_alerts: []}
       - eval_time: 15m
@@ -340,13 +339,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coord, instance: n1}
             exp_annotations:
-              summary: "The TLS certificate of n1 expires within 14 days, or has expired."
+              summary: "The TLS certificate of n1 or its CA expires soon, or has expired."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring
   - name: the data nears its limit
     interval: 1m
     input_series:
-      - {series: 'coord_state_bytes{job="coord", instance="n1"}', values: "85x20"}
-      - {series: 'coord_state_limit_bytes{job="coord", instance="n1"}', values: "100x20"}
+      - {series: 'coord_conditions{job="coord", instance="n1", condition="memory", severity="warning"}', values: "1x20"}
     alert_rule_test:
       - eval_time: 15m
         alertname: CoordMemoryNearlyFull

@@ -30,7 +30,7 @@ var alertDrills = []struct {
 }{
 	{"PeerLinkDown FollowerLagging QuorumAtRisk MemberDown", 3, nil, func(d *scrapedDrill) {
 		d.nodes[2].halt()
-		d.write(10_001)
+		d.write(1001)
 		d.pass(7, nil)
 		d.fires()
 		d.resolves(1)
@@ -205,7 +205,7 @@ var alertDrills = []struct {
 		d.alerts = d.alerts[:1] // the other stays for an hour
 		d.resolves(3)
 	}},
-	{"CertificateExpiring", 1, certificateFor(14*24*time.Hour + 5*time.Minute), func(d *scrapedDrill) {
+	{"CertificateExpiring", 1, certificateFor(30*24*time.Hour + 5*time.Minute), func(d *scrapedDrill) {
 		d.pass(5, nil)
 		d.fires()
 		d.resolves(2)

@@ -131,26 +131,6 @@ var doctorDrills = map[string]struct {
 		d.nodes[2].syncTime.Store(0)
 		time.Sleep(time.Minute)
 	}},
-	"slow-disk": {3, nil, func(d *drill) {
-		d.nodes[0].syncTime.Store(int64(200 * time.Millisecond))
-		for range 4 {
-			d.write(1)
-			time.Sleep(time.Second)
-		}
-		d.finds(2, "warning [slow-disk] the disk of n1 is slow\ncoord members lead n2\nproblems: 1")
-		time.Sleep(time.Minute)
-		d.finds(2, "warning [slow-disk] n1: the data directory's disk is slow: a sync of the log takes 200ms\nproblems: 1")
-		if d.nodes[0].Status().Role == "leader" {
-			d.Error("the slow member still leads")
-		}
-		d.nodes[0].syncTime.Store(0)
-		time.Sleep(2 * time.Minute)
-		d.must("coord members lead n1")
-		if r := d.finds(2, "the disk of n1 was slow"); strings.Contains(r.out, "members lead") {
-			d.Error("doctor advises to move the leadership off a disk that has recovered")
-		}
-		time.Sleep(6 * time.Minute)
-	}},
 	"clock": {3, nil, func(d *drill) {
 		time.Sleep(time.Minute)
 		d.nodes[1].clockError.Store(int64(-5 * time.Minute))
@@ -233,15 +213,17 @@ var doctorDrills = map[string]struct {
 		d.finds(0, "note [imported-sessions] sessions that were imported from ZooKeeper: 1;")
 		d.do(&op.CloseSession{Session: s, Killed: true})
 	}},
-	"certificate": {1, certificateFor(20 * 24 * time.Hour), func(d *drill) {
-		d.finds(2, "warning [certificate] n1: the TLS certificate or its CA expires within 30 days: valid until 2000-01-21\ncoord tls init certs")
-		d.must("coord tls init certs")
-		time.Sleep(time.Minute)
-	}},
 	"token": {1, nil, func(d *drill) {
 		d.must("coord accounts add batch --ttl 240h")
-		d.must("coord accounts add shop --ttl 5h")
-		d.finds(3, "critical [token] the token first of the account shop expires in 5 hours\n"+
+		d.must("coord accounts add shop --ttl 50m")
+		d.findsNothing()
+		time.Sleep(42 * time.Minute)
+		d.finds(2, "warning [token] the token first of the account shop expires in 8 minutes\nproblems: 1")
+		time.Sleep(6 * time.Minute)
+		d.finds(3, "critical [token] the token first of the account shop expires in 2 minutes\nproblems: 1")
+		d.nodes[0].halt() // the member no longer knows the lifetimes
+		d.startAll()
+		d.finds(3, "critical [token] the token first of the account shop expires\n"+
 			"coord accounts token add shop --ttl 2160h\nwarning [token] …batch expires in 10 days")
 		d.must("coord accounts token add shop --ttl 2160h")
 		d.must("coord accounts token remove batch first")
@@ -374,6 +356,44 @@ func TestConditions(t *testing.T) {
 			d.shows(result{out: d.must("coord status")}, "healthy\na soft quota is exceeded")
 			d.must("coord rm -R /junk -y")
 		}},
+		"hard quota": {nil, func(d *drill) {
+			d.send("PUT", "/v1/nodes/?quota", `{"hard_bytes":1000}`)
+			d.fill(890)
+			time.Sleep(time.Minute)
+			d.findsNothing()
+			d.fill(10)
+			time.Sleep(time.Minute)
+			d.finds(2, "warning [quota] n1, n2, n3: …quota_exceeded, in the whole tree\ncoord quotas ls\nproblems: 1")
+			d.must("coord rm -R /junk -y")
+		}},
+		"two voters": {nil, func(d *drill) {
+			d.nodes[2].halt()
+			d.must("coord members rm n3 --timeout 5m")
+			time.Sleep(time.Minute)
+			r := d.shell("coord doctor --ignore backup -e n1:7070,n2:7070")
+			d.shows(r, "note [options] n1, n2: …2 voters tolerate no failure\nproblems: 0")
+			d.shows(r, "note [options] n1, n2: …the cluster has 2 voters, and not n3 of the cluster list")
+			d.wipe(2, d.nodes[2].cfg.Members)
+			d.must("coord members add n3 --timeout 5m")
+		}},
+		"certificate": {certificateFor(20 * 24 * time.Hour), func(d *drill) {
+			d.finds(2, "warning [certificate] n1, n2, n3: the TLS certificate or its CA expires soon: valid until 2000-01-21\ncoord tls init certs")
+			d.must("coord tls init certs")
+		}},
+		"slow disk": {nil, func(d *drill) {
+			d.nodes[0].syncTime.Store(int64(200 * time.Millisecond))
+			for range 4 {
+				d.write(1)
+				time.Sleep(time.Second)
+			}
+			time.Sleep(time.Minute)
+			d.finds(2, "warning [slow-disk] n1: the data directory's disk is slow: a sync of the log takes 200ms\nproblems: 1")
+			if d.nodes[0].Status().Role == "leader" {
+				d.Error("the slow member still leads")
+			}
+			d.must("coord doctor --ignore backup,slow-disk")
+			d.nodes[0].syncTime.Store(0)
+		}},
 		"seen through another member": {nil, func(d *drill) {
 			d.nodes[2].syncTime.Store(int64(200 * time.Millisecond))
 			for range 4 {
@@ -503,7 +523,8 @@ func TestDoctorHidesNames(t *testing.T) {
 		d.queue("hidden-lock", 1001)
 		d.do(&op.SetACL{Path: "/team", ACL: private, Version: op.AnyVersion})
 		d.do(&op.SetACL{Path: "/locks/hidden-lock", ACL: private, Version: op.AnyVersion})
-		d.must("coord accounts add hidden-account --ttl 100h")
+		d.must("coord accounts add hidden-account --ttl 10m")
+		time.Sleep(9 * time.Minute)
 		d.poll("/team/hidden-node")
 		d.finds(2, "hidden-account\nhidden-lock\nhidden-node…192.0.2.1")
 

@@ -1,36 +1,58 @@
 package server
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
-	"time"
+	"syscall"
 
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
-// Check runs those checks of a start that change nothing, and returns the errors by option. It doesn't read the data, and doesn't
-// test whether a port is free, because a running member may have it.
+// The checks of a start, for check-config and for the condition next-start. They call the start's own functions for whatever only
+// reads. Where the start creates or locks something, they only ask the system. TestVerdictsAgree compares the
+// results with a real start, for every option.
+
+// Check runs those checks of a start that change nothing, and returns the errors by option. It doesn't read the data.
 func Check(o *config.Config) map[string]error {
 	found := checkFiles(o)
-	for option, addr := range listenAddresses(o) {
-		host, _, _ := net.SplitHostPort(addr)
-		found.add(option, canListen(net.JoinHostPort(host, "0")))
+	if o.DataDir != "" {
+		found.add("data-dir", storage.CheckFiles(o.DataDir))
 	}
+	checkPorts(found, nil, o)
 	return found
 }
 
 // CheckRestart is Check for a member that runs with other options, in a cluster of that size. It also finds the options that
-// don't fit its data, and new ports that are taken.
-func CheckRestart(running, next *config.Config, members int) map[string]error {
-	return (&nextStart{running: running, members: func() int { return members }}).compare(next)
+// don't fit its data, and new ports that are taken. Only that member can tell whether its data directory has lost files.
+func CheckRestart(now, next *config.Config, members int) map[string]error {
+	found := checkFiles(next)
+	found.add("tls-dir", next.NeedTLSDir())
+	switch {
+	case now.DataDir == "":
+	case filepath.Clean(next.DataDir) != filepath.Clean(now.DataDir):
+		if storage.HasLog(now.DataDir) && !storage.HasLog(next.DataDir) {
+			found.add("data-dir", fmt.Errorf("the data is in %s, but the member would start without it in %s; move it there while the member is stopped",
+				now.DataDir, next.DataDir))
+		}
+		found.add("data-dir", storage.CheckFiles(next.DataDir))
+	default:
+		if next.Name != now.Name {
+			found.add("name", fmt.Errorf("the data directory belongs to member %q, not to %q", now.Name, next.Name))
+		}
+		if len(next.Cluster) <= 1 && len(now.Cluster) > 1 && members > 1 {
+			found.add("cluster", errors.New("the data directory belongs to a cluster of several members, but the list no longer has them"))
+		}
+	}
+	checkPorts(found, now, next)
+	return found
 }
 
 // faults has errors by option.
@@ -47,7 +69,8 @@ func (f faults) add(option string, err error) {
 func checkFiles(o *config.Config) faults {
 	found := faults{}
 	if o.DataDir != "" {
-		found.add("data-dir", storage.CheckDir(vfs.OS(), o.DataDir))
+		found.add("data-dir", storage.CheckDir(o.DataDir))
+		found.add("space-mark", checkVolume(o))
 	}
 	if o.TLSDir != "" {
 		_, err := os.Stat(o.TLSDir)
@@ -70,57 +93,28 @@ func checkFiles(o *config.Config) faults {
 	return found
 }
 
-// listenAddresses returns the addresses at which a member listens, by option.
-func listenAddresses(o *config.Config) map[string]string {
-	all := map[string]string{"listen": o.Listen}
-	for option, addr := range map[string]string{
-		"plain-listen": o.PlainListen, "dns-listen": o.DNSListen, "zk-listen": o.ZooKeeper.Listen, "zk-tls-listen": o.ZooKeeper.TLSListen,
-	} {
-		if addr != "" {
-			all[option] = addr
-		}
-	}
-	if len(o.Cluster) > 1 {
-		all["peer-listen"] = o.PeerListen
-	}
-	return all
-}
-
-// resolveTimeout limits the wait for the name in an address. A start would wait longer, so a slow name server isn't an error.
-const resolveTimeout = time.Second
-
-// canListen opens a port and closes it again.
-func canListen(addr string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
-	defer cancel()
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
-	switch {
-	case err == nil:
-		return ln.Close()
-	case ctx.Err() != nil:
+// checkVolume returns an error if the volume is too small for a new member.
+func checkVolume(o *config.Config) error {
+	_, total, err := vfs.OS().Free(vfs.Existing(o.DataDir))
+	if err != nil || storage.HasLog(o.DataDir) {
 		return nil
 	}
-	host, port, _ := net.SplitHostPort(addr)
-	if port == "0" {
-		addr = host
-	}
-	return fmt.Errorf("couldn't listen at %s: %w", addr, errors.Unwrap(err))
+	return member.CheckVolume(total, o.SpaceMark, o.SegmentBytes)
 }
 
-// canAppend returns an error if a file can't be opened for writing, or its directory is missing. It creates nothing,
-// because logrotate may be about to, and it opens only regular files, because a pipe could block.
+// canAppend returns an error if a file can't be opened or created for writing. It creates nothing, because logrotate may be about to,
+// and it opens nothing, because a pipe could block.
 func canAppend(file string) error {
-	info, err := os.Stat(file)
-	if errors.Is(err, os.ErrNotExist) {
-		_, err = os.Stat(filepath.Dir(file))
+	switch info, err := os.Stat(file); {
+	case errors.Is(err, fs.ErrNotExist):
+		if err := vfs.CanWrite(filepath.Dir(file)); err != nil {
+			return fmt.Errorf("can't create %s: %w", file, err)
+		}
+		return nil
+	case err != nil:
 		return err
+	case info.IsDir():
+		return &fs.PathError{Op: "open", Path: file, Err: syscall.EISDIR}
 	}
-	if err != nil || !info.Mode().IsRegular() {
-		return err
-	}
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	return f.Close()
+	return vfs.CanWrite(file)
 }

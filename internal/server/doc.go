@@ -18,6 +18,7 @@
 //   - those of frontend.Senders, each of which sends for many connections in turn
 //   - one for each lock, candidacy or registration that was requested over WebSocket, while it waits or is held
 //   - for each of these two ports, one that checks timeouts; for ZooKeeper's, also one that turns events into notifications
+//   - one that runs the checks of the next start, and repairs lost files
 //   - one that paces the garbage collector, and one that writes to standard error while lines wait
 //
 // Below it:

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"time"
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
@@ -18,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/front/dns"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/internal/server/config"
@@ -88,12 +88,9 @@ type running struct {
 	next    *nextStart
 }
 
-// examineTimeout is how long coord doctor waits for the verification of a backup.
-const examineTimeout = 2 * time.Second
-
 // examine updates the conditions that come from files.
 func (r *running) examine(ctx context.Context) {
-	r.next.check()
+	r.next.update(ctx)
 	if r.backups != nil {
 		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 		defer cancel()
@@ -109,14 +106,14 @@ func (r *running) serve(ctx context.Context) error {
 }
 
 // reload opens the files again that an operator may have replaced. It is called on SIGHUP.
-func (r *running) reload() {
+func (r *running) reload(ctx context.Context) {
 	if r.certs != nil {
 		r.certs.Reload()
 	}
 	if r.zk != nil {
 		r.zk.load() // the next check reports an error
 	}
-	r.next.check()
+	r.next.update(ctx)
 }
 
 func (s *server) logOf(spec Member) *slog.Logger {
@@ -126,23 +123,33 @@ func (s *server) logOf(spec Member) *slog.Logger {
 	return s.Log
 }
 
+// newMetrics returns the metrics of a member, with those of its process.
+func (s *server) newMetrics() *api.Metrics {
+	m := api.NewMetrics()
+	m.ObserveDroppedLines("member", func() uint64 { return s.Spool.Dropped(spool.Log) })
+	m.ObserveDroppedLines("audit", func() uint64 { return s.Spool.Dropped(spool.Audit) })
+	if !s.Guest {
+		m.Registry().MustRegister(metrics.Process()...)
+	}
+	return m
+}
+
 func (s *server) open(spec Member) (*running, error) {
 	ln, err := spec.listen()
 	if err != nil {
 		return nil, fmt.Errorf("couldn't listen for clients: %w", err)
 	}
-	log, metrics := s.logOf(spec), api.NewMetrics()
-	metrics.ObserveDroppedLines("member", func() uint64 { return s.Spool.Dropped(spool.Log) })
-	metrics.ObserveDroppedLines("audit", func() uint64 { return s.Spool.Dropped(spool.Audit) })
+	log, metrics := s.logOf(spec), s.newMetrics()
 	m, err := member.Open(s.memberConfig(spec, log, metrics))
 	if err != nil {
 		ln.Close()
 		return nil, err
 	}
 	r := &running{member: m, listener: ln, admin: spec.Admin, certs: spec.certs, backups: s.backupSchedule(spec, m, metrics)}
-	r.next = &nextStart{conditions: spec.conditions, running: s.optionsOf(spec), members: func() int { return len(m.Status().Members) }}
+	r.next = &nextStart{conditions: spec.conditions, running: s.optionsOf(spec), member: m, asked: make(chan chan struct{})}
 	if !s.Development {
 		checkStorage(r.next.running, spec.conditions)
+		r.next.public = r.next.running.PublicAddress()
 	}
 	c := api.Config{
 		Backend: m, Name: spec.Name, Version: s.Version, Logger: log, Metrics: metrics,

@@ -4,38 +4,88 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
 )
 
 // nextStartInterval is the time between two runs of the checks of a start.
 const nextStartInterval = 5 * time.Second
 
-// nextStart runs the checks of a start while the member runs, with the options that the next start would get.
+// nextStart runs the checks of a start while the member runs, with the options that the next start would get. It also compares the
+// running options with the state. Only run does that, because the checks may wait for the disk.
 type nextStart struct {
 	conditions *condition.List
 	running    *config.Config // DataDir is empty for a member in memory
-	members    func() int     // returns the size of the cluster
-	socket     bool           // the member has opened its administration socket
+	member     checkedMember
+	socket     bool   // the member has opened its administration socket
+	public     string // an address at which other machines reach the member without a certificate; may be empty
 
-	mu   sync.Mutex
-	last faults
+	asked chan chan struct{} // see update
+	last  faults
+}
+
+// checkedMember is the part of member.Member that nextStart uses.
+type checkedMember interface {
+	Status() op.Status
+	Access() *fsm.Access
+	RepairFiles(context.Context) error
+}
+
+// run checks until ctx ends, which must be before the front ends stop.
+func (n *nextStart) run(ctx context.Context) {
+	for tick := time.Tick(nextStartInterval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			n.check(ctx)
+		case done := <-n.asked:
+			n.check(ctx)
+			close(done)
+		}
+	}
+}
+
+// examineTimeout is how long coord doctor waits for the checks of files.
+const examineTimeout = 2 * time.Second
+
+// update waits for a new check, but no longer than examineTimeout.
+func (n *nextStart) update(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+	defer cancel()
+	done := make(chan struct{})
+	select {
+	case n.asked <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
 }
 
 // check updates the conditions.
-func (n *nextStart) check() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	found := n.faults()
+func (n *nextStart) check(ctx context.Context) {
+	status := n.member.Status()
+	found := n.faults(ctx, &status)
+	var noSocket error
+	if n.socket {
+		_, noSocket = os.Lstat(filepath.Join(n.running.DataDir, storage.AdminSocket))
+	}
+	if ctx.Err() != nil { // the stop may have removed the socket
+		return
+	}
 	for option := range n.last {
 		n.conditions.Set(condition.NextStart, option, found[option])
 	}
@@ -44,56 +94,45 @@ func (n *nextStart) check() {
 	}
 	n.last = found
 	if n.socket {
-		_, err := os.Lstat(filepath.Join(n.running.DataDir, storage.AdminSocket))
-		n.conditions.Set(condition.NoAdminSocket, "", err)
+		n.conditions.Set(condition.NoAdminSocket, "", noSocket)
+	}
+	if n.public != "" && status.Ready { // before that, the member may lack the rules
+		n.conditions.Set(condition.Option, "rules", checkOpen(n.public, n.member.Access()))
 	}
 }
 
-func (n *nextStart) faults() faults {
+func (n *nextStart) faults(ctx context.Context, status *op.Status) faults {
 	next, err := n.running.Reread()
 	if err != nil {
-		found := n.compare(n.running)
+		next = n.running
+	}
+	found := faults(CheckRestart(n.running, next, len(status.Members)))
+	if err != nil {
 		found.add("config", withoutTexts(err))
-		return found
 	}
-	return n.compare(next)
-}
-
-// compare returns what would go wrong if the member stopped, and started with these options.
-func (n *nextStart) compare(next *config.Config) faults {
-	now, found := n.running, checkFiles(next)
-	switch {
-	case now.DataDir == "":
-	case filepath.Clean(next.DataDir) != filepath.Clean(now.DataDir):
-		if storage.HasLog(now.DataDir) && !storage.HasLog(next.DataDir) {
-			found.add("data-dir", fmt.Errorf("the data is in %s, but the member would start without it in %s; move it there while the member is stopped",
-				now.DataDir, next.DataDir))
-		}
-	default:
-		found.add("data-dir", storage.CheckManifest(vfs.OS(), now.DataDir))
-		if next.Name != now.Name {
-			found.add("name", fmt.Errorf("the data directory belongs to member %q, not to %q", now.Name, next.Name))
-		}
-		if len(next.Cluster) <= 1 && len(now.Cluster) > 1 && n.members() > 1 {
-			found.add("cluster", errors.New("the data directory belongs to a cluster of several members, but the list no longer has them"))
-		}
-	}
-	ports := map[string]bool{} // the member has these itself
-	open := listenAddresses(now)
-	for _, addr := range open {
-		_, port, _ := net.SplitHostPort(addr)
-		ports[port] = true
-	}
-	for option, addr := range listenAddresses(next) {
-		if addr == open[option] {
-			continue
-		}
-		if host, port, _ := net.SplitHostPort(addr); ports[port] {
-			addr = net.JoinHostPort(host, "0")
-		}
-		found.add(option, canListen(addr))
+	if n.running.DataDir != "" {
+		found.add("data-dir", n.member.RepairFiles(ctx))
+		found.add("max-data", checkLoadable(status.MemoryUsed, memory.Available()))
 	}
 	return found
+}
+
+// checkLoadable returns an error if a start needs more memory than there is. The default of max-data prevents that.
+func checkLoadable(data, memory int64) error {
+	if most := config.LoadableData(memory); data > most {
+		return fmt.Errorf("the data takes %s, but a start with %s of memory loads only about %s; delete data or add memory",
+			phrase.Mebibytes(data), phrase.Mebibytes(memory), phrase.Mebibytes(most))
+	}
+	return nil
+}
+
+// checkOpen returns an error if the rules keep nobody out.
+func checkOpen(addr string, access *fsm.Access) error {
+	if access == nil || access.HasRules() {
+		return nil
+	}
+	return fmt.Errorf("the cluster has no rules, so every caller that reaches %s may read, write and delete all nodes without an ACL: "+
+		"add accounts and rules (see coord rules --help), or set insecure if you trust the network", addr)
 }
 
 // withoutTexts keeps only the places of the mistakes in a configuration, because their texts could quote a secret.
@@ -105,18 +144,6 @@ func withoutTexts(err error) error {
 		}
 	}
 	return fmt.Errorf("the file is invalid, incomplete or missing (%s); coord check-config names the mistakes", strings.Join(places, ", "))
-}
-
-// run checks until ctx ends.
-func (n *nextStart) run(ctx context.Context) {
-	for tick := time.Tick(nextStartInterval); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-			n.check()
-		}
-	}
 }
 
 // checkStorage reports directories whose files don't last.

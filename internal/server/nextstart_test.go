@@ -1,10 +1,11 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,63 +13,81 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
 )
+
+type fakeMember struct {
+	status op.Status
+	access *fsm.Access
+	lost   error
+}
+
+func (m *fakeMember) Status() op.Status                 { return m.status }
+func (m *fakeMember) Access() *fsm.Access               { return m.access }
+func (m *fakeMember) RepairFiles(context.Context) error { return m.lost }
 
 // TestNextStart: files and options that would stop the next start are a condition until they are repaired.
 func TestNextStart(t *testing.T) {
 	t.Chdir(t.TempDir())
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	plan, err := certs.Prepare("certs", []certs.Subject{{Name: "n1", Member: true}}, time.Now())
-	must(err)
+	must(t, err)
 	const file = "data-dir: data\ntls-dir: certs/n1\naudit-log: logs/audit\nlisten: \"127.0.0.1:7070\"\n"
 	const list = "name: n1\ncluster: n1=a:1,n2=b:1,n3=c:1\n"
 	plan.Files["coord.yaml"] = []byte(file + list)
 	for _, name := range []string{"data/manifest.db", "data/wal-0000000000000001.log", "data/admin.sock", "logs/audit"} {
 		plan.Files[name] = nil
 	}
-	for name, text := range plan.Files {
-		must(os.MkdirAll(filepath.Dir(name), 0o700))
-		must(os.WriteFile(name, text, 0o600))
-	}
+	writeFiles(t, plan.Files)
 	options, flags := config.New(), pflag.NewFlagSet("", pflag.ContinueOnError)
 	options.Register(flags)
-	must(flags.Parse([]string{"--config", "coord.yaml", "--backup-dir", "backups"}))
-	must(options.Load(flags, func(string) (string, bool) { return "", false }))
-	next := &nextStart{conditions: condition.NewList(slog.New(slog.DiscardHandler)), running: options, members: func() int { return 3 }, socket: true}
+	must(t, flags.Parse([]string{"--config", "coord.yaml", "--backup-dir", "backups"}))
+	must(t, options.Load(flags, func(string) (string, bool) { return "", false }))
+	member := &fakeMember{status: op.Status{Members: make([]op.MemberStatus, 3)}}
+	next := &nextStart{conditions: condition.NewList(slog.New(slog.DiscardHandler)), running: options, member: member, socket: true}
 	expect := func(what, option, cause string) {
 		t.Helper()
-		next.check()
+		next.check(t.Context())
 		got := next.conditions.Current()
 		found := slices.ContainsFunc(got, func(c condition.Condition) bool { return c.Subject == option && strings.Contains(c.Cause, cause) })
 		if (cause == "" && len(got) > 0) || (cause != "" && !found) {
-			t.Errorf("%s: %+v", what, got)
+			t.Errorf("%s: the conditions are %+v, want %q for %q", what, got, cause, option)
 		}
 	}
 	for _, c := range []struct{ from, to, option, cause string }{
 		{"logs/audit", "data/notes", "data-dir", "doesn't belong to coord"},
-		{"data", "moved", "data-dir", "manifest.db"},
 		{"certs/n1/tls.key", "moved", "tls-dir", "tls.key"},
 		{"coord.yaml", "moved", "config", "coord.yaml"},
 		{"logs", "moved", "audit-log", "logs"},
 		{"data/admin.sock", "moved", "", "admin.sock"},
 	} {
-		must(os.Rename(c.from, c.to))
+		must(t, os.Rename(c.from, c.to))
 		expect("after "+c.from+" was moved to "+c.to, c.option, c.cause)
-		must(os.Rename(c.to, c.from))
+		must(t, os.Rename(c.to, c.from))
 		expect("after "+c.from+" was moved back", "", "")
 	}
 
+	member.lost = errors.New("a file is lost")
+	expect("with a lost file", "data-dir", "a file is lost")
+	member.lost = nil
+	expect("after its repair", "", "")
+
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	must(t, os.Rename("data/admin.sock", "moved"))
+	next.check(stopped)
+	if got := next.conditions.Current(); len(got) > 0 {
+		t.Errorf("a member that has closed its socket to stop has the conditions %+v, want none", got)
+	}
+	must(t, os.Rename("moved", "data/admin.sock"))
+
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	must(err)
+	must(t, err)
 	defer taken.Close()
 	for _, c := range []struct{ old, new, option, cause string }{
 		{"certs/n1", "cert/n1", "tls-dir", "cert/n1"},
@@ -81,8 +100,30 @@ func TestNextStart(t *testing.T) {
 		{list, list + "backup-dir: data/backups\n", "", ""}, // the flag overrides it
 		{"127.0.0.1:7070", ":7070", "", ""},                 // the member itself has the port
 	} {
-		must(os.WriteFile("coord.yaml", []byte(strings.Replace(file+list, c.old, c.new, 1)), 0o600))
+		must(t, os.WriteFile("coord.yaml", []byte(strings.Replace(file+list, c.old, c.new, 1)), 0o600))
 		expect("with "+c.new, c.option, c.cause)
+	}
+}
+
+func TestOpenCluster(t *testing.T) {
+	closed := fsm.New()
+	for _, o := range []op.Op{&op.SetLevel{Level: stateversion.Access}, &op.SetRule{Path: "/", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "x509", ID: "CN=ops"}}}} {
+		closed.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: []op.Identity{op.Super}}}})
+	}
+	for _, c := range []struct {
+		listen   string
+		insecure bool
+		state    *fsm.Machine
+		notes    int
+	}{{":7070", false, fsm.New(), 1}, {":7070", true, fsm.New(), 0}, {"127.0.0.1:7070", false, fsm.New(), 0}, {":7070", false, closed, 0}} {
+		o := config.New()
+		o.Listen, o.Insecure = c.listen, c.insecure
+		member := &fakeMember{status: op.Status{Ready: true}, access: c.state.View().Access()}
+		next := &nextStart{conditions: condition.NewList(slog.New(slog.DiscardHandler)), running: o, member: member, public: o.PublicAddress()}
+		next.check(t.Context())
+		if got := next.conditions.Current(); len(got) != c.notes {
+			t.Errorf("listen %s, insecure %v, rules %v: the conditions are %+v, want %d", c.listen, c.insecure, member.access.HasRules(), got, c.notes)
+		}
 	}
 }
 
@@ -93,6 +134,6 @@ func TestVolatileStorage(t *testing.T) {
 	conditions := condition.NewList(slog.New(slog.DiscardHandler))
 	checkStorage(&config.Config{BackupDir: "/dev/shm/not/created/yet"}, conditions)
 	if got := conditions.Current(); len(got) != 1 || got[0].Subject != "backup-dir" || !strings.Contains(got[0].Cause, "reboot") {
-		t.Errorf("%+v", got)
+		t.Errorf("the conditions are %+v, want one of backup-dir that names a reboot", got)
 	}
 }

@@ -46,11 +46,14 @@ type FileError struct {
 func (e *FileError) Error() string { return e.Err.Error() }
 func (e *FileError) Unwrap() error { return e.Err }
 
-type server struct{ Config }
+type server struct {
+	Config
+	loaded config.Config // Options before Run has adjusted them
+}
 
 // Run serves until ctx ends or a member fails. The package comment has the order in which it starts and stops the parts.
 func Run(ctx context.Context, c Config) error {
-	s := &server{c}
+	s := &server{Config: c, loaded: *c.Options}
 	if !s.Guest {
 		if err := enforceCoreLimit(); err != nil {
 			s.Log.Warn("couldn't turn off core dumps", "error", err)
@@ -117,7 +120,6 @@ func (s *server) run(ctx context.Context) error {
 			g.Go(func() error { r.backups.Run(life); return nil })
 		}
 		g.Go(func() error { feedWatchdog(life, s.Log, r.member.Ping); return nil })
-		g.Go(func() error { r.next.run(life); return nil })
 		if r.zk != nil {
 			g.Go(func() error { r.zk.Run(clients); return nil })
 		}
@@ -158,12 +160,20 @@ func (s *server) reloadOn(ctx context.Context, signals <-chan os.Signal, all []*
 			return
 		case <-signals:
 			for _, r := range all {
-				r.reload()
+				r.reload(ctx)
 			}
+			s.logEdits()
 			if file, ok := s.Audit.(*audit.File); ok {
-				s.conditions().Set(condition.AuditLogNotReopened, "", file.Open())
+				s.conditions().Set(condition.AuditLog, "SIGHUP", file.Open())
 			}
 		}
+	}
+}
+
+// logEdits names the options that were changed in the file, because an operator may expect SIGHUP to apply them.
+func (s *server) logEdits() {
+	if edited, _ := s.loaded.Edited(); len(edited) > 0 { // next-start reports an error
+		s.Log.Warn("changed options take effect only after a restart; SIGHUP reloads only the files that options name", "options", strings.Join(edited, ","))
 	}
 }
 
@@ -171,8 +181,11 @@ func (s *server) reloadOn(ctx context.Context, signals <-chan os.Signal, all []*
 func (s *server) serveFrontends(ctx, life context.Context, all []*running) error {
 	serving, stopServing := context.WithCancel(life)
 	defer stopServing()
+	checking, stopChecking := context.WithCancel(serving)
+	defer stopChecking()
 	var g errgroup.Group
 	for i, r := range all {
+		g.Go(func() error { r.next.run(checking); return nil })
 		g.Go(func() error { return r.serve(serving) })
 		if r.plain != nil {
 			g.Go(func() error { return r.http.Serve(serving, r.plain) })
@@ -195,6 +208,7 @@ func (s *server) serveFrontends(ctx, life context.Context, all []*running) error
 	case <-ctx.Done():
 	case <-serving.Done():
 	}
+	stopChecking()
 	for _, r := range all {
 		r.member.BeginStop()
 		r.http.StartDraining()

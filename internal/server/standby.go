@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -28,6 +29,14 @@ func wasStandby(spec Member) bool {
 	return err == nil && !spec.Memory
 }
 
+// reportMark takes the result of a change of the mark.
+func reportMark(spec Member, err error) {
+	if err != nil {
+		err = fmt.Errorf("couldn't record whether it may bind the ZooKeeper port: %w", err)
+	}
+	spec.conditions.Set(condition.NextStart, storage.StandbyMark, err)
+}
+
 // serveZooKeeper serves ZooKeeper's clients until ctx ends, except while the cluster is a standby. It returns an error if another
 // process has the port of a cluster that never was one.
 func (r *running) serveZooKeeper(ctx context.Context, spec Member) error {
@@ -51,7 +60,7 @@ func (r *running) serveZooKeeper(ctx context.Context, spec Member) error {
 		if r.zk == nil {
 			spec.conditions.Raise(condition.StandbyWithoutPort, "", "")
 		}
-		spec.conditions.Set(condition.StandbyMark, "", os.WriteFile(standbyMark(spec), nil, 0o600))
+		reportMark(spec, os.WriteFile(standbyMark(spec), nil, 0o600))
 		if !poll(ctx, func() bool { return current() && !v.IsStandby() }) {
 			return nil
 		}
@@ -61,7 +70,7 @@ func (r *running) serveZooKeeper(ctx context.Context, spec Member) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	spec.conditions.Set(condition.StandbyMark, "", err)
+	reportMark(spec, err)
 	if r.zk == nil || r.zk.isBound() {
 		return nil
 	}

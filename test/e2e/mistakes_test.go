@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,13 +10,11 @@ import (
 	"time"
 )
 
-// deleteLog deletes the log of a running member, and waits until a write has stalled it.
-func (p *process) deleteLog(t *testing.T) {
-	files, _ := filepath.Glob(filepath.Join(p.dir, "wal-*.log"))
-	for _, file := range files {
-		if err := os.Remove(file); err != nil {
-			t.Fatal(err)
-		}
+// emptyDirectory takes all files from a running member at once, and waits until a write has stalled it.
+func (p *process) emptyDirectory(t *testing.T) {
+	socket := filepath.Join(p.dir, "admin.sock")
+	if err := errors.Join(os.Rename(p.dir, p.dir+"-old"), os.Mkdir(p.dir, 0o700), os.Rename(filepath.Join(p.dir+"-old", "admin.sock"), socket)); err != nil {
+		t.Fatal(err)
 	}
 	pollUntil(t, "the member to stall", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -27,21 +26,21 @@ func (p *process) deleteLog(t *testing.T) {
 }
 
 // The memory of the only member has the last copy of the data.
-func TestBackupAfterDeletedLog(t *testing.T) {
+func TestBackupAfterEmptiedDirectory(t *testing.T) {
 	t.Parallel()
 	p, file := startCluster(t, 1).members[0], filepath.Join(t.TempDir(), "b")
 	p.must(t, "PUT", "/v1/nodes/kept", "x", nil)
-	p.deleteLog(t)
+	p.emptyDirectory(t)
 	expectOutput(t, 1, "data directory was moved", nil, binary, "check", "--member", "-e", p.http)
 	p.admin(t, "backup", file)
 	expectOutput(t, 0, "/kept", nil, binary, "backup", "show", file, "/kept")
 }
 
-func TestDeletedLogOfAnotherMember(t *testing.T) {
+func TestEmptiedDirectoryOfAnotherMember(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	n1 := c.members[0]
-	c.members[2].deleteLog(t)
+	c.members[2].emptyDirectory(t)
 	pollUntil(t, "n1 to count n3 as down, and to know why", func() bool {
 		_, body, _ := n1.do(t.Context(), "GET", "/v1/cluster/health", "", nil)
 		return strings.Contains(body, `"kind":"down"`) && strings.Contains(body, `"kind":"data-dir"`)

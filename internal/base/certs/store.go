@@ -33,6 +33,7 @@ type bundle struct {
 	pair    tls.Certificate
 	cas     *x509.CertPool
 	expires time.Time
+	path    []*x509.Certificate // from the certificate to a CA; the one that stays valid longest
 }
 
 // Open reads the directory of a member. It fails if a member with the same CAs would refuse the certificate.
@@ -90,6 +91,9 @@ func (s *Store) use(b *bundle) {
 
 // Expires returns when the certificate expires, or its CA if that is earlier.
 func (s *Store) Expires() time.Time { return s.current.Load().expires }
+
+// Chain returns the certificate and the CAs that verify it. The caller must not change them.
+func (s *Store) Chain() []*x509.Certificate { return s.current.Load().path }
 
 // Covers reports whether the certificate is valid for a host name.
 func (s *Store) Covers(host string) bool {
@@ -172,7 +176,8 @@ func load(dir, member string) (*bundle, error) {
 		if err != nil {
 			return nil, fmt.Errorf("couldn't verify %s with %s: %w", file, CAFile, err)
 		}
-		b.expires = expiry(chains)
+		b.path = slices.MaxFunc(chains, func(x, y []*x509.Certificate) int { return expiry(x).Compare(expiry(y)) })
+		b.expires = expiry(b.path)
 	}
 	return b, nil
 }
@@ -187,13 +192,7 @@ func VerifyMember(c *x509.Certificate, member string) error {
 	return nil
 }
 
-// expiry returns the time after which each chain has an expired certificate.
-func expiry(chains [][]*x509.Certificate) (last time.Time) {
-	for _, chain := range chains {
-		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		if first.NotAfter.After(last) {
-			last = first.NotAfter
-		}
-	}
-	return last
+// expiry returns the time after which a chain has an expired certificate.
+func expiry(chain []*x509.Certificate) time.Time {
+	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }

@@ -247,22 +247,59 @@ Such a request is accepted whole, and the account's next writes are refused unti
 }
 
 func removeAccount(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
+	var yes bool
+	c := &cobra.Command{
 		Use:   "rm ACCOUNT",
 		Short: "Remove an account with its tokens and its entries in rules",
 		Long: `Remove an account with its tokens and its entries in rules. Its connections end within a second. Its sessions
-expire, which releases its locks.`,
+expire, which releases its locks. At a terminal, the command asks before it removes the last administrator's account.`,
 		Example: "  coord accounts rm intern",
 		Args:    positional("name of the account"),
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			out, answer, err := coord.Ask(ctx, a.Client, spec.DeleteAccount, new(accountName(args[0])))
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			a.Progress("waiting for the cluster")
+			name := accountName(args[0])
+			last, err := isLastAdministrator(ctx, a, name.Account)
+			if err != nil {
+				return adminFailed(err, listAccountsCommand, "remove the account %q", args[0])
+			}
+			if last {
+				warning := name.Account + " is the last account of an administrator; to add another one, you may then need -e unix:DATA_DIR/admin.sock on a member's machine"
+				if err := confirm(a, yes, warning, "Remove it?"); err != nil {
+					return err
+				}
+			}
+			ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+			defer cancel()
+			out, answer, err := coord.Ask(ctx, a.Client, spec.DeleteAccount, &name)
 			if err != nil {
 				return adminFailed(err, listAccountsCommand, "remove the account %q", args[0])
 			}
 			a.Shown(answer.Body, out.Name+" is removed")
 			return nil
 		}),
-	})
+	}
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask for confirmation")
+	return g.WithFlags(c)
+}
+
+func isLastAdministrator(ctx context.Context, a *command.Invocation, name string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	l, _, err := coord.Ask(ctx, a.Client, spec.ListAccounts, &spec.None{})
+	if err != nil {
+		return false, err
+	}
+	administrators := slices.DeleteFunc(l.Accounts, func(x spec.Account) bool { return !x.Administrator })
+	return len(administrators) == 1 && administrators[0].Name == name, nil
+}
+
+// confirm prints a warning, and returns an error if a user at a terminal declines to go on.
+func confirm(a *command.Invocation, yes bool, warning, question string) error {
+	fmt.Fprintf(a.IO.Messages(), "warning: %s\n", warning)
+	if !yes && !command.Confirm(a.IO, question) {
+		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
+	}
+	return nil
 }
 
 func addToken(g *command.Globals) *cobra.Command {

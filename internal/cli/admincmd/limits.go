@@ -17,17 +17,19 @@ import (
 )
 
 func newLimits(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
+	var yes bool
+	c := &cobra.Command{
 		Use:   "limits [NAME=VALUE...]",
 		Short: "Show or set the limits for requests, for all members",
 		Long: `Show the limits for requests: sizes, numbers, and the range of session timeouts. They are part of the
 replicated state. With arguments, set these limits and leave the others unchanged. That needs the permission
-to administer the root node.`,
+to administer the root node. Sizes are in bytes: at a terminal, the command asks before it sets one below 1024.`,
 		Example: `  coord limits
   coord limits data_bytes=2097152 session_max=1h`,
 		Args: cobra.ArbitraryArgs,
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			l, err := printLimits(ctx, a, args)
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			a.Progress("waiting for the cluster")
+			l, err := printLimits(ctx, a, args, yes)
 			if err != nil {
 				return command.Failed(err, "show or set the limits")
 			}
@@ -46,15 +48,27 @@ to administer the root node.`,
 			a.Out.Table(rows)
 			return nil
 		}),
-	})
+	}
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask for confirmation")
+	return g.WithFlags(c)
 }
 
-func printLimits(ctx context.Context, a *command.Invocation, args []string) (*coord.Answer, error) {
+// leastSize is the size in bytes below which a limit was probably meant in another unit.
+const leastSize = 1024
+
+func isSize(limit string) bool {
+	return strings.HasSuffix(limit, "_bytes") || strings.HasSuffix(limit, "_results")
+}
+
+func printLimits(ctx context.Context, a *command.Invocation, args []string, yes bool) (*coord.Answer, error) {
 	if len(args) == 0 {
+		ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+		defer cancel()
 		_, answer, err := coord.Ask(ctx, a.Client, spec.ShowLimits, &spec.None{}, a.ReadHeader())
 		return answer, err
 	}
 	named := map[string]any{}
+	var tiny []string
 	for _, arg := range args {
 		name, value, ok := strings.Cut(arg, "=")
 		if !ok {
@@ -66,8 +80,18 @@ func printLimits(ctx context.Context, a *command.Invocation, args []string) (*co
 		named[name] = value
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil {
 			named[name] = n
+			if isSize(name) && n > 0 && n < leastSize {
+				tiny = append(tiny, arg)
+			}
 		}
 	}
+	if len(tiny) > 0 {
+		if err := confirm(a, yes, strings.Join(tiny, " ")+" is in bytes, so most writes would fail, also those of locks", "Set it?"); err != nil {
+			return nil, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
 	body, err := json.Marshal(named)
 	if err != nil {
 		return nil, err

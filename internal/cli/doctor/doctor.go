@@ -47,8 +47,8 @@ var checks = []struct {
 	name string
 	run  func(*Cluster) []health.Finding
 }{
-	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"slow-disk", slowDisk},
-	{"lag", lag}, {"certificate", certificates}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
+	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory},
+	{"lag", lag}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups}, {"history", histories},
 	{"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
@@ -73,6 +73,7 @@ func Names() []string {
 // Examine returns the findings of the report and of all checks, the most serious first.
 func Examine(c *Cluster) []health.Finding {
 	c.known = append([]health.Finding{}, c.Health.Findings...)
+	c.adviseRenewal()
 	var added []health.Finding
 	for _, check := range checks {
 		if c.Health.Status == health.Unclear { // there is no one cluster to compare members of

@@ -11,39 +11,9 @@ import (
 )
 
 const (
-	minSlowSyncs     = 3 // fewer may be chance
 	backupGrace      = 2 * time.Hour
 	firstBackupGrace = 15 * time.Minute // a member without a backup writes one at once
 )
-
-func slowDisk(c *Cluster) (all []health.Finding) {
-	slow := func(m Member) bool { return m.SlowSyncs >= minSlowSyncs && m.SlowSyncs*100 > m.Syncs }
-	fast := "" // a member that would be a better leader
-	for _, m := range c.Members {
-		for _, h := range c.Health.Members {
-			if h.Name == m.Name && !slow(m) && !h.Learner && h.Code == health.OK && h.Lag <= maxLag {
-				fast = cmp.Or(fast, m.Name)
-			}
-		}
-	}
-	for _, m := range c.Members {
-		if !slow(m) || c.has(m.Name, condition.SlowDisk) { // this check adds the disks that are slow only at times
-			continue
-		}
-		tense := "was"
-		if m.StillSlow {
-			tense = "is"
-		}
-		f := finding(condition.Warning,
-			fmt.Sprintf("the disk of %s %s slow: %d of %d syncs in the last 5 minutes took 100 ms or more", m.Name, tense, m.SlowSyncs, m.Syncs))
-		if m.StillSlow && m.Name == c.Health.Leader && fast != "" {
-			f.Steps = append(f.Steps, step("move the leadership to a faster member", "coord", "members", "lead", fast))
-		}
-		f.Steps = append(f.Steps, step("give "+m.Name+" its own disk, or stop the other programs that write on its machine", "pidstat", "-d", "5", "1"))
-		all = append(all, f)
-	}
-	return all
-}
 
 // forecast says when the space is used up at a growth per hour. The text is empty if that takes more than a day.
 func forecast(space, growth int64) (text string, urgent bool) {

@@ -18,6 +18,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
@@ -31,11 +32,12 @@ func newCheckConfig(io command.Stdio) *cobra.Command {
 The exit code is 2 if there are any.
 
 The command also tries the directories, certificates and addresses that the file names, and changes nothing. If one of them
-would stop a start, and data-dir has a member's data, the exit code is 1. Without such data, the file may be meant for
-another machine, so there is only a warning.
+would stop a start, the exit code is 1. If data-dir doesn't exist, the file may be meant for another machine, so there is
+only a warning.
 
 Run it as the member's user, before you stop the member: only a running member tells whether the name, the cluster list and
-the ports fit. It doesn't see other flags and environment variables that override the file.`,
+the ports fit, and whether data-dir has all its files. The command doesn't see other flags and environment variables
+that override the file.`,
 		Example: `  coord check-config /etc/coord.yaml`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -55,7 +57,7 @@ the ports fit. It doesn't see other flags and environment variables that overrid
 
 // faultsOf returns what would stop a start, by option, and whether a running member has responded.
 func faultsOf(cfg *config.Config) (faults map[string]error, asked bool) {
-	settings, members, err := askRunning(cfg.DataDir)
+	settings, cluster, err := askRunning(cfg.DataDir)
 	if err != nil { // usually, no member runs there
 		return server.Check(cfg), false
 	}
@@ -63,7 +65,7 @@ func faultsOf(cfg *config.Config) (faults map[string]error, asked bool) {
 	next := cfg.Options()
 	for i, o := range running.Options() {
 		at := slices.IndexFunc(settings, func(s spec.Setting) bool { return s.Name == o.Name && s.Value != "" })
-		if at < 0 || (o.Name != "name" && o.Name != "cluster" && !strings.HasSuffix(o.Name, "listen")) {
+		if at < 0 || (!slices.Contains([]string{"name", "cluster", "tls-dir"}, o.Name) && !strings.HasSuffix(o.Name, "listen")) {
 			continue
 		}
 		s := settings[at]
@@ -73,30 +75,34 @@ func faultsOf(cfg *config.Config) (faults map[string]error, asked bool) {
 		}
 	}
 	running.DataDir = cfg.DataDir
-	return server.CheckRestart(running, cfg, members), true
+	faults = server.CheckRestart(running, cfg, len(cluster.Members))
+	for _, c := range cluster.Conditions { // those of other options may be about another file
+		if c.Kind == condition.NextStart.ID && (c.Subject == "data-dir" || c.Subject == "max-data") && faults[c.Subject] == nil {
+			faults[c.Subject] = errors.New(c.Cause)
+		}
+	}
+	return faults, true
 }
 
-// askRunning returns the options of the member that runs in a directory, and the size of its cluster.
-func askRunning(dir string) ([]spec.Setting, int, error) {
+// askRunning returns the options of the member that runs in a directory, and its status after a new check of its files.
+func askRunning(dir string) ([]spec.Setting, *spec.Status, error) {
 	if dir == "" {
-		return nil, 0, fs.ErrNotExist
+		return nil, nil, fs.ErrNotExist
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	client, err := coord.New(coord.WithEndpoints("unix:"+filepath.Join(dir, storage.AdminSocket)), coord.WithSingleAttempt())
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	defer client.Close()
 	settings, _, err := coord.Ask(ctx, client, spec.ShowSettings, &spec.None{})
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
+	_, _, _ = coord.Ask(ctx, client, spec.ShowVitals, &spec.None{}) // without it, the conditions are up to 5 seconds old
 	cluster, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})
-	if err != nil {
-		return nil, 0, err
-	}
-	return settings.Settings, len(cluster.Members), nil
+	return settings.Settings, cluster, err
 }
 
 func checkStart(io command.Stdio, file string, cfg *config.Config) error {
@@ -105,22 +111,27 @@ func checkStart(io command.Stdio, file string, cfg *config.Config) error {
 	for _, option := range slices.Sorted(maps.Keys(faults)) {
 		lines = append(lines, fmt.Sprintf("%s: %v", option, faults[option]))
 	}
-	if len(lines) > 0 && storage.HasLog(cfg.DataDir) {
-		return &command.Error{
-			Code: command.ExitOther, Err: fmt.Errorf("the member wouldn't start with %s: %s", file, strings.Join(lines, "; ")),
-			Why: "repair that before you restart the member",
+	if _, err := os.ReadDir(cfg.DataDir); len(lines) > 0 && !errors.Is(err, fs.ErrNotExist) {
+		why := "repair that before you start or restart the member"
+		if errors.Is(err, fs.ErrPermission) {
+			why = "if the member runs as another user, run this check as that user; otherwise " + why
 		}
-	}
-	if _, err := os.ReadDir(cfg.DataDir); errors.Is(err, fs.ErrPermission) {
-		fmt.Fprintf(io.Out, "%s: ok, but this user can't read data-dir; run the check as the member's user\n", file)
-		return nil
+		return &command.Error{
+			Code: command.ExitOther, Err: fmt.Errorf("the member wouldn't start with %s: %s", file, strings.Join(lines, "; ")), Why: why,
+		}
 	}
 	fmt.Fprintf(io.Out, "%s: ok\n", file)
 	for _, name := range cfg.Missing() {
 		fmt.Fprintf(io.Out, "%s is required and not in the file: set --%[1]s or %s\n", name, config.EnvName(name))
 	}
+	if cfg.NeedTLSDir() != nil {
+		fmt.Fprintf(io.Out, "tls-dir is required for these options, and not in the file: set --tls-dir or %s\n", config.EnvName("tls-dir"))
+	}
 	for _, warning := range cfg.Warnings(op.DefaultLimits().SessionMin) {
 		fmt.Fprintf(io.Err, "warning: %s\n", warning)
+	}
+	if err := condition.CheckVoters(len(cfg.Cluster)); err != nil && !storage.HasLog(cfg.DataDir) {
+		fmt.Fprintf(io.Err, "warning: if this list creates a cluster, %s\n", err)
 	}
 	switch {
 	case cfg.DataDir == "":

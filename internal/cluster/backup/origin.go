@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -27,6 +28,21 @@ func (s *Schedule) checkOrigin(ctx context.Context, status op.Status, own []file
 		s.Conditions.Raise(condition.EarlierCluster, "", "the newest is "+name)
 	} else {
 		s.Conditions.Clear(condition.EarlierCluster, "")
+	}
+}
+
+// checkEmpty raises a condition if the cluster has data and its newest backup has none. The first backup is written before any client
+// has come, and counts as the current one for a whole period. It needs mu.
+func (s *Schedule) checkEmpty(ctx context.Context) {
+	v, _, err := s.Source.View(ctx, op.ReadOptions{Level: op.Eventual})
+	if err != nil {
+		return
+	}
+	builtIn := countNodes(fsm.New().View())
+	if s.Newest() != 0 && s.nodes <= builtIn && countNodes(v) > builtIn {
+		s.Conditions.Raise(condition.EmptyBackup, "", "")
+	} else {
+		s.Conditions.Clear(condition.EmptyBackup, "")
 	}
 }
 

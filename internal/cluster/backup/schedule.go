@@ -47,10 +47,11 @@ type Schedule struct {
 	fs     vfs.FS // tells the free space; nil for the real file system
 	newest atomic.Int64
 
-	mu      sync.Mutex            // held while the directory is in use
-	checked map[fileVersion]error // files that needn't be read again, with the result
-	readAt  time.Time             // when these were last forgotten
-	readFor time.Duration         // how long Verify has taken
+	mu      sync.Mutex                  // held while the directory is in use
+	checked map[fileVersion]checkResult // files that needn't be read again
+	nodes   int64                       // in the newest valid backup
+	readAt  time.Time                   // when these were last forgotten
+	readFor time.Duration               // how long Verify has taken
 
 	// Bytes since the last backup: the most that one has lacked, and those of the files that were deleted for it.
 	lacked, deleted int64
@@ -59,6 +60,11 @@ type Schedule struct {
 // verifyInterval is the time after which the newest backup is read again. A disk damages a file without changing its size
 // or time.
 const verifyInterval = time.Hour
+
+type checkResult struct {
+	nodes int64
+	err   error
+}
 
 type fileVersion struct {
 	name           string
@@ -105,6 +111,7 @@ func (s *Schedule) Verify(ctx context.Context) {
 		s.checked, s.readAt = nil, now
 		s.newest.Store(s.newestValid(files))
 		s.readFor = time.Since(now)
+		s.checkEmpty(ctx)
 	}()
 	select {
 	case <-done:
@@ -116,6 +123,7 @@ func (s *Schedule) Verify(ctx context.Context) {
 func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.checkEmpty(ctx)
 	if now.Sub(s.readAt) >= verifyInterval {
 		s.checked, s.readAt = nil, now
 	}
@@ -151,6 +159,7 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		return err
 	}
 	s.newest.Store(info.Time.Unix())
+	s.nodes = info.Nodes
 	s.lacked, s.deleted = 0, 0
 	s.Conditions.Clear(condition.BackupUnusable, "")
 	s.Log.Info("wrote a backup", "file", name, "zxid", info.Zxid, "bytes", info.Bytes)
@@ -281,7 +290,7 @@ func (s *Schedule) list(status op.Status, now time.Time) (files []file, err erro
 // member may not have memory for a second one.
 func (s *Schedule) newestValid(files []file) int64 {
 	known, damage := s.checked, error(nil)
-	s.checked = map[fileVersion]error{}
+	s.checked = map[fileVersion]checkResult{}
 	defer func() { s.Conditions.Set(condition.BackupUnusable, "", damage) }()
 	for _, f := range files {
 		stat, err := os.Stat(f.name)
@@ -289,17 +298,19 @@ func (s *Schedule) newestValid(files []file) int64 {
 			continue
 		}
 		version := fileVersion{f.name, stat.Size(), stat.ModTime().UnixNano()}
-		err, checked := known[version]
+		result, checked := known[version]
 		if !checked {
-			_, err = checkFile(f.name)
+			info, err := checkFile(f.name)
+			result = checkResult{info.Nodes, err}
 		}
-		if !errors.As(err, new(*os.PathError)) { // otherwise it may be readable next time
-			s.checked[version] = err
+		if !errors.As(result.err, new(*os.PathError)) { // otherwise it may be readable next time
+			s.checked[version] = result
 		}
-		if err == nil {
+		if result.err == nil {
+			s.nodes = result.nodes
 			return f.time.Unix()
 		}
-		damage = cmp.Or(damage, err)
+		damage = cmp.Or(damage, result.err)
 	}
 	return 0
 }

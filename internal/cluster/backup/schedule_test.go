@@ -198,3 +198,29 @@ func TestSilentDamage(t *testing.T) {
 		}
 	}
 }
+
+// changing is a source whose state a test replaces.
+type changing struct {
+	source
+	state *fsm.Machine
+}
+
+func (c *changing) View(context.Context, op.ReadOptions) (*fsm.View, op.ReadInfo, error) {
+	return c.state.View(), op.ReadInfo{}, nil
+}
+
+func TestEmptyBackup(t *testing.T) {
+	log, from := slog.New(slog.DiscardHandler), &changing{state: fsm.New()}
+	s := &Schedule{Source: from, Dir: t.TempDir(), Every: time.Hour, Keep: 2, Log: log, Conditions: condition.NewList(log)}
+	expect := func(what string, at time.Time, noted bool) {
+		t.Helper()
+		err := s.step(t.Context(), from.Status(), at)
+		if got := s.Conditions.Current(); err != nil || (len(got) == 1 && got[0].Kind == condition.EmptyBackup) != noted {
+			t.Errorf("%s: step returns %v, with the conditions %+v; want the note of an empty backup: %v", what, err, got, noted)
+		}
+	}
+	expect("without data", noon, false)
+	from.state = sample()
+	expect("with data", noon, true)
+	expect("after the next backup", noon.Add(time.Hour), false)
+}

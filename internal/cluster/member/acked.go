@@ -65,7 +65,7 @@ func (m *Member) rememberPeers() error {
 	return nil
 }
 
-// checkpointDisk is a Disk that also calls rememberPeers before each checkpoint.
+// checkpointDisk is the Disk of a running member. It also calls rememberPeers before each checkpoint.
 type checkpointDisk struct {
 	*Disk
 	m *Member

@@ -42,8 +42,12 @@ func (m *Member) addConditions(s *op.Status) {
 		m.changing.Clear()
 	}
 	m.checkStandby(s.Standby)
-	if s.CertificateExpires != 0 {
-		kind, cause := condition.OfCertificate(s.CertificateExpires.Std(), time.Now())
+	if store := m.cfg.TLS.Certs; store != nil {
+		var chain []condition.Validity
+		for _, c := range store.Chain() {
+			chain = append(chain, condition.Validity{From: c.NotBefore, Until: c.NotAfter})
+		}
+		kind, cause := condition.OfCertificates(time.Now(), chain...)
 		m.expiring.Raise(kind, "", cause)
 	}
 	for _, c := range m.conditions.Current() {

@@ -36,6 +36,8 @@ type Disk struct {
 	size   atomic.Int64 // bytes of the current checkpoint
 	logged atomic.Int64 // bytes of entries appended since the start
 
+	refused atomic.Bool // see checkpointDisk.Append
+
 	mu      iolock.Mutex
 	stored  map[uint64]storage.ChunkInfo // history chunks in the manifest, by number
 	old     uint64                       // the log isn't needed up to this index
@@ -72,7 +74,7 @@ func (d *Disk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) 
 // Entries reads from the log.
 func (d *Disk) Entries(lo, hi uint64) ([]*raftpb.Entry, error) {
 	entries, err := d.Store.Entries(lo, hi)
-	if errors.Is(err, storage.ErrNoFiles) {
+	if errors.Is(err, storage.ErrNoFiles) || errors.Is(err, storage.ErrLost) { // the latter until RepairFiles is done
 		return nil, errors.Join(replica.ErrNoFiles, err)
 	}
 	return entries, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
@@ -43,14 +44,17 @@ func (m *Member) outsiders() []peer.Member {
 // be able to stop the right one.
 func (m *Member) watchList(ctx context.Context) error {
 	for tick := time.Tick(statusInterval); ; {
-		var foreign []string
+		var foreign, absent []string
 		for _, p := range m.outsiders() {
 			// An outsider that doesn't answer was removed, or is yet to be added.
 			theirs, err := m.network.Meet(ctx, p)
 			if err == nil && !theirs.Fresh && theirs.Cluster != m.intro.Load().Cluster {
 				foreign = append(foreign, fmt.Sprintf("%s (%s) is in cluster %x", p.Name, p.Addr, theirs.Cluster))
+			} else {
+				absent = append(absent, p.Name)
 			}
 		}
+		m.checkMembers(absent)
 		if len(foreign) > 0 {
 			m.conditions.Raise(condition.SeveralClusters, "", fmt.Sprintf("%s is in cluster %x, but %s", m.cfg.Name, m.intro.Load().Cluster, strings.Join(foreign, ", ")))
 		} else {
@@ -62,4 +66,25 @@ func (m *Member) watchList(ctx context.Context) error {
 		case <-tick:
 		}
 	}
+}
+
+// checkMembers reports a cluster that tolerates fewer failures than it seems to. absent has the names in the list that aren't members.
+func (m *Member) checkMembers(absent []string) {
+	s := m.Status()
+	if !s.Ready || s.Plan.WaitingFor != "" { // the members aren't final
+		return
+	}
+	voters := 0
+	for _, x := range s.Members {
+		if !x.Learner {
+			voters++
+		}
+	}
+	m.conditions.Set(condition.Option, "voters", condition.CheckVoters(voters))
+	var unused error
+	if len(absent) > 0 {
+		unused = fmt.Errorf("the cluster has %s, and not %s of the cluster list: add each (see coord members add --help), or take it off the list",
+			phrase.Plural(voters, "voter"), phrase.List(absent, "and"))
+	}
+	m.conditions.Set(condition.Option, "cluster", unused)
 }

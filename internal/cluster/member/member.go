@@ -252,21 +252,30 @@ func (m *Member) reserve() int64 {
 	return min(maxReserve, total/3)
 }
 
-// checkVolume returns an error for a new directory if the volume is too small: if it can't have the required free space
-// beside the first log file, the member could never accept a write. If the directory is in use, there is only a
-// warning, because the member still serves reads and votes.
-func (m *Member) checkVolume() error {
-	mark, log := m.spaceMark(), cmp.Or(m.cfg.Disk.SegmentBytes, storage.DefaultSegmentBytes)
-	total, err := m.store.Total()
-	if err != nil || mark == 0 || total >= mark+log {
+// CheckVolume returns an error if a volume of this size can't have the required free space beside the first log file. A member could
+// never accept a write there.
+func CheckVolume(total, spaceMark, segmentBytes int64) error {
+	if spaceMark == 0 || total >= spaceMark+segmentBytes {
 		return nil
 	}
-	problem := fmt.Sprintf("the volume holds %d MiB, and writes require %d MiB of free space (--space-mark) besides %d MiB for the log",
-		total>>20, mark>>20, log>>20)
-	if m.recovered.Identity.ClusterID == 0 {
-		return m.refuse(problem, condition.SmallVolume.Repair)
+	return fmt.Errorf("the volume holds %d MiB, and writes require %d MiB of free space (--space-mark) besides %d MiB for the log",
+		total>>20, spaceMark>>20, segmentBytes>>20)
+}
+
+// checkVolume refuses a new directory on a volume that is too small. If the directory is in use, there is only a warning, because the
+// member still serves reads and votes.
+func (m *Member) checkVolume() error {
+	total, err := m.store.Total()
+	if err != nil {
+		return nil
 	}
-	m.conditions.Raise(condition.SmallVolume, "", problem, "dir", m.cfg.Dir)
+	switch err := CheckVolume(total, m.spaceMark(), cmp.Or(m.cfg.Disk.SegmentBytes, storage.DefaultSegmentBytes)); {
+	case err == nil:
+	case m.recovered.Identity.ClusterID == 0:
+		return m.refuse(err.Error(), condition.SmallVolume.Repair)
+	default:
+		m.conditions.Raise(condition.SmallVolume, "", err.Error(), "dir", m.cfg.Dir)
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
@@ -10,10 +11,10 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// quotaInterval is the interval for checking soft quotas. They only cause warnings for people.
+// quotaInterval is the interval for checking quotas. The result only causes warnings for people.
 const quotaInterval = 10 * time.Second
 
-// watchQuotas checks the soft quotas until ctx ends.
+// watchQuotas checks the quotas until ctx ends.
 func (m *Member) watchQuotas(ctx context.Context) error {
 	tick := time.NewTicker(quotaInterval)
 	defer tick.Stop()
@@ -33,18 +34,30 @@ func (m *Member) watchQuotas(ctx context.Context) error {
 	}
 }
 
-// checkQuotas counts the exceeded soft quotas, and raises or clears their condition.
+// checkQuotas counts the exceeded soft quotas, and updates the conditions of soft and hard ones.
 func (m *Member) checkQuotas(v *fsm.View) {
-	var paths []string
+	var soft, hard []string
 	for u := range v.Quotas() {
 		if u.OverSoft() {
-			paths = append(paths, u.Path)
+			soft = append(soft, u.Path)
+		}
+		if condition.NearQuota(u.Nodes, u.Quota.HardCount) || condition.NearQuota(u.Bytes, u.Quota.HardBytes) {
+			hard = append(hard, u.Path)
 		}
 	}
-	m.overQuota.Store(int64(len(paths)))
+	m.overQuota.Store(int64(len(soft)))
+	m.reportQuotas("", soft, condition.SoftQuotaCause(len(soft)))
+	where := phrase.Plural(len(hard), "subtree")
+	if slices.Contains(hard, op.Root) {
+		where = "the whole tree, which also has the locks"
+	}
+	m.reportQuotas("hard", hard, "at least 90 % of a hard quota is used, and writes beyond it fail with quota_exceeded, in "+where)
+}
+
+func (m *Member) reportQuotas(subject string, paths []string, cause string) {
 	if len(paths) == 0 {
-		m.conditions.Clear(condition.OverQuota, "")
+		m.conditions.Clear(condition.OverQuota, subject)
 		return
 	}
-	m.conditions.Raise(condition.OverQuota, "", "in "+phrase.Plural(len(paths), "subtree"), "paths", paths[:min(len(paths), 10)])
+	m.conditions.Raise(condition.OverQuota, subject, cause, "paths", paths[:min(len(paths), 10)])
 }

@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -25,8 +28,13 @@ import (
 // bbolt has checksums only on its two meta pages. If other pages are damaged, it panics, faults or returns wrong
 // values. Every call of bbolt therefore goes through guard, and values adds checksums of its own.
 type boltManifest struct {
-	db   *bbolt.DB
 	name string
+
+	// Only rewrite changes these fields, while no Commit runs.
+	mu   sync.RWMutex // keeps db open for readers
+	db   *bbolt.DB
+	file *os.File // of db
+	pin  vfs.Pin
 }
 
 var boltBucket = []byte("manifest")
@@ -97,6 +105,7 @@ func openBolt(name string, flag int) (*boltManifest, error) {
 	})
 	if err == nil {
 		m.db.AllocSize = boltStep
+		m.file, m.pin = file, vfs.NewPin(vfs.OS(), name)
 		return m, nil
 	}
 	if file != nil {
@@ -135,7 +144,39 @@ func (m *boltManifest) guard(f func() error) (err error) {
 	return f()
 }
 
+func (m *boltManifest) moved() bool { return m.pin.Moved() }
+
+// rewrite copies the open file, which has lost its name, and continues with the copy.
+func (m *boltManifest) rewrite() error {
+	err := createFile(vfs.OS(), m.name, func(f vfs.File) error {
+		w := &pacedFile{f: f}
+		// Not Tx.WriteTo: it can put the newer meta page where the next commit goes, which checkMetas takes for a lost write.
+		if _, err := io.Copy(w, io.NewSectionReader(m.file, 0, math.MaxInt64)); err != nil {
+			return err
+		}
+		return w.sync()
+	})
+	if err != nil {
+		return err
+	}
+	if err := vfs.OS().SyncDir(filepath.Dir(m.name)); err != nil {
+		return err
+	}
+	copied, err := openBolt(m.name, 0)
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_ = m.Close() // nobody reads the old file again
+	m.db = copied.db
+	m.file, m.pin = copied.file, copied.pin
+	return nil
+}
+
 func (m *boltManifest) view(f func(b *bbolt.Bucket) error) error {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
 	return m.guard(func() error {
 		return m.db.View(func(tx *bbolt.Tx) error {
 			b := tx.Bucket(boltBucket)

@@ -80,11 +80,8 @@ const (
 
 // prepareDir creates the directory if it doesn't exist. It returns an error if other users have permissions for it.
 func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
-	if err := fsys.MkdirAll(dir); errors.Is(err, fs.ErrPermission) {
-		return &RefusedError{dir, err.Error(), fmt.Sprintf("use another directory, or create this one for the user that runs coord: "+
-			"install -d -m 700 -o %d %s", os.Geteuid(), shellWord(dir))}
-	} else if err != nil {
-		return refuseAccess(dir, err)
+	if err := refuseCreation(dir, fsys.MkdirAll(dir)); err != nil {
+		return err
 	}
 	info, err := fsys.Stat(strings.TrimRight(dir, "/") + "/")
 	if err != nil {
@@ -127,6 +124,18 @@ func checkFile(dir string, i vfs.Info) error {
 		return &RefusedError{name, fmt.Sprintf("other users have permissions for it (its mode is %04o)", i.Mode.Perm()), "run: chmod 600 " + shellWord(name)}
 	}
 	return nil
+}
+
+// refuseCreation adds advice to an error of creating the directory. err may be nil.
+func refuseCreation(dir string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrPermission):
+		return &RefusedError{dir, err.Error(), fmt.Sprintf("use another directory, or create this one for the user that runs coord: "+
+			"install -d -m 700 -o %d %s", os.Geteuid(), shellWord(dir))}
+	}
+	return refuseAccess(dir, err)
 }
 
 // refuseAccess adds advice to an error of the operating system about the directory or a file in it.

@@ -363,3 +363,19 @@ func TestFilesThatCantBeUsed(t *testing.T) {
 		}
 	}
 }
+
+// The directory of a member that waits for its cluster has no data, but it is no place for a restore.
+func TestRestoreIntoWaitingMember(t *testing.T) {
+	o := Options{FS: vfs.NewMem(), Dir: "/data", Manifest: NewMemManifest().Open}
+	s, _, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, runs := range []bool{true, false} {
+		err := Restore(o, Identity{}, 0, [16]byte{}, nil)
+		if err == nil || strings.Contains(err.Error(), "still runs") != runs {
+			t.Errorf("Restore returns %v; want an error, which says that the member still runs: %v", err, runs)
+		}
+		s.Close()
+	}
+}

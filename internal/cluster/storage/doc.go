@@ -8,6 +8,7 @@
 //   - Damage to synced data is reported with file and offset, and the data is never used. Damage above the watermark,
 //     which marks the end of the synced data, comes from a power failure: the log is truncated there. The store records
 //     this, because a member that may have lost entries has to vote with restrictions.
+//   - If another program deletes files of an open store, Repair reports that, and restores what it can.
 //   - If a directory belongs to another member, cluster or newer version, is in use, or is accessible to other users,
 //     Open returns an error that says what to do.
 //

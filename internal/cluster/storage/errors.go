@@ -23,6 +23,9 @@ type movedError struct{}
 func (movedError) Error() string        { return "the open log file is no longer in the data directory" }
 func (movedError) Is(target error) bool { return target == ErrNoSpace }
 
+// ErrLost marks the error for a file that another program has deleted or shortened. The store goes on; see [Store.Repair].
+var ErrLost = errors.New("a file is lost")
+
 // ErrNoFiles marks an error of a process or system without a free file descriptor. The call can be repeated.
 var ErrNoFiles = errors.New("out of file descriptors")
 

@@ -1,7 +1,10 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"path"
 	"slices"
 	"sort"
@@ -78,6 +81,9 @@ func (w *wal) read(records logIndex) (entries []*pb.Entry, err error) {
 		if err == nil {
 			_, err = f.ReadAt(buf, start)
 			f.Close()
+		}
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF) {
+			return nil, fmt.Errorf("%w: couldn't read %s: %w", ErrLost, name, err)
 		}
 		if err != nil {
 			return nil, w.classify(fmt.Errorf("couldn't read %s: %w", name, err))

@@ -54,6 +54,7 @@ type walFile struct {
 	seq  uint64
 	max  uint64 // highest index of an entry in it; 0 if none
 	size int64  // preallocated bytes
+	lost bool   // it was lost while it was open, so a file with its name may lack records
 }
 
 // LogStats has the size of the log, and counters since it was opened.

@@ -75,6 +75,7 @@ func parseMarks(name string, buf []byte) (watermark, error) {
 // markFile writes watermarks.
 type markFile struct {
 	f     vfs.File
+	pin   vfs.Pin
 	last  watermark
 	dirty bool // last isn't synced
 }
@@ -103,7 +104,7 @@ func openMark(fsys vfs.FS, name string) (*markFile, error) {
 		f.Close()
 		return nil, err
 	}
-	return &markFile{f: f, last: w}, nil
+	return &markFile{f: f, pin: vfs.NewPin(fsys, name), last: w}, nil
 }
 
 func (m *markFile) write(seq uint64, off int64) error {

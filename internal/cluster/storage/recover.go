@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
 // Recovered is the content of a data directory when it was opened. The caller may keep it.
@@ -86,17 +88,23 @@ type listing struct {
 
 // list also deletes files that were never completed.
 func (s *Store) list() (listing, error) {
-	var l listing
 	infos, err := s.fs.List(s.dir)
 	if err != nil {
-		return l, err
+		return listing{}, err
 	}
 	for _, i := range infos {
-		switch {
-		case strings.HasSuffix(i.Name, tempSuffix) && !isSystemFile(i):
+		if strings.HasSuffix(i.Name, tempSuffix) && !isSystemFile(i) {
 			if err := s.fs.Remove(s.path(i.Name)); err != nil {
-				return l, fmt.Errorf("couldn't delete an incomplete file: %w", err)
+				return listing{}, fmt.Errorf("couldn't delete an incomplete file: %w", err)
 			}
+		}
+	}
+	return listingOf(infos), nil
+}
+
+func listingOf(infos []vfs.Info) (l listing) {
+	for _, i := range infos {
+		switch {
 		case segmentName.MatchString(i.Name):
 			l.segments = append(l.segments, i.Name)
 		case checkpointName.MatchString(i.Name):
@@ -107,7 +115,31 @@ func (s *Store) list() (listing, error) {
 			l.reserve = i.Size
 		}
 	}
-	return l, nil
+	return l
+}
+
+// checkLog returns an error unless there is a log with its watermark.
+func (l listing) checkLog(dir string) error {
+	if !l.mark {
+		return &CorruptError{path.Join(dir, markName), -1, "the file is missing"}
+	}
+	if len(l.segments) == 0 {
+		return &CorruptError{path.Join(dir, "wal-*.log"), -1, "all log files are missing"}
+	}
+	return nil
+}
+
+func missingManifest(dir string) error {
+	return &RefusedError{path.Join(dir, manifestName), "the file is missing, but the member's log exists",
+		"restore all files of the directory from the same copy, or replace this member"}
+}
+
+// checkGap returns an error if the log's first file begins after the checkpoint.
+func checkGap(first string, base, checkpoint uint64) error {
+	if checkpoint < base {
+		return &CorruptError{first, preamble, fmt.Sprintf("the log continues after entry %d, but the checkpoint ends at entry %d: earlier log files are missing", base, checkpoint)}
+	}
+	return nil
 }
 
 func (s *Store) recover() (*Recovered, error) {
@@ -138,8 +170,7 @@ func (s *Store) openManifest(files listing) error {
 	empty := len(files.segments) == 0 && len(files.checkpoints) == 0 && !files.mark
 	m, err := s.opt.Manifest(s.dir, empty)
 	if errors.Is(err, fs.ErrNotExist) {
-		return &RefusedError{s.path(manifestName), "the file is missing, but the member's log exists",
-			"restore all files of the directory from the same copy, or replace this member"}
+		return missingManifest(s.dir)
 	}
 	if err != nil {
 		return err
@@ -246,11 +277,8 @@ func (s *Store) removeUnusedLog(files listing) error {
 
 // recoverLog reads and checks everything before it changes any file.
 func (s *Store) recoverLog(r *Recovered, files listing) error {
-	if !files.mark {
-		return &CorruptError{s.path(markName), -1, "the file is missing"}
-	}
-	if len(files.segments) == 0 {
-		return &CorruptError{s.path("wal-*.log"), -1, "all log files are missing"}
+	if err := files.checkLog(s.dir); err != nil {
+		return err
 	}
 	w := s.newWAL(s.identity)
 	mark, err := openMark(s.fs, s.path(markName))
@@ -291,10 +319,11 @@ func (s *Store) checkReach(log *replay) error {
 	if s.current != nil {
 		at = s.current.Position
 	}
+	if err := checkGap(first, log.base.Index, at.Index); err != nil {
+		return err
+	}
 	term, known := log.term(at.Index)
 	switch {
-	case at.Index < log.base.Index:
-		return &CorruptError{first, preamble, fmt.Sprintf("the log continues after entry %d, but the checkpoint ends at entry %d: earlier log files are missing", log.base.Index, at.Index)}
 	case at.Index > log.last().Index:
 		return &CorruptError{last, log.tail.end, fmt.Sprintf("the log ends at entry %d, but the checkpoint includes entry %d", log.last().Index, at.Index)}
 	case known && term != at.Term:

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"path"
 	"path/filepath"
 	"slices"
 
@@ -22,7 +23,7 @@ func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.Writ
 	o = o.withDefaults()
 	files, _ := o.FS.List(o.Dir) // prepareDir reports errors, with advice
 	if slices.ContainsFunc(files, func(i vfs.Info) bool { return !isSystemFile(i) }) {
-		return &RefusedError{o.Dir, "the directory isn't empty", "move its content away, or restore into another directory"}
+		return refuseRestore(o, files)
 	}
 	if err := prepareDir(o.FS, o.Dir, o.Logger); err != nil {
 		return err
@@ -48,6 +49,27 @@ func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.Writ
 		return err
 	}
 	return errors.Join(s.fs.Remove(s.path(restoringName)), s.fs.SyncDir(s.dir))
+}
+
+// refuseRestore explains why a directory with these files can't take a restore. A member that waits for its cluster calls its
+// directory empty, although that has a manifest.
+func refuseRestore(o Options, files []vfs.Info) error {
+	has := func(name string) bool {
+		return slices.ContainsFunc(files, func(i vfs.Info) bool { return i.Name == name })
+	}
+	problem, remedy := "the directory isn't empty", "move its content away, or restore into another directory"
+	if l := listingOf(files); has(manifestName) && len(l.segments)+len(l.checkpoints) == 0 {
+		problem += ": it has no data, but the id of a member that has waited for its cluster"
+	}
+	if has(lockName) {
+		lock, err := o.FS.Lock(path.Join(o.Dir, lockName))
+		if err == nil {
+			lock.Close()
+		} else if errors.Is(err, vfs.ErrLocked) {
+			remedy = "its member still runs: stop it, and then " + remedy
+		}
+	}
+	return &RefusedError{o.Dir, problem, remedy}
 }
 
 func (s *Store) restore(id Identity, h Header, state io.WriterTo) error {

@@ -131,13 +131,7 @@ func (s *Store) CommitCheckpoint(info *Info, keep uint64, change ChunkChange) er
 		return err
 	}
 	// Only now may log files go. Until the commit, a start would need them after the old checkpoint.
-	var old []string
-	err := s.withLog(func(w *wal) error {
-		old = w.drop(min(keep, info.Index))
-		return nil
-	})
-	s.remove(old...) // without walMu, because deleting a large file takes time
-	return err
+	return s.dropLog(min(keep, info.Index))
 }
 
 // makeCurrent commits the new checkpoint to the manifest and deletes the old one.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"math/rand/v2"
 	"path"
@@ -317,7 +318,7 @@ func (s *Store) path(name string) string { return path.Join(s.dir, name) }
 // remove deletes files that aren't needed any more. If that fails, the next start tries again.
 func (s *Store) remove(names ...string) {
 	for _, name := range names {
-		if err := s.fs.Remove(name); err != nil {
+		if err := s.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.log.Warn("couldn't delete a file that is no longer needed", "file", name, "error", err)
 		}
 	}

@@ -74,3 +74,9 @@ func datasync(f *os.File) error { return f.Sync() }
 
 // allocate extends the file, which reserves the space on NTFS.
 func allocate(f *os.File, off, n int64) error { return f.Truncate(off + n) }
+
+// CanWrite only checks that a file exists. Windows can't tell more without opening it.
+func CanWrite(name string) error {
+	_, err := os.Stat(name)
+	return err
+}

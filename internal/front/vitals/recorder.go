@@ -39,7 +39,8 @@ type Recorder struct {
 	Past    Past                  // observes the state once a second
 
 	mu      sync.Mutex
-	samples []sample // the oldest first
+	samples []sample   // the oldest first
+	tokens  tokenTimes // is replaced, never changed
 }
 
 type sample struct {
@@ -70,9 +71,24 @@ func (r *Recorder) Run(ctx context.Context) {
 		case <-second:
 			if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
 				r.Past.Observe(view, r.Now())
+				r.observeTokens(view)
 			}
 		}
 	}
+}
+
+// observeTokens returns the times of the tokens in a view. It begins once the member has caught up: until then, old tokens appear too.
+func (r *Recorder) observeTokens(view *fsm.View) tokenTimes {
+	r.mu.Lock()
+	begun := r.tokens != nil
+	r.mu.Unlock()
+	if !begun && !r.Member.Status().Ready {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tokens = r.tokens.next(view.Access(), op.Time(r.Now().UnixMilli()))
+	return r.tokens
 }
 
 func (r *Recorder) record() {
@@ -143,7 +159,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		v.HotPaths, v.BusyLocks = c.hotPaths(r.Metrics.HotPaths()), c.busyLocks()
 		v.MixedLocks, v.ImportedSessions = c.mixedLocks(), c.importedSessions()
 		v.Largest, v.Restricted = c.largest(), !c.administers()
-		v.Tokens, v.TokensHidden = c.tokens()
+		v.Tokens, v.TokensHidden = c.tokens(r.observeTokens(view))
 		v.OldSubjects = c.oldSubjects(r.Renamed())
 	}
 	return v

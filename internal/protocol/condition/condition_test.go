@@ -85,11 +85,29 @@ func TestKinds(t *testing.T) {
 	}
 }
 
-func TestOfCertificate(t *testing.T) {
+func TestOfCertificates(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	for days, want := range map[int]*Kind{31: nil, 30: CertificateExpiring, 3: CertificateExpiring, 2: CertificateUrgent, 0: CertificateExpired} {
-		if got, _ := OfCertificate(now.AddDate(0, 0, days), now); got != want {
-			t.Errorf("%d days before the end: %+v", days, got)
+	valid := func(lifetime, left time.Duration) Validity { return Validity{now.Add(left - lifetime), now.Add(left)} }
+	const year = 365 * day
+	for _, c := range []struct {
+		chain []Validity
+		want  *Kind
+	}{
+		{[]Validity{valid(year, 31*day)}, nil},
+		{[]Validity{valid(year, 30*day)}, CertificateExpiring},
+		{[]Validity{valid(year, 3*day)}, CertificateExpiring},
+		{[]Validity{valid(year, 2*day)}, CertificateUrgent},
+		{[]Validity{valid(year, 0)}, CertificateExpired},
+		{[]Validity{valid(90*day, 29*day)}, nil}, // cert-manager is renewing it
+		{[]Validity{valid(day, 7*time.Hour)}, nil},
+		{[]Validity{valid(day, 4*time.Hour)}, CertificateExpiring},
+		{[]Validity{valid(day, time.Hour)}, CertificateUrgent},
+		{[]Validity{valid(day, day), valid(10*year, 20*day)}, CertificateExpiring},
+		{[]Validity{valid(day, time.Hour), valid(10*year, 20*day)}, CertificateUrgent},
+		{[]Validity{{Until: now.Add(20 * day)}}, CertificateExpiring},
+	} {
+		if got, _ := OfCertificates(now, c.chain...); got != c.want {
+			t.Errorf("OfCertificates(%v, %v) = %+v, want %+v", now, c.chain, got, c.want)
 		}
 	}
 }

@@ -112,12 +112,15 @@ func change(id, what, orElse, command string) *Kind {
 	})
 }
 
+// LogWrite is the subject of LowSpace while the file system refuses a write to the log. Without a subject, less than space-mark is free.
+const LogWrite = "log"
+
 const makeRoom = "enlarge the volume, or delete files outside the data directory"
 
 // The disk and the data.
 var (
 	LowSpace = define(Kind{
-		Name: "disk-space", Severity: Warning, Problem: "the data directory's disk has less free space than writes require (--space-mark)",
+		Name: "disk-space", Severity: Warning, Problem: "the data directory's disk has less free space than writes require",
 		Repair: makeRoom,
 	})
 	SlowDisk = define(Kind{
@@ -166,7 +169,7 @@ var (
 		Repair: MemoryNearlyFull.Repair,
 	})
 	OverQuota = define(Kind{
-		Name: "quota", Severity: Warning, Early: true, Problem: "a soft quota is exceeded",
+		Name: "quota", Severity: Warning, Early: true, Problem: "a quota is nearly or fully used",
 		Repair: "delete data there, or raise the quota", Command: "coord quotas ls",
 	})
 	HighSequence = define(Kind{
@@ -186,6 +189,10 @@ var (
 		ID: "fewer-backups", Name: "backup", Severity: Note, Problem: "backup-dir has no space for as many backups as backup-keep, so old ones are deleted early",
 		Repair: "enlarge the volume of backup-dir, or lower backup-keep",
 	})
+	EmptyBackup = define(Kind{
+		ID: "empty-backup", Name: "backup", Severity: Note, Problem: "the newest scheduled backup is from before the cluster had any data",
+		Repair: "if the data can't wait for the next one, take a backup now", Command: "coord backup coord.backup",
+	})
 	EarlierCluster = define(Kind{
 		Name: "earlier-cluster", Severity: Warning, Problem: "this cluster was created empty, but backup-dir has backups of an earlier cluster",
 		Repair: "if the empty cluster is intended, move these backups away; otherwise stop all members, " +
@@ -203,8 +210,8 @@ var (
 		Name: "next-start", Severity: Warning, Error: true, Problem: "the next start of this member would fail",
 		Repair: "repair what NAME refers to, before the member restarts",
 	})
-	CertificateExpiring = certificate("certificate", Warning, true, "expires within 30 days")
-	CertificateUrgent   = certificate("certificate-urgent", Critical, true, "expires within 2 days")
+	CertificateExpiring = certificate("certificate", Warning, true, "expires soon")
+	CertificateUrgent   = certificate("certificate-urgent", Critical, true, "is about to expire")
 	CertificateExpired  = certificate("certificate-expired", Critical, false, "has expired, so new connections fail")
 
 	LogBlocked = define(Kind{
@@ -212,15 +219,12 @@ var (
 		Repair: "repair or restart the program that collects the log, or make room for its file",
 	})
 	AuditLog = define(Kind{
-		Name: "audit-log", Severity: Warning, Error: true, Problem: "couldn't write the audit log; its records go to the member's log instead",
-		Repair: "make room for the file of audit-log, and send SIGHUP to the member",
-	})
-	AuditLogNotReopened = define(Kind{
-		ID: "audit-log-not-reopened", Name: "audit-log", Severity: Warning, Error: true, Problem: "the old audit log stays in use",
-		Repair: "make the file of audit-log writable, and send SIGHUP to the member",
+		Name: "audit-log", Severity: Warning, Error: true, Problem: "couldn't write the audit log; its records go to the member's log or the old file instead",
+		Repair: "make the file of audit-log writable, with room to grow, and send SIGHUP to the member",
 	})
 	Option = define(Kind{
-		Name: "options", Severity: Note, Problem: "the configuration has a weakness", Repair: "change the options, and restart the member",
+		Name: "options", Severity: Note, Problem: "the configuration has a weakness",
+		Repair: "follow the advice in the cause; a changed option takes effect with the next start",
 	})
 	OptionsDiffer = define(Kind{
 		ID: "options-differ", Name: "options", Severity: Warning, Early: true, Pooled: true,
@@ -276,10 +280,6 @@ var (
 	StandbyWithoutPort = define(Kind{
 		ID: "standby-without-port", Name: "standby", Severity: Warning, Problem: "this member of a standby couldn't serve ZooKeeper's clients",
 		Repair: "give it the addresses and logins that these clients use, and restart the member",
-	})
-	StandbyMark = define(Kind{
-		ID: "standby-mark", Name: "standby", Severity: Warning, Problem: "couldn't record whether the next start may bind the ZooKeeper port",
-		Repair: "repair the cause, and restart the member",
 	})
 	ZooKeeperPortTaken = define(Kind{
 		ID: "zookeeper-port-taken", Name: "zookeeper-port", Severity: Warning, Quiet: 10 * time.Second, Problem: "this member can't bind the ZooKeeper port",

@@ -31,6 +31,8 @@ const (
 	ClientCert      Failure = "client_certificate"
 )
 
+const viaSocket = "on a member's machine, -e unix:DATA_DIR/admin.sock needs no token or certificate"
+
 func (f Failure) Error() string { return string(f) }
 
 // Runs reports whether the failure proves that a server runs at the endpoint. A proxy that answers for itself doesn't count.
@@ -48,7 +50,7 @@ func (f Failure) Advice() string {
 	case Limit:
 		return "raise the limit that the error names, or run this command from another address"
 	case Unauthenticated:
-		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate"
+		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate; " + viaSocket
 	case NoSocket:
 		return "is the member running, and is this its data directory? Only its user and root can use the socket"
 	case UnknownCA, NeedsTLS:
@@ -56,9 +58,9 @@ func (f Failure) Advice() string {
 	case NoTLS:
 		return "this port doesn't use TLS: use http:// or another port in --endpoints"
 	case ClientCert:
-		return "use a client certificate from a CA in the member's ca.crt"
+		return "use a client certificate from a CA in the member's ca.crt; neither may have expired; " + viaSocket
 	case ServerCert:
-		return "use a host name that the member's certificate has, or renew the certificate"
+		return "use a host name that the member's certificate has; if that certificate or its CA has expired, renew it, and give this client the new ca.crt; " + viaSocket
 	}
 	return "is it running? coord dev starts a service; --endpoints or COORD_ENDPOINTS says where it is"
 }

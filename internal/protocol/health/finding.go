@@ -81,6 +81,11 @@ func (m *Member) Has(k *condition.Kind, subject string) bool {
 	return slices.ContainsFunc(m.Conditions, func(c op.MemberCondition) bool { return c.Kind == k.ID && c.Subject == subject })
 }
 
+// holdsWrite reports whether the member repeats a write that has failed. Its other rules see a disk that has stalled.
+func (m *Member) holdsWrite() bool {
+	return m.Has(condition.DirectoryMoved, "") || m.Has(condition.LowSpace, condition.LogWrite)
+}
+
 // reported is a condition of one member.
 type reported struct {
 	op.MemberCondition
@@ -121,9 +126,12 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 	subject := r.member(c.Subject)
 	switch c.Kind {
 	case condition.NotServing.ID:
-		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "") || m.Has(condition.DirectoryMoved, "")
-	case condition.SlowDisk.ID: // the member holds the write back
-		return m.Has(condition.DirectoryMoved, "")
+		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "") || m.holdsWrite()
+	case condition.SlowDisk.ID:
+		return m.holdsWrite()
+	case condition.NoCommit.ID:
+		return r.Voters-len(r.names(func(m *Member) bool { return !m.Learner && (!m.Up || m.holdsWrite()) })) < r.Needed &&
+			r.names((*Member).holdsWrite) != nil
 	case condition.ServesPartly.ID:
 		return r.Status == NoQuorum || m.Has(condition.MemoryFull, "")
 	case condition.JoinRefused.ID, condition.FirstStart.ID:

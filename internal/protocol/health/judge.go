@@ -202,7 +202,7 @@ func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 			NewStep("only if a majority is lost for good, restore from a survivor", "coord", "restore", "--help"),
 		}
 	// In the next three cases, the repair is that of the conditions.
-	case slices.ContainsFunc(causes, func(f Finding) bool { return f.Kind == condition.DirectoryMoved.ID }):
+	case r.names((*Member).holdsWrite) != nil:
 		f.Problem = "no majority can store writes, because of the data directories below"
 	case slices.ContainsFunc(causes, func(f Finding) bool { return f.Kind == condition.SlowDisk.ID }):
 		f.Problem = "no majority answers in time, probably because of the disks below"

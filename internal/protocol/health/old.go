@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -56,10 +55,10 @@ func modernize(old *Report, now time.Time) *Report {
 	}
 	add(condition.OfMemory(r.State.MemoryUsed, r.State.MemoryLimit), condition.MemoryCause(r.State.MemoryLimit))
 	if r.State.OverQuota > 0 {
-		add(condition.OverQuota, "in "+phrase.Plural(r.State.OverQuota, "subtree"))
+		add(condition.OverQuota, condition.SoftQuotaCause(r.State.OverQuota))
 	}
 	if m.CertificateExpires != 0 {
-		add(condition.OfCertificate(m.CertificateExpires.Std(), now))
+		add(condition.OfCertificates(now, condition.Validity{Until: m.CertificateExpires.Std()}))
 	}
 
 	derived := m.Conditions

@@ -68,5 +68,6 @@ type TokenExpiry struct {
 	Account   string  `json:"account"`
 	Name      string  `json:"name"`
 	Expires   op.Time `json:"expires"`
+	Added     op.Time `json:"added,omitzero" doc:"about when the token was added; absent if that was before the member's start"`
 	Successor bool    `json:"successor" doc:"the account has a token that is valid for longer"`
 }

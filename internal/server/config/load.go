@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/op"
@@ -51,6 +52,21 @@ func (c *Config) Reread() (*Config, error) {
 	return next, next.complete()
 }
 
+// Edited returns the options to which Reread gives other values than c has.
+func (c *Config) Edited() (names []string, err error) {
+	next, err := c.Reread()
+	if err != nil {
+		return nil, err
+	}
+	now := c.Options()
+	for i, o := range next.Options() {
+		if o.Value.String() != now[i].Value.String() {
+			names = append(names, o.Name)
+		}
+	}
+	return names, nil
+}
+
 func (c *Config) clone() *Config {
 	copied := *c // setting a list replaces it, so the copies may share their lists
 	copied.origins = maps.Clone(c.origins)
@@ -75,7 +91,7 @@ func (c *Config) complete() error {
 		}
 		return e
 	}
-	if err := c.needTLSDir(); err != nil {
+	if err := c.NeedTLSDir(); err != nil {
 		return err
 	}
 	return c.check()
@@ -194,6 +210,7 @@ func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	c.warnOfSecrets(warn)
 	c.warnOfBackups(warn)
 	c.warnOfZooKeeper(warn)
+	c.warnOfMemory(warn, memory.Available())
 	if least := 8 * c.ElectionTimeout; least > minSession {
 		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", showDuration(least))
 	}
@@ -201,10 +218,20 @@ func (c *Config) Warnings(minSession time.Duration) (all []string) {
 		warn("if these %d members create a cluster, all become voters, but %d is the limit: list only the voters at first, "+
 			"and add learners later", n, op.MaxVoters)
 	}
-	if n := len(c.Cluster); n > 0 && n%2 == 0 {
-		warn("%d members tolerate no more failures than %d: use an odd number of members", n, n-1)
-	}
 	return all
+}
+
+// PublicAddress returns an address at which other machines can connect as clients without credentials. It returns "" if there is none,
+// or if the network is trusted.
+func (c *Config) PublicAddress() string {
+	addrs := []string{c.Listen, c.PlainListen}
+	if !c.ZooKeeper.RequireAuth {
+		addrs = append(addrs, c.ZooKeeper.Listen)
+	}
+	if i := slices.IndexFunc(addrs, func(addr string) bool { return addr != "" && exposed(addr) }); i >= 0 && !c.Insecure {
+		return addrs[i]
+	}
+	return ""
 }
 
 // exposed reports whether other machines may be able to connect to an address.

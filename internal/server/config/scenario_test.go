@@ -174,7 +174,7 @@ func TestWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := strings.Join(c.Warnings(4*second), "\n")
-	for _, want := range []string{"clients connect to :7070", "members connect to 10.0.0.1:7071", "below 16s", "8 members tolerate no more failures than 7", "7 is the limit"} {
+	for _, want := range []string{"clients connect to :7070", "members connect to 10.0.0.1:7071", "below 16s", "7 is the limit"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("there is no %q in\n%s", want, got)
 		}

@@ -16,9 +16,9 @@ func (c *Config) tlsOptions() []Option {
 // PlainPeers reports whether members may connect without TLS.
 func (c *Config) PlainPeers() bool { return c.TLSDir == "" || c.TLSPeers == "optional" }
 
-// needTLSDir returns an error for options that suggest TLS although there is none. It isn't part of check, which also
+// NeedTLSDir returns an error for options that suggest TLS although there is none. It isn't part of check, which also
 // examines a file alone, while tls-dir may come from a flag.
-func (c *Config) needTLSDir() error {
+func (c *Config) NeedTLSDir() error {
 	e := &Error{}
 	for _, option := range []string{"tls-peers", "plain-listen", "zk-tls-listen"} {
 		if where := c.origins[option]; where != "" && c.TLSDir == "" {

@@ -27,7 +27,7 @@ func (c *Core) Free(bytes int64) {
 	c.space.free = bytes
 	switch has := c.space.enough(c.cfg.Self); {
 	case had && !has:
-		c.cfg.Raise(condition.LowSpace, "", "less than "+phrase.Mebibytes(c.cfg.MinFreeSpace)+" is free", "free", phrase.Mebibytes(bytes))
+		c.cfg.Raise(condition.LowSpace, "", "less than "+phrase.Mebibytes(c.cfg.MinFreeSpace)+" (--space-mark) is free", "free", phrase.Mebibytes(bytes))
 	case !had && has:
 		c.cfg.Clear(condition.LowSpace, "")
 	}

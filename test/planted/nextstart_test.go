@@ -1,0 +1,22 @@
+package planted
+
+// Bugs in the checks of the next start, and in the repair of lost files.
+func init() {
+	bugs = append(bugs, []bug{
+		{"repair-misses-checkpoint", "a member doesn't notice that its checkpoint is gone", []edit{
+			{"internal/cluster/storage/repair.go", `loss.NeedsCheckpoint = note(checkSize(s.fs, s.path(c.File), c.Size))`, ``},
+		}, "internal/cluster/member"},
+		{"repair-trusts-short-file", "a log file that was emptied counts as present", []edit{
+			{"internal/cluster/storage/repair.go", `case info.Size < size:`, `case info.Size < 0:`},
+		}, "internal/cluster/member"},
+		{"repair-fills-other-directory", "a member writes its files into a directory that has replaced its own", []edit{
+			{"internal/cluster/storage/repair.go", `(bolt == nil || bolt.moved())`, `false`},
+		}, "internal/cluster/member"},
+		{"repair-keeps-old-manifest", "commits go to the deleted manifest after it was copied", []edit{
+			{"internal/cluster/storage/bolt.go", `m.db = copied.db`, ``},
+		}, "internal/cluster/member"},
+		{"expiry-ignores-lifetime", "a new certificate for a day is critical", []edit{
+			{"internal/protocol/condition/rules.go", `if lifetime <= 0 {`, `if true {`},
+		}, "internal/protocol/condition"},
+	}...)
+}
