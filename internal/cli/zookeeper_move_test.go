@@ -20,6 +20,9 @@ func TestMoveCommands(t *testing.T) {
 	if err := os.WriteFile("zoo.cfg", []byte("dataDir=zk\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.WriteFile("zk/coord.yaml", []byte("data-dir: data\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -41,6 +44,9 @@ func TestMoveCommands(t *testing.T) {
 		{"zookeeper import " + silent.Addr().String() + " b --timeout 10ms", command.ExitOther, "grants no session", 2},
 		{"zookeeper import zk b --check", 0, "shortest session timeout: 20m0s", 2},
 		{"zookeeper import zoo.cfg --check -o json", 0, `"shortest_timeout_seconds":1200`, 2},
+		{"zookeeper import zoo.cfg --check --member-config missing.yaml", command.ExitUsage, "missing.yaml", 2},
+		{"zookeeper import zoo.cfg b --member-config zk/coord.yaml", command.ExitOther, "can't serve: the member's options don't fit", 2},
+		{"zookeeper open zoo.cfg", command.ExitUsage, "zoo.cfg", 2},
 		{"zookeeper import zk/version-2 b --no-sessions", 0, "all sessions end", 3},
 		{"zookeeper import zoo.cfg b", 0, "digest of the tree matches", 3},
 		{"restore b --data-dir data", 0, "kept 1 session", 4},

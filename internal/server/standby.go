@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/cluster/zkmove"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -57,11 +58,19 @@ func (r *running) serveZooKeeper(ctx context.Context, spec Member) error {
 		wait()
 		r.zk.close()
 		spec.conditions.Clear(condition.ZooKeeperPortTaken, "")
-		if r.zk == nil {
-			spec.conditions.Raise(condition.StandbyWithoutPort, "", "")
-		}
 		reportMark(spec, os.WriteFile(standbyMark(spec), nil, 0o600))
-		if !poll(ctx, func() bool { return current() && !v.IsStandby() }) {
+		var checked time.Time
+		opened := func() bool {
+			if !current() {
+				return false
+			}
+			if time.Since(checked) > time.Second { // ZooKeeper's clients go on to change ACLs
+				spec.conditions.Set(condition.StandbyWithoutPort, "", r.zk.canServe(v))
+				checked = time.Now()
+			}
+			return !v.IsStandby()
+		}
+		if !poll(ctx, opened) {
 			return nil
 		}
 		spec.conditions.Clear(condition.StandbyWithoutPort, "")
@@ -85,6 +94,26 @@ func (r *running) serveZooKeeper(ctx context.Context, spec Member) error {
 		return err
 	}
 	wait = r.zk.serve(ctx)
+	return nil
+}
+
+// canServe returns an error if the clients that have written a state couldn't use the port. p may be nil.
+func (p *zooKeeperPort) canServe(v *fsm.View) error {
+	switch {
+	case p == nil:
+		return errors.New("it has neither zk-listen nor zk-tls-listen")
+	case p.options.Keytab+p.options.SASLUsers != "":
+		return nil
+	}
+	found := false
+	for range v.WithACL(func(list []op.ACL) bool {
+		found = found || zkmove.NamesSASL(list)
+		return false // which saves the walk through the tree
+	}) {
+	}
+	if found {
+		return errors.New(zkmove.NoSASL)
+	}
 	return nil
 }
 

@@ -75,6 +75,9 @@ func TestStandby(t *testing.T) {
 	follow = startFollow()
 	run(0, "ready to open", "zookeeper", "open", "--check", "--wait", slowest.String())
 	run(0, "server 0: running", "status")
+	run(0, "ready to open", "zookeeper", "open", "--check", config)
+	check(os.WriteFile(config+".other", []byte("clientPort=1\ndataDir="+data), 0o600))
+	run(4, "clients connect to :1, but zk-listen is", "zookeeper", "open", "--check", config+".other")
 	run(4, "0 of ZooKeeper's servers stopped", "zookeeper", "open", "--wait", "100ms")
 	run(4, "next: ZooKeeper still runs", "zookeeper", "open", "--wait", "100ms")
 

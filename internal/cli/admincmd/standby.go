@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -116,25 +118,31 @@ type openFlags struct {
 func newOpen(g *command.Globals) *cobra.Command {
 	var f openFlags
 	c := &cobra.Command{
-		Use:   "open",
+		Use:   "open [ZOO_CFG]",
 		Short: "Open a standby cluster once ZooKeeper has stopped",
 		Long: `Open a standby cluster: it takes writes, and its members bind the ZooKeeper port. That happens as soon as a majority of
 ZooKeeper's voters has stopped, is fenced, and has delivered its log. Stop all servers at once, or the leader last, because an
 election ends the standby. You can start the command just before that. It needs an administrator.
 
---check only shows whether ZooKeeper may be stopped.
+--check only shows whether ZooKeeper may be stopped. That includes whether the member that you ask can serve ZooKeeper's
+clients, so ask each one. With ZOO_CFG, it also compares that member's addresses and logins with those of the server.
 
 The exit code is 0 if the cluster is open, and 4 if it isn't and the attempt is cancelled: start ZooKeeper then. After any
 other code, run the command again.`,
-		Example: `  coord zookeeper open --check -e unix:/var/lib/coord/admin.sock
+		Example: `  coord zookeeper open --check /etc/zookeeper/conf/zoo.cfg -e unix:/var/lib/coord/admin.sock
   coord zookeeper open -e unix:/var/lib/coord/admin.sock`,
-		Args: command.NoArgs,
-		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {
+		Args: func(c *cobra.Command, args []string) error {
+			if f.check && len(args) > 0 {
+				args = args[1:]
+			}
+			return command.NoArgs(c, args)
+		},
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if f.Within <= 0 {
 				return command.UsageError(a.Cmd, errors.New("--wait must be longer than 0"))
 			}
 			if f.check {
-				return f.checkReady(ctx, standbyClient{a})
+				return f.checkReady(ctx, standbyClient{a}, args)
 			}
 			return f.open(ctx, standbyClient{a})
 		}),
@@ -155,23 +163,80 @@ func (f *openFlags) obstacle(s *op.Standby) string {
 	return s.Problem
 }
 
-func (f *openFlags) checkReady(ctx context.Context, c standbyClient) error {
+// checkReady returns an error unless ZooKeeper may be stopped. args may have a zoo.cfg.
+func (f *openFlags) checkReady(ctx context.Context, c standbyClient, args []string) error {
 	s, err := c.await(ctx, f.Within, func(s *op.Standby) bool { return f.obstacle(s) == "" || s.State == op.StandbyEnded })
+	if err == nil && s != nil && f.obstacle(s) == "" {
+		const reportTime = 3 * time.Second // a majority makes the standby ready, and the other followers may have just started
+		s, err = c.await(ctx, min(f.Within, reportTime), func(s *op.Standby) bool { return !slices.ContainsFunc(s.Servers, isUnfollowed) })
+	}
 	switch {
 	case err != nil:
 		return err
 	case s == nil:
 		return &command.Error{Code: command.ExitOther, Err: errors.New("this cluster is no standby of ZooKeeper, or has opened"), Next: "coord status"}
 	}
-	printStandby(c.Invocation, s)
 	if why := f.obstacle(s); why != "" {
+		printStandby(c.Invocation, s)
 		next := "keep ZooKeeper running"
-		if s.State != op.StandbyEnded {
+		switch {
+		case s.State == op.StandbyEnded:
+		case slices.ContainsFunc(s.Servers, func(x op.StandbyServer) bool { return x.State == op.ServerUnmatched && x.Zxid > s.Zxid }):
+			next += "; if this lasts although every voter is followed, " + zkmove.PrepareAgain
+		default:
 			next += ", with coord zookeeper follow on every voter"
 		}
 		return notOpen("the standby isn't ready", why, next, s)
 	}
+	misfits, err := c.misfits(ctx, args)
+	switch {
+	case err != nil:
+		return err
+	case len(misfits) > 0:
+		return &command.Error{
+			Code: command.ExitConflict, Err: errors.New("this member couldn't serve ZooKeeper's clients"), Why: strings.Join(misfits, "; "),
+			Next: "keep ZooKeeper running; change the member's options, and restart it",
+		}
+	}
+	printStandby(c.Invocation, s)
 	return nil
+}
+
+func isUnfollowed(s op.StandbyServer) bool { return s.State == op.ServerUnfollowed }
+
+// misfits returns why ZooKeeper's clients couldn't use the member, with the options that it runs with. args may have a zoo.cfg.
+func (c standbyClient) misfits(ctx context.Context, args []string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	status, _, err := coord.Ask(ctx, c.Client, spec.ShowCluster, &spec.None{})
+	if err != nil {
+		return nil, err
+	}
+	for _, x := range status.Conditions {
+		if x.Kind == condition.StandbyWithoutPort.ID {
+			return []string{cmp.Or(x.Cause, x.Problem)}, nil
+		}
+	}
+	if len(args) == 0 {
+		return nil, nil
+	}
+	config, err := userfile.Path(args[0])
+	if err != nil {
+		return nil, command.UsageError(c.Cmd, err)
+	}
+	voter, err := zkmove.ReadVoter(config)
+	if err != nil {
+		return nil, moveError(c.Cmd, "read zoo.cfg", err)
+	}
+	settings, _, err := coord.Ask(ctx, c.Client, spec.ShowSettings, &spec.None{})
+	if err != nil {
+		return nil, err
+	}
+	member := zkmove.Successor{}
+	for _, s := range settings.Settings {
+		member[s.Name] = s.Value
+	}
+	return voter.Misfits(member), nil
 }
 
 func (f *openFlags) open(ctx context.Context, c standbyClient) error {

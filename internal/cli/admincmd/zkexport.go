@@ -34,7 +34,8 @@ func newExport(g *command.Globals) *cobra.Command {
 Sessions go on if they were imported, or opened with zk-portable-sessions.
 
 SOURCE is a backup ("-" is standard input), or the data directories of a majority of the stopped members. The command uses
-the newest of these.
+the newest of these. An empty directory doesn't count. For a standby that hasn't opened, the command only removes the fence.
+A backup can't show that, so it needs --minority then.
 
 DIR is the zoo.cfg of a stopped server, its dataDir, or its version-2. Every server needs the same snapshot, and no other
 files. Run the command as ZooKeeper's user. If ZooKeeper would lose something or fail to start, the command lists that, and
@@ -48,7 +49,7 @@ writes nothing without --force.`,
 		}),
 	}
 	flags := c.Flags()
-	flags.BoolVar(&f.Check, "check", false, "only report")
+	flags.BoolVar(&f.Check, "check", false, "only try the export, and leave ZooKeeper's files as they are")
 	flags.BoolVar(&f.Force, "force", false, "write the snapshot even if ZooKeeper can't hold everything")
 	flags.BoolVar(&f.Replace, "replace", false, "rename ZooKeeper's version-2 directories if they aren't empty")
 	flags.BoolVar(&f.minority, "minority", false, minorityHelp)
@@ -75,6 +76,7 @@ func (f *exportFlags) run(ctx context.Context, a *command.Invocation, sources []
 		return err
 	}
 	f.Progress = a.Progress
+	f.Current = newest != "" || f.minority
 	name, report, err := zkmove.Export(ctx, m, dirs, f.ExportOptions)
 	if report != nil {
 		did := "exported"
@@ -87,9 +89,9 @@ func (f *exportFlags) run(ctx context.Context, a *command.Invocation, sources []
 	switch {
 	case err != nil:
 	case report == nil:
-		a.Note("this standby has never opened, so ZooKeeper keeps its own files")
+		a.Note("this standby hasn't opened, so ZooKeeper keeps its own files")
 	case f.Check:
-		a.Note("the export would succeed; nothing was written")
+		a.Note("the export would succeed; nothing was changed")
 	default:
 		a.Note("saved %s; next: start ZooKeeper once every server has this snapshot", command.Pasteable(name))
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
+	"github.com/coord-kv/coord/internal/server/config"
 )
 
 func newZooKeeper(g *command.Globals) *cobra.Command {
@@ -37,6 +38,7 @@ func newZooKeeper(g *command.Globals) *cobra.Command {
 type importFlags struct {
 	zkmove.Options
 	logDir, digestFile, tlsDir string
+	member                     string // a configuration file
 	standby                    bool
 }
 
@@ -54,8 +56,9 @@ the command uses the newest, and never writes to them.
 SOURCE can also be the addresses of a running ensemble, each HOST:PORT. Nothing may write to it meanwhile. Sessions and
 ephemeral nodes are left out, and containers and TTL nodes become persistent.
 
---check writes nothing, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data.`,
-		Example: `  coord zookeeper import --check /etc/zookeeper/conf/zoo.cfg
+--check writes nothing, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data, or if
+the member of --member-config lacks an address or a kind of login that ZooKeeper's clients use.`,
+		Example: `  coord zookeeper import --check /etc/zookeeper/conf/zoo.cfg --member-config /etc/coord.yaml
   coord zookeeper import zk1/data zk2/data zk3/data zookeeper.backup
   coord zookeeper import zk1:2181,zk2:2181 zookeeper.backup --digest-file super.txt`,
 		Args: func(c *cobra.Command, args []string) error {
@@ -71,6 +74,7 @@ ephemeral nodes are left out, and containers and TTL nodes become persistent.
 	flags := c.Flags()
 	flags.BoolVar(&f.Running, "check", false, "only report; BACKUP may be left out")
 	flags.BoolVar(&f.standby, "standby", false, "read the running voter whose zoo.cfg is SOURCE, for a cluster that follows ZooKeeper until coord zookeeper open")
+	command.FileVar(flags, &f.member, "member-config", "", "", "configuration file of the member that takes over this server's clients, to compare with zoo.cfg and the ACLs")
 	command.FileVar(flags, &f.logDir, "log-dir", "", "", "ZooKeeper's dataLogDir (default: the one in zoo.cfg, or dataDir)")
 	flags.BoolVar(&f.SnapshotOnly, "snapshot-only", false, "leave out the logs, and with them the latest writes")
 	flags.BoolVar(&f.IgnoreDigest, "ignore-digest", false, "accept a tree that doesn't have ZooKeeper's digest, or that a record contradicts")
@@ -100,6 +104,16 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	source, err := f.sources(a, sources)
 	if err != nil {
 		return err
+	}
+	if f.member != "" {
+		cfg, err := config.CheckFile(f.member)
+		if err != nil {
+			return command.ConfigError(a.Cmd, err)
+		}
+		f.Successor = zkmove.Successor{}
+		for _, s := range cfg.Effective() {
+			f.Successor[s.Name] = s.Value
+		}
 	}
 	var file string
 	if len(args) > len(sources) {

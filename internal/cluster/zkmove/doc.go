@@ -2,6 +2,7 @@
 //
 // An import reads files (files.go) or a running ensemble (live.go) into a copy of ZooKeeper's tree (tree.go). It then reports what
 // coord can't hold (inspect.go), and builds the state (import.go).
+// It also compares the options of the member that takes over with zoo.cfg (successor.go).
 // Of several servers, an import or export uses the newest (newest.go), and only if none of them runs (running.go).
 //
 // The import of a running voter (standby.go) gives the state of a standby. A follower (follow.go) then reads that server's log as it

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ type ExportOptions struct {
 	Check     bool // write nothing
 	Force     bool // accept what ZooKeeper can't hold
 	Replace   bool // rename directories that aren't empty
+	Current   bool // the state is known to be the cluster's last one, or the operator accepts that it may not be
 	MaxBuffer int  // ZooKeeper's jute.maxbuffer; 0 for its default
 	Minor     int  // of ZooKeeper's release, such as 4 for 3.4; 0 if it is unknown
 
@@ -37,9 +39,16 @@ type ExportOptions struct {
 // ZooKeeper's. If ZooKeeper can't hold the state, it returns the report with the error.
 //
 // A standby that hasn't opened has nothing that ZooKeeper lacks. Export then only lets ZooKeeper start again, and returns no report.
+// That needs Current, because a backup or a minority may be from before the opening.
 func Export(ctx context.Context, m *fsm.Machine, to Dirs, o ExportOptions) (string, *Report, error) {
 	if m.IsStandby() {
-		if o.Check || !o.Replace {
+		switch {
+		case o.Check:
+			return "", nil, nil
+		case !o.Current:
+			return "", nil, &Error{"", -1, "the backup is of a standby, and can't show that the cluster hasn't opened since",
+				"name the data directories of a majority; or, if you are sure that it hasn't, give --minority"}
+		case !o.Replace:
 			return "", nil, nil
 		}
 		_, err := liftFences(to.Logs, &op.Standby{Floor: m.Floor(), AsOf: math.MaxInt64})
@@ -57,18 +66,24 @@ func Export(ctx context.Context, m *fsm.Machine, to Dirs, o ExportOptions) (stri
 	}
 	// No client has seen a zxid of the next epoch. ZooKeeper takes servers with the same zxid for equal, so that of a later export is higher.
 	e.Zxid = m.Zxid() + 1<<32
-	switch holdsAll := e.finish(); {
-	case !holdsAll && !o.Force:
+	if holdsAll := e.finish(); !holdsAll && !o.Force {
 		return "", &e.Report, &Error{"", -1, "ZooKeeper can't hold all of the data", "change what the report lists, or accept it with --force"}
-	case o.Check:
+	}
+	// The old files and their fence stay until the snapshot is complete. A check writes it too, which proves permissions and space.
+	staged := filepath.Join(stagingDir(to.Snapshots), trialName)
+	defer os.Remove(staged)
+	if err := atomicfile.Write(staged, 0o600, e.write); err != nil {
+		return "", nil, unwritable(filepath.Dir(staged), err)
+	}
+	if o.Check {
 		return "", &e.Report, nil
 	}
 	if err := e.clearTarget(); err != nil {
 		return "", nil, err
 	}
 	name := filepath.Join(to.Snapshots, fmt.Sprintf("snapshot.%x", uint64(e.Zxid)))
-	if err := atomicfile.Write(name, 0o600, e.write); err != nil {
-		return "", nil, unreadable(to.Snapshots, err)
+	if err := cmp.Or(os.Rename(staged, name), atomicfile.SyncDir(to.Snapshots)); err != nil {
+		return "", nil, unwritable(to.Snapshots, err)
 	}
 	e.finish()
 	return name, &e.Report, nil

@@ -166,8 +166,48 @@ func TestExportOfStandbyLiftsItsFences(t *testing.T) {
 	s := configuredSample(t)
 	m := standbyOf(t, must(ReadVoter(s.config)))
 	must(0, placeFence(s.Logs, m.Floor()+5))
-	name, _, err := Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true})
-	if fences := must(filepath.Glob(s.path(fencePrefix + "*"))); err != nil || name != "" || len(fences) > 0 || len(s.file(newestLog)) == 0 {
-		t.Error(err, name, fences)
+	for _, current := range []bool{false, true} {
+		name, _, err := Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true, Current: current})
+		fences := must(filepath.Glob(s.path(fencePrefix + "*")))
+		if (err == nil) != current || (len(fences) == 0) != current || name != "" || len(s.file(newestLog)) == 0 {
+			t.Errorf("Export with Current %t: %q, %v, fences %q; only a current state may remove the fence", current, name, err, fences)
+		}
+	}
+}
+
+// A check finds what would keep ZooKeeper from starting, and leaves no file.
+func TestExportCheckTriesTheStart(t *testing.T) {
+	for config, want := range map[string]string{
+		"":                                   "",
+		"server.1=a:1:2\nserver.2=b:1:2":     "myid",
+		"ssl.keyStore.location=/missing.jks": "",
+		"ssl.keyStore.location=" + filepath.ToSlash(t.TempDir()) + "/missing.jks\nsecureClientPort=2281": "ssl.keyStore.location",
+	} {
+		m, _ := importSample(t, Options{})
+		m.RebaseWithSessions(13 << 56)
+		s := configuredSample(t, config)
+		files := func() string {
+			return fmt.Sprint(must(filepath.Glob(s.Snapshots+"/*")), must(filepath.Glob(s.Snapshots+"/../../*/*")))
+		}
+		before := files()
+		_, _, err := Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true, Force: true, Check: true})
+		expectError(t, err, want)
+		if after := files(); after != before {
+			t.Errorf("%q: the check has left %s, want %s", config, after, before)
+		}
+	}
+}
+
+// Without its fence, ZooKeeper could start on the old files.
+func TestFailedExportKeepsTheFence(t *testing.T) {
+	m, _ := importSample(t, Options{})
+	m.RebaseWithSessions(13 << 56)
+	s := configuredSample(t)
+	must(0, placeFence(s.Logs, m.Floor()+5))
+	must(0, os.MkdirAll(filepath.Join(filepath.Dir(s.Snapshots), trialName, "in the way"), 0o700))
+	_, _, err := Export(t.Context(), m, s.Dirs, ExportOptions{Replace: true, Force: true})
+	expectError(t, err, "couldn't write there")
+	if fences := must(filepath.Glob(filepath.Join(s.Logs, fencePrefix+"*"))); len(fences) != 1 {
+		t.Errorf("after a failed export, the fences are %q, want one", fences)
 	}
 }

@@ -22,11 +22,14 @@ const (
 		"Delete the file only if you are sure that the cluster hasn't opened, and never will.\n"
 )
 
+// trialName is that of a file which shows that a directory can be written. ZooKeeper ignores it.
+const trialName = "coord-trial.tmp"
+
 // placeFence makes a fence durable. With the attempt 0, it only tries whether that would work.
 func placeFence(dir string, attempt op.Zxid) error {
 	name := fmt.Sprintf("%s%x", fencePrefix, uint64(attempt))
 	if attempt == 0 {
-		name = "coord-trial.tmp"
+		name = trialName
 		defer os.Remove(filepath.Join(dir, name))
 	}
 	// Atomically, because ZooKeeper would accept an empty fence.

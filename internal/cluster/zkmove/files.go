@@ -20,6 +20,10 @@ func (d Dirs) read(j *job) error {
 	}
 	j.sessionMax = d.sessionMax()
 	d.reportLogins(&j.report)
+	d.reportObservers(&j.report)
+	if j.Successor != nil {
+		j.reportMisfits(d.Misfits(j.Successor)...)
+	}
 	epoch, _ := readNumber(filepath.Join(d.Snapshots, epochFile))
 	snapshots, oddSnapshots, err := list(d.Snapshots, "snapshot")
 	logs, oddLogs, logErr := list(d.Logs, "log")

@@ -31,6 +31,8 @@ type Follower struct {
 	standby *op.Standby // the latest description
 	target  *op.Standby // an earlier one, for a server that is always behind the cluster
 	report  op.Replay
+	matched bool      // the log has had a record of the cluster
+	gap     bool      // the log lacks the cluster's next record, and has later ones
 	placed  op.Zxid   // the attempt whose fence is durable
 	sent    time.Time // the last report
 	failed  bool      // the last request
@@ -146,7 +148,7 @@ func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err erro
 	if next.AsOf < s.AsOf { // from a member that is behind, whose attempt to open may be cancelled by now
 		return false, nil
 	}
-	if next.State == op.StandbyOpen && r.Matches && f.placed != next.Attempt {
+	if next.State == op.StandbyOpen && f.matched && f.placed != next.Attempt {
 		err = placeFence(f.Voter.Logs, next.Attempt) // the cluster didn't need this server, which mustn't come back either
 		if err != nil {
 			return false, err
@@ -241,9 +243,16 @@ func (f *Follower) examine(due bool) (atEnd bool, err error) {
 	if ours := uint64(s.Zxid) >> 32; epoch > ours {
 		r.End = fmt.Sprintf("ZooKeeper has elected a leader: server %d is in epoch %d, and the standby in %d", r.Server, epoch, ours)
 	}
-	if r.End != "" && !r.Matches {
+	if r.End != "" && !f.matched {
 		return false, final{&Error{f.Voter.Logs, -1, "it has no record of the cluster, and " + r.End, "check that this is the right ensemble; if so, " + PrepareAgain}}
 	}
+	// A server with a gap can deliver nothing, and so it doesn't count until another one has delivered what is missing.
+	gap := r.End == "" && len(f.tail.changes) > 0 && f.tail.changes[0].Zxid > s.Zxid+1
+	if gap && !f.gap {
+		f.Note("the log lacks the records after zxid %s, as after a purge; unless another server has them, %s", hex(int64(s.Zxid)), PrepareAgain)
+	}
+	f.gap = gap
+	r.Matches = f.matched && !gap
 	r.Changes = f.next()
 	if stopped && atEnd {
 		r.Final = s.Attempt
@@ -262,10 +271,10 @@ func (f *Follower) match() error {
 			return final{&Error{f.Voter.Logs, -1, "its record with zxid " + hex(int64(s.Zxid)) + " isn't the one that the cluster has",
 				"name the zoo.cfg of a server of the ensemble that was imported"}}
 		}
-		if !f.report.Matches {
+		if !f.matched {
 			f.Note("following server %d from zxid %s", f.Voter.ID, hex(int64(s.Zxid)))
 		}
-		f.report.Matches = true
+		f.matched = true
 	}
 	if f.tail.last >= int64(f.target.Zxid) {
 		f.target = f.standby

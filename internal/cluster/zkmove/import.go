@@ -24,6 +24,8 @@ type Options struct {
 	NoSessions   bool // leave out sessions and ephemeral nodes
 	HardQuotas   bool // keep hard limits; otherwise all are soft, as in a ZooKeeper without enforceQuota
 
+	Successor Successor // must be able to serve the clients; may be nil
+
 	Progress Progress
 }
 
@@ -94,6 +96,9 @@ func (j *job) convert() (*fsm.Machine, error) {
 	settings := j.inspect()
 	if !j.report.finish() {
 		return nil, &Error{"", -1, "coord can't hold all of the data", "change or delete in ZooKeeper what the report lists, and import again"}
+	}
+	if slices.ContainsFunc(j.report.Findings, func(f Finding) bool { return f.Kind == CannotServe }) {
+		return nil, &Error{"", -1, "the member couldn't serve ZooKeeper's clients", "change the member's options as the report says, and import again"}
 	}
 	zxid := max(op.Zxid(j.zxid)+1, j.minZxid) // at which nodes were left out
 	var sessions []fsm.Session

@@ -161,8 +161,12 @@ func (i *inspection) checkSessions() {
 		r.Sessions++
 	}
 	longest = max(longest, i.sessionMax)
-	if longest > defaultSessionMax || (i.sessionMax > 0 && longest < defaultSessionMax) {
-		r.addf(Differs, "ZooKeeper grants session timeouts up to %s, and coord up to %s: set zk-session-max to %[1]s", longest, defaultSessionMax)
+	ours, err := time.ParseDuration(i.Successor["zk-session-max"])
+	if err != nil {
+		ours = defaultSessionMax
+	}
+	if longest > ours || (i.sessionMax > 0 && longest < ours) {
+		r.addf(Differs, "ZooKeeper grants session timeouts up to %s, and coord up to %s: set zk-session-max to %[1]s", longest, ours)
 	}
 	if r.Sessions > 0 && r.ShortestTimeout < limits.SessionMin {
 		r.addf(Differs, "session timeouts below %s become that long", limits.SessionMin)
@@ -229,6 +233,9 @@ func (i *inspection) access() {
 		r.add(Access, "as on ZooKeeper, anybody can compute the password of an imported session, until its client opens a new one")
 	}
 	for index, acl := range i.acls {
+		if i.Successor != nil && !i.Successor.hasSASL() && i.aclUses[index] > 0 && NamesSASL(acl.List) {
+			i.reportMisfits(NoSASL)
+		}
 		for _, a := range acl.List {
 			if i.aclUses[index] > 0 && i.aclFaults[index] == "" && a.Scheme != "world" {
 				i.identity(a)

@@ -17,13 +17,13 @@ func (d Dirs) reportLogins(r *Report) {
 	}
 	quoted := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" } // for YAML
 
+	if hasSASLProvider(values) {
+		r.add(Access, "zoo.cfg turns on SASL: open the JAAS file that ZooKeeper's flag -Djava.security.auth.login.config names; "+
+			"from its section Server, give coord the keyTab as zk-keytab, or the passwords in zk-sasl-users")
+	}
 	var superUsers []string
 	for key, value := range values {
-		switch {
-		case strings.HasPrefix(key, "authProvider.") && strings.HasSuffix(value, ".SASLAuthenticationProvider"):
-			r.add(Access, "zoo.cfg turns on SASL: open the JAAS file that ZooKeeper's flag -Djava.security.auth.login.config names; "+
-				"from its section Server, give coord the keyTab as zk-keytab, or the passwords in zk-sasl-users")
-		case (key == "superUser" || strings.HasPrefix(key, "superUser.")) && value != "":
+		if (key == "superUser" || strings.HasPrefix(key, "superUser.")) && value != "" {
 			superUsers = append(superUsers, "sasl:"+value)
 		}
 	}
@@ -59,4 +59,13 @@ func (d Dirs) reportLogins(r *Report) {
 	case enforced:
 		r.add(Access, "zoo.cfg requires a login, but zk-require-auth would refuse the clients that have no token, certificate or SASL name; admit them with rules")
 	}
+}
+
+func hasSASLProvider(values map[string]string) bool {
+	for key, value := range values {
+		if strings.HasPrefix(key, "authProvider.") && strings.HasSuffix(value, ".SASLAuthenticationProvider") {
+			return true
+		}
+	}
+	return false
 }

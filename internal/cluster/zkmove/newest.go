@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/backup"
@@ -49,18 +50,23 @@ func Newest(all []Extent, minority bool) (int, error) {
 		return 0, &Error{"", -1, "none of the stopped servers has data", "check the directories, and that the servers can be reached"}
 	}
 	best := all[newest]
-	whole, partial := map[uint64]bool{}, map[string]bool{}
+	// An empty directory is no vote: a member that has never joined looks like one whose volume isn't mounted.
+	whole := map[uint64]bool{}
+	var partial []string
 	for _, x := range all {
 		if x.Partial {
-			partial[x.Name] = true
+			partial = append(partial, x.Name)
 		} else if slices.Contains(best.Voters, x.ID) {
 			whole[x.ID] = true
 		}
 	}
-	// If all voters are here, no better files exist. A cluster that has never had a majority has data on its first member only.
-	if len(whole) < best.Needed && len(whole)+len(partial) < len(best.Voters) && !minority {
-		return 0, &Error{"", -1, fmt.Sprintf("these are the files of %d of %s, and the others may have acknowledged later writes", len(whole), phrase.Plural(len(best.Voters), "voter")),
-			fmt.Sprintf("add the files of others, up to %d; if those servers are lost for good, accept the loss with --minority", best.Needed)}
+	if len(whole) < best.Needed && !minority {
+		why := fmt.Sprintf("these are the files of %d of %s, and the others may have acknowledged later writes", len(whole), phrase.Plural(len(best.Voters), "voter"))
+		if len(partial) > 0 {
+			why += "; empty or damaged: " + strings.Join(partial, ", ")
+		}
+		return 0, &Error{"", -1, why, fmt.Sprintf("bring back the files of %d voters, and check that their volumes are mounted; "+
+			"if they are lost for good, or never had data, accept the risk with --minority", best.Needed)}
 	}
 	return newest, nil
 }

@@ -56,7 +56,9 @@ func TestNewest(t *testing.T) {
 		"a learner":                  {all: []Extent{at(1, 1, 9), at(4, 1, 9)}, fails: "1 of 3"},
 		"a truncated log":            {all: []Extent{at(1, 1, 9), truncated}, fails: "1 of 3"},
 		"an empty directory":         {all: []Extent{at(1, 1, 9), empty("2")}, fails: "1 of 3"},
-		"members that never met":     {all: []Extent{empty("1"), at(2, 1, 9), empty("3")}, want: "2"},
+		"two empty directories":      {all: []Extent{empty("1"), at(2, 1, 9), empty("3")}, fails: "empty or damaged: 1, 3"},
+		"members that never met":     {all: []Extent{empty("1"), at(2, 1, 9), empty("3")}, minority: true, want: "2"},
+		"a majority, and one empty":  {all: []Extent{empty("1"), at(2, 1, 9), at(3, 1, 8)}, want: "2"},
 		"no data":                    {all: []Extent{empty("1")}, minority: true, fails: "none"},
 		"two clusters":               {all: []Extent{at(1, 1, 9), foreign}, fails: "another cluster"},
 		"a server that didn't stop":  {all: []Extent{at(1, 1, 9), at(2, 1, 9), {Running: "yes"}}, minority: true, fails: "is running"},
@@ -65,7 +67,7 @@ func TestNewest(t *testing.T) {
 			i, err := Newest(c.all, c.minority)
 			expectError(t, err, c.fails)
 			if err == nil && c.all[i].Name != c.want {
-				t.Errorf("got %s", c.all[i].Name)
+				t.Errorf("Newest chose %s, want %s", c.all[i].Name, c.want)
 			}
 		})
 	}

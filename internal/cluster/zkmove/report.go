@@ -51,10 +51,11 @@ type Kind string
 
 // The kinds.
 const (
-	CannotHold Kind = "can't hold" // the import fails, and the export needs force
-	Warning    Kind = "warning"    // the data may not be what the operator expects
-	Differs    Kind = "differs"    // something behaves differently after the move
-	Access     Kind = "access"     // who can get in after the move
+	CannotHold  Kind = "can't hold"  // the import fails, and the export needs force
+	CannotServe Kind = "can't serve" // the import fails, because clients couldn't use the member
+	Warning     Kind = "warning"     // the data may not be what the operator expects
+	Differs     Kind = "differs"     // something behaves differently after the move
+	Access      Kind = "access"      // who can get in after the move
 )
 
 // add adds a finding, or adds items to the one with this text.
@@ -72,7 +73,7 @@ func (r *Report) addf(kind Kind, format string, args ...any) {
 
 // finish sorts the findings, and reports whether the other system can hold everything.
 func (r *Report) finish() (holdsAll bool) {
-	order := []Kind{CannotHold, Warning, Differs, Access}
+	order := []Kind{CannotHold, CannotServe, Warning, Differs, Access}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return slices.Index(order, a.Kind) - slices.Index(order, b.Kind) })
 	for i, f := range r.Findings {
 		slices.Sort(f.Items)

@@ -60,7 +60,7 @@ func ReadVoter(config string) (*Voter, error) {
 	if len(v.Voters) == 0 {
 		v.Voters, v.Needed = []uint64{0}, 1
 	}
-	v.ID, err = readNumber(filepath.Join(filepath.Dir(v.Snapshots), "myid"))
+	v.ID, err = v.myid()
 	switch {
 	case len(v.Voters) == 1 && v.highest == v.Voters[0]: // which needs no myid
 		v.ID = v.highest
@@ -93,7 +93,7 @@ func (v *Voter) addServers(values map[string]string) error {
 		if m := electionPort.FindStringSubmatch(addresses); m != nil {
 			v.ports[id], _ = strconv.Atoi(m[1])
 		}
-		if !strings.Contains(strings.ToLower(addresses)+"|", ":observer|") {
+		if !isObserver(value) {
 			v.Voters = append(v.Voters, id)
 		}
 	}
@@ -103,6 +103,16 @@ func (v *Voter) addServers(values map[string]string) error {
 		v.Needed = len(v.Voters)
 	}
 	return nil
+}
+
+// isObserver reports whether the value of a line server.N is that of an observer.
+func isObserver(value string) bool {
+	addresses, _, _ := strings.Cut(value, ";")
+	return strings.Contains(strings.ToLower(addresses)+"|", ":observer|")
+}
+
+func (d Dirs) myid() (uint64, error) {
+	return readNumber(filepath.Join(filepath.Dir(d.Snapshots), "myid"))
 }
 
 func readNumber(name string) (uint64, error) {
@@ -149,7 +159,7 @@ func (v *Voter) read(j *job) error {
 		return &Error{v.Logs, -1, "the log has no write since the server last joined a leader", "connect any client to ZooKeeper, and import again"}
 	}
 	j.origin = fsm.Origin{Time: t.changes[last].Time, Checksum: t.changes[last].Checksum, Digest: j.digest, Voters: v.Voters, Needed: v.Needed}
-	myid, _ := readNumber(filepath.Join(filepath.Dir(v.Snapshots), "myid"))
+	myid, _ := v.myid()
 	highest := min(max(v.highest, myid, 1), highestServer)
 	j.minZxid = op.Zxid(highest+1) << 56 // above the ids of all sessions to come
 	if j.minZxid > backup.ZxidAt(time.Now()) {

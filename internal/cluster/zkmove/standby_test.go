@@ -717,3 +717,29 @@ func TestStandbyIgnoresChangesAfterAGap(t *testing.T) {
 		}
 	}
 }
+
+// ZooKeeper purges logs while the standby is down.
+func TestStandbyReportsPurgedLogs(t *testing.T) {
+	for _, restarted := range []bool{false, true} {
+		x := newTrial(t, 1)
+		x.settle(x.servers...)
+		x.write(5)
+		for _, s := range x.servers {
+			s.first = len(x.records)
+		}
+		x.write(5)
+		a, b := x.servers[0], x.servers[1]
+		c := x.servers[2]
+		for _, s := range []*simulated{a, b} {
+			must(0, os.Remove(filepath.Join(s.Logs, fmt.Sprintf("log.%x", firstZxid))))
+			if restarted {
+				s.follower = nil
+			}
+		}
+		x.settle(a, b)
+		x.m.Apply(&op.Batch{Age: 6000})
+		x.expect(x.settle(a, b), op.StandbyFollowing, "begin again")
+		x.settle(c) // which still has the records
+		x.expect(x.settle(a, b, c), op.StandbyFollowing, "")
+	}
+}

@@ -3,12 +3,15 @@ package zkmove
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/atomicfile"
@@ -19,7 +22,7 @@ import (
 // checkTarget returns an error unless the snapshot may be written into the directories.
 func (e *export) checkTarget() error {
 	if why := e.to.running(); why != "" {
-		return &Error{e.to.Snapshots, -1, "ZooKeeper is running: " + why, "check which service your clients use; an export needs ZooKeeper stopped"}
+		return &Error{e.to.Snapshots, -1, "ZooKeeper is running: " + why, "check which service your clients use; if that is coord, stop ZooKeeper on this server"}
 	}
 	for _, dir := range []string{e.to.Snapshots, e.to.Logs} {
 		switch entries, err := os.ReadDir(dir); {
@@ -30,7 +33,14 @@ func (e *export) checkTarget() error {
 			return &Error{dir, -1, "it isn't empty, and ZooKeeper would mix its old files with the snapshot", "give --replace, or name another directory"}
 		case filepath.Base(dir) != versionDir:
 			return &Error{dir, -1, "--replace renames only a directory that is called " + versionDir, nameSource}
+		default:
+			if err := canReplace(dir); err != nil {
+				return err
+			}
 		}
+	}
+	if err := e.to.checkStart(); err != nil {
+		return err
 	}
 	// The names suffice, and so damaged old files don't block the way back: ZooKeeper begins a log at its first write after a start.
 	logs, _, err := list(e.to.Logs, "log")
@@ -41,11 +51,79 @@ func (e *export) checkTarget() error {
 	return err
 }
 
+// canReplace returns an error if this user couldn't rename a directory. A file that moves into it shows that it is no mount point.
+func canReplace(dir string) error {
+	outside, inside := filepath.Join(filepath.Dir(dir), trialName), filepath.Join(dir, trialName)
+	if err := os.WriteFile(outside, nil, 0o600); err != nil {
+		return unwritable(filepath.Dir(dir), err)
+	}
+	defer os.Remove(outside)
+	if info, err := os.Lstat(dir); err != nil || !info.IsDir() { // a link, which can be renamed wherever it leads
+		return nil
+	}
+	defer os.Remove(inside)
+	if err := os.Rename(outside, inside); errors.Is(err, syscall.EXDEV) {
+		return &Error{dir, -1, "it is a mount point, which can't be renamed", "move its files away yourself"}
+	}
+	return nil
+}
+
+// checkStart opens the files besides the data that zoo.cfg shows ZooKeeper to need. They may have been given to coord's user since.
+func (d Dirs) checkStart() error {
+	if len(d.servers()) > 1 {
+		if _, err := d.myid(); err != nil {
+			return &Error{"", -1, "ZooKeeper wouldn't start: " + err.Error(), "write this server's number into that file, for ZooKeeper's user"}
+		}
+	}
+	values := d.options()
+	var stores []string
+	if values["secureClientPort"] != "" {
+		stores = append(stores, "ssl.keyStore.location", "ssl.trustStore.location")
+	}
+	if d.enabled("sslQuorum") {
+		stores = append(stores, "ssl.quorum.keyStore.location", "ssl.quorum.trustStore.location")
+	}
+	for _, key := range stores {
+		if !filepath.IsAbs(values[key]) { // ZooKeeper's working directory is unknown
+			continue
+		}
+		f, err := os.Open(values[key])
+		if err != nil {
+			return &Error{d.config, -1, fmt.Sprintf("ZooKeeper couldn't read its %s: %v", key, err), "let ZooKeeper's user read that file"}
+		}
+		f.Close()
+	}
+	return nil
+}
+
+// stagingDir returns a directory from which a file can be renamed into dir after clearTarget.
+func stagingDir(dir string) string {
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		return filepath.Dir(dir)
+	}
+	for {
+		_, err := os.Stat(dir)
+		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+			return dir
+		}
+		dir = filepath.Dir(dir)
+	}
+}
+
+// unwritable converts an error of the operating system. Root is no remedy here: ZooKeeper must be able to write there too.
+func unwritable(dir string, err error) *Error {
+	e := unreadable(dir, err)
+	e.Why = "couldn't write there: " + e.Why
+	e.Next = "make room for the snapshot, and check that ZooKeeper's user owns the directory and runs this command"
+	return e
+}
+
 // clearTarget leaves both directories empty. With datadir.autocreate=false, ZooKeeper doesn't start unless they exist.
 func (e *export) clearTarget() error {
 	suffix := time.Now().UTC().Format(".20060102-150405.000")
 	for _, dir := range []string{e.to.Snapshots, e.to.Logs} {
-		if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		entries, _ := os.ReadDir(dir)
+		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != trialName }) {
 			if err := os.Rename(dir, dir+suffix); err != nil {
 				return unreadable(dir, err)
 			}
