@@ -1,212 +1,548 @@
 #!/usr/bin/env bash
 # Moves clients from ZooKeeper to coord, and back; see docs/zookeeper-move.md. site.sh has the settings.
 #
-# The script only starts and stops services, and carries data between servers. coord decides whether a service has stopped, whose
-# files are the newest, and whether the new service serves. Before each step that changes which service may be started, the
-# script says so. Its last line therefore holds however it ends.
+# The script starts and stops services, and carries data between servers. coord decides whether a service has stopped, whose files
+# are the newest, and whether the new service serves. Three rules hold:
+#   - Every check comes before anything stops, and runs on every server, as the user that does the work later.
+#   - A server that is known to be down isn't asked again, because the wait would lengthen the pause.
+#   - Before each step that changes which service may be started, the script says so. Its last line holds however it ends.
+#
+# Lists of servers are words in a string, because bash before 4.4 takes an empty array for unset. macOS has 3.2.
+[ -n "${BASH_VERSION:-}" ] || { echo "move.sh needs bash" >&2; exit 2; }
 set -euo pipefail
 # shellcheck source=deploy/zookeeper/site.sh
 . "$(dirname "$0")/site.sh"
+: "${COORD_DIR:?}" "${WORK:?}"
 
-as_coord="runuser -u coord --" as_zookeeper="runuser -u $ZOO_USER --" member="--endpoints unix:$COORD_DIR/admin.sock"
-now=$(date +%Y%m%d-%H%M%S)-$$ tmp=$(mktemp -d) advice="nothing has changed" undo=: flags='' minority=''
-for flag in "${@:2}"; do
+COORD_DIR=${COORD_DIR%/}
+as_coord="runuser -u coord --"
+as_zookeeper="runuser -u $ZOO_USER --"
+member="--endpoints unix:$COORD_DIR/admin.sock"
+exported=$WORK/exported.backup # exists on the servers whose ZooKeeper has got coord's data, until the next move
+# The entries of the data directory, without those of the file system.
+coord_files="find $COORD_DIR/ -mindepth 1 -maxdepth 1 ! -name lost+found ! -name 'aquota.*' ! \( -type d -name '[.~#@]*' \)"
+now=$(date +%Y%m%d-%H%M%S)-$$
+again="$0 $*"
+step=${1:-}
+flags='' minority='' digest=''
+[ $# = 0 ] || shift
+for flag; do
   if [ "$flag" = --minority ]; then minority=$flag; else flags+=$(printf ' %q' "$flag"); fi
+  if [ "$flag" = --ignore-digest ]; then digest=$flag; fi
 done
 
-# advise TEXT [UNDO] sets what holds from now on, and the command that runs if the script fails.
-advise() { advice=$1 undo=${2:-:} && echo "move.sh: $advice" >&2; }
+#### Advice
+
+advice='' undo='' ending="has failed"
+
+say() { echo "move.sh: $*" >&2; }
+
+# advise TEXT [UNDO] sets what holds from now on, and the command that runs if the script fails or is interrupted. That command runs
+# without set -e, so the functions that it calls check each result.
+advise() {
+  advice=$1 undo=${2:-}
+  say "$advice"
+}
+
+# refuse NEXT ends the script before it has changed anything.
+refuse() {
+  advice="nothing has changed; $1"
+  exit 1
+}
+
 finish() {
-  local code=$?
+  local code=$? command
+  trap '' INT TERM HUP PIPE
   set +e
-  if [ $code != 0 ]; then eval "$undo"; echo "move.sh has failed: $advice" >&2; fi
+  if [ $code != 0 ]; then
+    wait # for the commands that still run on the servers
+    while [ -n "$undo" ]; do
+      command=$undo undo=''
+      eval "$command"
+    done
+    echo "move.sh $ending: ${advice:-nothing has changed; repair that, and run: $again}" >&2
+  fi
   rm -rf "$tmp"
 }
-trap finish EXIT
-trap 'exit 1' INT TERM HUP
 
-# each COMMAND [SERVER...] runs a command on these servers at once, with the file $INPUT as its input, and @SERVER@ as their name.
-# It sets ok to those where the command has succeeded, and fails unless that is all of them.
+#### Commands on servers
+
+up=${SERVERS[*]} down=''
+
+count() { wc -w <<<"$1" | tr -d ' '; }
+is_majority() { [ $((2 * $(count "$1"))) -gt ${#SERVERS[@]} ]; }
+first() { echo "${1%% *}"; }
+
+# except LIST OTHERS prints the servers that are only in the first list.
+except() {
+  local server rest=''
+  for server in $1; do [[ " $2 " = *" $server "* ]] || rest+=" $server"; done
+  echo "${rest# }"
+}
+
+# ask COMMAND SERVERS runs a command on these servers at once, with the file $INPUT as its input, and @SERVER@ as their name.
+# It sets ok and failed to where the command has and hasn't succeeded, and code to the last exit code. It prints nothing.
+ask() {
+  local server job jobs=''
+  for server in $(except "$2" "$down"); do
+    on "$server" "${1//@SERVER@/$server}" <"${INPUT:-/dev/null}" >"$tmp/$server.out" 2>"$tmp/$server.err" &
+    jobs+=" $!:$server"
+  done
+  ok='' code=255
+  for job in $jobs; do
+    server=${job#*:}
+    wait "${job%%:*}" && code=0 || code=$?
+    [ $code != 0 ] || ok+="${ok:+ }$server"
+    [ $code != 255 ] || lose "$server"
+  done
+  failed=$(except "$2" "$ok")
+}
+
+# lose SERVER gives up a server for the rest of this run.
+lose() {
+  say "$1 can't be reached: $(tail -n 1 "$tmp/$1.err")"
+  down+="${down:+ }$1"
+  up=$(except "$up" "$1")
+}
+
+# each COMMAND SERVERS is like ask, but shows the output of failures, and then fails.
 each() {
-  local servers=("${@:2}") pids=() server i
-  for server in "${servers[@]}"; do
-    on "$server" "${1//@SERVER@/$server}" <"${INPUT:-/dev/null}" &
-    pids+=($!)
+  local server line output last=none
+  ask "$@"
+  for server in $(except "$failed" "$down"); do
+    output=$(cat "$tmp/$server.out" "$tmp/$server.err")
+    if [ "$output" = "$last" ]; then
+      echo "$server: the same"
+    else
+      while IFS= read -r line; do echo "$server: $line"; done <<<"${output:-a command has failed without a message}"
+    fi >&2
+    last=$output
   done
-  ok=()
-  for i in "${!pids[@]}"; do
-    if wait "${pids[i]}"; then ok+=("${servers[i]}"); fi
-  done
-  [ ${#ok[@]} = ${#servers[@]} ]
-}
-all() { each "$1" "${SERVERS[@]}"; }
-
-# any COMMAND tries one server after the other, and sets chosen.
-any() {
-  for chosen in "${SERVERS[@]}"; do on "$chosen" "$1" </dev/null && return; done
-  return 1
+  [ -z "$failed" ]
 }
 
-start() { each "systemctl enable --quiet --now $1" "${@:2}" || true; }
-
-restart() {
-  start "$1" "${@:3}"
-  advice="nothing has moved; $2 must run again, and was started on: ${ok[*]:-no server}"
+# show SERVER prints the output of the last command there.
+show() {
+  cat "$tmp/$1.out"
+  cat "$tmp/$1.err" >&2
 }
 
-# stop UNIT NAME stops a service, and sets reached. If the script fails later, the service starts again where it ran.
-stop() {
-  all "systemctl is-active --quiet $1 || systemctl is-enabled --quiet $1" || true
-  local ran=("${ok[@]}")
-  if [ ${#ran[@]} != 0 ]; then
-    advise "stopping $2; if the move ends here, $2 must run again" "restart $1 $2 ${ran[*]}"
+# download COMMAND SERVER saves the output of a command as the backup.
+download() {
+  ask "$1" "$2"
+  mv "$tmp/$2.out" "$tmp/backup"
+  [ $code = 0 ] || { say "$2 has no backup: $(cat "$tmp/$2.err")"; return 1; }
+}
+
+# there FUNCTION ARGUMENT... prints a command that runs a function of this script on a server. Its shell needn't be bash.
+there() { echo "$(declare -f "$1"); $*"; }
+
+# reach HOW-MANY opens the connections. It refuses unless all servers respond, or a majority.
+reach() {
+  each "command -v coord || { echo coord is not installed; exit 1; }" "$up" || true
+  [ "$ok" = "$up" ] || refuse "install coord on $(except "$up" "$ok"), and run: $again"
+  if [ "$1" = all ] && [ -n "$down" ]; then refuse "this step needs every server: bring $down back or correct SERVERS, and run: $again"; fi
+  is_majority "$up" || refuse "a majority of SERVERS must be reachable: bring $down back, and run: $again"
+}
+
+#### Services
+
+served='' ran='' enabled='' # see pause
+
+# serves SERVICE sets ok to the servers where coord or zookeeper serves ZooKeeper's clients, and fails if there are none.
+serves() {
+  ask "coord zookeeper serves $1 $CLIENT_PORT" "$up"
+  [ -n "$ok" ]
+}
+
+# confirm SERVICE SERVERS waits until the service serves there.
+confirm() { each "coord zookeeper serves $1 $CLIENT_PORT --wait $START_TIME" "$2"; }
+
+# has_quorum TIME sets ok to the members of coord that are part of a majority, also in a standby.
+has_quorum() { each "coord stat / --timeout $1 $member" "$up"; }
+
+# For an init script, such as that of Debian's zookeeperd, systemctl ignores --now, and enable takes long. Its unit also stays
+# active after the process has died, and then start does nothing.
+start_unit() {
+  if [ "$(systemctl show -p SubState "$1")" = SubState=exited ]; then systemctl restart "$1"; else systemctl start "$1"; fi ||
+    { journalctl --unit "$1" --lines 5 --output cat --no-pager; return 1; }
+  systemctl enable --quiet "$1"
+}
+start() { each "$(there start_unit "$1")" "$2"; }
+stop() { each "systemctl disable --quiet $1; systemctl stop $1" "$2"; }
+
+# pause SERVICE UNIT stops a service, and records where it has served, run, and been enabled. If the script fails later, it resumes.
+pause() {
+  serves "$1" || true
+  served=$ok
+  ask "systemctl is-active --quiet $2 || systemctl is-active $2 | grep -qx activating" "$up"
+  ran=$ok
+  ask "systemctl is-enabled --quiet $2" "$up"
+  enabled=$ok
+  if [ -n "$ran$enabled" ]; then
+    advise "stopping $2; if the move ends here, start $2 again" "resume $1 $2"
   else
-    advise "$2 was stopped before; if the move ends here, the last line of the earlier run still holds"
+    advise "$2 was stopped before; if the move ends here, start the service that ran last, or repair that and run: $again" :
   fi
-  all "systemctl disable --quiet --now $1" || true
-  reached=("${ok[@]}")
+  ask "systemctl disable --quiet $2" "$up" # on all servers before the pause begins
+  each "systemctl stop $2" "$up" || true   # coord zookeeper newest notices a server that still runs
+}
+
+# resume SERVICE UNIT undoes pause. A member that didn't run stays stopped, because its volume may be missing.
+resume() {
+  down='' up=${SERVERS[*]} # a lost connection mustn't leave a server stopped
+  start "$2" "$ran"
+  advice="nothing has moved; $2 runs again on ${ok:-no server}; repair that, and run: $again"
+  each "systemctl enable --quiet $2" "$(except "$enabled" "$ran")"
+  if [ -z "$served" ]; then return 0; fi
+  confirm "$1" "$(except "$served" "$down")"
+  advice="nothing has moved, and $2 serves again on ${ok:-no server}; repair that, and run: $again"
 }
 
 # newest COMMAND sets chosen to the server whose files have every acknowledged write.
 newest() {
-  chosen=$({ each "$1 --name @SERVER@" "${reached[@]}" || true; } | coord zookeeper newest $minority)
-  echo "$chosen has the newest files"
+  local server
+  each "$1 --name @SERVER@" "$up" || true
+  for server in $ok; do cat "$tmp/$server.out"; done >"$tmp/extents"
+  INPUT=$tmp/extents each "coord zookeeper newest $minority" "$(first "$up")" && [ -n "$ok" ] || return 1
+  chosen=$(cat "$tmp/$ok.out")
+  say "$chosen has the newest files"
 }
 
-# confirm SERVICE fails unless the service serves on all servers.
-confirm() {
-  all "coord zookeeper serves $1 $CLIENT_PORT --wait $START_TIME >/dev/null" && return
-  echo "$1 serves only on: ${ok[*]:-no server}" >&2
+# retire SERVERS moves coord's data away, so that nobody starts it beside ZooKeeper.
+retire() {
+  each "systemctl stop coord-follow 2>/dev/null; systemctl disable --quiet coord; systemctl stop coord && mkdir -pm 700 $WORK $WORK/$now.coord &&
+    $coord_files -exec mv -t $WORK/$now.coord {} + && rmdir --ignore-fail-on-non-empty $WORK/$now.coord" "$1"
+}
+
+#### Checks
+
+# unit_is_alone UNIT fails if systemd lacks a unit, or would stop others with it.
+unit_is_alone() {
+  state=$(systemctl show -p LoadState "$1")
+  case $state in *=not-found | *=masked | *=error | *=bad-setting) echo "systemd can't use the unit $1: $state"; return 1 ;; esac
+  others=$(systemctl show -p RequiredBy -p RequisiteOf -p BoundBy -p ConsistsOf -p PropagatesStopTo "$1" | cut -d= -f2 | xargs)
+  [ -n "$others" ] || return 0
+  echo "systemd would stop these units with $1: $others"
+  echo "next: with systemctl edit --full, remove $1 from their Requires=, Requisite=, BindsTo= and PartOf=; After= may stay"
   return 1
 }
 
-zookeeper_serves() { any "coord zookeeper serves zookeeper $CLIENT_PORT >/dev/null"; }
+# unit_runs UNIT fails if stopping a unit would have no effect.
+unit_runs() {
+  systemctl is-active --quiet "$1" && [ "$(systemctl show -p SubState "$1")" != SubState=exited ] && return
+  echo "ZooKeeper serves, but the unit $1 hasn't started it"
+  echo "next: correct ZOO_UNIT in site.sh, or stop this server and start it with systemctl restart $1"
+  return 1
+}
+
+# logins_are_readable UNIT ZOO_CFG USER fails if ZooKeeper couldn't read its JAAS file or its keytab, which coord's user may have got.
+logins_are_readable() {
+  { systemctl cat "$1"; cat "/etc/default/$1" "${2%/*}/environment" "${2%/*}/java.env" "${2%/*}/zookeeper-env.sh"; } 2>/dev/null |
+    grep -v '^ *#' | tr " \"'" '\n' | sed -n 's/.*java\.security\.auth\.login\.config==*\(\/[^$%]*\)$/\1/p' |
+    while read -r jaas; do
+      echo "$jaas"
+      sed -n '/^[[:space:]]*\/\//d; /^[[:space:]]*Server/,/};/s/.*keyTab *= *"\(\/[^"$]*\)".*/\1/p' "$jaas"
+    done |
+    while read -r file; do
+      runuser -u "$3" -- test -r "$file" || { echo "ZooKeeper's user $3 can't read $file, which ZooKeeper needs for SASL"; exit 1; }
+    done
+}
+
+check_zookeeper_stops() {
+  each "$(there unit_is_alone "$ZOO_UNIT")" "$up"
+  if serves zookeeper; then
+    each "$(there unit_runs "$ZOO_UNIT")" "$ok"
+    return
+  fi
+  ask "systemctl is-active --quiet $ZOO_UNIT" "$up"
+  [ -z "$ok" ] || refuse "ZooKeeper runs, but serves nowhere at CLIENT_PORT ($CLIENT_PORT); wait for its quorum or correct site.sh, and run: $again"
+}
+
+check_coord_starts() { each "$as_coord coord check-config $COORD_FILE" "$up"; }
 
 check() {
-  zookeeper_serves || chosen=${SERVERS[0]}
-  on "$chosen" "coord zookeeper import --check $ZOO_CFG$flags"
+  local server
+  each "grep -Eiq 'data.dir.*$COORD_DIR/?([^[:alnum:]/._-]|\$)' $COORD_FILE || { echo COORD_DIR in site.sh must be the data-dir of $COORD_FILE; exit 1; }" "$up"
+  # A new volume belongs to root, and everybody may read it.
+  each "mkdir -pm 700 $WORK $COORD_DIR && if ! $coord_files | grep -q .; then chown coord: $COORD_DIR/ && chmod 700 $COORD_DIR; fi" "$up"
+  check_coord_starts
+  for server in $up; do grep '^warning' "$tmp/$server.err" || true; done | sort -u >&2
+  check_zookeeper_stops
+  each "coord zookeeper import --check $ZOO_CFG --member-config $COORD_FILE$flags" "$up"
+  show "$(first "$up")"
 }
 
+# prepare checks everything for a move to coord.
 prepare() {
-  all "! ls -A $COORD_DIR 2>/dev/null | grep -q ." || { echo "$COORD_DIR must be empty everywhere; if it has a standby, run: $0 back" >&2 && false; }
-  all "coord check-config $COORD_FILE >/dev/null && mkdir -pm 700 $WORK $COORD_DIR && chown coord: $COORD_DIR"
+  local used
+  if serves coord; then refuse "coord serves already"; fi
+  ask "$coord_files | grep -q ." "$up"
+  used=$ok
+  if [ -n "$used" ]; then
+    ask "[ -e $COORD_DIR/standby ] || [ -e $exported ]" "$up"
+    [ -z "$ok" ] || refuse "$COORD_DIR has an earlier move on $used; to remove it: $0 back"
+    serves zookeeper || refuse "$COORD_DIR isn't empty on $used; start coord if it has your data, or run: $0 back"
+    refuse "$COORD_DIR isn't empty on $used; there, run systemctl disable --now coord, and move the files away; then run: $again"
+  fi
+  check
+  each "rm -f $exported" "$up"
 }
 
-import() { on "$1" "coord zookeeper import $2 $ZOO_CFG $WORK/$now.backup$flags && $as_coord coord restore - --config $COORD_FILE <$WORK/$now.backup"; }
+#### To coord
 
-# retire SERVER... moves coord's data away, so that nobody starts it beside ZooKeeper.
-retire() {
-  each "systemctl stop coord-follow 2>/dev/null; systemctl disable --quiet --now coord && mkdir -pm 700 $WORK $WORK/$now.coord &&
-    find $COORD_DIR -mindepth 1 -maxdepth 1 -exec mv -t $WORK/$now.coord {} +" "$@"
+import() {
+  each "coord zookeeper import $2 $ZOO_CFG $WORK/$now.backup$flags >/dev/null && $as_coord coord restore - --config $COORD_FILE <$WORK/$now.backup" "$1"
 }
+
+# follow starts the followers that don't run, as after a reboot.
+follow() {
+  each "systemctl is-active --quiet coord-follow ||
+    systemd-run --quiet --collect --unit coord-follow -p Restart=on-abnormal coord zookeeper follow $ZOO_CFG $member" "$up"
+}
+
+# is_ready [FLAG...] asks each member: a majority is enough to open, but any other would leave its clients without a server.
+is_ready() { each "coord zookeeper open --check $ZOO_CFG $member $digest $*" "$up"; }
 
 standby() {
   prepare
-  zookeeper_serves
-  advise "ZooKeeper goes on serving" "retire ${SERVERS[*]}"
-  import "$chosen" --standby
-  all "systemctl enable --quiet --now coord"
-  all "systemctl stop coord-follow 2>/dev/null
-    systemd-run --quiet --collect --unit coord-follow -p Restart=on-abnormal coord zookeeper follow $ZOO_CFG $member"
-  # Each member is asked: a majority is enough to open, but one that can't join would leave its clients without a server.
-  all "[ @SERVER@ = $chosen ] || exec >/dev/null
-    coord zookeeper open --check --wait $START_TIME $member$(digest_flag)" ||
-    { echo "after START_TIME ($START_TIME), the standby is ready only on: ${ok[*]:-no server}" >&2 && false; }
+  serves zookeeper || refuse "a standby needs a ZooKeeper that serves; start it, or run: $0 import"
+  advise "ZooKeeper goes on serving; if the standby fails, repair the cause and run: $again" "retire '$up'"
+  import "$(first "$ok")" --standby
+  start coord "$up"
+  follow
+  is_ready --wait "$START_TIME"
+  show "$(first "$up")"
   advise "the standby is ready; next: $0 cut-over"
 }
 
-digest_flag() { [[ $flags != *--ignore-digest* ]] || echo " --ignore-digest"; }
+# check_standby refuses unless ZooKeeper may be stopped.
+check_standby() {
+  ask "systemctl is-active --quiet coord" "$up"
+  if [ -z "$ok" ]; then
+    ask "[ -e $COORD_DIR/standby ]" "$up"
+    [ -n "$ok" ] || refuse "there is no standby; next: $0 standby"
+    failed=$up
+  fi
+  [ -z "$failed" ] || refuse "coord doesn't run on $failed; start it there, and run: $again"
+  check_coord_starts
+  check_zookeeper_stops
+  follow
+  is_ready && return
+  if grep -qs 'the standby has ended' "$tmp"/*.err; then refuse "the standby has ended; to begin again: $0 back; $0 standby"; fi
+  refuse "repair that, and run: $again; or to begin again: $0 back; $0 standby"
+}
 
-# ready fails unless ZooKeeper may be stopped. The first member that knows decides.
-ready() {
-  local server code next="to begin again: $0 standby"
-  for server in "${SERVERS[@]}"; do
-    on "$server" "[ -S $COORD_DIR/admin.sock ] || { echo coord is not running on $server >&2; exit 1; }
-      coord zookeeper open --check $member$(digest_flag)" </dev/null && return || code=$?
-    if [ "$code" = 4 ]; then next="once the standby is ready: $0 cut-over; to remove it: $0 back" && break; fi
-  done
-  if zookeeper_serves 2>/dev/null; then advice="nothing has changed, and ZooKeeper serves; $next"; fi
-  return 1
+cut_over() {
+  if serves zookeeper; then
+    check_standby
+  elif serves coord; then # what remains is for the servers that were down
+    each "$(there unit_is_alone "$ZOO_UNIT")" "$up"
+    stop "$ZOO_UNIT" "$up"
+    start_coord
+    return
+  elif [ "$step" = cut-over ]; then
+    refuse "ZooKeeper doesn't serve; start it, or after a cut-over that was cut short, run: $0 open"
+  else
+    ask "[ -S $COORD_DIR/admin.sock ]" "$up"
+    [ -n "$ok" ] || refuse "no member of coord runs; start a majority of them, and run: $again"
+  fi
+  open
 }
 
 # The leader stops last, because an election would end the standby. Nothing else depends on who leads.
 open() {
-  all "coord zookeeper serves zookeeper $CLIENT_PORT 2>/dev/null | grep -qx follower" || true
-  local followers=("${ok[@]}") server code=1
-  advise "stopping ZooKeeper; if the move ends here, start neither service by hand, but run: $0 open"
-  all "systemctl disable --quiet $ZOO_UNIT" || true
-  each "systemctl stop --no-block $ZOO_UNIT" "${followers[@]}" || true
-  all "systemctl stop --no-block $ZOO_UNIT" || true
-  for server in "${ok[@]}"; do
-    on "$server" "coord zookeeper open --wait $STOP_TIME $member$(digest_flag)" && code=0 || code=$?
+  local followers server
+  ask "coord zookeeper serves zookeeper $CLIENT_PORT | grep -qx follower" "$up"
+  followers=$ok
+  advise "stopping ZooKeeper; if the move ends here, start neither service by hand, but run: $0 open" open
+  each "systemctl disable --quiet $ZOO_UNIT" "$up" || true
+  each "systemctl stop --no-block $ZOO_UNIT" "$followers" || true
+  each "systemctl stop --no-block $ZOO_UNIT" "$(except "$up" "$followers")" || true
+  for server in $up; do
+    each "coord zookeeper open --wait $STOP_TIME $member $digest" "$server" || true
     if [ $code = 0 ] || [ $code = 4 ]; then break; fi
   done
-  if [ $code = 4 ]; then
-    advise "coord hasn't opened, so ZooKeeper must run again"
-    start "$ZOO_UNIT" "${SERVERS[@]}"
-    flags=''
-    back # which removes the standby
-    advise "ZooKeeper serves; next: $0 standby"
-    exit 1
-  fi
-  [ $code = 0 ] || { advise "coord may have opened; once a majority of its members runs, run: $0 open; or run: $0 back" && false; }
-  arrive
+  case $code in
+  0)
+    show "$server"
+    advise "coord has the data: start only coord from now on, or run: $0 back"
+    confirm coord "$up" || return 1
+    advise "coord serves${down:+; when $down is back, run: $0 open}"
+    ;;
+  4)
+    advise "coord hasn't opened, so start ZooKeeper again, and run: $0 back"
+    start "$ZOO_UNIT" "$up" || true
+    flags='' again="$0 back"
+    leave_coord && advise "coord hasn't opened, and ZooKeeper serves again; repair that, and run: $0 standby"
+    return 1
+    ;;
+  *)
+    advise "coord may have opened; once a majority of its members runs, run: $0 open; or run: $0 back"
+    return 1
+    ;;
+  esac
 }
 
-arrive() {
-  advise "coord has the data: start only coord from now on, or run: $0 back"
-  "$@"
-  confirm coord
-  advise "coord serves"
+# rehearse starts the members as a standby, and removes it. Only that shows the limits of the unit, and a firewall between members.
+rehearse() {
+  local server
+  serves zookeeper || return 0
+  server=$(first "$ok")
+  ask "coord zookeeper import --standby $ZOO_CFG $WORK/$now.backup$flags" "$server"
+  if [ -z "$ok" ]; then
+    say "this ZooKeeper can't have a standby, so coord starts for the first time in the pause"
+    return
+  fi
+  advise "ZooKeeper goes on serving; if the trial of coord fails, repair the cause and run: $again" "retire '$up'"
+  each "$as_coord coord restore - --config $COORD_FILE <$WORK/$now.backup" "$server"
+  start coord "$up"
+  has_quorum "$START_TIME" || { say "the members must reach each other at the addresses of their option cluster"; return 1; }
+  retire "$up"
 }
 
 plain_import() {
   prepare
-  check
-  stop "$ZOO_UNIT" ZooKeeper
-  undo+="; retire ${SERVERS[*]}"
+  rehearse
+  pause zookeeper "$ZOO_UNIT"
+  undo+="; retire '$up'"
   newest "coord zookeeper extent zookeeper $ZOO_CFG"
-  import "$chosen" ""
-  arrive start coord "${reached[@]}"
+  import "$chosen" ''
+  start_coord
 }
 
-# export_on FLAG SERVER... exports the backup on these servers, and shows the reports of the chosen one and of failures.
-export_on() {
-  INPUT=$tmp/backup each "report=\$($as_zookeeper coord zookeeper export - $ZOO_CFG --replace$flags $1 2>&1) || { echo \"@SERVER@: \$report\" >&2; exit 1; }
-    [ @SERVER@ != $chosen ] || echo \"\$report\"" "${@:2}"
-}
-
-download() {
-  for chosen in "${SERVERS[@]}"; do
-    on "$chosen" "coord backup - $member" </dev/null >"$tmp/backup" 2>"$tmp/why" && return
-    echo "$chosen has no backup for the check: $(sed -n '2{p;q};$p' "$tmp/why")" >&2
-  done
+start_coord() {
+  advise "coord has the data: start only coord from now on, or run: $0 back" start_coord
+  start coord "$up" || true
+  undo=''
+  if confirm coord "$up"; then
+    advise "coord serves${down:+; when $down is back, run: $0 open}"
+    return
+  fi
+  [ -z "$ok" ] || return 1
+  has_quorum 5s 2>/dev/null || true
+  [ -z "$ok" ] || return 1
+  say "coord has no majority after START_TIME ($START_TIME), so the clients go back"
+  flags='' again="$0 back"
+  leave_coord && advise "coord didn't serve, and ZooKeeper serves again; repair that, and run: $0 import"
   return 1
 }
 
-back() {
-  if download; then export_on --check "$chosen"; fi # without a majority, only the export itself can check
-  all "systemctl stop coord-follow 2>/dev/null" || true
-  stop coord coord
-  newest "$as_coord coord zookeeper extent coord $COORD_DIR"
-  on "$chosen" "$as_coord coord backup --data-dir $COORD_DIR -" >"$tmp/backup"
-  export_on "" "${reached[@]}"
-  advise "ZooKeeper has the data: start only ZooKeeper from now on"
-  start "$ZOO_UNIT" "${reached[@]}"
-  local code=0
-  confirm zookeeper || code=1
-  if [ ${#ok[@]} != 0 ]; then retire "${reached[@]}"; fi
-  [ $code = 0 ]
-  advise "ZooKeeper serves"
+#### Back to ZooKeeper
+
+# export_on SERVERS FLAG... copies the backup to these servers, and exports it there.
+export_on() {
+  local keep="mv $exported.new $exported"
+  [ "$2" != --check ] || keep=:
+  INPUT=$tmp/backup each "umask 077; trap 'rm -f $exported.new' EXIT; mkdir -p $WORK && cat >$exported.new &&
+    $as_zookeeper coord zookeeper export - $ZOO_CFG --replace$flags $2 <$exported.new && $keep" "$1"
 }
 
-case ${1:-} in
-check) check ;;
-standby) standby ;;
-cut-over) ready; open ;;
-open) if zookeeper_serves 2>/dev/null; then ready; fi; open ;;
-import) plain_import ;;
-check-back) download; export_on --check "$chosen" ;;
-back) back ;;
+# check_back SERVERS tries the way back, with a backup from one of these members.
+check_back() {
+  local server
+  each "$(there unit_is_alone coord)" "$up"
+  each "$(there unit_is_alone "$ZOO_UNIT") | grep LoadState && exit 1; $(there logins_are_readable "$ZOO_UNIT" "$ZOO_CFG" "$ZOO_USER")" "$up"
+  ask "ls $COORD_DIR/wal-*" "$up"
+  is_majority "$ok" || [ -n "$minority" ] ||
+    refuse "$COORD_DIR has data only on: ${ok:-no server}; correct COORD_DIR in site.sh, or bring back a majority of the members, and run: $again"
+  for server in $1; do
+    download "coord backup - $member" "$server" || continue
+    export_on "$up" --check
+    show "$(first "$up")"
+    return
+  done
+  refuse "no member gives a backup; to go back without the check, stop coord on all servers, and run: $0 back"
+}
+
+# working sets ok to the members that can give a backup.
+working() { serves coord || has_quorum 2s 2>/dev/null || [ -n "$ok" ]; }
+
+back() {
+  if serves coord; then
+    check_back "$ok"
+  elif serves zookeeper; then
+    ask "[ -e $exported ]" "$up"
+    if [ -n "$ok" ]; then complete_back "$ok"; return; fi
+    ask "$coord_files | grep -q ." "$up"
+    if [ -z "$ok" ]; then advise "ZooKeeper serves, and coord has no data"; return; fi
+  elif working; then
+    check_back "$ok"
+  fi
+  leave_coord
+}
+
+# leave_coord gives ZooKeeper the data.
+leave_coord() {
+  ask "systemctl stop coord-follow" "$up"
+  pause coord coord
+  newest "$as_coord coord zookeeper extent coord $COORD_DIR" || return 1
+  download "$as_coord coord backup --data-dir $COORD_DIR -" "$chosen" || return 1
+  undo="ask 'rm -f $exported' '$up'; $undo"
+  export_on "$up" --minority || true # a backup can't show that it is the newest, but newest has
+  is_majority "$ok" || return 1
+  show "$(first "$ok")"
+  start_zookeeper "$ok"
+}
+
+# start_zookeeper SERVERS starts ZooKeeper on the servers that have got the data.
+start_zookeeper() {
+  local serving
+  advise "ZooKeeper has the data: start only ZooKeeper from now on" "start_zookeeper '$1'"
+  start "$ZOO_UNIT" "$1" || true
+  confirm zookeeper "$1" || true
+  serving=$ok undo=''
+  advice="ZooKeeper has the data: start only ZooKeeper from now on; read its log, repair that, and run: $again"
+  if [ -z "$serving" ]; then
+    [ -z "$served" ] || abandon_zookeeper "$1"
+    return 1
+  fi
+  advice="ZooKeeper serves on $serving; for the rest, repair that, and run: $again"
+  retire "$up" || return 1
+  [ "$serving" = "$up" ] || return 1
+  advise "ZooKeeper serves${down:+; when $down is back, run: $again}"
+}
+
+# abandon_zookeeper SERVERS lets coord serve again. The check of the export fails wherever ZooKeeper runs, or has logged a write.
+abandon_zookeeper() {
+  say "ZooKeeper doesn't serve after START_TIME ($START_TIME); its log says why"
+  undo="start '$ZOO_UNIT' '$1'"
+  stop "$ZOO_UNIT" "$1" || true
+  if export_on "$1" --check && each "rm -f $exported" "$1"; then undo="resume coord coord"; fi
+}
+
+# complete_back SERVERS does for the other servers what an earlier run has done for these.
+complete_back() {
+  local rest
+  advice="ZooKeeper serves; repair that, and run: $again"
+  serves zookeeper
+  rest=$(except "$failed" "$1")
+  retire "$up"
+  if [ -n "$rest" ]; then
+    download "cat $exported" "$(first "$1")"
+    export_on "$rest" --minority
+  fi
+  start_zookeeper "$up"
+}
+
+case $step in
+check | standby | import | cut-over | open | check-back | back) ;;
 *) echo "usage: $0 check|standby|cut-over|open|import|check-back|back [FLAG...]" >&2 && exit 2 ;;
+esac
+tmp=$(mktemp -d)
+trap finish EXIT
+trap 'ending="was interrupted"; exit 1' INT TERM
+trap 'exec >/dev/null 2>&1; exit 1' HUP PIPE # the terminal is gone, and a failed write mustn't end the clean-up
+
+case $step in
+check) reach all; check ;;
+standby) reach all; standby ;;
+import) reach all; plain_import ;;
+cut-over | open) reach majority; cut_over ;;
+check-back)
+  reach majority
+  working || refuse "no member of coord is part of a majority, so only $0 back itself can check"
+  check_back "$ok"
+  ;;
+back) reach majority; back ;;
 esac

@@ -11,7 +11,8 @@ WORK=/var/backups/coord-move        # for backups and old data; in a directory t
 START_TIME=2m                       # how long a service may need until it serves
 STOP_TIME=10s                       # how long a standby waits for ZooKeeper's servers to stop
 
-# on SERVER COMMAND runs a command as root. Connections stay open, because each new one would lengthen the pause.
+# on SERVER COMMAND runs a command as root. Its exit code is 255 if the server can't be reached.
+# Connections stay open, because each new one would lengthen the pause.
 on() {
   ssh -o ControlMaster=auto -o ControlPath='~/.ssh/move-%C' -o ControlPersist=60 -o ConnectTimeout=5 -o ServerAliveInterval=5 "root@$1" "$2"
 }
