@@ -15,15 +15,14 @@ import (
 // speed of the machine, so the test has a build tag.
 func TestPatroni(t *testing.T) {
 	s := newSite(t)
-	z := s.services["zookeeper"]
-	p := servers.Patroni(t, z.Connect())
+	p := servers.Patroni(t, connectString())
 	primary := p.Leader()
 	// state changes when PostgreSQL restarts or is promoted, and when Patroni gets the lock again.
 	state := func() (string, int32) {
 		t.Helper()
 		database, err := primary.SQL("select pg_postmaster_start_time(), pg_is_in_recovery(), timeline_id from pg_control_checkpoint()")
 		must(t, err)
-		c := connect(t, z.Members[0].Addr, zkclient.Session{})
+		c := connect(t, "zk1:2181", zkclient.Session{})
 		defer c.Call(jute.OpCloseSession, nil)
 		exists := func(path string) *jute.Reader {
 			return call(t, c, jute.OpExists, jute.AppendBool(text(path), false)).Body
