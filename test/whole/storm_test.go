@@ -10,8 +10,9 @@ import (
 )
 
 // storm has all clients, random options, and random faults that overlap.
-func storm(name string, lasts time.Duration) scenario {
-	return scenario{name, (*world).chooseOptions, func(w *world) {
+func storm() scenario {
+	const lasts = 20 * time.Second
+	return scenario{"storm", (*world).chooseOptions, func(w *world) {
 		w.StartClients()
 		w.startRecipes()
 		w.startHolders()
