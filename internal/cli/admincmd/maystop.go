@@ -108,10 +108,8 @@ func awaitTurn(ctx context.Context, a *command.Invocation, preStop bool) (*healt
 
 // mayPass reports whether an error can come from a healthy member that is busy.
 func mayPass(err error) bool {
-	if f := endpoint.FailureOf(err); f != "" {
-		return f == endpoint.Timeout || f == endpoint.Limit
-	}
-	return !errors.Is(err, &op.Error{Code: op.Denied}) && !errors.Is(err, &op.Error{Code: op.Unsupported})
+	f := endpoint.FailureOf(err)
+	return f == endpoint.Timeout || f == endpoint.Limit
 }
 
 func pause(ctx context.Context, d time.Duration) {
@@ -122,7 +120,7 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 func askMayStop(ctx context.Context, a *command.Invocation) (*health.StopVerdict, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(max(a.Timeout, time.Second), oneLook))
+	ctx, cancel := context.WithTimeout(ctx, oneLook)
 	defer cancel()
 	v, err := command.AskMember(ctx, a.Globals, a.Endpoints[0], spec.MayStop, &spec.None{})
 	if errors.Is(err, &op.Error{Code: op.Unsupported}) {
