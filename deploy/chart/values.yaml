@@ -3,7 +3,7 @@
 # Required, such as registry.example.com/coord:0.5.0.
 image: ""
 
-# The number of pods, each on its own node. To change it, follow the steps for scaling. 0 stops the cluster.
+# The number of pods, each on its own node: 1, 3, 5 or 7. To change it, follow the steps for scaling. 0 stops the cluster.
 members: 3
 
 # The volumes of each member. Kubernetes refuses to change these values after the installation. Without a class, its default applies.
@@ -14,6 +14,9 @@ backups: {enabled: true, size: 10Gi, class: ""}
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}
+
+# For all pods: imagePullSecrets, nodeSelector, tolerations and priorityClassName, as in the spec of a pod.
+pod: {}
 
 admin:
   # A new cluster starts closed, with the account admin. With false, it is open to every pod that reaches it.

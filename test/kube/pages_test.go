@@ -26,11 +26,12 @@ const (
 // operator follows the manual in a copy of deploy, whose pods count as available after 3 seconds instead of 30.
 type operator struct {
 	*cluster
+	t    *testing.T // may be a subtest of the cluster's
 	home string
 }
 
 func newOperator(t *testing.T) *operator {
-	o := &operator{startCluster(t), t.TempDir()}
+	o := &operator{startCluster(t), t, t.TempDir()}
 	for _, dir := range []string{"deploy", "docs/prometheus"} {
 		must(0, os.CopyFS(filepath.Join(o.home, dir), os.DirFS(filepath.Join(root, dir))))
 	}
@@ -220,14 +221,21 @@ func TestChart(t *testing.T) {
 	o.expectOption("journal-size", "64MiB")
 }
 
-// TestSingleMember installs one member, upgrades it, and grows it to three.
+// TestSingleMember installs one member at the second attempt, upgrades it, and grows it to three.
 func TestSingleMember(t *testing.T) {
 	o := newOperator(t)
-	o.run(strings.Replace(o.steps(chartPage, "Install"), "--wait", "--wait --set members=1", 1))
+	o.run("! helm -n coord install coord deploy/chart --create-namespace --set image=coord:wrong,members=1 --timeout 10s")
+	o.run("helm -n coord uninstall coord")
+	o.run(strings.Replace(o.steps(chartPage, "Install"), "--wait", "--set members=1", 1)) // so only the Job waits for the member
+	o.expect(inPod+"check --member", "ok")
+	o.expectOption("journal-size", "256MiB")
 	o.follow(chartPage, "Upgrades")
-	o.run(upgrade + "members=3; kubectl -n coord delete pod coord-0; kubectl -n coord wait --for=create --for=condition=Ready pod/coord-0")
+	o.expect(upgrade+"members=3; kubectl -n coord delete pod coord-0", "members add coord-2")
 	o.run("until " + inPod + "check --member; do sleep 1; done")
 	o.expect(inPod+"members add coord-1; "+inPod+"members add coord-2", "3 voters, 3 up")
+
+	o.run("helm -n coord uninstall coord; kubectl -n coord delete pvc --all")
+	o.expect("! helm -n coord install coord deploy/chart --set image="+image, "delete configmap coord-no-new-cluster")
 }
 
 // TestPlainPage follows docs/kubernetes-manifests.md.
@@ -253,26 +261,29 @@ func TestOlderManifests(t *testing.T) {
 	for _, from := range []struct{ release, apply, page, section string }{
 		{"0.4", "apply", plainPage, "Upgrades"},
 		{"0.4", "apply", plainPage, "With server-side apply"},
-		{"0.4", "apply --server-side", plainPage, "With server-side apply"},
+		{"0.4", "apply --server-side", plainPage, "Upgrades"},
 		{"0.4", "apply", chartPage, "From the plain manifests"},
 		{"0.3", "apply", plainPage, "Upgrades"},
 		{"0.3", "apply", plainPage, "With server-side apply"},
 		{"0.2", "apply", plainPage, "Without the volume for backups"},
 		{"0.2", "apply", chartPage, "From the plain manifests"},
 	} {
-		o.follow(plainPage, "Certificates")
-		old := hurry(must(testenv.ReleaseFile(root, from.release, "deploy/kubernetes/members.yaml")))
-		if network, err := testenv.ReleaseFile(root, from.release, "deploy/kubernetes/network.yaml"); err == nil { // release 0.2 has none
-			old += "---\n" + string(network)
-		}
-		o.write("old.yaml", strings.Replace(old, ":VERSION", ":"+testenv.LastRelease, 1))
-		o.run("kubectl -n coord " + from.apply + " -f old.yaml; deploy/kubernetes/rollout; " + inPod + "set /state kept")
-		o.rolls(fmt.Sprintf("%+v", from), 3, func() { o.follow(from.page, from.section) })
-		o.expect(inPod+"get /state", "kept")
-		o.expectOption("journal-size", "0B")
-		if status := o.put(); status != http.StatusCreated {
-			t.Errorf("a write without a token got the status %d; want 201, because the cluster was open", status)
-		}
-		o.run("kubectl -n coord delete statefulset/coord; kubectl -n coord delete pod --all --grace-period=1; kubectl delete namespace coord")
+		t.Run(from.release+" "+from.apply+" "+from.section, func(t *testing.T) {
+			o := &operator{o.cluster, t, o.home}
+			defer o.run("kubectl -n coord delete statefulset/coord; kubectl -n coord delete pod --all --grace-period=1; kubectl delete namespace coord")
+			o.follow(plainPage, "Certificates")
+			old := hurry(must(testenv.ReleaseFile(root, from.release, "deploy/kubernetes/members.yaml")))
+			if network, err := testenv.ReleaseFile(root, from.release, "deploy/kubernetes/network.yaml"); err == nil { // release 0.2 has none
+				old += "---\n" + string(network)
+			}
+			o.write("old.yaml", strings.Replace(old, ":VERSION", ":"+testenv.LastRelease, 1))
+			o.run("kubectl -n coord " + from.apply + " -f old.yaml; deploy/kubernetes/rollout; " + inPod + "set /state kept")
+			o.rolls("the upgrade", 3, func() { o.run(strings.Replace(o.steps(from.page, from.section), "apply -f", from.apply+" -f", 1)) })
+			o.expect(inPod+"get /state", "kept")
+			o.expectOption("journal-size", "0B")
+			if status := o.put(); status != http.StatusCreated {
+				t.Errorf("a write without a token got the status %d; want 201, because the cluster was open", status)
+			}
+		})
 	}
 }

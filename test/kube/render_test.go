@@ -153,14 +153,29 @@ func TestOwnSecrets(t *testing.T) {
 	}
 }
 
+// A pod without the Secret for the registry would fail only in a restore, or at the end of the installation.
+func TestPodFields(t *testing.T) {
+	const set = "pod.imagePullSecrets[0].name=my-registry"
+	all := objects(t, "--set", set)
+	all["Pod/coord-restore"] = objects(t, "--set", set+",restore=true")["Pod/coord-restore"]
+	for _, name := range []string{"StatefulSet/coord", "Job/coord-first-start", "Pod/coord-restore"} {
+		if !strings.Contains(all[name], "name: my-registry") {
+			t.Errorf("with --set %s, %s lacks that Secret:\n%s", set, name, all[name])
+		}
+	}
+}
+
 func TestWrongValues(t *testing.T) {
 	for set, want := range map[string]string{
-		"image=":                 "set the value image",
-		"replicas=5":             "replicas",
-		"members=9":              "members",
-		"zookeeper.enabled=true": "enabled",
-		"options.name=x":         "the chart sets this option itself",
-		"members=0,restore=true": "size of the restored cluster",
+		"image=":                     "set the value image",
+		"replicas=5":                 "replicas",
+		"storage.size=10GB":          "size",
+		"resources.limit.memory=2Gi": "limit",
+		"options.log_level=debug":    "log_level",
+		"members=9":                  "members",
+		"zookeeper.enabled=true":     "enabled",
+		"options.name=x":             "the chart sets this option itself",
+		"members=0,restore=true":     "size of the restored cluster",
 	} {
 		if _, failure := render(t, "--set", set); !strings.Contains(failure, want) {
 			t.Errorf("helm template --set %s: the error is %q, want one with %q", set, failure, want)

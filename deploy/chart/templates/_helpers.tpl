@@ -41,7 +41,8 @@ secret: {name: {{ include "coord.tlsSecret" . }}, items: [{key: ca.crt, path: ca
 {{- end }}
 {{- end }}
 
-{{- define "coord.podSecurity" -}}
+{{/* The fields that all pods have. */}}
+{{- define "coord.pod" -}}
 enableServiceLinks: false # their variables would begin with COORD_ too
 automountServiceAccountToken: false
 securityContext:
@@ -49,6 +50,9 @@ securityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+{{- with .Values.pod }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
 {{- define "coord.containerSecurity" -}}

@@ -6,15 +6,16 @@ metadata:
   name: coord-first-start
   annotations: {helm.sh/hook: "post-install,post-upgrade", helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}
 spec:
+  backoffLimit: 20 # without helm --wait, the first attempts come too early
   template:
     metadata: {labels: {app: coord-first-start}}
     spec:
       restartPolicy: Never
-      {{- include "coord.podSecurity" . | nindent 6 }}
+      {{- include "coord.pod" . | nindent 6 }}
       containers:
         - name: coord
           image: {{ include "coord.image" . }}
-          args: [whoami, "--endpoints=https://coord.{{ .Release.Namespace }}.svc:7070", --cacert=/tls/ca.crt, --timeout=10m]
+          args: [whoami, "--endpoints=https://coord.{{ .Release.Namespace }}.svc:7070", --cacert=/tls/ca.crt]
           resources:
             requests: {cpu: 10m, memory: 128Mi}
             limits: {memory: 128Mi}

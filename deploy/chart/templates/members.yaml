@@ -39,7 +39,7 @@ spec:
     metadata: {labels: {app: coord}}
     spec:
       terminationGracePeriodSeconds: 86400 # how long preStop can wait for a member that is down
-      {{- include "coord.podSecurity" . | nindent 6 }}
+      {{- include "coord.pod" . | nindent 6 }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:

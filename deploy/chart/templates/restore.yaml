@@ -14,7 +14,7 @@ apiVersion: v1
 kind: Pod
 metadata: {name: coord-restore} # without the label app, so that no Service selects it
 spec:
-  {{- include "coord.podSecurity" . | nindent 2 }}
+  {{- include "coord.pod" . | nindent 2 }}
   containers:
     - name: coord
       image: {{ include "coord.image" . }}
