@@ -111,7 +111,7 @@ func (n *nextStart) faults(ctx context.Context, status *op.Status) faults {
 		found.add("config", withoutTexts(err))
 	}
 	if n.running.DataDir != "" {
-		found.add("data-dir", n.member.RepairFiles(ctx))
+		found.add(condition.LostFiles, n.member.RepairFiles(ctx))
 		found.add("max-data", checkLoadable(status.MemoryUsed, memory.Available()))
 	}
 	return found

@@ -73,7 +73,7 @@ func TestNextStart(t *testing.T) {
 	}
 
 	member.lost = errors.New("a file is lost")
-	expect("with a lost file", "data-dir", "a file is lost")
+	expect("with a lost file", condition.LostFiles, "a file is lost")
 	member.lost = nil
 	expect("after its repair", "", "")
 

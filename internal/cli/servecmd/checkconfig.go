@@ -77,7 +77,7 @@ func faultsOf(cfg *config.Config) (faults map[string]error, asked bool) {
 	running.DataDir = cfg.DataDir
 	faults = server.CheckRestart(running, cfg, len(cluster.Members))
 	for _, c := range cluster.Conditions { // those of other options may be about another file
-		if c.Kind == condition.NextStart.ID && (c.Subject == "data-dir" || c.Subject == "max-data") && faults[c.Subject] == nil {
+		if c.Kind == condition.NextStart.ID && (c.Subject == condition.LostFiles || c.Subject == "max-data") {
 			faults[c.Subject] = errors.New(c.Cause)
 		}
 	}
@@ -113,7 +113,9 @@ func checkStart(io command.Stdio, file string, cfg *config.Config) error {
 	}
 	if _, err := os.ReadDir(cfg.DataDir); len(lines) > 0 && !errors.Is(err, fs.ErrNotExist) {
 		why := "repair that before you start or restart the member"
-		if errors.Is(err, fs.ErrPermission) {
+		if faults[condition.LostFiles] != nil {
+			why = "don't stop the member; coord doctor says what to do"
+		} else if errors.Is(err, fs.ErrPermission) {
 			why = "if the member runs as another user, run this check as that user; otherwise " + why
 		}
 		return &command.Error{

@@ -25,7 +25,7 @@ func (m *Member) RepairFiles(ctx context.Context) error {
 		return loss.Err
 	}
 	if !r.FilesLost(ctx, loss.LogUpTo, loss.NeedsCheckpoint) {
-		return fmt.Errorf("%w; keep the member running: it replaces the file with a checkpoint, which needs a quorum and disk space", loss.Err)
+		return fmt.Errorf("%w; a new checkpoint is on its way", loss.Err)
 	}
 	if err := m.store.DropLog(loss.LogUpTo); err != nil {
 		return err

@@ -39,7 +39,7 @@ func checkAccess(dir string) error {
 		err = vfs.CanWrite(dir)
 	}
 	for _, i := range infos {
-		if err == nil && isOwnFile(i.Name) && i.Name != StandbyMark && !strings.HasSuffix(i.Name, tempSuffix) { // a start doesn't open these
+		if err == nil && isOwnFile(i.Name) && i.Name != StandbyMark && i.Name != reserveName && !strings.HasSuffix(i.Name, tempSuffix) { // a start doesn't open these
 			err = vfs.CanWrite(path.Join(dir, i.Name))
 		}
 	}

@@ -142,7 +142,7 @@ func refuseCreation(dir string, err error) error {
 func refuseAccess(dir string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return &RefusedError{dir, err.Error(), fmt.Sprintf("give the directory and its files to the user that runs coord: chown -R %d %s", os.Geteuid(), shellWord(dir))}
+		return &RefusedError{dir, err.Error(), fmt.Sprintf("give the directory and its files to the user that runs coord: chown -R %d %s && chmod -R u+rwX %[2]s", os.Geteuid(), shellWord(dir))}
 	case errors.Is(err, syscall.EROFS) && platform.Current().Name == platform.Systemd:
 		return &RefusedError{dir, err.Error(), "the unit lets coord write only to a few directories: run systemctl edit coord, " +
 			"and add ReadWritePaths=" + shellWord(dir) + " under [Service]; also check that the volume is mounted for writing"}

@@ -116,9 +116,10 @@ func (s *Store) repairManifest(m *boltManifest) error {
 
 // findLoss looks for the files of the log and the checkpoint. Its error names only the first one. It needs mu.
 func (s *Store) findLoss(files []walFile) (loss Loss) {
+	var all []error
 	note := func(err error) (lost bool) {
-		if loss.Err == nil {
-			loss.Err = err
+		if err != nil {
+			all = append(all, err)
 		}
 		return errors.Is(err, ErrLost)
 	}
@@ -139,6 +140,11 @@ func (s *Store) findLoss(files []walFile) (loss Loss) {
 		loss.NeedsCheckpoint = note(checkSize(s.fs, s.path(c.File), c.Size))
 	}
 	loss.NeedsCheckpoint = loss.NeedsCheckpoint || checkpoint < loss.LogUpTo
+	if len(all) == 1 {
+		loss.Err = all[0]
+	} else if len(all) > 1 {
+		loss.Err = fmt.Errorf("%w (and %d more)", all[0], len(all)-1)
+	}
 	return loss
 }
 

@@ -91,7 +91,7 @@ func blocks(n uint64, st *unix.Statfs_t) int64 {
 // CanWrite returns an error unless this process may change a file of the real file system, or create files in a directory. It opens nothing.
 func CanWrite(name string) error {
 	if err := again(func() error { return unix.Faccessat(unix.AT_FDCWD, name, unix.W_OK, unix.AT_EACCESS) }); err != nil {
-		return &fs.PathError{Op: "write to", Path: name, Err: err}
+		return &fs.PathError{Op: "access", Path: name, Err: err}
 	}
 	return nil
 }

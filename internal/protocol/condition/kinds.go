@@ -204,11 +204,14 @@ var (
 	})
 )
 
+// LostFiles is the subject of NextStart while the data directory lacks files. The other subjects are options.
+const LostFiles = "lost files"
+
 // Files and options of the process.
 var (
 	NextStart = define(Kind{
 		Name: "next-start", Severity: Warning, Error: true, Problem: "the next start of this member would fail",
-		Repair: "repair what NAME refers to, before the member restarts",
+		Repair: "don't stop the member until this has ended; see the cause for what to repair",
 	})
 	CertificateExpiring = certificate("certificate", Warning, true, "expires soon")
 	CertificateUrgent   = certificate("certificate-urgent", Critical, true, "is about to expire")

@@ -181,10 +181,26 @@ func (r *Report) findingOf(group []reported) Finding {
 	}
 	// Repair ends with the command, for clients that have no field for it.
 	f.Steps = []Step{{strings.TrimSuffix(c.Repair, ": "+c.Command), strings.Fields(c.Command)}}
+	if c.Kind == condition.NextStart.ID && c.Subject == condition.LostFiles {
+		r.adviseOnLostFiles(&f)
+	}
 	if c.Name == condition.NotServing.Name {
 		f.Steps = append(f.Steps, r.ReadLog(c.by))
 	}
 	return f
+}
+
+// adviseOnLostFiles makes the finding critical if no majority could start after a power failure.
+func (r *Report) adviseOnLostFiles(f *Finding) {
+	intact := r.names(func(m *Member) bool { return !m.Learner && !slices.Contains(f.Members, m.Name) })
+	f.Steps = []Step{
+		NewStep("don't stop " + phrase.List(f.Members, "or") + ": with a quorum and disk space, a member replaces lost files within seconds"),
+		NewStep("keep cleanup jobs out of the data directory; if this lasts, see \"Lost files\" in docs/operations.md"),
+	}
+	if len(intact) < r.Needed {
+		f.Severity = condition.Critical
+		f.Steps = slices.Insert(f.Steps, 1, NewStep("no majority could start again, so take a backup now", "coord", "backup", "coord.backup"))
+	}
 }
 
 // distant names the few members to which all slow links lead, or returns "" if that would take over half of the members. Both ends

@@ -176,3 +176,14 @@ func TestNextStepForMembersThatAreDown(t *testing.T) {
 		t.Errorf("four are down: %s", r.Next)
 	}
 }
+
+func TestLostFilesOfMajorityAreCritical(t *testing.T) {
+	own := leaderOf(3)
+	for i, want := range []string{condition.Warning, condition.Critical, condition.Critical} {
+		own.Members[i].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.NextStart, Subject: condition.LostFiles})}
+		found := Judge([]*Report{own}, nil).Findings
+		if len(found) != 1 || found[0].Severity != want || strings.Contains(fmt.Sprint(found), "coord backup") != (want == condition.Critical) {
+			t.Errorf("%d of 3 members have lost files: the findings are %+v; want one that is %s, with a backup if it is critical", i+1, found, want)
+		}
+	}
+}
