@@ -372,7 +372,7 @@ func TestConditions(t *testing.T) {
 			time.Sleep(time.Minute)
 			r := d.shell("coord doctor --ignore backup -e n1:7070,n2:7070")
 			d.shows(r, "note [options] n1, n2: …2 voters tolerate no failure\nproblems: 0")
-			d.shows(r, "note [options] n1, n2: …the cluster has 2 voters, and not n3 of the cluster list")
+			d.shows(r, "note [options] n1, n2: …the cluster list names n3, which")
 			d.wipe(2, d.nodes[2].cfg.Members)
 			d.must("coord members add n3 --timeout 5m")
 		}},

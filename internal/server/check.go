@@ -50,9 +50,25 @@ func CheckRestart(now, next *config.Config, members int) map[string]error {
 		if len(next.Cluster) <= 1 && len(now.Cluster) > 1 && members > 1 {
 			found.add("cluster", errors.New("the data directory belongs to a cluster of several members, but the list no longer has them"))
 		}
+		if members > 1 {
+			checkLinks(found, now, next)
+		}
 	}
 	checkPorts(found, now, next)
 	return found
+}
+
+// checkLinks finds options with which the member would start, but be cut off from the others.
+func checkLinks(found faults, now, next *config.Config) {
+	if !now.PlainPeers() && next.TLSDir == "" {
+		found.add("tls-dir", errors.New("the members require TLS of each other, so this one would be cut off without tls-dir; first set tls-peers to optional on all"))
+	}
+	// The list may have another port than peer-listen, behind NAT. But if they have agreed, they must change together.
+	for _, m := range next.Cluster {
+		if port := portPart(m.Addr); m.Name == next.Name && port == portPart(now.PeerListen) && port != portPart(next.PeerListen) {
+			found.add("peer-listen", fmt.Errorf("the member would listen at %s, but the others look for it at %s", next.PeerListen, m.Addr))
+		}
+	}
 }
 
 // faults has errors by option.

@@ -54,6 +54,7 @@ func badEdits(t *testing.T, listen string) []edit {
 		{option: "audit-log", value: "missing/audit.log"},
 		{option: "audit-log", value: "text/audit.log"},
 		{option: "audit-log", value: "certs"},
+		{option: "audit-log", value: "data/audit.log"},
 		{option: "backup-dir", value: "text", starts: true}, // the condition backup reports it
 		{option: "backup-dir", value: "data/backups"},
 		{option: "admin-token-file", value: "missing", starts: true}, // only an empty cluster reads it

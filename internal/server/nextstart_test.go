@@ -38,7 +38,7 @@ func TestNextStart(t *testing.T) {
 	plan, err := certs.Prepare("certs", []certs.Subject{{Name: "n1", Member: true}}, time.Now())
 	must(t, err)
 	const file = "data-dir: data\ntls-dir: certs/n1\naudit-log: logs/audit\nlisten: \"127.0.0.1:7070\"\n"
-	const list = "name: n1\ncluster: n1=a:1,n2=b:1,n3=c:1\n"
+	const list = "name: n1\ncluster: n1=a:7071,n2=b:1,n3=c:1\n"
 	plan.Files["coord.yaml"] = []byte(file + list)
 	for _, name := range []string{"data/manifest.db", "data/wal-0000000000000001.log", "data/admin.sock", "logs/audit"} {
 		plan.Files[name] = nil
@@ -94,6 +94,8 @@ func TestNextStart(t *testing.T) {
 		{"data-dir: data", "data-dir: elsewhere", "data-dir", "would start without it"},
 		{"name: n1", "name: n2", "name", "belongs to member"},
 		{list, "", "cluster", "several members"},
+		{"tls-dir: certs/n1\n", "", "tls-dir", "cut off"},
+		{list, list + "peer-listen: \"127.0.0.1:7072\"\n", "peer-listen", "look for it at a:7071"},
 		{"127.0.0.1:7070", "192.0.2.1:7070", "listen", "192.0.2.1"},
 		{"127.0.0.1:7070", taken.Addr().String(), "listen", taken.Addr().String()},
 		{list, list + "zk-listen: \"127.0.0.1:7070\"\n", "config", "coord.yaml:"},

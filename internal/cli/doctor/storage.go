@@ -28,7 +28,8 @@ func diskSpace(c *Cluster) (all []health.Finding) {
 	c.amend(func(f *health.Finding) { f.Severity = condition.Critical }, condition.LowSpace.ID) // the forecast for a full disk is "now"
 	for _, m := range c.Members {
 		when, urgent := forecast(m.DiskFree-m.SpaceMark, m.DiskGrowth)
-		if (when == "" && m.DiskFree >= 2*m.SpaceMark) || c.has(m.Name, condition.LowSpace) {
+		roomy := when == "" && m.DiskFree >= 2*m.SpaceMark
+		if roomy || c.has(m.Name, condition.LowSpace) || c.has(m.Name, condition.DirectoryMoved) { // a missing directory has no figures
 			continue
 		}
 		enlarge := step("enlarge this volume of "+m.Name+", or delete files outside the data directory", "df", "-h", cmp.Or(m.DataDir, "."))

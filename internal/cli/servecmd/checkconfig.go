@@ -65,7 +65,7 @@ func faultsOf(cfg *config.Config) (faults map[string]error, asked bool) {
 	next := cfg.Options()
 	for i, o := range running.Options() {
 		at := slices.IndexFunc(settings, func(s spec.Setting) bool { return s.Name == o.Name && s.Value != "" })
-		if at < 0 || (!slices.Contains([]string{"name", "cluster", "tls-dir"}, o.Name) && !strings.HasSuffix(o.Name, "listen")) {
+		if at < 0 || (!slices.Contains([]string{"name", "cluster", "tls-dir", "tls-peers"}, o.Name) && !strings.HasSuffix(o.Name, "listen")) {
 			continue
 		}
 		s := settings[at]

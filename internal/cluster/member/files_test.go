@@ -150,6 +150,17 @@ func TestLostLogOfLeader(t *testing.T) {
 	c.until("the member has caught up", func() bool { return behind.Status().Zxid >= want })
 }
 
+func TestShortManifestIsReported(t *testing.T) {
+	x := newClusterOnDisk(t, 1).nodes[0]
+	name := x.files("manifest.db")[0]
+	info, err := os.Stat(name)
+	must(t, err)
+	must(t, os.Truncate(name, info.Size()-1)) // the end is unused, so the member can still stop normally
+	if err := x.RepairFiles(t.Context()); !errors.Is(err, storage.ErrLost) {
+		t.Errorf("RepairFiles returns %v, want ErrLost", err)
+	}
+}
+
 // A directory without any of the member's open files isn't its own any more.
 func TestEmptiedDirectoryIsLeftAlone(t *testing.T) {
 	x := newClusterOnDisk(t, 1).nodes[0]

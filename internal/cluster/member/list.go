@@ -83,8 +83,8 @@ func (m *Member) checkMembers(absent []string) {
 	m.conditions.Set(condition.Option, "voters", condition.CheckVoters(voters))
 	var unused error
 	if len(absent) > 0 {
-		unused = fmt.Errorf("the cluster has %s, and not %s of the cluster list: add each (see coord members add --help), or take it off the list",
-			phrase.Plural(voters, "voter"), phrase.List(absent, "and"))
+		unused = fmt.Errorf("the cluster list names %s, which the cluster doesn't have: add each (see coord members add --help), or take it off the list",
+			phrase.List(absent, "and"))
 	}
 	m.conditions.Set(condition.Option, "cluster", unused)
 }

@@ -30,6 +30,8 @@ import (
 type boltManifest struct {
 	name string
 
+	size int64 // the largest size that the file has had; bbolt never shrinks it
+
 	// Only rewrite changes these fields, while no Commit runs.
 	mu   sync.RWMutex // keeps db open for readers
 	db   *bbolt.DB
@@ -105,6 +107,7 @@ func openBolt(name string, flag int) (*boltManifest, error) {
 	})
 	if err == nil {
 		m.db.AllocSize = boltStep
+		m.size = m.Size()
 		m.file, m.pin = file, vfs.NewPin(vfs.OS(), name)
 		return m, nil
 	}
@@ -210,6 +213,7 @@ func (m *boltManifest) Get(key string) (value []byte, err error) {
 }
 
 func (m *boltManifest) Commit(set map[string][]byte, drop []string) error {
+	defer func() { m.size = max(m.size, m.Size()) }()
 	return m.guard(func() error {
 		return m.db.Update(func(tx *bbolt.Tx) error {
 			b := tx.Bucket(boltBucket)

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -105,7 +106,10 @@ func (s *Store) repairManifest(m *boltManifest) error {
 	s.values.mu.Lock() // a commit would miss the copy
 	defer s.values.mu.Unlock()
 	if !m.moved() {
-		return checkMetas(m.name)
+		if err := cmp.Or(checkSize(vfs.OS(), m.name, m.size), checkMetas(m.name)); err != nil {
+			return fmt.Errorf("%w; the member can't repair that: take a backup, and replace the member", err)
+		}
+		return nil
 	}
 	if err := m.rewrite(); err != nil {
 		return fmt.Errorf("%s is lost, and couldn't be written again: %w", m.name, err)

@@ -134,7 +134,7 @@ var (
 	DirectoryMoved = define(Kind{
 		Name: "data-dir", Severity: Critical, Error: true, Problem: "the data directory was moved, replaced or emptied, so this member stores no writes",
 		Repair: "move the original directory back, and copy it only while the member is stopped; if it is gone, replace the member; " +
-			"if it is the only one, don't stop it: first save its data with coord backup, and then restore that",
+			"if all members are affected, stop none: first save the data with coord backup, and then restore that",
 	})
 	VolatileStorage = define(Kind{
 		Name: "storage", Severity: Note, Problem: "a directory is on storage that doesn't last",

@@ -129,6 +129,8 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "") || m.holdsWrite()
 	case condition.SlowDisk.ID:
 		return m.holdsWrite()
+	case condition.NoAdminSocket.ID: // its advice to restart would lose what only the memory has
+		return m.Has(condition.DirectoryMoved, "")
 	case condition.NoCommit.ID:
 		return r.Voters-len(r.names(func(m *Member) bool { return !m.Learner && (!m.Up || m.holdsWrite()) })) < r.Needed &&
 			r.names((*Member).holdsWrite) != nil

@@ -181,6 +181,9 @@ func (c *Config) check() error {
 	}
 	c.checkTLS(add)
 	c.checkBackups(add)
+	if c.AuditLog != "" && c.Audit != "off" && c.DataDir != "" && storage.Inside(c.DataDir, c.AuditLog) {
+		add("audit-log", "%s is in the data directory (%s), which may have no other files", c.AuditLog, c.origin("data-dir"))
+	}
 	c.checkZooKeeper(add)
 	if ticks := c.ElectionTimeout / c.Tick; c.ElectionTimeout%c.Tick != 0 || ticks < 5 || ticks > 100 {
 		add("election-timeout", "%s must be 5 to 100 times the tick, %s (%s)", showDuration(c.ElectionTimeout),
