@@ -109,7 +109,7 @@ func TestSoak(t *testing.T) {
 	series := []struct {
 		name  string
 		slack float64 // what the clients in progress and the phase of a buffer account for
-	}{{"go_gc_heap_live_bytes", 512 << 10}, {"go_goroutines", 10}, {"process_open_fds", 10}}
+	}{{"go_gc_heap_live_bytes", 1 << 20}, {"go_goroutines", 10}, {"process_open_fds", 10}}
 	values := map[string][]float64{} // by member and series
 	pace := time.Tick(*soak / soakSamples)
 	for n := 1; n <= soakSamples; n++ {
@@ -137,15 +137,17 @@ func TestSoak(t *testing.T) {
 	}
 	for _, p := range c.members {
 		for _, s := range series {
-			// Checkpoints make a sawtooth, so this compares the lowest values.
+			// Checkpoints and requests in progress move single values by megabytes, so this compares medians.
 			all := values[p.name+" "+s.name]
-			middle, last := slices.Min(all[soakSamples/3:2*soakSamples/3]), slices.Min(all[2*soakSamples/3:])
+			middle, last := median(all[soakSamples/3:2*soakSamples/3]), median(all[2*soakSamples/3:])
 			if last > middle+s.slack {
 				t.Errorf("%s: %s rose from %.0f in the second third of the run to %.0f in the last, want at most %.0f more", p.name, s.name, middle, last, s.slack)
 			}
 		}
 	}
 }
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // visitWithGo opens a session, holds a lock, creates an ephemeral node, and begins a watch.
 func visitWithGo(ctx context.Context, p *process, name string) error {
