@@ -10,6 +10,10 @@
 # Lists of servers are words in a string, because bash before 4.4 takes an empty array for unset. macOS has 3.2.
 [ -n "${BASH_VERSION:-}" ] || { echo "move.sh needs bash" >&2; exit 2; }
 set -euo pipefail
+if grep -q $'\r' "$(dirname "$0")/site.sh"; then
+  echo "move.sh has failed: nothing has changed; site.sh has the line ends of Windows, so save it with those of Unix" >&2
+  exit 2
+fi
 # shellcheck source=deploy/zookeeper/site.sh
 . "$(dirname "$0")/site.sh"
 : "${COORD_DIR:?}" "${WORK:?}"
@@ -55,7 +59,11 @@ finish() {
   trap '' INT TERM HUP PIPE
   set +e
   if [ $code != 0 ]; then
-    wait # for the commands that still run on the servers
+    wait
+    if [ -n "$undo" ] && [ "$ending" = "was interrupted" ]; then
+      say "waiting for the commands that still run on the servers"
+      ask "flock -w 180 $WORK true" "$up"
+    fi
     while [ -n "$undo" ]; do
       command=$undo undo=''
       eval "$command"
@@ -85,17 +93,26 @@ except() {
 ask() {
   local server job jobs=''
   for server in $(except "$2" "$down"); do
-    on "$server" "${1//@SERVER@/$server}" <"${INPUT:-/dev/null}" >"$tmp/$server.out" 2>"$tmp/$server.err" &
+    on "$server" "$(locked "${1//@SERVER@/$server}")" <"${INPUT:-/dev/null}" >"$tmp/$server.out" 2>"$tmp/$server.err" &
     jobs+=" $!:$server"
   done
   ok='' code=255
   for job in $jobs; do
     server=${job#*:}
     wait "${job%%:*}" && code=0 || code=$?
-    [ $code != 0 ] || ok+="${ok:+ }$server"
-    [ $code != 255 ] || lose "$server"
+    [ "$code" != 0 ] || ok+="${ok:+ }$server"
+    [ "$code" != 255 ] || lose "$server"
   done
   failed=$(except "$2" "$ok")
+}
+
+# locked COMMAND prints a command that holds a shared lock meanwhile. Ctrl-C ends ssh, but not the command on the server, and what
+# undoes a step must wait for that step.
+locked() {
+  case $1 in
+  flock*) echo "$1" ;;
+  *) printf '%s\n' "mkdir -pm 700 $WORK && exec 9<$WORK && flock -s 9" "($1) 9<&-" 'exit $?' ;;
+  esac
 }
 
 # lose SERVER gives up a server for the rest of this run.
@@ -143,7 +160,16 @@ reach() {
   [ "$ok" = "$up" ] || refuse "install coord on $(except "$up" "$ok"), and run: $again"
   if [ "$1" = all ] && [ -n "$down" ]; then refuse "this step needs every server: bring $down back or correct SERVERS, and run: $again"; fi
   is_majority "$up" || refuse "a majority of SERVERS must be reachable: bring $down back, and run: $again"
+  ask "$(there count_voters "$ZOO_CFG")" "$(first "$up")"
+  if [ -z "$ok" ] || [ "$(cat "$tmp/$ok.out")" -le ${#SERVERS[@]} ]; then return; fi
+  # A move to coord needs all of SERVERS, so a voter that is lost for good has to be left out there.
+  local lack
+  lack="$ZOO_CFG has $(cat "$tmp/$ok.out") voters, but SERVERS only ${#SERVERS[@]}"
+  [[ $step != *back ]] || refuse "$lack; add the others, also those that are down, and run: $again"
+  say "warning: $lack; the others are neither checked nor moved"
 }
+
+count_voters() { { cat "$1"; sed -n 's/^dynamicConfigFile *= *//p' "$1" | xargs -r cat; } | grep '^ *server\.' | grep -civ ':observer'; }
 
 #### Services
 
@@ -192,11 +218,12 @@ pause() {
 resume() {
   down='' up=${SERVERS[*]} # a lost connection mustn't leave a server stopped
   start "$2" "$ran"
-  advice="nothing has moved; $2 runs again on ${ok:-no server}; repair that, and run: $again"
+  advice="nothing has moved; $2 runs again on ${ok:-no server}; to try again: $again"
+  [ -n "$ran" ] || advice="nothing has moved, and $2 is stopped as before; repair that, and run: $again"
   each "systemctl enable --quiet $2" "$(except "$enabled" "$ran")"
   if [ -z "$served" ]; then return 0; fi
   confirm "$1" "$(except "$served" "$down")"
-  advice="nothing has moved, and $2 serves again on ${ok:-no server}; repair that, and run: $again"
+  advice="nothing has moved, and $2 serves again on ${ok:-no server}; to try again: $again"
 }
 
 # newest COMMAND sets chosen to the server whose files have every acknowledged write.
@@ -211,7 +238,7 @@ newest() {
 
 # retire SERVERS moves coord's data away, so that nobody starts it beside ZooKeeper.
 retire() {
-  each "systemctl stop coord-follow 2>/dev/null; systemctl disable --quiet coord; systemctl stop coord && mkdir -pm 700 $WORK $WORK/$now.coord &&
+  each "systemctl stop coord-follow 2>/dev/null; systemctl disable --quiet coord; systemctl stop coord && mkdir -pm 700 $WORK/$now.coord &&
     $coord_files -exec mv -t $WORK/$now.coord {} + && rmdir --ignore-fail-on-non-empty $WORK/$now.coord" "$1"
 }
 
@@ -263,9 +290,10 @@ check_coord_starts() { each "$as_coord coord check-config $COORD_FILE" "$up"; }
 
 check() {
   local server
+  if serves coord; then refuse "coord serves already"; fi
   each "grep -Eiq 'data.dir.*$COORD_DIR/?([^[:alnum:]/._-]|\$)' $COORD_FILE || { echo COORD_DIR in site.sh must be the data-dir of $COORD_FILE; exit 1; }" "$up"
   # A new volume belongs to root, and everybody may read it.
-  each "mkdir -pm 700 $WORK $COORD_DIR && if ! $coord_files | grep -q .; then chown coord: $COORD_DIR/ && chmod 700 $COORD_DIR; fi" "$up"
+  each "mkdir -pm 700 $COORD_DIR && if ! $coord_files | grep -q .; then chown coord: $COORD_DIR/ && chmod 700 $COORD_DIR; fi" "$up"
   check_coord_starts
   for server in $up; do grep '^warning' "$tmp/$server.err" || true; done | sort -u >&2
   check_zookeeper_stops
@@ -305,6 +333,18 @@ follow() {
 is_ready() { each "coord zookeeper open --check $ZOO_CFG $member $digest $*" "$up"; }
 
 standby() {
+  ask "[ -e $COORD_DIR/standby ]" "$up"
+  if [ -n "$ok" ] && serves zookeeper; then
+    say "there is a standby already"
+    check_standby
+  else
+    create_standby
+  fi
+  show "$(first "$up")"
+  advise "the standby is ready; next: $0 cut-over"
+}
+
+create_standby() {
   prepare
   serves zookeeper || refuse "a standby needs a ZooKeeper that serves; start it, or run: $0 import"
   advise "ZooKeeper goes on serving; if the standby fails, repair the cause and run: $again" "retire '$up'"
@@ -312,8 +352,6 @@ standby() {
   start coord "$up"
   follow
   is_ready --wait "$START_TIME"
-  show "$(first "$up")"
-  advise "the standby is ready; next: $0 cut-over"
 }
 
 # check_standby refuses unless ZooKeeper may be stopped.
@@ -324,7 +362,7 @@ check_standby() {
     [ -n "$ok" ] || refuse "there is no standby; next: $0 standby"
     failed=$up
   fi
-  [ -z "$failed" ] || refuse "coord doesn't run on $failed; start it there, and run: $again"
+  [ -z "$failed" ] || refuse "coord doesn't run on $failed; start it there, and run: $again; or to begin again: $0 back; $0 standby"
   check_coord_starts
   check_zookeeper_stops
   follow
@@ -434,7 +472,7 @@ start_coord() {
 export_on() {
   local keep="mv $exported.new $exported"
   [ "$2" != --check ] || keep=:
-  INPUT=$tmp/backup each "umask 077; trap 'rm -f $exported.new' EXIT; mkdir -p $WORK && cat >$exported.new &&
+  INPUT=$tmp/backup each "umask 077; trap 'rm -f $exported.new' EXIT; cat >$exported.new &&
     $as_zookeeper coord zookeeper export - $ZOO_CFG --replace$flags $2 <$exported.new && $keep" "$1"
 }
 
@@ -481,7 +519,7 @@ leave_coord() {
   undo="ask 'rm -f $exported' '$up'; $undo"
   export_on "$up" --minority || true # a backup can't show that it is the newest, but newest has
   is_majority "$ok" || return 1
-  show "$(first "$ok")"
+  show "$(first "$ok")" 2>&1 | grep -v '^saved ' || true # whose next step is the script's
   start_zookeeper "$ok"
 }
 
@@ -532,10 +570,10 @@ esac
 tmp=$(mktemp -d)
 trap finish EXIT
 trap 'ending="was interrupted"; exit 1' INT TERM
-trap 'exec >/dev/null 2>&1; exit 1' HUP PIPE # the terminal is gone, and a failed write mustn't end the clean-up
+trap 'ending="was interrupted"; exec >/dev/null 2>&1; exit 1' HUP PIPE # the terminal is gone, and a failed write mustn't end the clean-up
 
 case $step in
-check) reach all; check ;;
+check) reach all; check; advise "the check has passed; next: $0 standby" ;;
 standby) reach all; standby ;;
 import) reach all; plain_import ;;
 cut-over | open) reach majority; cut_over ;;
@@ -543,6 +581,8 @@ check-back)
   reach majority
   working || refuse "no member of coord is part of a majority, so only $0 back itself can check"
   check_back "$ok"
+  [ -z "$down" ] || refuse "$0 back would work on $up; to check $down too, bring it back or correct SERVERS, and run: $again"
+  advise "the check has passed; to go back: $0 back"
   ;;
 back) reach majority; back ;;
 esac

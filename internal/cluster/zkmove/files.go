@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // epochFile has the epoch of the last leader that a server has followed. A server without an ensemble has no such file.
@@ -37,10 +38,14 @@ func (d Dirs) read(j *job) error {
 		return logErr
 	case len(logs) == 0 && !j.SnapshotOnly:
 		return &Error{d.Logs, -1, "there is no log, and a snapshot alone lacks the latest writes",
-			"name ZooKeeper's dataLogDir with --log-dir, or accept the loss with --snapshot-only"}
+			"name ZooKeeper's dataLogDir with --log-dir, or accept the loss with --snapshot-only; if ZooKeeper has never had a client, connect one first"}
 	}
 	for _, name := range slices.Concat(oddSnapshots, oddLogs) {
-		j.report.add(Warning, "these files are left out, because ZooKeeper doesn't name its files so", name)
+		if strings.HasPrefix(filepath.Base(name), fencePrefix) {
+			j.report.add(Warning, "a standby has fenced this server; if it has opened, coord has later writes, and the fence must stay", name)
+		} else {
+			j.report.add(Warning, "these files are left out, because ZooKeeper doesn't name its files so", name)
+		}
 	}
 	j.changed = func() string { return d.changed(slices.Concat(snapshots, logs)) }
 	from, err := j.loadNewest(snapshots)

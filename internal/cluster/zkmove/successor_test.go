@@ -59,3 +59,13 @@ func TestObserversAreListed(t *testing.T) {
 		t.Errorf("Import: %v, %s; want only server 4 as an observer", err, got)
 	}
 }
+
+// A fence that passed for a stray file would invite deleting it.
+func TestImportNamesAFence(t *testing.T) {
+	s := configuredSample(t)
+	must(0, placeFence(s.Logs, 5))
+	_, r, err := Import(t.Context(), s.Dirs, Options{})
+	if got := findings(r, Warning); err != nil || !strings.Contains(got, "the fence must stay") {
+		t.Errorf("Import: %v, %s; want a warning of the fence", err, got)
+	}
+}

@@ -146,6 +146,28 @@ func TestMistakes(t *testing.T) {
 			o.refuses("zookeeper", "cut-over", "ACLs have SASL names")
 			call(o.t, c, jute.OpCloseSession, nil)
 		}},
+		{"steps in the wrong order", func(o *operator) {
+			o.refuses("zookeeper", "cut-over", "there is no standby")
+			o.run("standby")
+			o.toCoord()
+			o.run("cut-over")
+			for _, step := range []string{"check", "standby", "import"} {
+				o.refuses("coord", step, "coord serves already")
+			}
+			defer o.local("sed -i /MISTAKE/d site.sh")
+			o.local("echo 'SERVERS=(zk1 zk2 zk33) # MISTAKE' >>site.sh")
+			o.fails("check-back", "to check zk33 too")
+			o.local("echo 'SERVERS=(zk1 zk2) # MISTAKE' >>site.sh")
+			o.refuses("coord", "back", "has 3 voters, but SERVERS only 2")
+		}},
+		{"interrupt that ends ssh too", func(o *operator) {
+			o.onAll(`printf '#!/bin/sh\n[ $1 != restore ] || sleep 8\nexec /usr/bin/coord "$@"\n' | install /dev/stdin /usr/local/bin/coord`)
+			o.refuses("zookeeper", "standby", "was interrupted", fault("import --standby", "setsid -f sh -c 'sleep 3; kill -TERM -$SCRIPT' >/dev/null 2>&1 3>&-")...)
+			o.onAll("rm /usr/local/bin/coord; while pgrep -f '^/bin/sh.*restore'; do sleep 1; done")
+			if out := o.run("standby"); strings.Contains(out, "standby already") {
+				o.t.Error("the interrupted standby wasn't removed")
+			}
+		}},
 		{"election during the standby", func(o *operator) {
 			o.run("standby")
 			o.onAll("systemctl restart zookeeper")

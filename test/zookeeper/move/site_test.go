@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/coord-kv/coord/test/zookeeper/servers"
@@ -112,6 +113,7 @@ func (s *site) try(args string, env ...string) (string, error) {
 	s.t.Helper()
 	cmd := exec.Command("bash", "-c", "rm -f fault; export SCRIPT=$$; exec bash ./move.sh "+args)
 	cmd.Env = append(os.Environ(), env...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that a fault can hit all of its processes, as Ctrl-C does
 	out, err := cmd.CombinedOutput()
 	s.t.Logf("$ ./move.sh %s\n%s", args, out)
 	return string(out), err
