@@ -199,11 +199,11 @@ func (c *cluster) addNodes(kubeletPort int) {
 	for i := range nodes {
 		name := fmt.Sprint("node-", i)
 		c.until(name+" exists", func() bool {
-			return "" != c.request("POST", "/api/v1/nodes", fields{"metadata": fields{"name": name}, "status": fields{
+			return c.request("POST", "/api/v1/nodes", fields{"metadata": fields{"name": name}, "status": fields{
 				"addresses":       []fields{{"type": "InternalIP", "address": "127.0.0.1"}},
 				"daemonEndpoints": fields{"kubeletEndpoint": fields{"Port": kubeletPort}},
 				"conditions":      []fields{{"type": "Ready", "status": "True"}},
-			}})
+			}}) != ""
 		})
 	}
 }
