@@ -24,7 +24,8 @@ import (
 // link to a new directory.
 func (m *manifest) mount(volume, caDir string, key crypto.Signer, encoded *pem.Block, days int) *x509.Certificate {
 	ca := orPanic(tls.LoadX509KeyPair(caDir+"/ca.crt", caDir+"/ca.key"))
-	cert := &x509.Certificate{DNSNames: m.DNSNames, NotBefore: ca.Leaf.NotBefore, NotAfter: time.Now().AddDate(0, 0, days)}
+	end := time.Now().AddDate(0, 0, days)
+	cert := &x509.Certificate{DNSNames: m.DNSNames, NotBefore: end.AddDate(-1, 0, 0), NotAfter: end} // members warn in its last 30 days
 	cert.Subject.CommonName = m.CommonName
 	for _, ip := range m.IPAddresses {
 		cert.IPAddresses = append(cert.IPAddresses, net.ParseIP(ip))

@@ -40,7 +40,7 @@ func TestProcessMetrics(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		names := regexp.MustCompile(`\b(process|go)_[a-z_]+`).FindAllString(string(text), -1)
+		names := regexp.MustCompile(`\b(process|go)_[a-z_]*[a-z]\b`).FindAllString(string(text), -1)
 		if len(names) == 0 {
 			t.Errorf("%s names no series of the process", page)
 		}
