@@ -2,7 +2,8 @@ package member
 
 import "sync"
 
-// maxQuestions limits the open questions of one kind, and likewise the responses in progress: they share their stream with the heartbeats.
+// maxQuestions limits the open questions of one kind, and the responses about horizons that are in progress. Both use the stream of
+// the heartbeats, and must not delay them.
 const maxQuestions = 8
 
 // questions matches the responses of other members with the questions of this one.
