@@ -371,8 +371,9 @@ func TestKeepAlive(t *testing.T) {
 func TestHandOver(t *testing.T) {
 	c := newCluster(t, 3).start()
 	old := c.leader()
-	must(t, old.HandOver(t.Context()))
 	c.until("another leads", func() bool {
+		// In its first ticks, a leader may not know yet that its frames reach the others. It then has no successor, and stays.
+		must(t, old.HandOver(t.Context()))
 		lead := old.Status().Leader
 		return lead != 0 && lead != old.id
 	})
