@@ -284,7 +284,7 @@ var doctorDrills = map[string]struct {
 
 func TestDoctor(t *testing.T) {
 	testenv.Long(t)
-	page := readDocs(t, "operations.md")
+	_, page, _ := strings.Cut(readDocs(t, "conditions.md"), "\n## Checks\n")
 	for _, check := range doctor.Checks() {
 		t.Run(check, func(t *testing.T) {
 			c, ok := doctorDrills[check]
@@ -292,7 +292,7 @@ func TestDoctor(t *testing.T) {
 				t.Fatal("no drill causes this finding")
 			}
 			if !strings.Contains(page, "\n| `"+check+"` |") {
-				t.Error("docs/operations.md doesn't list this check")
+				t.Error("docs/conditions.md doesn't list this check")
 			}
 			runDrill(t, c.members, c.configure, func(d *drill) {
 				c.run(d)

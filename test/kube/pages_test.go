@@ -18,6 +18,7 @@ import (
 const (
 	chartPage = "kubernetes.md"
 	plainPage = "kubernetes-manifests.md"
+	olderPage = "upgrading.md" // its steps for Kubernetes are for the plain manifests
 
 	upgrade = "helm -n coord upgrade coord deploy/chart --reset-then-reuse-values --set "
 	inPod   = "kubectl -n coord exec coord-0 -- /coord "
@@ -90,7 +91,7 @@ func (o *operator) steps(page, heading string) string {
 	if script == "" {
 		o.t.Fatalf("%s has no commands below %q", page, heading)
 	}
-	if page == plainPage {
+	if page != chartPage {
 		return "cd deploy/kubernetes\n" + script
 	}
 	return strings.NewReplacer("kubectl -n coord port-forward", "#", "localhost:7070", o.addr("coord", service)).Replace(script)
@@ -260,12 +261,12 @@ func TestOlderManifests(t *testing.T) {
 	o := newOperator(t)
 	for _, from := range []struct{ release, apply, page, section string }{
 		{"0.4", "apply", plainPage, "Upgrades"},
-		{"0.4", "apply", plainPage, "With server-side apply"},
+		{"0.4", "apply", olderPage, "With server-side apply"},
 		{"0.4", "apply --server-side", plainPage, "Upgrades"},
 		{"0.4", "apply", chartPage, "From the plain manifests"},
 		{"0.3", "apply", plainPage, "Upgrades"},
-		{"0.3", "apply", plainPage, "With server-side apply"},
-		{"0.2", "apply", plainPage, "Without the volume for backups"},
+		{"0.3", "apply", olderPage, "With server-side apply"},
+		{"0.2", "apply", olderPage, "Without the volume for backups"},
 		{"0.2", "apply", chartPage, "From the plain manifests"},
 	} {
 		t.Run(from.release+" "+from.apply+" "+from.section, func(t *testing.T) {

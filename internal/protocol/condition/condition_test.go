@@ -62,14 +62,15 @@ func TestList(t *testing.T) {
 }
 
 func TestAllAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operations.md")
+	page, err := os.ReadFile("../../../docs/conditions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(page), "\n## Conditions\n")
+	section, _, _ = strings.Cut(section, "\n## ")
 	for _, name := range Names() {
 		if !strings.Contains(section, "`"+name+"`") {
-			t.Errorf("docs/operations.md doesn't list the condition %s", name)
+			t.Errorf("docs/conditions.md doesn't list the condition %s", name)
 		}
 	}
 }
