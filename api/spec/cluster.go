@@ -41,7 +41,7 @@ var (
 		Method: "POST", Path: "/v1/cluster/level", ID: "raiseLevel", Needs: AdministratorIfRules, Headers: Headers{Repeatable: true},
 		Summary: "Upgrade the state to the newest version",
 		Detail: "The state has a version of its own. It rises automatically when all members have run the new release for " +
-			"`raise-level-after` (24 h unless configured otherwise), or at once by this request. **Afterwards the old release can't start " +
+			"`raise-state-version-after` (24 h unless configured otherwise), or at once by this request. **Afterwards the old release can't start " +
 			"any more.** If a member that is up runs an older release, the request fails with `precondition_failed`. It needs the " +
 			"permission to administer the root.",
 		Answer: "The state has the newest version that the member supports.",

@@ -138,9 +138,13 @@ func (m *markdown) command(c *cobra.Command) {
 	if c.Example != "" {
 		m.printf("\n```sh no-run: it stands alone\n%s\n```\n", unindent(c.Example))
 	}
-	if own, _ := splitFlags(c); own.HasFlags() {
+	own, _ := splitFlags(c)
+	for _, set := range own {
+		if set.Name() != ungrouped {
+			m.printf("\n**%s**\n", set.Name())
+		}
 		m.printf("\n| flag | |\n|---|---|\n")
-		own.VisitAll(func(f *pflag.Flag) { m.printf("| %s | %s |\n", flagName(f), flagUsage(f)) })
+		set.VisitAll(func(f *pflag.Flag) { m.printf("| %s | %s |\n", flagName(f), flagUsage(f)) })
 	}
 	if c.HasSubCommands() {
 		m.printf("\n")

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/server/config"
 )
 
 // rootGroups has the commands of the root, in the order of the help.
@@ -48,16 +49,31 @@ func groups(c *cobra.Command) (all []group) {
 	return all
 }
 
-// splitFlags returns the flags of c: its own, and the global ones if it takes them.
-func splitFlags(c *cobra.Command) (own, global *pflag.FlagSet) {
-	own, global = pflag.NewFlagSet("own", pflag.ContinueOnError), pflag.NewFlagSet("global", pflag.ContinueOnError)
+// ungrouped is the title of the flags that belong to no group.
+const ungrouped = "Flags"
+
+// splitFlags returns the visible flags of c: its own, and the global ones if it takes them. Its own are in groups, whose names are their
+// titles. A group of a member's options has the order of their table, and other flags that of the alphabet.
+func splitFlags(c *cobra.Command) (own []*pflag.FlagSet, global *pflag.FlagSet) {
+	global = pflag.NewFlagSet("global", pflag.ContinueOnError)
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		switch {
-		case command.IsGlobal(f):
+		if command.IsGlobal(f) {
 			global.AddFlag(f)
-		case f.Name != "help" && !f.Hidden:
-			own.AddFlag(f)
+			return
 		}
+		if f.Name == "help" || f.Hidden {
+			return
+		}
+		title := ungrouped
+		if group := f.Annotations[config.GroupAnnotation]; len(group) > 0 {
+			title = group[0]
+		}
+		if len(own) == 0 || own[len(own)-1].Name() != title {
+			set := pflag.NewFlagSet(title, pflag.ContinueOnError)
+			set.SortFlags = title == ungrouped
+			own = append(own, set)
+		}
+		own[len(own)-1].AddFlag(f)
 	})
 	return own, global
 }
@@ -86,7 +102,9 @@ func writeUsage(c *cobra.Command) error {
 		section(g.title, list.String())
 	}
 	own, global := splitFlags(c)
-	section("Flags", own.FlagUsages())
+	for _, set := range own {
+		section(set.Name(), set.FlagUsages())
+	}
 	section("Global flags", global.FlagUsages())
 	if c.HasSubCommands() {
 		fmt.Fprintf(&b, "\nUse \"%s COMMAND --help\" for more about a command.\n", c.CommandPath())

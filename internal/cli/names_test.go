@@ -96,3 +96,19 @@ func TestSuggestNoun(t *testing.T) {
 		}
 	}
 }
+
+// TestServeHelp: the options are in groups, from the common ones to the one that may lose data, and without their old names.
+func TestServeHelp(t *testing.T) {
+	help := execute(t.Context(), "", "serve", "--help").out
+	rest := help
+	for _, want := range []string{"\nThe member:\n      --config ", " --data-dir ", "\nTLS:\n", " --event-history-size ", "\nRecovery:\n", " --accept-cut-tail "} {
+		var found bool
+		_, rest, found = strings.Cut(rest, want)
+		if !found {
+			t.Fatalf("coord serve --help lacks %q, or has it too early:\n%s", want, help)
+		}
+	}
+	if strings.Contains(help, "--history-size") {
+		t.Errorf("coord serve --help shows the old name --history-size:\n%s", help)
+	}
+}

@@ -81,7 +81,7 @@ func TestSoak(t *testing.T) {
 		t.Skip("needs -soak")
 	}
 	testenv.NeedLinux(t, "the series of the process come from /proc")
-	env := []string{"COORD_HISTORY_MEMORY=1MiB", "COORD_HISTORY_SIZE=16MiB", "COORD_JOURNAL_SIZE=16MiB", "COORD_SEGMENT_SIZE=1MiB", "GODEBUG=memprofilerate=65536"}
+	env := []string{"COORD_HISTORY_MEMORY=1MiB", "COORD_EVENT_HISTORY_SIZE=16MiB", "COORD_JOURNAL_SIZE=16MiB", "COORD_SEGMENT_SIZE=1MiB", "GODEBUG=memprofilerate=65536"}
 	c := (&cluster{t: t, env: slices.Concat(steady, env), prepare: withZooKeeperPort(t)}).startMembers(t, 3)
 	expectOutput(t, 0, "", nil, binary, "--endpoints", c.members[0].http, "limits", "key_window=1m")
 	c.members[0].must(t, "PUT", "/v1/nodes/soak", "", nil)

@@ -24,7 +24,7 @@ import (
 func limits() []scenario {
 	with := func(options ...string) func(*world) { return func(w *world) { w.options = options } }
 	return []scenario{
-		{"limit/watches", with("--zk-max-watches=3"), (*world).lockAtWatchLimit},
+		{"limit/watches", with("--max-subscriptions=3"), (*world).lockAtWatchLimit},
 		{"limit/stuck-job", nil, (*world).stuckJob},
 		{"limit/neighbours", with("--max-body-memory=2MiB"), (*world).slowNeighbours},
 		{"limit/notifications", nil, (*world).burstOfNotifications},

@@ -30,7 +30,7 @@ func storm() scenario {
 
 // lowOptions are far from their defaults, but leave each client a way to make progress. A run has about a third of them.
 var lowOptions = []string{
-	"--max-connections=64", "--max-connect-rate=100", "--max-requests=4", "--max-watches=8", "--zk-max-watches=32",
+	"--max-connections=64", "--max-connect-rate=100", "--max-requests=4", "--max-watches=8", "--max-subscriptions=32",
 	"--max-body-memory=2MiB", "--max-answer-memory=8MiB", "--max-header-size=4KiB", "--header-timeout=1s", "--body-timeout=2s",
 	"--idle-timeout=1s", "--write-timeout=2s", "--bookmark-interval=100ms", "--drain-timeout=100ms", "--hand-over-timeout=100ms",
 	"--history-memory=1MiB", "--journal-size=16MiB", "--fast-http=false", "--audit=writes", "--preferred-leaders=n2",

@@ -18,7 +18,7 @@ func newUpgrade(g *command.Globals) *cobra.Command {
 		Use:   "upgrade",
 		Short: "Finish an upgrade now: the old release can't start afterwards",
 		Long: `Finish an upgrade now. The replicated state has a version. It stays at the old version until all
-members have run the new release for 24 hours (raise-level-after), so that you can go back to the old release.
+members have run the new release for 24 hours (raise-state-version-after), so that you can go back to the old release.
 This command raises the version at once:
 
   - the new features of this release become available

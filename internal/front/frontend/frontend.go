@@ -100,14 +100,14 @@ func New(c Config) *Frontend {
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
 		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},
 		Cleanups:  &Pool{Name: "cleanups", Unit: "unfinished cleanups after requests", Option: "max-watches", Total: count(c.Polls + c.Requests)},
-		Watches:   &Pool{Name: "subscriptions", Unit: "watches on connections", Option: "zk-max-watches", Total: count(c.Watches)},
+		Watches:   &Pool{Name: "subscriptions", Unit: "watches on connections", Option: "max-subscriptions", Total: count(c.Watches)},
 		Pipelined: &Pool{Name: "ws_requests", Unit: "pipelined requests", Total: count(c.PipelinedRequests)},
 		Renewals:  &Pool{Name: "lease_keepalives", Unit: "unconfirmed keep-alives of leases", Total: count(c.PipelinedRequests)},
 		Bodies:    &Pool{Name: "body_bytes", Unit: "bytes of request bodies", Option: "max-body-memory", Total: bytes(c.BodyBytes)},
 		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of responses that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
 		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
 
-		ZooKeeperWatches: &Pool{Name: "zk_watches", Unit: "watches of ZooKeeper clients", Option: "zk-max-watches",
+		ZooKeeperWatches: &Pool{Name: "zk_watches", Unit: "watches of ZooKeeper clients", Option: "max-subscriptions",
 			Total: count(cmp.Or(c.ZooKeeperWatches, max(c.Watches, WatchesOf(memory.Available()))))},
 		Notifications: &Pool{Name: "zk_notification_bytes", Unit: "bytes for unread notifications", Total: memory.Available() / 8},
 

@@ -239,12 +239,12 @@ var (
 		Repair: "run this release on all members, and end the upgrade", Command: "coord upgrade",
 	})
 	WatchesNearlyFull = define(Kind{
-		Name: "watches", Severity: Warning, Problem: "ZooKeeper's clients have 80 % of the watches that they may have (--zk-max-watches)",
-		Repair: "add memory, raise zk-max-watches, or spread the clients over more members",
+		Name: "watches", Severity: Warning, Problem: "ZooKeeper's clients have 80 % of the watches that they may have (--max-subscriptions)",
+		Repair: "add memory, raise max-subscriptions, or spread the clients over more members",
 	})
 	WatchesRefused = define(Kind{
 		ID: "watches-refused", Name: "watches", Severity: Warning, Lasts: 10 * time.Minute,
-		Problem: "a ZooKeeper client was disconnected because it had too many watches (--zk-max-watches), and may have missed changes",
+		Problem: "a ZooKeeper client was disconnected because it had too many watches (--max-subscriptions), and may have missed changes",
 		Repair:  WatchesNearlyFull.Repair + "; the log names the client",
 	})
 	ZooKeeperLimitStrikes = define(Kind{

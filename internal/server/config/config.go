@@ -80,6 +80,7 @@ type Config struct {
 	Limits           api.Limits
 
 	origins     map[string]string // where each option was set, by its name; for messages
+	byOldName   map[string]string // the values that were given by old names, by the option's name
 	withoutFile *Config           // the defaults, flags and variables; nil without a file
 }
 
@@ -101,6 +102,7 @@ func New() *Config {
 		Limits:           limits,
 		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need", KerberosService: "zookeeper"},
 		origins:          map[string]string{},
+		byOldName:        map[string]string{},
 	}
 }
 
@@ -113,51 +115,63 @@ type Option struct {
 	Range    string      // allowed values, if the type doesn't say it
 	FlagOnly bool        // can't be set in the file
 	Shared   bool        // must be the same on all members
+
+	newName string // not empty in the row of an old name
 }
 
 // Env returns the name of the option's environment variable.
 func (o Option) Env() string { return EnvName(o.Name) }
 
-// Options returns the table with the values of c. Options of a group are next to each other.
+// Options returns the table with the values of c. Options of a group are next to each other, and the common groups come first.
 func (c *Config) Options() []Option {
 	return slices.Concat(
-		[]Option{
-			{Name: "config", Help: "YAML file to read other options from", Value: path{&c.File}, FlagOnly: true},
-			// Only for one start, so it can't be in a file, which is read at every start.
-			{Name: "accept-cut-tail", FlagOnly: true, Value: boolean{&c.AcceptCutTail}, Help: "let this member vote although its " +
-				"log was truncated. Acknowledged writes may be lost: use it only if another voter is permanently gone"},
-		},
 		group("The member", c.memberOptions()),
 		group("TLS", c.tlsOptions()),
 		group("Access", c.accessOptions()),
-		group("The ZooKeeper port", c.zooKeeperOptions()),
-		group("Time", c.timeOptions()),
-		group("Disk and history", c.diskOptions()),
 		group("Backups", c.backupOptions()),
+		group("Disk and history", c.diskOptions()),
+		group("The ZooKeeper port", c.zooKeeperOptions()),
+		group("DNS and HTTP", c.protocolOptions()),
+		group("Time", c.timeOptions()),
 		group("Limits for clients", c.limitOptions()),
+		group("Recovery", c.recoveryOptions()),
 	)
 }
 
 func (c *Config) memberOptions() []Option {
 	return []Option{
+		{Name: "config", Help: "YAML file to read other options from", Value: path{&c.File}, FlagOnly: true},
 		option("name", "this member's name in the cluster list; optional for a single member", name{&c.Name}),
 		option("data-dir", "directory that only this member uses; created if missing; required", path{&c.DataDir}),
 		option("listen", "address for clients (HTTP, or HTTPS with tls-dir)", address{&c.Listen}),
 		option("peer-listen", "address for the other members", address{&c.PeerListen}),
-		option("dns-listen", "address for DNS over UDP and TCP (default: no DNS)", address{&c.DNSListen}),
-		option("dns-stale", "answer DNS queries from the last known state, instead of SERVFAIL, while this member can't serve current data",
-			boolean{&c.DNSStale}),
 		option("cluster", "all members as name=host:port, with their peer addresses, separated by commas; optional for a "+
 			"single member", members{&c.Cluster}),
 		option("create-cluster", "let members with empty directories create a cluster; turn it off after the first start, so that "+
 			"missing volumes can't lead to an empty cluster without rules", boolean{&c.CreateCluster}),
+		option("log-level", "minimum level of log messages", choice{&c.LogLevel, []string{"debug", "info", "warn", "error"}}),
+		option("log-format", "format of the log on standard error", choice{&c.LogFormat, []string{"text", "json"}}),
+	}
+}
+
+func (c *Config) protocolOptions() []Option {
+	return []Option{
+		option("dns-listen", "address for DNS over UDP and TCP (default: no DNS)", address{&c.DNSListen}),
+		option("dns-stale", "answer DNS queries from the last known state, instead of SERVFAIL, while this member can't serve current data",
+			boolean{&c.DNSStale}),
+		option("fast-http", "serve simple HTTP/1.1 requests for nodes, transactions, sessions and leases without Go's net/http; "+
+			"turn it off if a client or proxy has trouble with it", boolean{&c.FastHTTP}),
+	}
+}
+
+func (c *Config) recoveryOptions() []Option {
+	return []Option{
 		shared("auto-replace", "let a member that comes back with an empty directory replace its old self, without coord members replace",
 			boolean{&c.AutoReplace}),
 		option("auto-replace-after", "how long the old member must have been silent for auto-replace", duration{&c.AutoReplaceAfter, second, 24 * hour}),
-		option("fast-http", "serve simple HTTP/1.1 requests for nodes, transactions, sessions and leases without Go's net/http; "+
-			"turn it off if a client or proxy has trouble with it", boolean{&c.FastHTTP}),
-		option("log-level", "minimum level of log messages", choice{&c.LogLevel, []string{"debug", "info", "warn", "error"}}),
-		option("log-format", "format of the log on standard error", choice{&c.LogFormat, []string{"text", "json"}}),
+		// Only for one start, so it can't be in a file, which is read at every start.
+		{Name: "accept-cut-tail", FlagOnly: true, Value: boolean{&c.AcceptCutTail}, Help: "let this member vote although its " +
+			"log was truncated. Acknowledged writes may be lost: use it only if another voter is permanently gone"},
 	}
 }
 
@@ -185,8 +199,8 @@ func (c *Config) timeOptions() []Option {
 			list{&c.PreferredLeaders, checkName}),
 		option("hand-over-timeout", "how long a leader that stops waits until another member leads",
 			duration{&c.HandOverTimeout, second / 10, 5 * minute}),
-		option("raise-level-after", "how long all members must have run a new release before the state is upgraded. After that, the "+
-			"old release can't start again. coord upgrade does it at once", duration{&c.RaiseLevelAfter, second, 365 * 24 * hour}),
+		option("raise-state-version-after", "how long all members must have run a new release before the state version rises. "+
+			"After that, the old release can't start again. coord upgrade does it at once", duration{&c.RaiseLevelAfter, second, 365 * 24 * hour}),
 		option("drain-timeout", "how long a member that stops waits for requests in progress",
 			duration{&c.Limits.DrainTimeout, second / 10, 5 * minute}),
 	}
@@ -202,7 +216,7 @@ func (c *Config) diskOptions() []Option {
 		option("segment-size", "size of each file of the write-ahead log", size[int64]{&c.SegmentBytes, 1 << 20, 1 << 30}),
 		option("history-memory", "size of the event history in memory; twice that while it is written to disk",
 			size[int]{&c.History.MemoryBytes, 1 << 20, 4 << 30}),
-		option("history-size", "size of the event history on disk; a watch can't start from older events",
+		option("event-history-size", "size of the event history on disk; a watch can't start from older events",
 			size[int]{&c.History.TotalBytes, 16 << 20, 64 << 30}),
 		option("journal-size", "size of the journal on disk, which has the old values of nodes for coord history and coord undo; "+
 			"try 256MiB; 0 turns it off and deletes it", size[int64]{&c.JournalBytes, 0, 16 << 30}),
@@ -212,8 +226,8 @@ func (c *Config) diskOptions() []Option {
 func (c *Config) limitOptions() []Option {
 	l := &c.Limits
 	return []Option{
-		option("max-connections", "maximum number of connections of one client. All clients together may have twice as many; this also holds for the "+
-			"options below",
+		option("max-connections", "maximum number of connections of one client. All clients together may have twice as many; this also holds for "+
+			"max-requests, max-watches, max-subscriptions, max-body-memory and max-answer-memory",
 			number{&l.Conns, 1, 1_000_000}),
 		option("max-connections-per-ip", "lower limit for the connections of one client, even if more are free (default: none)",
 			number{&l.ConnsPerIP, 1, 1_000_000}),
@@ -221,6 +235,9 @@ func (c *Config) limitOptions() []Option {
 			number{&l.ConnRate, 100, 1_000_000}),
 		option("max-requests", "maximum number of requests in progress of one client, without those that wait", number{&l.Requests, 1, 1_000_000}),
 		option("max-watches", "maximum number of long polls and event streams of one client", number{&l.Watches, 1, 1_000_000}),
+		option("max-subscriptions", "maximum number of watches of one client, on ZooKeeper connections (default: one for each 1,600 bytes of memory) "+
+			"and on WebSocket connections (default: 250,000)",
+			number{&l.Subscriptions, 1, 100_000_000}),
 		option("max-body-memory", "memory for the request bodies of one client, at most 1/32 of all memory",
 			size[int64]{&l.BodyBytes, 2 << 20, 64 << 30}),
 		option("max-answer-memory", "memory for large responses that one client hasn't received yet, at most 1/32 of all memory",
@@ -269,11 +286,15 @@ func group(name string, options []Option) []Option {
 	return options
 }
 
-// Register adds flags for the options with these names, or for all options, in the order of the table.
+// GroupAnnotation is the annotation of a flag that has the heading of its group.
+const GroupAnnotation = "group"
+
+// Register adds flags for the options with these names, in the order of the table. Without names, it adds all options, with
+// their groups.
 func (c *Config) Register(flags *pflag.FlagSet, names ...string) {
 	flags.SortFlags = false
 	flags.SetNormalizeFunc(sameName)
-	for _, o := range c.Options() {
+	for _, o := range c.withOldNames() {
 		if len(names) > 0 && !slices.Contains(names, o.Name) {
 			continue
 		}
@@ -282,6 +303,10 @@ func (c *Config) Register(flags *pflag.FlagSet, names ...string) {
 			help += " (" + o.Range + ")"
 		}
 		f := flags.VarPF(o.Value, o.Name, "", help)
+		f.Hidden = o.newName != ""
+		if len(names) == 0 {
+			f.Annotations = map[string][]string{GroupAnnotation: {o.Group}}
+		}
 		if _, ok := o.Value.(boolean); ok {
 			f.NoOptDefVal = "true"
 		}
@@ -309,10 +334,11 @@ func (c *Config) Given() []string {
 	return given
 }
 
-// Effective returns the values of all options, and where each was set.
+// Effective returns the values of all options, and where each was set. The old names follow, because programs look them up.
 func (c *Config) Effective() (all []api.Setting) {
-	for _, o := range c.Options() {
-		all = append(all, api.Setting{Name: o.Name, Value: o.Value.String(), From: cmp.Or(c.origins[o.Name], "default")})
+	for _, o := range c.withOldNames() {
+		from := c.origins[cmp.Or(o.newName, o.Name)]
+		all = append(all, api.Setting{Name: o.Name, Value: o.Value.String(), From: cmp.Or(from, "default")})
 	}
 	return all
 }

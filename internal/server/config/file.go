@@ -63,6 +63,9 @@ func CheckFile(name string) (*Config, error) {
 	}
 	c := New()
 	c.apply(f)
+	if err := c.mergeOldNames(); err != nil {
+		return nil, err
+	}
 	c.nameIfAlone()
 	return c, c.check()
 }
@@ -102,7 +105,7 @@ func withoutPath(err error) error {
 // parseFile parses the text of a file and checks all values. It doesn't decode the document into Go values, so that
 // aliases are rejected before they are expanded.
 func parseFile(name string, text []byte) (*file, error) {
-	p := &parser{file: &file{name: name}, options: New().Options()}
+	p := &parser{file: &file{name: name}, options: New().withOldNames()}
 	root, err := userfile.Document(name, text)
 	if err != nil {
 		p.unreadable(err)
@@ -234,7 +237,7 @@ func scalar(o Option, n *yaml.Node) (string, error) {
 func (p *parser) unknown(key string) string {
 	var names []string
 	for _, o := range p.options {
-		if !o.FlagOnly {
+		if !o.FlagOnly && o.newName == "" {
 			names = append(names, o.Name)
 		}
 	}

@@ -65,7 +65,7 @@ func limitTables(t *testing.T) map[string][][]any {
 			option("max-connect-rate", "new connections of one client each second", "[they wait](#new-connections)"),
 			option("max-requests", "requests in progress of one client, and as many whose body hasn't arrived", op.Overloaded),
 			option("max-watches", "long polls, event streams and waiting lock requests of one client", op.Overloaded),
-			option("zk-max-watches", "[watches](#watches) of one client; by default it depends on the memory", "`overloaded`; a ZooKeeper client is disconnected"),
+			option("max-subscriptions", "[watches](#watches) of one client; by default it depends on the memory", "`overloaded`; a ZooKeeper client is disconnected"),
 			option("max-body-memory", "request bodies of one client", op.Overloaded),
 			option("max-answer-memory", "unread responses of 64KiB and more of one client", "`overloaded`; an event stream ends and can be continued"),
 			option("max-header-size", "a request's header without its URL; 4KiB more are tolerated", "`too_large` (431)"),
@@ -76,7 +76,7 @@ func limitTables(t *testing.T) map[string][][]any {
 			option("idle-timeout", "the time between the requests of a connection", "closed"),
 			option("max-poll", "`wait` of a long poll", op.BadRequest),
 			option("max-data", "all data; by default it depends on the memory", op.NoSpace),
-			option("history-size", "the events from which a watch can start", op.HistoryGone),
+			option("event-history-size", "the events from which a watch can start", op.HistoryGone),
 		},
 		"websocket": {
 			{"what", "limit", "beyond it"},

@@ -29,7 +29,7 @@ const aloneName = "n1"
 // Register and parsed. An empty variable counts as not set, because Compose files set unset variables to "". The error
 // is an *Error.
 func (c *Config) Load(flags *pflag.FlagSet, env func(string) (string, bool)) error {
-	for _, o := range c.Options() {
+	for _, o := range c.withOldNames() {
 		if flags.Changed(o.Name) {
 			c.origins[o.Name] = "--" + o.Name
 		}
@@ -70,6 +70,7 @@ func (c *Config) Edited() (names []string, err error) {
 func (c *Config) clone() *Config {
 	copied := *c // setting a list replaces it, so the copies may share their lists
 	copied.origins = maps.Clone(c.origins)
+	copied.byOldName = maps.Clone(c.byOldName)
 	return &copied
 }
 
@@ -81,6 +82,9 @@ func (c *Config) complete() error {
 			return err
 		}
 		c.apply(f)
+	}
+	if err := c.mergeOldNames(); err != nil {
+		return err
 	}
 	c.nameIfAlone()
 	if missing := c.Missing(); len(missing) > 0 {
@@ -105,7 +109,7 @@ func (c *Config) nameIfAlone() {
 
 func (c *Config) fromEnvironment(env func(string) (string, bool)) error {
 	e := &Error{}
-	for _, o := range c.Options() {
+	for _, o := range c.withOldNames() {
 		v, _ := env(o.Env())
 		if v == "" || c.origins[o.Name] != "" {
 			continue
@@ -120,14 +124,13 @@ func (c *Config) fromEnvironment(env func(string) (string, bool)) error {
 
 // apply sets the options of the file that aren't set otherwise. All values of the file have been checked.
 func (c *Config) apply(f *file) {
-	options := c.Options()
+	options := c.withOldNames()
 	for _, s := range f.settings {
 		if c.origins[s.key] != "" {
 			continue
 		}
 		c.origins[s.key] = fmt.Sprintf("%s:%d", f.name, s.line)
-		i := slices.IndexFunc(options, func(o Option) bool { return o.Name == s.key })
-		if err := options[i].Value.Set(s.value); err != nil {
+		if err := find(options, s.key).Value.Set(s.value); err != nil {
 			panic("config: " + s.key + " " + err.Error())
 		}
 	}
@@ -192,7 +195,7 @@ func (c *Config) check() error {
 	if c.History.MemoryBytes > c.History.TotalBytes {
 		memory, total := int64(c.History.MemoryBytes), int64(c.History.TotalBytes)
 		add("history-memory", "%s is more than the maximum size of the whole history, %s (%s)", showSize(memory), showSize(total),
-			c.origin("history-size"))
+			c.origin("event-history-size"))
 	}
 	return e.orNil()
 }

@@ -27,6 +27,6 @@ func (c *Config) warnOfMemory(warn func(format string, args ...any), memory int6
 	}
 	// With the default, the watches of all clients fill a quarter of the memory.
 	if most := 4 * frontend.WatchesOf(memory); c.Limits.Subscriptions > most {
-		warn("zk-max-watches is %d, but the member's %s of memory hold at most %d for each client: lower it or add memory", c.Limits.Subscriptions, have, most)
+		warn("max-subscriptions is %d, but the member's %s of memory hold at most %d for each client: lower it or add memory", c.Limits.Subscriptions, have, most)
 	}
 }

@@ -45,9 +45,6 @@ func (c *Config) zooKeeperOptions() []Option {
 		option("zk-session-max", "longest session timeout of a ZooKeeper client", duration{&z.SessionMax, second, 24 * hour}),
 		option("zk-max-frame", "maximum size of a ZooKeeper client's request (default: the limit data_bytes, and at least what ZooKeeper accepts)",
 			size[int]{&z.MaxFrame, 1 << 10, op.MaxDataBytes}),
-		option("zk-max-watches", "maximum number of watches of one client, on ZooKeeper connections (default: one for each 1,600 bytes of memory) "+
-			"and on WebSocket connections (default: 250,000)",
-			number{&c.Limits.Subscriptions, 1, 100_000_000}),
 	}
 }
 
