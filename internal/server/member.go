@@ -58,7 +58,7 @@ func (s *server) configured() (m Member, err error) {
 		m.plain = o.PlainListen
 	}
 	if len(m.Cluster) > 1 {
-		if m.Peers, err = net.Listen("tcp", o.PeerListen); err != nil {
+		if m.Peers, err = Listen(o.PeerListen); err != nil {
 			return m, fmt.Errorf("couldn't listen for other members: %w", err)
 		}
 	}
@@ -70,7 +70,7 @@ func (m Member) listen() (net.Listener, error) {
 	if m.Clients != nil {
 		return m.Clients, nil
 	}
-	return net.Listen("tcp", m.Listen)
+	return Listen(m.Listen)
 }
 
 // running is a member with its front ends.
@@ -176,7 +176,7 @@ func (s *server) open(spec Member) (*running, error) {
 		r.next.socket = err == nil
 	}
 	if spec.plain != "" {
-		if r.plain, err = net.Listen("tcp", spec.plain); err != nil {
+		if r.plain, err = Listen(spec.plain); err != nil {
 			r.close()
 			return nil, fmt.Errorf("couldn't listen for clients without TLS: %w", err)
 		}

@@ -60,13 +60,13 @@ func (s *server) zooKeeperPort(spec Member) (p *zooKeeperPort, err error) {
 // listen opens all listeners, or none.
 func (p *zooKeeperPort) listen() (err error) {
 	if p.plain == nil && p.address != "" {
-		p.plain, err = net.Listen("tcp", p.address)
+		p.plain, err = Listen(p.address)
 		if err != nil {
 			return fmt.Errorf("couldn't listen for ZooKeeper's clients: %w", err)
 		}
 	}
 	if p.options.TLSListen != "" {
-		p.secure, err = net.Listen("tcp", p.options.TLSListen)
+		p.secure, err = Listen(p.options.TLSListen)
 		if err != nil {
 			p.close()
 			return fmt.Errorf("couldn't listen for ZooKeeper's clients with TLS: %w", err)

@@ -13,10 +13,12 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // A standby follows the files of a real server, whose process and port are simulated.
 func TestStandby(t *testing.T) {
+	testenv.NeedLinux(t, "/proc, where a standby finds ZooKeeper's process")
 	t.Parallel()
 	check := func(err error) {
 		t.Helper()

@@ -23,6 +23,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/lab"
 	"github.com/coord-kv/coord/internal/lab/cluster"
+	"github.com/coord-kv/coord/internal/server"
 )
 
 const labAddress = "127.0.0.1:7060"
@@ -62,20 +63,20 @@ func serveLab(c *cobra.Command, io command.Stdio, address string, browse bool) e
 	if net.ParseIP(host) == nil {
 		host = "127.0.0.1"
 	}
-	ln, err := net.Listen("tcp", net.JoinHostPort(host, port))
+	ln, err := server.Listen(net.JoinHostPort(host, port))
 	if err != nil {
 		return &command.Error{Code: 1, Err: errors.New("couldn't start the lab"), Why: err.Error(), Next: "coord lab --listen 127.0.0.1:0"}
 	}
 	l := lab.New()
 	defer l.Close()
-	server := &http.Server{Handler: l, ReadHeaderTimeout: 10 * time.Second}
-	defer context.AfterFunc(c.Context(), func() { server.Close() })()
+	web := &http.Server{Handler: l, ReadHeaderTimeout: 10 * time.Second}
+	defer context.AfterFunc(c.Context(), func() { web.Close() })()
 	page := "http://" + ln.Addr().String() + "/"
 	fmt.Fprintf(io.Out, "The consistency lab is at %s\nPress Ctrl-C to stop.\n", page)
 	if browse {
 		go openBrowser(page)
 	}
-	if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+	if err := web.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
