@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -16,7 +17,7 @@ import (
 // The index follows the nodes, whichever client writes them. Keeping delayed items in another directory would need no index,
 // but released clients would never find them.
 //
-// No decision depends on the index, because only reads outside the log use it. It therefore needs no state version.
+// Receive decides by the index, so it must depend only on the nodes, and not on the order in which they were added or loaded.
 type queueIndex struct {
 	available tree.Set[string] // paths of items
 	claims    tree.Set[string] // paths of the claims and delays that have the name of an item
@@ -112,7 +113,58 @@ func (s *state) rankItems(queue string, auth []op.Identity) op.Result {
 	if from < to {
 		r.First = op.Base(s.queues.available.At(from))
 	}
-	return op.Result{Rank: r}
+	return op.Result{Rank: r, More: s.stateVersion >= stateversion.Receive}
+}
+
+// maxReceivedData is the size up to which the result of a Receive has the item's data. Results are stored for retries, and a session
+// has room for only Limits.SessionResults. With larger data, pipelined receipts would use that up, and make acknowledgements fail.
+const maxReceivedData = 1 << 10
+
+// receive writes the nodes that a client of an earlier release writes for a receipt, with the same checks of rights and quotas. It may
+// fail after a change, so only a transaction can contain it.
+func (m *machine) receive(c *caller, x *op.Receive) op.Result {
+	queue, dir, _ := queuenode.Split(x.Queue + queuenode.Items)
+	switch {
+	case m.stateVersion < stateversion.Receive:
+		return fail(op.Unsupported, "")
+	case dir == "" || queue != x.Queue:
+		return fail(op.BadPath, x.Queue)
+	}
+	available := m.rankItems(queue, c.auth)
+	switch {
+	case available.Err != nil:
+		return available
+	case available.Rank.Len == 0:
+		return fail(op.NoNode, queue+queuenode.Items)
+	}
+	name := "/" + available.Rank.First
+	path := queue + queuenode.Items + name
+	res := m.get(path, c.auth)
+	if res.Err != nil {
+		return res
+	}
+	count := &op.Create{Path: queue + queuenode.Attempts + name, Kind: op.TTL, TTL: queuenode.AttemptsKept, Parents: true, Replace: true}
+	attempt := int64(1)
+	if n, ok := m.nodes.Get(count.Path); ok {
+		attempt = int64(n.version) + 2 // the first receipt has created version 0
+	}
+	if x.NotLast && queuenode.IsLast(attempt, x.Attempts) {
+		return fail(op.PreconditionFailed, path)
+	}
+	ttl := queuenode.ClaimTTL(attempt, x.Attempts, x.RetryDelay)
+	claim := &op.Create{Path: queue + queuenode.Claims + name, Kind: op.Ephemeral, TTL: ttl, Parents: true}
+	for _, o := range [...]*op.Create{claim, count} {
+		if created := m.create(c, o); created.Err != nil {
+			return created
+		}
+	}
+	if len(res.Data) > maxReceivedData {
+		res.Data = nil
+	}
+	res.Path = path
+	res.Count = attempt
+	res.Rank = &op.RankInfo{Len: available.Rank.Len - 1}
+	return res
 }
 
 // Backlog returns the number of available items of the queue at path, and when the oldest one was pushed. It looks only at

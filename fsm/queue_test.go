@@ -81,11 +81,50 @@ func TestQueueIndex(t *testing.T) {
 	}
 }
 
-// TestQueueIndexDecidesNothing: in a transaction, the response is that of earlier releases.
-func TestQueueIndexDecidesNothing(t *testing.T) {
+// TestRankOfItemsInTxn: in a transaction, the response is that of earlier releases.
+func TestRankOfItemsInTxn(t *testing.T) {
 	x := &op.Txn{Then: []op.Op{&op.Create{Path: "/queues/a/items/99-0", Parents: true}, &op.Rank{Path: "/queues/a/items"}}}
 	res := New().Apply(&op.Batch{Requests: []*op.Request{{Op: x}}}).Results[0]
 	if res.Err == nil || res.Err.Code != op.BadRequest {
 		t.Errorf("Apply(a transaction that creates and ranks a queue item) = %+v, want the code %v", res, op.BadRequest)
+	}
+}
+
+// TestReceiveRights: a receipt needs the rights to what it reads and writes, and a refused one changes nothing. Package test/check
+// has the model of Receive.
+func TestReceiveRights(t *testing.T) {
+	const queue, id = "/queues/q", "/99-0"
+	eve := []op.Identity{{Scheme: "user", ID: "eve"}}
+	grant := func(path string, perms op.Perm) op.Op {
+		return &op.SetRule{Path: path, ACL: []op.ACL{{Perms: perms, Scheme: "user", ID: "eve"}}}
+	}
+	all := grant(queue, op.Read|op.Write|op.Make)
+	push := &op.Create{Path: queue + "/items" + id, Parents: true}
+	for name, test := range map[string]struct {
+		ops  []op.Op
+		want op.Code
+	}{
+		"all rights":         {[]op.Op{all, push}, op.OK},
+		"no rule":            {[]op.Op{push}, op.Denied},
+		"no rule, no queue":  {nil, op.Denied},
+		"only reading":       {[]op.Op{grant(queue, op.Read), push}, op.Denied},
+		"a hidden item":      {[]op.Op{all, push, grant(push.Path, op.Make)}, op.Denied},
+		"no right to count":  {[]op.Op{all, push, grant(queue+"/attempts", op.Read)}, op.Denied},
+		"the ACL of a queue": {[]op.Op{all, push, &op.SetACL{Path: queue, ACL: readOnly}}, op.Denied},
+		"a quota":            {[]op.Op{all, push, &op.SetQuota{Path: queue, Quota: op.Quota{HardCount: 5}}}, op.QuotaExceeded},
+	} {
+		m := closed(t, append([]op.Op{&op.SetAccount{Name: "eve"}, grant("/other", op.Read)}, test.ops...)...)
+		apply := func(session op.SessionID, o op.Op) op.Result {
+			return m.Apply(&op.Batch{Requests: []*op.Request{{Session: session, Auth: eve, Op: o}}}).Results[0]
+		}
+		session := apply(0, &op.OpenSession{}).Session.ID
+		res := apply(session, &op.Txn{Then: []op.Op{&op.Receive{Queue: queue, Attempts: 5}}})
+		got := op.OK
+		if res.Err != nil {
+			got = res.Err.Code
+		}
+		if owner := m.View().Owner(queue + "/claims" + id); got != test.want || (owner == session) != (got == op.OK) {
+			t.Errorf("%s: Receive = %v, and session %v has the claim; want %v, and a claim only after success", name, res.Err, owner, test.want)
+		}
 	}
 }

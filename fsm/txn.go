@@ -89,10 +89,13 @@ func (m *machine) runOps(c *caller, list []op.Op, results []op.Result, readBytes
 	var read int64
 	for i, o := range list {
 		res := &results[i]
-		if reads(o) {
+		switch {
+		case reads(o):
 			*res = m.readIn(o, list, results[:i], c.auth)
 			read += size(res)
-		} else {
+		case o.Verb() == op.VerbReceive:
+			*res = m.receive(c, o.(*op.Receive))
+		default:
 			*res = m.change(c, o)
 		}
 		if res.Err == nil && read > readBytes {

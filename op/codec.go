@@ -384,6 +384,17 @@ func DecodeQuota(r *wire.Reader) Quota { return Quota{r.Int(), r.Int(), r.Int(),
 func (x *RaiseSequence) append(b []byte) []byte { return wire.Uint(wire.String(b, x.Path), x.Next) }
 func (x *RaiseSequence) decode(d *decoder)      { x.Path, x.Next = d.String(), d.Uint() }
 
+func (x *Receive) append(b []byte) []byte {
+	b = wire.Int(wire.String(b, x.Queue), x.Attempts)
+	return wire.Bool(appendMillis(b, x.RetryDelay), x.NotLast)
+}
+func (x *Receive) decode(d *decoder) {
+	x.Queue = d.String()
+	x.Attempts = d.Int()
+	x.RetryDelay = d.millis()
+	x.NotLast = d.Bool()
+}
+
 func (x *Txn) append(b []byte) []byte {
 	return appendOps(appendOps(appendOps(b, x.If), x.Then), x.Else)
 }

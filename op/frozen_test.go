@@ -68,6 +68,8 @@ var frozen = []struct {
 		"29d00f01"},
 	{&RaiseSequence{"/a", 300},
 		"2a022f61ac02"},
+	{&Receive{"/a", 5, time.Second, true},
+		"2b022f610ad00f01"},
 	{&Expire{Sessions: []Expiry{{300, 2, 10 * time.Second}}},
 		"1501ac0202a09c01"},
 	{&Reap{Paths: []string{"/a", "/b"}},

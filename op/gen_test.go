@@ -91,6 +91,8 @@ func draw(t *rapid.T, x Op) {
 		*x = value[SetQuota](t)
 	case *RaiseSequence:
 		*x = value[RaiseSequence](t)
+	case *Receive:
+		*x = value[Receive](t)
 	case *Get:
 		*x = value[Get](t)
 	case *Exists:

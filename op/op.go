@@ -48,6 +48,7 @@ const (
 	VerbReplay
 	VerbOpenStandby
 	VerbRaiseSequence
+	VerbReceive
 	numVerbs
 )
 
@@ -64,7 +65,7 @@ var verbNames = [numVerbs]string{
 	VerbOpenZooKeeperSession: "open_zookeeper_session", VerbAdopt: "adopt", VerbWithdraw: "withdraw",
 	VerbClearHistory: "clear_history",
 	VerbReplay:       "replay", VerbOpenStandby: "open_standby",
-	VerbRaiseSequence: "raise_sequence",
+	VerbRaiseSequence: "raise_sequence", VerbReceive: "receive",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -93,7 +94,9 @@ func (v Verb) Internal() bool {
 func (v Verb) Administrative() bool { return v >= VerbSetAccount && v <= VerbInitMembers }
 
 // InTxn reports whether a transaction may contain the verb.
-func (v Verb) InTxn() bool { return (v <= VerbLead && v != VerbTxn) || v == VerbRaiseSequence }
+func (v Verb) InTxn() bool {
+	return (v <= VerbLead && v != VerbTxn) || v == VerbRaiseSequence || v == VerbReceive
+}
 
 // Op is one operation. The types that implement it are pointers to the structs in this package.
 type Op interface {
@@ -174,6 +177,18 @@ type RaiseSequence struct {
 	Next uint64 // at most 9,000,000,000, so that the directory has numbers left
 }
 
+// Receive gives the caller's session the first item of a queue that is neither claimed nor delayed: it creates the item's claim, and
+// counts the attempt. The error is no_node if there is no such item. It is valid only in a transaction, and needs state version 5.
+//
+// The result has the item's Path and Stat, and its Data if that has at most 1 KiB. Count is the number of the attempt, from 1.
+// Rank.Len is the number of items that are still available.
+type Receive struct {
+	Queue      string        // path of the queue's node
+	Attempts   int64         // the queue's maximum number of attempts
+	RetryDelay time.Duration // the queue's delay after a first attempt, in whole milliseconds; 0 for none
+	NotLast    bool          // fail with precondition_failed if this would be the last of several attempts
+}
+
 // Txn executes all of Then or nothing, at one zxid. Each operation sees the effects of those before it. If one of the
 // checks in If fails, Else is executed instead. Without Else, the transaction then fails with the error of the check.
 type Txn struct{ If, Then, Else []Op }
@@ -210,7 +225,8 @@ type GetACL struct{ Path string }
 // Path: it is the number, from 1, of a Create in the same list.
 //
 // Outside a transaction, Path can be the directory of a queue's items. First and Len then describe the items that are neither
-// claimed nor delayed. Members of releases up to 0.3 respond with bad_request. A new verb would break the connection to them.
+// claimed nor delayed, and Result.More says that the cluster accepts Receive. Members of releases up to 0.3 respond with
+// bad_request. A new verb would break the connection to them.
 type Rank struct {
 	Path string
 	Of   int32
@@ -364,6 +380,7 @@ func (*SetLimits) Verb() Verb    { return VerbSetLimits }
 func (*SetDeadlines) Verb() Verb { return VerbSetDeadlines }
 
 func (*RaiseSequence) Verb() Verb { return VerbRaiseSequence }
+func (*Receive) Verb() Verb       { return VerbReceive }
 
 func newOp(v Verb) Op {
 	switch v {
@@ -381,6 +398,8 @@ func newOp(v Verb) Op {
 		return new(SetQuota)
 	case VerbRaiseSequence:
 		return new(RaiseSequence)
+	case VerbReceive:
+		return new(Receive)
 	case VerbTxn:
 		return new(Txn)
 	case VerbGet:

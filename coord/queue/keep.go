@@ -82,7 +82,7 @@ func Keep(ctx context.Context, k *coord.Keeper, name string, job func(ctx contex
 func (w *worker) work(ctx context.Context, s *coord.Session, ready func()) error {
 	q, working := New(s, w.name), false
 	receive := func(ctx context.Context) (*Item, error) {
-		if working {
+		if working { // calls overlap only after the first success, so none of those writes it
 			return q.Receive(ctx)
 		}
 		x, err := q.TryReceive(ctx)

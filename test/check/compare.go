@@ -23,7 +23,7 @@ func differ(got, want *op.Result) string {
 		return fmt.Sprintf("path %q, not %q", got.Path, want.Path)
 	case !sameData(got.Data, want.Data):
 		return fmt.Sprintf("data %q, not %q", got.Data, want.Data)
-	case got.Count != want.Count || got.Else != want.Else || (got.More != want.More && want.ACL == nil): // with an ACL, More depends on the state version, which has no zxid
+	case got.Count != want.Count || got.Else != want.Else || (got.More != want.More && want.ACL == nil && want.Rank == nil): // with those, More depends on the state version, which has no zxid
 		return fmt.Sprintf("count %d, else %t, more %t; not %d, %t, %t", got.Count, got.Else, got.More, want.Count, want.Else, want.More)
 	}
 	if d := cmp.Or(differIn("stat", got.Stat, want.Stat), differIn("rank", got.Rank, want.Rank), differIn("session", got.Session, want.Session)); d != "" {

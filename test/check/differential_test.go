@@ -16,6 +16,7 @@ func TestAgainstMachine(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(60) {
 		g := &requests{Rand: rand.New(rand.NewPCG(seed, 1)), next: map[op.SessionID]uint64{}}
+		g.queues = seed%6 == 0
 		compareMachines(t, g, seen)
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
@@ -29,6 +30,7 @@ func TestAgainstMachine(t *testing.T) {
 	for _, c := range []op.Code{
 		op.NoNode, op.NodeExists, op.BadVersion, op.NotEmpty, op.ChildrenOfEphemeral, op.BadPath, op.BadRequest, op.StaleToken,
 		op.NotHolder, op.NoSession, op.SessionExpired, op.OutOfOrder, op.Superseded, op.KeyMismatch, op.Denied,
+		op.PreconditionFailed,
 	} {
 		if seen[c.String()] == 0 {
 			t.Errorf("nothing was answered with %s", c)
@@ -90,7 +92,8 @@ func count(seen map[string]int, o op.Op, res *op.Result) {
 // requests creates random requests, many of which are valid.
 type requests struct {
 	*rand.Rand
-	next map[op.SessionID]uint64
+	next   map[op.SessionID]uint64
+	queues bool // half of the requests are about a queue
 }
 
 func (g *requests) chance(percent int) bool { return g.IntN(100) < percent }
@@ -163,7 +166,35 @@ func (g *requests) cond() op.Cond {
 
 func (g *requests) data() []byte { return [][]byte{nil, {}, []byte("x"), []byte("yy")}[g.IntN(4)] }
 
+// queueOp pushes, receives or returns an item, among other nodes of the queue.
+func (g *requests) queueOp() op.Op {
+	const queue = "/queues/q"
+	id := fmt.Sprintf("9%d-%d", 8+g.IntN(2), g.IntN(2))
+	receive := &op.Receive{Queue: queue, Attempts: 1 + g.Int64N(4), RetryDelay: time.Duration(g.IntN(3)) * 4 * time.Minute, NotLast: g.chance(40)}
+	push := &op.Create{Path: queue + "/items/" + id, Data: make([]byte, 1023+g.IntN(3)), Parents: true}
+	switch g.IntN(20) {
+	case 0:
+		return &op.SetLevel{Level: fsm.MaxLevel}
+	case 1:
+		return &op.Txn{Then: []op.Op{push, &op.Create{Path: queue + "/claims/due-", Sequence: true, Parents: true}}}
+	case 2, 3, 4:
+		return push
+	case 5, 6, 7, 8, 9:
+		return &op.Delete{Path: queue + "/claims/" + id, If: op.Always}
+	case 10:
+		return receive
+	case 11:
+		receive.Queue = []string{"", "/queues", queue + "/items", "/queues/none"}[g.IntN(4)]
+	case 12:
+		return &op.Txn{Then: []op.Op{receive, receive, &op.Get{Path: queue + "/claims/" + id}}}
+	}
+	return &op.Txn{Then: []op.Op{receive}}
+}
+
 func (g *requests) op(ns *Namespace) op.Op {
+	if g.queues && g.chance(50) {
+		return g.queueOp()
+	}
 	if g.chance(20) {
 		return &op.Txn{If: g.list(g.check, ns, 2), Then: g.list(g.change, ns, 4), Else: g.list(g.change, ns, 1)}
 	}

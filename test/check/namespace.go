@@ -178,6 +178,8 @@ func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 		return n.setTimeout(r, x)
 	case *op.SetQuota:
 		return n.setQuota(x)
+	case *op.Receive: // outside a transaction
+		return no(op.BadRequest)
 	case *op.RaiseSequence:
 		return n.raiseSequence(x)
 	case *op.CloseSession:
@@ -225,6 +227,9 @@ func (n *Namespace) inTxn(r *op.Request, o op.Op, list []op.Op, done []op.Result
 			return no(op.BadRequest)
 		}
 		return n.rank(done[rank.Of-1].Path)
+	}
+	if x, ok := o.(*op.Receive); ok {
+		return n.receive(r, x)
 	}
 	if isRead(o.Verb()) {
 		return n.read(o)

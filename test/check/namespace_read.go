@@ -16,20 +16,6 @@ func (n *Namespace) Read(o op.Op) op.Result {
 	return n.stamp(n.read(o))
 }
 
-func (n *Namespace) availableItems(queue string) op.Result {
-	if n.missing(queue + "/items") {
-		return no(op.NoNode)
-	}
-	r := &op.RankInfo{}
-	for _, id := range n.nodes[queue+"/items"].children {
-		if n.missing(queue+"/claims/"+id) && !n.notDue(queue+"/items/"+id) {
-			r.First = min(id, cmp.Or(r.First, id))
-			r.Len++
-		}
-	}
-	return op.Result{Rank: r}
-}
-
 func (n *Namespace) read(o op.Op) op.Result {
 	switch x := o.(type) {
 	case *op.Get:

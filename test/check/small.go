@@ -136,14 +136,6 @@ func Queues(h *History) error {
 	return cmp.Or(h.receipts(claims, done), ns.stillWaiting(h))
 }
 
-// notDue reports whether the delay that was pushed together with an item is still there.
-func (n *Namespace) notDue(item string) bool {
-	claims := op.Parent(op.Parent(item)) + "/claims"
-	return slices.ContainsFunc(n.nodes[claims].children, func(name string) bool {
-		return n.nodes[op.Join(claims, name)].czxid == n.nodes[item].czxid
-	})
-}
-
 // skippedItem returns an earlier item with the same priority that is available and was never claimed, or "".
 func (n *Namespace) skippedItem(item string, ever map[string]bool) string {
 	dir, id := op.Parent(item), op.Base(item)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -123,10 +124,12 @@ func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []strin
 	var failure error
 	last := "" // the reason in the last note
 	err := a.InSessions(ctx, o.Holder, o.TTL(), func(s *coord.Session) (again bool) {
+		q := queue.New(s, args[0])
+		var received atomic.Bool
 		receive := func(ctx context.Context) (*queue.Item, error) {
-			x, err := queue.New(s, args[0]).Receive(ctx)
+			x, err := q.Receive(ctx)
 			if err == nil {
-				last = ""
+				received.Store(true)
 			}
 			return x, err
 		}
@@ -142,7 +145,7 @@ func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []strin
 			failure = command.ClientFailed(err, "work on queue %q", args[0])
 			return false
 		}
-		if why := command.Reason(err); why != last {
+		if why := command.Reason(err); why != last || received.Load() {
 			a.Note("continuing in a new session: %s", why)
 			last = why
 		}

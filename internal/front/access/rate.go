@@ -44,6 +44,8 @@ func Writes(o op.Op) int {
 		return max(allWrites(x.Then), allWrites(x.Else))
 	case *op.Create, *op.Set, *op.Delete, *op.SetACL, *op.SetQuota, *op.RaiseSequence, *op.Lead:
 		return 1
+	case *op.Receive: // the claim, and the number of attempts
+		return 2
 	}
 	return 0
 }

@@ -64,7 +64,7 @@ func (w *Write) End(res *op.Result) {
 	}
 	for _, a := range actions {
 		if !w.g.selector.Minor(a, res) {
-			w.g.Record(w.caller, a.Action, res)
+			w.g.Record(w.caller, a.Done(res), res)
 		}
 	}
 }

@@ -22,6 +22,14 @@ type Step struct {
 	Index int // of the operation
 }
 
+// Done returns the action, with what only the result of its transaction shows: the item of a receipt.
+func (s Step) Done(txn *op.Result) Action {
+	if s.Op == op.VerbReceive.String() && s.Index < len(txn.Results) {
+		s.Path = txn.Results[s.Index].Path
+	}
+	return s.Action
+}
+
 // Minor reports whether the result of a transaction shows that the step needs no record after all. Recipes delete single
 // nodes recursively, for example with each acknowledgement of a queue.
 func (s *Selector) Minor(step Step, txn *op.Result) bool {
@@ -57,6 +65,8 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		a.Path, recorded = x.Path, s.Writes
 	case *op.RaiseSequence:
 		a.Path, a.Detail = x.Path, fmt.Sprint("next=", x.Next)
+	case *op.Receive:
+		a.Path, recorded = x.Queue, s.Writes
 	case *op.Lead:
 		a.Path, recorded = x.Dir, s.Writes
 	case *op.OpenSession, *op.SetTimeout, *op.Adopt, *op.Withdraw:

@@ -135,7 +135,7 @@ func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 	_, opens := o.(*op.OpenSession)
 	if e.Code == op.QuotaExceeded {
 		u, _ := v.Usage(e.Path)
-		ephemeral := u.Quota == (op.Quota{}) && has(func(o op.Op) bool { x, ok := o.(*op.Create); return ok && x.Kind == op.Ephemeral })
+		ephemeral := u.Quota == (op.Quota{}) && has(createsEphemeral)
 		add(u.Quota.HardCount, !opens, limit{"of its quota", "the subtree would have %d nodes"})
 		add(u.Quota.HardBytes, !opens, limit{"of its quota", "the subtree would have %d bytes"})
 		add(l.Ephemerals, ephemeral, limit{"ephemerals", "the session would have %d ephemeral nodes"})
@@ -162,4 +162,9 @@ func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 	add(l.ChangedNodes, writes, limit{"changed_nodes", "the request changes at least %d nodes"})
 	add(l.EventBytes, writes, limit{"event_bytes", "the request causes at least %d bytes of events"})
 	return hit
+}
+
+func createsEphemeral(o op.Op) bool {
+	x, ok := o.(*op.Create)
+	return (ok && x.Kind == op.Ephemeral) || o.Verb() == op.VerbReceive
 }

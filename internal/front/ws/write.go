@@ -114,11 +114,24 @@ func withoutTokens(ops []op.Op) []op.Op {
 	return ops
 }
 
-func raisesSequence(o op.Op) bool {
-	if x, ok := o.(*op.Txn); ok {
-		return slices.ContainsFunc(x.If, raisesSequence) || slices.ContainsFunc(x.Then, raisesSequence) || slices.ContainsFunc(x.Else, raisesSequence)
+// versionFor returns the state version from which all members can decode o, and the verb that needs it. The version is 0 if every
+// release can.
+func versionFor(o op.Op) (version uint32, verb op.Verb) {
+	switch x := o.(type) {
+	case *op.RaiseSequence:
+		return stateversion.RaiseSequence, x.Verb()
+	case *op.Receive:
+		return stateversion.Receive, x.Verb()
+	case *op.Txn:
+		for _, list := range [...][]op.Op{x.If, x.Then, x.Else} {
+			for _, o := range list {
+				if needed, by := versionFor(o); needed > version {
+					version, verb = needed, by
+				}
+			}
+		}
 	}
-	return o.Verb() == op.VerbRaiseSequence
+	return version, verb
 }
 
 // checkWrite refuses invalid writes. A client can't send Attach, because hello does that.
@@ -127,6 +140,7 @@ func (c *conn) checkWrite(w *frame.Write) error {
 	if x, ok := w.Op.(*op.SetTimeout); ok && x.Session == 0 {
 		x.Session = c.session.ID()
 	}
+	version, newest := versionFor(w.Op)
 	switch {
 	case verb.Internal() || verb == op.VerbAttach || verb == op.VerbAdopt || verb == op.VerbWithdraw || isRead(verb):
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
@@ -134,8 +148,8 @@ func (c *conn) checkWrite(w *frame.Write) error {
 		return op.Errorf(op.Unsupported, "%s is only available on the ZooKeeper port", verb)
 	case verb.Administrative() || verb == op.VerbClearHistory:
 		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
-	case raisesSequence(w.Op) && c.s.guard.StateVersion() < stateversion.RaiseSequence: // an older member couldn't decode the request
-		return op.Errorf(op.Unsupported, "%s needs state version %d: see coord upgrade", op.VerbRaiseSequence, stateversion.RaiseSequence)
+	case version > 0 && c.s.guard.StateVersion() < version: // an older member couldn't decode the request
+		return op.Errorf(op.Unsupported, "%s needs state version %d: see coord upgrade", newest, version)
 	case w.Seq != 0 && c.session.ID() == 0:
 		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
 	case verb == op.VerbSetTimeout && c.session.ID() == 0:

@@ -1,20 +1,51 @@
-// Package queuenode has the names of the nodes of queues, which the recipe builds and the state machine indexes. Package
-// internal/recipe/queue describes the layout.
+// Package queuenode has what the recipe and the state machine must agree on about queues: the names of their nodes, and the rules
+// of attempts. Decisions depend on both, so a change needs a new state version. Package internal/recipe/queue describes the layout.
 package queuenode
 
 import (
 	"strconv"
 	"strings"
+	"time"
 )
 
 const (
 	// Dir is the directory of all queues.
 	Dir = "/queues"
-	// Items and Claims are directories below the node of a queue.
-	Items, Claims = "/items", "/claims"
+	// Items, Claims and Attempts are directories below the node of a queue.
+	Items    = "/items"
+	Claims   = "/claims"
+	Attempts = "/attempts"
 	// PushDelay is the beginning of the name of a new item's delay. It sorts after the names of items.
 	PushDelay = "due-"
 )
+
+const (
+	// AttemptsKept is the time since the last receipt for which the number of receipts is stored.
+	AttemptsKept = 30 * 24 * time.Hour
+	// MostGrowth is the delay up to which the retry delay doubles.
+	MostGrowth = 10 * time.Minute
+)
+
+// DelayAfter returns how long an item waits after its attempt with this number has failed. first is that time for attempt 1.
+func DelayAfter(attempt int64, first time.Duration) time.Duration {
+	d := first
+	for ; attempt > 1 && d > 0 && d < MostGrowth; attempt-- {
+		d *= 2
+	}
+	return min(d, max(first, MostGrowth))
+}
+
+// ClaimTTL returns how long the claim of an attempt outlives a lost session, as the item's delay. After the last attempt, the item only
+// has to be set aside.
+func ClaimTTL(attempt, most int64, first time.Duration) time.Duration {
+	if attempt >= most {
+		return 0
+	}
+	return DelayAfter(attempt, first)
+}
+
+// IsLast reports whether an attempt is the last of several.
+func IsLast(attempt, most int64) bool { return attempt == most && most > 1 }
 
 // IsItem reports whether a name is that of an item, and not of a node that a user has created.
 func IsItem(name string) bool {

@@ -23,7 +23,6 @@ import (
 const (
 	DefaultRetryDelay = time.Second
 	NoRetryDelay      = -1
-	MostGrowth        = 10 * time.Minute // up to which the delay doubles
 	MostRetryDelay    = 24 * time.Hour
 	MostPushDelay     = 365 * 24 * time.Hour
 )
@@ -57,15 +56,8 @@ func (q *Queue) pushDelay(ctx context.Context, czxid op.Zxid, o op.ReadOptions) 
 // dueOf returns when a delay ends, by the leader's wall clock. It is for people.
 func dueOf(s *op.Stat) op.Time { return s.Mtime + op.Time(s.TTL.Milliseconds()) }
 
-// delayAfter returns how long an item waits after its attempt with this number has failed.
-func (l Limits) delayAfter(attempts int64) time.Duration {
-	first := cmp.Or(l.RetryDelay, DefaultRetryDelay)
-	d := max(first, 0)
-	for ; attempts > 1 && d > 0 && d < MostGrowth; attempts-- {
-		d *= 2
-	}
-	return min(d, max(first, MostGrowth))
-}
+// firstDelay returns how long an item waits after its first attempt has failed.
+func (l Limits) firstDelay() time.Duration { return max(cmp.Or(l.RetryDelay, DefaultRetryDelay), 0) }
 
 // roundUp rounds a delay up to whole milliseconds, as a time to live needs.
 func roundUp(d time.Duration) time.Duration {

@@ -30,8 +30,10 @@ func expectDelay(t *testing.T, w *recipetest.World, q *queue.Queue, d time.Durat
 }
 
 // TestDelays: a delay grows with failures and lost consumers alike, and the old claim is worth nothing during it.
-func TestDelays(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestDelays(t *testing.T) { bothWays(t, testDelays) }
+
+func testDelays(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	q := open(t, w.Open())
 	if err := q.Configure(ctx, queue.Limits{Items: 1, Bytes: 10, Attempts: 100, RetryDelay: 2 * time.Minute}); err != nil {
 		t.Fatal(err)
@@ -60,8 +62,10 @@ func TestDelays(t *testing.T) {
 }
 
 // TestNoDelay: a delayed item holds up no other, and a queue can turn the retry delay off.
-func TestNoDelay(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestNoDelay(t *testing.T) { bothWays(t, testNoDelay) }
+
+func testNoDelay(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	q := open(t, w.Open())
 	if err := q.Configure(ctx, queue.Limits{Items: 2, Bytes: 10, RetryDelay: queue.NoRetryDelay}); err != nil {
 		t.Fatal(err)

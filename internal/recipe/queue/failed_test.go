@@ -49,8 +49,8 @@ func TestFailedItems(t *testing.T) {
 			return nil
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w, ctx := recipetest.New(1), context.Background()
+		runBothWays(t, name, func(t *testing.T, w *recipetest.World) {
+			ctx := context.Background()
 			q := open(t, w.Open())
 			if err := q.Configure(ctx, queue.Limits{Items: 1, Bytes: 10, Attempts: 3}); err != nil {
 				t.Fatal(err)
@@ -151,8 +151,10 @@ func (o first220) ack(id string) error {
 }
 
 // TestFirstRelease checks that consumers of the first release can use the same queue.
-func TestFirstRelease(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestFirstRelease(t *testing.T) { bothWays(t, testFirstRelease) }
+
+func testFirstRelease(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	q, old := open(t, w.Open()), first220{w.Open()}
 	a, b := push(t, q, "a"), push(t, q, "b")
 	d := receive(t, q)
@@ -184,8 +186,8 @@ func TestStrayNodes(t *testing.T) {
 		{Path: "/queues/jobs/claims", Kind: op.Ephemeral}, {Path: "/queues/jobs/attempts", Kind: op.Ephemeral},
 		{Path: "/queues/jobs/failed", Kind: op.Ephemeral}, {Path: "/waiting", Kind: op.Ephemeral},
 	} {
-		t.Run(fmt.Sprint(stray.Kind, stray.Path), func(t *testing.T) {
-			w, ctx := recipetest.New(1), context.Background()
+		runBothWays(t, fmt.Sprint(stray.Kind, stray.Path), func(t *testing.T, w *recipetest.World) {
+			ctx := context.Background()
 			c := w.Open()
 			stray.Parents, stray.Data = true, []byte("mine")
 			if _, err := c.Do(ctx, &stray); err != nil {
@@ -238,8 +240,10 @@ func check(t *testing.T, what string, err error) {
 }
 
 // TestManyConsumers checks that only one of many waiting consumers looks for a new item.
-func TestManyConsumers(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestManyConsumers(t *testing.T) { bothWays(t, testManyConsumers) }
+
+func testManyConsumers(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	got := 0
 	for range 200 {
 		q := open(t, w.Open())

@@ -135,8 +135,10 @@ func TestCancel(t *testing.T) {
 }
 
 // TestRelease: a released receipt doesn't count, at any number of attempts, and not even the last one sets the item aside.
-func TestRelease(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestRelease(t *testing.T) { bothWays(t, testRelease) }
+
+func testRelease(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	q := open(t, w.Open())
 	const attempts = 210
 	if err := q.Configure(ctx, queue.Limits{Items: 1, Bytes: 1, Attempts: attempts}); err != nil {

@@ -2,6 +2,8 @@ package queue
 
 import (
 	"context"
+	"errors"
+	"iter"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -150,4 +152,40 @@ func (q *Queue) Claimant(ctx context.Context, id string, claim op.Zxid, o op.Rea
 		return 0, lostClaim(q.item(id))
 	}
 	return res.Stat.EphemeralOwner, nil
+}
+
+// child is a child of a directory, and the state that it was read from.
+type child struct {
+	op.Node
+	at op.Zxid
+}
+
+// children yields the children that r selects, with their stats. Before each page, it yields a child without a path, also
+// if the directory doesn't exist.
+func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) iter.Seq2[child, error] {
+	return func(yield func(child, error) bool) {
+		for r.WithStat = true; ; {
+			res, err := q.conn.Read(ctx, new(r), o)
+			if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
+				res, err = &op.Result{Zxid: e.Zxid}, nil
+			}
+			if err != nil {
+				yield(child{}, err)
+				return
+			}
+			if !yield(child{at: res.Zxid}, nil) {
+				return
+			}
+			for _, n := range res.Nodes {
+				r.After = op.Base(n.Path)
+				if !yield(child{n, res.Zxid}, nil) {
+					return
+				}
+			}
+			if !res.More {
+				return
+			}
+			o = op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid}
+		}
+	}
 }

@@ -9,6 +9,9 @@
 //
 // The first release knows only the first three, and can use the same queue. Its receipts aren't counted.
 //
+// From state version 5 on, the state machine chooses the item of a receipt (handout.go). Before, and in the clients of earlier releases,
+// consumers race for the first item (race.go). Both write the same nodes, so they can share a queue.
+//
 // Guarantees: while an item is claimed, no other consumer receives it. The claim ends with the consumer's session, or
 // when the consumer returns the item or reports a failure. The item then has its old position again; after a lost
 // session or a failure, it is delayed first. Acknowledging deletes the item and the
@@ -21,7 +24,7 @@
 //
 // Limitations: an item can be processed twice. If a consumer's session ends without its knowledge, it may still work on
 // the item while another consumer receives it. Use a fencing token, or make the work repeatable. Only one waiting
-// consumer at a time looks for an item. The queue is meant for hundreds of jobs per second, not for messages.
+// consumer at a time looks for an item. The queue is meant for jobs, not for streams of messages.
 package queue
 
 import (
@@ -31,6 +34,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
@@ -62,6 +66,10 @@ const (
 type Queue struct {
 	conn recipe.Conn
 	dir  string
+
+	// What earlier receipts have shown, so that the next one needs no read; see handOut.
+	backlog atomic.Bool                // the state machine has handed out an item, and more were available
+	limits  atomic.Pointer[readLimits] // may be nil
 }
 
 // New returns the queue with this name, which is one path segment. The error is bad_path.
@@ -69,15 +77,15 @@ func New(c recipe.Conn, name string) (*Queue, error) {
 	if err := recipe.CheckName(name); err != nil {
 		return nil, err
 	}
-	return &Queue{c, op.Join(Dir, name)}, nil
+	return &Queue{conn: c, dir: op.Join(Dir, name)}, nil
 }
 
 // Over returns the same queue with another connection.
-func (q *Queue) Over(c recipe.Conn) *Queue { return &Queue{c, q.dir} }
+func (q *Queue) Over(c recipe.Conn) *Queue { return &Queue{conn: c, dir: q.dir} }
 
 func (q *Queue) items() string          { return q.dir + queuenode.Items }
 func (q *Queue) claims() string         { return q.dir + queuenode.Claims }
-func (q *Queue) counts() string         { return q.dir + "/attempts" }
+func (q *Queue) counts() string         { return q.dir + queuenode.Attempts }
 func (q *Queue) item(id string) string  { return op.Join(q.items(), id) }
 func (q *Queue) claim(id string) string { return op.Join(q.claims(), id) }
 func (q *Queue) count(id string) string { return op.Join(q.counts(), id) }
@@ -295,7 +303,7 @@ func (q *Queue) giveBack(ctx context.Context, id string, claim op.Zxid, reason s
 		}
 	}
 	ops := []op.Op{exactly(q.claim(id), claim), &op.Check{Path: q.item(id), If: op.Always}}
-	if d := l.delayAfter(attempts); delay && d > 0 {
+	if d := queuenode.DelayAfter(attempts, l.firstDelay()); delay && d > 0 {
 		ops = append(ops, &op.Create{Path: q.claim(id), Data: []byte(reason), Kind: op.TTL, TTL: d})
 	}
 	return q.endWithItem(ctx, id, claim, &op.Txn{Then: ops})

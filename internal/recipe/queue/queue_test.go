@@ -31,8 +31,10 @@ func open(t *testing.T, c *recipetest.Conn) *queue.Queue {
 
 // TestOrder checks that items are received by priority, then by the order of arrival, and that a returned item has its
 // old position.
-func TestOrder(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestOrder(t *testing.T) { bothWays(t, testOrder) }
+
+func testOrder(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	q := open(t, w.Open())
 	for i, priority := range []int{0, 5, 0, 99, 5} {
 		if _, err := q.Push(ctx, []byte(fmt.Sprint(i)), priority); err != nil {
@@ -64,8 +66,10 @@ func TestOrder(t *testing.T) {
 }
 
 // TestBounds checks the limits, and that an acknowledged item frees space.
-func TestBounds(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestBounds(t *testing.T) { bothWays(t, testBounds) }
+
+func testBounds(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	q := open(t, w.Open())
 	if err := q.Configure(ctx, queue.Limits{Items: 2, Bytes: 10}); err != nil {
 		t.Fatal(err)
@@ -101,8 +105,10 @@ func TestBounds(t *testing.T) {
 
 // TestLostClaim checks that a consumer can't acknowledge an item with an old claim, even if it has received the item
 // again.
-func TestLostClaim(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
+func TestLostClaim(t *testing.T) { bothWays(t, testLostClaim) }
+
+func testLostClaim(t *testing.T, w *recipetest.World) {
+	ctx := context.Background()
 	q := open(t, w.Open())
 	if _, err := q.Push(ctx, nil, 0); err != nil {
 		t.Fatal(err)
@@ -151,6 +157,14 @@ type run struct {
 func playSeed(seed uint64) error {
 	ctx := context.Background()
 	r := &run{w: recipetest.New(seed), acked: map[string]int{}, holder: map[string]*recipetest.Conn{}}
+	r.w.Go(func() { // most seeds upgrade the cluster, some while it is in use
+		for range r.w.Rand.IntN(3) * 15 {
+			r.w.Pause()
+		}
+		if !r.w.Chance(4) {
+			upgrade(r.w)
+		}
+	})
 	var ids []string
 	producer, err := queue.New(r.w.Guest(), "jobs")
 	if err != nil {
@@ -205,8 +219,11 @@ func playSeed(seed uint64) error {
 
 func (r *run) consume(ctx context.Context, conn *recipetest.Conn) {
 	q, err := queue.New(conn, "jobs")
-	if r.w.Chance(2) {
+	switch r.w.Rand.IntN(4) {
+	case 0:
 		q = q.Over(withoutIndex{conn})
+	case 1:
+		q = q.Over(racing{conn})
 	}
 	for err == nil {
 		var d *queue.Delivery

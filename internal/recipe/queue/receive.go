@@ -1,19 +1,15 @@
 package queue
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"iter"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
 	"github.com/coord-kv/coord/op"
@@ -31,6 +27,7 @@ type Delivery struct {
 
 	most    int64   // Limits.Attempts
 	created op.Zxid // of the item's node
+	left    int     // items that were still available; 0 after a race
 }
 
 // ErrEmpty is the error of TryReceive if there is no item to receive.
@@ -39,30 +36,36 @@ var ErrEmpty error = &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: "no
 // TryReceive receives the first available item. The error is ErrEmpty if there is none, or session_expired. A request
 // in progress isn't cancelled when ctx ends: afterwards, the item is either received or available to others.
 func (q *Queue) TryReceive(ctx context.Context) (*Delivery, error) {
-	return q.deliver(ctx, func() (*op.Result, error) {
-		return q.claimWith(ctx, func(claiming func(candidate) []op.Op) (*op.Result, error) {
-			for { // a slow consumer may lose more races than attempt.Do allows
-				var first, last string
-				res, err := attempt.Do(context.WithoutCancel(ctx), q.conn, func() ([]op.Op, error) {
-					c, _, err := q.next(ctx, op.ReadOptions{Level: op.Linearizable})
-					if err == nil && c.id == "" {
-						return nil, attempt.Refuse(ErrEmpty)
-					}
-					first, last = cmp.Or(first, c.id), c.id
-					return claiming(c), err
-				})
-				if first == last || !q.taken(err, last) { // failing at the same item every time is no race
-					return res, err
-				}
-			}
-		})
+	return q.deliver(ctx, func() (*Delivery, error) {
+		d, _, err := q.take(ctx, op.ReadOptions{Level: op.Linearizable})
+		return d, err
 	})
 }
 
-// taken reports whether a claim has failed because another consumer has received the item first.
-func (q *Queue) taken(err error, id string) bool {
-	e, ok := errors.AsType[*op.Error](err)
-	return ok && ((e.Code == op.NodeExists && e.Path == q.claim(id)) || (e.Code == op.NoNode && e.Path == q.item(id)))
+// errOvertaken is the error of a claim if another client has changed the queue since it was read.
+var errOvertaken = errors.New("the queue has changed")
+
+// take claims the first available item, in one transaction with also. With ErrEmpty, it returns the state that has no such item.
+//
+// It reads before it writes, unless the last receipt has left items behind. An empty queue thus costs a consumer at most one write.
+func (q *Queue) take(ctx context.Context, o op.ReadOptions, also ...op.Op) (d *Delivery, at op.Zxid, err error) {
+	for ; ctx.Err() == nil; o = (op.ReadOptions{Level: op.Linearizable}) {
+		c := candidate{handedOut: true}
+		if !q.backlog.Load() {
+			if c, err = q.next(ctx, o); err != nil {
+				return nil, c.at, err
+			}
+		}
+		if c.handedOut {
+			d, err = q.handOut(ctx, c.at, also)
+		} else {
+			d, err = q.race(ctx, c, also)
+		}
+		if err != errOvertaken {
+			return d, 0, err
+		}
+	}
+	return nil, 0, ctx.Err()
 }
 
 // Receive is like TryReceive, but waits for an item. The error is that of ctx, or session_expired.
@@ -73,10 +76,10 @@ func (q *Queue) Receive(ctx context.Context) (*Delivery, error) {
 		return nil, q.unless(err)
 	}
 	d, err := q.TryReceive(ctx)
-	if !errors.Is(err, ErrEmpty) {
+	if !errors.Is(err, ErrEmpty) || slotOf(ctx).isExtra() {
 		return d, err
 	}
-	d, err = q.deliver(ctx, func() (*op.Result, error) { return q.await(ctx) })
+	d, err = q.deliver(ctx, func() (*Delivery, error) { return q.await(ctx) })
 	return d, q.unless(err)
 }
 
@@ -90,10 +93,12 @@ func (q *Queue) unless(err error) error {
 
 // deliver returns the item that claim has claimed. If that item has exceeded the maximum number of receipts, deliver
 // moves it to the failed ones and calls claim again.
-func (q *Queue) deliver(ctx context.Context, claim func() (*op.Result, error)) (*Delivery, error) {
+func (q *Queue) deliver(ctx context.Context, claim func() (*Delivery, error)) (*Delivery, error) {
 	for {
-		res, err := claim()
-		d, err := q.delivered(res, err)
+		d, err := claim()
+		if lost := follow.Lost(q.conn); lost != nil { // the claim has ended with the session
+			return nil, lost
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -112,36 +117,26 @@ func (q *Queue) deliver(ctx context.Context, claim func() (*op.Result, error)) (
 }
 
 // await enters the wait queue, and claims the first item that is available when no other consumer is ahead.
-func (q *Queue) await(ctx context.Context) (*op.Result, error) {
+func (q *Queue) await(ctx context.Context) (*Delivery, error) {
 	p, err := waitqueue.Enter(q.conn, q.dir)
 	if err != nil {
 		return nil, err
 	}
-	res, err := q.awaitFirst(ctx, p)
+	d, err := q.awaitFirst(ctx, p)
 	if err != nil {
 		recipe.CleanupFailed(q.conn, p.Leave())
 	}
-	return res, err
+	return d, err
 }
 
-func (q *Queue) awaitFirst(ctx context.Context, p *waitqueue.Place) (*op.Result, error) {
+func (q *Queue) awaitFirst(ctx context.Context, p *waitqueue.Place) (*Delivery, error) {
 	if err := p.First(ctx); err != nil {
 		return nil, err
 	}
 	for o := (op.ReadOptions{Level: op.Linearizable}); ; {
-		c, at, err := q.next(ctx, o)
-		if err != nil {
-			return nil, err
-		}
-		if id := c.id; id != "" {
-			res, err := q.claimWith(ctx, func(claiming func(candidate) []op.Op) (*op.Result, error) {
-				return q.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: append(claiming(c), p.Leaving())})
-			})
-			if !q.taken(err, id) {
-				return res, err
-			}
-			o = op.ReadOptions{Level: op.Linearizable} // a consumer that doesn't wait in the queue was faster
-			continue
+		d, at, err := q.take(ctx, o, p.Leaving())
+		if err != ErrEmpty { // errors.Is would match any no_node, also that of a deleted place
+			return d, err
 		}
 		if o.MinZxid, err = q.freed(ctx, at); err != nil {
 			return nil, err
@@ -199,19 +194,9 @@ func (q *Queue) frees(events []op.Event) bool {
 	return false
 }
 
-// attemptsKept is the time since the last receipt for which the number of receipts is stored.
-const attemptsKept = 30 * 24 * time.Hour
-
-func (q *Queue) claiming(c candidate) []op.Op {
-	return []op.Op{
-		&op.Get{Path: q.item(c.id)}, &op.Create{Path: q.claim(c.id), Kind: op.Ephemeral, TTL: c.delay, Parents: true},
-		q.counting(c.id), &op.Get{Path: q.dir},
-	}
-}
-
 // counting returns the operation that counts a receipt of an item.
 func (q *Queue) counting(id string) op.Op {
-	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: attemptsKept, Parents: true, Replace: true}
+	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: queuenode.AttemptsKept, Parents: true, Replace: true}
 }
 
 // Lost waits until a receipt has ended or its item is deleted, and returns the reason: not_holder or session_expired. If ctx ends
@@ -269,48 +254,23 @@ func (q *Queue) Undo(ctx context.Context, d *Delivery) error {
 	return nil
 }
 
-// claimWith calls commit with the operations that claim an item. A transaction may read only Limits.ReadBytes, so a larger
-// item is claimed without its data, which is read afterwards.
-func (q *Queue) claimWith(ctx context.Context, commit func(claiming func(candidate) []op.Op) (*op.Result, error)) (*op.Result, error) {
-	res, err := commit(q.claiming)
-	if !is(err, op.TooLarge) {
-		return res, err
-	}
-	res, err = commit(func(c candidate) []op.Op {
-		ops := q.claiming(c)
-		ops[0] = &op.Check{Path: q.item(c.id), If: op.Always}
-		return ops
-	})
+// withData reads the data of an item that was claimed without it. If that fails, the item goes back to the queue.
+func (q *Queue) withData(ctx context.Context, d *Delivery) (*Delivery, error) {
+	ctx = context.WithoutCancel(ctx)
+	item, err := q.conn.Read(ctx, &op.Get{Path: q.item(d.ID)}, op.ReadOptions{Level: op.Eventual, MinZxid: d.Claim})
 	if err != nil {
+		recipe.CleanupFailed(q.conn, q.Undo(ctx, d))
 		return nil, err
 	}
-	ctx, claim := context.WithoutCancel(ctx), &res.Results[1]
-	item, err := q.conn.Read(ctx, &op.Get{Path: q.item(op.Base(claim.Path))}, op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid})
-	if err != nil {
-		_, kept := q.conn.Do(ctx, exactly(claim.Path, claim.Stat.Czxid))
-		recipe.CleanupFailed(q.conn, kept)
-		return nil, err
-	}
-	return &op.Result{Results: slices.Concat([]op.Result{*item}, res.Results[1:])}, nil // a copy, because res may be shared
+	d.setItem(item)
+	return d, nil
 }
 
-// delivered returns the claimed item. If the session has ended in the meantime, the claim has too, and it returns an
-// error.
-func (q *Queue) delivered(res *op.Result, err error) (*Delivery, error) {
-	if lost := follow.Lost(q.conn); lost != nil {
-		return nil, lost
-	}
-	if err != nil {
-		return nil, err
-	}
-	item := &res.Results[0]
-	claim := &res.Results[1]
-	count := &res.Results[2]
-	id := op.Base(claim.Path)
-	return &Delivery{
-		id, item.Data, priorityOf(id), claim.Stat.Czxid, item.Stat.Ctime, attemptsOf(count.Stat), limitsOf(res.Results[3].Data).Attempts,
-		item.Stat.Czxid,
-	}, nil
+// setItem adds what the item's node says.
+func (d *Delivery) setItem(item *op.Result) {
+	d.Data = item.Data
+	d.Pushed = item.Stat.Ctime
+	d.created = item.Stat.Czxid
 }
 
 func attemptsOf(count *op.Stat) int64 { return int64(count.Version) + 1 }
@@ -323,103 +283,45 @@ func priorityOf(id string) int {
 	return MaxPriority - n
 }
 
-// candidate is an item that is about to be claimed.
+// candidate is the first available item of a state.
 type candidate struct {
-	id    string
-	delay time.Duration // if the session is lost
+	id        string
+	at        op.Zxid
+	handedOut bool          // the state machine chooses the item, which may be another one by then
+	delay     time.Duration // if the session is lost; only for a race
 }
 
-// next returns the first available item, whose id is "" if there is none, and the state from which on that can change.
-func (q *Queue) next(ctx context.Context, o op.ReadOptions) (c candidate, at op.Zxid, err error) {
-	if c.id, at, err = q.first(ctx, o); c.id == "" || err != nil {
-		return c, at, err
+// next returns the first available item. With ErrEmpty, it returns only the state.
+func (q *Queue) next(ctx context.Context, o op.ReadOptions) (candidate, error) {
+	c, err := q.first(ctx, o)
+	notLast := slotOf(ctx).refusesLast()
+	switch {
+	case err != nil:
+		return c, err
+	case c.id == "":
+		return c, ErrEmpty
+	case c.handedOut && !notLast: // with notLast, a worker asks every second, which must not take a write
+		return c, nil
 	}
-	attempts, l, _, err := q.standing(ctx, c.id, op.ReadOptions{Level: op.Eventual, MinZxid: at})
-	if err == nil && isLast(attempts+1, l.Attempts) && slotOf(ctx).besideLast() {
-		return c, at, errSecondLast
+	attempts, l, _, err := q.standing(ctx, c.id, op.ReadOptions{Level: op.Eventual, MinZxid: c.at})
+	if err == nil && notLast && queuenode.IsLast(attempts+1, l.Attempts) {
+		return c, errSecondLast
 	}
-	if attempts+1 < l.Attempts { // after the last attempt, the item only has to be set aside
-		c.delay = l.delayAfter(attempts + 1)
-	}
-	return c, at, err
+	c.delay = queuenode.ClaimTTL(attempts+1, l.Attempts, l.firstDelay())
+	return c, err
 }
 
-// first returns the first item that is neither claimed nor delayed, or "". The member has an index of those.
-func (q *Queue) first(ctx context.Context, o op.ReadOptions) (string, op.Zxid, error) {
+// first returns the first item that is neither claimed nor delayed. Its id is "" if there is none. The member has an index of those.
+func (q *Queue) first(ctx context.Context, o op.ReadOptions) (candidate, error) {
 	res, err := q.conn.Read(ctx, &op.Rank{Path: q.items()}, o)
 	e, _ := errors.AsType[*op.Error](err)
 	switch {
 	case err == nil:
-		return res.Rank.First, res.Zxid, nil
+		return candidate{id: res.Rank.First, at: res.Zxid, handedOut: res.More}, nil
 	case is(err, op.NoNode):
-		return "", e.Zxid, nil
+		return candidate{at: e.Zxid}, nil
 	case is(err, op.BadRequest):
 		return q.scan(ctx, o)
 	}
-	return "", 0, err
-}
-
-// scan is first for members of releases up to 0.3. It reads one more item than there are claims and delays, so at least one
-// of them is available. It skips items that are newer than the claims that it has read, because their delays are too.
-func (q *Queue) scan(ctx context.Context, o op.ReadOptions) (string, op.Zxid, error) {
-	claimed := map[string]bool{}
-	delayed := map[op.Zxid]bool{}
-	at := op.Zxid(0)
-	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, o) {
-		at = cmp.Or(at, n.at)
-		switch {
-		case err != nil:
-			return "", 0, err
-		case delaysPush(&n.Node):
-			delayed[n.Stat.Czxid] = true
-		case n.Path != "":
-			claimed[op.Base(n.Path)] = true
-		}
-	}
-	o = op.ReadOptions{Level: op.Eventual, MinZxid: max(at, o.MinZxid)}
-	for n, err := range q.children(ctx, op.Children{Path: q.items(), Limit: int32(len(claimed) + len(delayed) + 1)}, o) {
-		if err != nil {
-			return "", 0, err
-		}
-		if id := op.Base(n.Path); queuenode.IsItem(id) && !claimed[id] && !delayed[n.Stat.Czxid] && n.Stat.Czxid <= at {
-			return id, at, nil
-		}
-	}
-	return "", at, nil
-}
-
-// child is a child of a directory, and the state that it was read from.
-type child struct {
-	op.Node
-	at op.Zxid
-}
-
-// children yields the children that r selects, with their stats. Before each page, it yields a child without a path, also
-// if the directory doesn't exist.
-func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) iter.Seq2[child, error] {
-	return func(yield func(child, error) bool) {
-		for r.WithStat = true; ; {
-			res, err := q.conn.Read(ctx, new(r), o)
-			if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
-				res, err = &op.Result{Zxid: e.Zxid}, nil
-			}
-			if err != nil {
-				yield(child{}, err)
-				return
-			}
-			if !yield(child{at: res.Zxid}, nil) {
-				return
-			}
-			for _, n := range res.Nodes {
-				r.After = op.Base(n.Path)
-				if !yield(child{n, res.Zxid}, nil) {
-					return
-				}
-			}
-			if !res.More {
-				return
-			}
-			o = op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid}
-		}
-	}
+	return candidate{}, err
 }

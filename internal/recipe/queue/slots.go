@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -37,9 +38,6 @@ var ErrAllOverdue error = &op.Error{
 
 // errSecondLast is the error of receiving for a slot if the first item would be the second one in its last attempt.
 var errSecondLast = errors.New("another item of this worker is in its last attempt")
-
-// isLast reports whether an attempt is the last of several.
-func isLast(attempt, most int64) bool { return attempt == most && most > 1 }
 
 // change calls f with the lock, and wakes Consume.
 func (s *Slots) change(f func()) {
@@ -80,6 +78,16 @@ func (s *Slots) tryTake() (*Slot, error) {
 	return nil, nil
 }
 
+// takeExtras takes up to n slots that are free now.
+func (s *Slots) takeExtras(n int) (extras []*Slot) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for ; len(extras) < n && s.used < s.size; s.used++ {
+		extras = append(extras, &Slot{all: s, extra: true})
+	}
+	return extras
+}
+
 func (s *Slots) hasLast() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,9 +108,11 @@ func (s *Slots) awaitLast(ctx context.Context) {
 
 // Slot is the place of one job. It is free again when process returns, unless that has called Overdue.
 type Slot struct {
-	all *Slots
+	all   *Slots
+	extra bool // its receipt runs beside the main one; see Consume
 
 	// Guarded by all.mu.
+	left    int // items that were still available after its receipt
 	overdue bool
 	over    bool // done was called
 }
@@ -116,19 +126,30 @@ func slotOf(ctx context.Context) *Slot {
 	return s
 }
 
-// besideLast reports whether another slot has an item in its last attempt. s may be nil.
-func (s *Slot) besideLast() bool { return s != nil && s.all.hasLast() }
+// isExtra reports whether the receipt must not wait for an item. s may be nil.
+func (s *Slot) isExtra() bool { return s != nil && s.extra }
+
+// refusesLast reports whether another slot has an item in its last attempt, or may be receiving one. s may be nil.
+func (s *Slot) refusesLast() bool { return s != nil && (s.extra || s.all.hasLast()) }
 
 // received records the item of the slot. s may be nil.
 func (s *Slot) received(d *Delivery) {
-	if s == nil || !isLast(d.Attempts, d.most) {
+	if s == nil {
 		return
 	}
 	s.all.change(func() {
-		if !s.over { // a receipt can arrive after its caller has given up
+		s.left = d.left
+		if queuenode.IsLast(d.Attempts, d.most) && !s.over { // a receipt can arrive after its caller has given up
 			s.all.last = s
 		}
 	})
+}
+
+// backlog returns the number of items that were still available after the slot's receipt.
+func (s *Slot) backlog() int {
+	s.all.mu.Lock()
+	defer s.all.mu.Unlock()
+	return s.left
 }
 
 // Overdue says that the job goes on although process returns. The slot stays in use until returned is called.

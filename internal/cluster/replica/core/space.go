@@ -170,7 +170,7 @@ func concludes(ops []op.Op) bool {
 			if len(o.Data)+len(o.Path) > maxNote || o.ACL != nil {
 				return false
 			}
-		case *op.SetACL, *op.Lead:
+		case *op.SetACL, *op.Lead, *op.Receive:
 			return false
 		}
 	}

@@ -108,10 +108,10 @@ func TestValues(t *testing.T) {
 }
 
 // TestOpReaders: exactly the operations that a transaction can contain have a JSON form. Only coord undo and coord import
-// raise sequences, over the binary protocol.
+// raise sequences, over the binary protocol. A receipt has a route of its own.
 func TestOpReaders(t *testing.T) {
 	for _, v := range op.Verbs() {
-		if _, ok := operationTypes[v.String()]; ok != (v.InTxn() && v != op.VerbRaiseSequence) {
+		if _, ok := operationTypes[v.String()]; ok != (v.InTxn() && v != op.VerbRaiseSequence && v != op.VerbReceive) {
 			t.Errorf("%s: can be written %t, may stand in a transaction %t", v, ok, v.InTxn())
 		}
 	}
