@@ -87,11 +87,9 @@ func runToEnd(cmd *exec.Cmd) (peak int, err error) {
 			if err != nil {
 				err = fmt.Errorf("%s: %w\n%s", cmd, err, &out)
 			}
-			return peak << 10, err
+			return peak, err
 		case <-time.After(10 * time.Millisecond):
-			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
-			_, line, _ := strings.Cut(string(status), "VmHWM:")
-			fmt.Sscan(line, &peak)
+			peak = max(peak, peakResident(cmd))
 		}
 	}
 }

@@ -18,8 +18,7 @@ const restTime = 20 * time.Second
 
 // manyNodes measures memory, restart, growth and latency with a large tree. ZooKeeper comes before coord, which needs its rate.
 func (b *bench) manyNodes() error {
-	names := b.among("zookeeper,etcd")
-	slices.SortStableFunc(names, func(x, y string) int { return strings.Count(x, "coord") - strings.Count(y, "coord") })
+	names := peersFirst(b.among("zookeeper,etcd"))
 	var servers []*server
 	var resting sync.WaitGroup // a server rests while the next one is filled, which isn't timed
 	atRest := make([]int, len(names))
@@ -49,6 +48,11 @@ func (b *bench) manyNodes() error {
 	return nil
 }
 
+func peersFirst(names []string) []string {
+	slices.SortStableFunc(names, func(x, y string) int { return strings.Count(x, "coord") - strings.Count(y, "coord") })
+	return names
+}
+
 // filled starts a server, and creates its nodes.
 func (b *bench) filled(name string, nodes int) (*server, error) {
 	s, err := b.start(name, 1)
@@ -66,42 +70,6 @@ func (b *bench) addOfTree(nodes int, s *server, what, unit string, value float64
 	b.report.add(number(float64(nodes))+" nodes: "+what, unit, s.name(), value)
 }
 
-const hugeID = "ten times the nodes"
-
-// hugeTree measures the slowest sets during a checkpoint of a tree that needs about 6 GiB.
-func (b *bench) hugeTree() (err error) {
-	for _, name := range b.among("") {
-		err = errors.Join(err, b.hugeTreeOf(name))
-	}
-	return err
-}
-
-func (b *bench) hugeTreeOf(name string) error {
-	w := workload{op: opSet, conns: 64, window: 16, nodes: 10 * b.nodes}
-	s, err := b.filled(name, w.nodes)
-	if err != nil {
-		return err
-	}
-	defer b.stop(s)
-	b.addOfTree(w.nodes, s, "memory, just written", "MiB", float64(s.resident()>>20))
-	x, peak := s.system.(*service), s.drive(w, 15*b.took)
-	if peak.errors > 0 {
-		return peak.err()
-	}
-	b.addOfTree(w.nodes, s, "sets", perSecond, peak.rate())
-	for start := time.Now(); !x.writesCheckpoint() && time.Since(start) < 5*time.Minute; {
-		if r := s.drive(w, b.took); r.errors > 0 {
-			return r.err()
-		}
-	}
-	quiet, during := openLoop(x, w, peak.rate()/2, 100*b.took, x.writesCheckpoint) // long enough for a garbage collection
-	if during.ops == 0 {
-		return errors.Join(quiet.err(), errors.New("the huge tree had no checkpoint during the load"))
-	}
-	b.addOfTree(w.nodes, s, "p99 at half that rate, during a checkpoint", "ms", millis(during.quantile(.99)))
-	return quiet.err()
-}
-
 const ownHalf = "p99 at half that rate"
 
 func (b *bench) largeTree(s *server, common *float64) (err error) {
@@ -113,7 +81,7 @@ func (b *bench) largeTree(s *server, common *float64) (err error) {
 	if err := errors.Join(s.restart(0), reader.do(opGet, b.nodes-1)); err != nil {
 		return err
 	}
-	add("restart after kill -9", "s", time.Since(start).Seconds())
+	add(restarted, "s", time.Since(start).Seconds())
 	if s.name() == "etcd" {
 		return nil
 	}
@@ -163,7 +131,7 @@ func (b *bench) largeTree(s *server, common *float64) (err error) {
 	if !isCoord {
 		add(ownHalf, "ms", millis(r.quantile(.99)))
 	}
-	add("p99 at half of ZooKeeper's rate", "ms", millis(r.quantile(.99)))
+	add(commonHalf, "ms", millis(r.quantile(.99)))
 	return r.err()
 }
 

@@ -30,31 +30,40 @@ maxClientCnxns=0
 maxCnxns=1000000
 # Ten times the default. The manual advises fewer snapshots if they share a disk with the log.
 snapCount=1000000
+# As on coord's port.
+maxSessionTimeout=600000
 `
 
 func zookeeperCommand(dir string, all []ports, i int) (*exec.Cmd, error) {
-	data, file := filepath.Join(dir, "data"), filepath.Join(dir, "zoo.cfg")
-	config := fmt.Sprintf("%sdataDir=%s\nclientPort=%d\n", zookeeperConfig, data, all[i].client)
-	program := "org.apache.zookeeper.server.ZooKeeperServerMain"
-	if len(all) > 1 {
-		program = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-		for n, p := range all {
-			if n == i {
-				p.host = "127.0.0.1" // it listens on its own entry
-			}
-			config += fmt.Sprintf("server.%d=%s:%d:%d\n", n+1, p.host, p.peer, p.second)
+	var ensemble string
+	for n, p := range all {
+		if n == i {
+			p.host = "127.0.0.1" // it listens on its own entry
+		}
+		if len(all) > 1 {
+			ensemble += fmt.Sprintf("server.%d=%s:%d:%d\n", n+1, p.host, p.peer, p.second)
 		}
 	}
-	err := errors.Join(os.WriteFile(file, []byte(config), 0o600), os.Mkdir(data, 0o700),
+	return configureZooKeeper(dir, i, all[i].client, ensemble, "-Xmx3g") // the manual's heap for a machine with 4 GB
+}
+
+// configureZooKeeper writes the files of server i, and returns its command. ensemble is empty for a standalone server.
+func configureZooKeeper(dir string, i, port int, ensemble string, javaOptions ...string) (*exec.Cmd, error) {
+	data, file := filepath.Join(dir, "data"), filepath.Join(dir, "zoo.cfg")
+	config := fmt.Sprintf("%sdataDir=%s\nclientPort=%d\n%s", zookeeperConfig, data, port, ensemble)
+	program := "org.apache.zookeeper.server.ZooKeeperServerMain"
+	if ensemble != "" {
+		program = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+	}
+	err := errors.Join(os.MkdirAll(data, 0o700), os.WriteFile(file, []byte(config), 0o600),
 		os.WriteFile(filepath.Join(data, "myid"), fmt.Append(nil, i+1), 0o600))
-	return exec.Command("java", "-cp", zookeeperClasses,
-		"-Xmx3g", "-XX:+ExitOnOutOfMemoryError", // the manual's heap for a machine with 4 GB
+	return exec.Command("java", append(javaOptions, "-cp", zookeeperClasses, "-XX:+ExitOnOutOfMemoryError",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		// The load leaves without closing its sessions, which would cost ZooKeeper a stack trace for each.
 		"-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.NIOServerCnxn=error",
 		// The first connection of this program may arrive while ZooKeeper starts, which then logs an exception.
 		"-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.WorkerService=error",
-		program, file), err
+		program, file)...), err
 }
 
 func etcdCommand(binary, data string, all []ports, i int) *exec.Cmd {

@@ -17,7 +17,7 @@ func (r *report) files(root string) (map[string][]byte, error) {
 	for name, blocks := range map[string][]func(io.Writer){
 		"docs/sizing.md":      {r.writeNodeMemory},
 		"README.md":           {r.writer(headline)},
-		"docs/performance.md": {r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writeMove, r.writeCPU},
+		"docs/performance.md": {r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writer(largeTable), r.writeMove, r.writeCPU},
 		"bench/README.md":     {results, r.writeSecurity, r.writePort},
 	} {
 		file := filepath.Join(root, name)

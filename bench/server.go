@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -131,6 +132,38 @@ func (s *server) run(cmd *exec.Cmd, log string) error {
 	}
 	s.cmds, s.logs = append(s.cmds, cmd), append(s.logs, log)
 	return nil
+}
+
+// runAs starts member i, in place of its former process if it had one. Its log in dir begins again.
+func (s *server) runAs(i int, dir string, cmd *exec.Cmd) error {
+	s.cmds, s.logs = s.cmds[:i], s.logs[:i]
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return s.run(cmd, filepath.Join(dir, "log"))
+}
+
+// awaitAnswer repeats a request until it succeeds, or member i has ended. It has time for the largest tree.
+func (s *server) awaitAnswer(i int, request func() error) error {
+	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+		err := request()
+		switch {
+		case err == nil || time.Since(start) > 10*time.Minute:
+			return err
+		case peakResident(s.cmds[i]) == 0:
+			return errors.New("the server has ended")
+		}
+	}
+}
+
+// lastWords returns the ends of the logs as an error.
+func (s *server) lastWords() (err error) {
+	for _, file := range s.logs {
+		if log, _ := os.ReadFile(file); len(log) > 0 {
+			err = errors.Join(err, fmt.Errorf("its log ends with: %s", log[max(0, len(log)-500):]))
+		}
+	}
+	return err
 }
 
 // member returns member i of a system, and the command that starts it.
@@ -264,4 +297,11 @@ func (s *server) resident() (total int) {
 		total += pages * os.Getpagesize()
 	}
 	return total
+}
+
+// peakResident returns the most resident memory that a process has had, in bytes, or 0 if it has ended.
+func peakResident(cmd *exec.Cmd) int {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+	kib, _ := strconv.Atoi(find(status, `VmHWM:\s*(\d+)`))
+	return kib << 10
 }

@@ -14,10 +14,13 @@ type selection struct {
 
 type namedRow struct{ name, what string }
 
-const million = "1,000,000 nodes: "
+const (
+	million    = "1,000,000 nodes: "
+	tenMillion = "10,000,000 nodes like ClickHouse's: "
+)
 
 // sameLoad is the only fair p99: each system gets the same number of writes a second.
-const sameLoad = million + "p99 at half of ZooKeeper's rate"
+const sameLoad = million + commonHalf
 
 var (
 	headline = selection{"", []namedRow{
@@ -28,6 +31,8 @@ var (
 		{"pause after the leader's machine freezes", medianFrozenGap},
 		{"a million nodes: memory", million + "memory at rest"},
 		{"a million nodes: p99 of writes at the same load", sameLoad},
+		{"ten million nodes: memory", tenMillion + leastMemory},
+		{"ten million nodes: restart", tenMillion + restarted},
 	}}
 	rateTable = selection{"each second", []namedRow{
 		{"reads", "read 64x1"},
@@ -51,10 +56,19 @@ var (
 		{"memory of an idle session", "idle session: memory"},
 		{"an event reaches 1,000 connections", "event to 1000 connections"},
 		{"a million nodes: memory", million + "memory at rest"},
-		{"a million nodes: restart after kill -9", million + "restart after kill -9"},
+		{"a million nodes: restart after kill -9", million + restarted},
 		{"a million nodes: pipelined writes a second", million + "sets"},
 		{"p99 of these, at half of ZooKeeper's rate", sameLoad},
 		{"p99 of these, each system at half of its own rate", million + ownHalf},
+	}}
+	largeTable = selection{"ten million nodes", []namedRow{
+		{"memory, ZooKeeper with its smallest heap", tenMillion + leastMemory},
+		{"restart after kill -9", tenMillion + restarted},
+		{"a new member catches up", tenMillion + caughtUp},
+		{"backup", tenMillion + "backup"},
+		{"pipelined writes a second", tenMillion + "sets"},
+		{"p99 of these, at half of ZooKeeper's rate", tenMillion + commonHalf},
+		{"p99 of these, each system at half of its own rate", tenMillion + ownHalf},
 	}}
 )
 

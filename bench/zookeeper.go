@@ -37,6 +37,7 @@ const (
 	zkSetData      = 5
 	zkGetChildren  = 8
 	zkPing         = 11
+	zkMulti        = 14
 	zkCloseSession = 1<<32 - 11
 	zkAddWatch     = 106
 )
@@ -70,17 +71,18 @@ func (z *zookeeper) resume(i int, timeout time.Duration, s *zkSession) (*zkConn,
 	b = zkBytes(b, s.password[:])
 	b = append(b, 0) // not read-only
 	c.write(b)
-	if err := c.flush(); err != nil {
-		return nil, err
+	err = c.flush()
+	if err == nil {
+		b, err = c.frame()
 	}
-	b, err = c.frame()
-	nc.SetDeadline(time.Time{})
-	switch {
-	case err != nil:
+	if err == nil && binary.BigEndian.Uint32(b[4:]) == 0 {
+		err = errExpired
+	}
+	if err != nil {
+		c.close()
 		return c, err
-	case binary.BigEndian.Uint32(b[4:]) == 0:
-		return c, errExpired
 	}
+	nc.SetDeadline(time.Time{})
 	s.id, s.password = binary.BigEndian.Uint64(b[8:]), [16]byte(b[20:])
 	return c, nil
 }
@@ -116,14 +118,46 @@ func (c *zkConn) request(kind uint32, body func([]byte) []byte) {
 	c.write(body(binary.BigEndian.AppendUint32(b, kind)))
 }
 
+func appendCreate(b []byte, path string, data []byte, flags uint32) []byte {
+	b = zkBytes(zkBytes(b, []byte(path)), data)
+	b = binary.BigEndian.AppendUint32(b, 1) // one ACL, which allows everything to everyone
+	b = binary.BigEndian.AppendUint32(b, 31)
+	b = zkBytes(zkBytes(b, []byte("world")), []byte("anyone"))
+	return binary.BigEndian.AppendUint32(b, flags)
+}
+
 func (c *zkConn) create(path string, data []byte, flags uint32) {
-	c.request(zkCreate, func(b []byte) []byte {
-		b = zkBytes(zkBytes(b, []byte(path)), data)
-		b = binary.BigEndian.AppendUint32(b, 1) // one ACL, which allows everything to everyone
-		b = binary.BigEndian.AppendUint32(b, 31)
-		b = zkBytes(zkBytes(b, []byte("world")), []byte("anyone"))
-		return binary.BigEndian.AppendUint32(b, flags)
+	c.request(zkCreate, func(b []byte) []byte { return appendCreate(b, path, data, flags) })
+}
+
+// createTogether creates nodes in one transaction, and waits for it.
+func (c *zkConn) createTogether(paths []string, data func() []byte) error {
+	const none = 0xffffffff
+	header := func(b []byte, kind uint32, done byte) []byte {
+		return binary.BigEndian.AppendUint32(append(binary.BigEndian.AppendUint32(b, kind), done), none)
+	}
+	c.request(zkMulti, func(b []byte) []byte {
+		for _, path := range paths {
+			b = appendCreate(header(b, zkCreate, 0), path, data(), 0)
+		}
+		return header(b, none, 1)
 	})
+	b, err := c.call()
+	if err == nil && binary.BigEndian.Uint32(b) != zkCreate { // the results of a failed transaction are all errors
+		return fmt.Errorf("the transaction that creates %s has failed", paths[0])
+	}
+	return err
+}
+
+func (c *zkConn) set(path string, data []byte) {
+	c.request(zkSetData, func(b []byte) []byte {
+		b = zkBytes(zkBytes(b, []byte(path)), data)
+		return binary.BigEndian.AppendUint32(b, 0xffffffff)
+	})
+}
+
+func (c *zkConn) get(path string) {
+	c.request(zkGetData, func(b []byte) []byte { return append(zkBytes(b, []byte(path)), 0) })
 }
 
 func (c *zkConn) send(o operation, i int) error {
@@ -131,14 +165,11 @@ func (c *zkConn) send(o operation, i int) error {
 	case opCreate, opFill:
 		c.create(newKey(o, i), newValue(), 0)
 	case opSet:
-		c.request(zkSetData, func(b []byte) []byte {
-			b = zkBytes(zkBytes(b, []byte(key(i))), newValue())
-			return binary.BigEndian.AppendUint32(b, 0xffffffff)
-		})
+		c.set(key(i), newValue())
 	case opMixed:
 		return c.send([]operation{opGet, opSet}[rand.N(2)], i)
 	case opGet:
-		c.request(zkGetData, func(b []byte) []byte { return append(zkBytes(b, []byte(key(i))), 0) })
+		c.get(key(i))
 	}
 	return nil
 }
