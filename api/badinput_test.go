@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestBadInput sends malformed requests. Each gets a 4xx or a closed connection, and the next request is served normally.
 func TestBadInput(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t, func(c *Config) {
 		c.Limits.BodyTimeout, c.Limits.HeaderTimeout = 100*time.Millisecond, 200*time.Millisecond
 	})
@@ -142,6 +144,7 @@ func (f *fixture) raw(wire string) int {
 
 // TestBadAnswersAreProblems: the errors of this package are problem documents.
 func TestBadAnswersAreProblems(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t)
 	for _, test := range []struct {
 		request, code string

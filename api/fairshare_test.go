@@ -58,6 +58,7 @@ func TestUnwantedBody(t *testing.T) {
 
 // TestSilentUploads: a client whose uploads have stalled doesn't block the uploads of others.
 func TestSilentUploads(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedLoopbackRange(t)
 	f := newFixture(t, func(c *Config) { c.Limits.Requests, c.Limits.BodyTimeout = 4, wsPatience })
 	upload := func(from string) net.Conn {

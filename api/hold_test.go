@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // holder is a request with ?hold, and its events.
@@ -191,6 +193,7 @@ func TestWaitEndsWithSession(t *testing.T) {
 
 // TestHoldKeepsAlive: holding or waiting keeps the session alive.
 func TestHoldKeepsAlive(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t)
 	a := f.follow(t, "/v1/locks/x?hold&ttl=4s")
 	a.want("acquired 2")

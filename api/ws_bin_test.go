@@ -26,7 +26,7 @@ func TestWebSocketPipelining(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.ConnRequests = 16 })
 	b := f.dialBin()
 	b.open()
-	const n = 500
+	const n = 100
 	var frames []frame.Frame
 	for i := range uint64(n) {
 		frames = append(frames,

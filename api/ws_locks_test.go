@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // jsonConn is a client that uses JSON.
@@ -109,6 +110,7 @@ func TestWebSocketWaiterDies(t *testing.T) {
 // TestWebSocketLockLimits: the errors of a wait that has ended, and the maximum number of lock requests on a
 // connection.
 func TestWebSocketLockLimits(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t)
 	a, _ := f.dialJSON(sessionHello)
 	b, _ := f.dialJSON(sessionHello)

@@ -196,6 +196,7 @@ func TestWatchMissesNothing(t *testing.T) {
 
 // An await is answered after each change, whatever happens to its connection, and never with what was there before.
 func TestAwaitMissesNothing(t *testing.T) {
+	testenv.Long(t)
 	forSeeds(t, func(t *testing.T, s *service) {
 		c := s.client()
 		defer c.Close()

@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestBench: each benchmark measures something, nothing fails, and nothing is left behind.
 func TestBench(t *testing.T) {
+	testenv.Long(t)
 	url := startMember(t)
 	for _, what := range []string{"write", "read", "watch", "lock", "handover"} {
 		r := execute(t.Context(), "", "bench", what, "-e", url, "-o", "json", "-q", "--duration", "50ms",

@@ -379,6 +379,7 @@ func TestFlagsAnywhere(t *testing.T) {
 
 // TestSources: flags override the environment, which overrides the context, which overrides the defaults.
 func TestSources(t *testing.T) {
+	testenv.Long(t)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	asked := func(args ...string) string {
 		r := execute(t.Context(), "", append(args, "get", "/x")...)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // unpackReport returns the files of an archive of coord debug, with decompressed profiles.
@@ -46,6 +47,7 @@ func unpackReport(t *testing.T, archive string) map[string]string {
 
 // TestDebug: the archive of a member that coord serve runs is complete, and has no secrets and no values.
 func TestDebug(t *testing.T) {
+	testenv.Long(t)
 	t.Chdir(t.TempDir())
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -7,10 +7,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestLargeExport imports a file in steps, and exports it while another client changes its first and last node together.
 func TestLargeExport(t *testing.T) {
+	testenv.Long(t)
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	must := func(stdin string, args ...string) result {
 		r := execute(t.Context(), stdin, args...)

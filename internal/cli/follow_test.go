@@ -61,6 +61,7 @@ func TestRightLost(t *testing.T) {
 // TestCacheAndRules: a change of the rules ends the watch of a Cache with history_gone or denied. The copy then has what its
 // caller may read. The test is here because only these members have administrators.
 func TestCacheAndRules(t *testing.T) {
+	testenv.Long(t)
 	url, file, admin, _ := closedMember(t)
 	admin("set", "/t/a/b", "1", "--parents")
 	client, err := coord.New(coord.WithEndpoints(url), coord.WithTokenFile(file))

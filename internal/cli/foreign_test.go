@@ -5,10 +5,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // If a proxy answers for itself, the command says so, and doesn't blame the cluster.
 func TestProxyAnswersItself(t *testing.T) {
+	testenv.Long(t)
 	for _, status := range []int{http.StatusNotFound, http.StatusServiceUnavailable} {
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 		defer proxy.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func defaultTick(_ *drill, n *drillNode) { n.cfg.Replica.Tick = 0 }
@@ -31,6 +32,7 @@ func (d *drill) mayStop(member, flags string, code int, output string) time.Dura
 }
 
 func TestMayStopOneAtATime(t *testing.T) {
+	testenv.Long(t)
 	// The leader n1 stands for a member of release 0.4.
 	oldLeader := func(d *drill, n *drillNode) {
 		defaultTick(d, n)
@@ -57,6 +59,7 @@ func TestMayStopOneAtATime(t *testing.T) {
 
 // All machines run the command and then restart their member, at the same moment.
 func TestMayStopEverywhereAtOnce(t *testing.T) {
+	testenv.Long(t)
 	for _, members := range []int{1, 2, 3, 5} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
 			runDrill(t, members, defaultTick, func(d *drill) {
@@ -82,6 +85,7 @@ func TestMayStopEverywhereAtOnce(t *testing.T) {
 }
 
 func TestMayStopWaitsOnlyForTheQuorum(t *testing.T) {
+	testenv.Long(t)
 	for name, run := range map[string]func(*drill){
 		"a warning": func(d *drill) {
 			d.fill(900 << 10)

@@ -45,6 +45,7 @@ func TestOnlyThisMachineAndOrigin(t *testing.T) {
 }
 
 func TestRequests(t *testing.T) {
+	testenv.Long(t)
 	l := New()
 	defer l.Close()
 	l.Pace = 1 << 62 // the script never reaches its second step

@@ -94,7 +94,9 @@ func (o *ordinary) work(rounds int) (took []time.Duration) {
 		o.must("PUT", "/v1/nodes/ordinary", fmt.Sprint(i))
 		o.must("GET", "/v1/nodes/ordinary", "")
 		took = append(took, time.Since(start))
-		o.must("PUT", "/v1/sessions/"+o.session.ID+"/keepalive", "") // the response comes with the next tick
+		if i%20 == 0 { // not in each round, because the response comes with the next tick
+			o.must("PUT", "/v1/sessions/"+o.session.ID+"/keepalive", "")
+		}
 	}
 	slices.Sort(took)
 	return took

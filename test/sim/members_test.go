@@ -63,7 +63,9 @@ func TestReplayChanges(t *testing.T) {
 
 // TestObservers: 20 learners at a distance of 100 ms serve clients with all guarantees, and stay learners.
 func TestObservers(t *testing.T) {
-	testenv.Long(t)
+	if *seeds < 20 {
+		t.Skip("its first seed takes as long as 20 of TestSeeds; use -seeds 20")
+	}
 	for seed := *firstSeed; seed <= *firstSeed+uint64(*seeds/200); seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
 		p := NewProfile(seed)

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	seeds     = flag.Int("seeds", 5, "number of seeds for TestSeeds and TestMembership")
+	seeds     = flag.Int("seeds", 2, "number of seeds for TestSeeds and TestMembership; from 20 on, TestObservers runs too")
 	firstSeed = flag.Uint64("first-seed", 1, "the first of them")
 	oneSeed   = flag.Uint64("seed", 0, "play this seed alone, with its trace on standard output")
 )

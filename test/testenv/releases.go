@@ -10,6 +10,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+
+	"github.com/coord-kv/coord/internal/base/atomicfile"
 )
 
 // LastRelease is the version of the newest release.
@@ -26,11 +31,39 @@ var commits = map[string]string{
 var ErrNoCommit = errors.New("git isn't installed, or this checkout doesn't have the commit of the release")
 
 // BuildRelease builds an earlier release from the checkout in root. The path of the program must be absolute.
+//
+// It keeps the program in the user's cache. Go's build cache wouldn't help, because the source is in a new directory each time.
 func BuildRelease(ctx context.Context, root, version, program string) error {
 	commit, ok := commits[version]
 	if !ok {
 		return fmt.Errorf("add the commit of release %s to test/testenv/releases.go", version)
 	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return buildCommit(ctx, root, commit, program)
+	}
+	kept := filepath.Join(cache, "coord-test", strings.Join([]string{commit, runtime.Version(), runtime.GOARCH}, "-"))
+	if content, err := os.ReadFile(kept); err == nil {
+		return writeProgram(program, content)
+	}
+	if err := buildCommit(ctx, root, commit, program); err != nil {
+		return err
+	}
+	content, err := os.ReadFile(program)
+	if err == nil && os.MkdirAll(filepath.Dir(kept), 0o700) == nil { // a cache that can't be written only costs time
+		err = atomicfile.WriteBytes(kept, 0o600, content)
+	}
+	return err
+}
+
+func writeProgram(path string, content []byte) error {
+	// A child that starts now would keep the file open for writing until its exec, and meanwhile nobody could run the program.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, content, 0o755)
+}
+
+func buildCommit(ctx context.Context, root, commit, program string) error {
 	archive, err := exec.CommandContext(ctx, "git", "-C", root, "archive", "--format=tar", commit).Output()
 	if err != nil {
 		return ErrNoCommit
@@ -43,7 +76,7 @@ func BuildRelease(ctx context.Context, root, version, program string) error {
 	// Optimization would take most of a test's time.
 	build := exec.CommandContext(ctx, "go", "build", "-C", dir, "-gcflags=./...=-N -l", "-buildvcs=false", "-o", program, "./cmd/coord")
 	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("couldn't build release %s: %w\n%s", version, err, out)
+		return fmt.Errorf("couldn't build commit %s: %w\n%s", commit, err, out)
 	}
 	return nil
 }

@@ -57,6 +57,7 @@ func (x *node) leaves() {
 
 // A member with an empty directory waits for its seat, and then gets all data. Its old directory can't come back.
 func TestReplace(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3).start()
 	n1, n3 := c.nodes[0], c.nodes[2]
@@ -110,6 +111,7 @@ func TestAllOthersChangedMeanwhile(t *testing.T) {
 
 // The others find a member at a new address that only its own list has.
 func TestMove(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := newCluster(t, 3).start()
 	n1, n3 := c.nodes[0], c.nodes[2]
@@ -155,6 +157,7 @@ func TestWhoIsAdmitted(t *testing.T) {
 // A member that is cut off may have missed that another one has joined, and now leads. So its own state must not decide, however
 // recent that is.
 func TestStrangerIsTrustedWithoutAMajority(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := newCluster(t, 2).start()
 	n1 := c.nodes[0]

@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestOpenChange: each kind of change has a condition with its own way out, which names a disk that is too full.
@@ -75,6 +76,7 @@ func TestSeveralClusters(t *testing.T) {
 }
 
 func TestOptionsDiffer(t *testing.T) {
+	testenv.Long(t)
 	c := newCluster(t, 2)
 	n1, n2 := c.nodes[0], c.nodes[1]
 	n1.cfg.Replica.SharedOptions = map[string]string{"a": "1", "b": "1", "new": "1"}

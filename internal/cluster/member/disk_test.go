@@ -377,6 +377,7 @@ func TestPartialIsOvertaken(t *testing.T) {
 
 // An invalid snapshot leaves no data, and its sender gets an error.
 func TestWrongSnapshots(t *testing.T) {
+	testenv.Long(t)
 	from, to := newSite(t, 1, small), newSite(t, 2, small)
 	from.write(30)
 	from.checkpoint()

@@ -10,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // Opening a directory on a volume that is too small for any write fails before anything is stored. The error has both
@@ -80,6 +81,7 @@ func TestAnswersAreSynced(t *testing.T) {
 // A member whose disk is completely full keeps running. When the log has no space for another entry, the member refuses
 // all writes but serves reads. It continues when there is space again.
 func TestFullDisk(t *testing.T) {
+	testenv.Long(t)
 	c := newCluster(t, 1).start()
 	x := c.nodes[0]
 	do := func(o op.Op) *op.Result { return x.Do(t.Context(), &op.Request{Op: o}) }

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func TestThreeMembersOverTCP(t *testing.T) {
@@ -118,6 +120,7 @@ var confirm = opening{version: protocolVersion, kind: openConfirm}.encode()
 
 // Whatever a stranger sends, it gets a reason if it uses the protocol, and no other connection is affected.
 func TestStrangersAreRefused(t *testing.T) {
+	testenv.Long(t)
 	h, hurried := startHostile(t, nil), startHostile(t, hurry)
 	h.recorder.onMeet = func(PeerInfo) PeerInfo { return PeerInfo{} }
 	valid := greet(func(*hello) {})

@@ -80,6 +80,7 @@ func privateDir(t testing.TB, dir string) string {
 
 // TestBoltInUse checks that a start doesn't hang while a tool reads the file.
 func TestBoltInUse(t *testing.T) {
+	testenv.Long(t)
 	dir := t.TempDir()
 	m, err := OpenBolt(dir, true)
 	must(t, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // testTimeout is the maximum time for an answer on a slow machine.
@@ -131,6 +132,7 @@ func dial(t testing.TB, s *Server, network string) net.Conn {
 // Over TCP: a length without a message, a truncated message, an announced size of 64 KiB, and one query after the
 // other. The server closes connections without further data, and other clients aren't affected.
 func TestHostileTCP(t *testing.T) {
+	testenv.Long(t)
 	w := newWorld()
 	w.register(t, discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80})
 	s := serve(t, Config{Source: w, patience: firstQueryTimeout})

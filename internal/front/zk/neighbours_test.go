@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestSlowClientsWaitFirst: clients with long pipelines and slow links leave their neighbour room in each of the address's shares.
@@ -74,6 +75,7 @@ func (c *client) change(path string, n int) {
 // TestLongBacklogOfNotifications: a client may be behind as far as the memory allows. When that is used up, the one that is furthest
 // behind goes, not its neighbour.
 func TestLongBacklogOfNotifications(t *testing.T) {
+	testenv.Long(t)
 	run(t, nil, func(w *world) {
 		const each = 16 // fit into a request
 		writer := w.connect()
