@@ -20,7 +20,7 @@ import (
 //
 // If the client doesn't know the outcome of a write, the log determines whether and by when it happened, because a few
 // such writes would otherwise make the search extremely long. Ephemeral nodes may change at any time after their
-// session has ended. Some paths aren't checked: those that can change without being named, by recursive deletes, by the
+// session has ended. Some paths aren't checked: those that can change without being named, by recursive deletes, by receipts, by the
 // removal of expired nodes or by what ended sessions leave.
 func Linearizable(h *History) error {
 	byPath, lingering := map[string][]porcupine.Operation{}, map[string]bool{}
@@ -125,6 +125,8 @@ func unnamedChanges(h *History) func(path string) bool {
 					parents[dir] = true
 				}
 				parents[x.Path] = parents[x.Path] || x.Kind == op.Container || x.Kind == op.TTL
+			case *op.Receive:
+				subtrees = append(subtrees, x.Queue+"/claims", x.Queue+"/attempts")
 			case *op.Delete:
 				if x.Recursive {
 					subtrees = append(subtrees, x.Path)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/recipe"
+	queues "github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
 	"github.com/coord-kv/coord/watch"
@@ -35,6 +36,7 @@ type conn struct {
 	turns []*check.Turn
 
 	receipts []*check.Receipt
+	consumer *queues.Queue // keeps what its receipts have shown; may be nil
 	runs     []*check.Run
 }
 
