@@ -36,7 +36,7 @@ func (m *machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 func (s *state) WithACL(match func([]op.ACL) bool) iter.Seq2[string, []op.ACL] {
 	return func(yield func(string, []op.ACL) bool) {
 		matching := map[uint64]bool{}
-		for id, a := range s.acls.Snapshot().All() {
+		for id, a := range s.nodes.acls.Snapshot().All() {
 			if match(a.ref.List) {
 				matching[id] = true
 			}
@@ -64,9 +64,9 @@ func (m *machine) intern(list []op.ACL) *op.ACLRef {
 
 // retain counts one more node that has the ACL, and returns it.
 func (m *machine) retain(id uint64) *op.ACLRef {
-	a, _ := m.acls.Get(id)
+	a, _ := m.nodes.acls.Get(id)
 	a.refs++
-	m.acls.Set(id, a)
+	m.nodes.acls.Set(id, a)
 	return a.ref
 }
 
@@ -75,20 +75,20 @@ func (m *machine) release(ref *op.ACLRef) {
 	if ref == openACL {
 		return
 	}
-	a, _ := m.acls.Get(ref.ID)
+	a, _ := m.nodes.acls.Get(ref.ID)
 	a.refs--
 	if a.refs > 0 {
-		m.acls.Set(ref.ID, a)
+		m.nodes.acls.Set(ref.ID, a)
 		return
 	}
-	m.acls.Delete(ref.ID)
+	m.nodes.acls.Delete(ref.ID)
 	m.aclNumbers.Delete(string(op.AppendACL(nil, ref.List)))
 	m.textBytes -= aclBytes(ref)
 	m.sum.Sub(hash(tagACL, appendACL(nil, ref)))
 }
 
 func (m *machine) putACLRef(ref *op.ACLRef) {
-	m.acls.Set(ref.ID, acl{ref: ref})
+	m.nodes.acls.Set(ref.ID, acl{ref: ref})
 	m.aclNumbers.Set(string(op.AppendACL(nil, ref.List)), ref.ID)
 	m.textBytes += aclBytes(ref)
 	m.sum.Add(hash(tagACL, appendACL(nil, ref)))

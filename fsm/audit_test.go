@@ -19,15 +19,16 @@ func dump(s *state) string {
 			fmt.Fprintf(&b, "%s %q\n", p.name, record)
 		}
 	}
-	for _, id := range sorted(s.acls.Snapshot().All()) {
-		a, _ := s.acls.Get(id)
+	for _, id := range sorted(s.nodes.acls.Snapshot().All()) {
+		a, _ := s.nodes.acls.Get(id)
 		fmt.Fprintf(&b, "acl %d of %d nodes\n", id, a.refs)
 	}
 	for _, k := range sorted(s.aclNumbers.Snapshot().All()) {
 		id, _ := s.aclNumbers.Get(k)
 		fmt.Fprintf(&b, "acl %q is %d\n", k, id)
 	}
-	for _, path := range sorted(s.nodes.All()) {
+	for x := range s.Nodes() {
+		path := x.Path
 		n, _ := s.nodes.Get(path)
 		nodes, bytes := n.subtreeSize()
 		fmt.Fprintf(&b, "node %s weighs %d %d, has %d:", path, nodes, bytes, n.children())
@@ -92,7 +93,7 @@ func audit(t *testing.T, m *machine) {
 	kinds := [4]int64{}
 	data := int64(0)
 	texts := int64(0)
-	seen := 0
+	seen, packed := 0, 0
 	refs := map[uint64]int64{}
 	ephemerals := map[op.SessionID][]string{}
 	root, _ := s.nodes.Get(op.Root)
@@ -111,9 +112,10 @@ func audit(t *testing.T, m *machine) {
 			ephemerals[n.rare.owner] = append(ephemerals[n.rare.owner], p.path)
 		}
 		auditDir(t, s, p)
+		packed += auditPacked(t, s, p)
 		return true
 	})
-	for _, a := range s.acls.Snapshot().All() {
+	for _, a := range s.nodes.acls.Snapshot().All() {
 		all.Add(hash(tagACL, appendACL(nil, a.ref)))
 		texts += aclBytes(a.ref)
 		if a.refs != refs[a.ref.ID] {
@@ -167,6 +169,9 @@ func audit(t *testing.T, m *machine) {
 	if have := maps.Collect(s.keyCounts.Snapshot().All()); !maps.Equal(have, holders) {
 		t.Errorf("stored key counts = %v, want the recount %v", have, holders)
 	}
+	if packed != s.nodes.packed {
+		t.Errorf("the store counts %d packed nodes, want the recount %d", s.nodes.packed, packed)
+	}
 	if size := data + kept + texts + recordBytes*int64(seen+s.sessions.Len()); size != s.Size() {
 		t.Errorf("Size() = %d, want the recount %d", s.Size(), size)
 	}
@@ -210,6 +215,23 @@ func auditDir(t *testing.T, s *state, p treeNode) {
 		t.Errorf("%s has the sequence nodes %v, not %v", p.path, have, names)
 	}
 	auditDue(t, s, p)
+}
+
+// auditPacked checks that each child is either packed or in the table, and returns the number of packed ones.
+func auditPacked(t *testing.T, s *state, p treeNode) (packed int) {
+	if p.node.dir() == nil {
+		return 0
+	}
+	for name, value := range p.node.dir().names.All() {
+		path := op.Join(p.path, name)
+		if _, inTable := s.nodes.table.Get(path); inTable == (value != "") {
+			t.Errorf("%s has the value %q, and is in the table: %t; want exactly one of both", path, value, inTable)
+		}
+		if value != "" {
+			packed++
+		}
+	}
+	return packed
 }
 
 func auditDue(t *testing.T, s *state, p treeNode) {

@@ -36,6 +36,7 @@ func TestAgainstModel(t *testing.T) {
 			t.Fatalf("still not covered: done %v, refused %v", done, refused)
 		}
 		d := differ{t: t, seed: seed, m: initial(), model: newModel(), g: newGenerator(seed)}
+		d.m.packFrom = thresholds[seed%uint64(len(thresholds))]
 		d.model.raise(1 + uint32(seed)%MaxLevel)
 		d.m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: d.model.stateVersion}}}})
 		for range 150 {

@@ -34,6 +34,7 @@
 //	create       the creation of a node; change has the other writes, txn the transactions, and read the reads
 //	tree         the changes of the tree, after all checks
 //	node         a node; layout is how it lies in memory
+//	store        where the nodes are: in a hash table, or packed into their parents
 //	session      sessions and leases; timing has their deadlines
 //
 // Who may do what, and how much:
@@ -57,7 +58,8 @@
 // The format:
 //
 //	parts        the list of the state's parts; record encodes a node
-//	checkpoint   writes and loads a state; loadjobs does that on several cores
+//	checkpoint   writes and loads a state
+//	writetree    writes its nodes; loadtree loads them, and loadjobs hashes them on another core
 //	digest       the hash of a state
 //	deprecated   released names that coord no longer uses
 //

@@ -13,9 +13,7 @@ const nodeBytes = int(unsafe.Sizeof(node{}))
 
 // with returns a new node that has the fields of n, and copies of path and data. path isn't empty.
 func (n node) with(path string, data []byte) *node {
-	n.pathLen = uint16(len(path))
-	n.dataLen = uint32(len(data))
-	n.null = data == nil
+	n.setLengths(path, data)
 	n.inline = n.rare == nil && len(data) <= inlineHash
 	var at *node
 	var text []byte
@@ -31,6 +29,20 @@ func (n node) with(path string, data []byte) *node {
 	return at
 }
 
+// in is like with, but allocates no node: the path and the data are in *buf, and valid until that is used again.
+func (n node) in(buf *[]byte, path string, data []byte) node {
+	n.setLengths(path, data)
+	*buf = append(append((*buf)[:0], path...), data...)
+	n.text = &(*buf)[0]
+	return n
+}
+
+func (n *node) setLengths(path string, data []byte) {
+	n.pathLen = uint16(len(path))
+	n.dataLen = uint32(len(data))
+	n.null = data == nil
+}
+
 // Key returns the path. It keeps the data in memory too.
 func (n *node) Key() string { return unsafe.String(n.text, n.pathLen) }
 
@@ -44,6 +56,9 @@ func (n *node) bytes() []byte {
 
 // bytesOf returns the bytes of s without copying them. The caller must not change them.
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+// stringOf returns b as a string without copying it. The string is valid until b changes.
+func stringOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // clone returns a copy of n that can be changed, including rare.
 func (n *node) clone() *node {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"iter"
+	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
@@ -72,6 +73,9 @@ func (s *sequenceNodes) with(e *tree.Epoch, path string, n *node) *sequenceNodes
 		c = *s
 	}
 	sn := sequenceNodeOf(path, n)
+	if n.kind == op.Persistent { // it may be packed, so the index mustn't keep the whole path, or refer to the loader's buffer
+		sn.Name = strings.Clone(sn.Name)
+	}
 	c.all, _ = c.all.Insert(e, sn)
 	if sn.Class == Exclusive {
 		c.exclusive, _ = c.exclusive.Insert(e, sn)

@@ -33,6 +33,7 @@ func (f writerFunc) Write(p []byte) (int, error) { f(p); return len(p), nil }
 
 // While a checkpoint is written, a replaced node is freed once it is written, and not before.
 func TestCheckpointFreesWrittenNodes(t *testing.T) {
+	packFrom(t, never)
 	m, paths := populate(t, 2000) // several buffers of a checkpoint
 	replace := func(path string) weak.Pointer[node] {
 		n, _ := m.nodes.Get(path)

@@ -49,9 +49,9 @@ func (m *machine) deleteSubtree(all []treeNode) {
 	m.grantNext(top.path, top.node)
 }
 
-// insert adds the record of a node. erase deletes it, with the quota and the term of the node.
+// insert adds a node to the counts and the digest, and linkChild then stores it. erase deletes its record, with the quota and the
+// term of the node.
 func (m *machine) insert(path string, n *node) {
-	m.nodes.Put(n)
 	m.count(path, n)
 	m.sum.Add(n.statHash(path))
 	m.sum.Add(n.dataHash(path))
@@ -67,7 +67,7 @@ func (m *machine) count(path string, n *node) {
 }
 
 func (m *machine) erase(path string, n *node) {
-	m.nodes.Delete(path)
+	m.deleteNode(path)
 	m.removeFromDigest(path, n)
 	m.sum.Sub(n.dataHash(path))
 	m.indexQueue(path, n.czxid, false)
@@ -83,18 +83,18 @@ func (m *machine) erase(path string, n *node) {
 func (m *machine) swap(path string, old, n *node) {
 	n.cacheHash(path)
 	m.removeFromDigest(path, old)
-	m.nodes.Put(n)
+	m.replaceNode(n)
 	m.addToDigest(path, n)
 }
 
-// linkChild adds a node to its parent. creates is the number by which it raises the parent's count of created children.
+// linkChild stores a new node, and adds it to its parent. creates is the number by which it raises the parent's count of created children.
 func (m *machine) linkChild(path string, n *node, creates uint64) {
 	dir := op.Parent(path)
 	p, d := m.mutableDir(dir)
 	m.removeFromDigest(dir, p)
 	d.creates += creates
 	d.pzxid = m.zxid
-	d.names, _ = d.names.Insert(&m.epoch, op.Base(path))
+	m.storeNode(d, n)
 	d.sequence = d.sequence.with(&m.epoch, path, n)
 	m.addToDigest(dir, p)
 	nodes, bytes := n.subtreeSize()
@@ -138,7 +138,7 @@ func (m *machine) mutableDir(path string) (*node, *dir) {
 	// A view may have this node and its dir. Both are copied once in each version, and then changed in place.
 	n = n.clone()
 	d := n.newDir(m.version)
-	m.nodes.Put(n)
+	m.replaceNode(n)
 	return n, d
 }
 
@@ -161,7 +161,10 @@ func (m *machine) addSize(path string, nodes, bytes int64) {
 		return
 	}
 	for ; path != ""; path = op.Parent(path) {
-		n, _ := m.nodes.Get(path)
+		n, ok := m.nodes.table.Get(path)
+		if !ok { // a packed leaf
+			continue
+		}
 		d := n.dir()
 		switch {
 		case d == nil:
@@ -214,9 +217,15 @@ func (s *state) walk(path string, n *node, before, after func(treeNode) bool) bo
 }
 
 func (s *state) walkChildren(dir string, names tree.Names, before, after func(treeNode) bool) bool {
-	for name := range names.After("") {
+	for name, value := range names.All() {
 		path := op.Join(dir, name)
-		if n, _ := s.nodes.Get(path); !s.walk(path, n, before, after) {
+		var n *node
+		if value != "" {
+			n = s.nodes.unpack(path, value)
+		} else {
+			n, _ = s.nodes.table.Get(path)
+		}
+		if !s.walk(path, n, before, after) {
 			return false
 		}
 	}

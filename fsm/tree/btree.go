@@ -38,20 +38,25 @@ const (
 	joinPercent = 75
 )
 
-// insert returns the tree with k, and whether k is new. none is an empty page.
-func insert[K any, P page[K, P]](e *Epoch, root *node[K, P], none P, k K) (*node[K, P], bool) {
+// edit returns the page of a leaf with a key at position i. found says that the page has the key already.
+type edit[P any] func(p P, i int, found bool) P
+
+// insert returns the tree with k, and whether k is new. none is an empty page. If write isn't nil, it puts k into the leaf, also if
+// k isn't new.
+func insert[K any, P page[K, P]](e *Epoch, root *node[K, P], none P, k K, write edit[P]) (*node[K, P], bool) {
 	if root == nil {
-		return &node[K, P]{stamp: e.n, n: 1, keys: none.insert(0, k)}, true
+		root = &node[K, P]{stamp: e.n, keys: none}
 	}
-	left, right, bound := root.insert(e, k, true)
+	before := root.n
+	left, right, bound := root.insert(e, k, true, write)
 	switch {
 	case left == nil:
 		return root, false
-	case right == nil:
-		return left, true
+	case right != nil:
+		children := []*node[K, P]{left, right}
+		left = &node[K, P]{stamp: e.n, n: left.n + right.n, keys: none.insert(0, bound), children: children}
 	}
-	children := []*node[K, P]{left, right}
-	return &node[K, P]{stamp: e.n, n: left.n + right.n, keys: none.insert(0, bound), children: children}, true
+	return left, left.n > before
 }
 
 // remove returns the tree without k, or nil if it would be empty, and whether k was in it.
@@ -72,22 +77,23 @@ func remove[K any, P page[K, P]](e *Epoch, root *node[K, P], k K) (*node[K, P], 
 	return n, true
 }
 
-// insert returns n with k, or nil if k is already there. If n had to be split, it returns two nodes and the bound
+// insert returns n with k, or nil if nothing changes. If n had to be split, it returns two nodes and the bound
 // between them. last says that n is the last node of its level.
-func (n *node[K, P]) insert(e *Epoch, k K, last bool) (left, right *node[K, P], bound K) {
+func (n *node[K, P]) insert(e *Epoch, k K, last bool, write edit[P]) (left, right *node[K, P], bound K) {
 	if n.children == nil {
-		return n.insertLeaf(e, k, last)
+		return n.insertLeaf(e, k, last, write)
 	}
 	i := len(n.children) - 1
 	if !last || !n.children[i].startsBelow(k) { // ascending keys need no search
 		i = n.child(k)
 	}
-	child, second, bound := n.children[i].insert(e, k, last && i == len(n.children)-1)
+	before := n.children[i].n
+	child, second, bound := n.children[i].insert(e, k, last && i == len(n.children)-1, write)
 	if child == nil {
 		return nil, nil, bound
 	}
 	n = n.writable(e)
-	n.n++
+	n.n += child.n + second.len() - before
 	n.children[i] = child
 	if second == nil {
 		return n, nil, bound
@@ -100,15 +106,21 @@ func (n *node[K, P]) insert(e *Epoch, k K, last bool) (left, right *node[K, P], 
 	return n, nil, bound
 }
 
-func (n *node[K, P]) insertLeaf(e *Epoch, k K, last bool) (left, right *node[K, P], bound K) {
-	i, ok := n.keys.find(k)
-	if ok {
+func (n *node[K, P]) insertLeaf(e *Epoch, k K, last bool, write edit[P]) (left, right *node[K, P], bound K) {
+	i, found := n.keys.find(k)
+	if found && write == nil {
 		return nil, nil, bound
 	}
 	n = n.writable(e)
-	n.keys = n.keys.insert(i, k)
-	n.n++
-	if n.keys.fill() <= 100 {
+	if write == nil {
+		n.keys = n.keys.insert(i, k)
+	} else {
+		n.keys = write(n.keys, i, found)
+	}
+	if !found {
+		n.n++
+	}
+	if n.n == 1 || n.keys.fill() <= 100 {
 		return n, nil, bound
 	}
 	at := n.n / 2

@@ -1,9 +1,6 @@
 package tree
 
-import (
-	"encoding/binary"
-	"slices"
-)
+import "slices"
 
 // NamesBuilder makes a Names from ascending names. Unlike Insert, it neither searches nor copies a leaf for each name. The zero
 // value is ready to use.
@@ -11,14 +8,23 @@ type NamesBuilder struct {
 	leaves []*node[string, packed]
 	page   []byte // of the next leaf
 	n      int    // names in page
+	values bool   // whether page has any
 }
 
 // Add adds a name that is above all earlier ones.
-func (b *NamesBuilder) Add(name string) {
-	if len(b.page)+len(name) >= leafBytes {
+func (b *NamesBuilder) Add(name string) { b.Put(name, "") }
+
+// Put is Add for a name with a value. It stores copies of both.
+func (b *NamesBuilder) Put(name, value string) {
+	limit := leafBytes
+	if b.values || value != "" {
+		limit = valueLeafBytes - valueOverhead
+	}
+	if len(b.page)+len(name)+len(value) >= limit {
 		b.endLeaf()
 	}
-	b.page = append(binary.AppendUvarint(b.page, uint64(len(name))), name...)
+	b.page = appendEntry(b.page, name, value)
+	b.values = b.values || value != ""
 	b.n++
 }
 
@@ -26,6 +32,7 @@ func (b *NamesBuilder) endLeaf() {
 	if b.n > 0 {
 		b.leaves = append(b.leaves, &node[string, packed]{n: b.n, keys: packed(b.page)})
 		b.page, b.n = b.page[:0], 0
+		b.values = false
 	}
 }
 

@@ -4,7 +4,7 @@
 //
 //   - [Table] is a hash table of entries that contain their key.
 //   - [Map] is a hash map; its published versions are [Snap]s.
-//   - [Names] is an ordered set of short strings: the names of a node's children.
+//   - [Names] is an ordered set of short strings: the names of a node's children. A name can have a short value.
 //   - [Set] is an ordered set of any type that knows the position of each key.
 //   - [Epoch] tells the others what they may still change in place.
 //
@@ -27,8 +27,8 @@
 //     is a data race.
 //   - A container must not move to another Epoch, because two Epochs can reach the same number.
 //   - The order of a Map differs in each process. No result of the state machine may depend on it.
-//   - A name read from Names shares memory with its neighbours and keeps them in memory, usually up to 240 bytes. Clone
-//     a name to keep it for long.
+//   - A name read from Names shares memory with its neighbours and keeps them in memory, usually up to 240 bytes, or
+//     1,024 with values. Clone a name to keep it for long.
 //   - Names of several hundred bytes reduce the fan-out of a directory, down to two. It stays correct but gets slower.
 package tree
 

@@ -10,7 +10,9 @@ import (
 // the empty set and needs only one pointer. Up to 240 bytes, the set is a single packed string. A larger set is a
 // B+tree whose leaves are such strings.
 //
-// Insert and Delete return the new set. The old one stays valid if it belongs to an earlier epoch. Any number of
+// A name can have a value, which lies beside it in the leaf; see Put.
+//
+// Insert, Put and Delete return the new set. The old one stays valid if it belongs to an earlier epoch. Any number of
 // goroutines can read a set.
 type Names struct{ root *node[string, packed] }
 
@@ -25,7 +27,7 @@ func (s Names) Insert(e *Epoch, name string) (Names, bool) {
 	if name == "" {
 		panic("tree: insert of an empty name")
 	}
-	root, ok := insert(e, s.root, "", name)
+	root, ok := insert(e, s.root, "", name, nil)
 	return Names{root}, ok
 }
 
@@ -41,32 +43,55 @@ func (s Names) After(name string) iter.Seq[string] {
 	return func(yield func(string) bool) { s.root.ascend(name, true, yield) }
 }
 
-// packed is a page of strings. Each string is its length as a uvarint, followed by its bytes. A search reads the page
-// from the start. With few short strings, that needs no table of offsets.
+// packed is a page of strings. Each string is a field: its length as a uvarint, followed by its bytes. A string with a value is the
+// byte hasValue and two fields. A search reads the page from the start. With few short strings, that needs no table of offsets.
 type packed string
 
-// leafBytes is the maximum size of a leaf. It is a size class of Go's allocator, so a full leaf wastes no memory.
-const leafBytes = 240
+// hasValue can't begin a field, because no name is empty.
+const hasValue = 0
 
-func (p packed) fill() int { return len(p) * 100 / leafBytes }
+// The maximum sizes of a leaf are size classes of Go's allocator, so a full leaf wastes no memory. With values, a leaf is larger,
+// so that it has about as many names.
+const (
+	leafBytes      = 240
+	valueLeafBytes = 1024
+)
+
+// fill also takes a NUL in a name for a value, which only makes the leaf larger.
+func (p packed) fill() int {
+	if strings.IndexByte(string(p), hasValue) >= 0 {
+		return len(p) * 100 / valueLeafBytes
+	}
+	return len(p) * 100 / leafBytes
+}
 
 // head returns the first string and the rest of the page.
 func (p packed) head() (string, packed) {
-	n, start := int(p[0]), 1
-	if n >= 0x80 {
-		n, start = p.longHead()
+	if n := int(p[0]); n != hasValue && n < 0x80 {
+		return string(p[1 : 1+n]), p[1+n:]
 	}
-	return string(p[start : start+n]), p[start+n:]
+	name, _, rest := p.entry()
+	return name, rest
 }
 
-// longHead returns the length of the first string, if the length takes several bytes, and the position of the string.
-func (p packed) longHead() (n, start int) {
-	for shift := 0; ; shift += 7 {
-		b := p[start]
-		start++
-		n |= int(b&0x7f) << shift
-		if b < 0x80 {
-			return n, start
+// entry returns the first string, its value and the rest of the page.
+func (p packed) entry() (name, value string, rest packed) {
+	if p[0] != hasValue {
+		name, rest = p.field()
+		return name, "", rest
+	}
+	name, rest = p[1:].field()
+	value, rest = rest.field()
+	return name, value, rest
+}
+
+// field returns the field at the start of p, and what follows it.
+func (p packed) field() (string, packed) {
+	n := 0
+	for i := 0; ; i++ {
+		n |= int(p[i]&0x7f) << (7 * i)
+		if p[i] < 0x80 {
+			return string(p[i+1:][:n]), p[i+1+n:]
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (s Set[K]) Has(k K) bool { return s.root.has(k) }
 
 // Insert returns the set with k, and whether k is new.
 func (s Set[K]) Insert(e *Epoch, k K) (Set[K], bool) {
-	root, ok := insert(e, s.root, sorted[K]{cmp: s.cmp}, k)
+	root, ok := insert(e, s.root, sorted[K]{cmp: s.cmp}, k, nil)
 	return Set[K]{s.cmp, root}, ok
 }
 
