@@ -141,7 +141,7 @@ func (m *markdown) command(c *cobra.Command) {
 	own, _ := splitFlags(c)
 	for _, set := range own {
 		if set.Name() != ungrouped {
-			m.printf("\n**%s**\n", set.Name())
+			m.printf("\n### %s\n", set.Name())
 		}
 		m.printf("\n| flag | |\n|---|---|\n")
 		set.VisitAll(func(f *pflag.Flag) { m.printf("| %s | %s |\n", flagName(f), flagUsage(f)) })

@@ -126,7 +126,7 @@ func TestNamedFiles(t *testing.T) {
 	pages, _ := filepath.Glob("../../docs/internals/*.md")
 	adrs, _ := filepath.Glob("../../docs/adr/*.md")
 	path := regexp.MustCompile("[` ](?:\\./)?((?:api|cmd|coord|fsm|internal|op|session|test|watch)(?:/[a-z0-9_-]+)+(?:\\.go)?)[` ]")
-	for _, page := range slices.Concat(pages, adrs, []string{"../../CONTRIBUTING.md"}) {
+	for _, page := range slices.Concat(pages, adrs, []string{"../../CONTRIBUTING.md", "../check/README.md"}) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

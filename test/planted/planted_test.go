@@ -1,6 +1,16 @@
 // Package planted tests the tests: it adds known bugs to the code, one at a time, and expects a test to fail for each.
 //
-// Add a bug to the list in bugs_test.go for each new feature, as described in docs/internals/testing.md.
+// Add a bug to the list in bugs_test.go for each new feature:
+//
+//	{"cas-older", "a compare-and-set succeeds with the previous version", []edit{
+//		{"fsm/change.go", `c.Version != n.version`, `c.Version < n.version-1`},
+//	}, "fsm"},
+//
+// An entry has a name, the effect, the edits (file, text that occurs exactly once there, replacement), and the packages whose tests
+// should catch the bug. With a pattern, as in test/whole:TestWhole/storm, only those tests run. The simulator runs if they all pass.
+// The bugs are never compiled into coord: the tests run on changed copies of the files.
+//
+// "go test ./test/planted" fails if an edit no longer fits the code.
 package planted
 
 import (

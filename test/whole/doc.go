@@ -14,4 +14,26 @@
 //
 // Computing takes no virtual time, so no verdict depends on the speed of the machine. But Go's scheduler orders the goroutines that
 // are ready at the same instant, so a seed doesn't replay exactly.
+//
+// A failed run prints a command that repeats its seed, and a directory. That has members.log, with the faults between the members' lines,
+// and the history, of which "go run -C test/torture . -judge -out DIR" draws a report. A run with -v prints the names of the scenarios; a
+// pattern that matches none passes with "no tests to run".
+//
+// # What must hold
+//
+// In a storm, the seed chooses options and low limits. Faults overlap, and come in bursts. Clients use HTTP, WebSocket, the ZooKeeper port,
+// DNS, and the Go client with every recipe and worker. Some share an address, are slow, or stall. No two Go clients may rely on one grant
+// at once, and a holder must learn of its loss in time. A client at a limit must be served, or refused at once and for good, and its
+// neighbours must not wait.
+//
+// After every scenario, every client must succeed again, so no error can say "retry" for ever. When the clients have left, no connection,
+// goroutine, share of a pool or condition may remain.
+//
+// A fault is a function in faults_test.go, and injectRandom in storm_test.go chooses among them. The slow faults are those of the
+// simulator (test/sick).
+//
+// # Limitations
+//
+// The test has no TLS, no UDP, no code that needs a real socket, and no lack of CPU time. A paused member stops only at its next use of the
+// core's clock, the disk or the network. Only the simulator corrupts a member's state.
 package whole

@@ -1,6 +1,26 @@
 // Command release builds all files of a release. The same commit and Go version give the same bytes.
 //
-//	go run -C tools/release .
+//	go run -C tools/release .                          # everything, into dist/
+//	go run -C tools/release . -platforms linux/amd64   # only one platform
+//
+// It needs only Go and git. The version is the commit's tag, or the value of -version.
+//
+// Before tagging a release, set version in deploy/chart/Chart.yaml. "helm package deploy/chart" makes an archive of the chart.
+//
+// The gRPC resolver is a module of its own. After tagging a release, require that release in the resolver's go.mod, and tag that
+// commit as coord/discovery/grpcresolver/VERSION.
+//
+// # Tests of a release
+//
+//	.ci/install                 go install and go get, from a local git URL
+//	.ci/dockerfile              builds the Dockerfile with buildah, without a registry, and runs .ci/image
+//	.ci/deb                     the deb with lintian, and under systemd: installation, TLS, upgrade, journal, watchdog, removal
+//	.ci/image oci-archive:FILE  the image with several users and addresses, in namespaces instead of a container engine
+//	go test -C tools/release    the Kubernetes manifests against their schemas
+//	.ci/kubernetes              the Helm chart
+//	.ci/release                 builds the release twice, compares the files, and runs .ci/deb, .ci/image and go test -C
+//	                            tools/release
+//	.ci/windows                 the Windows binary, under Wine
 package main
 
 import (

@@ -11,6 +11,26 @@
 // Each checkpoint has an index of the segments as they were at its zxid, which is named after the digest of the state. A start
 // keeps only what the index of its checkpoint lists, and the replay of the log adds the rest again. Without that index, as after a
 // snapshot or a restore, the journal begins empty.
+//
+// # Which subtree gets a lane
+//
+//   - Top-level directories in one group count as one.
+//   - A subtree gets its own lane once it has written 1 MiB of its parent's latest 16 MiB. A journal below 256 MiB has smaller thresholds.
+//   - The others stay in their parent's lane. So a hundred equally busy nodes directly in /app push out /app/config.
+//   - At most 23 subtrees of a group get a lane. After the first 15, only top-level directories and their children do.
+//
+// A damaged file costs a lane's history up to that file. If 32 MiB of changes wait for the disk, the busiest group loses its history.
+// The journal gives up its space before space-mark refuses a write.
+//
+// # Records
+//
+// A record has the node before a change, the caller and its session, and the ACL from before the request. With rules, it also has the entries
+// of the node's rule that grant read, so long rules make the history shorter. The record of a deletion has the node's quota and next sequence
+// number. Release 0.4 wrote no session, rule or sequence number. It ignores them in newer records, so both releases open each other's files.
+//
+// # Scans
+//
+// Two scans run at a time, and one of each client. A scan needs up to 1 MiB of memory for each lane of a group.
 package journal
 
 import (

@@ -2,6 +2,44 @@
 //
 // The console has no rights of its own. Each message on its WebSocket becomes a request to the HTTP front end, so credentials,
 // rules, limits and the audit log apply as they do to curl. Package view has the summaries that the API lacks.
+//
+// # Changing the console
+//
+// The page consists of ES modules with preact and htm, which go build embeds as they are.
+//
+//	ui         the page; screens has the screens
+//	web        design tokens, libraries and the content security policy
+//	socket.go  the page's only WebSocket: it carries HTTP requests, and leaves out responses that haven't changed
+//	view       summaries that the API lacks, and uploads, below /ui/views/; they may change with any release
+//
+// What the state lacks comes from internal/front/vitals: the load of the last hour, the times of events, and lost services. An event has
+// the leader's time if its node still has that, and otherwise the member's. Links to other members assume the same port.
+//
+// .ci/types checks the types with tsc. .ci/browser performs the actions in Chromium, and checks each screen with axe-core at 1440 and 400
+// pixels. With -screenshots DIR, it writes pictures into an existing folder. To update preact or htm, install the new version with
+// npm in test/browser, and run copy-libraries there.
+//
+// # What the views read
+//
+//	attention           10,000 nodes of each kind, and the waiters of the five locks with the longest waits; no locks if there are
+//	                    more than 10,000
+//	search              about 20,000 nodes in each request, until it has 8 matches; the first 20,000 of each recipe
+//	an account's paths  the first 200
+//
+// # Speed
+//
+// ".ci/browser -run TestBigCluster -big -v" builds a cluster with 1,000,000 nodes, 10,000 sessions, and 1,000 locks with 100 waiters
+// each. It visits each screen seven times, and measures the time until its list and details show. With the member and Chromium on two
+// shared cores:
+//
+//	screen                            median       slowest  received
+//	Locks                             258 ms       841 ms   20 KiB
+//	Tree, at one of 100,000 children  229 ms       585 ms   11 KiB
+//	Sessions                          151 ms       227 ms   9 KiB
+//	all others                        37 to 86 ms  163 ms   1 KiB or less, without the load
+//
+// The table leaves out two periodic reads. Every screen checks what needs attention every 3 seconds. The cluster screen reads the load
+// every 10 seconds: 360 samples of about 90 bytes, once the member has run for an hour.
 package console
 
 import (

@@ -1,9 +1,61 @@
 // Package frame implements the binary protocol between the Go client and a member. It uses WebSocket messages with the
-// subprotocol coord.v1.bin, and each message has one or more frames. docs/internals/binary-protocol.md describes the format
-// of each frame, and docs/websocket.md the order of frames.
+// subprotocol coord.v1.bin, and each message has one or more frames. docs/websocket.md describes the order of frames.
 //
-// A frame has its kind, the length of its body as a varint, and the body in the encoding of op/wire. A sender puts all
-// waiting frames into one message. Each frame has exactly one encoding, and decoders reject every other form.
+// The protocol has the requests, sessions and close codes of the JSON form, with the same names, and refuses the same requests. It has
+// no requests for locks, elections and instances, because its clients run these recipes themselves. They wait for their turn with await
+// (docs/adr/0010-an-await-is-a-read-that-waits.md).
+//
+// # Encoding
+//
+// A frame has its kind (1 byte), the length of its body (uint), and the body. A sender puts all waiting frames into one message. Each
+// frame has exactly one encoding, and decoders reject every other form. Bodies use the encoding of op/wire:
+//
+//	uint                     unsigned varint, 7 bits per byte, least significant first, in the shortest form
+//	int                      zigzag, then as uint
+//	byte, bool               one byte; bool is 0 or 1
+//	string                   uint length, then UTF-8
+//	bytes                    uint 0 for null, otherwise the length + 1, then the bytes
+//	ms                       int, a duration in milliseconds
+//	ns                       int, a duration in nanoseconds
+//	list of x                uint count, then each
+//	op, result, error, node  as package op encodes them: AppendOp, Result.Append, Error.Append, AppendNodes
+//	options                  level byte (0 linearizable, 1 sequential, 2 bounded, 3 eventual), max age ms, minimum zxid uint
+//
+// # Frames from the client
+//
+// id is the client's number for the request, above 0. The response has the same id.
+//
+//	1  hello     id uint, client string, credentials string, then byte 0: no session; 1: open; 2: resume
+//	   … open    secret bytes (16), ttl ms, name string, identity string, proof secret bytes, metadata bytes
+//	   … resume  session uint, secret bytes (16), nonce uint
+//	2  write     id uint, seq uint, ack uint, key string, op
+//	3  read      id uint, options, op
+//	4  watch     id uint, path string, scope byte (0 exact, 1 children, 2 subtree), types byte (bits 1 to 4: created, changed,
+//	             deleted, acl_changed; 0: all; all four with bit 7: also end with history_gone if the rules hide a part), start byte
+//	             (0 now, 1 since, 2 initial), since uint, options, data bool
+//	5  unwatch   id uint, watch uint
+//	6  ping      id uint
+//	7  bye       id uint
+//	8  await     id uint, path string, scope byte, types byte, since uint, op
+//
+// # Frames from the server
+//
+//	64  welcome        id, session, epoch, next seq uint each, ttl ms, zxid uint, oldest uint, member string, cluster uint, key
+//	                   window ms, message bytes, requests, watches uint each, endpoints list of string. Responds to hello
+//	65  reply          id uint, level byte, zxid uint, staleness ns, result. Responds to write, read, await, unwatch, bye
+//	66  watching       watch uint, zxid uint. Responds to watch
+//	67  initial        watch uint, zxid uint, list of node, more bool
+//	68  events         watch uint, zxid uint, list of: zxid uint (difference to the one before), type byte, node kind byte, path
+//	                   string, version int, has data bool, and if so data bytes
+//	69  bookmark       watch uint, zxid uint
+//	70  ended          watch uint, zxid uint, error
+//	71  pong           id uint, ttl ms. Responds to ping
+//	72  failed         id uint (0: the connection), error. Responds to hello, watch, ping
+//	73  session_ended  session uint, error
+//	74  goaway         reason string, endpoints list of string
+//
+// If a frame has an unknown kind, comes from the wrong side, or has a body of the wrong length, the server sends failed with id 0, and
+// closes the connection with 4000.
 //
 // # Aliasing
 //

@@ -4,15 +4,16 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/configuration.md again")
+var update = flag.Bool("update", false, "write the generated parts of docs/configuration.md again")
 
 const page = "../../../docs/configuration.md"
 
-// docs/configuration.md has the current table of options.
+// docs/configuration.md has the current list of options.
 func TestPage(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -24,7 +25,7 @@ func TestPage(t *testing.T) {
 	if !ok || !ok2 {
 		t.Fatalf("%s has lost its marks", page)
 	}
-	want := before + begin + tables() + end + after
+	want := before + begin + index() + end + after
 	if want == string(text) {
 		return
 	}
@@ -36,18 +37,23 @@ func TestPage(t *testing.T) {
 	}
 }
 
-func tables() string {
-	var b strings.Builder
-	group := ""
+// index lists the options of each group, with a link to the group's table in docs/cli.md.
+func index() string {
+	var groups []string
+	names := map[string][]string{}
 	for _, o := range New().Options() {
-		if o.FlagOnly {
-			continue
+		if !slices.Contains(groups, o.Group) {
+			groups = append(groups, o.Group)
 		}
-		if o.Group != group {
-			group = o.Group
-			fmt.Fprintf(&b, "\n## %s\n\n| option | default | type | |\n|---|---|---|---|\n", group)
+		if !o.FlagOnly {
+			names[o.Group] = append(names[o.Group], code(o.Name))
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", o.Name, code(o.Value.String()), kind(o), o.Help)
+	}
+	var b strings.Builder
+	b.WriteString("\n| group | options |\n|---|---|\n")
+	for _, group := range groups {
+		anchor := strings.ReplaceAll(strings.ToLower(group), " ", "-")
+		fmt.Fprintf(&b, "| [%s](cli.md#%s) | %s |\n", group, anchor, strings.Join(names[group], ", "))
 	}
 	return b.String() + "\n"
 }
@@ -57,12 +63,4 @@ func code(s string) string {
 		return ""
 	}
 	return "`" + s + "`"
-}
-
-// kind returns the type of an option with its range.
-func kind(o Option) string {
-	if o.Range == "" {
-		return o.Value.Type()
-	}
-	return o.Value.Type() + ": " + o.Range
 }
