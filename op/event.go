@@ -24,8 +24,13 @@ type Event struct {
 	Kind    NodeKind
 	Path    string
 	Version int32 // data version after the change; of a deleted node, its last one
-	ACL     *ACLRef
-	OldACL  *ACLRef // with ACLChanged, the one before; never stored or sent, so it is nil in an event that was read back
+
+	// LatchClosed says that the created node is a count of a latch that needs more counts. It is never stored or sent, so it
+	// is false in an event that was read back.
+	LatchClosed bool
+
+	ACL    *ACLRef
+	OldACL *ACLRef // with ACLChanged, the one before; never stored or sent, so it is nil in an event that was read back
 }
 
 // ACLRef is an ACL with the number that identifies it in the state. Numbers are never reused. An ACLRef is immutable

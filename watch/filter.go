@@ -33,6 +33,10 @@ type Types uint8
 // away a part of what it covers, because the copy of that part would become stale unnoticed.
 const Copy Types = 1<<7 | 1<<op.Created | 1<<op.Changed | 1<<op.Deleted | 1<<op.ACLChanged
 
+// LatchWait has all types, for a reader that waits until a latch opens. Its stream may leave out the counts after which the
+// latch is still closed. Members of releases up to 0.4 leave none out.
+const LatchWait Types = 1<<6 | 1<<op.Created | 1<<op.Changed | 1<<op.Deleted | 1<<op.ACLChanged
+
 // TypesOf returns the set of these types.
 func TypesOf(types ...op.EventType) Types {
 	var set Types
@@ -43,6 +47,10 @@ func TypesOf(types ...op.EventType) Types {
 }
 
 func (set Types) has(t op.EventType) bool { return set == 0 || set&(1<<t) != 0 }
+
+func (set Types) selects(ev *op.Event) bool {
+	return set.has(ev.Type) && (set != LatchWait || !ev.LatchClosed)
+}
 
 // Filter selects the events of a stream.
 type Filter struct {
@@ -62,7 +70,7 @@ func (f *Filter) check() error {
 // matches reports whether the stream gets the event. It includes the check of ACL and rules. rules may be nil.
 func (f *Filter) matches(ev *op.Event, rules Rules) bool {
 	switch {
-	case !f.Types.has(ev.Type) || !f.covers(ev.Path):
+	case !f.Types.selects(ev) || !f.covers(ev.Path):
 		return false
 	case f.permits(ev.ACL), f.permits(ev.OldACL): // a caller that loses the right gets this last event
 		return rules == nil || rules.Allows(ev.Path, f.Auth, op.Read)

@@ -82,7 +82,7 @@ func (x *index) wake(ev *op.Event) (woken int) {
 // wake wakes the streams of this path that cover a change this many levels below it.
 func (at *watchedPath) wake(levels int, ev *op.Event) (woken int) {
 	for _, l := range at.lists {
-		if l.scope.reaches(levels) && (l.types.has(ev.Type) || ev.OldACL != nil) { // see Filter.misses
+		if l.scope.reaches(levels) && (l.types.selects(ev) || ev.OldACL != nil) { // see Filter.misses
 			woken += l.wake(ev.Zxid)
 		}
 	}

@@ -3,6 +3,7 @@ package barrier
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/coord-kv/coord/internal/recipe"
@@ -21,7 +22,8 @@ const MaxCount = 100_000
 //	/latches/NAME/ID     one count
 //
 // Guarantees: each id counts only once, however often and by whichever client it is repeated, also after a restart of
-// the program. No client passes before the last count, and no waiting client is missed.
+// the program. No client passes before the last count, and no waiting client is missed. Only the last count wakes the
+// waiting clients, whichever release or protocol has made it.
 //
 // A latch can be used by several goroutines and clients, and needs no session.
 type Latch struct {
@@ -159,40 +161,50 @@ func (l *Latch) Wait(ctx context.Context) error {
 	return err
 }
 
+// await asks the member to leave out the counts that don't open the latch, and reads the latch after any event. An older
+// member sends all counts, and so does a replay of old events. await then skips half of the missing counts itself, so
+// that it doesn't read after each one, and asks again afterwards.
 func (l *Latch) await(ctx context.Context) error {
-	for o := (op.ReadOptions{Level: op.Linearizable}); ; {
+	o := op.ReadOptions{Level: op.Linearizable}
+	for counts := false; ; {
 		c, at, err := l.follow(ctx, o)
 		if err != nil || c.Open() {
 			return err
 		}
-		if at, err = l.counted(ctx, at, max(1, c.Left())); err != nil {
+		if counts {
+			at, _, err = l.counted(ctx, l.Filter(), at, max(1, c.Left()/2))
+			counts = false
+		} else {
+			at, counts, err = l.counted(ctx, watch.Filter{Path: l.path, Scope: watch.Children, Types: watch.LatchWait}, at, 1)
+		}
+		if err != nil {
 			return err
 		}
 		o = op.ReadOptions{Level: op.Eventual, MinZxid: at}
 	}
 }
 
-// counted waits until that many counts have arrived after a position, or anything else has happened, and returns the
-// new position. Before that, the latch can't be open, so it needn't be read.
-func (l *Latch) counted(ctx context.Context, at op.Zxid, left int64) (op.Zxid, error) {
-	events, err := l.conn.Watch(ctx, l.Filter(), at)
-	for err == nil && left > 0 {
-		var list []op.Event
-		if list, at, err = events.Next(ctx); err != nil {
-			break
+// counted waits until n counts that match f have arrived after a position, or anything else has happened. It returns the
+// new position, and whether there were only counts.
+func (l *Latch) counted(ctx context.Context, f watch.Filter, from op.Zxid, n int64) (op.Zxid, bool, error) {
+	events, err := l.conn.Watch(ctx, f, from)
+	if err != nil {
+		return from, false, recipe.IgnoreGap(err)
+	}
+	defer events.Close()
+	for {
+		list, at, err := events.Next(ctx)
+		if err != nil {
+			return from, false, recipe.IgnoreGap(err)
 		}
-		for _, ev := range list {
-			left--
-			if ev.Type != op.Created || ev.Path == l.path {
-				left = 0
-				break
-			}
+		if slices.ContainsFunc(list, func(ev op.Event) bool { return ev.Type != op.Created || ev.Path == l.path }) {
+			return at, false, nil
+		}
+		n -= int64(len(list))
+		if n <= 0 {
+			return at, true, nil
 		}
 	}
-	if events != nil {
-		events.Close()
-	}
-	return at, unless(op.HistoryGone, err)
 }
 
 // follow reads the state of the latch. It is zero if the latch doesn't exist.
