@@ -12,13 +12,14 @@ import (
 // watches take it away.
 //
 // The refusal reaches the recipe as a gap in the history, after a pause. Every recipe then reads its state, and asks for a new
-// watch. A Client's watches are retried instead, because Client.State shows that they are behind.
+// watch. A Client's watches are retried instead, because Client.State shows that they are behind. Only a copy
+// without a first state reads it instead; see copy.go.
 
 var errNoWatch = &Error{Code: op.HistoryGone, Detail: "the member had no room for the watch, so changes may have been missed"}
 
 // refuseWatch ends a watch whose reader polls. The caller holds e.mu.
 func (e *engine) refuseWatch(s *subscription, why *Error) {
-	if !e.polled {
+	if !e.polled && e.open != nil {
 		e.polled = true
 		e.cfg.log.Warn("a member has refused a watch; the session's recipes poll until it has room", "session", e.session, "error", why)
 	}

@@ -58,7 +58,7 @@ func newSubscription(e *engine, want frame.Watch) *subscription {
 	return s
 }
 
-// restarts reports whether the watch begins again with the state, where others continue at their zxid. A Cache needs that:
+// restarts reports whether the watch begins again with the state, where others continue at their zxid. A copy needs that:
 // a watch that continues misses changes of rights, and most replayed events have no data.
 func (s *subscription) restarts() bool { return s.want.Types == watch.Copy }
 
@@ -191,13 +191,17 @@ func (x events) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 			return nil, 0, err
 		}
 		if len(it.events) > 0 {
-			all := make([]op.Event, len(it.events))
-			for i := range all {
-				all[i] = it.events[i].Event
-			}
-			return all, it.pos, nil
+			return withoutData(it.events), it.pos, nil
 		}
 	}
+}
+
+func withoutData(events []frame.Event) []op.Event {
+	all := make([]op.Event, len(events))
+	for i := range all {
+		all[i] = events[i].Event
+	}
+	return all
 }
 
 // Close ends the watch.

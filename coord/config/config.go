@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
@@ -122,29 +123,13 @@ func Diff(from, to Config) []Difference {
 // replaced quickly. While no member can be reached, it waits. If it yields an error, that is the last element: ctx's
 // error, the reason why the Client or Session has ended, or the reason why the configuration can't be read.
 func Watch(ctx context.Context, c Source, app string) iter.Seq2[Config, error] {
+	if err := appconfig.CheckApp(app); err != nil {
+		return following.None[Config](err)
+	}
 	return func(yield func(Config, error) bool) {
 		conn := c.Conn()
-		w := appconfig.New(conn).Watch(app)
-		defer w.Close()
-		for {
-			all, _, err := w.Next(ctx)
-			if err != nil {
-				yield(Config{}, why(conn, err))
-				return
-			}
-			if !yield(configuration(app, all), nil) {
-				return
-			}
-		}
+		following.Seq(ctx, conn, appconfig.New(conn).Watch(app), func(all appconfig.Config) Config { return configuration(app, all) })(yield)
 	}
-}
-
-// why returns the reason why the Client or Session has ended, or err if it hasn't.
-func why(c recipe.Conn, err error) error {
-	if c.Context().Err() != nil {
-		return context.Cause(c.Context())
-	}
-	return err
 }
 
 // CommitOption is an option of a change.

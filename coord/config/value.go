@@ -11,11 +11,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
-	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/watch"
 )
 
 // Validator can be implemented by a type that is passed to Bind, or by a pointer to it. If Validate returns an error,
@@ -80,7 +79,7 @@ func IgnoreUnknown() Option { return func(b *binding) { b.lenient = true } }
 func OnError(f func(error)) Option { return func(b *binding) { b.failed = f } }
 
 // CheckEvery sets the interval in which the Value checks that it is up to date, in addition to the watch. Each check
-// renews AsOf. The default is 10 s.
+// renews AsOf, and reads the stats of the keys, but no values. The default is 10 s.
 func CheckEvery(d time.Duration) Option { return func(b *binding) { b.every = d } }
 
 // Timeout limits the first read by Bind, in addition to ctx. The default is 10 s.
@@ -91,8 +90,8 @@ func Timeout(d time.Duration) Option { return func(b *binding) { b.first = d } }
 type Value[T any] struct {
 	name      string
 	conn      recipe.Conn
-	follow    *follow.Follower[appconfig.Config]
-	read      func(context.Context, op.ReadOptions) (appconfig.Config, error)
+	follow    *appconfig.Watch
+	loaded    bool // follow has returned a configuration since it was last closed
 	decode    func(appconfig.Config) (T, error)
 	failed    func(error)
 	every     time.Duration
@@ -177,7 +176,7 @@ func (v *Value[T]) prepare(b *binding) error {
 	if b.every <= 0 || b.first <= 0 {
 		return errors.New("CheckEvery and Timeout must be more than 0")
 	}
-	texts, filter, err := v.source(t, b)
+	texts, err := v.source(t, b)
 	if err != nil {
 		return err
 	}
@@ -192,35 +191,28 @@ func (v *Value[T]) prepare(b *binding) error {
 		}
 		return value, err
 	}
-	v.follow = follow.New(v.conn, filter, func(ctx context.Context, o op.ReadOptions) (appconfig.Config, op.Zxid, error) {
-		c, err := v.readTimed(ctx, o)
-		return c, c.Zxid, err
-	})
 	return nil
 }
 
-// source returns how to decode the configuration, and a filter that matches its changes. It also sets v.read.
-func (v *Value[T]) source(
-	t reflect.Type, b *binding,
-) (texts func(reflect.Value, appconfig.Config) error, f watch.Filter, err error) {
+// source returns how to decode the configuration. It also sets v.follow.
+func (v *Value[T]) source(t reflect.Type, b *binding) (texts func(reflect.Value, appconfig.Config) error, err error) {
 	if v.name == "" || v.name[0] != '/' {
 		if err := appconfig.CheckApp(v.name); err != nil {
-			return nil, f, err
+			return nil, err
 		}
 		d, err := newDecoder(t, !b.lenient)
 		if err != nil {
-			return nil, f, err
+			return nil, err
 		}
-		s := appconfig.New(v.conn)
-		v.read = func(ctx context.Context, o op.ReadOptions) (appconfig.Config, error) { return s.Get(ctx, v.name, o) }
+		v.follow = appconfig.New(v.conn).Watch(v.name)
 		texts = func(to reflect.Value, c appconfig.Config) error { return d.decode(to, c.Values) }
-		return texts, appconfig.Filter(v.name), nil
+		return texts, nil
 	}
 	if err := op.CheckPath(v.name); err != nil {
-		return nil, f, err
+		return nil, err
 	}
 	parse, err := parserOf(t, !b.lenient)
-	v.read = v.readNode
+	v.follow = appconfig.New(v.conn).WatchNode(v.name)
 	texts = func(to reflect.Value, c appconfig.Config) error {
 		text, there := c.Values[""]
 		switch {
@@ -236,46 +228,41 @@ func (v *Value[T]) source(
 		}
 		return nil
 	}
-	return texts, watch.Filter{Path: v.name}, err
+	return texts, err
 }
 
-// readNode reads one node as a configuration whose only key is "".
-func (v *Value[T]) readNode(ctx context.Context, o op.ReadOptions) (appconfig.Config, error) {
-	res, err := v.conn.Read(ctx, &op.Get{Path: v.name}, o)
-	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
-		return appconfig.Config{Zxid: e.Zxid}, nil
-	}
-	if err != nil {
-		return appconfig.Config{}, err
-	}
-	s := res.Stat
-	return appconfig.Config{
-		Version: appconfig.Version{Number: int64(s.Version), At: s.Mtime, Written: s.Mzxid}, Zxid: res.Zxid, Node: *s,
-		Values: map[string]string{"": string(res.Data)},
-	}, nil
-}
-
-// readTimed reads the configuration. After a linearizable read it stores the start time: at that time, nothing newer
-// existed. If the state is older than before, another cluster has replaced the first one.
-func (v *Value[T]) readTimed(ctx context.Context, o op.ReadOptions) (appconfig.Config, error) {
+// next returns the next configuration. The first one after a restart is linearizable: when the call began, nothing newer
+// existed. If a configuration is older than the one before, another cluster has replaced the first one.
+func (v *Value[T]) next(deadline time.Time) (appconfig.Config, error) {
+	ctx, cancel := context.WithDeadline(v.ctx, deadline)
+	defer cancel()
 	began := time.Now()
-	c, err := v.read(ctx, o)
-	if err == nil && o.Level == op.Linearizable {
-		v.confirmed, v.doubted = began, false
-		if c.Zxid < v.latest.Zxid {
-			v.latest.Forget()
-		}
+	c, _, err := v.follow.Next(ctx)
+	if err != nil {
+		return c, err
 	}
-	return c, err
+	if !v.loaded {
+		v.loaded = true
+		v.confirmed, v.doubted = began, false
+	}
+	if c.Zxid < v.latest.Zxid {
+		v.latest.Forget()
+	}
+	return c, nil
+}
+
+// restart makes next read the whole configuration again.
+func (v *Value[T]) restart() {
+	v.follow.Close()
+	v.loaded = false
 }
 
 // begin gets the first configuration, which must be valid.
 func (v *Value[T]) begin(limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(v.ctx, limit)
-	defer cancel()
-	c, _, err := v.follow.Next(ctx)
+	c, err := v.next(time.Now().Add(limit))
 	if err != nil {
-		err = fmt.Errorf("config: couldn't read %s: %w", v.name, why(v.conn, err))
+		v.restart()
+		err = fmt.Errorf("config: couldn't read %s: %w", v.name, following.Why(v.conn, err))
 		if errors.Is(err, context.DeadlineExceeded) && v.ctx.Err() == nil {
 			return v.fallBack(err)
 		}
@@ -305,14 +292,9 @@ func (v *Value[T]) use(c appconfig.Config, value T) {
 func (v *Value[T]) run() {
 	defer close(v.ended)
 	defer v.follow.Close()
-	for v.ctx.Err() == nil && v.conn.Context().Err() == nil {
-		ctx, cancel := context.WithTimeout(v.ctx, v.every)
-		c, _, err := v.follow.Next(ctx)
-		cancel()
-		if err == nil {
-			v.take(c)
-		} else {
-			v.recheck(err)
+	for !v.stopped() {
+		if err := v.advance(); err != nil && !v.stopped() {
+			v.recover(err)
 		}
 	}
 	v.end(context.Cause(v.conn.Context()))
@@ -321,30 +303,52 @@ func (v *Value[T]) run() {
 	}
 }
 
-// recheck reads the configuration if there was no change for a while, or after the watch has failed. After a failure,
-// it also starts a new watch, because the old one may have missed a change.
-func (v *Value[T]) recheck(missed error) {
-	v.save()
-	ctx, cancel := context.WithTimeout(v.ctx, v.every)
-	defer cancel()
-	c, err := v.readTimed(ctx, op.ReadOptions{Level: op.Linearizable})
-	late := func(err error) bool { return errors.Is(err, context.DeadlineExceeded) }
+func (v *Value[T]) stopped() bool { return v.ctx.Err() != nil || v.conn.Context().Err() != nil }
+
+// advance takes the next configuration, or makes the check of CheckEvery if that is due first.
+func (v *Value[T]) advance() error {
+	due := v.confirmed.Add(v.every)
+	if !v.loaded {
+		v.save()
+		due = time.Now().Add(v.every)
+	} else if !time.Now().Before(due) {
+		return v.check()
+	}
+	c, err := v.next(due)
 	switch {
 	case err == nil:
 		v.take(c)
-		if late(missed) {
-			return
-		}
-	case v.ctx.Err() != nil || v.conn.Context().Err() != nil:
-		return
-	case late(err):
-		v.doubt()
-	case !errors.Is(err, coord.ErrClusterChanged):
-		v.fail(fmt.Errorf("config: couldn't read %s: %w", v.name, err))
+	case v.loaded && errors.Is(err, context.DeadlineExceeded):
+		return v.check()
 	}
-	v.follow.Close()
-	if late(missed) && late(err) {
+	return err
+}
+
+// check confirms that the newest configuration is known. Otherwise the watch is behind, or can't see a change.
+func (v *Value[T]) check() error {
+	v.save()
+	ctx, cancel := context.WithTimeout(v.ctx, v.every)
+	defer cancel()
+	began := time.Now()
+	current, err := v.follow.Current(ctx)
+	if current {
+		v.confirmed, v.doubted = began, false
+		v.renew()
+	} else {
+		v.restart()
+	}
+	return err
+}
+
+// recover reports why the configuration couldn't be read, and prepares the next attempt.
+func (v *Value[T]) recover(err error) {
+	v.restart()
+	if errors.Is(err, context.DeadlineExceeded) {
+		v.doubt()
 		return
+	}
+	if !errors.Is(err, coord.ErrClusterChanged) {
+		v.fail(fmt.Errorf("config: couldn't read %s: %w", v.name, err))
 	}
 	select {
 	case <-time.After(min(v.every, time.Second)): // the cause of the error is likely to last for a while
@@ -352,13 +356,18 @@ func (v *Value[T]) recheck(missed error) {
 	}
 }
 
+// renew publishes the time of the last confirmation. An error of a read is over then.
+func (v *Value[T]) renew() {
+	now := *v.now.Load()
+	now.asOf, now.err = v.confirmed, v.invalid
+	v.now.Store(&now)
+}
+
 // take switches to a configuration if it is newer and valid.
 func (v *Value[T]) take(c appconfig.Config) {
 	existed := v.latest.Node.Czxid != 0
 	if !v.latest.Take(c) {
-		now := *v.now.Load()
-		now.asOf, now.err = v.confirmed, v.invalid // v.now.err may be a read error, which is over now
-		v.now.Store(&now)
+		v.renew()
 		return
 	}
 	value, err := v.decode(c)

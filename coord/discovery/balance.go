@@ -32,7 +32,7 @@ type Balancer struct {
 	known chan struct{} // closed when the instances are known, or the service can't be followed
 
 	mu     sync.Mutex
-	list   []Instance           // usable instances
+	list   []*Instance          // usable instances
 	turn   int                  // number of picks
 	failed map[string]time.Time // by HostPort: until when a failed instance isn't picked
 	err    error                // why the service can't be followed; nil if it can
@@ -60,7 +60,7 @@ func (b *Balancer) follow() {
 	knows := sync.OnceFunc(func() { close(b.known) })
 	defer knows()
 	for {
-		for list, err := range Watch(b.ctx, b.c, b.service, b.opts...) {
+		for list, err := range watchAs(b.ctx, b.c, b.service, b.opts, usable) {
 			b.take(list, err)
 			knows()
 		}
@@ -74,26 +74,33 @@ func (b *Balancer) follow() {
 	}
 }
 
-func (b *Balancer) take(list []Instance, err error) {
+func (b *Balancer) take(list []*Instance, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.err = err
 	if err != nil {
 		return
 	}
-	b.list = InUse(list)
+	b.list = list
 	clear(b.failed)
 }
 
 // InUse returns the usable instances: those that are Passing, or if there are none, those with a Warning.
 func InUse(list []Instance) []Instance {
-	with := func(s Status) []Instance {
-		return slices.DeleteFunc(slices.Clone(list), func(x Instance) bool { return x.Status != s })
+	return inUse(slices.Clone(list), func(x Instance) Status { return x.Status })
+}
+
+func usable(list []*Instance) []*Instance {
+	return inUse(list, func(x *Instance) Status { return x.Status })
+}
+
+// inUse removes the instances that aren't usable.
+func inUse[T any](list []T, status func(T) Status) []T {
+	best := Warning
+	if slices.ContainsFunc(list, func(x T) bool { return status(x) == Passing }) {
+		best = Passing
 	}
-	if well := with(Passing); len(well) > 0 {
-		return well
-	}
-	return with(Warning)
+	return slices.DeleteFunc(list, func(x T) bool { return status(x) != best })
 }
 
 // Pick returns the next instance. The first call waits until the instances are known. The error is ErrNoInstance if

@@ -22,5 +22,5 @@
 // as the Balancer's Transport does. Passing means that the instance has passed its own checks, not that you can reach
 // it.
 //
-// Each change of an instance is a write, and every watcher of the service receives it.
+// Each change of an instance is a write, and every watcher of the service reads that instance.
 package discovery

@@ -14,6 +14,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
@@ -178,37 +179,26 @@ func Resolve(ctx context.Context, c Source, service string, opts ...Option) ([]I
 // reached, it waits. If it yields an error, that is the last element: ctx's error, the reason why the Client or
 // Session has ended, or coord.ErrDenied.
 func Watch(ctx context.Context, c Source, service string, opts ...Option) iter.Seq2[[]Instance, error] {
-	return func(yield func([]Instance, error) bool) {
-		q, conn := queryOf(opts), c.Conn()
-		r := discovery.New(conn)
-		w := r.Watch(service, q.Query)
-		defer w.Close()
-		next := w.Next
-		if q.level == op.Eventual {
-			next = func(ctx context.Context) ([]discovery.Instance, op.Zxid, error) {
-				list, at, err := r.Resolve(ctx, service, q.Query, op.ReadOptions{Level: q.level})
-				w.Since(at)
-				next = w.Next
-				return list, at, err
-			}
+	return watchAs(ctx, c, service, opts, func(shared []*Instance) []Instance {
+		list := make([]Instance, len(shared))
+		for i, x := range shared {
+			list[i] = x.clone()
 		}
-		for {
-			list, _, err := next(ctx)
-			if err != nil {
-				yield(nil, why(conn, err))
-				return
-			}
-			if !yield(instances(list), nil) {
-				return
-			}
-		}
-	}
+		return list
+	})
 }
 
-// why returns the reason why the Client or Session has ended, or err if it hasn't.
-func why(c recipe.Conn, err error) error {
-	if c.Context().Err() != nil {
-		return context.Cause(c.Context())
+// watchAs is Watch, and yields what as makes of the instances. as owns the slice, but must not change the instances.
+func watchAs[T any](ctx context.Context, c Source, service string, opts []Option, as func([]*Instance) T) iter.Seq2[T, error] {
+	if err := discovery.CheckName(service); err != nil {
+		return following.None[T](err)
 	}
-	return err
+	return func(yield func(T, error) bool) {
+		q, conn := queryOf(opts), c.Conn()
+		w := discovery.WatchAs(discovery.New(conn), service, q.Query, func(x discovery.Instance) *Instance { return new(instance(x)) })
+		if q.level == op.Eventual {
+			w.Eventual()
+		}
+		following.Seq(ctx, conn, w, as)(yield)
+	}
 }

@@ -19,7 +19,7 @@
 //
 // If a member's machine fails, the member stays in the group until its session expires.
 //
-// After each change, every watching client reads the whole group again. Each membership uses one goroutine.
+// After a change, every watching client reads the members that have changed. Each membership uses one goroutine.
 //
 // The same groups are available with curl below /v1/groups, and with the command coord groups.
 package group
@@ -175,7 +175,13 @@ func Watch(ctx context.Context, via Via, name string) iter.Seq2[[]Member, error]
 	if err != nil {
 		return following.None[[]Member](err)
 	}
-	return following.Seq(ctx, via.Conn(), g.Watch(), members)
+	w := group.WatchAs(g, func(m group.Member) (Member, bool) { return member(m), true })
+	return following.Seq(ctx, via.Conn(), w, func(list []Member) []Member {
+		for i := range list {
+			list[i].Data = slices.Clone(list[i].Data) // the caller may change it
+		}
+		return list
+	})
 }
 
 // Remove removes a member from the group, even if it belongs to another session. The error is coord.ErrNoNode if there

@@ -30,6 +30,7 @@ func (w *world) startRecipes() {
 	w.useConfig()
 	w.useDiscovery()
 	w.useCache()
+	w.useFollowers()
 }
 
 // repeat adds a client without a session.

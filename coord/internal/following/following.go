@@ -6,15 +6,21 @@ import (
 	"iter"
 
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/follow"
+	"github.com/coord-kv/coord/op"
 )
 
 // Via is a *coord.Client or a *coord.Session.
 type Via interface{ Conn() recipe.Conn }
 
+// Follower is a Follower or a Mirror of package follow.
+type Follower[T any] interface {
+	Next(context.Context) (T, op.Zxid, error)
+	Close()
+}
+
 // Seq yields the current value of a Follower, and then the new one after each change. If it yields an error, that is
 // the last element: ctx's error, or the reason why the Client or Session has ended.
-func Seq[T, U any](ctx context.Context, c recipe.Conn, f *follow.Follower[T], as func(T) U) iter.Seq2[U, error] {
+func Seq[T, U any](ctx context.Context, c recipe.Conn, f Follower[T], as func(T) U) iter.Seq2[U, error] {
 	return func(yield func(U, error) bool) {
 		defer f.Close()
 		for {

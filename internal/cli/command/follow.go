@@ -10,18 +10,23 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
+// DialRunning is like Dial, but fails at once if no member runs. Dial would try for the whole timeout.
+func (a *Invocation) DialRunning(ctx context.Context) (*coord.Client, error) {
+	limited, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	if _, _, err := coord.Ask(limited, a.Client, spec.WhoAmI, &spec.None{}); errors.Is(err, coord.ErrUnreachable) {
+		return nil, err
+	}
+	return a.Dial(ctx)
+}
+
 // Follow yields a Bookmark with the position at which the watch starts, and then the events. Without since, it starts
 // now. It ends without an error when ctx ends.
 func (a *Invocation) Follow(ctx context.Context, path string, since *op.Zxid, opts ...coord.WatchOption) iter.Seq2[coord.Event, error] {
 	return func(yield func(coord.Event, error) bool) {
 		limited, cancel := context.WithTimeout(ctx, a.Timeout)
 		defer cancel()
-		// Dial would try for the whole timeout if no member runs.
-		if _, _, err := coord.Ask(limited, a.Client, spec.WhoAmI, &spec.None{}); errors.Is(err, coord.ErrUnreachable) {
-			yield(coord.Event{}, err)
-			return
-		}
-		client, err := a.Dial(ctx)
+		client, err := a.DialRunning(ctx)
 		if err != nil {
 			yield(coord.Event{}, err)
 			return

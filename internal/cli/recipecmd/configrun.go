@@ -586,11 +586,13 @@ const followPause = time.Second
 // follow sends each configuration after x, until ctx ends. reached says whether x has come from a member.
 func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, changes chan<- *appConfig) {
 	stale := s.a.Staleness()
+	source := newConfigSource(s.a, s.app)
+	defer source.stopWatching()
 	for ctx.Err() == nil {
 		if reached {
 			stale.Polling(nil)
 		}
-		next, err := s.next(ctx, x, reached)
+		next, err := source.next(ctx, x, reached)
 		if err != nil {
 			stale.Stop()
 			if reached && ctx.Err() == nil {
@@ -625,17 +627,4 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, c
 		case <-ctx.Done():
 		}
 	}
-}
-
-// next waits for a change after x. If the service couldn't be reached before, it reads the current configuration
-// instead, because a different cluster may answer now, whose zxids can't be compared with that of x.
-func (s *configRunner) next(ctx context.Context, x *appConfig, reached bool) (*appConfig, error) {
-	// The time is for all endpoints together.
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(len(s.a.Endpoints))*(command.PollWait+s.a.Timeout))
-	defer cancel()
-	if !reached {
-		return readConfig(ctx, s.a, s.app, spec.AppVersion{})
-	}
-	poll := spec.Poll{Since: &x.Next, Patience: spec.Patience{Wait: new(command.PollWait)}}
-	return readConfig(ctx, s.a, s.app, spec.AppVersion{Poll: poll})
 }

@@ -1,11 +1,13 @@
 package recipecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
@@ -166,7 +169,7 @@ addresses as address:port, followed by an empty line.`,
 			if ctx.Err() != nil && f.last != nil {
 				return nil // interrupted
 			}
-			return err
+			return command.Failed(err, "watch the service %s", f.name)
 		}),
 	}
 	command.ParamFlags(c, m)
@@ -178,91 +181,86 @@ type following struct {
 	*spec.Matching
 	a    *command.Invocation
 	name string
-	last *spec.Instances // the last printed state
+	last []*spec.Instance // the last printed state, sorted by id; nil before the first one
 }
 
+// follow prints the service until there is an error, or ctx ends.
 func (f *following) follow(ctx context.Context) error {
-	for {
-		err := f.until(ctx)
-		if !errors.Is(err, coord.ErrHistoryGone) && !errors.Is(err, coord.ErrClusterChanged) { // otherwise the current state will do
-			return command.Failed(err, "watch the service %s", f.name)
-		}
+	if err := discovery.CheckName(f.name); err != nil {
+		return err
 	}
-}
-
-// until follows the service until there is an error, or ctx ends.
-func (f *following) until(ctx context.Context) error {
-	first := true
-	for ev, err := range f.a.Follow(ctx, op.Join(discovery.Dir, f.name), nil, coord.WithChildren()) {
-		if err != nil {
-			return err
-		}
-		if first || (ev.Type != coord.Bookmark && !ev.More) {
-			if err := f.read(ctx, ev.Zxid); err != nil {
-				return err
-			}
-			first = false
-		}
-	}
-	return ctx.Err()
-}
-
-// read prints the service if it has changed.
-func (f *following) read(ctx context.Context, at op.Zxid) error {
-	in := &spec.Resolve{ServiceName: spec.ServiceName{Service: f.name}, Matching: *f.Matching}
-	s, answer, err := coord.Ask(ctx, f.a.Client, spec.ResolveService, in, f.a.ReadHeaderFrom(at))
+	client, err := f.a.DialRunning(ctx)
 	if err != nil {
 		return err
 	}
-	if f.last == nil || !reflect.DeepEqual(f.last.Instances, s.Instances) {
-		f.print(s, answer.Body)
+	defer client.Close()
+	q := discovery.Query{Passing: f.Passing, Tags: f.Tags}
+	w := discovery.WatchAs(discovery.New(client.Conn()), f.name, q, handler.NewInstance)
+	defer w.Close()
+	first, cancel := context.WithTimeout(ctx, f.a.Timeout)
+	defer cancel()
+	list, at, err := w.Next(first)
+	for ; err == nil; list, at, err = w.Next(ctx) {
+		if f.last == nil || !slices.EqualFunc(f.last, list, sameInstance) {
+			f.print(list, at)
+		}
+		f.last = list
+		if err := f.a.Out.Flush(); err != nil {
+			return err
+		}
 	}
-	f.last = s
-	return f.a.Out.Flush()
+	return cmp.Or(context.Cause(client.Conn().Context()), err)
 }
 
-func (f *following) print(s *spec.Instances, body []byte) {
+// sameInstance is fast for an instance whose node hasn't changed, because that keeps its address in memory.
+func sameInstance(a, b *spec.Instance) bool { return a == b || reflect.DeepEqual(a, b) }
+
+func (f *following) print(list []*spec.Instance, at op.Zxid) {
 	switch f.a.Output {
 	case "json":
-		f.a.Out.JSON(body)
+		all := spec.Instances{Service: f.name, Instances: make([]spec.Instance, len(list)), Next: at}
+		for i, x := range list {
+			all.Instances[i] = *x
+		}
+		f.a.Out.Encode(all)
 	case "raw":
-		for _, x := range s.Instances {
-			f.a.Out.Line("%s", hostPort(x))
+		for _, x := range list {
+			f.a.Out.Line("%s", hostPort(*x))
 		}
 		f.a.Out.Line("")
 	default:
-		f.changes(s)
+		f.changes(list)
 	}
 }
 
 // changes prints what has changed for each instance.
-func (f *following) changes(s *spec.Instances) {
-	before, now := map[string]spec.Instance{}, map[string]bool{}
+func (f *following) changes(list []*spec.Instance) {
 	if f.last == nil {
-		f.a.Note("%s has %s; now comes what changes", f.name, phrase.Plural(len(s.Instances), "instance"))
-		f.last = &spec.Instances{}
+		f.a.Note("%s has %s; now comes what changes", f.name, phrase.Plural(len(list), "instance"))
 	}
-	for _, x := range f.last.Instances {
-		before[x.ID] = x
-	}
-	say := func(what string, x spec.Instance) {
+	say := func(what string, x *spec.Instance) {
 		why := ""
 		if x.Reason != "" {
 			why = "  " + command.Plain(x.Reason)
 		}
-		f.a.Out.Line("%-8s %s  %s  %s  %s%s", what, command.Plain(x.ID), hostPort(x), x.Status, tagCell(x.Tags), why)
+		f.a.Out.Line("%-8s %s  %s  %s  %s%s", what, command.Plain(x.ID), hostPort(*x), x.Status, tagCell(x.Tags), why)
 	}
-	for _, x := range s.Instances {
-		now[x.ID] = true
-		if old, ok := before[x.ID]; !ok {
+	var gone []*spec.Instance
+	before := f.last
+	for _, x := range list {
+		for len(before) > 0 && before[0].ID < x.ID {
+			gone, before = append(gone, before[0]), before[1:]
+		}
+		if len(before) == 0 || before[0].ID != x.ID {
 			say("there", x)
-		} else if !reflect.DeepEqual(old, x) {
+			continue
+		}
+		if !sameInstance(before[0], x) {
 			say("changed", x)
 		}
+		before = before[1:]
 	}
-	for _, x := range f.last.Instances {
-		if !now[x.ID] {
-			say("gone", x)
-		}
+	for _, x := range append(gone, before...) {
+		say("gone", x)
 	}
 }

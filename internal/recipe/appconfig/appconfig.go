@@ -36,7 +36,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -165,11 +164,8 @@ type current struct {
 // error is too_large.
 func (s *Settings) read(ctx context.Context, dir string, o op.ReadOptions) (*current, error) {
 	res, err := s.conn.Read(ctx, &op.Subtree{Path: dir, Depth: 1}, o)
-	c := &current{keys: make(map[string]op.Cond), others: make(map[string]bool)}
-	c.Values = make(map[string]string)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
-		c.Zxid = e.Zxid
-		return c, nil
+		return currentOf(nil, e.Zxid), nil
 	}
 	switch {
 	case err != nil:
@@ -177,13 +173,22 @@ func (s *Settings) read(ctx context.Context, dir string, o op.ReadOptions) (*cur
 	case res.More:
 		return nil, &op.Error{Code: op.TooLarge, Path: dir, Detail: "the values don't fit into one response"}
 	}
-	c.Zxid = res.Zxid
-	c.Node = res.Nodes[0].Stat
-	c.Version = versionOf(res.Nodes[0].Data, &c.Node)
-	for _, n := range res.Nodes[1:] {
+	return currentOf(res.Nodes, res.Zxid), nil
+}
+
+// currentOf returns the configuration in an application's node and its children. There are no nodes if it doesn't exist.
+func currentOf(nodes []op.Node, at op.Zxid) *current {
+	c := &current{keys: make(map[string]op.Cond, len(nodes)), others: make(map[string]bool)}
+	c.Values, c.Zxid = make(map[string]string, len(nodes)), at
+	if len(nodes) == 0 {
+		return c
+	}
+	c.Node = nodes[0].Stat
+	c.Version = versionOf(nodes[0].Data, &c.Node)
+	for _, n := range nodes[1:] {
 		c.add(&n)
 	}
-	return c, nil
+	return c
 }
 
 func (c *current) add(n *op.Node) {
@@ -200,15 +205,6 @@ func (c *current) add(n *op.Node) {
 	default:
 		c.others[name] = true
 	}
-}
-
-// Watch returns a Follower of the configuration.
-func (s *Settings) Watch(app string) *follow.Follower[Config] {
-	read := func(ctx context.Context, o op.ReadOptions) (Config, op.Zxid, error) {
-		c, err := s.Get(ctx, app, o)
-		return c, c.Zxid, err
-	}
-	return follow.New(s.conn, Filter(app), read)
 }
 
 // Apps lists the applications that have a configuration, sorted by name.

@@ -7,7 +7,7 @@
 // Guarantees: an id is registered only once. Resolve returns one state of the service if it fits into one response
 // (10,000 instances, 1 MiB). Otherwise it reads several pages, none of which is older than the returned position. A
 // Watch begins with the current instances, and always ends with the latest state, though it may combine several
-// changes.
+// changes. It reads only the instances that have changed.
 //
 // Limitations: an instance that has died stays until its session expires, and a registered instance may not be
 // reachable from every client. Clients must be able to try another instance.
@@ -188,42 +188,26 @@ func (r *Registry) Resolve(ctx context.Context, service string, q Query, o op.Re
 	return list, at, err
 }
 
-// Watch follows the instances of a service. Only one goroutine at a time may use it.
-type Watch struct {
-	*follow.Follower[[]Instance]
-	last []Instance
-	any  bool // last has the previous result
+// Watch returns a Mirror of the matching instances. The name of the service must be valid.
+func (r *Registry) Watch(service string, q Query) *follow.Mirror[Instance] {
+	return WatchAs(r, service, q, func(x Instance) Instance { return x })
 }
 
-// Watch returns a Watch of the matching instances.
-func (r *Registry) Watch(service string, q Query) *Watch {
-	read := func(ctx context.Context, o op.ReadOptions) ([]Instance, op.Zxid, error) {
-		return r.Resolve(ctx, service, q, o)
-	}
-	return &Watch{Follower: follow.New(r.conn, Filter(service), read)}
+// WatchAs is like Watch, but converts each instance once, when it has changed.
+func WatchAs[T any](r *Registry, service string, q Query, as func(Instance) T) *follow.Mirror[T] {
+	return group.WatchAs(r.group(service), func(m group.Member) (none T, _ bool) {
+		x, err := instance(service, m)
+		if err != nil || !q.matches(&x) {
+			return none, false
+		}
+		return as(x), true
+	})
 }
 
 // Filter matches all changes of a service.
 func Filter(service string) watch.Filter {
 	return watch.Filter{Path: op.Join(Dir, service), Scope: watch.Children}
 }
-
-// Next returns the current instances, and each later call waits until the matching instances have changed. See
-// follow.Follower.
-func (w *Watch) Next(ctx context.Context) ([]Instance, op.Zxid, error) {
-	for {
-		list, at, err := w.Follower.Next(ctx)
-		if err == nil && w.any && slices.EqualFunc(list, w.last, sameInstance) {
-			continue
-		}
-		if err == nil {
-			w.last, w.any = list, true
-		}
-		return list, at, err
-	}
-}
-
-func sameInstance(a, b Instance) bool { return a.revision == b.revision && a.ID == b.ID }
 
 // Service is an entry in the result of Services.
 type Service struct {

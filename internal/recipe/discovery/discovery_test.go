@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
 )
@@ -35,7 +36,7 @@ var (
 //	next WATCH          shows the next result of the watch, or that there is none
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		p := &play{w: recipetest.New(1), conns: map[string]*recipetest.Conn{}, watches: map[string]*discovery.Watch{}}
+		p := &play{w: recipetest.New(1), conns: map[string]*recipetest.Conn{}, watches: map[string]*follow.Mirror[discovery.Instance]{}}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return p.command(t, d) })
 	})
 }
@@ -43,7 +44,7 @@ func TestScenarios(t *testing.T) {
 type play struct {
 	w       *recipetest.World
 	conns   map[string]*recipetest.Conn
-	watches map[string]*discovery.Watch
+	watches map[string]*follow.Mirror[discovery.Instance]
 }
 
 func (p *play) command(t *testing.T, d *datadriven.TestData) string {

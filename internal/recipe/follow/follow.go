@@ -1,15 +1,12 @@
-// Package follow reads a value from a part of the tree, and reads it again whenever something changes.
+// Package follow keeps values up to date with a part of the tree. A [Mirror] applies changes to a copy of many nodes, so a
+// change costs the same however many they are. A [Follower] repeats one small read after each change.
 //
-// A Follower never returns an older value than before, and always returns the latest one in the end. It may skip values
-// in between. If you need every change in order, use a watch.
-//
-// Limitations: each change reads everything again, so a Follower is suitable only for parts of the tree that fit into
-// one response.
+// Neither returns an older value than before, and both return the latest one in the end. They may skip values in
+// between. If you need every change in order, use a watch.
 package follow
 
 import (
 	"context"
-	"errors"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
@@ -67,7 +64,7 @@ func (f *Follower[T]) next(ctx context.Context) (value T, at op.Zxid, err error)
 	switch {
 	case err == nil:
 		f.seen = at
-	case errors.Is(err, &op.Error{Code: op.HistoryGone}), errors.Is(err, &op.Error{Code: op.ClusterChanged}) && !f.bound:
+	case is(err, op.HistoryGone), is(err, op.ClusterChanged) && !f.bound:
 		return f.begin(ctx)
 	}
 	return value, at, err

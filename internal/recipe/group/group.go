@@ -272,9 +272,19 @@ func members(nodes []op.Node) []Member {
 	return list
 }
 
-// Watch returns a Follower of the members.
-func (g *Group) Watch() *follow.Follower[[]Member] {
-	return follow.New(g.conn, g.Filter(), g.Members)
+// Watch returns a Mirror of the members.
+func (g *Group) Watch() *follow.Mirror[Member] {
+	return WatchAs(g, func(m Member) (Member, bool) { return m, true })
+}
+
+// WatchAs returns a Mirror of what as makes of each member. It leaves out those for which as returns false.
+func WatchAs[T any](g *Group, as func(Member) (T, bool)) *follow.Mirror[T] {
+	return follow.NewMirror(g.conn, g.Filter(), func(n *op.Node) (none T, _ bool) {
+		if n.Path == g.dir {
+			return none, false
+		}
+		return as(Member{op.Base(n.Path), n.Data, n.Stat})
+	})
 }
 
 // Filter matches all changes of the group.

@@ -1,0 +1,108 @@
+package follow
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// draft has the changes that aren't in a Mirror's copy yet.
+//
+// An event has no stat, and recipes need the owner and the times of a node, so the node of an event is read. That read
+// may see a later state than the events have reached. The draft is then incomplete until the event of that later change
+// has arrived. Showing the node earlier would show a part of its transaction without the rest.
+type draft struct {
+	pos     op.Zxid // all events up to here are in the draft or in the copy
+	changes map[string]*change
+	rounds  int // of reads
+	reads   int // in all rounds
+}
+
+// change is what is known about a node that has events.
+type change struct {
+	last    op.Zxid  // of its last event
+	deleted bool     // by that event
+	readAt  op.Zxid  // position of the last read; 0 without one
+	node    *op.Node // at readAt; nil if it didn't exist
+}
+
+// errReload means that events and reads of single nodes don't lead to the next state, or not cheaply.
+var errReload = errors.New("all nodes must be read again")
+
+// add adds the events of complete transactions.
+func (d *draft) add(events []op.Event, pos op.Zxid) error {
+	for i := range events {
+		ev := &events[i]
+		if ev.Type == op.ACLChanged { // the ACL of a recipe also hides or reveals the nodes below it, without events
+			return errReload
+		}
+		c := d.changes[ev.Path]
+		if c == nil {
+			c = &change{}
+			d.changes[ev.Path] = c
+		}
+		c.last, c.deleted = ev.Zxid, ev.Type == op.Deleted
+	}
+	d.pos = pos
+	return nil
+}
+
+// unread returns the sorted paths of the nodes that weren't read since their last event.
+func (d *draft) unread() []string {
+	var paths []string
+	for path, c := range d.changes {
+		if !c.deleted && c.readAt < c.last {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// Limits of the reads for one state. Beyond them, reading everything is cheaper, or ends sooner: nodes that change
+// again before they are read could otherwise keep a draft incomplete for ever.
+const (
+	maxRounds = 32
+	fewReads  = 16 // are allowed for any copy
+	readShare = 4  // a larger copy allows one read for this many of its nodes
+)
+
+// spend counts a round of reads for a copy with size nodes, and reports whether it is within the limits.
+func (d *draft) spend(reads, size int) bool {
+	d.rounds++
+	d.reads += reads
+	return d.rounds <= maxRounds && d.reads <= max(fewReads, size/readShare)
+}
+
+// read adds the response to the read of a node.
+func (d *draft) read(path string, res *op.Result, err error) error {
+	c := d.changes[path]
+	e, _ := errors.AsType[*op.Error](err)
+	switch {
+	case err == nil:
+		c.readAt, c.node = res.Zxid, &op.Node{Path: path, Data: res.Data, Stat: *res.Stat}
+	case e != nil && e.Code == op.NoNode:
+		c.readAt, c.node = e.Zxid, nil
+	case e != nil && e.Code == op.Denied: // the whole state shows whether only this node is hidden now
+		return errReload
+	default:
+		return err
+	}
+	return nil
+}
+
+// complete reports whether all nodes are known as they were at pos. No node may be unread.
+func (d *draft) complete() (bool, error) {
+	complete := true
+	for _, c := range d.changes {
+		if c.deleted || (c.node != nil && c.node.Stat.Mzxid <= d.pos) {
+			continue
+		}
+		if c.readAt <= d.pos { // the event of what the read has seen is hidden from the caller
+			return false, errReload
+		}
+		complete = false
+	}
+	return complete, nil
+}
