@@ -62,6 +62,7 @@ var experiments = []struct {
 	{"many leases and watches", (*bench).growth},
 	{journalID, (*bench).journalCost},
 	{greedyID, (*bench).greedy},
+	{queueID, (*bench).queueWorkers},
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
 }
