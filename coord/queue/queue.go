@@ -27,8 +27,8 @@
 // while another consumer receives it. Make the work repeatable, or use a fencing token: the Token of a receipt is
 // higher than those of earlier receipts of the item.
 //
-// The queue is meant for hundreds of jobs per second, not for messages. Each item is a node in the memory of all members.
-// Store large data elsewhere.
+// The queue is meant for jobs, not for streams of messages. Each item is a node in the memory of all members.
+// Store large data elsewhere. Use one Queue for many receipts, because its first one takes more round trips.
 //
 // The same queues are available with curl below /v1/queues, and with the command coord queues.
 package queue
