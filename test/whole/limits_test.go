@@ -26,6 +26,7 @@ func limits() []scenario {
 	return []scenario{
 		{"limit/watches", with("--max-subscriptions=3"), (*world).lockAtWatchLimit},
 		{"limit/stuck-job", nil, (*world).stuckJob},
+		{"limit/backlog", nil, (*world).backlog},
 		{"limit/neighbours", with("--max-body-memory=2MiB"), (*world).slowNeighbours},
 		{"limit/notifications", nil, (*world).burstOfNotifications},
 		{"limit/large-value", with("--max-answer-memory=8MiB"), (*world).largeValue},
@@ -81,6 +82,32 @@ func (w *world) stuckJob() {
 	}
 	w.mustRequest(w.leader(), "DELETE", "/v1/sessions/"+string(worker[1]), "")
 	expectDone("healthy", "a worker with a stuck job goes on in a new session")
+}
+
+// backlog: workers with many slots do each item of a backlog in one attempt, although its data wouldn't fit into the stored
+// results of their sessions.
+func (w *world) backlog() {
+	const items, size = 60, 16 << 10
+	q := queue.New(w.client(w.Machines), "backlog")
+	for range items {
+		_, err := q.Push(w.Context(), make([]byte, size))
+		w.must("push an item", err)
+	}
+	var done sync.Map
+	for range 2 {
+		w.keep("queue.Keep", func(ctx context.Context, k *coord.Keeper) error {
+			return queue.Keep(ctx, k, "backlog", func(_ context.Context, item *queue.Item) error {
+				if _, again := done.LoadOrStore(item.ID, true); again || item.Attempts != 1 || len(item.Data) != size {
+					w.Violate("a job has got item %s with %d bytes in attempt %d; want it once, with %d bytes", item.ID, len(item.Data), item.Attempts, size)
+				}
+				return nil
+			}, queue.Parallel(100))
+		})
+	}
+	w.within(settleTime, "the workers have acknowledged all items", func() bool {
+		info, err := q.Info(w.Context())
+		return err == nil && info.Len+info.Failed == 0
+	})
 }
 
 // zooKeeper connects a client of ZooKeeper to the first member. Its session outlasts the scenario without pings.

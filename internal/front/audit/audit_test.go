@@ -76,6 +76,16 @@ func TestActions(t *testing.T) {
 	}
 }
 
+// The record of a receipt names the item, which the state machine has chosen.
+func TestReceipt(t *testing.T) {
+	const queue, item = "/queues/q", "/queues/q/items/99-1"
+	steps := (&Selector{Writes: true}).Actions(7, &op.Check{Path: queue}, &op.Receive{Queue: queue})
+	done, failed := steps[0].Done(&op.Result{Results: []op.Result{{}, {Path: item}}}), steps[0].Done(&op.Result{})
+	if done.Path != item || failed.Path != queue {
+		t.Errorf("a receipt is recorded as %v, and a failed one as %v; want the paths %s and %s", done, failed, item, queue)
+	}
+}
+
 func TestFileLosesNothing(t *testing.T) {
 	var log bytes.Buffer
 	f := &File{Path: filepath.Join(t.TempDir(), "audit"), Fallback: &log}

@@ -137,6 +137,7 @@ var scales = []scale{
 		}
 	}},
 	{"item, all wait", func(b *testing.B, w *recipetest.World, n int) func(int) {
+		must(w.Guest().Do(ctx, &op.SetLevel{Level: fsm.MaxLevel}))
 		for range n {
 			q := must(queue.New(w.Open(), "x"))
 			w.Go(func() {
@@ -147,22 +148,46 @@ var scales = []scale{
 			})
 		}
 		q := must(queue.New(w.Guest(), "x"))
+		if err := q.Configure(ctx, queue.Limits{Items: 1, Bytes: 1}); err != nil {
+			panic(err)
+		}
 		return func(int) { must(q.Push(ctx, nil, 0)) }
 	}},
 	{"item, all work", func(b *testing.B, w *recipetest.World, n int) func(int) {
+		must(w.Guest().Do(ctx, &op.SetLevel{Level: fsm.MaxLevel}))
 		c := w.Open()
 		q := must(queue.New(w.Open(), "x"))
 		if err := q.Configure(ctx, queue.Limits{Items: 2 * int64(n), Bytes: 1 << 20}); err != nil {
 			panic(err)
 		}
-		for range n { // TryReceive would read the names of all earlier items
-			id := must(q.Push(ctx, nil, 0))
-			must(c.Do(ctx, &op.Create{Path: "/queues/x/claims/" + id, Kind: op.Ephemeral}))
+		for range n {
+			must(q.Push(ctx, nil, 0))
+			must(q.Over(c).TryReceive(ctx))
 		}
 		return func(int) {
 			must(q.Push(ctx, nil, 0))
 			d := must(q.TryReceive(ctx))
 			q.Ack(ctx, d.ID, d.Claim)
+		}
+	}},
+	{"item, all receive", func(_ *testing.B, w *recipetest.World, n int) func(int) {
+		must(w.Guest().Do(ctx, &op.SetLevel{Level: fsm.MaxLevel}))
+		producer := must(queue.New(w.Guest(), "x"))
+		if err := producer.Configure(ctx, queue.Limits{Items: int64(n), Bytes: 1}); err != nil {
+			panic(err)
+		}
+		var consumers []*queue.Queue
+		for range n {
+			consumers = append(consumers, producer.Over(w.Open()))
+		}
+		return func(int) {
+			for _, q := range consumers {
+				must(producer.Push(ctx, nil, 0))
+				w.Go(func() {
+					d := must(q.Receive(ctx))
+					q.Ack(ctx, d.ID, d.Claim)
+				})
+			}
 		}
 	}},
 	{"barrier lifted", func(_ *testing.B, w *recipetest.World, n int) func(int) {

@@ -32,6 +32,7 @@ func TestFrees(t *testing.T) {
 		{txn(gone, &op.Create{Path: "/last", Data: []byte("ended")}, &op.Get{Path: "/a"}), true},
 		{txn(gone, note, note), false},
 		{txn(gone, large), false},
+		{txn(gone, &op.Receive{}), false},
 		{txn(note), false},
 		{&op.Txn{Then: []op.Op{gone}, Else: []op.Op{note}}, false},
 	} {
