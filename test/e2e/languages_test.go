@@ -24,19 +24,23 @@ import (
 
 var languages = flag.Bool("languages", false, "run the examples in Python and Node.js")
 
-// TestLanguages runs the programs of docs/other-languages.md. No verdict depends on the speed of the machine: with a short ttl, a
+// TestLanguages runs the programs of docs/other-languages.md. A slow machine only delays the verdicts: with a short ttl, a
 // holder may lose its lock at any time, and where it must keep the lock, the ttl is longer than the test.
 func TestLanguages(t *testing.T) {
 	if !*languages {
 		t.Skip("the test needs the flag -languages")
 	}
 	testenv.NeedPrograms(t, "python3", "node")
+	// The examples give up a request after 2 s. With more clusters at once, a busy machine would hardly finish any request.
+	running := make(chan struct{}, 4)
 	for program, file := range map[string]string{"python3": "holder.py", "node": "holder.mjs"} {
 		for name, scenario := range map[string]func(*holders){
 			"cut-off": holdersCutOff, "broken": holdersBroken, "restart": holdersRestart, "lost-responses": holdersLoseResponses,
 		} {
 			t.Run(program+"/"+name, func(t *testing.T) {
 				t.Parallel()
+				running <- struct{}{}
+				t.Cleanup(func() { <-running })
 				h := &holders{t: t, program: program, file: "../../docs/examples/" + file, out: filepath.Join(t.TempDir(), "out")}
 				t.Cleanup(func() {
 					if t.Failed() {
@@ -188,9 +192,9 @@ type holders struct {
 	pushes        int
 }
 
-// cluster starts members on ports that Node.js can use: its fetch refuses 10080.
+// cluster starts members on ports that Node.js can use: its fetch refuses 10080. Slow ticks and one thread each save CPU time.
 func (h *holders) cluster(n int) *cluster {
-	c := &cluster{t: h.t, prepare: func(p *process) {
+	c := &cluster{t: h.t, env: []string{"COORD_TICK=250ms", "COORD_ELECTION_TIMEOUT=1500ms", "GOMAXPROCS=1"}, prepare: func(p *process) {
 		if strings.HasSuffix(p.http, ":10080") {
 			p.http = testenv.FreeAddr(h.t)
 		}
@@ -293,9 +297,10 @@ func (h *holders) checkOneHolder() {
 
 func (h *holders) await(what string, done func() bool) {
 	h.t.Helper()
-	for end := time.Now().Add(slowest); !done(); time.Sleep(100 * time.Millisecond) { // polls other processes
+	const patience = 2 * slowest // a step takes many requests
+	for end := time.Now().Add(patience); !done(); time.Sleep(250 * time.Millisecond) { // polls other processes
 		if time.Now().After(end) {
-			h.t.Fatalf("waited for %v until %s", slowest, what)
+			h.t.Fatalf("waited for %v until %s", patience, what)
 		}
 	}
 }
