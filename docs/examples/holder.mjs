@@ -9,7 +9,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 const MEMBERS = (process.env.COORD_ENDPOINTS ?? "http://localhost:7070").split(",");
 const TTL = process.env.TTL ?? "15s";
 const TIMEOUT = 2000; // milliseconds for a response; a frozen member accepts connections and never responds
-const WAIT = 5000; // milliseconds that a member waits for a lock or an item
+const LOCK_WAIT = 60_000; // after it you lose your place in line, and a frozen member can cost you as long; fetch allows 5 minutes
+const ITEM_WAIT = 5000;
 
 /** @typedef {Record<string, any>} Json */
 /** @typedef {(lease: Lease) => Promise<unknown>} Action */
@@ -163,9 +164,9 @@ async function hold(acquire, confirm, use) {
 
 /** Waits for a lock, and holds it until use returns or left() is 0. @param {string} name @param {Action} use */
 function lock(name, use) {
-  const path = `/v1/locks/${name}`;
+  const path = `/v1/locks/${encodeURIComponent(name)}`;
   return hold(
-    (lease) => send("POST", `${path}?wait=${WAIT}ms`, lease.headers, undefined, WAIT),
+    (lease) => send("POST", `${path}?wait=${LOCK_WAIT}ms`, lease.headers, undefined, LOCK_WAIT),
     (lease) => send("POST", `${path}/renew`, lease.headers), // a keep-alive wouldn't notice a broken lock
     async (lease) => {
       try {
@@ -183,7 +184,7 @@ function lock(name, use) {
  * @param {string} service @param {string} instance @param {string} address @param {number} port
  */
 async function register(service, instance, address, port) {
-  const path = `/v1/services/${service}/instances/${instance}`;
+  const path = `/v1/services/${service}/instances/${encodeURIComponent(instance)}`;
   /** @type {Action} */
   const confirm = async (lease) => {
     await lease.keepAlive();
@@ -208,9 +209,9 @@ async function register(service, instance, address, port) {
  * @param {string} queue @param {Action} job
  */
 async function work(queue, job) {
-  const path = `/v1/queues/${queue}`;
+  const path = `/v1/queues/${encodeURIComponent(queue)}`;
   /** @param {Lease} lease */
-  const receive = (lease) => send("POST", `${path}/receive?wait=${WAIT}ms`, lease.headers, undefined, WAIT);
+  const receive = (lease) => send("POST", `${path}/receive?wait=${ITEM_WAIT}ms`, lease.headers, undefined, ITEM_WAIT);
   for (;;) {
     await hold(receive, (lease) => lease.keepAlive(), async (lease) => {
       const item = lease.grant;

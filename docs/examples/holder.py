@@ -18,11 +18,13 @@ import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
+from urllib.parse import quote
 
 MEMBERS = os.environ.get("COORD_ENDPOINTS", "http://localhost:7070").split(",")
 TTL = os.environ.get("TTL", "15s")
 TIMEOUT = 2  # seconds for a response; a frozen member accepts connections and never responds
-WAIT = 5  # seconds that a member waits for a lock or an item
+LOCK_WAIT = 60  # seconds; after them you lose your place in line, and a frozen member can cost you as many
+ITEM_WAIT = 5  # seconds
 
 Json = dict[str, Any]
 member = 0  # index of the member in use
@@ -155,9 +157,9 @@ def hold(acquire: Callable[[Lease], Json], confirm: Callable[[Lease], object]) -
 @contextmanager
 def lock(name: str) -> Iterator[Lease]:
     """Waits for a lock, and holds it until the block ends or left() is 0."""
-    path = f"/v1/locks/{name}"
+    path = f"/v1/locks/{quote(name, safe='')}"
     with hold(
-        lambda lease: send("POST", f"{path}?wait={WAIT}s", lease.headers, wait=WAIT),
+        lambda lease: send("POST", f"{path}?wait={LOCK_WAIT}s", lease.headers, wait=LOCK_WAIT),
         lambda lease: send("POST", f"{path}/renew", lease.headers),  # a keep-alive wouldn't notice a broken lock
     ) as lease:
         try:
@@ -170,7 +172,7 @@ def lock(name: str) -> Iterator[Lease]:
 
 def register(service: str, instance: str, address: str, port: int) -> None:
     """Keeps an instance registered for ever. While another lease has its id, it waits."""
-    path = f"/v1/services/{service}/instances/{instance}"
+    path = f"/v1/services/{service}/instances/{quote(instance, safe='')}"
     body = json.dumps({"address": address, "port": port})
 
     def confirm(lease: Lease) -> None:
@@ -193,9 +195,13 @@ def register(service: str, instance: str, address: str, port: int) -> None:
 
 def work(queue: str, job: Callable[[Lease], None]) -> None:
     """Runs job for each item, for ever. The item is lease.grant. If job raises an exception, the item is tried again."""
-    path = f"/v1/queues/{queue}"
+    path = f"/v1/queues/{quote(queue, safe='')}"
+
+    def receive(lease: Lease) -> Json:
+        return send("POST", f"{path}/receive?wait={ITEM_WAIT}s", lease.headers, wait=ITEM_WAIT)
+
     while True:
-        with hold(lambda lease: send("POST", f"{path}/receive?wait={WAIT}s", lease.headers, wait=WAIT), Lease.keep_alive) as lease:
+        with hold(receive, Lease.keep_alive) as lease:
             item = lease.grant
             method, url = "DELETE", item["ack"]
             try:
