@@ -34,6 +34,9 @@
 //
 // # Limitations
 //
+// Virtual time stands still while a goroutine waits for a sync.Mutex. A lock that is held during I/O must therefore be a channel or an
+// iolock.Mutex. Otherwise the test ends with the stacks of the waiting goroutines.
+//
 // The test has no TLS, no UDP, no code that needs a real socket, and no lack of CPU time. A paused member stops only at its next use of the
 // core's clock, the disk or the network. Only the simulator corrupts a member's state.
 package whole

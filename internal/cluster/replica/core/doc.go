@@ -49,6 +49,15 @@
 //
 // An expiry waits for a round too, and then goes through the log, so that all members end the session at the same entry.
 //
+// # One replacement of a member
+//
+// The leader changes Raft's configuration only while a majority of the resulting voters is up. Writes wait for about two commits
+// during each step, and members.go has the rules that keep the steps safe.
+//
+//  1. It adds the new member as a learner.
+//  2. It promotes the learner when that is at most 1,000 entries behind and has applied the current configuration.
+//  3. It removes the old voter after the promotion, or just before if that voter is down. A leader transfers leadership before it is removed.
+//
 // # The parts
 //
 // Each part has a file, and those with state have a field of Core, through which the others reach them. In reading order:
