@@ -37,6 +37,7 @@ type History struct {
 	limits  Limits
 	archive Archive
 	rules   atomic.Pointer[ruleSet] // never nil
+	backlog atomic.Bool             // see Backlog
 
 	mu      sync.Mutex // guards the following fields and some of each Stream; never held during I/O or decoding
 	floor   op.Zxid    // lower zxids belong to another history of the cluster
@@ -104,7 +105,12 @@ func check(ev *op.Event, from, last, upTo op.Zxid) {
 	}
 }
 
-func (h *History) trim() { h.chunks.trim(h.limits, h.archive != nil, len(h.packed.buf)) }
+func (h *History) trim() {
+	h.chunks.trim(h.limits, h.archive != nil, len(h.packed.buf))
+	if due := h.archive != nil && h.chunks.waiting > min(backlogBytes, h.limits.MemoryBytes/2); due != h.backlog.Load() {
+		h.backlog.Store(due)
+	}
+}
 
 func (h *History) append(ev *op.Event) {
 	h.packed.add(ev)

@@ -16,6 +16,7 @@ type chunks struct {
 	durable uint64  // chunks up to this number are in the archive
 	total   int     // size in bytes
 	memory  int     // size of those in memory
+	waiting int     // size of those that aren't durable
 	events  int
 	lost    uint64
 }
@@ -32,6 +33,9 @@ func (c *chunks) push(add Chunk) {
 		c.evicted++
 	} else {
 		c.memory += add.Size
+	}
+	if add.Seq > c.durable {
+		c.waiting += add.Size
 	}
 }
 
@@ -81,6 +85,9 @@ func (c *chunks) dropOldest() {
 	c.oldest = old.Last
 	c.total -= old.Size
 	c.events -= old.Events
+	if old.Seq > c.durable {
+		c.waiting -= old.Size
+	}
 	if c.evicted > 0 {
 		c.evicted--
 	} else {
@@ -97,14 +104,29 @@ func (h *History) Sealed(after uint64) (fresh []Chunk, keep uint64) {
 	if len(list) == 0 {
 		return nil, h.chunks.nextSeq()
 	}
-	i := sort.Search(len(list), func(i int) bool { return list[i].Seq > after })
-	return append(fresh, list[i:]...), list[0].Seq
+	return append(fresh, h.chunks.after(after)...), list[0].Seq
 }
+
+// after returns the chunks with a number above seq.
+func (c *chunks) after(seq uint64) []Chunk {
+	return c.list[sort.Search(len(c.list), func(i int) bool { return c.list[i].Seq > seq }):]
+}
+
+// backlogBytes is far below the default of Limits.MemoryBytes, which leaves the rest for bursts and for pauses of the disk.
+const backlogBytes = 1 << 20
+
+// Backlog reports whether so many closed chunks aren't durable that the writer of the archive should store them now. It takes no lock.
+func (h *History) Backlog() bool { return h.backlog.Load() }
 
 // Durable reports that the chunks up to this number are in the archive and survive a power failure.
 func (h *History) Durable(seq uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	for _, c := range h.chunks.after(h.chunks.durable) {
+		if c.Seq <= seq {
+			h.chunks.waiting -= c.Size
+		}
+	}
 	h.chunks.durable = max(h.chunks.durable, seq)
 	h.trim()
 }
@@ -166,11 +188,11 @@ func (h *History) load(stored []Chunk, upTo op.Zxid) (chunks, error) {
 			run[i-1].Bytes = nil
 		}
 	}
+	c.seq = stored[len(stored)-1].Seq
+	c.durable = c.seq
 	for _, chunk := range run {
 		c.push(chunk)
 	}
-	c.seq = stored[len(stored)-1].Seq
-	c.durable = c.seq
 	return c, err
 }
 

@@ -10,7 +10,8 @@
 // doesn't wait for the requests.
 //
 // The long-lived goroutines of a member are:
-//   - the loop that drives the core, and jobs that write a checkpoint (one at a time) or send a snapshot (one for each receiver)
+//   - the loop that drives the core, and jobs that write a checkpoint or the event history (one of each at a time), or send a
+//     snapshot (one for each receiver)
 //   - for each other member, one that watches the link, a writer and a reader for each outgoing stream, and a reader for each
 //     incoming one. On an idle stream without TLS, the sender of a short frame writes it itself
 //   - one for each HTTP connection, and a reader for each WebSocket or ZooKeeper connection that isn't idle. On Linux, a poller

@@ -58,7 +58,7 @@ func (s *server) configured() (m Member, err error) {
 		m.plain = o.PlainListen
 	}
 	if len(m.Cluster) > 1 {
-		if m.Peers, err = Listen(o.PeerListen); err != nil {
+		if m.Peers, err = listenPatiently(o.PeerListen); err != nil {
 			return m, fmt.Errorf("couldn't listen for other members: %w", err)
 		}
 	}
@@ -70,7 +70,7 @@ func (m Member) listen() (net.Listener, error) {
 	if m.Clients != nil {
 		return m.Clients, nil
 	}
-	return Listen(m.Listen)
+	return listenPatiently(m.Listen)
 }
 
 // running is a member with its front ends.

@@ -117,10 +117,10 @@ func (n *nextStart) faults(ctx context.Context, status *op.Status) faults {
 	return found
 }
 
-// checkLoadable returns an error if a start needs more memory than there is. The default of max-data prevents that.
+// checkLoadable returns an error if a restart that ends with a snapshot needs more memory than there is. The default of max-data prevents that.
 func checkLoadable(data, memory int64) error {
 	if most := config.LoadableData(memory); data > most {
-		return fmt.Errorf("the data takes %s, but a start with %s of memory loads only about %s; delete data or add memory",
+		return fmt.Errorf("the data takes %s, but %s of memory hold only about %s while a restarted member catches up; delete data or add memory",
 			phrase.Mebibytes(data), phrase.Mebibytes(memory), phrase.Mebibytes(most))
 	}
 	return nil

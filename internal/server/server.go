@@ -60,6 +60,7 @@ func Run(ctx context.Context, c Config) error {
 		}
 	}
 	if len(s.Members) == 0 {
+		awaitDirectory(ctx, s.Options.DataDir, s.Log)
 		m, err := s.configured()
 		if err != nil {
 			return err

@@ -172,6 +172,22 @@ func (d slowDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (in
 	return size, err, fatal
 }
 
+// StoreHistory implements replica.Disk. In a job, a snapshot or a crash can come before the write. The replay takes no time.
+func (d slowDisk) StoreHistory(h *watch.History) (stored bool, err error) {
+	store := func() (err error) {
+		if stored, err = d.Disk.StoreHistory(h); stored {
+			d.l.w.count.Archived++
+		}
+		return err
+	}
+	if d.l.running == d.l.loop {
+		err = store()
+	} else {
+		err = d.write(true, 0, store)
+	}
+	return stored, err
+}
+
 // noting is a slog.Handler that writes a member's log into the trace.
 type noting struct{ l *process }
 

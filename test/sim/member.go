@@ -145,7 +145,9 @@ func (m *member) start() {
 
 // open reads the disk and creates the replica.
 func (l *process) open() error {
-	store, found, err := storage.Open(l.access.options(l.w.profile.SegmentBytes))
+	options := l.access.options(l.w.profile.SegmentBytes)
+	options.Summarize = true
+	store, found, err := storage.Open(options)
 	if err != nil {
 		return err
 	}
@@ -194,7 +196,7 @@ func (l *process) found(store *storage.Store, found *storage.Recovered) error {
 }
 
 func (l *process) makeReplica(begin replica.Start) error {
-	for _, e := range begin.Entries {
+	for _, e := range begin.Entries { // those in begin.Stored are committed, so no others have replaced them in memory
 		l.m.entries[e.GetIndex()] = e
 	}
 	r, err := replica.NewReplica(replica.Options{

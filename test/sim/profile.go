@@ -101,18 +101,18 @@ func NewProfile(seed uint64) Profile {
 
 // Counters say how often something happened that the simulator should test.
 type Counters struct {
-	Decisions, Leaders, HandOvers, StreamBreaks, Cuts, NotSent, Duplicates              int
-	Ends, PowerLosses, CrashesInWrite, CrashesAtStart, TornTails, DiskErrors            int
-	Checkpoints, Installs, Histories, TransferBreaks, TransferResumes, Stalls, Pauses   int
-	Flips, Heals, Attaches                                                              int
-	Retries, Unknown, Promises, Expired, Resumes, HistoryGone, Reads, WatchBatches      int
-	Grants, Terms, GaveUp, Orphaned, Stopped, Fenced, Stale, Broken, Sightings          int
-	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed        int
-	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped                 int
-	Delayed, Spared, Reaped, Revoked, HangUps, Withdrawn, Adopted, Yielded              int
-	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                     int
-	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads int
-	PastReads, PastGone, JournalFlips, Erased                                           int
+	Decisions, Leaders, HandOvers, StreamBreaks, Cuts, NotSent, Duplicates                      int
+	Ends, PowerLosses, CrashesInWrite, CrashesAtStart, TornTails, DiskErrors                    int
+	Checkpoints, Archived, Installs, Histories, TransferBreaks, TransferResumes, Stalls, Pauses int
+	Flips, Heals, Attaches                                                                      int
+	Retries, Unknown, Promises, Expired, Resumes, HistoryGone, Reads, WatchBatches              int
+	Grants, Terms, GaveUp, Orphaned, Stopped, Fenced, Stale, Broken, Sightings                  int
+	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed                int
+	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped                         int
+	Delayed, Spared, Reaped, Revoked, HangUps, Withdrawn, Adopted, Yielded                      int
+	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                             int
+	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads         int
+	PastReads, PastGone, JournalFlips, Erased                                                   int
 }
 
 // Add adds the counters of another run.
@@ -126,7 +126,7 @@ func (c *Counters) fields() []*int {
 	return []*int{
 		&c.Decisions, &c.Leaders, &c.HandOvers, &c.StreamBreaks, &c.Cuts, &c.NotSent, &c.Duplicates,
 		&c.Ends, &c.PowerLosses, &c.CrashesInWrite, &c.CrashesAtStart, &c.TornTails, &c.DiskErrors,
-		&c.Checkpoints, &c.Installs, &c.Histories, &c.TransferBreaks, &c.TransferResumes, &c.Stalls, &c.Pauses,
+		&c.Checkpoints, &c.Archived, &c.Installs, &c.Histories, &c.TransferBreaks, &c.TransferResumes, &c.Stalls, &c.Pauses,
 		&c.Flips, &c.Heals, &c.Attaches,
 		&c.Retries, &c.Unknown, &c.Promises, &c.Expired, &c.Resumes, &c.HistoryGone, &c.Reads, &c.WatchBatches,
 		&c.Grants, &c.Terms, &c.GaveUp, &c.Orphaned, &c.Stopped, &c.Fenced, &c.Stale, &c.Broken, &c.Sightings,

@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/test/sick"
+	"github.com/coord-kv/coord/watch"
 )
 
 const (
@@ -110,6 +111,22 @@ func (t *logTap) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool
 	}
 	t.stored(hs, entries)
 	return nil
+}
+
+// started takes the log of a start. The previous process may have ended between a write and its report.
+func (t *logTap) started(s replica.Start) {
+	if n := uint64(len(s.Stored)); n > 0 {
+		committed, _ := t.Entries(s.Base+1, s.Base+1+n) // an error ends this process too, and the next one tries again
+		t.stored(s.HardState, committed)
+	}
+	t.stored(s.HardState, s.Entries)
+}
+
+func (t *logTap) StoreHistory(h *watch.History) (stored bool, err error) {
+	if stored, err = t.Disk.StoreHistory(h); stored {
+		t.m.w.count("writes of the event history")
+	}
+	return stored, err
 }
 
 func (t *logTap) stored(hs *raftpb.HardState, entries []*raftpb.Entry) {

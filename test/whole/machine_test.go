@@ -133,10 +133,13 @@ func (p *process) adjust(c *member.Config) {
 	c.Disk = p.storage(c.Disk.SegmentBytes)
 	c.Replica.MinFreeSpace = 4 << 20
 	c.Replica.CheckpointBytes = w.checkpointBytes
+	if w.smallHistory {
+		c.History.ChunkBytes, c.History.MemoryBytes = 1<<10, 32<<10
+	}
 	c.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return p.dial(ctx, "tcp", addr) }
 	c.Intercept = func(o *replica.Options) {
 		tap := &logTap{Disk: o.Disk, p: p, m: p.m}
-		tap.stored(o.Start.HardState, o.Start.Entries)
+		tap.started(o.Start)
 		o.Disk = tap
 		now := o.Now
 		// Goroutines can't be stopped. A paused process stands still at its next use of the core's clock, the disk or the network.

@@ -47,6 +47,7 @@ func (w *world) chooseOptions() {
 			w.options = append(w.options, strings.Fields(option)...)
 		}
 	}
+	w.smallHistory = w.rng.IntN(3) > 0
 }
 
 // injectRandom begins a fault at the leader, at a random member, or at all.

@@ -33,6 +33,7 @@ type world struct {
 
 	size            int      // number of members
 	options         []string // of all members, as flags
+	smallHistory    bool     // the event history has less memory than the options allow, so that it is written between checkpoints
 	checkpointBytes int      // 0 for the default
 	syncTime        time.Duration
 	crowded         bool // some clients share an address, are slow, or stall

@@ -35,7 +35,7 @@ func ReadEnd(dir string) (End, error) {
 	if _, err := os.ReadDir(dir); err != nil || !storage.HasLog(dir) {
 		return End{}, err
 	}
-	store, found, err := storage.Open(storage.Options{Dir: dir})
+	store, found, err := storage.Open(storage.Options{Dir: dir, Summarize: true})
 	if err != nil {
 		return End{}, err
 	}
@@ -44,9 +44,9 @@ func ReadEnd(dir string) (End, error) {
 	if found.Checkpoint != nil {
 		end.Last = found.Checkpoint.Position
 	}
-	for _, e := range found.Entries {
-		if e.GetIndex() <= end.Last.Index {
-			continue
+	for e, err := range store.EntriesAfter(found, end.Last.Index) {
+		if err != nil {
+			return End{}, err
 		}
 		end.Last = storage.Position{Index: e.GetIndex(), Term: e.GetTerm()}
 		if e.GetType() == raftpb.EntryNormal {

@@ -31,7 +31,7 @@ func ReadDir(dir string) (*Survivor, error) {
 	if !storage.HasLog(dir) { // Open would create a data directory
 		return nil, fmt.Errorf("%s has no log: it isn't the data directory of a member", dir)
 	}
-	store, found, err := storage.Open(storage.Options{Dir: dir})
+	store, found, err := storage.Open(storage.Options{Dir: dir, Summarize: true})
 	if err != nil {
 		return nil, err
 	}
@@ -42,9 +42,9 @@ func ReadDir(dir string) (*Survivor, error) {
 			return nil, err
 		}
 	}
-	for _, e := range found.Entries {
-		if e.GetIndex() <= s.Last.Index {
-			continue
+	for e, err := range store.EntriesAfter(found, s.Last.Index) {
+		if err != nil {
+			return nil, err
 		}
 		if err := s.apply(e); err != nil {
 			return nil, fmt.Errorf("couldn't apply entry %d: %w", e.GetIndex(), err)

@@ -36,13 +36,15 @@ type Disk struct {
 	size   atomic.Int64 // bytes of the current checkpoint
 	logged atomic.Int64 // bytes of entries appended since the start
 
-	refused atomic.Bool // see checkpointDisk.Append
+	refused    atomic.Bool // see checkpointDisk.Append
+	installing atomic.Bool // between Install and Installed
 
-	mu      iolock.Mutex
-	stored  map[uint64]storage.ChunkInfo // history chunks in the manifest, by number
-	old     uint64                       // the log isn't needed up to this index
-	sending int                          // number of open snapshots
-	partial *storage.Incoming            // an interrupted transfer of a checkpoint; may be nil
+	mu       iolock.Mutex
+	stored   map[uint64]storage.ChunkInfo // history chunks in the manifest, by number
+	archived uint64                       // number of the last chunk that was reported as durable
+	old      uint64                       // the log isn't needed up to this index
+	sending  int                          // number of open snapshots
+	partial  *storage.Incoming            // an interrupted transfer of a checkpoint; may be nil
 }
 
 // NewDisk returns the Disk of a store that was just opened.
@@ -154,13 +156,14 @@ func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64
 func (d *Disk) commit(info *storage.Info, zxid op.Zxid, h *watch.History) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	change, last := d.history(h, zxid)
+	change, last := d.history(h, zxid, math.MaxInt)
 	if err := d.Store.CommitCheckpoint(info, d.old, change); err != nil {
 		return errors.Join(err, d.Store.Discard(info, nil))
 	}
 	d.changed(change)
 	d.size.Store(info.Size)
 	d.dropPartial(info.Index + 1)
+	d.archived = last
 	h.Durable(last)
 	return nil
 }
@@ -174,48 +177,6 @@ func unlessFull(err error) error {
 		}
 	}
 	return err
-}
-
-// history returns the changes that bring the manifest's history up to a zxid. Chunks that are no longer needed stay
-// while a snapshot with them is being sent.
-func (d *Disk) history(h *watch.History, upTo op.Zxid) (change storage.ChunkChange, last uint64) {
-	all, keep := h.Sealed(0)
-	for _, c := range all {
-		if c.Last > upTo {
-			break
-		}
-		last = c.Seq
-		if _, ok := d.stored[c.Seq]; !ok && c.Bytes != nil {
-			change.Add = append(change.Add, toStored(c))
-		}
-	}
-	if d.sending > 0 {
-		return change, last
-	}
-	for seq := range d.stored {
-		if seq < keep {
-			change.Drop = append(change.Drop, seq)
-		}
-	}
-	return change, last
-}
-
-func toStored(c watch.Chunk) storage.Chunk {
-	return storage.Chunk{Data: c.Bytes, ChunkInfo: storage.ChunkInfo{
-		Seq: c.Seq, First: uint64(c.First), Last: uint64(c.Last), Size: c.Size, Events: c.Events,
-	}}
-}
-
-func (d *Disk) changed(change storage.ChunkChange) {
-	for _, c := range change.Add {
-		d.stored[c.Seq] = c.ChunkInfo
-	}
-	for _, c := range change.Staged {
-		d.stored[c.Seq] = c
-	}
-	for _, seq := range change.Drop {
-		delete(d.stored, seq)
-	}
 }
 
 // Compact allows the next checkpoint to delete the log before index.
@@ -235,6 +196,7 @@ func (d *Disk) Install(in *replica.ReceivedSnapshot) error {
 	if err := d.install(r, in.Keep); err != nil {
 		return err
 	}
+	d.installing.Store(true)
 	clear(d.stored)
 	d.changed(storage.ChunkChange{Staged: r.history})
 	d.size.Store(r.info.Size)
@@ -254,8 +216,8 @@ func (d *Disk) install(r *received, keepLog bool) error {
 // Load converts the content of a data directory into the initial state of a replica. history limits its event history.
 func Load(s *storage.Store, r *storage.Recovered, history watch.Limits) (replica.Start, error) {
 	start := replica.Start{
-		HardState: r.HardState, ConfState: r.ConfState, Base: r.Base.Index, BaseTerm: r.Base.Term, Entries: r.Entries,
-		Machine: fsm.New(),
+		HardState: r.HardState, ConfState: r.ConfState, Base: r.Base.Index, BaseTerm: r.Base.Term,
+		Stored: r.Stored, Entries: r.Entries, Machine: fsm.New(),
 	}
 	if r.Checkpoint != nil {
 		m, err := loadState(s)
@@ -265,6 +227,7 @@ func Load(s *storage.Store, r *storage.Recovered, history watch.Limits) (replica
 		start.Machine = m
 		start.Index = r.Checkpoint.Index
 		start.Term = r.Checkpoint.Term
+		start.Size = r.Checkpoint.Size
 	}
 	stored, err := loadHistory(s, r.Chunks, cmp.Or(history.MemoryBytes, watch.DefaultMemoryBytes))
 	if err != nil {
@@ -304,22 +267,4 @@ func readState(r io.Reader, info *storage.Info) (*fsm.Machine, error) {
 		return nil, errors.New("the state doesn't have the digest in the header")
 	}
 	return m, nil
-}
-
-// loadHistory loads the latest chunks, up to the memory limit. The older ones are loaded when a stream needs them.
-func loadHistory(s *storage.Store, infos []storage.ChunkInfo, room int) ([]watch.Chunk, error) {
-	stored := make([]watch.Chunk, len(infos))
-	for i, c := range slices.Backward(infos) {
-		stored[i] = watch.Chunk{Seq: c.Seq, First: op.Zxid(c.First), Last: op.Zxid(c.Last), Size: c.Size, Events: c.Events}
-		room -= c.Size
-		if room < 0 {
-			continue
-		}
-		packed, err := s.Chunk(c.Seq)
-		if err != nil {
-			return nil, err
-		}
-		stored[i].Bytes = packed
-	}
-	return stored, nil
 }

@@ -64,7 +64,7 @@ func newSite(t testing.TB, id uint64, limits watch.Limits) *site {
 
 func (s *site) open() {
 	s.t.Helper()
-	store, found, err := storage.Open(storage.Options{FS: s.mem, Dir: testDir, Manifest: s.manifest.open, SegmentBytes: 4 << 10})
+	store, found, err := storage.Open(storage.Options{FS: s.mem, Dir: testDir, Manifest: s.manifest.open, SegmentBytes: 4 << 10, Summarize: true})
 	must(s.t, err)
 	if found.Fresh {
 		found.HardState, found.ConfState = &raftpb.HardState{}, conf(s.id)
@@ -131,6 +131,7 @@ func (s *site) install(in *replica.ReceivedSnapshot) {
 	s.Index = in.Message.GetSnapshot().GetMetadata().GetIndex()
 	s.Term = in.Message.GetSnapshot().GetMetadata().GetTerm()
 	must(s.t, s.History.Replace(s.Machine.Floor(), in.History, s.Machine.Zxid()))
+	s.disk.Installed()
 }
 
 // events returns all events after a position.

@@ -150,6 +150,7 @@ func Open(cfg Config) (*Member, error) {
 	opt.Dir = cfg.Dir
 	opt.Logger = cfg.Logger
 	opt.RandomBoot = true
+	opt.Summarize = true
 	if cfg.Memory && opt.FS == nil {
 		opt.FS, opt.Manifest = vfs.NewMem(), storage.NewMemManifest().Open
 	}

@@ -17,11 +17,10 @@ import (
 	"time"
 	"weak"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
@@ -439,9 +438,9 @@ func TestRecoveredLogIsFreed(t *testing.T) {
 	x := c.nodes[0]
 	x.create("/a")
 	x.halt()
-	var first weak.Pointer[raftpb.Entry]
-	x.cfg.Intercept = func(o *replica.Options) { first = weak.Make(o.Start.Entries[0]) }
+	var first weak.Pointer[raftlog.Summary]
+	x.cfg.Intercept = func(o *replica.Options) { first = weak.Make(&o.Start.Stored[0]) }
 	c.start()
 	x.create("/b")
-	c.until("the first entry is freed", func() bool { runtime.GC(); return first.Value() == nil })
+	c.until("the summaries of the start are freed", func() bool { runtime.GC(); return first.Value() == nil })
 }

@@ -289,7 +289,7 @@ func (a *arriving) receive() (*replica.ReceivedSnapshot, error) {
 	for i := range chunks {
 		chunks[i].Seq = staged[i].Seq
 	}
-	return &replica.ReceivedSnapshot{Message: a.message, Machine: machine, History: chunks, Content: &received{file, staged}}, nil
+	return &replica.ReceivedSnapshot{Message: a.message, Machine: machine, History: chunks, Size: file.Size, Content: &received{file, staged}}, nil
 }
 
 // state loads the state while the rest of it arrives. It also verifies the part from an earlier transfer. If that is

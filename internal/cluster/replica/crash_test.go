@@ -69,7 +69,7 @@ func start(t *testing.T, files *vfs.Mem, manifest *storage.MemManifest) (r *repl
 			t.Fatal(err)
 		}
 	}
-	store, found, err := storage.Open(storage.Options{FS: files, Dir: "/data", SegmentBytes: 16 << 10, Manifest: manifest.Open})
+	store, found, err := storage.Open(storage.Options{FS: files, Dir: "/data", SegmentBytes: 16 << 10, Manifest: manifest.Open, Summarize: true})
 	must(err)
 	if found.Fresh {
 		found.HardState, found.ConfState = &raftpb.HardState{}, &raftpb.ConfState{Voters: []uint64{1}}

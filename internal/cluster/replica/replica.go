@@ -32,10 +32,15 @@ type Disk interface {
 	// its size. It runs concurrently with Append. After fatal, the member must stop. err alone means that the old
 	// checkpoint is still current.
 	WriteCheckpoint(cut *Checkpoint, h *watch.History) (size int64, err error, fatal error)
+	// StoreHistory writes some of the oldest events that are only in memory, and reports whether it has. It runs concurrently with
+	// all other methods. It stores nothing on a full disk, and between Install and Installed.
+	StoreHistory(h *watch.History) (stored bool, err error)
 	// Compact says that the log doesn't need entries before index any more.
 	Compact(index uint64) error
 	// Install replaces the state and the log with a received snapshot.
 	Install(in *ReceivedSnapshot) error
+	// Installed says that the event history in memory is that of the installed snapshot now. It must not block.
+	Installed()
 	// Discard deletes a received snapshot.
 	Discard(in *ReceivedSnapshot) error
 	// LogComplete records that this member has caught up after its log was truncated; see Config.LogTruncated.
@@ -66,6 +71,7 @@ type Observer interface {
 	ProposalDone(d time.Duration, outcome op.Outcome)
 	ReadRound(d time.Duration) // duration of a linearizable read
 	CheckpointDone(what string, d time.Duration, err error)
+	HistoryLost(chunks uint64) // they were deleted, because they didn't reach the disk in time
 	// Applied is called before the events of a batch up to z are published.
 	Applied(z op.Zxid)
 	// Turn is called for each lock event that this member applies, in order. mine is true on the member whose client
@@ -98,6 +104,7 @@ type Replica struct {
 	leader  atomic.Uint64
 	stale   atomic.Pointer[staleness]
 	history *watch.History
+	archive archiver
 	space   diskSpaceTimer
 	refused *refusedWrite // only for the driving goroutine; nil if there is none
 	done    chan struct{} // closed when the loop has ended
@@ -116,6 +123,7 @@ func NewReplica(opt Options) (*Replica, error) {
 	r.driver.init()
 	r.stale.Store(&staleness{changed: make(chan struct{})})
 	opt.Config.ReadLog = opt.Disk.Entries
+	opt.Config.OnReplayed = r.storeHistory
 	opt.Config.Publish = func(p Published) {
 		r.setStale(p.Stale) // first, so that the reader of a current view isn't sent away
 		r.pub.Store(&p)
@@ -155,6 +163,11 @@ func (r *Replica) Run(ctx context.Context) error {
 
 // iterate processes all inputs in the inbox, and then all work that results from them, except for writes.
 func (r *Replica) iterate(tick bool) error {
+	if r.core.Replaying() {
+		if err := r.work(); err != nil {
+			return err
+		}
+	}
 	var inputs []any
 	// While the core is paused, the inputs stay in the inbox, in their order.
 	if !r.core.Paused() {
@@ -174,6 +187,7 @@ func (r *Replica) iterate(tick bool) error {
 			r.core.Free(r.opt.Disk.Free())
 		}
 		r.core.Tick()
+		r.tickArchiver()
 		if r.refused != nil && !r.refused.running {
 			r.refused.due = true
 		}
@@ -187,6 +201,7 @@ func (r *Replica) work() error {
 		r.watch.now = time.Time{}
 		w, more := r.core.Ready(r.opt.Now())
 		r.leader.Store(r.core.Leader())
+		r.startArchiver()
 		if !more {
 			r.tellInbox()
 			return r.core.Fatal()

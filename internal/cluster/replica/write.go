@@ -31,6 +31,7 @@ func (r *Replica) takeWrite() core.Write {
 		return r.refused.Write
 	}
 	w := r.core.TakeWrite()
+	r.archive.installing = w.Install != nil
 	r.tellInbox()
 	return w
 }
@@ -95,6 +96,9 @@ func (r *Replica) written(w core.Write, err error) error {
 		r.opt.Observe.SyncDone(max(0, r.syncTime-r.core.PausedInWrite()))
 	}
 	r.core.Persisted()
+	if r.archive.installing {
+		r.opt.Disk.Installed()
+	}
 	// After Persisted, because it must not be called while a write runs.
 	r.core.LogRoom(r.opt.Disk.LogRoom())
 	return r.work()

@@ -49,6 +49,19 @@ func HasLog(dir string) bool {
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return segmentName.MatchString(e.Name()) })
 }
 
+// InUse reports whether a process has opened the data directory of a member. Open reports all other obstacles.
+func InUse(dir string) bool {
+	name := path.Join(dir, lockName)
+	if _, err := os.Lstat(name); err != nil { // Lock would create the file
+		return false
+	}
+	lock, err := vfs.OS().Lock(name)
+	if err == nil {
+		lock.Close()
+	}
+	return errors.Is(err, vfs.ErrLocked)
+}
+
 // isOwnFile reports whether a store creates files with this name.
 func isOwnFile(name string) bool {
 	name = strings.TrimSuffix(name, tempSuffix)
@@ -163,7 +176,8 @@ func shellWord(name string) string {
 func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	lock, err := fsys.Lock(path.Join(dir, lockName))
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, &RefusedError{dir, "another process uses this data directory", "stop it first, or give this one a directory of its own"}
+		return nil, &RefusedError{dir, "another process uses this data directory",
+			"stop it first (fuser " + path.Join(dir, lockName) + " names it), or give this one a directory of its own"}
 	}
 	if err != nil {
 		return nil, refuseAccess(dir, err)

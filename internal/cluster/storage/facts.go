@@ -163,7 +163,8 @@ func (c ChunkChange) put(set map[string][]byte) (drop []string) {
 	return drop
 }
 
-func (c ChunkChange) bytes() (n int64) {
+// Bytes returns the size of the data that the change adds.
+func (c ChunkChange) Bytes() (n int64) {
 	for _, chunk := range c.Add {
 		n += int64(len(chunk.Data))
 	}

@@ -38,9 +38,9 @@ func FuzzSegment(f *testing.F) {
 		if !bytes.Equal(again, b[:s.end]) {
 			t.Fatal("what was read is written otherwise")
 		}
-		for i, e := range r.entries {
-			if e.GetIndex() != r.base.Index+1+uint64(i) {
-				t.Fatalf("entry %d stands behind %d others after %d", e.GetIndex(), i, r.base.Index)
+		for _, index := range r.changes {
+			if index <= r.base.Index || index > r.last().Index {
+				t.Fatalf("the replay has a change at %d, want one from %d to %d", index, r.base.Index+1, r.last().Index)
 			}
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"path"
 	"slices"
 	"sort"
@@ -54,6 +55,38 @@ func (s *Store) Entries(lo, hi uint64) ([]*pb.Entry, error) {
 		return nil, err
 	}
 	return all[lo-records[0].first : hi-records[0].first], nil
+}
+
+// readStep is the size of the entries that EntriesAfter has in memory at a time.
+const readStep = 4 << 20
+
+// EntriesAfter yields the entries that Open has found after an index, which is that of the checkpoint or later. It ends after an error.
+func (s *Store) EntriesAfter(r *Recovered, index uint64) iter.Seq2[*pb.Entry, error] {
+	return func(yield func(*pb.Entry, error) bool) {
+		lo := index + 1
+		for end := r.Base.Index + 1 + uint64(len(r.Stored)); lo < end; {
+			hi := lo
+			for size := 0; hi < end && size < readStep; hi++ {
+				size += r.Stored[hi-r.Base.Index-1].Size + recordHeader
+			}
+			entries, err := s.Entries(lo, hi)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, e := range entries {
+				if !yield(e, nil) {
+					return
+				}
+			}
+			lo = hi
+		}
+		for _, e := range r.Entries {
+			if e.GetIndex() >= lo && !yield(e, nil) {
+				return
+			}
+		}
+	}
 }
 
 // locate returns the records with the entries from lo to before hi.

@@ -100,12 +100,14 @@ func (in *Incoming) Stage(chunks []Chunk) error {
 		return err
 	}
 	change := ChunkChange{Add: chunks}
-	if err := in.s.room(manifestSpace + change.bytes()); err != nil {
+	if err := in.s.room(manifestSpace + change.Bytes()); err != nil {
 		return err
 	}
-	next := in.s.nextStaged()
+	var next uint64
 	if n := len(in.staged); n > 0 {
 		next = in.staged[n-1].Seq + 1
+	} else {
+		next = in.s.nextStaged()
 	}
 	set, infos := make(map[string][]byte), in.staged
 	for i, c := range chunks {
@@ -131,12 +133,19 @@ func (in *Incoming) Unstage() error {
 	return err
 }
 
+// nextStaged returns the first number for a received history. No earlier one has had it: the member's own chunks continue the numbers
+// of an installed history, also if the manifest has none of its chunks any more.
 func (s *Store) nextStaged() uint64 {
-	var last uint64
+	s.noteChunks()
+	s.topChunk = (s.topChunk/stagedGap + 1) * stagedGap
+	return s.topChunk
+}
+
+// noteChunks raises topChunk to the highest number in the manifest.
+func (s *Store) noteChunks() {
 	for _, key := range s.values.keys(chunkPrefix) {
-		last = max(last, chunkNumber(key, chunkPrefix))
+		s.topChunk = max(s.topChunk, chunkNumber(key, chunkPrefix))
 	}
-	return (last/stagedGap + 1) * stagedGap
 }
 
 // unstage deletes the data of those chunks that aren't part of the history.

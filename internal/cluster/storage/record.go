@@ -110,25 +110,39 @@ func appendEntries(b []byte, entries []*pb.Entry) ([]byte, []*pb.Entry) {
 	return b, nil
 }
 
-// parseEntries decodes a payload. It copies the data.
-func parseEntries(p []byte) ([]*pb.Entry, error) {
+// rawEntry is an entry whose data is a part of its record's payload.
+type rawEntry struct {
+	Position
+	kind pb.EntryType
+	data []byte
+}
+
+// scanEntries decodes a payload, and appends its entries to buf. It returns at least one, or an error.
+func scanEntries(buf []rawEntry, p []byte) ([]rawEntry, error) {
 	d := decoder{b: p}
-	index := d.uvarint()
-	var entries []*pb.Entry
-	for len(d.b) > 0 {
-		e := &pb.Entry{Term: new(d.uvarint()), Type: new(entryType(&d)), Index: new(index)}
-		if data := d.bytes(); len(data) > 0 {
-			// The payload is in the buffer of a whole file, which readFile reuses for the next one.
-			e.Data = append([]byte(nil), data...)
-		}
-		entries = append(entries, e)
-		index++
+	first := d.uvarint()
+	index := first
+	for ; len(d.b) > 0; index++ {
+		buf = append(buf, rawEntry{Position{index, d.uvarint()}, entryType(&d), d.bytes()})
 	}
 	if err := d.done(); err != nil {
 		return nil, err
 	}
-	if len(entries) == 0 || entries[0].GetIndex() == 0 || index == 0 || entries[0].GetIndex() > math.MaxInt64 {
+	if index == first || first == 0 || first > math.MaxInt64 {
 		return nil, errMalformed
+	}
+	return buf, nil
+}
+
+// parseEntries decodes a payload. It copies the data, so that an entry doesn't keep the buffer of a whole file in memory.
+func parseEntries(p []byte) ([]*pb.Entry, error) {
+	raw, err := scanEntries(make([]rawEntry, 0, 4), p)
+	if err != nil {
+		return nil, err
+	}
+	entries := make([]*pb.Entry, len(raw))
+	for i, e := range raw {
+		entries[i] = &pb.Entry{Term: new(e.Term), Type: new(e.kind), Index: new(e.Index), Data: append([]byte(nil), e.data...)}
 	}
 	return entries, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
@@ -23,8 +24,9 @@ type Recovered struct {
 	// The initial state for Raft. Before the first checkpoint, ConfState is the one at the start of the log.
 	HardState *pb.HardState
 	ConfState *pb.ConfState
-	Base      Position    // the entry before Entries
-	Entries   []*pb.Entry // all entries of the log; the checkpoint may include some of them
+	Base      Position          // the entry before the log; the checkpoint may include later ones
+	Stored    []raftlog.Summary // with Options.Summarize, the committed entries; Store.Entries reads them
+	Entries   []*pb.Entry       // the rest of the log
 
 	Checkpoint *Info // nil if there is none; OpenCheckpoint reads its content
 
@@ -215,6 +217,7 @@ func (s *Store) readManifest() (*Recovered, error) {
 			return nil, err
 		}
 	}
+	s.noteChunks()
 	r.Identity = s.identity
 	r.Boot = s.boot
 	r.Checkpoint = s.current
@@ -309,7 +312,13 @@ func (s *Store) recoverLog(r *Recovered, files listing) error {
 	s.fill(r, log)
 	r.LogTruncated = r.LogTruncated || r.Truncated.Bytes > 0
 	log.state = r.HardState
-	return s.repair(log, r.Truncated, void, append(strays, s.unnamed(files.checkpoints)...))
+	if err := s.repair(log, r.Truncated, void, append(strays, s.unnamed(files.checkpoints)...)); err != nil {
+		return err
+	}
+	if from, last := r.Base.Index+uint64(len(r.Stored))+1, s.LastIndex(); from <= last {
+		r.Entries, err = s.Entries(from, last+1)
+	}
+	return err
 }
 
 // checkReach returns an error if there is a gap between checkpoint and log.
@@ -355,25 +364,25 @@ func (s *Store) checkCheckpoint() error {
 // that of the checkpoint.
 func (s *Store) fill(r *Recovered, log *replay) {
 	r.Base = log.base
-	r.Entries = log.entries
 	r.ConfState = s.identity.ConfState
 	r.HardState = log.state
 	if c := s.current; c != nil {
 		r.ConfState = c.ConfState
 		r.HardState = hardState(log.state.GetTerm(), log.state.GetVote(), max(log.state.GetCommit(), c.Index))
 	}
-	r.HardState = hardState(r.HardState.GetTerm(), r.HardState.GetVote(), max(r.HardState.GetCommit(), lastChangeButOne(log.entries)))
+	r.HardState = hardState(r.HardState.GetTerm(), r.HardState.GetVote(), max(r.HardState.GetCommit(), lastChangeButOne(log.changes)))
+	if s.opt.Summarize {
+		r.Stored = log.entries[:r.HardState.GetCommit()-r.Base.Index]
+	}
 }
 
 // lastChangeButOne returns the index of the last configuration change but one, or 0. That change is committed, because
 // a leader applies a change before it proposes the next. But a power failure can keep the entries and lose the commit
 // index. With a configuration that is two changes old, the member could be elected beside another leader.
-func lastChangeButOne(entries []*pb.Entry) uint64 {
+func lastChangeButOne(changes []uint64) uint64 {
 	var previous, last uint64
-	for _, e := range entries {
-		if e.GetType() != pb.EntryNormal {
-			previous, last = last, e.GetIndex()
-		}
+	for _, index := range changes {
+		previous, last = last, index
 	}
 	return previous
 }

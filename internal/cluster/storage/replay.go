@@ -8,20 +8,24 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
-// replay is the state after all records of the log.
+// replay is the state after all records of the log. It doesn't have the data of the entries, which can be three times as large as
+// the member's state.
 type replay struct {
-	base    Position    // before the first entry
-	entries []*pb.Entry // consecutive
+	base    Position          // before the first entry
+	entries []raftlog.Summary // consecutive
+	changes []uint64          // indexes of the entries that change the configuration
 	state   *pb.HardState
 	pending *Position // the log ends with the install of this snapshot
 
 	index logIndex
 	files []walFile
-	tail  *segment // the current file
-	buf   []byte   // its content
+	tail  *segment   // the current file
+	buf   []byte     // its content
+	raw   []rawEntry // reused for each record
 
 	durable int64 // offset up to which the current file is known to be durable; set by truncate
 }
@@ -149,7 +153,7 @@ func (r *replay) applyRecord(rec record) error {
 // resolve ends a pending install. If it happened, the log restarts at the snapshot.
 func (r *replay) resolve(took bool) {
 	if r.pending != nil && took {
-		r.base, r.entries = *r.pending, nil
+		r.restart(*r.pending)
 		if r.state.GetCommit() < r.base.Index {
 			r.state = hardState(r.state.GetTerm(), r.state.GetVote(), r.base.Index)
 		}
@@ -157,12 +161,19 @@ func (r *replay) resolve(took bool) {
 	r.pending = nil
 }
 
+// restart empties the log, which then continues after base.
+func (r *replay) restart(base Position) {
+	r.base = base
+	r.entries, r.changes = nil, nil
+}
+
 func (r *replay) applyEntries(rec record) error {
-	entries, err := parseEntries(rec.payload)
+	entries, err := scanEntries(r.raw[:0], rec.payload)
 	if err != nil {
 		return err
 	}
-	first, last := entries[0].GetIndex(), entries[len(entries)-1].GetIndex()
+	r.raw = entries
+	first, last := entries[0].Index, entries[len(entries)-1].Index
 	if first > r.last().Index+1 {
 		return fmt.Errorf("entry %d follows entry %d", first, r.last().Index)
 	}
@@ -174,16 +185,23 @@ func (r *replay) applyEntries(rec record) error {
 		// The entries replace some in a file that is already deleted, so the term of the entry before them is unknown.
 		// The first of them takes the place of that entry. This is correct because the checkpoint includes it:
 		// otherwise the file would still exist.
-		r.base, r.entries = Position{first, entries[0].GetTerm()}, entries[1:]
-		return nil
+		r.restart(entries[0].Position)
+		first, entries = first+1, entries[1:]
 	}
-	r.entries = append(r.entries[:first-r.base.Index-1], entries...)
+	kept, _ := slices.BinarySearch(r.changes, first)
+	r.entries, r.changes = r.entries[:first-r.base.Index-1], r.changes[:kept]
+	for _, e := range entries {
+		r.entries = append(r.entries, raftlog.Summary{Term: e.Term, Size: len(e.data)})
+		if e.kind != pb.EntryNormal {
+			r.changes = append(r.changes, e.Index)
+		}
+	}
 	return nil
 }
 
 func (r *replay) last() Position {
 	if n := len(r.entries); n > 0 {
-		return Position{r.entries[n-1].GetIndex(), r.entries[n-1].GetTerm()}
+		return Position{r.base.Index + uint64(n), r.entries[n-1].Term}
 	}
 	return r.base
 }
@@ -196,7 +214,7 @@ func (r *replay) term(index uint64) (uint64, bool) {
 	case index < r.base.Index || index > r.last().Index:
 		return 0, false
 	}
-	return r.entries[index-r.base.Index-1].GetTerm(), true
+	return r.entries[index-r.base.Index-1].Term, true
 }
 
 // truncate finds the end of the log. Up to the watermark all records must be intact; damage above it is removed.

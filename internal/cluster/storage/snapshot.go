@@ -121,7 +121,7 @@ func (s *Store) CommitCheckpoint(info *Info, keep uint64, change ChunkChange) er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A failed commit is fatal, so a full disk has to be noticed before it.
-	if err := s.room(manifestSpace + change.bytes()); err != nil {
+	if err := s.room(manifestSpace + change.Bytes()); err != nil {
 		return err
 	}
 	if err := s.withLog(func(w *wal) error { return w.checkReaches(info.Index) }); err != nil {

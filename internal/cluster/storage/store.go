@@ -29,6 +29,9 @@ type Options struct {
 	SegmentBytes int64          // size of a log file, at least 1 KiB; default: DefaultSegmentBytes
 	Logger       *slog.Logger   // may be nil
 
+	// Summarize makes Open return the committed entries without their data, so that a start needs no memory for the log.
+	Summarize bool
+
 	// RandomBoot makes NextBoot add a random step instead of 1, so that a directory and its copy are unlikely to start
 	// with the same boot number.
 	RandomBoot bool
@@ -97,6 +100,7 @@ type Store struct {
 	lastFree  atomic.Int64 // the latest result of Free
 	cut       int64        // bytes removed by the start
 	receiving atomic.Bool
+	topChunk  uint64      // see noteChunks; only for Open, and then for the receiver of a snapshot
 	moved     atomic.Bool // see Moved
 }
 
@@ -216,7 +220,7 @@ func (s *Store) Chunk(seq uint64) ([]byte, error) {
 
 // CommitChunks adds and deletes history chunks in one durable step.
 func (s *Store) CommitChunks(c ChunkChange) error {
-	if err := s.room(manifestSpace + c.bytes()); err != nil {
+	if err := s.room(manifestSpace + c.Bytes()); err != nil {
 		return err
 	}
 	set := make(map[string][]byte)

@@ -24,6 +24,7 @@ type values struct {
 
 	mu   iolock.Mutex
 	sums map[string]uint32 // checksums of all values, by key
+	hash uint64            // sum of the hashes of sums, which doesn't depend on their order
 }
 
 const totalKey = "total"
@@ -39,7 +40,7 @@ func openValues(m Manifest, dir string, l *stickyError) (*values, error) {
 		if key == totalKey {
 			total = append(total, value...)
 		} else {
-			v.sums[key] = binary.LittleEndian.Uint32(value)
+			v.note(key, binary.LittleEndian.Uint32(value))
 		}
 		return nil
 	})
@@ -59,16 +60,30 @@ func (v *values) corrupt(key, reason string) error {
 	return &CorruptError{v.name, -1, fmt.Sprintf("the value %q %s", key, reason)}
 }
 
-// total returns the number of keys and the sum of their hashes, which doesn't depend on their order.
-func (v *values) total() []byte {
-	var sum uint64
-	for key, crc := range v.sums {
-		h := fnv.New64a()
-		h.Write(binary.LittleEndian.AppendUint32([]byte(key), crc))
-		sum += h.Sum64()
+// note sets the checksum of a key.
+func (v *values) note(key string, crc uint32) {
+	v.forget(key)
+	v.sums[key] = crc
+	v.hash += hashOfSum(key, crc)
+}
+
+func (v *values) forget(key string) {
+	if crc, ok := v.sums[key]; ok {
+		delete(v.sums, key)
+		v.hash -= hashOfSum(key, crc)
 	}
+}
+
+func hashOfSum(key string, crc uint32) uint64 {
+	h := fnv.New64a()
+	h.Write(binary.LittleEndian.AppendUint32([]byte(key), crc))
+	return h.Sum64()
+}
+
+// total returns the number of keys and the sum of their hashes.
+func (v *values) total() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(len(v.sums)))
-	return binary.LittleEndian.AppendUint64(b, sum)
+	return binary.LittleEndian.AppendUint64(b, v.hash)
 }
 
 func frameValue(key string, value []byte) []byte {
@@ -148,11 +163,11 @@ func (v *values) commit(set map[string][]byte, drop []string) error {
 	framed := make(map[string][]byte, len(set)+1)
 	// The sums change before the commit. They needn't be restored if it fails, because that is fatal.
 	for _, key := range drop {
-		delete(v.sums, key)
+		v.forget(key)
 	}
 	for key, value := range set {
 		framed[key] = frameValue(key, value)
-		v.sums[key] = valueSum(key, value)
+		v.note(key, valueSum(key, value))
 	}
 	framed[totalKey] = frameValue(totalKey, v.total())
 	defer v.measure()()

@@ -42,6 +42,7 @@ type Metrics struct {
 	watches       *prometheus.GaugeVec
 	watchEvents   *prometheus.CounterVec
 	slowConsumers prometheus.Counter
+	historyLost   prometheus.Counter
 	resumes       *prometheus.CounterVec
 
 	commits    prometheus.Observer
@@ -136,6 +137,7 @@ func (m *Metrics) makeWatches() {
 	m.watches = m.gauges("watches", "Active watches.", "kind")
 	m.watchEvents = preset(m.counters("watch_events_total", "Events delivered to watchers.", "type"), "created", "changed", "deleted", "acl_changed")
 	m.slowConsumers = m.counter("watch_slow_consumers_total", "Watches cut off because the client could not keep up.")
+	m.historyLost = m.counter("watch_history_lost_total", "Chunks of events that didn't reach the disk in time, and were deleted with all older ones.")
 	m.resumes = preset(m.counters("watch_resumes_total", "Watch resumes by result.", "result"), "replayed", "current", "history_gone")
 	m.deliveries = m.histogram("watch_delivery_duration_seconds", "Time from apply to the event being written to the client's socket, of watches that follow.", requestBuckets)
 }
@@ -298,6 +300,9 @@ func (m *Metrics) RoundTrip(peer string, d time.Duration) {
 
 // Heartbeat measures the time that a session had left when a keep-alive arrived.
 func (m *Metrics) Heartbeat(left time.Duration) { m.heartbeats.Observe(left.Seconds()) }
+
+// HistoryLost counts chunks of the event history that were deleted before they were on the disk.
+func (m *Metrics) HistoryLost(chunks uint64) { m.historyLost.Add(float64(chunks)) }
 
 // CheckpointDone counts and measures a checkpoint ("create") or a snapshot ("send", "receive").
 func (m *Metrics) CheckpointDone(what string, d time.Duration, err error) {

@@ -354,9 +354,8 @@ func (c *Config) SharedOptions() map[string]string {
 	return values
 }
 
-// MaxDataOf returns the default of max-data for a member with this amount of memory. A member needs about three times
-// the size of its state while it loads, and more for the requests of clients, which matters more if the memory is
-// small.
+// MaxDataOf returns the default of max-data for a member with this amount of memory. A member that receives a snapshot has
+// two states in memory, and garbage. It also needs memory for the requests of clients, which matters more if the memory is small.
 func MaxDataOf(memory int64) int64 {
 	switch {
 	case memory == math.MaxInt64: // unknown

@@ -5,7 +5,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/frontend"
 )
 
-// LoadableData returns the size of the largest state with which a member can start in this amount of memory; see MaxDataOf.
+// LoadableData returns the size of the largest state that a member can replace by a snapshot in this amount of memory; see MaxDataOf.
 func LoadableData(memory int64) int64 { return memory / 3 }
 
 // warnOfMemory names the limits that the process can't reach, because it would be killed first. The limits for bodies and responses
@@ -21,7 +21,7 @@ func (c *Config) warnOfMemory(warn func(format string, args ...any), memory int6
 		{"segment-size", c.SegmentBytes, memory},                     // a start reads whole files
 	} {
 		if limit.value > limit.most {
-			warn("%s is %s, but the member's %s of memory hold at most %s: lower it or add memory, or the member may be killed, also at each start",
+			warn("%s is %s, but the member's %s of memory hold at most %s: lower it or add memory, or the member may be killed",
 				limit.option, showSize(limit.value), have, phrase.Mebibytes(limit.most))
 		}
 	}

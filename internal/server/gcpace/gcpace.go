@@ -12,6 +12,9 @@
 // While the live data grows, a server can allocate only half as much as by default. Otherwise, loading data would end with up to
 // twice the memory that the data needs.
 //
+// The collector doesn't read values, so a heap of large values is cheap to collect, and gets less room for garbage. Garbage also gets
+// at most half of the memory that the live data leaves in the container.
+//
 // The rate is measured ten times per second while it is high enough to matter, and otherwise after each collection.
 //
 // Only internal/server uses it, because Run changes a setting of the whole process.
@@ -25,6 +28,8 @@ import (
 	"runtime/metrics"
 	"sync/atomic"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/memory"
 )
 
 const (
@@ -42,6 +47,9 @@ const (
 	// The collector scans about 1 GiB per second. With 50 ns for each byte between two collections, it uses 2 % of a
 	// CPU.
 	periodPerByte = 50 * time.Nanosecond
+
+	// A tree of small nodes has fewer live bytes than this for each byte that the collector reads.
+	livePerScanned = 10
 
 	// restAfter is the time with a low rate after which unused memory goes back to the system. Go would take minutes.
 	restAfter = 4 * time.Second
@@ -95,7 +103,7 @@ func run(ctx context.Context, collected <-chan struct{}) {
 		total, now := allocated(), time.Now()
 		rate = max(float64(total-before)/max(now.Sub(at), time.Millisecond).Seconds(), rate*decay)
 		before, at = total, now
-		p, least := percent(kept(), rate, growing)
+		p, least := percent(heap{kept(), sum("/gc/scan/total:bytes"), uint64(memory.Available())}, rate, growing)
 		if differ(p, set) && (p > set || mayLower) {
 			set = p
 			debug.SetGCPercent(p)
@@ -134,17 +142,26 @@ type collectible struct{ _ *byte }
 // differ reports whether two settings differ enough for a change, which stops all goroutines for some microseconds.
 func differ(a, b int) bool { return 8*max(a-b, b-a) > b }
 
-// percent returns the value of GOGC for this number of live bytes and allocated bytes per second, and whether it is the
-// minimum.
-func percent(kept uint64, rate float64, growing bool) (gogc int, least bool) {
-	kept = max(kept, smallest)
-	period := max(minPeriod, time.Duration(kept)*periodPerByte)
+// heap describes the memory of the process in bytes.
+type heap struct {
+	kept    uint64 // live
+	scanned uint64 // what a collection reads
+	limit   uint64 // what the process may use
+}
+
+// percent returns the value of GOGC for this number of allocated bytes per second, and whether it is the minimum.
+func percent(h heap, rate float64, growing bool) (gogc int, least bool) {
+	kept := max(h.kept, smallest)
+	cost := min(kept, livePerScanned*h.scanned) // the size of a tree of small nodes that takes as long to collect
+	period := max(minPeriod, time.Duration(cost)*periodPerByte)
 	room := rate * period.Seconds()
-	most := kept
+	most := cost
 	if growing {
 		most /= 2
 	}
-	room = min(room, float64(max(most, roomMax)))
+	// Not SetMemoryLimit: memory.Available would report that as the member's memory.
+	spare := h.limit - min(h.limit, kept)
+	room = min(room, float64(max(most, roomMax)), float64(spare/2))
 	if floor := float64(max(roomMin+kept/16, kept/8)); room <= floor {
 		room, least = floor, true
 	}

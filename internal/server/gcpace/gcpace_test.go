@@ -2,6 +2,8 @@ package gcpace
 
 import (
 	"context"
+	"math"
+	"math/bits"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -27,10 +29,36 @@ func TestPercent(t *testing.T) {
 		{"a large heap, and idle", 1000, 0, 12, true},
 		{"a large heap is looked through less often", 400, 10, 52, false},
 	} {
-		if got, least := percent(uint64(c.kept*mib), c.rate*mib, false); got != c.want || least != c.least {
+		if got, least := percent(heap{uint64(c.kept * mib), uint64(c.kept * mib / 2), math.MaxInt64}, c.rate*mib, false); got != c.want || least != c.least {
 			t.Errorf("%s: %v MiB kept, %v MiB a second: %d %%, %t, want %d, %t", c.name, c.kept, c.rate, got, least, c.want, c.least)
 		}
 	}
+}
+
+// Under a high load, a heap has less garbage if it is cheap to collect, or if the container has no room for more.
+func TestRoom(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		name string
+		heap heap
+		want int
+	}{
+		{"small nodes", heap{400 * mib, 200 * mib, 4000 * mib}, 100},
+		{"larger values", heap{400 * mib, 20 * mib, 4000 * mib}, 50},
+		{"large values", heap{400 * mib, 1 * mib, 4000 * mib}, 16},
+		{"a gigabyte of large values", heap{1000 * mib, 1 * mib, 4000 * mib}, 12},
+		{"a tight container", heap{400 * mib, 200 * mib, 600 * mib}, 25},
+		{"above the limit", heap{400 * mib, 200 * mib, 300 * mib}, 12},
+	} {
+		if got, _ := percent(c.heap, 500*mib, false); got != c.want {
+			t.Errorf("%s: percent(%+v) = %d, want %d", c.name, c.heap, got, c.want)
+		}
+	}
+}
+
+// smallNodes returns memory of which the collector has to read enough to count it as a tree of small nodes.
+func smallNodes(bytes int) any {
+	return []any{make([]*byte, bytes/8/(bits.UintSize/8)), make([]byte, bytes/8*7)}
 }
 
 // A large heap has less garbage after a collection that has found more live data, until one doesn't.
@@ -40,7 +68,7 @@ func TestGrowth(t *testing.T) {
 		collected := make(chan struct{})
 		go run(t.Context(), collected)
 		synctest.Wait()
-		live := make([]byte, 3*roomMax)
+		live := smallNodes(3 * roomMax)
 		for _, want := range []uint64{50, 100} {
 			runtime.GC()
 			allocate(8 << 20)
@@ -167,7 +195,7 @@ func TestRest(t *testing.T) {
 
 // A large heap keeps its pace over a short pause.
 func TestPause(t *testing.T) {
-	live := make([]byte, 2*roomMax)
+	live := smallNodes(2 * roomMax)
 	runtime.GC()
 	defer runtime.GC() // for the next test
 	synctest.Test(t, func(t *testing.T) {

@@ -23,6 +23,9 @@ const (
 	maxTailBytes       = 32 << 20 // bytes of log before the checkpoint, for members that are a little behind
 	maxTailCount       = 20_000
 	cachedPart         = 64 // applied entries stay in memory up to this fraction of minCheckpointBytes
+
+	intervalSteps      = 16 // the intervals of two voters differ by at least this fraction
+	differentIntervals = 5
 )
 
 // Limits of the log that is kept for members that are catching up.
@@ -56,6 +59,7 @@ type ReceivedSnapshot struct {
 	Message *raftpb.Message
 	Machine *fsm.Machine
 	History []watch.Chunk // event history from the sender
+	Size    int64         // of its checkpoint in bytes
 	Content any           // data of the receiver, such as the file; the core doesn't use it
 
 	// Decided is called when the snapshot has been installed (nil) or discarded (the reason). May be nil.
@@ -105,6 +109,7 @@ func (q *checkpoints) init(c *Core, s Start) {
 	q.min = minCheckpointBytes
 	q.tailMax = maxTailBytes
 	q.index = s.Index
+	q.size = s.Size
 	q.conf = s.ConfState
 	q.sending = map[uint64]uint64{}
 	q.catchUpMax = maxCatchUpBytes
@@ -127,6 +132,9 @@ func (q *checkpoints) applied(n int) {
 	}
 	if q.c.applied < q.c.confIndex {
 		return // the state was frozen, and the configuration is ahead of it
+	}
+	if q.c.applied+CheckpointEvery <= q.c.replayEnd {
+		return // the rest of the replay would replace the nodes of this state long before they are written, and both would be in memory
 	}
 	q.busy = true
 	q.busyConf = q.c.conf
@@ -160,7 +168,7 @@ func (q *checkpoints) send(m *raftpb.Message, payload []byte) {
 // log that was kept for catching up, if the disk fills: without writes, no checkpoint would come.
 func (q *checkpoints) tick() {
 	c := q.c
-	// The largest entries would add 1 GiB before a checkpoint is possible, and a restart reads the whole log into memory.
+	// The largest entries would add 1 GiB before a checkpoint is possible, which takes that much of the disk and slows down a restart.
 	if q.gap >= q.gapMax && c.isLeader() && c.padFrom(c.applied) {
 		q.gap = 0
 	}
@@ -208,8 +216,18 @@ func (c *Core) trimProbe(m *raftpb.Message) {
 	})
 }
 
-// within returns how many bytes of log are between two checkpoints.
-func (q *checkpoints) within() int { return max(q.min, int(q.size/4*3)) }
+// within returns how many bytes of log are between two checkpoints. Each voter has an interval of its own, so that a majority isn't
+// slow at once. Different offsets wouldn't last: a member that installs a snapshot counts from the index of the sender's checkpoint.
+func (q *checkpoints) within() int {
+	place := 0
+	for _, id := range q.c.conf.GetVoters() {
+		if id < q.c.cfg.Self {
+			place++
+		}
+	}
+	longest := max(q.min, int(q.size/4*3))
+	return longest - longest/intervalSteps*(place%differentIntervals)
+}
 
 // take returns the checkpoint to write, once the log has reached it on the disk: a start needs the log to continue from there.
 func (q *checkpoints) take() *Checkpoint {
@@ -271,12 +289,12 @@ func (q *checkpoints) catchUpFrom(tail uint64) uint64 {
 		})
 	}
 	limit := q.catchUpMax + 2*q.size
-	if c.cfg.MaxData > 0 {
-		limit = min(limit, c.cfg.MaxData) // a restart reads the whole log into memory
+	base := c.FirstIndex() - 1
+	if most := uint64(c.cfg.MaxData / heldEntryCost); most > 0 && tail > most {
+		base = max(base, tail-most) // the index of the log is in memory
 	}
 	keep := tail
 	at := tail
-	base := c.FirstIndex() - 1
 	slices.Sort(needs)
 	for _, need := range slices.Backward(needs) {
 		for ; need >= base && at > need && limit >= 0; at-- {
@@ -405,6 +423,7 @@ func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
 	c.appliedTerm = term
 	c.checkpoints.busy = c.checkpoints.busy && c.checkpoints.next == nil // one that hasn't begun is dropped
 	c.checkpoints.since = 0
+	c.checkpoints.size = in.Size
 	c.checkpoints.next = nil
 	c.checkpoints.index = index
 	c.checkpoints.conf = in.Message.GetSnapshot().GetMetadata().GetConfState()

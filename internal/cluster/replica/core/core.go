@@ -57,6 +57,10 @@ type Config struct {
 	// ReadLog returns stored entries, from lo to before hi. If it is nil, all entries stay in memory.
 	ReadLog func(lo, hi uint64) ([]*raftpb.Entry, error)
 
+	// OnReplayed is called after each entry of Start.Stored was applied. It may use the disk, because the member doesn't serve yet.
+	// An error stops the member. May be nil.
+	OnReplayed func() error
+
 	// OnPeerApplied is called when another member reports the index up to which it has applied the log. May be nil. It
 	// must not block.
 	OnPeerApplied func(id, index uint64)
@@ -84,11 +88,13 @@ const (
 type Start struct {
 	HardState *raftpb.HardState
 	ConfState *raftpb.ConfState
-	Index     uint64          // of the last entry that Machine has applied
-	Term      uint64          // of that entry
-	Base      uint64          // index before the first of Entries, at most Index
-	BaseTerm  uint64          // of the entry at Base
-	Entries   []*raftpb.Entry // of the log, at least up to Index
+	Index     uint64            // of the last entry that Machine has applied
+	Term      uint64            // of that entry
+	Base      uint64            // index before the first entry of the log, at most Index
+	BaseTerm  uint64            // of the entry at Base
+	Stored    []raftlog.Summary // committed entries after Base, which Config.ReadLog reads
+	Entries   []*raftpb.Entry   // the rest of the log, which reaches at least up to Index
+	Size      int64             // bytes of the checkpoint that Machine comes from
 	Machine   *fsm.Machine
 	History   *watch.History
 	Journal   Journal // may be nil
@@ -136,6 +142,7 @@ type Core struct {
 	changes uint64
 
 	committed   uint64 // index of the last committed entry
+	replayEnd   uint64 // index of the last entry of Start.Stored
 	applied     uint64 // index of the last entry in the state; behind committed only while the member is quarantined or suspect
 	appliedTerm uint64
 	conf        *raftpb.ConfState // as of committed
@@ -232,11 +239,11 @@ func New(cfg Config, start Start) (*Core, error) {
 	c.keepalives.init(c, session.NewTracker(cfg.Tick))
 	c.digests.init(c)
 	// A member that joins has an empty log too; upgrade.tick corrects newCluster for it.
-	c.upgrade = upgrade{c: c, newCluster: start.Index == 0 && len(start.Entries) == 0}
+	c.upgrade = upgrade{c: c, newCluster: start.Index == 0 && len(start.Stored)+len(start.Entries) == 0}
 	c.memory.init(c)
 	c.options.c = c
 	c.membership.c = c
-	c.membership.stored(start.Entries, nil)
+	c.membership.stored(start.Entries, nil) // the changes in start.Stored are committed
 	c.quarantine.c, c.snapshotCheck.c = c, c
 	c.truncatedLog.init(c)
 	c.checkpoints.init(c, start)
@@ -295,7 +302,8 @@ func (c *Core) loadLog(s Start) error {
 	if c.cfg.ReadLog != nil {
 		c.log.Read = c.readLog
 	}
-	last := s.Base + uint64(len(s.Entries))
+	c.replayEnd = s.Base + uint64(len(s.Stored))
+	last := c.replayEnd + uint64(len(s.Entries))
 	if s.HardState.GetCommit() < s.Index || s.Base > s.Index || last < s.Index {
 		return fmt.Errorf("the state contains entry %d, but the log has entries %d to %d, and entry %d is the last committed one",
 			s.Index, s.Base+1, last, s.HardState.GetCommit())
@@ -305,6 +313,7 @@ func (c *Core) loadLog(s Start) error {
 			return fmt.Errorf("couldn't start the log after entry %d: %w", s.Base, err)
 		}
 	}
+	c.log.AppendStored(s.Stored)
 	if err := c.log.Append(s.Entries); err != nil {
 		return fmt.Errorf("couldn't load the log: %w", err)
 	}
@@ -317,6 +326,10 @@ func (c *Core) loadLog(s Start) error {
 	return nil
 }
 
+// Replaying reports whether entries of Start.Stored have yet to be applied. Until then, the driver must call Ready before any input.
+// Otherwise Raft would read them all once more to begin an election, and panic if that failed.
+func (c *Core) Replaying() bool { return c.committed < c.replayEnd }
+
 // maxLogReads is how many reads from the disk an iteration may make. Raft would fill a member's whole window at once, and on a slow
 // disk the leader would send no heartbeat for seconds.
 const maxLogReads = 2
@@ -325,7 +338,7 @@ const maxLogReads = 2
 var ErrNoFiles = errors.New("no more files can be opened")
 
 // readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted. After ErrNoFiles or too many
-// reads it gets no entries, and asks again after the next acknowledgement or heartbeat. Only catchUp can't wait for that.
+// reads it gets no entries, and asks again after the next acknowledgement or heartbeat. Only catchUp and the replay can't wait for that.
 func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 	if lo <= c.applied { // the entries are for another member
 		c.logReads++
@@ -335,6 +348,11 @@ func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 	}
 	c.pauses.readLog = true
 	entries, err := c.cfg.ReadLog(lo, hi)
+	if err != nil && c.Replaying() {
+		// Raft panics on ErrCompacted too for entries to apply. And after ErrNoFiles it would ask again at once, without end.
+		c.fail("couldn't read the log: %w", err)
+		return nil, nil
+	}
 	logged := c.noFiles
 	c.noFiles = errors.Is(err, ErrNoFiles)
 	if c.noFiles {

@@ -10,7 +10,7 @@ import (
 )
 
 // memory refuses writes before the state needs more memory than the members have. Every member has the whole state in
-// memory, and needs as much again to load it after a restart. Members with the same state would fail together. So each
+// memory, and needs as much again while it receives a snapshot. Members with the same state would fail together. So each
 // member tells the others how many bytes of state it has memory for (Config.MaxData). When the state reaches the lowest
 // value of the connected members, writes are refused, except those that free memory.
 //

@@ -136,7 +136,7 @@ func TestLargeEntriesDontDelayCheckpoints(t *testing.T) {
 func TestLogForCatchingUpIsBounded(t *testing.T) {
 	for name, limit := range map[string]func(leader *Core){
 		"bytes":  func(leader *Core) { leader.checkpoints.catchUpMax = CheckpointEvery << 9 },
-		"memory": func(leader *Core) { leader.cfg.MaxData = CheckpointEvery << 9 },
+		"memory": func(leader *Core) { leader.cfg.MaxData = CheckpointEvery * heldEntryCost },
 		"disk":   func(leader *Core) { leader.Free(leader.cfg.MinFreeSpace + 1) },
 	} {
 		c, write := behind(t)

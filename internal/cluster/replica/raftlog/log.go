@@ -21,14 +21,15 @@ type Log struct {
 	snapshot *raftpb.Snapshot
 
 	base   uint64          // index before the first entry
-	all    []summary       // from base on
+	all    []Summary       // from base on
 	cached []*raftpb.Entry // the end of the log
 	bytes  int             // memory that cached takes
 }
 
-type summary struct {
-	term uint64
-	size int // of the data
+// Summary is what the log keeps of an entry whose data is only on the disk.
+type Summary struct {
+	Term uint64
+	Size int // of the data
 }
 
 // overhead is the approximate memory of an entry besides its data.
@@ -36,7 +37,7 @@ const overhead = 128
 
 // New returns an empty log.
 func New(hard *raftpb.HardState, conf *raftpb.ConfState) *Log {
-	return &Log{hard: hard, conf: conf, snapshot: SnapshotAt(0, 0, &raftpb.ConfState{}), all: []summary{{}}}
+	return &Log{hard: hard, conf: conf, snapshot: SnapshotAt(0, 0, &raftpb.ConfState{}), all: []Summary{{}}}
 }
 
 // SnapshotAt describes a snapshot.
@@ -74,11 +75,11 @@ func (l *Log) Term(i uint64) (uint64, error) {
 	case i >= l.end():
 		return 0, raft.ErrUnavailable
 	}
-	return l.all[i-l.base].term, nil
+	return l.all[i-l.base].Term, nil
 }
 
 // Size returns the size of the data of an entry that is in the log.
-func (l *Log) Size(i uint64) int { return l.all[i-l.base].size }
+func (l *Log) Size(i uint64) int { return l.all[i-l.base].Size }
 
 // Entries implements raft.Storage.
 func (l *Log) Entries(lo, hi, maxSize uint64) (entries []*raftpb.Entry, err error) {
@@ -112,18 +113,21 @@ func (l *Log) Append(entries []*raftpb.Entry) error {
 		return nil
 	}
 	from, first := entries[0].GetIndex(), l.firstCached()
-	// Only applied entries are evicted, and those are never replaced.
+	// Only committed entries aren't in memory, and those are never replaced.
 	if from < first || from > l.end() {
 		return fmt.Errorf("entry %d doesn't fit: the next entry must be one from %d to %d", from, first, l.end())
 	}
 	l.release(l.cached[from-first:])
 	l.all, l.cached = l.all[:from-l.base], append(l.cached[:from-first], entries...)
 	for _, e := range entries {
-		l.all = append(l.all, summary{e.GetTerm(), len(e.GetData())})
+		l.all = append(l.all, Summary{e.GetTerm(), len(e.GetData())})
 		l.bytes += len(e.GetData()) + overhead
 	}
 	return nil
 }
+
+// AppendStored adds committed entries that Read can return. No entry may be in memory yet.
+func (l *Log) AppendStored(stored []Summary) { l.all = append(l.all, stored...) }
 
 func (l *Log) release(entries []*raftpb.Entry) {
 	for _, e := range entries {
@@ -154,7 +158,7 @@ func (l *Log) ApplySnapshot(s *raftpb.Snapshot) error {
 	}
 	l.snapshot = s
 	l.base = at.GetIndex()
-	l.all = []summary{{term: at.GetTerm()}}
+	l.all = []Summary{{Term: at.GetTerm()}}
 	l.cached = nil
 	l.bytes = 0
 	return nil
@@ -165,7 +169,7 @@ func (l *Log) CreateSnapshot(i uint64, conf *raftpb.ConfState) error {
 	if i <= l.snapshot.GetMetadata().GetIndex() {
 		return raft.ErrSnapOutOfDate
 	}
-	l.snapshot = SnapshotAt(i, l.all[i-l.base].term, conf)
+	l.snapshot = SnapshotAt(i, l.all[i-l.base].Term, conf)
 	return nil
 }
 

@@ -1,0 +1,64 @@
+package core
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
+	"github.com/coord-kv/coord/watch"
+)
+
+// TestVotersBeginCheckpointsApart: with the same log, no two voters begin their first checkpoint at the same index.
+func TestVotersBeginCheckpointsApart(t *testing.T) {
+	const value = 4 << 10
+	testenv.Long(t)
+	c := &cluster{t: t}
+	c.found(3, Config{CheckpointBytes: intervalSteps * CheckpointEvery * (value + 128)})
+	c.do(1, &op.Create{Path: "/n"})
+	for range (intervalSteps + 2) * CheckpointEvery {
+		c.do(1, &op.Set{Path: "/n", Data: make([]byte, value), If: op.Always})
+	}
+	by := map[uint64]uint64{}
+	for id, core := range c.cores {
+		index := core.checkpoints.index
+		if other := by[index]; other != 0 || index == 0 {
+			t.Errorf("member %d has its checkpoint at %d like member %d, want one at an index of its own", id, index, other)
+		}
+		by[index] = id
+	}
+}
+
+// TestCheckpointAfterStart: the size of the loaded checkpoint decides when the next one is due, and a replay begins only its last one.
+func TestCheckpointAfterStart(t *testing.T) {
+	const entries = 5*CheckpointEvery + 1
+	for size, want := range map[int64]uint64{0: 5 * CheckpointEvery, 2 * entries * EntryCost: 0} {
+		m := fsm.New()
+		start := Start{
+			HardState: &raftpb.HardState{Term: new(uint64(1)), Commit: new(uint64(entries))}, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
+			Size: size, Machine: m, History: watch.New(watch.Limits{}, nil, 0, m.Zxid()),
+		}
+		var log []*raftpb.Entry
+		for i := range uint64(entries) {
+			log = append(log, &raftpb.Entry{Index: new(i + 1), Term: new(uint64(1))})
+			start.Stored = append(start.Stored, raftlog.Summary{Term: 1})
+		}
+		read := func(lo, hi uint64) ([]*raftpb.Entry, error) { return log[lo-1 : hi-1], nil }
+		core, err := New(Config{Self: 1, Boot: 1, CheckpointBytes: 1, ReadLog: read}, start)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got uint64
+		for w, more := core.Ready(Clock{Mono: 1}); more; w, more = core.Ready(Clock{Mono: 1}) {
+			if w.Checkpoint != nil {
+				got = w.Checkpoint.Index
+			}
+		}
+		if got != want || core.Applied() != entries {
+			t.Errorf("after a checkpoint of %d bytes, the replay reaches %d with a checkpoint at %d, want %d and %d", size, core.Applied(), got, entries, want)
+		}
+	}
+}
