@@ -3,7 +3,6 @@ package zkmove
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -112,7 +111,7 @@ func (j *job) convert() (*fsm.Machine, error) {
 	j.owned = nil
 	m, err := fsm.Import(zxid, sessions, func(yield func(*fsm.StoredNode) bool) {
 		x, done := new(fsm.StoredNode), 0
-		j.drain(op.Root, j.root, func(path string, n *node) bool {
+		j.root.drain(op.Root, func(path string, n *node) bool {
 			j.describe(x, path, n)
 			done++
 			return j.progress(done, "building the state: %d nodes") == nil && yield(x)
@@ -130,31 +129,6 @@ func (j *job) convert() (*fsm.Machine, error) {
 }
 
 var super = []op.Identity{op.Super}
-
-// drain visits a subtree in the order of fsm.Import, until visit returns false. It releases the nodes on its way, because the
-// state needs as much memory again.
-func (t *tree) drain(path string, n *node, visit func(string, *node) bool) bool {
-	if !visit(path, n) {
-		return false
-	}
-	type child struct {
-		name string
-		*node
-	}
-	children := make([]child, 0, len(n.children))
-	for name, c := range n.children {
-		children = append(children, child{name, c})
-	}
-	n.children = nil
-	slices.SortFunc(children, func(a, b child) int { return strings.Compare(a.name, b.name) })
-	for i, c := range children {
-		children[i] = (child{})
-		if !t.drain(op.Join(path, c.name), c.node, visit) {
-			return false
-		}
-	}
-	return true
-}
 
 func (t *tree) describe(x *fsm.StoredNode, path string, n *node) {
 	x.Path = path

@@ -145,16 +145,6 @@ func (t *tree) kind(n *node) op.NodeKind {
 	return op.Ephemeral
 }
 
-// walk calls visit for a subtree, parents first and siblings in any order. It skips the nodes below one for which visit returns
-// false. The path of the root is empty, and a path is valid during the call.
-func (n *node) walk(path []byte, visit func(path []byte, n *node) bool) {
-	if visit(path, n) {
-		for name, child := range n.children {
-			child.walk(append(append(path, '/'), name...), visit)
-		}
-	}
-}
-
 func pathBuffer() []byte { return make([]byte, 0, op.MaxPathBytes) }
 
 // digestVersion is the version of ZooKeeper's digest that jute.Digests computes. Releases since 3.6 write it.
