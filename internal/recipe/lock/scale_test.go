@@ -250,6 +250,19 @@ var scales = []scale{
 		g := must(group.New(w.Open(), "x"))
 		return func(int) { g.Quit(ctx, must(g.Join(ctx, "me", nil, false))) }
 	}},
+	{"member joins, one watches", func(_ *testing.B, w *recipetest.World, n int) func(int) {
+		for i := range n {
+			must(must(group.New(w.Open(), "x")).Join(ctx, fmt.Sprint(i), nil, false))
+		}
+		f := must(group.New(w.Guest(), "x")).Watch()
+		w.Go(func() {
+			for {
+				f.Next(ctx)
+			}
+		})
+		g := must(group.New(w.Open(), "x"))
+		return func(i int) { must(g.Join(ctx, fmt.Sprint("new", i), nil, false)) }
+	}},
 	{"once, asked in vain", func(_ *testing.B, w *recipetest.World, n int) func(int) {
 		must(must(once.New(w.Open(), "x")).Begin(ctx, "a", 1e9, false))
 		o := must(once.New(w.Open(), "x"))
