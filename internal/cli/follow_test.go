@@ -95,6 +95,25 @@ func TestCacheAndRules(t *testing.T) {
 	until(t, "it follows again", has("/t= /t/a= /t/a/b=2", nil))
 }
 
+// TestGroupWatchAndRules: a rule that hides or reveals one member causes no event of that member, but the watch shows it.
+func TestGroupWatchAndRules(t *testing.T) {
+	_, file, admin, _ := closedMember(t)
+	admin("set", "/groups/g/a", "1", "--parents")
+	p := start(t, "groups", "watch", "g", "--token-file", file)
+	printed := func(want string) {
+		t.Helper()
+		until(t, "groups watch has printed\n"+want, func() bool { return p.out.String() == want })
+	}
+	printed("+ a  \"1\"\n")
+	admin("rules", "set", "/groups/g/a", "ops=admin")
+	printed("+ a  \"1\"\n- a\n")
+	admin("set", "/groups/g/a", "2")
+	admin("rules", "rm", "/groups/g/a")
+	printed("+ a  \"1\"\n- a\n+ a  \"2\"\n")
+	p.interrupt()
+	<-p.code
+}
+
 // TestTokenReplaced: commands go on with the new token of a file or a context. With a fixed token, they fail.
 func TestTokenReplaced(t *testing.T) {
 	testenv.NeedProcesses(t)
