@@ -38,6 +38,18 @@
 //	7  bye       id uint
 //	8  await     id uint, path string, scope byte, types byte, since uint, op
 //
+// # Newer verbs
+//
+// A member closes the connection at a verb that its release lacks. A newer member responds with unsupported until the cluster has
+// the verb's state version, which is 5 for these:
+//
+//	42  raise_sequence  path string, next uint
+//	43  receive         the queue's path string, maximum attempts int, first retry delay ms, refuse a last attempt bool. Only in a
+//	                    transaction, whose zxid is the token of the receipt. op.Receive describes the result
+//
+// A client sends receive only after the result of a rank of the queue's items has had more set. Otherwise it creates the claim of
+// the first item itself.
+//
 // # Frames from the server
 //
 //	64  welcome        id, session, epoch, next seq uint each, ttl ms, zxid uint, oldest uint, member string, cluster uint, key
