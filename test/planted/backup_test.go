@@ -21,7 +21,8 @@ var backupBugs = []bug{
 		{"internal/cluster/member/restored.go", `p.ID = placeholder(i)`, `_ = i; continue`},
 	}, "internal/cluster/member"},
 	{"backup-committed-only", "the backup of a survivor lacks the entries above its commit index", []edit{
-		{"internal/cluster/backup/survivor.go", `<= s.Last.Index {`, `<= s.Last.Index || e.GetIndex() > found.HardState.GetCommit() {`},
+		{"internal/cluster/backup/survivor.go", `if err := s.apply(e); err != nil {`,
+			`if e.GetIndex() > found.HardState.GetCommit() { break }; if err := s.apply(e); err != nil {`},
 	}, "internal/cluster/backup"},
 	{"backup-stale", "a member without a majority replaces good backups with its old state", []edit{
 		{"internal/cluster/backup/schedule.go", `op.Linearizable`, `op.Eventual`},

@@ -94,6 +94,7 @@ func TestOptionsDiffer(t *testing.T) {
 // A member whose directory is swapped acknowledges no write that a restart would lose. It serves reads, so that a backup is
 // possible, and continues when the directory is back.
 func TestSwappedDirectory(t *testing.T) {
+	testenv.Long(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	c := newCluster(t, 1)
 	x := c.nodes[0]

@@ -7,10 +7,12 @@ import (
 
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestFurtherJournal: a member that has lost its history by a snapshot says so, and names one that has it.
 func TestFurtherJournal(t *testing.T) {
+	testenv.Long(t)
 	c := newCluster(t, 3)
 	n1, n3 := c.nodes[0], c.nodes[2]
 	n1.cfg.JournalBytes, n3.cfg.JournalBytes = 4<<20, 4<<20

@@ -394,6 +394,7 @@ func (c *cluster) leader() (lead *node) {
 
 // A directory belongs to one member of one cluster. Opening it with another name or alone fails and changes nothing.
 func TestForeignDirectories(t *testing.T) {
+	testenv.Long(t)
 	c := newCluster(t, 3).start()
 	x := c.nodes[0]
 	x.create("/a")
