@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/cluster/journal"
 	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -217,7 +218,10 @@ func (d *Disk) install(r *received, keepLog bool) error {
 func Load(s *storage.Store, r *storage.Recovered, history watch.Limits) (replica.Start, error) {
 	start := replica.Start{
 		HardState: r.HardState, ConfState: r.ConfState, Base: r.Base.Index, BaseTerm: r.Base.Term,
-		Stored: r.Stored, Entries: r.Entries, Machine: fsm.New(),
+		Stored: make([]raftlog.Summary, len(r.Stored)), Entries: r.Entries, Machine: fsm.New(),
+	}
+	for i, summary := range r.Stored {
+		start.Stored[i] = raftlog.Summary(summary)
 	}
 	if r.Checkpoint != nil {
 		m, err := loadState(s)

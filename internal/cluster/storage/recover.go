@@ -11,7 +11,6 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
@@ -24,9 +23,9 @@ type Recovered struct {
 	// The initial state for Raft. Before the first checkpoint, ConfState is the one at the start of the log.
 	HardState *pb.HardState
 	ConfState *pb.ConfState
-	Base      Position          // the entry before the log; the checkpoint may include later ones
-	Stored    []raftlog.Summary // with Options.Summarize, the committed entries; Store.Entries reads them
-	Entries   []*pb.Entry       // the rest of the log
+	Base      Position    // the entry before the log; the checkpoint may include later ones
+	Stored    []Summary   // with Options.Summarize, the committed entries; Store.Entries reads them
+	Entries   []*pb.Entry // the rest of the log
 
 	Checkpoint *Info // nil if there is none; OpenCheckpoint reads its content
 

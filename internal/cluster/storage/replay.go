@@ -8,16 +8,21 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
+
+// Summary describes an entry of the log without its data.
+type Summary struct {
+	Term uint64
+	Size int // of the data
+}
 
 // replay is the state after all records of the log. It doesn't have the data of the entries, which can be three times as large as
 // the member's state.
 type replay struct {
-	base    Position          // before the first entry
-	entries []raftlog.Summary // consecutive
-	changes []uint64          // indexes of the entries that change the configuration
+	base    Position  // before the first entry
+	entries []Summary // consecutive
+	changes []uint64  // indexes of the entries that change the configuration
 	state   *pb.HardState
 	pending *Position // the log ends with the install of this snapshot
 
@@ -191,7 +196,7 @@ func (r *replay) applyEntries(rec record) error {
 	kept, _ := slices.BinarySearch(r.changes, first)
 	r.entries, r.changes = r.entries[:first-r.base.Index-1], r.changes[:kept]
 	for _, e := range entries {
-		r.entries = append(r.entries, raftlog.Summary{Term: e.Term, Size: len(e.data)})
+		r.entries = append(r.entries, Summary{Term: e.Term, Size: len(e.data)})
 		if e.kind != pb.EntryNormal {
 			r.changes = append(r.changes, e.Index)
 		}
