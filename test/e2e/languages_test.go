@@ -297,7 +297,7 @@ func (h *holders) checkOneHolder() {
 
 func (h *holders) await(what string, done func() bool) {
 	h.t.Helper()
-	const patience = 2 * slowest // a step takes many requests
+	const patience = 2 * slowest                                                       // a step takes many requests
 	for end := time.Now().Add(patience); !done(); time.Sleep(250 * time.Millisecond) { // polls other processes
 		if time.Now().After(end) {
 			h.t.Fatalf("waited for %v until %s", patience, what)

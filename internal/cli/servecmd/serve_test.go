@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -53,6 +55,17 @@ func TestDevAfterFailure(t *testing.T) {
 		if other := o.otherSize(); other != "" {
 			t.Errorf("for %d members, the directory is taken for that of %s", o.members, other)
 		}
+	}
+}
+
+// The directories of coord dev would keep a member of coord serve from starting again.
+func TestDevInDirectoryOfMember(t *testing.T) {
+	o := &devOptions{members: 1, dataDir: t.TempDir()}
+	if err := os.WriteFile(filepath.Join(o.dataDir, "wal-0000000000000001.log"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.specs(); err == nil || !strings.Contains(err.Error(), "start it with coord serve") {
+		t.Errorf("specs() returns %v, want a refusal that names coord serve", err)
 	}
 }
 

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
@@ -61,10 +62,14 @@ func (h handler) Receive(from uint64, f peer.Frame, more bool) {
 var errNotYet = errors.New("this member is still starting")
 
 // Snapshot receives, verifies and loads a snapshot without blocking the replica, and then passes it to the replica.
-func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) error {
+func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) (err error) {
 	r := h.m.replica.Load()
 	if r == nil {
 		return errNotYet
+	}
+	if observer := h.m.cfg.Observe; observer != nil {
+		start := time.Now()
+		defer func() { observer.CheckpointDone("receive", time.Since(start), err) }()
 	}
 	in, err := h.m.disk.Receive(t.Header, t.Size, t)
 	h.m.conditions.Set(condition.SnapshotFailed, "", err)

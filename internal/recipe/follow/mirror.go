@@ -65,6 +65,8 @@ func (m *Mirror[T]) Next(ctx context.Context) ([]T, op.Zxid, error) {
 			return nil, 0, Lost(m.conn)
 		case err == errReload, is(err, op.HistoryGone), is(err, op.ClusterChanged):
 			m.closeUpdates()
+		case is(err, op.FutureZxid) && m.draft != nil: // a member of release 0.4 may answer so when its cluster has replaced ours
+			m.closeUpdates()
 		case ctx.Err() != nil:
 			return nil, 0, err
 		default:
