@@ -172,14 +172,29 @@ func (w *world) recover() {
 	for i, m := range w.members {
 		w.spawn(func(t *task) {
 			c := &client{task: t, id: 1000 + i, at: m}
-			path := fmt.Sprintf("/probe%d", i)
-			key := &op.Key{Principal: "world", Key: path} // so that write can repeat it
-			if res := c.write(&op.Request{Op: &op.Create{Path: path}, Key: key}); res != nil && res.Err == nil {
-				rec.Probed = w.moment()
-			}
+			c.probe(fmt.Sprintf("/probe%d", i))
 		})
 	}
 	w.run(w.now+restTime, nil)
+	// Each lost session in the line of a lock takes its timeout and its delay, one after the other.
+	w.run(w.now+3*restTime, func() bool {
+		return !slices.ContainsFunc(w.history.Turns, func(t *check.Turn) bool { return t.Ended.Never() })
+	})
+}
+
+// probe creates a node. It tries until the end of the bound, because a crash that came during a slow write shows only when that ends.
+func (c *client) probe(path string) {
+	rec := &c.w.history.Recovery
+	for ; c.w.now < rec.Equal.At+recoveryBound; path += "-again" {
+		key := &op.Key{Principal: "world", Key: path} // so that write can repeat it
+		if res := c.write(&op.Request{Op: &op.Create{Path: path}, Key: key}); res != nil {
+			if res.Err == nil {
+				rec.Probed = c.w.moment()
+			}
+			return
+		}
+		c.sleep(time.Second)
+	}
 }
 
 // equal reports whether all members are running, agree on the leader and the index, and have the right state.
