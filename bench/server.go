@@ -143,12 +143,12 @@ func (s *server) runAs(i int, dir string, cmd *exec.Cmd) error {
 	return s.run(cmd, filepath.Join(dir, "log"))
 }
 
-// awaitAnswer repeats a request until it succeeds, or member i has ended. It has time for the largest tree.
+// awaitAnswer repeats a request until it succeeds, member i has ended, or three minutes are over.
 func (s *server) awaitAnswer(i int, request func() error) error {
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		err := request()
 		switch {
-		case err == nil || time.Since(start) > 10*time.Minute:
+		case err == nil || time.Since(start) > 3*time.Minute:
 			return err
 		case peakResident(s.cmds[i]) == 0:
 			return errors.New("the server has ended")
