@@ -115,7 +115,7 @@ func (c *chunks) after(seq uint64) []Chunk {
 // backlogBytes is far below the default of Limits.MemoryBytes, which leaves the rest for bursts and for pauses of the disk.
 const backlogBytes = 1 << 20
 
-// Backlog reports whether so many closed chunks aren't durable that the writer of the archive should store them now. It takes no lock.
+// Backlog reports whether it is time to write closed chunks to the archive, because many are only in memory. It takes no lock.
 func (h *History) Backlog() bool { return h.backlog.Load() }
 
 // Durable reports that the chunks up to this number are in the archive and survive a power failure.
