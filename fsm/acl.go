@@ -19,7 +19,7 @@ type acl struct {
 func (m *machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 	have := int64(len(list))
 	if have <= m.limits.ACLEntries {
-		resolved, ok := op.ResolveACL(list, auth)
+		resolved, ok := resolveACL(list, auth)
 		if !ok || !m.knowsACL(list) {
 			return &op.Error{Code: op.InvalidACL}
 		}
@@ -29,6 +29,14 @@ func (m *machine) checkACL(list []op.ACL, auth []op.Identity) *op.Error {
 		return &op.Error{Code: op.TooLarge, Limit: m.limits.ACLEntries, Have: have}
 	}
 	return nil
+}
+
+// resolveACL is op.ResolveACL without garbage for the open ACL, which ZooKeeper's clients spell out in each create.
+func resolveACL(list []op.ACL, auth []op.Identity) ([]op.ACL, bool) {
+	if slices.Equal(list, op.OpenACL) {
+		return op.OpenACL, true
+	}
+	return op.ResolveACL(list, auth)
 }
 
 // WithACL yields the path and the ACL of each node whose own ACL isn't the open one, and satisfies match. It walks the

@@ -54,6 +54,16 @@ func (s *nodeStore) Get(path string) (*node, bool) {
 	return s.unpack(path, value), true
 }
 
+// has reports whether there is a node at a valid path with this parent. With packed nodes, only the parent's names have to be
+// searched, and a create reads them anyway. A search of the large table would wait for the memory twice more.
+func (s *nodeStore) has(path string, parent *node) bool {
+	if s.packed == 0 || path == op.Root {
+		_, ok := s.table.Get(path)
+		return ok
+	}
+	return parent.dir() != nil && parent.dir().names.Has(op.Base(path))
+}
+
 // isPacked reports whether the existing node at path is packed.
 func (s *nodeStore) isPacked(path string) bool {
 	if s.packed == 0 {
