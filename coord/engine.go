@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/dialing"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -191,7 +192,13 @@ func ends(err error) bool {
 // outOfReach records that no address works. If all members reject the credentials before the first connection, the engine
 // ends, because a retry is useless. After the first connection, it keeps trying.
 func (e *engine) outOfReach(errs []error) {
-	why := fmt.Errorf("couldn't reach any member: %w", errors.Join(errs...))
+	all := errors.Join(errs...)
+	why := fmt.Errorf("couldn't reach any member: %w", all)
+	warning := "no member can be reached"
+	if endpoint.FailureOf(all) == endpoint.Full {
+		warning = "the cluster has no room for a session"
+		why = fmt.Errorf("%s: %w", warning, all)
+	}
 	final := !slices.ContainsFunc(errs, func(err error) bool {
 		return !errors.Is(err, ErrDenied) && !errors.Is(err, ErrUnauthenticated)
 	})
@@ -201,7 +208,7 @@ func (e *engine) outOfReach(errs []error) {
 	e.fallBehind(why)
 	fresh := isOpen(e.joined)
 	e.mu.Unlock()
-	e.cfg.log.Warn("no member can be reached", "error", why)
+	e.cfg.log.Warn(warning, "error", why)
 	if final && fresh && len(errs) > 0 {
 		e.fail(why)
 	}

@@ -452,7 +452,7 @@ func TestNobodyAnswers(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.talking("lock", "x", "--endpoints", "http://"+testenv.FreeAddr(t), "--", "true")
-	if said := r.line(); !strings.HasPrefix(said, "no member answers yet") {
+	if said := r.line(); !strings.HasPrefix(said, "no member has opened a session yet") {
 		t.Errorf("the command printed %q", said)
 	}
 }

@@ -15,7 +15,7 @@ import (
 func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Duration, work func(*coord.Session) (again bool)) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	late := time.AfterFunc(time.Second, func() { a.Note("no member answers yet; trying for %s (--timeout)", a.Timeout) })
+	late := time.AfterFunc(time.Second, func() { a.Note("no member has opened a session yet; trying for %s (--timeout)", a.Timeout) })
 	defer late.Stop()
 	limit := time.AfterFunc(a.Timeout, func() { stop(context.DeadlineExceeded) })
 	defer limit.Stop()

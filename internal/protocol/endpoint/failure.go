@@ -24,6 +24,7 @@ const (
 	HostName        Failure = "host_name"
 	Foreign         Failure = "foreign" // a proxy or another server has answered instead of a member
 	Limit           Failure = "limit"
+	Full            Failure = "full" // the cluster has no room for a new session
 	NeedsTLS        Failure = "needs_tls"
 	NoTLS           Failure = "no_tls"
 	UnknownCA       Failure = "unknown_ca"
@@ -49,6 +50,8 @@ func (f Failure) Advice() string {
 		return "a proxy or another server has answered: does --endpoints lack a prefix, as in http://HOST:PORT/coord? Does the proxy reach a member?"
 	case Limit:
 		return "raise the limit that the error names, or run this command from another address"
+	case Full:
+		return "delete data, or raise the limit that the error names; coord status shows what is full"
 	case Unauthenticated:
 		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate; " + viaSocket
 	case NoSocket:
@@ -86,6 +89,8 @@ func FailureOf(err error) Failure {
 		return Unauthenticated
 	case errors.Is(err, &op.Error{Code: op.Overloaded}), errors.Is(err, &op.Error{Code: op.RateLimited}):
 		return Limit
+	case errors.Is(err, &op.Error{Code: op.NoSpace}), errors.Is(err, &op.Error{Code: op.QuotaExceeded}):
+		return Full
 	case notTLS, errors.Is(err, http.ErrSchemeMismatch):
 		return NoTLS
 	case network != nil && network.Op == "remote error": // an alert of TLS
