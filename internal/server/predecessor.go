@@ -28,6 +28,9 @@ func awaitDirectory(ctx context.Context, dir string, log *slog.Logger) {
 	for end := time.Now().Add(lockPatience); time.Now().Before(end) && ctx.Err() == nil && storage.InUse(dir); {
 		time.Sleep(patiencePoll)
 	}
+	if storage.InUse(dir) { // its ports may fail the start before the directory does
+		log.Warn("another process still uses the data directory: is this member already running?", "dir", dir)
+	}
 }
 
 // listenPatiently listens at a TCP address, and waits briefly if that is in use.
