@@ -31,7 +31,8 @@
 //	2  write     id uint, seq uint, ack uint, key string, op
 //	3  read      id uint, options, op
 //	4  watch     id uint, path string, scope byte (0 exact, 1 children, 2 subtree), types byte (bits 1 to 4: created, changed,
-//	             deleted, acl_changed; 0: all; all four with bit 7: also end with history_gone if the rules hide a part), start byte
+//	             deleted, acl_changed; 0: all; all four with bit 7: also end with history_gone if the rules hide a part; all four with
+//	             bit 6: may leave out the counts that keep a latch closed), start byte
 //	             (0 now, 1 since, 2 initial), since uint, options, data bool
 //	5  unwatch   id uint, watch uint
 //	6  ping      id uint
