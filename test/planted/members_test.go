@@ -15,7 +15,7 @@ var memberBugs = []bug{
 		{"internal/cluster/replica/core/checkpoints.go", `if !inConf(at.GetConfState(), to) {`, `if at.GetIndex() < q.c.confIndex {`},
 	}, "internal/cluster/replica/core"},
 	{"members-checkpoint-conf", "a checkpoint gets the configuration of the time when it is complete", []edit{
-		{"internal/cluster/replica/core/checkpoints.go", `(index, c.checkpoints.busyConf)`, `(index, c.conf)`},
+		{"internal/cluster/replica/core/checkpoints.go", `CreateSnapshot(index, conf)`, `CreateSnapshot(index, c.conf)`},
 	}, "internal/cluster/replica/core"},
 	{"members-checkpoint-frozen", "a member that catches up writes a checkpoint with a later configuration", []edit{
 		{"internal/cluster/replica/core/checkpoints.go", `q.c.applied < q.c.confIndex`, `false`},

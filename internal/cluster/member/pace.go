@@ -13,6 +13,7 @@ type Progress struct {
 	Written, Size int64 // of the checkpoint in bytes; Size is an estimate
 	Log, Within   int64 // bytes of log since its state; the next checkpoint is due after Within bytes
 	Began         time.Time
+	Awaited       bool // see replica.Checkpoint
 }
 
 // idlePace is the rate in bytes per second at which a checkpoint is written even if the log doesn't grow.
@@ -23,7 +24,7 @@ const idlePace = 8 << 20
 // the next one. The rest is a reserve for a wrong estimate.
 func (p Progress) allowed(elapsed time.Duration) int64 {
 	part := float64(p.Log) / float64(max(p.Within/4*3, 1))
-	if part >= 1 {
+	if part >= 1 || p.Awaited {
 		return p.Written
 	}
 	return max(int64(part*float64(p.Size)), int64(elapsed.Seconds()*idlePace))
@@ -53,6 +54,7 @@ func (d *Disk) progress(cut *replica.Checkpoint) (wrote func(bytes int), now fun
 	begin := d.logged.Load()
 	return func(bytes int) { p.Written += int64(bytes) }, func() Progress {
 		p.Log = d.logged.Load() - begin
+		p.Awaited = cut.Awaited.Load()
 		return p
 	}
 }

@@ -19,6 +19,7 @@ func TestPace(t *testing.T) {
 		{Progress{Size: 600 * M, Within: 400 * M}, 2 * time.Second, 2 * idlePace},
 		{Progress{Size: 600 * M, Within: 400 * M, Log: 100 * M}, 2 * time.Second, 200 * M},
 		{Progress{Size: 600 * M, Within: 400 * M, Log: 300 * M, Written: 700 * M}, 2 * time.Second, 700 * M}, // larger than estimated
+		{Progress{Size: 600 * M, Within: 400 * M, Written: 500 * M, Awaited: true}, time.Second, 500 * M},
 	} {
 		if got := c.p.allowed(c.elapsed); got != c.want {
 			t.Errorf("%+v after %v: %d bytes are allowed, want %d", c.p, c.elapsed, got, c.want)

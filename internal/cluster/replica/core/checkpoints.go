@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -23,6 +24,11 @@ const (
 	maxTailBytes       = 32 << 20 // bytes of log before the checkpoint, for members that are a little behind
 	maxTailCount       = 20_000
 	cachedPart         = 64 // applied entries stay in memory up to this fraction of minCheckpointBytes
+
+	// A start takes about ten times as long to replay a small change as to load a node. So a large tree also gets a checkpoint after a
+	// number of changes. By the bytes alone, the replay would take ten times as long as the load.
+	minCheckpointChanges = 1 << 20
+	nodesPerChange       = 6
 
 	intervalSteps      = 16 // the intervals of two voters differ by at least this fraction
 	differentIntervals = 5
@@ -50,7 +56,11 @@ type Checkpoint struct {
 	View        *fsm.View
 	Zxid        op.Zxid
 	Digest      fsm.Digest
-	Within      int64 // bytes of log until the next checkpoint, with EntryCost for each entry
+	Within      int64 // bytes of log that are expected until the next checkpoint, with EntryCost for each entry
+
+	// Awaited says that more than the deletion of the log depends on this checkpoint, so it is written at full speed. The core may
+	// set it at any time. At the usual pace, a large state takes minutes.
+	Awaited atomic.Bool
 }
 
 // ReceivedSnapshot is a snapshot from another member. It is complete, checked and loaded, and is to replace this
@@ -84,22 +94,23 @@ func (in *ReceivedSnapshot) index() uint64 { return in.Message.GetSnapshot().Get
 type checkpoints struct {
 	c          *Core
 	min        int
-	tailMax    int    // bytes of log to keep before a checkpoint
-	catchUpMax int64  // see maxCatchUpBytes
-	gap        int    // bytes of log applied since the last index at which a checkpoint was possible
-	gapMax     int    // at which the leader makes the next one possible
-	surplus    int    // checkpoints until the disk has no log that was kept for catching up
-	since      int    // bytes of log applied since the last checkpoint
-	size       int64  // bytes of the last checkpoint
-	index      uint64 // index of the last checkpoint
-	busy       bool
-	wanted     bool              // write a checkpoint at the next possible index
-	conf       *raftpb.ConfState // as of the last checkpoint
-	busyConf   *raftpb.ConfState // as of the checkpoint that is being written
-	sending    map[uint64]uint64 // by member: index of the checkpoint that it receives
-	newcomers  []uint64          // members that need a checkpoint, but joined after the last one
-	pause      int               // ticks until another checkpoint is requested
-	next       *Checkpoint
+	tailMax    int                 // bytes of log to keep before a checkpoint
+	catchUpMax int64               // see maxCatchUpBytes
+	gap        int                 // bytes of log applied since the last index at which a checkpoint was possible
+	gapMax     int                 // at which the leader makes the next one possible
+	surplus    int                 // checkpoints until the disk has no log that was kept for catching up
+	since      int                 // bytes of log applied since the last checkpoint
+	changes    int                 // of nodes since the last checkpoint
+	minChanges int                 // see minCheckpointChanges
+	size       int64               // bytes of the last checkpoint
+	index      uint64              // index of the last checkpoint
+	writing    *Checkpoint         // nil if none is being written
+	wanted     bool                // write a checkpoint at the next possible index
+	conf       *raftpb.ConfState   // as of the last checkpoint
+	sending    map[uint64]uint64   // by member: index of the checkpoint that it receives
+	newcomers  []uint64            // members that need a checkpoint, but joined after the last one
+	pause      int                 // ticks until another checkpoint is requested
+	next       *Checkpoint         // writing, until it is handed to the disk
 	installing *ReceivedSnapshot   // the snapshot that is being installed, between Ready and Persisted
 	incoming   []*ReceivedSnapshot // received since the last iteration; Raft accepts at most one of them
 }
@@ -107,6 +118,7 @@ type checkpoints struct {
 func (q *checkpoints) init(c *Core, s Start) {
 	q.c = c
 	q.min = minCheckpointBytes
+	q.minChanges = minCheckpointChanges
 	q.tailMax = maxTailBytes
 	q.index = s.Index
 	q.size = s.Size
@@ -127,7 +139,7 @@ func (q *checkpoints) applied(n int) {
 	if q.c.applied%CheckpointEvery == 0 {
 		q.gap = 0
 	}
-	if q.busy || q.c.quarantine.halted() || q.c.applied%CheckpointEvery != 0 || (!q.wanted && q.since < q.within()) {
+	if q.writing != nil || q.c.quarantine.halted() || q.c.applied%CheckpointEvery != 0 || (!q.wanted && !q.due()) {
 		return
 	}
 	if q.c.applied < q.c.confIndex {
@@ -136,10 +148,6 @@ func (q *checkpoints) applied(n int) {
 	if q.c.applied+CheckpointEvery <= q.c.replayEnd {
 		return // the rest of the replay would replace the nodes of this state long before they are written, and both would be in memory
 	}
-	q.busy = true
-	q.busyConf = q.c.conf
-	q.wanted = false
-	q.since = 0
 	q.c.history.Cut()
 	if q.c.journal != nil {
 		q.c.journal.Cut(q.c.machine.State)
@@ -148,8 +156,20 @@ func (q *checkpoints) applied(n int) {
 	q.next = &Checkpoint{
 		Index: q.c.applied, Term: q.c.appliedTerm, Conf: q.c.conf,
 		View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),
-		Within: int64(q.within()),
+		Within: int64(min(q.since, q.within())),
 	}
+	q.next.Awaited.Store(q.wanted)
+	q.writing = q.next
+	q.wanted = false
+	q.since, q.changes = 0, 0
+}
+
+// await reports whether a checkpoint is being written. If so, the caller has to wait for it, and it is written at full speed.
+func (q *checkpoints) await() bool {
+	if q.writing != nil {
+		q.writing.Awaited.Store(true)
+	}
+	return q.writing != nil
 }
 
 // send sends the checkpoint that a message describes. Raft ignores a snapshot whose configuration lacks the receiver,
@@ -174,7 +194,7 @@ func (q *checkpoints) tick() {
 	}
 	q.pause = max(0, q.pause-1)
 	frees := q.surplus > 0 && !q.roomy()
-	if (len(q.newcomers) == 0 && !frees) || q.busy {
+	if (len(q.newcomers) == 0 && !frees) || q.await() {
 		return
 	}
 	last, err := c.log.Snapshot()
@@ -216,16 +236,33 @@ func (c *Core) trimProbe(m *raftpb.Message) {
 	})
 }
 
-// within returns how many bytes of log are between two checkpoints. Each voter has an interval of its own, so that a majority isn't
-// slow at once. Different offsets wouldn't last: a member that installs a snapshot counts from the index of the sender's checkpoint.
-func (q *checkpoints) within() int {
+// due reports whether the log since the last checkpoint has enough bytes or changes for the next one.
+func (q *checkpoints) due() bool {
+	if q.since >= q.within() {
+		return true
+	}
+	if q.changes < q.stagger(q.minChanges) {
+		return false
+	}
+	nodes := int64(0)
+	for _, n := range q.c.machine.Counts().Nodes {
+		nodes += n
+	}
+	return q.changes >= q.stagger(int(nodes/nodesPerChange))
+}
+
+// within returns the most bytes of log between two checkpoints.
+func (q *checkpoints) within() int { return q.stagger(max(q.min, int(q.size/4*3))) }
+
+// stagger gives each voter an interval of its own, so that a majority isn't slow at once. Different offsets wouldn't last: a member
+// that installs a snapshot counts from the index of the sender's checkpoint.
+func (q *checkpoints) stagger(longest int) int {
 	place := 0
 	for _, id := range q.c.conf.GetVoters() {
 		if id < q.c.cfg.Self {
 			place++
 		}
 	}
-	longest := max(q.min, int(q.size/4*3))
 	return longest - longest/intervalSteps*(place%differentIntervals)
 }
 
@@ -242,20 +279,20 @@ func (q *checkpoints) take() *Checkpoint {
 // CheckpointDone says that the checkpoint at that index is durable and current, or that writing it failed without
 // damage because of a full disk. In that case the next attempt follows after the usual amount of log.
 func (c *Core) CheckpointDone(index uint64, size int64, err error) {
-	c.checkpoints.busy = false
+	conf := c.checkpoints.writing.Conf // the members may have changed while the checkpoint was written
+	c.checkpoints.writing = nil
 	c.checkpoints.surplus = max(0, c.checkpoints.surplus-1)
 	if err != nil {
 		c.cfg.Raise(condition.CheckpointPostponed, "", err.Error())
 		return
 	}
 	c.cfg.Clear(condition.CheckpointPostponed, "")
-	// busyConf, because the members may have changed while the checkpoint was written.
-	if err := c.log.CreateSnapshot(index, c.checkpoints.busyConf); err != nil {
+	if err := c.log.CreateSnapshot(index, conf); err != nil {
 		return // a snapshot from the leader has replaced it
 	}
 	c.checkpoints.size = size
 	c.checkpoints.index = index
-	c.checkpoints.conf = c.checkpoints.busyConf
+	c.checkpoints.conf = conf
 	tail := c.checkpoints.tail(index)
 	keep := c.checkpoints.catchUpFrom(tail)
 	if keep < tail {
@@ -421,8 +458,10 @@ func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
 	c.machine = in.Machine
 	c.applied = index
 	c.appliedTerm = term
-	c.checkpoints.busy = c.checkpoints.busy && c.checkpoints.next == nil // one that hasn't begun is dropped
-	c.checkpoints.since = 0
+	if c.checkpoints.next != nil {
+		c.checkpoints.writing = nil // one that hasn't begun is dropped
+	}
+	c.checkpoints.since, c.checkpoints.changes = 0, 0
 	c.checkpoints.size = in.Size
 	c.checkpoints.next = nil
 	c.checkpoints.index = index

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -60,5 +61,29 @@ func TestCheckpointAfterStart(t *testing.T) {
 		if got != want || core.Applied() != entries {
 			t.Errorf("after a checkpoint of %d bytes, the replay reaches %d with a checkpoint at %d, want %d and %d", size, core.Applied(), got, entries, want)
 		}
+	}
+}
+
+// TestCheckpointAfterManyChanges: small changes cause a checkpoint long before their bytes would, but only in proportion to the tree.
+func TestCheckpointAfterManyChanges(t *testing.T) {
+	const nodes = 3 * CheckpointEvery * nodesPerChange
+	c := &cluster{t: t}
+	c.found(1, Config{})
+	c.do(1, &op.Create{Path: "/n"})
+	for range nodes / CheckpointEvery {
+		c.do(1, &op.Txn{Then: slices.Repeat([]op.Op{&op.Create{Path: "/n/", Sequence: true}}, CheckpointEvery)})
+	}
+	q := &c.cores[1].checkpoints
+	q.minChanges = 1
+	c.writes(CheckpointEvery)
+	first := q.index
+	var next *Checkpoint
+	c.slowCut = func(cut *Checkpoint) { next = cut }
+	c.writes(3 * CheckpointEvery)
+	if first == 0 || next == nil || next.Index != first+3*CheckpointEvery {
+		t.Fatalf("the checkpoint at %d is followed by %+v, want one %d entries later", first, next, 3*CheckpointEvery)
+	}
+	if most := int64(3 * CheckpointEvery * 4 * EntryCost); next.Within > most {
+		t.Errorf("it is paced for %d bytes of log, want at most the %d of such an interval", next.Within, most)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // Members that lack them get a snapshot.
 func (c *Core) FilesLost(upTo uint64, needsCheckpoint bool) (forgotten bool) {
 	q := &c.checkpoints
-	if q.busy || q.installing != nil || c.quarantine.halted() || c.quarantine.healing != nil {
+	if q.await() || q.installing != nil || c.quarantine.halted() || c.quarantine.healing != nil {
 		return false // a new checkpoint is on its way, and the log must continue from it
 	}
 	if !needsCheckpoint && upTo <= q.index {

@@ -258,6 +258,30 @@ func TestCheckpointHasTheConfigurationOfItsIndex(t *testing.T) {
 	}
 }
 
+// A new member needs a checkpoint that names it. Neither that one nor an earlier one in its way is written slowly.
+func TestNewMemberWaitsForNoPacedCheckpoint(t *testing.T) {
+	c := changing(t, 1)
+	c.writes(CheckpointEvery)
+	var slow *Checkpoint
+	c.slowCut = func(cut *Checkpoint) { slow = cut }
+	c.writes(CheckpointEvery)
+	c.ticks(3)
+	if slow.Awaited.Load() {
+		t.Error("an ordinary checkpoint is awaited, want it paced")
+	}
+	c.join("2", 2, op.AddLearner)
+	for _, which := range []string{"in the way", "for the new member"} {
+		c.ticks(3)
+		if !slow.Awaited.Load() {
+			t.Fatalf("the checkpoint %s is paced, want it awaited", which)
+		}
+		c.cut(1, slow)
+	}
+	c.slowCut = nil
+	c.ticks(DefaultElectionTicks)
+	c.agree()
+}
+
 // A member with a frozen state follows the configuration, and writes no checkpoint that mixes the two.
 func TestFrozenStateDuringAChange(t *testing.T) {
 	c := changing(t, 4)

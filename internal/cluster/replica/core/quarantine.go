@@ -137,7 +137,7 @@ func (q *quarantine) tick() {
 func (q *quarantine) fetch() {
 	c := q.c
 	q.ticks++
-	if q.ticks < c.cfg.ElectionTicks || c.lead == 0 || c.checkpoints.busy || q.healing != nil || c.snapshotCheck.busy() {
+	if q.ticks < c.cfg.ElectionTicks || c.lead == 0 || c.checkpoints.await() || q.healing != nil || c.snapshotCheck.busy() {
 		return
 	}
 	q.ticks = 0
@@ -186,7 +186,7 @@ func (q *quarantine) stateRequest(from uint64, payload []byte) error {
 	}
 	c := q.c
 	switch {
-	case !c.isLeader() || q.halted() || c.checkpoints.busy || c.checkpoints.sending[from] != 0 || !c.isMember(from):
+	case !c.isLeader() || q.halted() || c.checkpoints.sending[from] != 0 || !c.isMember(from) || c.checkpoints.await():
 	case c.checkpoints.index == 0 || c.checkpoints.index < base || !inConf(c.checkpoints.conf, from):
 		c.checkpoints.wanted = true
 		c.pad()

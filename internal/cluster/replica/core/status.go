@@ -60,6 +60,8 @@ func (c *Core) serves() (bool, string) {
 		return false, c.quarantine.reason()
 	case c.missing() != nil:
 		return false, c.missing().Detail
+	case c.Replaying():
+		return false, "replaying the log"
 	case !c.reads.serving && c.lead == 0:
 		return false, "no leader is known yet"
 	case !c.reads.serving:
