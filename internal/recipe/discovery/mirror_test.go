@@ -72,7 +72,11 @@ func TestFollowersEqualReads(t *testing.T) {
 	if testenv.Sample() {
 		n = min(n, 30)
 	}
-	for seed := *first; seed < *first+n; seed++ {
+	played := []uint64{606} // has a rare ACL that hides the nodes of a recipe, but doesn't end the follower
+	for i := range n {
+		played = append(played, *first+i)
+	}
+	for _, seed := range played {
 		x := allFollowed[seed%uint64(len(allFollowed))]
 		if err := followRandomly(recipetest.New(seed), x); err != nil {
 			t.Fatalf("-first-seed %d, %s: %v", seed, x.dir, err)
@@ -211,26 +215,63 @@ func (g *gaps) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 	return events, at, err
 }
 
+// restless is a connection on which a node changes before and after each read.
+type restless struct {
+	recipe.Conn
+	w     *recipetest.World
+	reads int
+}
+
+func (c *restless) Watch(ctx context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
+	events, err := c.Conn.Watch(ctx, f, from)
+	return &together{events, c.w}, err
+}
+
+// together delivers all events at once, so that they are always ahead of the last read.
+type together struct {
+	recipe.Events
+	w *recipetest.World
+}
+
+func (x *together) Next(ctx context.Context) (all []op.Event, at op.Zxid, err error) {
+	for err == nil && (len(all) == 0 || at < x.w.View().Zxid()) {
+		var events []op.Event
+		events, at, err = x.Events.Next(ctx)
+		all = append(all, events...)
+	}
+	return all, at, err
+}
+
+func (c *restless) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
+	c.reads++
+	if c.reads > 500 {
+		return nil, errors.New("the follower has read 500 times")
+	}
+	change := &op.Create{Path: "/groups/x/a", Parents: true, Replace: true}
+	c.Do(ctx, change)
+	defer c.Do(ctx, change)
+	return c.Conn.Read(ctx, o, ro)
+}
+
 // TestFollowerOfRestlessNode: a follower makes progress although a node changes again before each read of it.
 func TestFollowerOfRestlessNode(t *testing.T) {
 	w := recipetest.New(1)
 	results := 0
 	follower := w.Go(func() {
-		for f := group.At(w.Guest(), "/groups/x").Watch(); ; results++ {
+		for f := group.At(&restless{Conn: w.Guest(), w: w}, "/groups/x").Watch(); results < 4; results++ {
 			if _, _, err := f.Next(t.Context()); err != nil {
-				t.Errorf("Next: %v", err)
+				t.Errorf("Next after %d results = %v, want a result", results, err)
 				return
 			}
 		}
 	})
-	w.Run()
-	for range 500 {
+	for range 4 {
+		w.Run()
 		w.Guest().Do(t.Context(), &op.Create{Path: "/groups/x/a", Parents: true, Replace: true})
-		w.Guest().Do(t.Context(), &op.Create{Path: "/groups/x/b", Parents: true, Replace: true})
-		w.Step()
 	}
+	w.Run()
 	w.Kill(follower)
 	if results < 4 {
-		t.Errorf("Next has returned %d results during 1,000 writes; want at least 4", results)
+		t.Errorf("Next has returned %d results, want 4", results)
 	}
 }
