@@ -143,12 +143,17 @@ func (s *server) runAs(i int, dir string, cmd *exec.Cmd) error {
 	return s.run(cmd, filepath.Join(dir, "log"))
 }
 
-// awaitAnswer repeats a request until it succeeds, member i has ended, or three minutes are over.
+// awaitAnswer repeats a request until it succeeds, member i has ended, or three minutes are over. A member that joins gets ten,
+// because it has to copy the data too.
 func (s *server) awaitAnswer(i int, request func() error) error {
+	limit := 3 * time.Minute
+	if i > 0 {
+		limit = 10 * time.Minute
+	}
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		err := request()
 		switch {
-		case err == nil || time.Since(start) > 3*time.Minute:
+		case err == nil || time.Since(start) > limit:
 			return err
 		case peakResident(s.cmds[i]) == 0:
 			return errors.New("the server has ended")
