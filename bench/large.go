@@ -16,6 +16,7 @@ const (
 // The rows of a large tree that other tables use.
 const (
 	leastMemory = "peak memory of a restart and light load"
+	busyMemory  = "peak memory under sets"
 	restarted   = "restart after kill -9"
 	caughtUp    = "a new member catches up"
 	commonHalf  = "p99 at half of ZooKeeper's rate"
@@ -192,7 +193,7 @@ func (l *large) measureSets(common *float64) error {
 	if *common != 0 && r.errors == 0 {
 		l.add(commonHalf, "ms", millis(r.quantile(.99)))
 	}
-	l.add("peak memory under sets", "MiB", float64(peakResident(l.cmds[0])>>20))
+	l.add(busyMemory, "MiB", float64(peakResident(l.cmds[0])>>20))
 	return r.err()
 }
 

@@ -14,10 +14,10 @@ const (
 // plot draws how many times better than the best peer coord is, for each row that has a peer.
 func (r *report) plot() []byte {
 	const (
-		width            = 860
+		width            = 960
 		top              = 96
 		step             = 20
-		origin, doubling = 430, 50 // in pixels: the position of 1, and the length of a factor of 2
+		origin, doubling = 530, 50 // in pixels: the position of 1, and the length of a factor of 2
 		lowest, highest  = 0.25, 64
 	)
 	at := func(factor float64) float64 { return origin + doubling*math.Log2(min(max(factor, lowest), highest)) }

@@ -60,13 +60,23 @@ func (r *report) publish(root string) error {
 	return nil
 }
 
-// writeNodeMemory writes the resident memory of coord's large tree, for each node.
+// writeNodeMemory writes the resident memory of coord's large trees for each node, beside what max-data counts for it.
 func (r *report) writeNodeMemory(out io.Writer) {
-	t := newTable(true, "bytes for each of a million nodes with 100 bytes", "")
+	const record = 256
+	clickHouse := record + len(shape{perDir: 1}.leaf(0)) + leafBytes
+	t := newTable(true, "bytes for each node", "counted as data", "memory under writes")
 	t.out = out
-	for _, what := range []string{"memory at rest", "memory, just written", "memory under sets"} {
-		if mib, ok := r.row(million + what).values["coord"]; ok {
-			t.row(what, number(mib*(1<<20)/1e6))
+	for _, tree := range []struct {
+		name, row string
+		nodes     float64
+		counted   int
+	}{
+		{"a million with values of 100 bytes", million + "memory under sets", 1e6, record + len(key(1e6-1)) + len(newValue())},
+		{"a million like ClickHouse's", "1,000,000 children: " + busyMemory, 1e6, clickHouse},
+		{"ten million like ClickHouse's", tenMillion + busyMemory, 1e7, clickHouse},
+	} {
+		if mib, ok := r.row(tree.row).values["coord"]; ok {
+			t.row(tree.name, number(float64(tree.counted)), number(mib*(1<<20)/tree.nodes))
 		}
 	}
 	t.flush()

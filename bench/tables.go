@@ -96,11 +96,15 @@ func (x *row) text(system string) string {
 // writer returns a function that writes the table.
 func (r *report) writer(s selection) func(io.Writer) {
 	return func(out io.Writer) {
-		t := newTable(true, s.title, "coord", "ZooKeeper", "etcd")
+		columns := 4
+		if s.title == largeTable.title {
+			columns-- // etcd takes no part
+		}
+		t := newTable(true, []string{s.title, "coord", "ZooKeeper", "etcd"}[:columns]...)
 		t.out = out
 		for _, named := range s.rows {
 			x := r.row(named.what)
-			t.row(named.name, x.text("coord"), x.text("zookeeper"), x.text("etcd"))
+			t.row([]string{named.name, x.text("coord"), x.text("zookeeper"), x.text("etcd")}[:columns]...)
 		}
 		t.flush()
 		if len(r.failures) > 0 {
