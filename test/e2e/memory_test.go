@@ -22,6 +22,9 @@ var memoryLimit = flag.Int64("memory", 0, "`MiB` of memory for each process of T
 
 // TestMemoryLimit: a member that is full by its default max-data survives everything that loads or copies its state. The kernel kills
 // a process that exceeds the limit.
+//
+// The member is filled with small nodes, and then with large values. The test restarts and kills it, adds a member, and takes and
+// restores a backup. Each process runs in a control group of its own.
 func TestMemoryLimit(t *testing.T) {
 	if *memoryLimit == 0 {
 		t.Skip("needs -memory")

@@ -76,6 +76,7 @@ func lockOf(visit string) string {
 
 // TestSoak: while clients come and go, the heap, the goroutines and the descriptors of each member level off. Every visit has new
 // names, so that whatever a member keeps by path, session or key would grow. The bounded buffers are small, and fill in the first minutes.
+// The test measures 60 times, and fails if the medians still rise in the last third.
 func TestSoak(t *testing.T) {
 	if *soak == 0 {
 		t.Skip("needs -soak")
