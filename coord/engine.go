@@ -13,7 +13,6 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/dialing"
-	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -195,8 +194,8 @@ func (e *engine) outOfReach(errs []error) {
 	all := errors.Join(errs...)
 	why := fmt.Errorf("couldn't reach any member: %w", all)
 	warning := "no member can be reached"
-	if endpoint.FailureOf(all) == endpoint.Full {
-		warning = "the cluster has no room for a session"
+	if errors.Is(all, ErrNoSpace) || errors.Is(all, ErrQuotaExceeded) {
+		warning = "a member has no room for a session"
 		why = fmt.Errorf("%s: %w", warning, all)
 	}
 	final := !slices.ContainsFunc(errs, func(err error) bool {

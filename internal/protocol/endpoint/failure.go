@@ -24,7 +24,7 @@ const (
 	HostName        Failure = "host_name"
 	Foreign         Failure = "foreign" // a proxy or another server has answered instead of a member
 	Limit           Failure = "limit"
-	Full            Failure = "full" // the cluster has no room for a new session
+	Full            Failure = "full" // a member has no memory or disk space for a new session
 	NeedsTLS        Failure = "needs_tls"
 	NoTLS           Failure = "no_tls"
 	UnknownCA       Failure = "unknown_ca"
@@ -51,7 +51,7 @@ func (f Failure) Advice() string {
 	case Limit:
 		return "raise the limit that the error names, or run this command from another address"
 	case Full:
-		return "delete data, or raise the limit that the error names; coord status shows what is full"
+		return "delete data, or give the members more memory or disk space; coord status shows what is full"
 	case Unauthenticated:
 		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate; " + viaSocket
 	case NoSocket:
@@ -87,9 +87,10 @@ func FailureOf(err error) Failure {
 	switch {
 	case errors.Is(err, &op.Error{Code: op.Unauthenticated}):
 		return Unauthenticated
-	case errors.Is(err, &op.Error{Code: op.Overloaded}), errors.Is(err, &op.Error{Code: op.RateLimited}):
+	case errors.Is(err, &op.Error{Code: op.Overloaded}), errors.Is(err, &op.Error{Code: op.RateLimited}),
+		errors.Is(err, &op.Error{Code: op.QuotaExceeded}):
 		return Limit
-	case errors.Is(err, &op.Error{Code: op.NoSpace}), errors.Is(err, &op.Error{Code: op.QuotaExceeded}):
+	case errors.Is(err, &op.Error{Code: op.NoSpace}):
 		return Full
 	case notTLS, errors.Is(err, http.ErrSchemeMismatch):
 		return NoTLS
