@@ -20,7 +20,7 @@ import (
 
 // Defaults for how often a checkpoint is written, and how much of the log before it is kept.
 const (
-	minCheckpointBytes = 64 << 20 // bytes of log between two checkpoints
+	minCheckpointBytes = 64 << 20 // bytes of log that cause a checkpoint of a small state
 	maxTailBytes       = 32 << 20 // bytes of log before the checkpoint, for members that are a little behind
 	maxTailCount       = 20_000
 	cachedPart         = 64 // applied entries stay in memory up to this fraction of minCheckpointBytes
@@ -128,7 +128,7 @@ func (q *checkpoints) init(c *Core, s Start) {
 	q.gapMax = minCheckpointBytes
 }
 
-// SetCheckpointBytes sets how many bytes of log are between two checkpoints. A quarter of that is kept before a checkpoint.
+// SetCheckpointBytes sets how many bytes of log cause a checkpoint of a small state. A quarter of that is kept before a checkpoint.
 // Simulations use small values.
 func (c *Core) SetCheckpointBytes(n int) { c.checkpoints.min, c.checkpoints.tailMax = n, n/4 }
 
@@ -156,7 +156,7 @@ func (q *checkpoints) applied(n int) {
 	q.next = &Checkpoint{
 		Index: q.c.applied, Term: q.c.appliedTerm, Conf: q.c.conf,
 		View: q.c.machine.View(), Zxid: q.c.machine.Zxid(), Digest: q.c.machine.Digest(),
-		Within: int64(min(q.since, q.within())),
+		Within: int64(q.expected()),
 	}
 	q.next.Awaited.Store(q.wanted)
 	q.writing = q.next
@@ -250,6 +250,10 @@ func (q *checkpoints) due() bool {
 	}
 	return q.changes >= q.stagger(int(nodes/nodesPerChange))
 }
+
+// expected returns the bytes of log that the next interval will have, if it is like this one. Deleted subtrees have many changes in
+// few bytes. Counting only those, the next few writes would end all pacing.
+func (q *checkpoints) expected() int { return min(max(q.since, q.changes*EntryCost), q.within()) }
 
 // within returns the most bytes of log between two checkpoints.
 func (q *checkpoints) within() int { return q.stagger(max(q.min, int(q.size/4*3))) }

@@ -52,7 +52,7 @@ type Config struct {
 	// block.
 	OnMembers func()
 
-	CheckpointBytes int // minimum size of the log between two checkpoints; 64 MiB by default
+	CheckpointBytes int // size of the log that causes a checkpoint of a small state; 64 MiB by default
 
 	// ReadLog returns stored entries, from lo to before hi. If it is nil, all entries stay in memory.
 	ReadLog func(lo, hi uint64) ([]*raftpb.Entry, error)
