@@ -72,7 +72,7 @@ func (r *report) writeNodeMemory(out io.Writer) {
 		counted   int
 	}{
 		{"a million with values of 100 bytes", million + "memory under sets", 1e6, record + len(key(1e6-1)) + len(newValue())},
-		{"a million like ClickHouse's", "1,000,000 children: " + busyMemory, 1e6, clickHouse},
+		{"a million like ClickHouse's, in one directory", "1,000,000 children: " + busyMemory, 1e6, clickHouse},
 		{"ten million like ClickHouse's", tenMillion + busyMemory, 1e7, clickHouse},
 	} {
 		if mib, ok := r.row(tree.row).values["coord"]; ok {

@@ -29,9 +29,9 @@ var (
 		{"pipelined writes a second", "set 64x16"},
 		{"pause after the leader's process is killed", medianGap},
 		{"pause after the leader's machine freezes", medianFrozenGap},
-		{"a million nodes: memory", million + "memory at rest"},
+		{"a million nodes: memory at rest", million + "memory at rest"},
 		{"a million nodes: p99 of writes at the same load", sameLoad},
-		{"ten million nodes: memory", tenMillion + leastMemory},
+		{"ten million nodes: memory at a light load", tenMillion + leastMemory},
 		{"ten million nodes: restart", tenMillion + restarted},
 	}}
 	rateTable = selection{"each second", []namedRow{
@@ -55,7 +55,7 @@ var (
 	sizeTable = selection{"", []namedRow{
 		{"memory of an idle session", "idle session: memory"},
 		{"an event reaches 1,000 connections", "event to 1000 connections"},
-		{"a million nodes: memory", million + "memory at rest"},
+		{"a million nodes: memory at rest", million + "memory at rest"},
 		{"a million nodes: restart after kill -9", million + restarted},
 		{"a million nodes: pipelined writes a second", million + "sets"},
 		{"p99 of these, at half of ZooKeeper's rate", sameLoad},
