@@ -5,6 +5,9 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/cluster/replica"
 )
 
 // The pace of a checkpoint follows the growth of the log, so that it is complete before the next one is due.
@@ -24,6 +27,18 @@ func TestPace(t *testing.T) {
 		if got := c.p.allowed(c.elapsed); got != c.want {
 			t.Errorf("%+v after %v: %d bytes are allowed, want %d", c.p, c.elapsed, got, c.want)
 		}
+	}
+}
+
+// The core can end the pacing of a checkpoint that has already begun.
+func TestPaceEndsWhenAwaited(t *testing.T) {
+	cut := &replica.Checkpoint{View: fsm.New().View(), Within: 1 << 40}
+	wrote, now := new(Disk).progress(cut)
+	wrote(1 << 30)
+	before := now().allowed(0)
+	cut.Awaited.Store(true)
+	if after := now().allowed(0); before != 0 || after != 1<<30 {
+		t.Errorf("%d bytes are allowed before it is awaited, and %d after; want 0 and %d", before, after, 1<<30)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/op/wire"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
@@ -52,6 +53,9 @@ func TestCheckpointAfterStart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if serves, why := core.serves(); serves || why != "replaying the log" {
+			t.Errorf("serves() before the replay = %v, %q; want false, and the replay as the reason", serves, why)
+		}
 		var got uint64
 		for w, more := core.Ready(Clock{Mono: 1}); more; w, more = core.Ready(Clock{Mono: 1}) {
 			if w.Checkpoint != nil {
@@ -85,5 +89,54 @@ func TestCheckpointAfterManyChanges(t *testing.T) {
 	}
 	if most := int64(3 * CheckpointEvery * 4 * EntryCost); next.Within > most {
 		t.Errorf("it is paced for %d bytes of log, want at most the %d of such an interval", next.Within, most)
+	}
+}
+
+// TestCheckpointAfterDeletedSubtree: many changes in few bytes don't make the next few writes end the pacing.
+func TestCheckpointAfterDeletedSubtree(t *testing.T) {
+	const nodes = 16 * CheckpointEvery
+	c := &cluster{t: t}
+	c.found(1, Config{})
+	c.do(1, &op.Create{Path: "/n"})
+	c.do(1, &op.Create{Path: "/gone"})
+	for range nodes / CheckpointEvery {
+		c.do(1, &op.Txn{Then: slices.Repeat([]op.Op{&op.Create{Path: "/gone/", Sequence: true}}, CheckpointEvery)})
+	}
+	c.cores[1].checkpoints.minChanges = nodes
+	c.writes(CheckpointEvery)
+	var next *Checkpoint
+	c.slowCut = func(cut *Checkpoint) { next = cut }
+	c.do(1, &op.Delete{Path: "/gone", If: op.Always, Recursive: true})
+	c.writes(CheckpointEvery)
+	if next == nil || next.Within < nodes*EntryCost {
+		t.Errorf("after a deletion of %d nodes, the checkpoint is %+v, want one that is paced for at least %d bytes", nodes, next, nodes*EntryCost)
+	}
+}
+
+// TestWhoAwaitsACheckpoint: each repair that a running checkpoint delays ends its pacing.
+func TestWhoAwaitsACheckpoint(t *testing.T) {
+	for name, wait := range map[string]func(*testing.T, *Core){
+		"lost files": func(_ *testing.T, core *Core) { core.FilesLost(0, true) },
+		"its own quarantine": func(_ *testing.T, core *Core) {
+			core.quarantine.ticks = DefaultElectionTicks
+			core.quarantine.fetch()
+		},
+		"another member's quarantine": func(t *testing.T, core *Core) {
+			if err := core.quarantine.stateRequest(2, wire.Uint(nil, 0)); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := changing(t, 3)
+			c.slowCut = func(*Checkpoint) {}
+			c.writes(CheckpointEvery)
+			slow := c.cores[1].checkpoints.writing
+			before := slow.Awaited.Load()
+			wait(t, c.cores[1])
+			if after := slow.Awaited.Load(); before || !after {
+				t.Errorf("Awaited is %v before and %v after, want false and true", before, after)
+			}
+		})
 	}
 }
