@@ -90,15 +90,15 @@ func TestPublishInParts(t *testing.T) {
 		}
 		return string(contains(t, root, "bench/README.md"))
 	}
-	const rest = "1,000,000 nodes: memory under sets"
-	run("A with 1 sync", "a million nodes", map[string]float64{rest: 1, "given up": 2})
-	run("A with 2 syncs", "a million nodes", map[string]float64{rest: 300})
+	const memory = "1,000,000 nodes: memory under sets"
+	run("A with 1 sync", "a million nodes", map[string]float64{memory: 1, "given up": 2})
+	run("A with 2 syncs", "a million nodes", map[string]float64{memory: 300})
 	page := run("A with 3 syncs", "", map[string]float64{"set 64x1": 4})
-	if !strings.Contains(page, "| set 64x1 | MiB | 4 |  |  |\n| "+rest+" | MiB | 300 |") || strings.Contains(page, "given up") {
+	if !strings.Contains(page, "| set 64x1 | MiB | 4 |  |  |\n| "+memory+" | MiB | 300 |") || strings.Contains(page, "given up") {
 		t.Error(page)
 	}
 	contains(t, root, "docs/sizing.md", "| a million with values of 100 bytes | 370 | 315 |")
-	if page := run("B with 3 syncs", "", map[string]float64{"set 64x1": 5}); strings.Contains(page, rest) {
+	if page := run("B with 3 syncs", "", map[string]float64{"set 64x1": 5}); strings.Contains(page, memory) {
 		t.Error(page)
 	}
 }
