@@ -17,13 +17,13 @@ func init() {
 			{peer + "/outgoing.go", `o.drain(w, batch, ping.C)`, `o.drain(w, batch, nil)`},
 		}, peer},
 		{"catch-up-ends-with-snapshot", "the log is kept only while the snapshot is sent", []edit{
-			{core + "/checkpoints.go", `case id == c.cfg.Self || `, `case true || `},
+			{core + "/retention.go", `case id == c.cfg.Self || `, `case true || `},
 		}, core},
 		{"catch-up-fills-disk", "the log that was kept for a member stays on a full disk", []edit{
-			{core + "/checkpoints.go", `q.surplus > 0 && !q.roomy()`, `false`},
+			{core + "/retention.go", `r.surplus > 0 && !r.roomy()`, `false`},
 		}, core},
 		{"catch-up-large-probes", "each repetition of a probe has all its entries", []edit{
-			{core + "/checkpoints.go", `m.Entries = nil`, ``},
+			{core + "/frames.go", `m.Entries = nil`, ``},
 		}, core},
 		{"forward-latest-probe", "only the response to the latest probe repairs the chain of forwarded requests", []edit{
 			{core + "/forward.go", `number < f.last`, `number < f.number`},

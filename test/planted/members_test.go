@@ -9,19 +9,19 @@ var memberBugs = []bug{
 			if !inConf(s.ConfState, c.cfg.Self) { c.log = raftlog.New(s.HardState, &raftpb.ConfState{}) }`},
 	}, "internal/cluster/replica/core"},
 	{"members-snapshot-lacks", "a new member is sent a checkpoint from before it joined", []edit{
-		{"internal/cluster/replica/core/checkpoints.go", `if !inConf(at.GetConfState(), to) {`, `if false {`},
+		{"internal/cluster/replica/core/snapshots.go", `if !inConf(at.GetConfState(), to) {`, `if false {`},
 	}, "internal/cluster/replica/core"},
 	{"members-snapshot-blocks", "no member gets a checkpoint until one has all members", []edit{
-		{"internal/cluster/replica/core/checkpoints.go", `if !inConf(at.GetConfState(), to) {`, `if at.GetIndex() < q.c.confIndex {`},
+		{"internal/cluster/replica/core/snapshots.go", `if !inConf(at.GetConfState(), to) {`, `if at.GetIndex() < q.c.confIndex {`},
 	}, "internal/cluster/replica/core"},
 	{"members-checkpoint-conf", "a checkpoint gets the configuration of the time when it is complete", []edit{
 		{"internal/cluster/replica/core/checkpoints.go", `CreateSnapshot(index, conf)`, `CreateSnapshot(index, c.conf)`},
 	}, "internal/cluster/replica/core"},
 	{"members-checkpoint-frozen", "a member that catches up writes a checkpoint with a later configuration", []edit{
-		{"internal/cluster/replica/core/checkpoints.go", `q.c.applied < q.c.confIndex`, `false`},
+		{"internal/cluster/replica/core/checkpoints.go", `c.applied < c.confIndex`, `false`},
 	}, "internal/cluster/replica/core"},
 	{"members-log-dropped", "the log after a snapshot is deleted while the snapshot is sent", []edit{
-		{"internal/cluster/replica/core/checkpoints.go", `needs := slices.Collect(maps.Values(q.sending))`, `needs := slices.Collect(maps.Values(q.sending))[:0]`},
+		{"internal/cluster/replica/core/retention.go", `needs := slices.Collect(maps.Values(c.snapshots.sending))`, `needs := slices.Collect(maps.Values(c.snapshots.sending))[:0]`},
 	}, "internal/cluster/replica/core"},
 	{"members-old-commit", "a member starts with a configuration that is two changes old", []edit{
 		{"internal/cluster/storage/recover.go", `return previous`, `return 0 * previous`},

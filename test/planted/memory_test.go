@@ -20,14 +20,14 @@ func init() {
 			{"internal/cluster/member/disk.go", `d.installing.Store(true)`, ``},
 		}, "internal/cluster/member"},
 		{"memory-same-interval", "all voters begin their checkpoints at the same index", []edit{
-			{"internal/cluster/replica/core/checkpoints.go", `place++`, ``},
+			{"internal/cluster/replica/core/checkpoints.go", `s.place++`, ``},
 		}, "internal/cluster/replica/core"},
 		{"memory-newcomer-waits", "a new member waits for a checkpoint at the idle pace", []edit{
-			{"internal/cluster/replica/core/checkpoints.go", `q.next.Awaited.Store(q.wanted)`, ``},
-			{"internal/cluster/replica/core/checkpoints.go", `q.writing.Awaited.Store(true)`, ``},
+			{"internal/cluster/replica/core/checkpoints.go", `q.current.Awaited.Store(p.awaited)`, ``},
+			{"internal/cluster/replica/core/checkpoints.go", `q.current.Awaited.Store(true)`, ``},
 		}, "internal/cluster/replica/core:NewMember"},
 		{"memory-long-replay", "only the bytes of the log decide when a checkpoint is due", []edit{
-			{"internal/cluster/replica/core/apply.go", `c.checkpoints.changes += len(done.Events)`, ``},
+			{"internal/cluster/replica/core/apply.go", `c.checkpoints.since.changes += len(done.Events)`, ``},
 		}, "internal/cluster/replica/core:ManyChanges"},
 	}...)
 }

@@ -8,7 +8,7 @@ func init() {
 			{core + "/writes.go", `p.barrier || hs.GetTerm() != w.term || hs.GetVote() != w.vote`, `p.barrier || false`},
 		}, core},
 		{"slow-checkpoint-ahead", "a checkpoint is written before the log has reached it", []edit{
-			{core + "/checkpoints.go", ` || cut.Index > q.c.writes.durable()`, ``},
+			{core + "/checkpoints.go", ` || q.current.Index > q.c.writes.durable()`, ``},
 		}, core},
 		{"slow-reports-unwritten", "a member reports an entry that a crash would lose, and is then refused as an older copy", []edit{
 			{core + "/digests.go", `min(d.c.applied, d.c.writes.durable())`, `d.c.applied`},

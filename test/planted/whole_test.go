@@ -44,7 +44,7 @@ func init() {
 			{"internal/cluster/replica/core/apply.go", `c.log.Evict(min(c.applied, c.writes.durable()),`, `c.log.Evict(c.applied,`},
 		}, whole + "rare/unwritten-entries"},
 		{"checkpoint-stays-busy", "a member makes no more checkpoints after a snapshot has dropped one", []edit{
-			{"internal/cluster/replica/core/checkpoints.go", `c.checkpoints.writing = nil // one that hasn't begun is dropped`, ``},
+			{"internal/cluster/replica/core/checkpoints.go", `q.state, q.current = noCheckpoint, nil // one that hasn't begun is dropped`, ``},
 		}, "internal/cluster/replica/core:Barrier"},
 		{"last-write-ahead", "a member that stops writes a commit index beyond its log", []edit{
 			{"internal/cluster/replica/driver.go", `if r.core.Writing() { // the commit index`, `if false { // the commit index`},

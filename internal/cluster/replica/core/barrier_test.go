@@ -41,7 +41,7 @@ func TestCheckpointDroppedAtABarrier(t *testing.T) {
 	c.syncTime[3] = 4 * time.Second
 	fill()
 	behind := c.cores[3]
-	if behind.checkpoints.next == nil {
+	if behind.checkpoints.state != checkpointQueued {
 		t.Fatal("the member with the slow disk has no checkpoint that waits for its log")
 	}
 	c.kill(3)

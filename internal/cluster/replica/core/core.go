@@ -168,6 +168,8 @@ type Core struct {
 	snapshotCheck    snapshotCheck
 	truncatedLog     truncatedLog
 	checkpoints      checkpoints
+	retention        retention
+	snapshots        snapshots
 	election         election
 	handover         handover
 	latency          latency
@@ -247,6 +249,8 @@ func New(cfg Config, start Start) (*Core, error) {
 	c.quarantine.c, c.snapshotCheck.c = c, c
 	c.truncatedLog.init(c)
 	c.checkpoints.init(c, start)
+	c.retention = retention{c: c, maxTail: maxTailBytes, maxCatchUp: maxCatchUpBytes}
+	c.snapshots = snapshots{c: c, sending: map[uint64]uint64{}}
 	if cfg.CheckpointBytes > 0 {
 		c.SetCheckpointBytes(cfg.CheckpointBytes)
 	}
@@ -422,7 +426,7 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 		c.ready = c.raft.Ready()
 	}
 	// Also without a Ready: Raft may have ignored a received snapshot, which must be discarded then.
-	c.writes.addSnapshots(c.checkpoints.received(c.ready.Snapshot))
+	c.writes.addSnapshots(c.snapshots.received(c.ready.Snapshot))
 	if hasReady {
 		c.requests.stored(c.ready.Entries, c.ready.Snapshot)
 		c.membership.stored(c.ready.Entries, c.ready.Snapshot)

@@ -83,7 +83,8 @@
 //
 // What happens rarely:
 //
-//	checkpoints    checkpoints, snapshots, and how much of the log stays; snapshotcheck verifies a received one
+//	checkpoints    the states of a checkpoint; schedule says when one is due, and retention how much of the log stays
+//	snapshots      checkpoints that are sent and received; snapshotcheck verifies a received one
 //	members        changes of the members; confchange has their entries
 //	space, memory  full disks and full memory
 //	options        the comparison of the members' options

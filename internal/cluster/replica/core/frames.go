@@ -3,7 +3,9 @@ package core
 import (
 	"fmt"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -73,7 +75,7 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 		panic(fmt.Sprintf("replica: raft made a message that can't be encoded: %v", err))
 	}
 	if m.GetType() == raftpb.MsgSnap {
-		c.checkpoints.send(m, payload)
+		c.snapshots.send(m, payload)
 		return
 	}
 	// Heartbeats and votes have a stream of their own, so that large entries can't delay them and cause an election. Acknowledgements
@@ -178,4 +180,26 @@ func (c *Core) stepChecked(from uint64, m *raftpb.Message) error {
 		c.raft.Step(m) // the errors of Step concern only local messages and proposals
 	}
 	return nil
+}
+
+// maxProbeBytes is the most data in a message that only looks for the end of a member's log.
+const maxProbeBytes = 16 << 10
+
+// trimProbe removes the entries from a large probe. Raft repeats a probe after every heartbeat until it is answered. On a narrow
+// link, the copies would delay the entries behind them by minutes, overflow the stream, and so cause the next probe.
+//
+// A member without disk space gets the entries: it would accept the empty probe, and then be sent much more in vain.
+func (c *Core) trimProbe(m *raftpb.Message) {
+	size := 0
+	for _, e := range m.GetEntries() {
+		size += len(e.GetData())
+	}
+	if m.GetType() != raftpb.MsgApp || size <= maxProbeBytes || !c.space.enough(m.GetTo()) {
+		return
+	}
+	c.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id == m.GetTo() && pr.State == tracker.StateProbe {
+			m.Entries = nil
+		}
+	})
 }

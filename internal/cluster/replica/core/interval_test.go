@@ -26,7 +26,7 @@ func TestVotersBeginCheckpointsApart(t *testing.T) {
 	}
 	by := map[uint64]uint64{}
 	for id, core := range c.cores {
-		index := core.checkpoints.index
+		index := core.checkpoints.last.index
 		if other := by[index]; other != 0 || index == 0 {
 			t.Errorf("member %d has its checkpoint at %d like member %d, want one at an index of its own", id, index, other)
 		}
@@ -78,9 +78,9 @@ func TestCheckpointAfterManyChanges(t *testing.T) {
 		c.do(1, &op.Txn{Then: slices.Repeat([]op.Op{&op.Create{Path: "/n/", Sequence: true}}, CheckpointEvery)})
 	}
 	q := &c.cores[1].checkpoints
-	q.minChanges = 1
+	q.shortest.changes = 1
 	c.writes(CheckpointEvery)
-	first := q.index
+	first := q.last.index
 	var next *Checkpoint
 	c.slowCut = func(cut *Checkpoint) { next = cut }
 	c.writes(3 * CheckpointEvery)
@@ -102,7 +102,7 @@ func TestCheckpointAfterDeletedSubtree(t *testing.T) {
 	for range nodes / CheckpointEvery {
 		c.do(1, &op.Txn{Then: slices.Repeat([]op.Op{&op.Create{Path: "/gone/", Sequence: true}}, CheckpointEvery)})
 	}
-	c.cores[1].checkpoints.minChanges = nodes
+	c.cores[1].checkpoints.shortest.changes = nodes
 	c.writes(CheckpointEvery)
 	var next *Checkpoint
 	c.slowCut = func(cut *Checkpoint) { next = cut }
@@ -131,7 +131,7 @@ func TestWhoAwaitsACheckpoint(t *testing.T) {
 			c := changing(t, 3)
 			c.slowCut = func(*Checkpoint) {}
 			c.writes(CheckpointEvery)
-			slow := c.cores[1].checkpoints.writing
+			slow := c.cores[1].checkpoints.current
 			before := slow.Awaited.Load()
 			wait(t, c.cores[1])
 			if after := slow.Awaited.Load(); before || !after {

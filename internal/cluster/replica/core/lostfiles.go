@@ -11,19 +11,18 @@ import (
 // Members that lack them get a snapshot.
 func (c *Core) FilesLost(upTo uint64, needsCheckpoint bool) (forgotten bool) {
 	q := &c.checkpoints
-	if q.await() || q.installing != nil || c.quarantine.halted() || c.quarantine.healing != nil {
+	q.hurry()
+	if q.busy() || c.snapshots.installing != nil || c.quarantine.halted() || c.quarantine.healing != nil {
 		return false // a new checkpoint is on its way, and the log must continue from it
 	}
-	if !needsCheckpoint && upTo <= q.index {
+	if !needsCheckpoint && upTo <= q.last.index {
 		c.log.Compact(upTo)
 		return true
 	}
-	q.wanted = true
+	q.request()
 	// An idle log never reaches an index at which a checkpoint is possible, and only the leader can add entries. The leaders of all
 	// releases do that when they are asked for a state that is newer than their checkpoint.
-	if c.isLeader() {
-		c.pad()
-	} else if c.lead != 0 {
+	if !c.isLeader() && c.lead != 0 {
 		c.send(c.lead, true, FrameSnapshotRequest, wire.Uint(nil, math.MaxUint64))
 	}
 	return false

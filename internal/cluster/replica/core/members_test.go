@@ -295,8 +295,8 @@ func TestFrozenStateDuringAChange(t *testing.T) {
 	}
 	frozen.quarantine.resume()
 	frozen.catchUp()
-	if frozen.checkpoints.next != nil {
-		t.Errorf("a checkpoint from before the change has the members %v", frozen.checkpoints.next.Conf)
+	if frozen.checkpoints.busy() {
+		t.Errorf("a checkpoint from before the change has the members %v", frozen.checkpoints.current.Conf)
 	}
 	c.agree()
 }

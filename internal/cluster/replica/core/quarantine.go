@@ -1,12 +1,8 @@
 package core
 
 import (
-	"fmt"
-
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -137,7 +133,11 @@ func (q *quarantine) tick() {
 func (q *quarantine) fetch() {
 	c := q.c
 	q.ticks++
-	if q.ticks < c.cfg.ElectionTicks || c.lead == 0 || c.checkpoints.await() || q.healing != nil || c.snapshotCheck.busy() {
+	if q.ticks < c.cfg.ElectionTicks || c.lead == 0 {
+		return
+	}
+	c.checkpoints.hurry()
+	if c.checkpoints.busy() || q.healing != nil || c.snapshotCheck.busy() {
 		return
 	}
 	q.ticks = 0
@@ -171,7 +171,7 @@ func (q *quarantine) healed() {
 		c.requests.installed()
 	}
 	c.keepalives.installed()
-	c.checkpoints.wanted = true // Raft may still refer to the old checkpoint
+	c.checkpoints.request() // Raft may still refer to the old checkpoint
 	c.cfg.Log(Info, "this member has the majority's state again", "index", at.GetIndex())
 	c.catchUp()
 }
@@ -184,52 +184,15 @@ func (q *quarantine) stateRequest(from uint64, payload []byte) error {
 	if err := r.Done(); err != nil {
 		return err
 	}
-	c := q.c
+	c, last := q.c, q.c.checkpoints.last
 	switch {
-	case !c.isLeader() || q.halted() || c.checkpoints.sending[from] != 0 || !c.isMember(from) || c.checkpoints.await():
-	case c.checkpoints.index == 0 || c.checkpoints.index < base || !inConf(c.checkpoints.conf, from):
-		c.checkpoints.wanted = true
-		c.pad()
+	case !c.isLeader() || q.halted() || c.snapshots.sending[from] != 0 || !c.isMember(from):
+	case c.checkpoints.busy():
+		c.checkpoints.hurry()
+	case last.index == 0 || last.index < base || !inConf(last.conf, from):
+		c.checkpoints.request()
 	default:
 		c.sendCheckpoint(from)
 	}
 	return nil
-}
-
-// sendCheckpoint sends the current checkpoint in the same way as if Raft had asked for it.
-func (c *Core) sendCheckpoint(to uint64) {
-	index := c.checkpoints.index
-	term, err := c.log.Term(index)
-	if err != nil {
-		return // Raft has installed a newer one
-	}
-	m := &raftpb.Message{
-		Type: raftpb.MsgSnap.Enum(), From: &c.cfg.Self, To: &to, Term: &c.term, Snapshot: raftlog.SnapshotAt(index, term, c.checkpoints.conf),
-	}
-	payload, err := proto.Marshal(m)
-	if err != nil {
-		panic(fmt.Sprintf("replica: a snapshot's header can't be encoded: %v", err))
-	}
-	c.checkpoints.send(m, payload)
-}
-
-// pad adds empty entries to an idle log until an index is reached at which a checkpoint is possible.
-func (c *Core) pad() {
-	if c.applied == c.lastIndex() {
-		c.padFrom(c.applied)
-	}
-}
-
-// padFrom adds as many empty entries as are between an index and the next one at which a checkpoint is possible.
-func (c *Core) padFrom(index uint64) (ok bool) {
-	if c.membership.holdsProposals() || c.logRoom < CheckpointEvery*entryOverhead {
-		return false
-	}
-	for range CheckpointEvery - index%CheckpointEvery {
-		if err := c.raft.Propose(nil); err != nil {
-			return false // leadership is being transferred
-		}
-		c.logRoom -= entryOverhead
-	}
-	return true
 }

@@ -628,13 +628,13 @@ func (s *scenario) fill(w *words) {
 	id := w.member(0)
 	for _, each := range s.c.ids() {
 		s.c.cores[each].SetCheckpointBytes(1)
-		q := &s.c.cores[each].checkpoints
-		q.catchUpMax = maxCatchUpBytes
-		if len(q.sending) == 0 {
-			q.catchUpMax = -maxCatchUpBytes // a member that is cut off still counts as up, because no time passes
+		q := &s.c.cores[each].retention
+		q.maxCatchUp = maxCatchUpBytes
+		if len(q.c.snapshots.sending) == 0 {
+			q.maxCatchUp = -maxCatchUpBytes // a member that is cut off still counts as up, because no time passes
 		}
 		if w.has("keep") {
-			q.tailMax = maxTailBytes
+			q.maxTail = maxTailBytes
 		}
 	}
 	for next := s.c.cores[id].applied/CheckpointEvery*CheckpointEvery + CheckpointEvery; s.c.cores[id].applied < next; {

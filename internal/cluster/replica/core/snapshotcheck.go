@@ -78,7 +78,7 @@ func (v *snapshotCheck) settle(x *snapshotCase) {
 	if x.denied {
 		v.c.cfg.Log(Warn, "refused a snapshot that differs from the state of other members", "peer", v.c.Name(x.from), "index", x.in.index())
 		x.in.refused = errors.New("another member remembers a different state at that entry, and none confirms this one")
-		v.c.checkpoints.incoming = append(v.c.checkpoints.incoming, x.in)
+		v.c.snapshots.incoming = append(v.c.snapshots.incoming, x.in)
 		return
 	}
 	v.c.admit(x.from, x.in)

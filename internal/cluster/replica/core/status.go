@@ -18,7 +18,7 @@ func (c *Core) Status() op.Status {
 	s := op.Status{
 		Member: c.cfg.Self, Boot: c.cfg.Boot, Leader: c.lead, Term: st.GetTerm(), Role: c.role(st.RaftState),
 		Committed: st.GetCommit(), Applied: c.applied, Last: c.lastIndex(),
-		Zxid: c.machine.Zxid(), Level: c.machine.Level(), CheckpointIndex: c.checkpoints.index, Sessions: int(c.machine.Counts().Sessions), Oldest: c.history.Oldest(), Digest: digest.String(),
+		Zxid: c.machine.Zxid(), Level: c.machine.Level(), CheckpointIndex: c.checkpoints.last.index, Sessions: int(c.machine.Counts().Sessions), Oldest: c.history.Oldest(), Digest: digest.String(),
 		Pending: len(c.requests.pending), PendingBytes: int64(c.requests.bytes), LeaderChanges: c.changes,
 		ReadOnly: c.space.low() || c.memory.full(), MemoryUsed: c.machine.Size(), MemoryLimit: c.memory.limit, Differs: c.quarantine.halted(), Differed: c.quarantine.times,
 		SessionsOpened: c.sessionCounts.opened, SessionsClosed: c.sessionCounts.closed, SessionsExpired: c.sessionCounts.expired, SessionsKilled: c.sessionCounts.killed,

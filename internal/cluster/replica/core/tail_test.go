@@ -49,9 +49,9 @@ func TestLogForSlowMembersIsBounded(t *testing.T) {
 // TestTail: the log before a checkpoint is limited by bytes and by the number of entries.
 func TestTail(t *testing.T) {
 	core := newCluster(t, 1).cores[1]
-	core.checkpoints.tailMax = 100 * EntryCost
+	core.retention.maxTail = 100 * EntryCost
 	last := core.lastIndex()
-	if got := core.checkpoints.tail(last); got != 0 {
+	if got := core.retention.tail(last); got != 0 {
 		t.Errorf("a log of %d entries is cut at %d", last, got)
 	}
 	var entries []*raftpb.Entry
@@ -60,11 +60,11 @@ func TestTail(t *testing.T) {
 		entries = append(entries, &raftpb.Entry{Index: new(last), Term: new(uint64(1))})
 	}
 	core.must(core.log.Append(entries))
-	if got, want := core.checkpoints.tail(last), last-100; got != want {
+	if got, want := core.retention.tail(last), last-100; got != want {
 		t.Errorf("with room for 100 empty entries the log is cut at %d, want %d", got, want)
 	}
-	core.checkpoints.tailMax = 1 << 30
-	if got, want := core.checkpoints.tail(last), last-maxTailCount; got != want {
+	core.retention.maxTail = 1 << 30
+	if got, want := core.retention.tail(last), last-maxTailCount; got != want {
 		t.Errorf("with room for any number of them it is cut at %d, want %d", got, want)
 	}
 }
@@ -117,7 +117,7 @@ func TestLogIsKeptForAMemberThatCatchesUp(t *testing.T) {
 func TestLargeEntriesDontDelayCheckpoints(t *testing.T) {
 	const value = 4 << 10
 	c := changing(t, 3)
-	c.cores[1].checkpoints.gapMax = 4 * value
+	c.cores[1].checkpoints.maxGap = 4 * value
 	for i := range 4 {
 		if c.cores[1].applied >= CheckpointEvery {
 			t.Fatalf("the log is padded after %d large entries", i)
@@ -127,15 +127,15 @@ func TestLargeEntriesDontDelayCheckpoints(t *testing.T) {
 	}
 	c.ticks(4)
 	for id, core := range c.cores {
-		if core.checkpoints.index != CheckpointEvery || core.applied != CheckpointEvery {
-			t.Errorf("member %d is at index %d, and its checkpoint at %d", id, core.applied, core.checkpoints.index)
+		if core.checkpoints.last.index != CheckpointEvery || core.applied != CheckpointEvery {
+			t.Errorf("member %d is at index %d, and its checkpoint at %d", id, core.applied, core.checkpoints.last.index)
 		}
 	}
 }
 
 func TestLogForCatchingUpIsBounded(t *testing.T) {
 	for name, limit := range map[string]func(leader *Core){
-		"bytes":  func(leader *Core) { leader.checkpoints.catchUpMax = CheckpointEvery << 9 },
+		"bytes":  func(leader *Core) { leader.retention.maxCatchUp = CheckpointEvery << 9 },
 		"memory": func(leader *Core) { leader.cfg.MaxData = CheckpointEvery * heldEntryCost },
 		"disk":   func(leader *Core) { leader.Free(leader.cfg.MinFreeSpace + 1) },
 	} {
@@ -156,10 +156,10 @@ func TestFullDiskFreesTheKeptLog(t *testing.T) {
 	write()
 	leader.Free(leader.cfg.MinFreeSpace + 1)
 	c.ticks(4 * DefaultElectionTicks)
-	last := leader.checkpoints.index
+	last := leader.checkpoints.last.index
 	c.ticks(4 * DefaultElectionTicks)
-	if leader.FirstIndex() <= snapshot+1 || leader.checkpoints.index != last {
-		t.Errorf("the log begins at %d, and checkpoint %d was followed by %d", leader.FirstIndex(), last, leader.checkpoints.index)
+	if leader.FirstIndex() <= snapshot+1 || leader.checkpoints.last.index != last {
+		t.Errorf("the log begins at %d, and checkpoint %d was followed by %d", leader.FirstIndex(), last, leader.checkpoints.last.index)
 	}
 }
 

@@ -264,12 +264,12 @@ func (c *Core) Persisted() {
 func (c *Core) passBarrier() {
 	if s := c.ready.Snapshot; !raft.IsEmptySnap(s) {
 		c.must(c.log.ApplySnapshot(s))
-		c.checkpoints.installed(s)
+		c.snapshots.installed(s)
 	}
 	c.must(c.log.Append(c.ready.Entries))
 	c.applyCommitted()
-	if c.quarantine.healing != nil && c.checkpoints.installing == c.quarantine.healing {
-		c.checkpoints.installing = nil
+	if c.quarantine.healing != nil && c.snapshots.installing == c.quarantine.healing {
+		c.snapshots.installing = nil
 		c.quarantine.healed()
 	}
 }

@@ -1,0 +1,60 @@
+package core
+
+// Defaults for how often a checkpoint is written.
+const (
+	minCheckpointBytes = 64 << 20 // bytes of log that cause a checkpoint of a small state
+
+	// A start takes about ten times as long to replay a small change as to load a node. So a large tree also gets a checkpoint after a
+	// number of changes. By the bytes alone, the replay would take ten times as long as the load.
+	minCheckpointChanges = 1 << 20
+	nodesPerChange       = 6
+
+	intervalSteps      = 16 // the intervals of two voters differ by at least this fraction
+	differentIntervals = 5
+)
+
+// EntryCost is the number of bytes that an entry costs in the log besides its data.
+const EntryCost = 64
+
+// interval is a stretch of the log: its bytes, with EntryCost for each entry, and its changes of nodes.
+type interval struct{ bytes, changes int }
+
+// schedule has all facts that decide whether a checkpoint is due. checkpoints.schedule collects them; the methods are pure.
+type schedule struct {
+	since     interval // applied since the last checkpoint began
+	shortest  interval // between two checkpoints of a small state
+	size      int64    // bytes of the last checkpoint
+	nodes     int64    // in the state
+	place     int      // number of voters with a lower id
+	requested bool     // see checkpoints.request
+}
+
+// plan says whether a checkpoint is due, and at what pace it is written. Checkpoint explains the pace.
+type plan struct {
+	due     bool
+	awaited bool
+	within  int
+}
+
+func (s schedule) plan() plan {
+	longest := s.longest()
+	if !s.requested && s.since.bytes < longest.bytes && s.since.changes < longest.changes {
+		return plan{}
+	}
+	// The next interval is probably like this one. But deleted subtrees have many changes in few bytes: by the bytes alone, the
+	// next few writes would end all pacing.
+	expected := max(s.since.bytes, s.since.changes*EntryCost)
+	return plan{due: true, awaited: s.requested, within: min(expected, longest.bytes)}
+}
+
+// longest returns the bytes and the changes after which a checkpoint is due. Either is enough.
+func (s schedule) longest() interval {
+	return interval{
+		bytes:   s.stagger(max(s.shortest.bytes, int(s.size/4*3))),
+		changes: s.stagger(max(s.shortest.changes, int(s.nodes/nodesPerChange))),
+	}
+}
+
+// stagger gives each voter an interval of its own, so that a majority isn't slow at once. Different offsets wouldn't last: a member
+// that installs a snapshot counts from the index of the sender's checkpoint.
+func (s schedule) stagger(n int) int { return n - n/intervalSteps*(s.place%differentIntervals) }

@@ -1,0 +1,30 @@
+package core
+
+import "testing"
+
+func TestPlan(t *testing.T) {
+	shortest := interval{bytes: 16_000, changes: 160}
+	for name, c := range map[string]struct {
+		schedule
+		want plan
+	}{
+		"just below both limits":       {schedule{since: interval{15_999, 159}}, plan{}},
+		"enough bytes":                 {schedule{since: interval{16_000, 1}}, plan{due: true, within: 16_000}},
+		"far more bytes than expected": {schedule{since: interval{90_000, 1}}, plan{due: true, within: 16_000}},
+		"enough changes":               {schedule{since: interval{12_000, 160}}, plan{due: true, within: 12_000}},
+		"a deleted subtree":            {schedule{since: interval{100, 160}}, plan{due: true, within: 160 * EntryCost}},
+		"a large checkpoint waits":     {schedule{since: interval{29_999, 1}, size: 40_000}, plan{}},
+		"for three quarters of it":     {schedule{since: interval{30_000, 1}, size: 40_000}, plan{due: true, within: 30_000}},
+		"a large tree waits":           {schedule{since: interval{15_000, 199}, nodes: 1200}, plan{}},
+		"for a sixth of its nodes":     {schedule{since: interval{15_000, 200}, nodes: 1200}, plan{due: true, within: 15_000}},
+		"the second voter is earlier":  {schedule{since: interval{15_000, 1}, place: 1}, plan{due: true, within: 15_000}},
+		"also by its changes":          {schedule{since: interval{12_000, 150}, place: 1}, plan{due: true, within: 12_000}},
+		"the sixth is like the first":  {schedule{since: interval{15_999, 159}, place: 5}, plan{}},
+		"a request":                    {schedule{since: interval{100, 1}, requested: true}, plan{due: true, awaited: true, within: 100}},
+	} {
+		c.shortest = shortest
+		if got := c.plan(); got != c.want {
+			t.Errorf("%s: %+v has the plan %+v, want %+v", name, c.schedule, got, c.want)
+		}
+	}
+}
