@@ -30,6 +30,7 @@ var releases = []release{
 	{"0.2", 2, 12, true},
 	{"0.3", 3, 12, true},
 	{"0.4", 4, 12, true},
+	{"0.5", 5, 12, true},
 }
 
 // Each release costs a build of the whole program, so "go test ./..." would grow for ever with all of them.

@@ -18,13 +18,14 @@ import (
 )
 
 // LastRelease is the version of the newest release.
-const LastRelease = "0.4"
+const LastRelease = "0.5"
 
 var commits = map[string]string{
 	"0.1": "220fabb77605012db006b3c324d0bd2a70e0004d",
 	"0.2": "0415c04ccada59d09f70d8eb98417a48e3a63a35",
 	"0.3": "9807bec036d0115439af3450f52a93943f864377",
 	"0.4": "72f6b1ccebb38c5128fb016212f6912b179618bb",
+	"0.5": "815046306f60afac737f83229d5a234f1130fe5b",
 }
 
 // ErrNoCommit means that a release can't be built here.
