@@ -81,19 +81,20 @@ func Keep(ctx context.Context, k *coord.Keeper, name string, job func(ctx contex
 
 func (w *worker) work(ctx context.Context, s *coord.Session, ready func()) error {
 	q, working := New(s, w.name), false
-	receive := func(ctx context.Context) (*Item, error) {
+	var receive queue.Receiver[*Item] = func(ctx context.Context, t queue.Terms) (*Item, *queue.Delivery, error) {
 		if working { // calls overlap only after the first success, so none of those writes it
-			return q.Receive(ctx)
+			return q.receive(ctx, t)
 		}
-		x, err := q.TryReceive(ctx)
+		// The first try doesn't wait, so that an idle worker reports that it is ready.
+		x, d, err := q.receive(ctx, queue.Terms{NoLastUntil: t.NoLastUntil})
 		if err == nil || errors.Is(err, ErrEmpty) {
 			working = true
 			ready()
 		}
 		if errors.Is(err, ErrEmpty) {
-			return q.Receive(ctx)
+			return q.receive(ctx, t)
 		}
-		return x, err
+		return x, d, err
 	}
 	err := queue.Consume(ctx, w.slots, receive, w.process)
 	if ctx.Err() != nil || queue.Permanent(err) {

@@ -68,17 +68,23 @@ type Via = following.Via
 
 // Queue is a queue. It needs no closing, and is safe for concurrent use.
 type Queue struct {
+	source
 	via Via
 	q   *queue.Queue
 	err error
 }
 
+// source lets the worker of the commands call Queue.receive.
+type source = queue.Source[*Item]
+
 // New returns the queue with this name, which is one path segment. Receiving needs a *coord.Session. With a
 // *coord.Client, a push whose answer was lost returns coord.ErrOutcomeUnknown, and may have added the item; see
 // IdempotencyKey. An invalid name is reported by the methods.
 func New(via Via, name string) *Queue {
-	q, err := queue.New(via.Conn(), name)
-	return &Queue{via, q, err}
+	q := &Queue{via: via}
+	q.q, q.err = queue.New(via.Conn(), name)
+	q.source = queue.Receiver[*Item](q.receive)
+	return q
 }
 
 // PushOption is an option of Push.
@@ -156,32 +162,32 @@ type Item struct {
 // Receive receives the first available item, and waits if there is none. The error is ctx's, or the reason why the
 // session has ended. An item that arrives after Receive has returned goes back to the queue, and doesn't count as an attempt.
 func (q *Queue) Receive(ctx context.Context) (*Item, error) {
-	return q.receive(ctx, (*queue.Queue).Receive)
+	x, _, err := q.receive(ctx, queue.Terms{Wait: true})
+	return x, err
 }
 
 // TryReceive receives the first available item. The error is ErrEmpty if there is none.
 func (q *Queue) TryReceive(ctx context.Context) (*Item, error) {
-	return q.receive(ctx, (*queue.Queue).TryReceive)
+	x, _, err := q.receive(ctx, queue.Terms{})
+	return x, err
 }
 
-type receiving = func(*queue.Queue, context.Context) (*queue.Delivery, error)
-
-func (q *Queue) receive(ctx context.Context, how receiving) (*Item, error) {
+func (q *Queue) receive(ctx context.Context, t queue.Terms) (*Item, *queue.Delivery, error) {
 	c := q.via.Conn()
 	switch {
 	case q.err != nil:
-		return nil, q.err
+		return nil, nil, q.err
 	case c.Session() == 0:
-		return nil, op.Errorf(op.BadRequest, "receiving needs a session, because an item is returned to the queue when the session of its consumer ends")
+		return nil, nil, op.Errorf(op.BadRequest, "receiving needs a session, because an item is returned to the queue when the session of its consumer ends")
 	}
-	get := func(ctx context.Context) (*queue.Delivery, error) { return how(q.q, ctx) }
+	get := func(ctx context.Context) (*queue.Delivery, error) { return q.q.ReceiveOn(ctx, t) }
 	d, err := background.Obtain(ctx, c, get, q.q.Undo)
 	if err != nil {
-		return nil, following.Why(c, err)
+		return nil, nil, following.Why(c, err)
 	}
 	x := &Item{ID: d.ID, Data: d.Data, Priority: d.Priority, Pushed: d.Pushed.Std(), Token: d.Claim, Attempts: int(d.Attempts), q: q, receipt: d}
 	x.held = hold.Watch(c, func(ctx context.Context) error { return q.q.Lost(ctx, d) })
-	return x, nil
+	return x, d, nil
 }
 
 // Do receives an item, waits if there is none, and calls f. If f returns nil, Do acknowledges the item. If f returns an

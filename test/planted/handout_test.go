@@ -20,13 +20,13 @@ var handOutBugs = []bug{
 		{"internal/recipe/queue/handout.go", `len(item.Data) < int(item.Stat.DataLength)`, `false`},
 	}, "internal/recipe/queue"},
 	{"receive-always-reads", "each receipt of a backlog begins with a read", []edit{
-		{"internal/recipe/queue/handout.go", `q.backlog.Store(d.left > 0)`, ``},
+		{"internal/recipe/queue/handout.go", `r.backlog.Store(d.left > 0)`, ``},
 	}, "internal/recipe/queue"},
 	{"extra-receipt-waits", "an idle worker has several places in the wait queue", []edit{
-		{"internal/recipe/queue/receive.go", ` || slotOf(ctx).isExtra()`, ``},
+		{"internal/recipe/queue/consume.go", `Terms{NoLastUntil: context.Background()}`, `Terms{Wait: true, NoLastUntil: context.Background()}`},
 	}, "coord/queue"},
 	{"extra-receipt-takes-last", "pipelined receipts bring a worker several last attempts", []edit{
-		{"internal/recipe/queue/slots.go", `(s.extra || s.all.hasLast())`, `s.all.hasLast()`},
+		{"internal/recipe/queue/consume.go", `Terms{NoLastUntil: context.Background()}`, `Terms{}`},
 	}, "coord/queue"},
 	{"receive-large-results", "the stored results of pipelined receipts leave no room for acknowledgements", []edit{
 		{"fsm/queue.go", `const maxReceivedData = 1 << 10`, `const maxReceivedData = 64 << 10`},

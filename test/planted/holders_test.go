@@ -17,6 +17,6 @@ var holderBugs = []bug{
 		{"internal/front/rest/router/path.go", ` || proxied(header[0]) != proxied(arrived)`, ``},
 	}, "api"},
 	{"two-last-attempts", "a job that crashes its worker makes the item beside it fail", []edit{
-		{"internal/recipe/queue/slots.go", `(s.extra || s.all.hasLast())`, `s.extra`},
+		{"internal/recipe/queue/consume.go", `, NoLastUntil: slots.last}`, `}`},
 	}, "coord/queue"},
 }

@@ -124,19 +124,14 @@ func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []strin
 	var failure error
 	last := "" // the reason in the last note
 	err := a.InSessions(ctx, o.Holder, o.TTL(), func(s *coord.Session) (again bool) {
-		q := queue.New(s, args[0])
-		var received atomic.Bool
-		receive := func(ctx context.Context) (*queue.Item, error) {
-			x, err := q.Receive(ctx)
-			if err == nil {
-				received.Store(true)
-			}
-			return x, err
-		}
 		if last == "" && (a.Verbose || command.IsTerminal(a.IO.Err)) {
 			a.Note("receiving the items of queue %q until interrupted", args[0])
 		}
-		err := algorithm.Consume(ctx, slots, receive, func(x *queue.Item, _ *algorithm.Slot) error { return o.process(ctx, a, s, x, args) })
+		var received atomic.Bool
+		err := algorithm.Consume(ctx, slots, queue.New(s, args[0]), func(x *queue.Item, _ *algorithm.Slot) error {
+			received.Store(true)
+			return o.process(ctx, a, s, x, args)
+		})
 		_, fatal := errors.AsType[*command.Error](err)
 		switch {
 		case ctx.Err() != nil:

@@ -2,10 +2,10 @@ package queue
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -13,35 +13,40 @@ import (
 // Limits.SessionResults at most.
 const maxPipelined = 64
 
-// Consume is the loop of a worker in one session. It calls receive whenever a slot is free, and passes each item to process in a
-// goroutine of its own. It ends with ctx or at the first error of either function, waits for the calls of process, and returns
-// the reason. receive must pass its context on to Receive or TryReceive. After its first success, calls of receive may overlap.
+// Receiver receives an item on these terms. It returns the item as the worker's jobs need it, and its Delivery.
+type Receiver[T any] func(context.Context, Terms) (T, *Delivery, error)
+
+func (r Receiver[T]) receiver() Receiver[T] { return r }
+
+// Source is a Receiver, or a type that embeds one. The Go client's Queue does, so that the commands can pass it to Consume although
+// its exported methods have no Terms.
+type Source[T any] interface{ receiver() Receiver[T] }
+
+// Consume is the loop of a worker in one session. It receives an item whenever a slot is free, and passes it to process in a
+// goroutine of its own. It ends with ctx or at the first error of a receipt or of process, waits for the calls of process, and
+// returns the reason. After the first successful receipt, receipts may overlap.
 //
-// One main receipt runs at a time. If the previous one has left items behind, extra receipts for the other free slots run beside it.
-// Only the main receipt waits for an item, so an idle worker has one place in the wait queue. Only it takes a last attempt, so two
-// can't arrive at once.
+// Each round takes a free slot for the main receipt, which runs in the loop. If the previous main receipt has left items behind, extra
+// receipts for the other free slots run beside it. Only the main receipt waits for an item, so an idle worker has one place in the wait
+// queue. Only it takes a last attempt, so two can't arrive at once.
 //
 // A failed job is no error of process, but an item that couldn't be acknowledged or returned is: only the end of the session
 // frees it.
-func Consume[T any](ctx context.Context, slots *Slots, receive func(context.Context) (T, error), process func(T, *Slot) error) error {
+func Consume[T any](ctx context.Context, slots *Slots, from Source[T], process func(T, *Slot) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	// fill receives an item for a slot, and starts its job.
-	fill := func(slot *Slot) error {
-		x, err := receive(context.WithValue(ctx, slotKey{}, slot))
-		if err != nil {
-			slot.done()
-			return err
+	receive := from.receiver()
+	// work processes the result of a receipt, and frees its slot.
+	work := func(slot *Slot, x T, err error) {
+		defer slot.done()
+		if err == nil {
+			err = unless(process(x, slot), op.NotHolder)
 		}
-		jobs.Go(func() {
-			defer slot.done()
-			if err := process(x, slot); err != nil && !is(err, op.NotHolder) {
-				stop(err)
-			}
-		})
-		return nil
+		if err != nil && err != ErrEmpty { // errors.Is would match any no_node
+			stop(err)
+		}
 	}
 	for backlog := 0; ctx.Err() == nil; {
 		slot, err := slots.take(ctx)
@@ -51,18 +56,21 @@ func Consume[T any](ctx context.Context, slots *Slots, receive func(context.Cont
 		}
 		for _, extra := range slots.takeExtras(min(backlog, maxPipelined) - 1) {
 			jobs.Go(func() {
-				if err := fill(extra); err != nil && !errors.Is(err, ErrEmpty) && !errors.Is(err, errSecondLast) {
-					stop(err)
-				}
+				x, _, err := receive(ctx, Terms{NoLastUntil: context.Background()})
+				work(extra, x, err)
 			})
 		}
-		switch err := fill(slot); {
-		case errors.Is(err, errSecondLast):
-			slots.awaitLast(ctx)
-		case err != nil:
+		x, d, err := receive(ctx, Terms{Wait: true, NoLastUntil: slots.last})
+		if err != nil {
+			slot.done()
 			stop(err)
+			break
 		}
-		backlog = slot.backlog()
+		if queuenode.IsLast(d.Attempts, d.most) {
+			slots.last, slot.endLast = context.WithCancel(context.Background())
+		}
+		backlog = d.left
+		jobs.Go(func() { work(slot, x, nil) })
 	}
 	return context.Cause(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,14 +15,35 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// withoutIndex is a connection to a member of a release up to 0.3. A consumer then reads what the clients of 0.3 read.
+// withoutIndex is the connection of a client of release 0.3, which finds the first available item by listing nodes, and then races for it.
 type withoutIndex struct{ recipe.Conn }
 
 func (c withoutIndex) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
-	if x, ok := o.(*op.Rank); ok && op.Base(x.Path) == "items" {
-		return nil, &op.Error{Code: op.BadRequest, Outcome: op.Decided, Path: x.Path}
+	x, ok := o.(*op.Rank)
+	if !ok || op.Base(x.Path) != "items" {
+		return c.Conn.Read(ctx, o, ro)
 	}
-	return c.Conn.Read(ctx, o, ro)
+	claims, err := c.Conn.Read(ctx, &op.Children{Path: op.Parent(x.Path) + "/claims", WithStat: true}, ro)
+	if err != nil {
+		return nil, err
+	}
+	claimed, delayed := map[string]bool{}, map[op.Zxid]bool{}
+	for _, n := range claims.Nodes {
+		claimed[op.Base(n.Path)] = true
+		delayed[n.Stat.Czxid] = strings.HasPrefix(op.Base(n.Path), "due-")
+	}
+	items, err := c.Conn.Read(ctx, &op.Children{Path: x.Path, WithStat: true}, op.ReadOptions{Level: op.Eventual, MinZxid: claims.Zxid})
+	if err != nil {
+		return nil, err
+	}
+	res := &op.Result{Zxid: claims.Zxid, Rank: &op.RankInfo{}}
+	for _, n := range items.Nodes {
+		if !claimed[op.Base(n.Path)] && !delayed[n.Stat.Czxid] && n.Stat.Czxid <= claims.Zxid {
+			res.Rank.First = op.Base(n.Path)
+			break
+		}
+	}
+	return res, nil
 }
 
 func must[T any](v T, err error) T {
@@ -57,14 +79,12 @@ func passItem(tb testing.TB, q *queue.Queue) {
 	}
 }
 
-// TestReceiptCost: a receipt reads as many nodes with 10,000 delayed items as with none. A consumer without the index uses the
-// same queue.
+// TestReceiptCost: a receipt reads as many nodes with 10,000 delayed items as with none.
 func TestReceiptCost(t *testing.T) {
 	testenv.Long(t)
 	cost := func(delayed int) int {
 		w := recipetest.New(1)
 		q := withDelayed(t, w, delayed)
-		passItem(t, q.Over(withoutIndex{w.Open()}))
 		before := w.Read
 		passItem(t, q)
 		if _, err := q.TryReceive(context.Background()); !errors.Is(err, queue.ErrEmpty) {
@@ -81,14 +101,12 @@ func TestReceiptCost(t *testing.T) {
 func BenchmarkReceipt(b *testing.B) {
 	for _, delayed := range []int{0, 10_000} {
 		w := recipetest.New(1)
-		indexed := withDelayed(b, w, delayed)
-		for i, q := range []*queue.Queue{indexed, indexed.Over(withoutIndex{w.Open()})} {
-			b.Run(fmt.Sprintf("delayed=%d/%s", delayed, []string{"index", "scan"}[i]), func(b *testing.B) {
-				for b.Loop() {
-					passItem(b, q)
-				}
-			})
-		}
+		q := withDelayed(b, w, delayed)
+		b.Run(fmt.Sprintf("delayed=%d", delayed), func(b *testing.B) {
+			for b.Loop() {
+				passItem(b, q)
+			}
+		})
 	}
 }
 

@@ -6,15 +6,21 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
+
+// A receipt is the loop of receipt.run. Each round makes three calls, in this order:
+//
+//  1. receipt.take tries to claim an item, and returns an outcome. It alone chooses the protocol: handOut, or race below state version 5.
+//  2. nextStep decides what follows from that outcome. It is a pure function, with a table in step_test.go.
+//  3. run takes that step, which ends the receipt or prepares the next round.
+//
+// The calls share the fields of receipt. The receipts of one Queue share only Queue.backlog and Queue.limits, which save reads.
 
 // Delivery is an item that this session has received and not yet acknowledged.
 type Delivery struct {
@@ -33,140 +39,232 @@ type Delivery struct {
 // ErrEmpty is the error of TryReceive if there is no item to receive.
 var ErrEmpty error = &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: "no item is waiting in the queue"}
 
+// Terms say what a receipt accepts. A worker derives them from the slot that it fills; see Consume.
+type Terms struct {
+	Wait bool // for an item, instead of returning ErrEmpty
+
+	// Until NoLastUntil has ended, the receipt takes no item for its last attempt. It may be nil.
+	NoLastUntil context.Context
+}
+
+func (t Terms) refusesLast() bool { return t.NoLastUntil != nil && t.NoLastUntil.Err() == nil }
+
+// outcome is the result of one try to claim an item.
+type outcome int
+
+const (
+	claimed   outcome = iota // receipt.delivery is the item
+	exhausted                // as claimed, but the item had used up its attempts before
+	overtaken                // another client has changed the queue since it was read
+	empty                    // no item is available
+	refused                  // the item would be in its last attempt, which the Terms refuse
+)
+
+// step is what a receipt does after a try.
+type step int
+
+const (
+	deliver   step = iota // return the item
+	setAside              // move the item to the failed ones
+	tryAgain              // at once
+	giveUp                // return ErrEmpty
+	joinLine              // enter the wait queue, and wait until no other consumer is ahead
+	awaitItem             // wait at the head of the line until an item may be available
+	standBack             // leave the item to other consumers: wait outside the line until the queue changes or the refusal ends
+)
+
+// nextStep returns the step after an outcome. first says that the receipt is at the head of the line.
+func nextStep(o outcome, wait, first bool) step {
+	switch {
+	case o == claimed:
+		return deliver
+	case o == exhausted:
+		return setAside
+	case o == overtaken:
+		return tryAgain
+	case !wait:
+		return giveUp
+	case o == refused:
+		return standBack
+	case first:
+		return awaitItem
+	}
+	return joinLine
+}
+
 // TryReceive receives the first available item. The error is ErrEmpty if there is none, or session_expired. A request
 // in progress isn't cancelled when ctx ends: afterwards, the item is either received or available to others.
-func (q *Queue) TryReceive(ctx context.Context) (*Delivery, error) {
-	return q.deliver(ctx, func() (*Delivery, error) {
-		d, _, err := q.take(ctx, op.ReadOptions{Level: op.Linearizable})
-		return d, err
-	})
-}
-
-// errOvertaken is the error of a claim if another client has changed the queue since it was read.
-var errOvertaken = errors.New("the queue has changed")
-
-// take claims the first available item, in one transaction with also. With ErrEmpty, it returns the state that has no such item.
-//
-// It reads before it writes, unless the last receipt has left items behind. An empty queue thus costs a consumer at most one write.
-func (q *Queue) take(ctx context.Context, o op.ReadOptions, also ...op.Op) (d *Delivery, at op.Zxid, err error) {
-	for ; ctx.Err() == nil; o = (op.ReadOptions{Level: op.Linearizable}) {
-		c := candidate{handedOut: true}
-		if !q.backlog.Load() {
-			if c, err = q.next(ctx, o); err != nil {
-				return nil, c.at, err
-			}
-		}
-		if c.handedOut {
-			d, err = q.handOut(ctx, c.at, also)
-		} else {
-			d, err = q.race(ctx, c, also)
-		}
-		if err != errOvertaken {
-			return d, 0, err
-		}
-	}
-	return nil, 0, ctx.Err()
-}
+func (q *Queue) TryReceive(ctx context.Context) (*Delivery, error) { return q.ReceiveOn(ctx, Terms{}) }
 
 // Receive is like TryReceive, but waits for an item. The error is that of ctx, or session_expired.
 func (q *Queue) Receive(ctx context.Context) (*Delivery, error) {
-	ctx, cancel := follow.During(ctx, q.conn)
-	defer cancel()
-	if err := ctx.Err(); err != nil {
-		return nil, q.unless(err)
-	}
-	d, err := q.TryReceive(ctx)
-	if !errors.Is(err, ErrEmpty) || slotOf(ctx).isExtra() {
-		return d, err
-	}
-	d, err = q.deliver(ctx, func() (*Delivery, error) { return q.await(ctx) })
-	return d, q.unless(err)
+	return q.ReceiveOn(ctx, Terms{Wait: true})
 }
 
-// unless returns session_expired if the session has ended, otherwise err.
-func (q *Queue) unless(err error) error {
-	if lost := follow.Lost(q.conn); err != nil && lost != nil {
-		return lost
+// ReceiveOn is Receive or TryReceive, as the terms say.
+func (q *Queue) ReceiveOn(ctx context.Context, t Terms) (*Delivery, error) {
+	if t.Wait {
+		during, cancel := follow.During(ctx, q.conn)
+		defer cancel()
+		ctx = during
 	}
-	return err
-}
-
-// deliver returns the item that claim has claimed. If that item has exceeded the maximum number of receipts, deliver
-// moves it to the failed ones and calls claim again.
-func (q *Queue) deliver(ctx context.Context, claim func() (*Delivery, error)) (*Delivery, error) {
-	for {
-		d, err := claim()
-		if lost := follow.Lost(q.conn); lost != nil { // the claim has ended with the session
-			return nil, lost
-		}
-		if err != nil {
-			return nil, err
-		}
-		if d.Attempts <= d.most {
-			slotOf(ctx).received(d)
-			return d, nil
-		}
-		err = q.setAside(context.WithoutCancel(ctx), d.ID, d.Claim, d.Data, About{d.Attempts - 1, d.Pushed, Lost})
-		if is(err, op.QuotaExceeded) { // there are too many failed items, so it is delivered once more
-			return d, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
-// await enters the wait queue, and claims the first item that is available when no other consumer is ahead.
-func (q *Queue) await(ctx context.Context) (*Delivery, error) {
-	p, err := waitqueue.Enter(q.conn, q.dir)
-	if err != nil {
-		return nil, err
-	}
-	d, err := q.awaitFirst(ctx, p)
-	if err != nil {
-		recipe.CleanupFailed(q.conn, p.Leave())
+	r := &receipt{Queue: q, terms: t}
+	d, err := r.run(ctx)
+	recipe.CleanupFailed(q.conn, r.leaveLine())
+	if lost := follow.Lost(q.conn); lost != nil { // the claim has ended with the session
+		return nil, lost
 	}
 	return d, err
 }
 
-func (q *Queue) awaitFirst(ctx context.Context, p *waitqueue.Place) (*Delivery, error) {
-	if err := p.First(ctx); err != nil {
-		return nil, err
-	}
-	for o := (op.ReadOptions{Level: op.Linearizable}); ; {
-		d, at, err := q.take(ctx, o, p.Leaving())
-		if err != ErrEmpty { // errors.Is would match any no_node, also that of a deleted place
-			return d, err
-		}
-		if o.MinZxid, err = q.freed(ctx, at); err != nil {
+// receipt is the state of one call of ReceiveOn.
+type receipt struct {
+	*Queue
+	terms    Terms
+	place    *waitqueue.Place // nil outside the line
+	at       op.Zxid          // the newest state that the receipt has seen; a wait begins there
+	woken    bool             // an event at that state has ended a wait, so the next read need not be linearizable
+	delivery *Delivery        // set by receipt.got
+}
+
+func (r *receipt) run(ctx context.Context) (*Delivery, error) {
+	for ctx.Err() == nil {
+		o, err := r.take(ctx)
+		if err != nil {
 			return nil, err
 		}
-		o.Level = op.Eventual
-	}
-}
-
-// freed waits until an item is added after a position, or a claim ends, and returns the new position.
-func (q *Queue) freed(ctx context.Context, at op.Zxid) (op.Zxid, error) {
-	f := watch.Filter{Path: q.dir, Scope: watch.Subtree, Types: watch.TypesOf(op.Created, op.Deleted)}
-	events, err := q.conn.Watch(ctx, f, at)
-	if err != nil {
-		return at, unlessGap(err)
-	}
-	defer events.Close()
-	for {
-		list, at, err := events.Next(ctx)
-		if err != nil || q.frees(list) {
-			return at, unlessGap(err)
+		switch nextStep(o, r.terms.Wait, r.place != nil) {
+		case deliver:
+			return r.delivery, nil
+		case setAside:
+			d := r.delivery
+			err = r.setAside(context.WithoutCancel(ctx), d.ID, d.Claim, d.Data, About{d.Attempts - 1, d.Pushed, Lost})
+			if is(err, op.QuotaExceeded) { // there are too many failed items, so it is delivered once more
+				return d, nil
+			}
+		case tryAgain:
+		case giveUp:
+			return nil, ErrEmpty
+		case joinLine:
+			if r.place, err = waitqueue.Enter(r.conn, r.dir); err == nil {
+				err = r.place.First(ctx)
+			}
+		case awaitItem:
+			err = r.await(ctx, r.frees)
+		case standBack:
+			err = r.standBack(ctx)
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
+	return nil, ctx.Err()
 }
 
-// unlessGap ignores history_gone, because the caller reads the queue again anyway.
-func unlessGap(err error) error {
-	if is(err, op.HistoryGone) {
+// take tries once to claim the first available item. It reads before it writes, unless the last receipt has left items behind. An
+// empty queue thus costs a consumer at most one write.
+func (r *receipt) take(ctx context.Context) (outcome, error) {
+	o := op.ReadOptions{Level: op.Linearizable}
+	if r.woken {
+		o = op.ReadOptions{Level: op.Eventual, MinZxid: r.at}
+	}
+	r.woken = false
+	if r.backlog.Load() {
+		return r.handOut(ctx)
+	}
+	res, err := r.conn.Read(ctx, &op.Rank{Path: r.items()}, o)
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
+		r.at = e.Zxid
+		return empty, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	r.at = res.Zxid
+	switch {
+	case res.Rank.First == "":
+		return empty, nil
+	case res.More:
+		return r.handOut(ctx)
+	}
+	return r.race(ctx, res.Rank.First)
+}
+
+// commit executes the operations that claim an item, and leaves the line in the same transaction. It waits for the result even if
+// ctx ends, because nobody else would return the item.
+func (r *receipt) commit(ctx context.Context, ops ...op.Op) (*op.Result, error) {
+	if r.place != nil {
+		ops = append(ops, r.place.Leaving())
+	}
+	res, err := r.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: ops})
+	if err == nil {
+		r.place = nil
+	}
+	return res, err
+}
+
+// got completes the delivery that a protocol has claimed. node is the item's node, or nil if the result had no room for its data. If
+// that can't be read, the item goes back to the queue.
+func (r *receipt) got(ctx context.Context, d *Delivery, node *op.Result) (_ outcome, err error) {
+	if node == nil {
+		ctx = context.WithoutCancel(ctx)
+		node, err = r.conn.Read(ctx, &op.Get{Path: r.item(d.ID)}, op.ReadOptions{Level: op.Eventual, MinZxid: d.Claim})
+		if err != nil {
+			recipe.CleanupFailed(r.conn, r.Undo(ctx, d))
+			return 0, err
+		}
+	}
+	d.Priority = priorityOf(d.ID)
+	d.Data = node.Data
+	d.Pushed = node.Stat.Ctime
+	d.created = node.Stat.Czxid
+	r.delivery = d
+	if d.Attempts > d.most {
+		return exhausted, nil
+	}
+	return claimed, nil
+}
+
+func (r *receipt) leaveLine() error {
+	p := r.place
+	if p == nil {
 		return nil
 	}
+	r.place = nil
+	return p.Leave()
+}
+
+func (r *receipt) standBack(ctx context.Context) error {
+	if err := r.leaveLine(); err != nil {
+		return err
+	}
+	refusing, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.terms.NoLastUntil, cancel)()
+	err := r.await(refusing, func([]op.Event) bool { return true }) // also a claim counts: it uncovers the next item
+	if refusing.Err() != nil {
+		return nil // run checks ctx
+	}
 	return err
+}
+
+// await waits until nodes of the queue are created or deleted after r.at, and wakes accepts these events.
+func (r *receipt) await(ctx context.Context, wakes func([]op.Event) bool) error {
+	f := watch.Filter{Path: r.dir, Scope: watch.Subtree, Types: watch.TypesOf(op.Created, op.Deleted)}
+	events, err := r.conn.Watch(ctx, f, r.at)
+	if err != nil {
+		return recipe.IgnoreGap(err)
+	}
+	defer events.Close()
+	for !r.woken {
+		list, at, err := events.Next(ctx)
+		if err != nil {
+			return recipe.IgnoreGap(err)
+		}
+		r.at = at
+		r.woken = wakes(list)
+	}
+	return nil
 }
 
 // frees reports whether an item may have become available by these events. When an item is acknowledged, it is deleted
@@ -194,85 +292,6 @@ func (q *Queue) frees(events []op.Event) bool {
 	return false
 }
 
-// counting returns the operation that counts a receipt of an item.
-func (q *Queue) counting(id string) op.Op {
-	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: queuenode.AttemptsKept, Parents: true, Replace: true}
-}
-
-// Lost waits until a receipt has ended or its item is deleted, and returns the reason: not_holder or session_expired. If ctx ends
-// first, Lost returns its error.
-func (q *Queue) Lost(ctx context.Context, d *Delivery) error {
-	// The recipe deletes the claim with the item, but an operator may delete either alone.
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan error, 2)
-	go func() { ended <- follow.UntilDeleted(ctx, q.conn, q.claim(d.ID), d.Claim) }()
-	go func() { ended <- follow.UntilDeleted(ctx, q.conn, q.item(d.ID), d.created) }()
-	err := <-ended
-	cancel()
-	<-ended
-	if err != nil {
-		return err
-	}
-	return &op.Error{
-		Code: op.NotHolder, Outcome: op.Decided, Path: q.item(d.ID), Detail: "another client has acknowledged, returned or deleted the item",
-	}
-}
-
-// recountOps is the number of receipts that one transaction counts again.
-const recountOps = 100
-
-// Release returns an item whose consumer hasn't seen it or is stopping, so that its receipt doesn't count as an attempt. The
-// error is not_holder if the claim has ended.
-func (q *Queue) Release(ctx context.Context, id string, claim op.Zxid) error {
-	if err := recipe.CheckName(id); err != nil {
-		return err
-	}
-	attempts, _, _, err := q.standing(ctx, id, op.ReadOptions{Level: op.Linearizable})
-	if err != nil {
-		return err
-	}
-	return q.Undo(ctx, &Delivery{ID: id, Claim: claim, Attempts: attempts})
-}
-
-// Undo is Release for a caller that has the number of receipts. That number is the version of a node, which can only be
-// counted up again from the start.
-func (q *Queue) Undo(ctx context.Context, d *Delivery) error {
-	held := &op.Check{Path: q.claim(d.ID), If: op.Cond{Version: op.AnyVersion, Mzxid: d.Claim}}
-	ops := []op.Op{held, q.counting(d.ID), &op.Delete{Path: q.count(d.ID), If: op.Always}} // a user may have deleted the node
-	for range d.Attempts - 1 {
-		if len(ops) > recountOps {
-			if err := q.end(ctx, d.ID, &op.Txn{Then: ops}); err != nil {
-				return q.Return(ctx, d.ID, d.Claim)
-			}
-			ops = []op.Op{held}
-		}
-		ops = append(ops, q.counting(d.ID))
-	}
-	if err := q.end(ctx, d.ID, &op.Txn{Then: append(ops, exactly(q.claim(d.ID), d.Claim))}); err != nil {
-		return q.Return(ctx, d.ID, d.Claim) // for example, the cluster allows fewer operations
-	}
-	return nil
-}
-
-// withData reads the data of an item that was claimed without it. If that fails, the item goes back to the queue.
-func (q *Queue) withData(ctx context.Context, d *Delivery) (*Delivery, error) {
-	ctx = context.WithoutCancel(ctx)
-	item, err := q.conn.Read(ctx, &op.Get{Path: q.item(d.ID)}, op.ReadOptions{Level: op.Eventual, MinZxid: d.Claim})
-	if err != nil {
-		recipe.CleanupFailed(q.conn, q.Undo(ctx, d))
-		return nil, err
-	}
-	d.setItem(item)
-	return d, nil
-}
-
-// setItem adds what the item's node says.
-func (d *Delivery) setItem(item *op.Result) {
-	d.Data = item.Data
-	d.Pushed = item.Stat.Ctime
-	d.created = item.Stat.Czxid
-}
-
 func attemptsOf(count *op.Stat) int64 { return int64(count.Version) + 1 }
 
 func priorityOf(id string) int {
@@ -281,47 +300,4 @@ func priorityOf(id string) int {
 		return 0
 	}
 	return MaxPriority - n
-}
-
-// candidate is the first available item of a state.
-type candidate struct {
-	id        string
-	at        op.Zxid
-	handedOut bool          // the state machine chooses the item, which may be another one by then
-	delay     time.Duration // if the session is lost; only for a race
-}
-
-// next returns the first available item. With ErrEmpty, it returns only the state.
-func (q *Queue) next(ctx context.Context, o op.ReadOptions) (candidate, error) {
-	c, err := q.first(ctx, o)
-	notLast := slotOf(ctx).refusesLast()
-	switch {
-	case err != nil:
-		return c, err
-	case c.id == "":
-		return c, ErrEmpty
-	case c.handedOut && !notLast: // with notLast, a worker asks every second, which must not take a write
-		return c, nil
-	}
-	attempts, l, _, err := q.standing(ctx, c.id, op.ReadOptions{Level: op.Eventual, MinZxid: c.at})
-	if err == nil && notLast && queuenode.IsLast(attempts+1, l.Attempts) {
-		return c, errSecondLast
-	}
-	c.delay = queuenode.ClaimTTL(attempts+1, l.Attempts, l.firstDelay())
-	return c, err
-}
-
-// first returns the first item that is neither claimed nor delayed. Its id is "" if there is none. The member has an index of those.
-func (q *Queue) first(ctx context.Context, o op.ReadOptions) (candidate, error) {
-	res, err := q.conn.Read(ctx, &op.Rank{Path: q.items()}, o)
-	e, _ := errors.AsType[*op.Error](err)
-	switch {
-	case err == nil:
-		return candidate{id: res.Rank.First, at: res.Zxid, handedOut: res.More}, nil
-	case is(err, op.NoNode):
-		return candidate{at: e.Zxid}, nil
-	case is(err, op.BadRequest):
-		return q.scan(ctx, o)
-	}
-	return candidate{}, err
 }

@@ -2,11 +2,8 @@ package queue
 
 import (
 	"context"
-	"errors"
 	"sync"
-	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -20,11 +17,13 @@ type Slots struct {
 	size    int
 	changed chan struct{} // wakes Consume; has a buffer of one
 
+	// last lasts while a slot has an item in its last attempt; it may be nil. Only the loop of Consume uses the field.
+	last context.Context
+
 	mu       sync.Mutex
 	used     int
-	overdue  int   // part of used
-	last     *Slot // has an item in its last attempt; may be nil
-	reported bool  // take has returned ErrAllOverdue, and no job has returned since
+	overdue  int  // part of used
+	reported bool // take has returned ErrAllOverdue, and no job has returned since
 }
 
 // NewSlots returns n free slots.
@@ -35,9 +34,6 @@ var ErrAllOverdue error = &op.Error{
 	Code: op.Timeout, Outcome: op.Decided,
 	Detail: "the worker takes no items, because all its jobs still run although their contexts have ended",
 }
-
-// errSecondLast is the error of receiving for a slot if the first item would be the second one in its last attempt.
-var errSecondLast = errors.New("another item of this worker is in its last attempt")
 
 // change calls f with the lock, and wakes Consume.
 func (s *Slots) change(f func()) {
@@ -83,73 +79,16 @@ func (s *Slots) takeExtras(n int) (extras []*Slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for ; len(extras) < n && s.used < s.size; s.used++ {
-		extras = append(extras, &Slot{all: s, extra: true})
+		extras = append(extras, &Slot{all: s})
 	}
 	return extras
 }
 
-func (s *Slots) hasLast() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.last != nil
-}
-
-// awaitLast waits until no item is in its last attempt, but at most for a second: another worker may take the first item of the queue.
-func (s *Slots) awaitLast(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	for s.hasLast() && ctx.Err() == nil {
-		select {
-		case <-s.changed:
-		case <-ctx.Done():
-		}
-	}
-}
-
 // Slot is the place of one job. It is free again when process returns, unless that has called Overdue.
 type Slot struct {
-	all   *Slots
-	extra bool // its receipt runs beside the main one; see Consume
-
-	// Guarded by all.mu.
-	left    int // items that were still available after its receipt
+	all     *Slots
+	endLast context.CancelFunc // ends Slots.last; nil unless the slot's item is in its last attempt
 	overdue bool
-	over    bool // done was called
-}
-
-type slotKey struct{}
-
-// slotOf returns the slot for which Consume receives an item, or nil. It travels in the context, because the commands receive
-// through the Go client.
-func slotOf(ctx context.Context) *Slot {
-	s, _ := ctx.Value(slotKey{}).(*Slot)
-	return s
-}
-
-// isExtra reports whether the receipt must not wait for an item. s may be nil.
-func (s *Slot) isExtra() bool { return s != nil && s.extra }
-
-// refusesLast reports whether another slot has an item in its last attempt, or may be receiving one. s may be nil.
-func (s *Slot) refusesLast() bool { return s != nil && (s.extra || s.all.hasLast()) }
-
-// received records the item of the slot. s may be nil.
-func (s *Slot) received(d *Delivery) {
-	if s == nil {
-		return
-	}
-	s.all.change(func() {
-		s.left = d.left
-		if queuenode.IsLast(d.Attempts, d.most) && !s.over { // a receipt can arrive after its caller has given up
-			s.all.last = s
-		}
-	})
-}
-
-// backlog returns the number of items that were still available after the slot's receipt.
-func (s *Slot) backlog() int {
-	s.all.mu.Lock()
-	defer s.all.mu.Unlock()
-	return s.left
 }
 
 // Overdue says that the job goes on although process returns. The slot stays in use until returned is called.
@@ -169,9 +108,8 @@ func (s *Slot) Overdue() (returned func()) {
 
 func (s *Slot) done() {
 	s.all.change(func() {
-		s.over = true
-		if s.all.last == s {
-			s.all.last = nil
+		if s.endLast != nil {
+			s.endLast()
 		}
 		if !s.overdue {
 			s.all.used--
