@@ -101,7 +101,7 @@ func audit(t *testing.T, m *machine) {
 		n := p.node
 		all.Add(n.statHash(p.path))
 		if !n.null {
-			all.Add(n.hashData(p.path))
+			all.Add(hashData(p.path, n.bytes()))
 		}
 		kinds[n.kind]++
 		data += int64(n.dataLen)

@@ -13,7 +13,7 @@ const nodeBytes = int(unsafe.Sizeof(node{}))
 
 // with returns a new node that has the fields of n, and copies of path and data. path isn't empty.
 func (n node) with(path string, data []byte) *node {
-	n.setLengths(path, data)
+	n.setLengths(len(path), data)
 	n.inline = n.rare == nil && len(data) <= inlineHash
 	var at *node
 	var text []byte
@@ -29,16 +29,8 @@ func (n node) with(path string, data []byte) *node {
 	return at
 }
 
-// in is like with, but allocates no node: the path and the data are in *buf, and valid until that is used again.
-func (n node) in(buf *[]byte, path string, data []byte) node {
-	n.setLengths(path, data)
-	*buf = append(append((*buf)[:0], path...), data...)
-	n.text = &(*buf)[0]
-	return n
-}
-
-func (n *node) setLengths(path string, data []byte) {
-	n.pathLen = uint16(len(path))
+func (n *node) setLengths(pathLen int, data []byte) {
+	n.pathLen = uint16(pathLen)
 	n.dataLen = uint32(len(data))
 	n.null = data == nil
 }

@@ -73,7 +73,7 @@ func (s *sequenceNodes) with(e *tree.Epoch, path string, n *node) *sequenceNodes
 		c = *s
 	}
 	sn := sequenceNodeOf(path, n)
-	if n.kind == op.Persistent { // it may be packed, so the index mustn't keep the whole path, or refer to the loader's buffer
+	if n.kind == op.Persistent { // it may be packed, so the index mustn't keep the whole path
 		sn.Name = strings.Clone(sn.Name)
 	}
 	c.all, _ = c.all.Insert(e, sn)

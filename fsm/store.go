@@ -26,9 +26,9 @@ type nodeStore struct {
 
 // packable reports whether n can be packed. Such a node has no dir that changes in place, no stored hash of its data, and isn't in
 // the index of nodes to reap. The items of queues are read and deleted soon, so packing them would only cost time.
-func (n *node) packable() bool {
+func (n *node) packable(path string) bool {
 	small := n.kind == op.Persistent && n.dataLen <= inlineHash && n.dir() == nil
-	return small && n.Key() != op.Root && !op.Within(n.Key(), queuenode.Dir)
+	return small && path != op.Root && !op.Within(path, queuenode.Dir)
 }
 
 // Len returns the number of nodes.
@@ -85,24 +85,30 @@ func (s *nodeStore) unpack(path, value string) *node {
 	return f.fields().with(path, r.Bytes())
 }
 
-// pack returns the value for n, which is valid until the next call.
-func (m *machine) pack(n *node) string {
-	m.packBuf = wire.Bytes(n.appendFields(m.packBuf[:0]), n.bytes())
-	return stringOf(m.packBuf)
+// pack returns the value of a packed node, in a buffer that the next call overwrites.
+func (m *machine) pack(fields *node, data []byte) []byte {
+	m.packBuf = wire.Bytes(fields.appendFields(m.packBuf[:0]), data)
+	return m.packBuf
+}
+
+// putPacked stores a copy of n in the names of parent, which must be mutable.
+func (m *machine) putPacked(parent *dir, n *node) {
+	parent.names = parent.names.Put(&m.epoch, op.Base(n.Key()), stringOf(m.pack(n, n.bytes())))
 }
 
 // packs reports whether a new node is packed, if the table has that many nodes.
-func (m *machine) packs(n *node, inTable int) bool { return inTable >= m.packFrom && n.packable() }
+func (m *machine) packs(path string, n *node, inTable int) bool {
+	return inTable >= m.packFrom && n.packable(path)
+}
 
 // storeNode stores a new node, and adds its name to parent, which must be mutable.
 func (m *machine) storeNode(parent *dir, n *node) {
-	name := op.Base(n.Key())
-	if m.packs(n, m.nodes.table.Len()) {
-		parent.names = parent.names.Put(&m.epoch, name, m.pack(n))
+	if m.packs(n.Key(), n, m.nodes.table.Len()) {
+		m.putPacked(parent, n)
 		m.nodes.packed++
 		return
 	}
-	parent.names, _ = parent.names.Insert(&m.epoch, name)
+	parent.names, _ = parent.names.Insert(&m.epoch, op.Base(n.Key()))
 	m.nodes.table.Put(n)
 }
 
@@ -115,9 +121,9 @@ func (m *machine) replaceNode(n *node) {
 	switch path := n.Key(); {
 	case !m.nodes.isPacked(path):
 		m.nodes.table.Put(n)
-	case n.packable() && n.version < busyVersion:
+	case n.packable(path) && n.version < busyVersion:
 		_, parent := m.mutableDir(op.Parent(path))
-		parent.names = parent.names.Put(&m.epoch, op.Base(path), m.pack(n))
+		m.putPacked(parent, n)
 	default:
 		m.deleteNode(path)
 		m.nodes.table.Put(n)

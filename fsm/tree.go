@@ -61,9 +61,14 @@ func (m *machine) count(path string, n *node) {
 	n.cacheHash(path)
 	m.schedule(path, n)
 	m.indexQueue(path, n.czxid, true)
+	m.tally(n)
+}
+
+// tally adds a node to the totals. It reads only the lengths of the path and the data.
+func (m *machine) tally(n *node) {
 	m.kinds[n.kind]++
 	m.dataBytes += int64(n.dataLen)
-	m.pathBytes += int64(len(path))
+	m.pathBytes += int64(n.pathLen)
 }
 
 func (m *machine) erase(path string, n *node) {

@@ -16,9 +16,10 @@ func init() {
 			{"fsm/store.go", "busyVersion:\n\t\t_, parent := m.mutableDir(op.Parent(path))", "busyVersion:\n\t\tp, _ := m.nodes.Get(op.Parent(path))\n\t\tparent := p.dir()"},
 		}, "fsm:Pack"},
 		{"packed-parent", "the loader packs a node that has children", []edit{
-			{"fsm/loadtree.go", `if path == next {`, `if false {`},
+			{"fsm/loadtree.go", `case string(x.path) == next:`, `case false:`},
 		}, "fsm:Pack"},
 		{"packed-name-overwritten", "the index of sequence nodes points into the loader's buffer", []edit{
+			{"fsm/loadtree.go", `l.addToSequence(string(x.path), n)`, `l.addToSequence(path, n)`},
 			{"fsm/lock.go", `strings.Clone(sn.Name)`, `strings.TrimSpace(sn.Name)`},
 		}, "fsm:Pack"},
 	}...)
