@@ -66,11 +66,15 @@ func (p *peer) watchLink(ctx context.Context) {
 }
 
 // testLink finds out whether only small packets arrive. If the peer doesn't answer at all, the last result stays.
+//
+// Small packets must arrive both before and after the large ones are lost. Otherwise a peer that is frozen for the large packets,
+// and thaws before the small ones, would look like a wrong MTU.
 func (p *peer) testLink(ctx context.Context) {
+	answeredBefore := !p.losesLarge.Load() && p.carries(ctx, smallPackets, 0)
 	switch {
 	case p.carries(ctx, largePackets, testBytes):
 		p.losesLarge.Store(false)
-	case !p.losesLarge.Load() && p.out[Urgent].flows() && p.carries(ctx, smallPackets, 0):
+	case answeredBefore && p.out[Urgent].flows() && p.carries(ctx, smallPackets, 0):
 		p.losesLarge.Store(true)
 		p.reopenIfStill(Bulk)
 	}

@@ -123,6 +123,24 @@ func TestStalledReceiverIsNoLostPacket(t *testing.T) {
 	})
 }
 
+// TestThawDuringTheTestOfALink: a peer that thaws just too late for the large packets still answers the small ones.
+func TestThawDuringTheTestOfALink(t *testing.T) {
+	for frozen := time.Second; frozen <= 6*time.Second; frozen += 250 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			sim := newSimnet()
+			sim.delay = 50 * time.Millisecond
+			t.Cleanup(func() { time.Sleep(time.Minute) }) // for the packets on their way
+			a, b := startPair(t, sim, func(a, _ *Config) { a.SilenceTimeout = time.Hour })
+			awaitUp(t, a, b)
+			time.AfterFunc(frozen, sim.freeze(t))
+			a.peer(2).testLink(t.Context())
+			if a.peer(2).losesLarge.Load() {
+				t.Errorf("the MTU is blamed for a peer that was frozen for %v", frozen)
+			}
+		})
+	}
+}
+
 // TestSlowLinkBreaksNothing: 300 ms of round trip, lost packets, 100 kB/s, and a socket buffer of 4 MiB.
 func TestSlowLinkBreaksNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
