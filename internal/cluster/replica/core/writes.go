@@ -104,6 +104,7 @@ func (w *writes) add(rd raft.Ready) {
 		case raftpb.MsgStorageAppend:
 			// Raft expects all responses after the write. It gets MsgStorageAppendResp at once, though: that one only says that
 			// it can read the entries from the log in memory, and lets it hand them out when they are committed.
+			// library_test.go checks that each version of the library keeps to this.
 			for _, response := range m.GetResponses() {
 				w.route(response, response.GetType() != raftpb.MsgStorageAppendResp)
 			}
