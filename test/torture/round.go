@@ -43,7 +43,7 @@ func newRound(number int, seed uint64) *round {
 		Machines: forClients(r.machines), Members: func() []*workload.Machine { return forClients(r.members) },
 		NewDialer:   func() workload.Dialer { return new(net.Dialer).DialContext },
 		BeforeWrite: r.logs.pace, Collect: r.logs.collect, Patience: *patience,
-	})
+	}, seed)
 	r.Number = number
 	return r
 }

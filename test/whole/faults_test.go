@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync"
@@ -157,7 +156,7 @@ func duringWrite(strike func(*process) vfs.Fault) fault {
 func crashInWrite(power bool) fault {
 	return duringWrite(func(p *process) vfs.Fault {
 		p.end(power)
-		return vfs.Fault{Err: errEnded, After: rand.IntN(2) == 0}
+		return vfs.Fault{Err: errEnded, After: p.m.w.Rand.IntN(2) == 0}
 	})
 }
 

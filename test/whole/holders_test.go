@@ -3,7 +3,6 @@ package whole
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -54,10 +53,10 @@ func (h *holders) hold(ctx context.Context, w *world, weight, capacity int, what
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	h.admit(ctx, w, weight, capacity, what)
-	if rand.IntN(8) == 0 {
-		sleep(ctx, rand.N(2*holderTTL))
+	if w.Rand.IntN(8) == 0 {
+		sleep(ctx, w.UpTo(2*holderTTL))
 	}
-	sleep(ctx, rand.N(time.Second))
+	sleep(ctx, w.UpTo(time.Second))
 }
 
 // inSession adds a client that makes each attempt in a new session.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -70,7 +69,7 @@ func (w *world) startProbe(at *machine) *probe {
 	}
 	c := w.client(machines)
 	p.stop = w.background(func(ctx context.Context) {
-		for n := 0; n == 0 || sleep(ctx, 50*time.Millisecond+rand.N(100*time.Millisecond)); n++ {
+		for n := 0; n == 0 || sleep(ctx, 50*time.Millisecond+w.UpTo(100*time.Millisecond)); n++ {
 			p.mu.Lock()
 			p.calls = append(p.calls, timedCall{began: time.Now()})
 			p.mu.Unlock()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -91,7 +90,7 @@ func (w *world) useWorkers() {
 			return queue.Keep(ctx, k, "tasks", func(ctx context.Context, item *queue.Item) error {
 				all, _ := jobs.LoadOrStore(string(item.Data), new(holders))
 				all.(*holders).hold(ctx, w, 1, 1, "the item "+item.ID)
-				if item.Attempts == 1 && rand.IntN(4) == 0 {
+				if item.Attempts == 1 && w.Rand.IntN(4) == 0 {
 					return errors.New("the first attempt fails")
 				}
 				done.Store(string(item.Data), true)
@@ -138,7 +137,7 @@ func (w *world) passesAfter(ctx context.Context, what string, wait, open func(co
 	var opening, opened atomic.Bool
 	var opener sync.WaitGroup
 	opener.Go(func() {
-		sleep(ctx, rand.N(500*time.Millisecond))
+		sleep(ctx, w.UpTo(500*time.Millisecond))
 		opening.Store(true)
 		opened.Store(w.Worked(open(ctx)))
 	})

@@ -3,7 +3,6 @@ package whole
 import (
 	"context"
 	"io"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"time"
@@ -52,9 +51,9 @@ func (w *world) startRude() {
 // rude adds a client that connects, calls begin, and then neither reads nor writes.
 func (w *world) rude(p workload.Protocol, port string, begin func(net.Conn)) {
 	w.Repeat(p, "", 8*time.Second, func() bool {
-		ctx, cancel := context.WithTimeout(w.Context(), rand.N(12*time.Second))
+		ctx, cancel := context.WithTimeout(w.Context(), w.UpTo(12*time.Second))
 		defer cancel()
-		conn, err := w.newDialer()(ctx, "tcp", w.members[rand.IntN(w.size)].IP+port)
+		conn, err := w.newDialer()(ctx, "tcp", w.members[w.Rand.IntN(w.size)].IP+port)
 		if err != nil {
 			return false
 		}

@@ -41,7 +41,7 @@ func TestWhole(t *testing.T) {
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "first-seed" })
 	if first == 0 || (*duration > 0 && !given) {
-		first = rand.Uint64N(1e9)
+		first = rand.Uint64N(1e9) // chooses the seed
 	}
 	counts := map[string]int{}
 	end := time.Now().Add(*duration)

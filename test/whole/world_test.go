@@ -75,8 +75,8 @@ func newWorld(s scenario, seed uint64) *world {
 	w.Round = workload.NewRound(workload.Cluster{
 		Machines: all, Members: func() []*workload.Machine { return all }, NewDialer: w.newDialer, Patience: patience,
 		Pace: workload.Pace{Think: time.Second, Callers: 3},
-	})
-	w.Number, w.Seed = 1, seed
+	}, seed)
+	w.Number = 1
 	w.Setup = fmt.Sprint(s.name, ", ", w.size, " members ", w.options)
 	return w
 }
@@ -142,7 +142,7 @@ func (w *world) newHost() *host {
 func (w *world) dialerAt(h *host) workload.Dialer { return (&program{host: h, n: w.net}).dial }
 
 func (w *world) newDialer() workload.Dialer {
-	switch n := rand.IntN(8); {
+	switch n := w.Rand.IntN(8); {
 	case w.crowded && n < 2:
 		return w.dialerAt(w.proxy)
 	case w.crowded && n == 2:

@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/coord-kv/coord/op"
@@ -33,7 +32,7 @@ func (p Protocol) newClient(r *Round) client {
 }
 
 // someToken returns the token of the account for every other client.
-func (r *Round) someToken() string { return []string{"", r.token}[rand.IntN(2)] }
+func (r *Round) someToken() string { return []string{"", r.token}[r.Rand.IntN(2)] }
 
 // expect fails the run if a client has got an error that neither its requests nor the faults explain.
 func (r *Round) expect(p Protocol, e *op.Error) {

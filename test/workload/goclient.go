@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -68,12 +67,12 @@ func (r *Round) Worked(err error) bool {
 }
 
 // moment returns a time between some microseconds and CallTime, so that it can end in any phase of a call.
-func moment() time.Duration { return rand.N(CallTime >> rand.IntN(16)) }
+func (c *goClient) moment() time.Duration { return c.r.UpTo(CallTime >> c.r.Rand.IntN(16)) }
 
 func (c *goClient) do(o op.Op, ro *op.ReadOptions) (res *op.Result, info op.ReadInfo) {
 	limit := CallTime
 	if c.hasty {
-		limit = moment()
+		limit = c.moment()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -117,10 +116,10 @@ func (c *goClient) keepAlive() time.Time {
 
 // lock sometimes begins with an attempt that it cancels. If that left its node behind, all clients would wait for ever.
 func (c *goClient) lock() (token, at op.Zxid, unlock func() bool) {
-	if rand.IntN(4) == 0 {
-		ctx, cancel := context.WithTimeout(c.r.ctx, moment())
+	if c.r.Rand.IntN(4) == 0 {
+		ctx, cancel := context.WithTimeout(c.r.ctx, c.moment())
 		defer cancel()
-		held, err := lock.New(c.session, lockName, lock.Owner(fmt.Sprint("hasty-", rand.Uint64()))).Lock(ctx)
+		held, err := lock.New(c.session, lockName, lock.Owner(fmt.Sprint("hasty-", c.r.Rand.Uint64()))).Lock(ctx)
 		if c.worked(err) && !c.worked(held.Unlock(c.r.ctx)) {
 			return 0, 0, nil
 		}

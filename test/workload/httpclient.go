@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -32,7 +31,7 @@ type httpClient struct {
 
 func newHTTPClient(r *Round) *httpClient {
 	transport := &http.Transport{DialContext: r.NewDialer(), TLSClientConfig: r.TLS, DisableCompression: true}
-	return &httpClient{r: r, http: &http.Client{Transport: transport, Timeout: CallTime}, at: rand.IntN(len(r.Machines)), token: r.someToken()}
+	return &httpClient{r: r, http: &http.Client{Transport: transport, Timeout: CallTime}, at: r.Rand.IntN(len(r.Machines)), token: r.someToken()}
 }
 
 // URL returns the address of a machine for clients.
@@ -92,7 +91,7 @@ func (c *httpClient) askUntil(ctx context.Context, answer any, method, path, bod
 		resp.Body.Close()
 	}
 	if err != nil || resp.StatusCode >= 500 {
-		c.at = (c.at + 1 + rand.IntN(len(c.r.Machines)-1)) % len(c.r.Machines)
+		c.at = (c.at + 1 + c.r.Rand.IntN(len(c.r.Machines)-1)) % len(c.r.Machines)
 	}
 	if err != nil {
 		return nil, nil
@@ -212,7 +211,7 @@ func (c *httpClient) get(path string, ro *op.ReadOptions) (*op.Result, op.ReadIn
 // set sends some writes with an idempotency key, and repeats those at other members until it has a decision.
 func (c *httpClient) set(n *nodeAnswer, x *op.Set, header ...string) *op.Result {
 	path := fmt.Sprint("/v1/nodes", x.Path, "?version=", x.If.Version)
-	if rand.IntN(2) == 0 {
+	if c.r.Rand.IntN(2) == 0 {
 		res, _ := c.ask(n, "PUT", path, string(x.Data), header...)
 		return res
 	}
@@ -265,7 +264,7 @@ func (c *httpClient) lock() (token, at op.Zxid, unlock func() bool) {
 
 func (c *httpClient) wait(ctx context.Context) {
 	c.http.Timeout = 0
-	c.askUntil(ctx, nil, "POST", "/v1/locks/"+takenLock+[]string{"?wait=5m", "?hold"}[rand.IntN(2)], "", c.credentials()...)
+	c.askUntil(ctx, nil, "POST", "/v1/locks/"+takenLock+[]string{"?wait=5m", "?hold"}[c.r.Rand.IntN(2)], "", c.credentials()...)
 	c.http.Timeout = CallTime
 }
 
@@ -296,8 +295,8 @@ func batchOf(events []spec.Event, at op.Zxid) check.WatchBatch {
 
 // changes is a long poll. Sometimes it goes to another member without a reason.
 func (c *httpClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bool) {
-	if rand.IntN(20) == 0 {
-		c.at = rand.IntN(len(c.r.Machines))
+	if c.r.Rand.IntN(20) == 0 {
+		c.at = c.r.Rand.IntN(len(c.r.Machines))
 	}
 	var answer spec.Events
 	res, _ := c.ask(&answer, "GET", fmt.Sprint("/v1/watch", path, "?wait=1s&since=", from), "")

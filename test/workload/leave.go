@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -36,7 +35,7 @@ func (a *actor) giveUp() {
 	r := a.r
 	ended := a.r.Ended.Load()
 	old := a.r.Old.Load()
-	ctx, cancel := context.WithTimeout(r.ctx, rand.N(8*time.Second))
+	ctx, cancel := context.WithTimeout(r.ctx, a.r.UpTo(8*time.Second))
 	defer cancel()
 	a.client.(waiter).wait(ctx)
 	// A member of release 0.4 gives a request no claim while it starts, and then can't remove the request after an outage.
@@ -83,7 +82,7 @@ func (a *actor) interrupt() {
 		a.r.Sleep(2 * time.Second)
 		ctx, cancel := context.WithTimeout(context.Background(), longTTL) // a member refuses the request before that
 		defer cancel()
-		if rand.IntN(4) > 0 && c.worked(c.session.Close(ctx)) {
+		if a.r.Rand.IntN(4) > 0 && c.worked(c.session.Close(ctx)) {
 			a.succeeded(start)
 		}
 	})

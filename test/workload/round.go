@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -45,6 +46,9 @@ type Round struct {
 	Cluster
 	Log Log
 
+	// Rand makes every choice of the clients. It is safe for concurrent use.
+	Rand *rand.Rand
+
 	Old    atomic.Bool  // members run the last release, or its state version
 	Filled atomic.Bool  // a disk has been full
 	Ended  atomic.Int64 // number of members' processes that have ended
@@ -69,10 +73,29 @@ type Round struct {
 	longestGap time.Duration // between two acknowledged writes
 }
 
-// NewRound returns a round that begins now.
-func NewRound(c Cluster) *Round {
+// lockedSource lets goroutines share a generator.
+type lockedSource struct {
+	mu sync.Mutex
+	rand.Source
+}
+
+func (s *lockedSource) Uint64() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Source.Uint64()
+}
+
+// UpTo returns a random time below most.
+func (r *Round) UpTo(most time.Duration) time.Duration {
+	return time.Duration(r.Rand.Int64N(int64(most)))
+}
+
+// NewRound returns a round that begins now. The choices of its clients follow the seed.
+func NewRound(c Cluster, seed uint64) *Round {
 	r := &Round{Cluster: c, Record: &Record{Longest: map[string]time.Duration{}}, began: time.Now(), leaving: map[op.SessionID]Protocol{}}
 	r.Log.r = r
+	r.Seed = seed
+	r.Rand = rand.New(&lockedSource{Source: rand.NewPCG(seed, 2)})
 	r.ctx, r.end = context.WithCancel(context.Background())
 	return r
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -183,7 +182,7 @@ func (r *Round) awaitProgress(among func(*task) bool) {
 // Sleep waits for a random time.
 func (r *Round) Sleep(most time.Duration) {
 	select {
-	case <-time.After(rand.N(most)):
+	case <-time.After(r.UpTo(most)):
 	case <-r.ctx.Done():
 	}
 }
@@ -305,11 +304,11 @@ func unknownAge(z op.Zxid, ro *op.ReadOptions) op.ReadInfo {
 
 // hot returns one of the registers that all clients use at the moment. They change, because the search for a linearization needs
 // memory that grows with the square of the calls on one node.
-func (a *actor) hot() string { return register(int(a.r.order.Load()>>13) + rand.IntN(32)) }
+func (a *actor) hot() string { return register(int(a.r.order.Load()>>13) + a.r.Rand.IntN(32)) }
 
 // read reads a register at a random level that the protocol has.
 func (a *actor) read(path string) *op.Result {
-	ro := &op.ReadOptions{Level: op.Level(rand.IntN(4))}
+	ro := &op.ReadOptions{Level: op.Level(a.r.Rand.IntN(4))}
 	if a.protocol == ZooKeeper {
 		ro.Level = min(ro.Level, op.Sequential)
 	}
@@ -327,12 +326,12 @@ func (a *actor) useRegisters() {
 	for a.goesOn() {
 		path := a.hot()
 		res := a.read(path)
-		if res == nil || res.Err != nil || rand.IntN(6) > 0 {
+		if res == nil || res.Err != nil || a.r.Rand.IntN(6) > 0 {
 			continue
 		}
 		a.rest(0)
 		set, start := &op.Set{Path: path, Data: a.unique(), If: op.Cond{Version: res.Stat.Version}}, a.r.Now()
-		if rand.IntN(4) == 0 {
+		if a.r.Rand.IntN(4) == 0 {
 			set.If = op.Always
 		}
 		if a.call(set, nil) != nil {
@@ -344,7 +343,7 @@ func (a *actor) useRegisters() {
 // writeLarge writes and reads values of 2 to 512 KiB. All such clients together write about 200 KB a second.
 func (a *actor) writeLarge() {
 	for ; a.goesOn() && a.renew(); a.r.Sleep(4 * time.Second) {
-		data, start := append(a.unique(), bytes.Repeat([]byte{'x'}, 2<<10<<rand.IntN(9))...), a.r.Now()
+		data, start := append(a.unique(), bytes.Repeat([]byte{'x'}, 2<<10<<a.r.Rand.IntN(9))...), a.r.Now()
 		if a.call(&op.Set{Path: large, Data: data, If: op.Always}, nil) != nil && a.read(large) != nil {
 			a.succeeded(start)
 		}
@@ -373,7 +372,7 @@ func (a *actor) letExpire() {
 func (a *actor) useToken() {
 	c, start := a.client.(*httpClient), a.r.Now()
 	name := fmt.Sprint("token-", start.Order)
-	admin := func() *Machine { return a.r.Machines[rand.IntN(len(a.r.Machines))] }
+	admin := func() *Machine { return a.r.Machines[a.r.Rand.IntN(len(a.r.Machines))] }
 	c.token = admin().addToken(name)
 	if c.token != "" {
 		a.read(a.hot())
@@ -408,7 +407,7 @@ func (a *actor) holdLease() {
 		return
 	}
 	a.call(&op.Create{Path: op.Join(leasesDir, a.session.String()), Data: a.unique(), Kind: op.Ephemeral}, nil)
-	for n := rand.IntN(4); a.renew() && n > 0 && !a.r.calm.Load(); n-- {
+	for n := a.r.Rand.IntN(4); a.renew() && n > 0 && !a.r.calm.Load(); n-- {
 		a.r.Sleep(shortTTL / 2)
 	}
 	a.abandons = true
@@ -447,11 +446,11 @@ func (a *actor) contend() {
 		if fenced(t.Token) && a.keepAlive().After(time.Now()) {
 			a.r.Violate("a client of %s has lost the lock with token %d, although its session %v is alive", a.protocol, t.Token, a.session)
 		}
-		a.abandons = rand.IntN(300) == 0 && !a.r.calm.Load()
+		a.abandons = a.r.Rand.IntN(300) == 0 && !a.r.calm.Load()
 		if a.abandons || !unlock() {
 			return
 		}
-		if rand.IntN(4) == 0 {
+		if a.r.Rand.IntN(4) == 0 {
 			a.r.Sleep(20 * time.Millisecond)
 			fenced(t.Token)
 		}
@@ -493,7 +492,7 @@ func (a *actor) consume(c consumer) bool {
 		return ok
 	}
 	x := &check.Receipt{Client: a.id, Session: a.session, Queue: queueDir, Item: queueDir + "/items/" + id, Claim: claim, Told: a.r.Now(), Over: true}
-	x.Acked = rand.IntN(100) > 0 && ack()
+	x.Acked = a.r.Rand.IntN(100) > 0 && ack()
 	if x.Acked {
 		a.r.backlog.Add(-1)
 		a.succeeded(start)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -63,7 +62,7 @@ func (c *wsClient) connect() bool {
 		return !c.expired
 	}
 	dialer := websocket.Dialer{NetDialContext: c.dial, TLSClientConfig: c.r.TLS, HandshakeTimeout: CallTime / 2}
-	url := strings.Replace(c.r.URL(c.r.Machines[rand.IntN(len(c.r.Machines))]), "http", "ws", 1)
+	url := strings.Replace(c.r.URL(c.r.Machines[c.r.Rand.IntN(len(c.r.Machines))]), "http", "ws", 1)
 	conn, _, err := dialer.Dial(url+"/v1/ws", nil)
 	if err != nil {
 		return false
@@ -144,7 +143,7 @@ func (c *wsClient) ask(request fields, limit time.Duration) *wsMessage {
 			request["seq"], request["ack"] = c.session.NextSeq, c.session.NextSeq
 		}
 		c.send(request, limit)
-		if rand.IntN(50) == 0 {
+		if c.r.Rand.IntN(50) == 0 {
 			c.hangUp()
 		} else if m := c.response(); m != nil {
 			return m
@@ -238,7 +237,7 @@ func (c *wsClient) wait(ctx context.Context) {
 
 // changes sometimes goes to another member without a reason.
 func (c *wsClient) changes(path string, from op.Zxid) (b check.WatchBatch, ok bool) {
-	if rand.IntN(500) == 0 {
+	if c.r.Rand.IntN(500) == 0 {
 		c.hangUp()
 	}
 	if !c.watching {

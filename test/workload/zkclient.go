@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -70,7 +69,7 @@ func (c *zooKeeperClient) connectLocked() bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), CallTime/2)
 	defer cancel()
-	conn, err := c.dial(ctx, "tcp", c.r.Machines[rand.IntN(len(c.r.Machines))].IP+ZooKeeperPort)
+	conn, err := c.dial(ctx, "tcp", c.r.Machines[c.r.Rand.IntN(len(c.r.Machines))].IP+ZooKeeperPort)
 	if err != nil {
 		return false
 	}
@@ -244,7 +243,7 @@ func (c *zooKeeperClient) lock() (token, at op.Zxid, unlock func() bool) {
 		}
 		return nil
 	}
-	prefix := fmt.Sprintf("%s/_c_%016x-__WRIT__", lockDir, rand.Uint64())
+	prefix := fmt.Sprintf("%s/_c_%016x-__WRIT__", lockDir, c.r.Rand.Uint64())
 	own := call(&op.Create{Path: prefix, Data: []byte("zookeeper"), Kind: op.Ephemeral, Sequence: true}, nil)
 	for own != nil && c.r.ctx.Err() == nil {
 		list := call(&op.Children{Path: lockDir}, &op.ReadOptions{Level: op.Sequential})
