@@ -4,7 +4,7 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"mirror-ahead", "a follower shows a node from a later transaction than the others", []edit{
-			{"internal/recipe/follow/draft.go", `c.node != nil && c.node.Stat.Mzxid <= d.pos`, `c.node != nil`},
+			{"internal/recipe/follow/draft.go", `c.node == nil || c.node.Stat.Mzxid > d.pos`, `c.node == nil`},
 		}, "internal/recipe/discovery"},
 		{"mirror-ignores-acl", "a follower keeps the nodes that the ACL of their recipe has hidden", []edit{
 			{"internal/recipe/follow/draft.go", `if ev.Type == op.ACLChanged {`, `if false {`},

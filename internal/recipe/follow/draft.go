@@ -27,15 +27,14 @@ type change struct {
 	node    *op.Node // at readAt; nil if it didn't exist
 }
 
-// errReload means that events and reads of single nodes don't lead to the next state, or not cheaply.
-var errReload = errors.New("all nodes must be read again")
+func newDraft(pos op.Zxid) draft { return draft{pos: pos, changes: map[string]*change{}} }
 
-// add adds the events of complete transactions.
-func (d *draft) add(events []op.Event, pos op.Zxid) error {
+// add adds the events of complete transactions. It returns false if they don't name all nodes that have changed.
+func (d *draft) add(events []op.Event, pos op.Zxid) bool {
 	for i := range events {
 		ev := &events[i]
 		if ev.Type == op.ACLChanged { // the ACL of a recipe also hides or reveals the nodes below it, without events
-			return errReload
+			return false
 		}
 		c := d.changes[ev.Path]
 		if c == nil {
@@ -45,7 +44,7 @@ func (d *draft) add(events []op.Event, pos op.Zxid) error {
 		c.last, c.deleted = ev.Zxid, ev.Type == op.Deleted
 	}
 	d.pos = pos
-	return nil
+	return true
 }
 
 // unread returns the sorted paths of the nodes that weren't read since their last event.
@@ -75,7 +74,7 @@ func (d *draft) spend(reads, size int) bool {
 	return d.rounds <= maxRounds && d.reads <= max(fewReads, size/readShare)
 }
 
-// read adds the response to the read of a node.
+// read adds the response to the read of a node. It returns any error except no_node.
 func (d *draft) read(path string, res *op.Result, err error) error {
 	c := d.changes[path]
 	e, _ := errors.AsType[*op.Error](err)
@@ -84,25 +83,33 @@ func (d *draft) read(path string, res *op.Result, err error) error {
 		c.readAt, c.node = res.Zxid, &op.Node{Path: path, Data: res.Data, Stat: *res.Stat}
 	case e != nil && e.Code == op.NoNode:
 		c.readAt, c.node = e.Zxid, nil
-	case e != nil && e.Code == op.Denied: // the whole state shows whether only this node is hidden now
-		return errReload
 	default:
 		return err
 	}
 	return nil
 }
 
-// complete reports whether all nodes are known as they were at pos. No node may be unread.
-func (d *draft) complete() (bool, error) {
-	complete := true
+// ahead reports whether the read of a node has seen a change after pos. The node must not be unread.
+func (d *draft) ahead(c *change) bool {
+	return !c.deleted && (c.node == nil || c.node.Stat.Mzxid > d.pos)
+}
+
+// awaitsEvent reports whether a read has seen a change whose event hasn't arrived.
+func (d *draft) awaitsEvent() bool {
 	for _, c := range d.changes {
-		if c.deleted || (c.node != nil && c.node.Stat.Mzxid <= d.pos) {
-			continue
+		if d.ahead(c) {
+			return true
 		}
-		if c.readAt <= d.pos { // the event of what the read has seen is hidden from the caller
-			return false, errReload
-		}
-		complete = false
 	}
-	return complete, nil
+	return false
+}
+
+// missesEvent reports whether such an event will never arrive, because the events have passed the read. It is hidden from the caller.
+func (d *draft) missesEvent() bool {
+	for _, c := range d.changes {
+		if d.ahead(c) && c.readAt <= d.pos {
+			return true
+		}
+	}
+	return false
 }

@@ -3,7 +3,6 @@ package follow
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -20,18 +19,28 @@ import (
 //
 // Limitations: in a stat, the fields about children and the ACL are as of the node's last read, not of the position.
 // A state that was read without a recipe.Copier's watch, and needs several pages, may mix several positions.
+//
+// The order of calls is NewMirror, optionally Eventual, then Next any number of times, and Close. Next takes steps until the
+// values have changed. Each step does what the current state says, and its outcome leads to the next state: see state.go. The
+// steps share three things:
+//
+//   - the watch, which step opens and enter closes;
+//   - the draft, which collects events and reads until they make a complete state;
+//   - the copy, which only replace and publish change. It outlives errors and watches, so a reload decodes only what has changed.
 type Mirror[T any] struct {
 	source
-	decode   func(*op.Node) (T, bool)
-	eventual bool
+	decode func(*op.Node) (T, bool)
 
+	state   state
+	first   state          // before the first Next, and after Close
+	updates recipe.Updates // the watch; valid if state.watches()
+	draft   draft          // valid in the states following and reading
+
+	// The copy.
 	entries []*entry[T] // sorted by path
 	at      op.Zxid     // of entries
 	loaded  bool        // entries has a state
 	fresh   bool        // Next hasn't returned these values yet
-
-	updates recipe.Updates // nil before they are opened, and after an error
-	draft   *draft         // nil until the updates have brought a whole state
 }
 
 // entry is a node of the copy.
@@ -45,11 +54,11 @@ type entry[T any] struct {
 // a node, or false to leave the node out. It must not change the node.
 func NewMirror[T any](c recipe.Conn, f watch.Filter, decode func(*op.Node) (T, bool)) *Mirror[T] {
 	f.Types = watch.Copy
-	return &Mirror[T]{source: source{c, f}, decode: decode}
+	return &Mirror[T]{source: source{c, f}, decode: decode, state: opening, first: opening}
 }
 
 // Eventual lets the first state come from any member, even if there is no majority. Call it before Next.
-func (m *Mirror[T]) Eventual() { m.eventual = true }
+func (m *Mirror[T]) Eventual() { m.state, m.first = peeking, peeking }
 
 // Next returns the current values in the order of their paths, and their position. Each later call waits until a
 // selected node has changed. The caller owns the slice, but what the values refer to is shared with later results.
@@ -59,18 +68,15 @@ func (m *Mirror[T]) Next(ctx context.Context) ([]T, op.Zxid, error) {
 	ctx, cancel := During(ctx, m.conn)
 	defer cancel()
 	for !m.fresh {
-		switch err := m.step(ctx); {
-		case err == nil:
-		case Lost(m.conn) != nil:
-			return nil, 0, Lost(m.conn)
-		case err == errReload, is(err, op.HistoryGone), is(err, op.ClusterChanged):
-			m.closeUpdates()
-		case is(err, op.FutureZxid) && m.draft != nil: // a member of release 0.4 may answer so when its cluster has replaced ours
-			m.closeUpdates()
-		case ctx.Err() != nil:
-			return nil, 0, err
-		default:
-			m.closeUpdates()
+		o, err := m.step(ctx)
+		if err != nil {
+			if lost := Lost(m.conn); lost != nil {
+				return nil, 0, lost
+			}
+			o = outcomeOf(err, ctx.Err() != nil)
+		}
+		m.enter(m.state.after(o))
+		if o == interrupted || o == failed {
 			return nil, 0, err
 		}
 	}
@@ -84,31 +90,33 @@ func (m *Mirror[T]) Next(ctx context.Context) ([]T, op.Zxid, error) {
 	return values, m.at, nil
 }
 
-// step makes one request, or waits for one update. If ctx ends, the next step continues at the same point.
-func (m *Mirror[T]) step(ctx context.Context) (err error) {
-	switch {
-	case m.eventual && !m.loaded:
-		return m.load(ctx, op.Eventual)
-	case m.updates == nil:
+// step makes one round of requests, or waits for one update. With an error, the outcome means nothing.
+func (m *Mirror[T]) step(ctx context.Context) (_ outcome, err error) {
+	switch m.state {
+	case peeking:
+		return done, m.load(ctx, op.Eventual)
+	case polling:
+		return done, m.load(ctx, op.Linearizable)
+	case opening:
 		m.updates, err = m.open(ctx, m.loaded)
-		return err
-	case m.draft == nil || len(m.draft.changes) == 0:
+		return done, err
+	case reading:
+		return m.readChanged(ctx)
+	default: // starting and following
 		return m.receive(ctx)
 	}
-	if paths := m.draft.unread(); len(paths) > 0 {
-		return m.readChanged(ctx, paths)
-	}
-	complete, err := m.draft.complete()
-	if err != nil {
-		return err
-	}
-	if !complete {
-		return m.receive(ctx)
-	}
-	return m.publish()
 }
 
-// load reads the state without a watch.
+// enter changes the state, and closes the watch if the new state has none.
+func (m *Mirror[T]) enter(next state) {
+	if m.state.watches() && !next.watches() {
+		m.updates.Close()
+		m.updates = nil
+	}
+	m.state = next
+}
+
+// load reads all nodes without a watch.
 func (m *Mirror[T]) load(ctx context.Context, level op.Level) error {
 	all, err := m.list(ctx, level, true)
 	if err == nil {
@@ -117,44 +125,68 @@ func (m *Mirror[T]) load(ctx context.Context, level op.Level) error {
 	return err
 }
 
-// receive waits for the next update.
-func (m *Mirror[T]) receive(ctx context.Context) error {
+// receive waits for the next update. Any update may have all nodes, because a watch begins again after a lost connection.
+func (m *Mirror[T]) receive(ctx context.Context) (outcome, error) {
 	u, err := m.updates.Next(ctx)
 	switch {
-	case m.draft == nil && is(err, op.HistoryGone): // the member has no room for the watch, but may answer reads
-		m.closeUpdates()
-		return m.load(ctx, op.Linearizable)
 	case err != nil:
-		return err
+		return failed, err
 	case u.Whole:
 		m.replace(u)
-		m.beginDraft()
-		return nil
+		m.draft = newDraft(m.at)
+		return done, nil
+	case !m.draft.add(u.Events, u.Zxid):
+		return needsReload, nil
 	}
-	return m.draft.add(u.Events, u.Zxid)
+	return m.settle(), nil
 }
 
-func (m *Mirror[T]) beginDraft() { m.draft = &draft{pos: m.at, changes: map[string]*change{}} }
-
-// readChanged reads nodes into the draft.
-func (m *Mirror[T]) readChanged(ctx context.Context, paths []string) error {
+// readChanged reads the unread nodes into the draft.
+func (m *Mirror[T]) readChanged(ctx context.Context) (outcome, error) {
+	paths := m.draft.unread()
 	if !m.draft.spend(len(paths), len(m.entries)) {
-		return errReload
+		return needsReload, nil
 	}
 	results, errs := m.getAll(ctx, paths, m.draft.pos)
 	for i, path := range paths {
+		if is(errs[i], op.Denied) { // the whole state shows whether only this node is hidden now
+			return needsReload, nil
+		}
 		if err := m.draft.read(path, results[i], errs[i]); err != nil {
-			return err
+			return failed, err
 		}
 	}
-	return nil
+	return m.settle(), nil
+}
+
+// settle publishes the draft if it is complete. Otherwise it says what the draft needs.
+func (m *Mirror[T]) settle() outcome {
+	switch {
+	case len(m.draft.changes) == 0:
+	case len(m.draft.unread()) > 0:
+		return needsReads
+	case m.draft.missesEvent():
+		return needsReload
+	case m.draft.awaitsEvent():
+	case !m.keepsTop():
+		return needsReload // it may exist and be hidden from the caller, which is an error and not an empty state
+	default:
+		m.publish()
+	}
+	return done
+}
+
+// keepsTop reports whether the copy has the top node after the draft's changes.
+func (m *Mirror[T]) keepsTop() bool {
+	if c := m.draft.changes[m.filter.Path]; c != nil {
+		return !c.deleted
+	}
+	_, found := m.find(m.filter.Path)
+	return found
 }
 
 // publish moves a complete draft into the copy.
-func (m *Mirror[T]) publish() error {
-	if top := m.draft.changes[m.filter.Path]; top != nil && top.deleted {
-		return errReload // it may be back and hidden, which is an error and not an empty state
-	}
+func (m *Mirror[T]) publish() {
 	for path, c := range m.draft.changes {
 		i, found := m.find(path)
 		if found {
@@ -170,13 +202,8 @@ func (m *Mirror[T]) publish() error {
 			m.entries = slices.Insert(m.entries, i, m.newEntry(c.node))
 		}
 	}
-	if len(m.entries) > 0 && m.entries[0].node.Path != m.filter.Path { // the top node was created, and is hidden from the caller
-		m.Close()
-		return errReload
-	}
 	m.at = m.draft.pos
-	m.beginDraft()
-	return nil
+	m.draft = newDraft(m.at)
 }
 
 // replace makes a whole state the copy. It keeps the values of the nodes that haven't changed.
@@ -226,16 +253,9 @@ func (m *Mirror[T]) Current(ctx context.Context) (bool, error) {
 
 // Close ends the watch and drops the copy. If the Mirror is used again, Next starts with the current values.
 func (m *Mirror[T]) Close() {
-	m.closeUpdates()
+	m.enter(m.first)
 	m.entries = nil
 	m.loaded, m.fresh = false, false
-}
-
-func (m *Mirror[T]) closeUpdates() {
-	if m.updates != nil {
-		m.updates.Close()
-	}
-	m.updates, m.draft = nil, nil
 }
 
 // readable removes the nodes that the caller may not read.
@@ -251,5 +271,3 @@ func countSelected[T any](entries []*entry[T]) (n int) {
 	}
 	return n
 }
-
-func is(err error, code op.Code) bool { return errors.Is(err, &op.Error{Code: code}) }
