@@ -10,12 +10,12 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
 )
@@ -84,11 +84,9 @@ func (l *Log) Write(r Record) {
 	l.out.LogAttrs(context.Background(), slog.LevelInfo, "audit", attrs...)
 }
 
-var token = regexp.MustCompile(`coord-[\w-]{43}`)
-
 // cut limits a text of the caller, and hides a token that the caller has put into the wrong place.
 func cut(s string) string {
-	s = token.ReplaceAllString(s[:min(len(s), 2*maxText)], "coord-xxx")
+	s = spec.HideTokens(s[:min(len(s), 2*maxText)])
 	if len(s) > maxText {
 		return s[:maxText] + "..."
 	}
