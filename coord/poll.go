@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/internal/protocol/borrowed"
 )
 
 // The recipes of a session poll while the member has no room for their watches. If such a watch were only retried, a holder would
@@ -15,7 +15,7 @@ import (
 // watch. A Client's watches are retried instead, because Client.State shows that they are behind. Only a copy
 // without a first state reads it instead; see copy.go.
 
-var errNoWatch = &Error{Code: op.HistoryGone, Detail: "the member had no room for the watch, so changes may have been missed"}
+var errNoWatch = &Error{Code: borrowed.NoRoomForWatch, Detail: "the member had no room for the watch, so changes may have been missed"}
 
 // refuseWatch ends a watch whose reader polls. The caller holds e.mu.
 func (e *engine) refuseWatch(s *subscription, why *Error) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
+	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
@@ -103,17 +104,17 @@ func (x *queueIndex) span(queue string) (from, to int) {
 	return x.available.Rank(queue + queuenode.Items + "/"), x.available.Rank(queue + queuenode.Items + "0") // "0" follows "/"
 }
 
-// rankItems serves a Rank of the directory of a queue's items; see op.Rank.
+// rankItems serves borrowed.PeekAt.
 func (s *state) rankItems(queue string, auth []op.Identity) op.Result {
 	if _, err := s.node(queue+queuenode.Items, auth, op.Read); err != nil {
 		return op.Result{Err: err}
 	}
 	from, to := s.queues.span(queue)
-	r := &op.RankInfo{Len: int32(to - from)}
+	peek := borrowed.Peek{Available: int32(to - from), HandsOut: s.stateVersion >= stateversion.Receive}
 	if from < to {
-		r.First = op.Base(s.queues.available.At(from))
+		peek.First = op.Base(s.queues.available.At(from))
 	}
-	return op.Result{Rank: r, More: s.stateVersion >= stateversion.Receive}
+	return peek.Result()
 }
 
 // maxReceivedData is the size up to which the result of a Receive has the item's data. Results are stored for retries, and a session
@@ -131,13 +132,14 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 		return fail(op.BadPath, x.Queue)
 	}
 	available := m.rankItems(queue, c.auth)
-	switch {
-	case available.Err != nil:
+	if available.Err != nil {
 		return available
-	case available.Rank.Len == 0:
+	}
+	peek := borrowed.PeekOf(&available)
+	if peek.Available == 0 {
 		return fail(op.NoNode, queue+queuenode.Items)
 	}
-	name := "/" + available.Rank.First
+	name := "/" + peek.First
 	path := queue + queuenode.Items + name
 	res := m.get(path, c.auth)
 	if res.Err != nil {
@@ -149,7 +151,7 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 		attempt = int64(n.version) + 2 // the first receipt has created version 0
 	}
 	if x.NotLast && queuenode.IsLast(attempt, x.Attempts) {
-		return fail(op.PreconditionFailed, path)
+		return fail(borrowed.LastAttempt, path)
 	}
 	ttl := queuenode.ClaimTTL(attempt, x.Attempts, x.RetryDelay)
 	claim := &op.Create{Path: queue + queuenode.Claims + name, Kind: op.Ephemeral, TTL: ttl, Parents: true}
@@ -162,8 +164,7 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 		res.Data = nil
 	}
 	res.Path = path
-	res.Count = attempt
-	res.Rank = &op.RankInfo{Len: available.Rank.Len - 1}
+	borrowed.Receipt{Attempt: attempt, Left: peek.Available - 1}.AddTo(&res)
 	return res
 }
 

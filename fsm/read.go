@@ -4,7 +4,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -28,10 +28,8 @@ func (s *state) Read(o op.Op, auth []op.Identity) op.Result {
 
 // readOutsideLog is read, with the responses that members of other releases needn't agree on.
 func (s *state) readOutsideLog(o op.Op, auth []op.Identity) op.Result {
-	if x, ok := o.(*op.Rank); ok {
-		if queue, dir, name := queuenode.Split(x.Path); dir == queuenode.Items && name == "" {
-			return s.rankItems(queue, auth)
-		}
+	if queue, ok := borrowed.PeeksAt(o); ok {
+		return s.rankItems(queue, auth)
 	}
 	return s.read(o, auth)
 }
@@ -118,7 +116,9 @@ func (s *state) getACL(path string, auth []op.Identity) op.Result {
 	if !s.May(path, auth, op.Admin) {
 		list = masked(list)
 	}
-	return op.Result{ACL: list, Stat: n.stat(), More: s.isRecipe(path) && !n.extra().ownACL}
+	res := op.Result{ACL: list, Stat: n.stat()}
+	borrowed.SetCovers(&res, s.isRecipe(path) && !n.extra().ownACL)
+	return res
 }
 
 // masked returns the ACL without the secrets of digest identities.

@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -358,7 +359,7 @@ func (r *subtreeReader) readACL(ctx context.Context, n *treefile.Node) error {
 	}
 	if err == nil {
 		n.ACL = res.ACL
-		n.Covers = res.More
+		n.Covers = borrowed.Covers(res)
 		n.Stat.Aversion = res.Stat.Aversion
 	}
 	return err

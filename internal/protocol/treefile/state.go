@@ -1,6 +1,9 @@
 package treefile
 
-import "github.com/coord-kv/coord/op"
+import (
+	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/op"
+)
 
 // PageNodes is a good number of nodes for a page of a Source.
 const PageNodes = 1000
@@ -16,7 +19,7 @@ func FromState(root string, read func(op.Op) op.Result, settings func(path strin
 		page := make([]Node, len(res.Nodes))
 		for i, n := range res.Nodes {
 			acl := read(&op.GetACL{Path: n.Path}) // fails only for an unreadable node
-			page[i] = Node{Node: n, ACL: acl.ACL, Covers: acl.More}
+			page[i] = Node{Node: n, ACL: acl.ACL, Covers: borrowed.Covers(&acl)}
 			page[i].Quota, page[i].NextSequence = settings(n.Path)
 		}
 		return page, res.More, nil

@@ -1,0 +1,69 @@
+// Package borrowed names the second meanings that some requests, fields and error codes have. Released clients rely on them, so
+// they stay. Code that writes or reads such a meaning does it through this file, and elsewhere a field means what package op says.
+//
+// Add nothing here. These meanings arose because a member closed the connection at an unknown verb. A new feature gets a verb of
+// its own; see package support.
+package borrowed
+
+import (
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/op"
+)
+
+// Covers reports whether the ACL in the result of a GetACL also applies to the nodes below. It does if the node is that of a recipe,
+// and no ZooKeeper client has set the ACL. It borrows Result.More.
+func Covers(acl *op.Result) bool { return acl.More }
+
+// SetCovers sets what Covers returns.
+func SetCovers(acl *op.Result, covers bool) { acl.More = covers }
+
+// Peek describes the items of a queue that are neither claimed nor delayed. It borrows op.Rank, outside of transactions, with its
+// result's Rank and More.
+type Peek struct {
+	First     string // name of the first item; "" if there is none
+	Available int32
+	HandsOut  bool // the state version allows op.Receive
+}
+
+// PeekAt returns the read for the queue at this path.
+func PeekAt(queue string) op.Op { return &op.Rank{Path: queue + queuenode.Items} }
+
+// PeeksAt reports whether o is a read that PeekAt returns, and for which queue.
+func PeeksAt(o op.Op) (queue string, ok bool) {
+	x, ok := o.(*op.Rank)
+	if !ok {
+		return "", false
+	}
+	queue, dir, name := queuenode.Split(x.Path)
+	return queue, dir == queuenode.Items && name == ""
+}
+
+// Result returns the response to PeekAt.
+func (p Peek) Result() op.Result {
+	return op.Result{Rank: &op.RankInfo{First: p.First, Len: p.Available}, More: p.HandsOut}
+}
+
+// PeekOf is the inverse of Peek.Result.
+func PeekOf(res *op.Result) Peek { return Peek{res.Rank.First, res.Rank.Len, res.More} }
+
+// Receipt is what the result of an op.Receive has besides the item. It borrows Result.Count and Result.Rank.
+type Receipt struct {
+	Attempt int64 // from 1
+	Left    int32 // items that are still available
+}
+
+// AddTo puts the receipt into a result.
+func (r Receipt) AddTo(res *op.Result) { res.Count, res.Rank = r.Attempt, &op.RankInfo{Len: r.Left} }
+
+// ReceiptOf is the inverse of Receipt.AddTo.
+func ReceiptOf(res *op.Result) Receipt { return Receipt{res.Count, res.Rank.Len} }
+
+// LastAttempt is the error of an op.Receive with NotLast whose item has only its last attempt left.
+const LastAttempt = op.PreconditionFailed
+
+// NoRoomForWatch ends a watch of the Go client's recipes that a member has refused.
+//
+// A watch ends with history_gone whenever it may have missed changes: for this reason, because its position has left the history,
+// or because the caller's rights have changed (rightsChanged in package watch). Every reader then reads the state again, so none
+// needs to tell them apart.
+const NoRoomForWatch = op.HistoryGone
