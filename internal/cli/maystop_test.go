@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -33,14 +32,7 @@ func (d *drill) mayStop(member, flags string, code int, output string) time.Dura
 
 func TestMayStopOneAtATime(t *testing.T) {
 	testenv.Long(t)
-	// The leader n1 stands for a member of release 0.4.
-	oldLeader := func(d *drill, n *drillNode) {
-		defaultTick(d, n)
-		if n.cfg.Name == "n1" {
-			n.cfg.Replica.MaxLevel = stateversion.TurnFrames - 1
-		}
-	}
-	runDrill(t, 3, oldLeader, func(d *drill) {
+	runDrill(t, 3, defaultTick, func(d *drill) {
 		d.mayStop("n2", "", 0, "n2 may stop: all other voters are ready")
 		d.mayStop("n2", "", 0, "n2 may stop")
 		d.mayStop("n3", "--timeout 10s", 4, "n3 may not stop yet\nn2 has the turn to stop")

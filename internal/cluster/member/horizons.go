@@ -10,7 +10,6 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/history"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -51,7 +50,7 @@ func (m *Member) FurtherJournal(ctx context.Context, path string, recursive bool
 	}
 	asked, payload := 0, wire.Bool(wire.String(wire.Uint(nil, question), path), recursive)
 	for _, x := range m.Status().Members {
-		if !x.Self && x.Up && x.Speaks >= stateversion.HorizonFrames && m.network.Send(x.ID, peer.Urgent, core.FrameHorizonRequest, payload) {
+		if !x.Self && x.Up && m.network.Send(x.ID, peer.Urgent, core.FrameHorizonRequest, payload) {
 			asked++
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -21,8 +20,7 @@ import (
 //
 // A claim ends with its process. The member then counts as down, and after its start as not ready, so the others go on waiting.
 //
-// The leader could hand out the turn instead. But it would have to pass that knowledge on in an election, and during an upgrade it
-// may run an older release. Members of older releases never claim the turn, so only their being up matters.
+// The leader could hand out the turn instead. But it would have to pass that knowledge on in an election.
 type turn struct {
 	questions questions[turnReply]
 	askers    chan turnAsker
@@ -118,13 +116,9 @@ func (m *Member) askVoters(ctx context.Context, s *op.Status) (obstacle string, 
 	defer cancel()
 	question, replies := m.turn.questions.begin(m.boot)
 	defer m.turn.questions.end(question)
-	speaks := map[uint64]uint32{}
-	for _, x := range s.Members {
-		speaks[x.ID] = x.Speaks
-	}
 	asked := map[uint64]bool{}
 	for _, x := range otherVoters(s) {
-		if x.Up && speaks[x.ID] >= stateversion.TurnFrames && m.network.Send(x.ID, peer.Urgent, core.FrameTurnRequest, wire.Uint(nil, question)) {
+		if x.Up && m.network.Send(x.ID, peer.Urgent, core.FrameTurnRequest, wire.Uint(nil, question)) {
 			asked[x.ID] = true
 		}
 	}
@@ -139,7 +133,7 @@ func (m *Member) askVoters(ctx context.Context, s *op.Status) (obstacle string, 
 	obstacle, allWant = unavailableVoter(s), true
 	for _, x := range otherVoters(s) {
 		r, responded := got[x.ID]
-		if !responded && speaks[x.ID] >= stateversion.TurnFrames {
+		if !responded {
 			r.obstacle = x.Name + " doesn't respond"
 		}
 		obstacle = cmp.Or(obstacle, r.obstacle)

@@ -165,7 +165,7 @@ const (
 func (c Config) withDefaults() Config {
 	setDefault(&c.Logger, slog.New(slog.DiscardHandler))
 	setDefault(&c.Conditions, condition.NewList(c.Logger))
-	setDefault(&c.MaxFrame, 18<<20) // for the largest request. Before state version 4, no frame exceeds the 8 MiB of release 0.3
+	setDefault(&c.MaxFrame, 18<<20) // for the largest request
 	setDefault(&c.UrgentQueue, QueueLimit{Bytes: 1 << 20, Frames: 4096})
 	setDefault(&c.BulkQueue, QueueLimit{Bytes: 48 << 20, Frames: 4096})
 	setDefault(&c.MaxSnapshot, 64<<30)

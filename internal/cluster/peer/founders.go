@@ -67,14 +67,11 @@ func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, st
 	return nil, waiting, errors.Join(errs...)
 }
 
-// versionBeforeQuestion is the highest state version of the releases that refuse openVersion.
-const versionBeforeQuestion = 3
-
 // askVersion returns the highest state version that the member at addr may support.
 func askVersion(ctx context.Context, dial Dial, addr, self string) (uint32, error) {
 	body, err := ask(ctx, dial, addr, openVersion, []byte(self))
 	if _, refused := errors.AsType[*RefusedError](err); refused {
-		return versionBeforeQuestion, nil
+		return 0, nil // as releases up to 0.3 do
 	}
 	if err != nil {
 		return 0, err

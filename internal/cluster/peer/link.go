@@ -20,7 +20,7 @@ import (
 const (
 	testBytes = 16 << 10 // more than a packet has, also with jumbo frames
 
-	// A stream stands still if it gets no response for this many pings. Members up to 0.3 confirm data after two.
+	// A stream stands still if it gets no response for this many pings.
 	stillPings = 3
 
 	// A round trip is long if that many checks in a row have found it so. Single ones are long on any busy machine.

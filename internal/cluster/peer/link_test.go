@@ -270,7 +270,7 @@ func TestVersionOfAnOlderRelease(t *testing.T) {
 		go func() { _, _ = readOpening(there); _ = refuse(there, "this member expects a greeting") }()
 		return here, nil
 	}, "n2:7071", "n1")
-	if stateVersion != 3 || err != nil {
+	if stateVersion != 0 || err != nil {
 		t.Errorf("level %d, %v", stateVersion, err)
 	}
 }

@@ -146,7 +146,7 @@ func (l *links) report(m Message) {
 }
 
 func classify(frame replica.Message) (kind string, index uint64) {
-	if frame.Kind == core.FrameForward || frame.Kind == core.FrameTimed {
+	if frame.Kind == core.FrameForward {
 		return Forward, 0
 	}
 	var m raftpb.Message

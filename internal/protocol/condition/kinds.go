@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/support"
 )
 
 // Whether the member serves. The member's status decides that, and these conditions only show its reason.
@@ -58,6 +60,10 @@ var (
 	PeerRefuses = define(Kind{
 		ID: "peer-refuses", Name: "peer-link", Severity: Warning, Problem: "the handshake with a peer fails",
 		Repair: "check that the cluster list has the address of NAME, and that NAME has its own data directory",
+	})
+	PeerTooOld = define(Kind{
+		ID: "peer-too-old", Name: "peer-link", Severity: Warning, Problem: "a peer's release is too old to work with this one",
+		Repair: support.WayToUpgrade,
 	})
 	PeerNoReconnect = define(Kind{
 		ID: "peer-no-reconnect", Name: "peer-link", Severity: Warning, Problem: "new connections to a peer fail, so the next restart would separate the members",

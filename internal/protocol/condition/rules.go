@@ -10,8 +10,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 )
 
-// A member applies these rules to itself. They are here because package health applies them for members of old releases. Each
-// returns nil if there is no condition.
+// A member applies these rules to itself. Each returns nil if there is no condition.
 
 const day = 24 * time.Hour
 

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -32,6 +34,7 @@ type contact struct {
 	maxData int64             // its Config.MaxData
 	options map[string]string // its Config.SharedOptions
 	link    link
+	tooOld  bool // see setTooOld
 }
 
 // MemberState is what a member sends to the others on every tick.
@@ -107,6 +110,10 @@ func (k *contacts) receive(from uint64, payload []byte) error {
 		return err
 	}
 	c, x := k.c, k.edit(from)
+	k.setTooOld(from, b.Speaks < c.cfg.OldestPeer)
+	if x.tooOld {
+		return nil
+	}
 	if !k.sends(from) {
 		x.link = link{at: c.now.Mono} // it may be another process, and it gets some time to answer
 	}
@@ -119,10 +126,26 @@ func (k *contacts) receive(from uint64, payload []byte) error {
 	return nil
 }
 
+// setTooOld records whether a member's release is older than the support window. Such a member counts as down, and no frames travel
+// to or from it. If an upgrade skips a release, it therefore stops at the first member, while the old ones still have a majority.
+// Exiting instead would let one forgotten old member stop all new ones.
+func (k *contacts) setTooOld(id uint64, tooOld bool) {
+	c, x := k.c, k.edit(id)
+	switch {
+	case tooOld && !x.tooOld:
+		*x = contact{tooOld: true}
+		c.cfg.Raise(condition.PeerTooOld, c.Name(id), c.Name(id)+" runs a release before "+support.OldestRelease)
+	case !tooOld && x.tooOld:
+		x.tooOld = false
+		c.cfg.Clear(condition.PeerTooOld, c.Name(id))
+	}
+}
+
 // down says that a member has no connection any more. It may come back with another release.
 func (k *contacts) down(id uint64) {
 	if x := k.all[id]; x != nil {
 		x.Speaks = 0
+		k.setTooOld(id, false)
 	}
 }
 

@@ -6,11 +6,10 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// TestReportsAtEveryMember: a follower knows the lag and the disk of each member, also while it is behind itself. The members
-// run an old release.
+// TestReportsAtEveryMember: a follower knows the lag and the disk of each member, also while it is behind itself.
 func TestReportsAtEveryMember(t *testing.T) {
 	c := &cluster{t: t}
-	c.found(5, Config{MaxLevel: 1})
+	c.found(5, Config{})
 	for id, core := range c.cores {
 		core.Free(int64(id) << 30)
 	}

@@ -42,6 +42,7 @@ type Config struct {
 	// RequestTimeout is how long clients wait for the result of Submit; 0 for no limit.
 	RequestTimeout time.Duration
 	MaxLevel       uint32        // highest state version that this member supports; fsm.MaxLevel by default
+	OldestPeer     uint32        // state version that another member must support to take part; 0 for any
 	RaiseAfter     time.Duration // how long all members must have supported a higher state version before it is used; 24 h by default
 
 	Name func(id uint64) string // returns the name of a member that isn't in the state; nil to use ids

@@ -10,10 +10,11 @@ import (
 )
 
 // Kinds of frames between members. Numbers are never changed or reused, because members of two releases run side by
-// side.
+// side. A member closes the stream at an unknown kind. So send a kind that the previous release lacks only to members whose Speaks
+// has reached the kind's constant in package stateversion.
 const (
 	FrameRaft                uint8 = 1 + iota // a raftpb.Message
-	FrameForward                              // requests for the leader: term, number, previous number, (encoded request)*
+	_                                         // was FrameForward without deadlines
 	FrameForwardProbe                         // asks for the last accepted frame: term, number
 	FrameForwardAck                           // term, number of the frame or probe that it answers, number of the last accepted frame
 	FrameKeepAlives                           // keep-alives for the leader: report, (session, milliseconds ago)*
@@ -25,20 +26,20 @@ const (
 	FrameDigestRequest                        // asks for a digest: index
 	FrameDigest                               // index, whether the digest is known, digest
 	FrameSnapshotRequest                      // asks for a state from which the sender's log continues: index before its first entry
-	FrameClock                                // from a leader: term, its clock; needs state version 2
-	FrameTimed                                // FrameForward with deadlines, see forwarder; needs state version 2
-	FrameUpgrade                              // asks the leader to raise the state version; needs state version 2
-	FrameMemory                               // bytes of state that the sender has memory for; needs state version 2
-	FrameTransfer                             // asks the leader to transfer leadership: term, member; needs state version 2
-	FrameWallRequest                          // a leader asks for the wall clock: term, its monotonic clock; needs state version 3
+	FrameClock                                // from a leader: term, its clock
+	FrameForward                              // requests for the leader: term, number, previous number, its clock, travel time, (time left, encoded request)*
+	FrameUpgrade                              // asks the leader to raise the state version
+	FrameMemory                               // bytes of state that the sender has memory for
+	FrameTransfer                             // asks the leader to transfer leadership: term, member
+	FrameWallRequest                          // a leader asks for the wall clock: term, its monotonic clock
 	FrameWall                                 // the two values of the question, wall clock
-	FrameLatency                              // clock, the receiver's last clock, time since that arrived, sync, cost; needs state version 4
-	FrameOptions                              // Config.SharedOptions: number, (name, value)*; needs state version 4
-	FrameConditionsRequest                    // empty; needs state version 4. Package member handles this kind and the next, so a stuck core doesn't delay them
+	FrameLatency                              // clock, the receiver's last clock, time since that arrived, sync, cost
+	FrameOptions                              // Config.SharedOptions: number, (name, value)*
+	FrameConditionsRequest                    // empty. Package member handles this kind and the next, so a stuck core doesn't delay them
 	FrameConditions                           // the sender's conditions, as JSON
-	FrameHorizonRequest                       // asks how far back the journal reaches: question, path, recursive; needs state version 5. Package member handles it too
+	FrameHorizonRequest                       // asks how far back the journal reaches: question, path, recursive. Package member handles it too
 	FrameHorizon                              // question, whether there is a journal, zxid, time
-	FrameTurnRequest                          // asks whether the sender may stop: question; needs state version 5. Package member handles it too
+	FrameTurnRequest                          // asks whether the sender may stop: question. Package member handles it too
 	FrameTurn                                 // question, whether the sender wants to stop too, why the receiver must wait
 )
 
@@ -57,7 +58,9 @@ type Message struct {
 func (c *Core) firstNumber() uint64 { return c.cfg.Boot << 40 }
 
 func (c *Core) send(to uint64, urgent bool, kind uint8, payload []byte) {
-	c.out = append(c.out, Message{To: to, Urgent: urgent, Kind: kind, Payload: payload})
+	if !c.contacts.of(to).tooOld {
+		c.out = append(c.out, Message{To: to, Urgent: urgent, Kind: kind, Payload: payload})
+	}
 }
 
 func (c *Core) sendRaft(m *raftpb.Message) {
@@ -79,7 +82,7 @@ func (c *Core) sendRaft(m *raftpb.Message) {
 		return
 	}
 	// Heartbeats and votes have a stream of their own, so that large entries can't delay them and cause an election. Acknowledgements
-	// use it too: behind a follower's forwarded uploads, they would hold up all commits. Members of all releases take any frame from either stream.
+	// use it too: behind a follower's forwarded uploads, they would hold up all commits. Members take any frame from either stream.
 	c.send(m.GetTo(), m.GetType() != raftpb.MsgApp, FrameRaft, payload)
 }
 
@@ -101,16 +104,14 @@ func (c *Core) repeatsAck(m *raftpb.Message) bool {
 // Step takes a frame from another member. The stream has proved which member that is. If the frame is invalid, Step
 // returns an error and ignores the frame, and the caller should close the stream.
 func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
-	if c.fatal != nil {
+	if c.fatal != nil || (c.contacts.of(from).tooOld && kind != FrameMemberState) {
 		return nil
 	}
 	switch kind {
 	case FrameRaft:
 		return c.stepRaft(from, payload)
 	case FrameForward:
-		return c.requests.forward.received(from, payload, false)
-	case FrameTimed:
-		return c.requests.forward.received(from, payload, true)
+		return c.requests.forward.received(from, payload)
 	case FrameClock:
 		return c.requests.forward.clock.receive(from, payload)
 	case FrameForwardProbe:

@@ -309,10 +309,6 @@ func (c *cluster) arrive(e envelope) {
 		c.transfer(e)
 		return
 	}
-	if version := c.disks[e.m.To].cfg.MaxLevel; (version == 1 && e.m.Kind > FrameSnapshotRequest) || (version == 2 && e.m.Kind > FrameTransfer) ||
-		(version == 3 && e.m.Kind > FrameWall) {
-		c.t.Errorf("%d, which speaks state version %d, was sent a frame of kind %d", e.m.To, version, e.m.Kind)
-	}
 	if c.cores[e.m.To].Paused() {
 		return // the driver would keep the frame for later
 	}

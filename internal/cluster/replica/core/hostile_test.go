@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -100,8 +101,9 @@ func TestForwardedInternalRequestIsRefused(t *testing.T) {
 		{Tag: op.Tag{Member: 3, Boot: 1, Call: 1}, Op: &op.Create{Path: "/x"}},
 	} {
 		raw := r.Append(nil)
-		payload := append(wire.Uint(wire.Uint(wire.Uint(wire.Uint(nil, 1), 1), 0), uint64(len(raw))), raw...)
-		if err := c.cores[1].Step(2, FrameForward, payload); err == nil {
+		header := []byte{1, 1, 0, 0, 0, 0} // term, number, previous number, clock, travel time, time left
+		payload := append(wire.Uint(header, uint64(len(raw))), raw...)
+		if err := c.cores[1].Step(2, FrameForward, payload); !errors.Is(err, &op.Error{Code: op.BadRequest}) {
 			t.Errorf("took a %s tagged by member %d", r.Op.Verb(), r.Tag.Member)
 		}
 	}

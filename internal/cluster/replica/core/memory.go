@@ -5,7 +5,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -38,7 +37,7 @@ func (m *memory) tick() {
 	if m.ticks < 0 {
 		m.ticks = memoryTicks
 		for _, other := range m.c.members() {
-			if !other.Self && other.Speaks >= stateversion.MemoryFrames {
+			if !other.Self && other.Speaks != 0 {
 				m.c.send(other.ID, true, FrameMemory, wire.Uint(nil, uint64(m.c.cfg.MaxData)))
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -35,7 +34,7 @@ func (o *options) tick() {
 	for _, name := range names {
 		payload = wire.String(wire.String(payload, name), c.cfg.SharedOptions[name])
 	}
-	others := slices.DeleteFunc(c.members(), func(m op.MemberStatus) bool { return m.Self || m.Speaks < stateversion.OptionFrames })
+	others := slices.DeleteFunc(c.members(), func(m op.MemberStatus) bool { return m.Self || m.Speaks == 0 })
 	for _, other := range others {
 		c.send(other.ID, true, FrameOptions, payload)
 	}

@@ -379,7 +379,7 @@ func (s *scenario) lost(e envelope) bool {
 var frameNames = map[uint8]string{
 	FrameForward: "forward", FrameForwardProbe: "probe", FrameForwardAck: "taken", FrameKeepAlives: "report", FrameKeepAlivesConfirmed: "confirm",
 	FrameTimeLeft: "ask", FrameTimeLeftReply: "told", FrameMemberState: "state", FrameSnapshot: "snapshot",
-	FrameDigestRequest: "recall", FrameDigest: "digest", FrameSnapshotRequest: "fetch", FrameClock: "clock", FrameTimed: "forward",
+	FrameDigestRequest: "recall", FrameDigest: "digest", FrameSnapshotRequest: "fetch", FrameClock: "clock",
 	FrameWall: "wall", FrameLatency: "latency", FrameOptions: "options",
 }
 

@@ -1,0 +1,22 @@
+// Package support says which members a client or another member works with, and how it finds out.
+//
+// The window has the previous release and all later ones. Code that serves only members before it can be deleted. The window
+// doesn't limit clients or data: those of every release work with a new member, so it can still run at any state version.
+//
+// A member names its highest state version to other members on each tick, and to clients in [VersionHeader]. In the handshake of
+// a WebSocket it also names its verbs.
+package support
+
+// The oldest release in the window, and the highest state version that it supports.
+const (
+	OldestRelease = "0.5"
+	OldestVersion = 5
+)
+
+// WayToUpgrade says how to upgrade a cluster that is older than the window, for messages.
+const WayToUpgrade = "upgrade the members to release " + OldestRelease + " first, with the command of that release; " +
+	"or stop all members, and start them with this release. See docs/upgrading.md"
+
+// VersionHeader is in each HTTP response of a member, and has the highest state version that it supports. Members up to
+// release 0.5 don't send it.
+const VersionHeader = "Coord-Max-State-Version"
