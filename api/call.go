@@ -24,6 +24,8 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/front/rest/router"
 	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -110,6 +112,7 @@ func (c *call) id() string { return c.who.Request.String() }
 func (c *call) setCommonHeaders() {
 	h := c.w.Header()
 	h["Coord-Served-By"] = c.s.servedBy
+	h[support.VersionHeader] = maxStateVersion
 	h["X-Content-Type-Options"] = noSniff
 	h["Cache-Control"] = noCache
 	if len(c.leader.header) > 0 {
@@ -129,6 +132,9 @@ var (
 	octets     = []string{"application/octet-stream"}
 	attachment = []string{"attachment"}
 	sandbox    = []string{"sandbox"}
+
+	maxStateVersion = []string{strconv.Itoa(stateversion.Newest)}
+	verbs           = []string{support.Verbs()}
 )
 
 func (c *call) routeName() string {

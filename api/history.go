@@ -185,7 +185,7 @@ func nodeChange(x *history.Record) spec.NodeChange {
 	return out
 }
 
-// clearHistory checks the state version first, because members of release 0.3 couldn't decode the request.
+// clearHistory checks the state version first, so that the request doesn't enter the log of a state without a journal.
 func (c *call) clearHistory(in *spec.NodePath) error {
 	v, err := c.viewFor(op.Linearizable)
 	if err == nil {

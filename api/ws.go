@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/front/ws"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -29,7 +30,8 @@ func (c *call) webSocket(*spec.None) error {
 	if err := c.authenticateBearer(); err != nil {
 		return err
 	}
-	conn, answered, err := c.s.ws.Upgrade(c.w, c.r, http.Header{"Coord-Served-By": c.s.servedBy})
+	header := http.Header{"Coord-Served-By": c.s.servedBy, support.VersionHeader: maxStateVersion, support.VerbsHeader: verbs}
+	conn, answered, err := c.s.ws.Upgrade(c.w, c.r, header)
 	c.replied = answered
 	if err != nil {
 		return err

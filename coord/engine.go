@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/dialing"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -188,18 +189,16 @@ func ends(err error) bool {
 	return errors.Is(err, ErrSessionExpired) || errors.Is(err, &Error{Code: op.NoSession})
 }
 
-// outOfReach records that no address works. If all members reject the credentials before the first connection, the engine
-// ends, because a retry is useless. After the first connection, it keeps trying.
+// outOfReach records that no address works. If all members reject the credentials or are too old before the first connection, the
+// engine ends, because a retry is useless. After the first connection, it keeps trying.
 func (e *engine) outOfReach(errs []error) {
-	all := errors.Join(errs...)
-	why := fmt.Errorf("couldn't reach any member: %w", all)
-	warning := "no member can be reached"
-	if errors.Is(all, ErrNoSpace) || errors.Is(all, ErrQuotaExceeded) {
-		warning = "a member has no room for a session"
-		why = fmt.Errorf("%s: %w", warning, all)
+	problem := "couldn't reach any member"
+	if slices.ContainsFunc(errs, refusedByMember) {
+		problem = "no member accepts this client"
 	}
+	why := fmt.Errorf("%s: %w", problem, errors.Join(errs...))
 	final := !slices.ContainsFunc(errs, func(err error) bool {
-		return !errors.Is(err, ErrDenied) && !errors.Is(err, ErrUnauthenticated)
+		return !errors.Is(err, ErrDenied) && !errors.Is(err, ErrUnauthenticated) && !errors.Is(err, endpoint.TooOld)
 	})
 	e.mu.Lock()
 	e.failures++
@@ -207,10 +206,16 @@ func (e *engine) outOfReach(errs []error) {
 	e.fallBehind(why)
 	fresh := isOpen(e.joined)
 	e.mu.Unlock()
-	e.cfg.log.Warn(warning, "error", why)
+	e.cfg.log.Warn(problem, "error", why)
 	if final && fresh && len(errs) > 0 {
 		e.fail(why)
 	}
+}
+
+// refusedByMember reports whether an attempt to connect has got an error from a member, and not from the network or a proxy.
+func refusedByMember(err error) bool {
+	_, answered := errors.AsType[*Error](err)
+	return answered && !errors.Is(err, endpoint.Foreign)
 }
 
 func isOpen(ch chan struct{}) bool {
@@ -375,6 +380,7 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 	// Before seen and the pipeline take anything from w, because it resets both.
 	e.knowCluster(w)
 	e.seen = max(e.seen, w.Zxid)
+	e.p.lacking = l.lacking()
 	e.p.attached(w)
 	if e.open != nil {
 		e.session = w.Session
@@ -395,9 +401,6 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 // knowCluster checks whether the endpoints now belong to another cluster than before. If so, it ends all requests and watches:
 // zxids of the old cluster mean nothing in the new one, and waiting for one could last forever.
 func (e *engine) knowCluster(w *frame.Welcome) {
-	if w.Cluster == 0 { // up to release 0.4, from a member that has just joined
-		return
-	}
 	before := e.cluster
 	e.cluster = w.Cluster
 	if before == 0 || before == w.Cluster {

@@ -215,7 +215,7 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 	}
 	silent := strings.Join(reasons, "; ")
 	if n := len(r.Path) + len(r.Query.Encode()); f.inDoubt && n > longURL {
-		silent += fmt.Sprintf("; the URL has %d bytes, which may be too long for a proxy, or for max-header-size up to release 0.4", n)
+		silent += fmt.Sprintf("; the URL has %d bytes, which may be too long for a proxy", n)
 	}
 	switch {
 	case f.final && f.answer.Outcome == Decided:

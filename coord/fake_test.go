@@ -15,12 +15,15 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
 // service is a fake cluster. It admits numbered requests as the state machine does, records their effects, and injects faults
 // into connections. Its state is the list of created paths.
 type service struct {
+	lacks support.Lacking // set before the first connection
+
 	mu      sync.Mutex
 	rng     *rand.Rand
 	ttl     time.Duration
@@ -121,6 +124,8 @@ func (l *fakeLink) read() ([]byte, error) {
 		return nil, io.EOF
 	}
 }
+
+func (l *fakeLink) lacking() support.Lacking { return l.s.lacks }
 
 func (l *fakeLink) ping(time.Duration) error {
 	l.s.mu.Lock()

@@ -315,21 +315,3 @@ func TestFirstPauseIsShort(t *testing.T) {
 		})
 	}
 }
-
-// TestWelcomeWithoutCluster: a member of release 0.4 that has just joined names no cluster. That doesn't make it another one.
-func TestWelcomeWithoutCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newService(1)
-		c := s.client()
-		defer c.Close()
-		for _, id := range []uint64{7, 0, 7} {
-			s.set(func() { s.cluster, s.down = id, true })
-			s.cut()
-			synctest.Wait()
-			time.AfterFunc(time.Second, func() { s.set(func() { s.down = false }) })
-			if _, err := c.Create(t.Context(), "/a", nil); err != nil {
-				t.Fatalf("Create at a member that names the cluster %d: %v; want success", id, err)
-			}
-		}
-	})
-}

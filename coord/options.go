@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -45,7 +46,8 @@ type config struct {
 	float   func() float64
 	asleep  func() time.Duration // total time that the machine has slept; may be nil
 
-	counters *counters
+	counters  *counters
+	supported *sync.Map // has the endpoints that checkRelease needn't ask again
 }
 
 // Option configures a Client.
@@ -154,5 +156,6 @@ func newConfig(opts []Option) (*config, error) {
 		return nil, fmt.Errorf("couldn't read the endpoints: %s", spec.HideTokens(err.Error()))
 	}
 	c.dial = c.dialWebSocket
+	c.supported = new(sync.Map)
 	return c, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -41,6 +42,8 @@ type pipeline struct {
 
 	room    int // maximum number of unanswered requests on this connection
 	message int // maximum size of a message in bytes
+
+	lacking support.Lacking // verbs that the member of this connection can't decode
 }
 
 // window limits the unanswered ordered requests on a connection. By default, the state machine allows twice as many.
@@ -138,6 +141,10 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 	for len(p.waiting) > 0 && len(b) < bytes {
 		s := p.waiting[0]
 		p.waiting = p.waiting[1:]
+		if err := p.lacking.Check(s.awaits); err != nil {
+			s.fail(err)
+			continue
+		}
 		s.id = p.id()
 		p.subs[s.id] = s
 		b = frame.Append(b, s.request())
@@ -166,7 +173,7 @@ func (p *pipeline) sendOrdered(b []byte, c *call) []byte {
 	}
 	before := len(b)
 	b = p.send(b, c)
-	// It was too large, and has its error. next stays, so that the numbers have no gap.
+	// It couldn't be sent, and has its error. next stays, so that the numbers have no gap.
 	if len(b) == before {
 		p.ordered = slices.Delete(p.ordered, p.sent, p.sent+1)
 		return b
@@ -178,8 +185,12 @@ func (p *pipeline) sendOrdered(b []byte, c *call) []byte {
 	return b
 }
 
-// send appends the call's frame to b. If the frame is too large for the server, it answers the call with an error instead.
+// send appends the call's frame to b. If the member can't decode it, or it is too large, send answers the call with an error instead.
 func (p *pipeline) send(b []byte, c *call) []byte {
+	if err := p.lacking.Check(c.o); err != nil {
+		c.finish(answer{err: err})
+		return b
+	}
 	before := len(b)
 	c.id = p.id()
 	if c.read != nil {

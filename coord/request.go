@@ -103,7 +103,28 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 var fragile = regexp.MustCompile(`(?i)%(2F|5C|25|3B)|;`)
 
 // begin sends a request, and waits for the header of the response.
+//
+// Only the response shows that a member is too old, because asking first would cost every command a round trip. A write may
+// have taken effect by then, so its caller gets the true response, and the error goes to the log.
 func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*http.Response, error) {
+	resp, err := c.transmit(ctx, e, r)
+	if err != nil {
+		return nil, err
+	}
+	noEffect := r.Method == http.MethodGet || resp.StatusCode/100 == 4
+	switch tooOld := c.checkRelease(ctx, e, resp.Header); {
+	case tooOld == nil:
+	case noEffect:
+		resp.Body.Close()
+		return nil, tooOld
+	default:
+		c.log.Error("a write went to an unsupported member", "error", tooOld)
+	}
+	return resp, nil
+}
+
+// transmit is begin without the check of the member's release.
+func (c *config) transmit(ctx context.Context, e endpoint.Endpoint, r *Request) (*http.Response, error) {
 	body := bytes.Clone(r.Body) // net/http may still read it after the call has returned
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.url(e), bytes.NewReader(body))
 	if err != nil {

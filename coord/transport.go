@@ -12,6 +12,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,6 +22,7 @@ type transport interface {
 	write(message []byte, limit time.Duration) error // limit is the maximum duration
 	read() ([]byte, error)                           // valid until the next read
 	ping(limit time.Duration) error                  // sends a WebSocket ping
+	lacking() support.Lacking                        // verbs that the member can't decode
 	close()
 }
 
@@ -33,8 +35,9 @@ const (
 )
 
 type socket struct {
-	ws  *websocket.Conn
-	buf []byte
+	ws    *websocket.Conn
+	buf   []byte
+	lacks support.Lacking
 }
 
 // dialWebSocket connects to a member. It calls alive whenever bytes arrive: a large message on a narrow link shows
@@ -83,6 +86,10 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func(bytes i
 		ws.Close()
 		return nil, op.Errorf(op.Unsupported, "%s doesn't speak %s", t.Endpoint, frame.Subprotocol)
 	}
+	if tooOld := c.checkRelease(ctx, t.Endpoint, resp.Header); tooOld != nil {
+		ws.Close()
+		return nil, fmt.Errorf("%s: %w", t.Endpoint, tooOld)
+	}
 	ws.SetReadLimit(maxMessage)
 	ws.SetPingHandler(func(data string) error {
 		// The library would write in the reader, but the member may read nothing until its response has been read.
@@ -90,7 +97,7 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func(bytes i
 		go ws.WriteControl(websocket.PongMessage, []byte(data), time.Now().Add(pongTimeout))
 		return nil
 	})
-	return &socket{ws: ws}, nil
+	return &socket{ws: ws, lacks: support.LackingIn(resp.Header.Get(support.VerbsHeader))}, nil
 }
 
 // countedConn reports the bytes that it receives.
@@ -150,5 +157,7 @@ func readInto(b []byte, r io.Reader) ([]byte, error) {
 		}
 	}
 }
+
+func (s *socket) lacking() support.Lacking { return s.lacks }
 
 func (s *socket) close() { s.ws.Close() }

@@ -74,8 +74,7 @@ type Event struct {
 	Kind    NodeKind // of the node
 	Version int32    // data version after the change; of a deleted node, its last one
 	Data    []byte   // of a created, changed or present node, if HasData
-	// HasData is false for a created or changed node that has already changed again; another event follows then. Members up to
-	// release 0.4 also leave out data beyond 4 MiB in one message.
+	// HasData is false for a created or changed node that has already changed again; another event follows then.
 	HasData bool
 	// More is true if further events of the same transaction follow. A watch can resume only after whole transactions,
 	// so use Since only with the Zxid of an event without More.

@@ -227,7 +227,7 @@ func decodeOp(d *decoder) Op {
 	o := newOp(v)
 	switch {
 	case o == nil:
-		d.Fail("unknown verb %d", v)
+		d.Fail("%w", Errorf(Unsupported, "unknown verb %d", v))
 		return new(Check)
 	case d.inTxn && !v.InTxn():
 		d.Fail("%s inside a transaction", v)

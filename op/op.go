@@ -225,8 +225,7 @@ type GetACL struct{ Path string }
 // Path: it is the number, from 1, of a Create in the same list.
 //
 // Outside a transaction, Path can be the directory of a queue's items. First and Len then describe the items that are neither
-// claimed nor delayed, and Result.More says that the cluster accepts Receive. Members of releases up to 0.3 respond with
-// bad_request. A new verb would break the connection to them.
+// claimed nor delayed, and Result.More says that the cluster accepts Receive.
 type Rank struct {
 	Path string
 	Of   int32

@@ -68,7 +68,7 @@ type Status struct {
 
 // MemberCondition is something that is wrong with a member, would stop its next start, or is unfinished.
 type MemberCondition struct {
-	Kind     string `json:"kind,omitempty" doc:"identifies it for programs, whatever its texts say; absent up to release 0.3"`
+	Kind     string `json:"kind,omitempty" doc:"identifies it for programs, whatever its texts say"`
 	Name     string `json:"name" doc:"shared by related kinds, such as peer-link"`
 	Severity string `json:"severity" enum:"critical,warning,note"`
 	Early    bool   `json:"early,omitempty" doc:"nothing fails yet, and the cluster counts as healthy"`

@@ -34,7 +34,7 @@ type Types uint8
 const Copy Types = 1<<7 | 1<<op.Created | 1<<op.Changed | 1<<op.Deleted | 1<<op.ACLChanged
 
 // LatchWait has all types, for a reader that waits until a latch opens. Its stream may leave out the counts after which the
-// latch is still closed. Members of releases up to 0.4 leave none out.
+// latch is still closed.
 const LatchWait Types = 1<<6 | 1<<op.Created | 1<<op.Changed | 1<<op.Deleted | 1<<op.ACLChanged
 
 // TypesOf returns the set of these types.

@@ -17,7 +17,8 @@ The {path} of a node is the rest of the URL path: its percent-encoded names, joi
 Some proxies decode %2F, which turns the lock /a into the lock a. Repeat such a URL's path, from /v1 on, in the header X-Coord-Path:
 the member then restores it, or refuses a request whose path has changed in another way.
 
-Unknown parameters and fields are refused.`
+Unknown parameters and fields are refused. Each response has the header Coord-Max-State-Version: the highest state version that
+the member supports.`
 
 var securitySchemes = object{"token": object{
 	"type": "http", "scheme": "bearer", "description": "A token of an account proves the identity `user:ACCOUNT`.",

@@ -100,7 +100,7 @@ type DeletedSubtree struct {
 	Before op.Zxid `json:"before" doc:"zxid of the last state with all its nodes"`
 	Zxid   op.Zxid `json:"zxid" doc:"of the last request"`
 
-	Requests int          `json:"requests,omitempty" doc:"absent up to release 0.4, like the fields below"`
+	Requests int          `json:"requests,omitempty"`
 	Time     op.Time      `json:"time,omitzero" doc:"of the first request"`
 	Caller   string       `json:"caller,omitempty"`
 	Session  op.SessionID `json:"session,omitzero" doc:"without one, the requests may be those of several programs at one address"`

@@ -45,7 +45,7 @@ type Info struct {
 	Detail       string // optional, in Markdown
 	Needs        Right
 	Headers      Headers
-	ManualKey    bool          // clients add no idempotency key by themselves: it needs a parameter, or release 0.3 ignores it
+	ManualKey    bool          // clients add no idempotency key by themselves
 	Data         string        // what the body is, if it is bytes
 	OptionalBody bool          // an empty body stands for {}
 	Status       int           // of success
@@ -136,7 +136,7 @@ func (i *Info) URL(values ...string) string {
 }
 
 // PathHeader is the request header that repeats the path of the URL, from /v1 on. With it, a name stays the same although a proxy
-// decodes %2F. It doesn't begin with Coord-, because members up to release 0.4 refuse such headers.
+// decodes %2F. It doesn't begin with Coord-, because members refuse such a header if their release lacks it.
 const PathHeader = "X-Coord-Path"
 
 var all []*Info

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -29,7 +28,9 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
@@ -487,30 +488,23 @@ func TestMan(t *testing.T) {
 }
 
 // TestReports shows what status says about clusters in trouble. Each line is one endpoint: "dead" with a port on which nobody
-// listens, or what the member there answers. Members of the first release, without /v1/cluster/health, lead to the same text.
+// listens, or what the member there answers.
 func TestReports(t *testing.T) {
 	datadriven.RunTest(t, "testdata/reports.txt", func(t *testing.T, d *datadriven.TestData) string {
-		show := func(old bool) string {
-			args := []string{d.Cmd}
-			for _, a := range d.CmdArgs {
-				args = append(args, a.String())
-			}
-			for line := range strings.Lines(d.Input) {
-				args = append(args, "-e", standIn(t, strings.Fields(line), old))
-			}
-			return execute(t.Context(), "", args...).show()
+		args := []string{d.Cmd}
+		for _, a := range d.CmdArgs {
+			args = append(args, a.String())
 		}
-		got := show(false)
-		if old := show(true); old != got {
-			t.Errorf("%s: with members of the first release:\n%s", d.Pos, old)
+		for line := range strings.Lines(d.Input) {
+			args = append(args, "-e", standIn(t, strings.Fields(line)))
 		}
-		return got
+		return execute(t.Context(), "", args...).show()
 	})
 }
 
 // standIn starts an endpoint that answers as a member would. The first word is its name; then up=n1,n2 says which members
 // it sees up, and leader=, ready=, cluster=, disk= and quorum= say the rest.
-func standIn(t *testing.T, words []string, old bool) string {
+func standIn(t *testing.T, words []string) string {
 	if words[0] == "dead" {
 		return "http://127.0.0.1:" + strings.Join(append(words[1:], "1"), "")[:1]
 	}
@@ -525,56 +519,36 @@ func standIn(t *testing.T, words []string, old bool) string {
 	if v["cluster"] == "new" {
 		cluster = ""
 	}
-	var members []string
-	for _, n := range []string{"n1", "n2", "n3"} {
-		members = append(members, fmt.Sprintf(`{"name":%q,"up":%t,"self":%t}`, n, strings.Contains(v["up"], n), n == words[0]))
-	}
 	role := "follower"
 	if v["leader"] == words[0] {
 		role = "leader"
 	}
 	mux := http.NewServeMux()
-	problem := func(status int, body string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(status)
-			io.WriteString(w, body)
-		}
-	}
-	mux.HandleFunc("/", problem(http.StatusNotFound, `{"code":"unsupported","detail":"there is no such resource","outcome":"refused"}`))
-	if !old {
-		own := &health.Report{Member: words[0], Cluster: cluster, Leader: v["leader"]}
-		for _, n := range []string{"n1", "n2", "n3"} {
-			m := health.Member{Name: n, Up: strings.Contains(v["up"], n)}
-			if n == words[0] {
-				m.Role = role
-				m.Ready = v["ready"] == "true"
-				m.Zxid = "7"
-				m.Version = "v1"
-				m.State = health.OwnState(m.Ready, "", v["disk"] == "true", v["leader"] != "")
+	own := &health.Report{Member: words[0], Cluster: cluster, Leader: v["leader"]}
+	for _, n := range []string{"n1", "n2", "n3"} {
+		m := health.Member{Name: n, Up: strings.Contains(v["up"], n)}
+		if n == words[0] {
+			m.Role = role
+			m.Ready = v["ready"] == "true"
+			m.Zxid = "7"
+			m.Version = "v1"
+			m.State = health.OwnState(m.Ready, "", v["disk"] == "true", v["leader"] != "")
+			reason := strings.TrimPrefix(strings.TrimPrefix(m.State, "ok"), "not ready: ")
+			m.Code = health.OwnCode(&op.Status{Ready: m.Ready, Reason: reason})
+			if kind := condition.OfServing(m.Ready, reason); kind != nil {
+				m.Conditions = append(m.Conditions, health.Export(condition.Condition{Kind: kind, Cause: reason}))
 			}
-			own.Members = append(own.Members, m)
 		}
-		if v["quorum"] != "yes" {
-			own.Unconfirmed = "no_leader: no leader is known"
-		}
-		mux.HandleFunc("/v1/cluster/health", func(w http.ResponseWriter, _ *http.Request) {
-			r := health.Judge([]*health.Report{own}, nil)
-			r.Member, r.Unconfirmed = own.Member, own.Unconfirmed
-			json.NewEncoder(w).Encode(r)
-		})
+		own.Members = append(own.Members, m)
 	}
-	mux.HandleFunc("/v1/cluster", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"cluster":%q,"name":%q,"ready":%s,"role":%q,"leader":%q,`,
-			cluster, words[0], v["ready"], role, v["leader"])
-		fmt.Fprintf(w, `"read_only":%s,"zxid":"7","members":[%s]}`, v["disk"], strings.Join(members, ","))
+	if v["quorum"] != "yes" {
+		own.Unconfirmed = "no_leader: no leader is known"
+	}
+	mux.HandleFunc("/v1/cluster/health", func(w http.ResponseWriter, _ *http.Request) {
+		r := health.Judge([]*health.Report{own}, nil)
+		r.Member, r.Unconfirmed = own.Member, own.Unconfirmed
+		json.NewEncoder(w).Encode(r)
 	})
-	mux.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"version":"v1"}`) })
-	if v["quorum"] == "yes" {
-		mux.HandleFunc("/v1/nodes/", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "{}") })
-	} else {
-		mux.HandleFunc("/v1/nodes/", problem(http.StatusServiceUnavailable, `{"code":"no_leader","detail":"no leader is known","outcome":"refused"}`))
-	}
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
 	return s.URL

@@ -167,7 +167,7 @@ var doctorDrills = map[string]struct {
 		d.fill(600 << 10)
 		time.Sleep(time.Second)
 		d.finds(3, "critical [memory]\nmost of the data is in /junk;\ncoord ls /junk")
-		d.shows(d.shell("coord queues pop jobs --keep --timeout 2s"), "a member has no room for a session…max-data\nnext: delete data")
+		d.shows(d.shell("coord queues pop jobs --keep --timeout 2s"), "no member accepts this client…max-data\nnext: delete data")
 		d.must("coord ls /junk")
 		d.must("coord rm -R /junk -y")
 		time.Sleep(time.Minute)

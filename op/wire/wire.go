@@ -69,10 +69,10 @@ func (r *Reader) Done() error {
 	return r.err
 }
 
-// Fail sets the reader's error to ErrMalformed with a reason, unless it has one already.
+// Fail sets the reader's error to ErrMalformed with a reason, unless it has one already. The format is that of fmt.Errorf.
 func (r *Reader) Fail(format string, args ...any) {
 	if r.err == nil {
-		r.err = fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
+		r.err = fmt.Errorf("%w: %w", ErrMalformed, fmt.Errorf(format, args...))
 		r.buf = nil
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -33,33 +32,22 @@ var releases = []release{
 	{"0.5", 5, 12, true},
 }
 
-// Each release costs a build of the whole program, so "go test ./..." would grow for ever with all of them.
-var olderReleases = flag.Bool("older-releases", false, "TestUpgrade starts from each release before the last one, instead of from the last")
-
-// TestUpgrade upgrades a cluster of a release one member at a time while clients write, goes back with one member, and
+// TestUpgrade upgrades a cluster of the last release one member at a time while clients write, goes back with one member, and
 // finishes the upgrade. No acknowledged write is lost, and all members always have the same state.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases {
-		if older := r.version != testenv.LastRelease; older != *olderReleases {
-			continue
-		}
-		t.Run(r.version, func(t *testing.T) { upgradeFrom(t, r) })
-	}
-}
-
-func upgradeFrom(t *testing.T, r release) {
+	r := releases[len(releases)-1]
 	old, newer := r.build(t), r.stateVersion < int(fsm.MaxLevel)
 	c := &cluster{t: t, env: steady, program: old}
 	c.startMembers(t, 3)
 	n := c.members
 	prepareOldState(t, r, n[0])
 
+	expectCommandsWork(t, binary, n[0])
+
 	load := startLoad(c)
 	for _, p := range n {
-		if r.version != "0.1" { // which has no administration socket
-			expectOutput(t, 0, p.name+" may stop", nil, binary, "members", "may-stop", "--timeout", slowest.String(), "-e", "unix:"+p.dir+"/admin.sock")
-		}
+		expectOutput(t, 0, p.name+" may stop", nil, binary, "members", "may-stop", "--timeout", slowest.String(), "-e", "unix:"+p.dir+"/admin.sock")
 		c.replace(p, binary)
 	}
 	c.sameState(r.stateVersion)
@@ -76,6 +64,7 @@ func upgradeFrom(t *testing.T, r release) {
 	load.stop()
 	load.check(n[1])
 	c.sameState(int(fsm.MaxLevel))
+	expectCommandsWork(t, old, n[0])
 	if !newer {
 		return
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/internal/server/config"
-	"github.com/coord-kv/coord/op"
 )
 
 var doctorCodes = map[string]int{condition.Warning: 2, condition.Critical: 3}
@@ -103,12 +102,9 @@ func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, er
 	wg.Wait()
 	c := &doctor.Cluster{Skipped: map[string]string{}, Now: time.Now()}
 	for i, r := range a.reports {
-		switch m := r.Self(); {
-		case errors.Is(errs[i], &op.Error{Code: op.Unsupported}):
-			c.Skipped[m.Name] = "the release is too old"
-		case errs[i] != nil:
+		if m := r.Self(); errs[i] != nil {
 			c.Skipped[m.Name] = shortReason(m.Endpoint, errs[i])
-		default:
+		} else {
 			c.Members, m.Conditions = append(c.Members, *members[i]), members[i].Conditions // these are newer
 		}
 	}

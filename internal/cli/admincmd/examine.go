@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/health"
@@ -114,9 +113,6 @@ func askAll(ctx context.Context, g *command.Globals, wait, patience, limit time.
 
 func examineEndpoint(ctx context.Context, g *command.Globals, endpoint string, wait time.Duration) (*health.Report, error) {
 	r, err := command.AskMember(ctx, g, endpoint, spec.ShowHealth, &spec.HealthWait{Wait: wait.Truncate(time.Millisecond)})
-	if errors.Is(err, &op.Error{Code: op.Unsupported}) { // as members of the first release answer
-		r, err = examineOldMember(ctx, g, endpoint, wait)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -124,27 +120,6 @@ func examineEndpoint(ctx context.Context, g *command.Globals, endpoint string, w
 		if r.Members[i].Name == r.Member {
 			r.Members[i].Endpoint = endpoint
 		}
-	}
-	return r, nil
-}
-
-// examineOldMember makes the report of a member whose release doesn't have /v1/cluster/health.
-func examineOldMember(ctx context.Context, g *command.Globals, endpoint string, wait time.Duration) (*health.Report, error) {
-	c, err := command.AskMember(ctx, g, endpoint, spec.ShowCluster, &spec.None{})
-	if err != nil {
-		return nil, err
-	}
-	version := ""
-	if v, err := command.AskMember(ctx, g, endpoint, spec.ShowVersion, &spec.None{}); err == nil {
-		version = v.Version
-	}
-	r := c.Report(version)
-	probing, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	// A linearizable read of the root proves a quorum, even if it is denied.
-	_, err = command.AskMember(probing, g, endpoint, spec.ReadNode, &spec.NodeRead{})
-	if err != nil && !errors.Is(err, coord.ErrDenied) {
-		r.Unconfirmed = command.Reason(err)
 	}
 	return r, nil
 }

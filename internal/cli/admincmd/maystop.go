@@ -1,12 +1,10 @@
 package admincmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +13,6 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/op"
 )
 
 const (
@@ -37,8 +34,6 @@ running for 5 minutes. So you can run it on all machines at once.
 
 Warnings don't delay it. A learner and the only voter may stop at once. So may a member that is still starting, or
 hasn't been ready for 15 seconds.
-
-A member of release 0.4 or older can't make the others wait. Run the command for only one of those at a time.
 
 --pre-stop is for the hook of a pod, which stops in any case. The command then takes at least 5 seconds, in which
 Services drop the pod. It also succeeds once all voters that are up have wanted to stop for 20 seconds.
@@ -122,35 +117,5 @@ func pause(ctx context.Context, d time.Duration) {
 func askMayStop(ctx context.Context, a *command.Invocation) (*health.StopVerdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, oneLook)
 	defer cancel()
-	v, err := command.AskMember(ctx, a.Globals, a.Endpoints[0], spec.MayStop, &spec.None{})
-	if errors.Is(err, &op.Error{Code: op.Unsupported}) {
-		return judgeOldMember(ctx, a)
-	}
-	return v, err
-}
-
-// judgeOldMember decides for a member up to release 0.4, by its list of the members.
-func judgeOldMember(ctx context.Context, a *command.Invocation) (*health.StopVerdict, error) {
-	ms, err := readMembers(ctx, a)
-	if err != nil {
-		return nil, err
-	}
-	self := slices.IndexFunc(ms.Members, func(m spec.Seat) bool { return m.Self })
-	if self < 0 {
-		return &health.StopVerdict{Member: a.Endpoints[0], MayStop: true, Reason: "it isn't a member any more"}, nil
-	}
-	v := &health.StopVerdict{Member: ms.Members[self].Name}
-	if ms.Members[self].Role != "voter" {
-		v.MayStop, v.Reason = true, "it has no vote"
-		return v, nil
-	}
-	for i, m := range ms.Members {
-		if m.Role == "voter" && i != self {
-			v.Reason = cmp.Or(v.Reason, health.Unavailable(m.Name, m.Up, m.Behind))
-		}
-	}
-	if v.Reason == "" {
-		v.MayStop, v.Reason = true, "all other voters are up; its release can't make them wait, so stop no other member meanwhile"
-	}
-	return v, nil
+	return command.AskMember(ctx, a.Globals, a.Endpoints[0], spec.MayStop, &spec.None{})
 }

@@ -77,13 +77,7 @@ func readMembers(ctx context.Context, a *command.Invocation) (*spec.Members, err
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	ms, _, err := coord.Ask(ctx, a.Client, spec.ShowMembers, &spec.None{})
-	if err != nil {
-		return nil, err
-	}
-	for i, m := range ms.Members { // the first release has only voters, and reports no roles
-		ms.Members[i].Role, ms.Members[i].Target = cmp.Or(m.Role, "voter"), cmp.Or(m.Target, "voter")
-	}
-	return ms, nil
+	return ms, err
 }
 
 func hasMajority(ms *spec.Members) bool {

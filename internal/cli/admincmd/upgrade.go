@@ -47,17 +47,10 @@ to administer the root node.`,
 	})
 }
 
-// notUpgraded explains why the state version wasn't raised. A member of the old release doesn't know the request.
+// notUpgraded explains why the state version wasn't raised.
 func notUpgraded(err error) error {
-	e, ok := errors.AsType[*op.Error](err)
-	switch {
-	case ok && e.Code == op.PreconditionFailed:
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.PreconditionFailed {
 		return &command.Error{Code: command.ExitConflict, Err: errors.New("couldn't upgrade the state"), Why: e.Detail, Next: "coord status"}
-	case ok && e.Code == op.Unsupported:
-		return &command.Error{
-			Code: command.ExitConflict, Err: errors.New("couldn't upgrade the state"),
-			Why: "the member that answers runs an older release; replace it first", Next: "coord status",
-		}
 	}
 	return command.Failed(err, "upgrade the state")
 }

@@ -184,7 +184,7 @@ func (g *Globals) check(c *cobra.Command) error {
 		}
 		g.Consistency = level.String() + "; max=" + age
 	} else {
-		g.Consistency = level.String() // members of the first release accept only the names of levels
+		g.Consistency = level.String()
 	}
 	return nil
 }

@@ -63,11 +63,6 @@ func likelyMistakes(all []spec.DeletedSubtree, newest op.Zxid) (likely []spec.De
 }
 
 func advise(a *command.Invocation, d spec.DeletedSubtree) {
-	if d.Requests == 0 { // it doesn't tell an application's deletions from the mistake, and can only go back in time
-		a.Note("this member has release 0.4, so it is unsure where the deletion of %s begins; check the list above, then: coord undo %s --to %d --dry-run",
-			phrase.Plural(d.Nodes, "node"), command.Pasteable(d.Path), d.Before)
-		return
-	}
 	caller := command.Plain(cmp.Or(d.Caller, "coord"))
 	if d.Wider != nil {
 		a.Note("it is unsure where this deletion by %s begins; the larger candidates may include nodes that were deleted on purpose:", caller)

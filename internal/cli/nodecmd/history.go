@@ -202,9 +202,6 @@ func exportAt(ctx context.Context, a *command.Invocation, in *spec.Export) ([]by
 		})
 	}
 	text, err := download(ctx, a, r, root)
-	if unknownParameter(err) { // the caller may try without it
-		return nil, 0, err
-	}
 	err = cmp.Or(err, unresolved)
 	if err != nil {
 		return nil, 0, pastFailed(err, "read the old state of", root, at)

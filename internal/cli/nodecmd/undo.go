@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -58,8 +57,8 @@ compared. 7: the history doesn't reach back that far.`,
 
 // oldState is the file that an undo applies.
 type oldState struct {
-	text            []byte
-	notes, warnings []string
+	text  []byte
+	notes []string
 }
 
 func (o *importFlags) undo(ctx context.Context, a *command.Invocation, in *spec.Export) error {
@@ -92,7 +91,7 @@ func (o *importFlags) undo(ctx context.Context, a *command.Invocation, in *spec.
 			plan.Warnings = append(plan.Warnings, parent+" is missing too: it is created without its old data, ACL and sequence numbers, unless you undo it instead")
 		}
 	}
-	plan.Notes, plan.Warnings = slices.Concat(plan.Notes, old.notes), slices.Concat(plan.Warnings, old.warnings)
+	plan.Notes = append(plan.Notes, old.notes...)
 	if first, _, ok := history.ParseRange(in.Deleted); ok {
 		o.incomplete = plan.WarnOfLost(fmt.Sprintf("coord export %s --at %d", command.Pasteable(in.Path), first-1))
 	}
@@ -119,11 +118,6 @@ func (o *importFlags) mayRemove(ctx context.Context, a *command.Invocation, root
 func readState(ctx context.Context, a *command.Invocation, in *spec.Export) (old oldState, err error) {
 	var zxid op.Zxid
 	old.text, zxid, err = exportAt(ctx, a, in)
-	if unknownParameter(err) {
-		in.ForRestore = false
-		old.warnings = []string{"this member has release 0.4, so restored directories begin their sequence numbers again. ClickHouse then drops inserts"}
-		old.text, zxid, err = exportAt(ctx, a, in)
-	}
 	if err == nil {
 		old.notes = partlyDeleted(ctx, a, in.Path, zxid)
 	}
@@ -133,17 +127,8 @@ func readState(ctx context.Context, a *command.Invocation, in *spec.Export) (old
 // readDeleted reads the nodes of the deletion in.Deleted.
 func readDeleted(ctx context.Context, a *command.Invocation, in *spec.Export) (old oldState, err error) {
 	old.text, err = download(ctx, a, exportRequest(a, in), in.Path)
-	switch {
-	case unknownParameter(err):
-		return old, &command.Error{
-			Code: command.ExitOther, Err: errors.New("couldn't read the deleted nodes of " + in.Path), Why: "this member has release 0.4, which lacks --deleted",
-			Next: "use --to, or name an upgraded member in --endpoints",
-		}
-	case err != nil:
+	if err != nil {
 		return old, pastFailed(err, "read the deleted nodes of", in.Path, "")
 	}
 	return old, nil
 }
-
-// unknownParameter reports whether a member of an older release has refused a request.
-func unknownParameter(err error) bool { return errors.Is(err, &op.Error{Code: op.UnknownField}) }

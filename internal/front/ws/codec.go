@@ -39,6 +39,8 @@ type refusal struct {
 	id  uint64
 	op  string // name of the operation; "" if it is unknown
 	err error
+
+	asReply bool // the response is a Reply, not Failed
 }
 
 func (e *refusal) Error() string { return e.err.Error() }
@@ -53,6 +55,9 @@ func (binCodec) next(in *decoding) (any, error) {
 		in.begun, in.frames = true, *frame.FromClient(in.message)
 	}
 	f, err := in.frames.Next()
+	if unknown, ok := err.(*frame.UnknownVerb); ok {
+		return nil, &refusal{id: unknown.ID, err: unknown.Err, asReply: true}
+	}
 	if err != nil && err != io.EOF {
 		err = op.Errorf(op.BadRequest, "%s", err)
 	}

@@ -251,7 +251,7 @@ func (c *conn) take(m *message, p []byte) {
 			c.failHello(refused.id, refused.err)
 			return
 		case isRefused:
-			c.refuse(refused.id, refused.op, refused.err)
+			c.refuse(refused)
 		case err != nil:
 			c.fail(frame.CloseProtocol, protocolError(err))
 			return

@@ -68,10 +68,10 @@ func (c *jsonCodec) request(message []byte) (any, error) {
 		f = c.frame(id, verb, o)
 	}
 	if f == nil {
-		return nil, &refusal{id, "", op.Errorf(op.Unsupported, "unknown operation %.64q; see docs/websocket.md", verb)}
+		return nil, &refusal{id: id, err: op.Errorf(op.Unsupported, "unknown operation %.64q; see docs/websocket.md", verb)}
 	}
 	if err := o.Finish(); err != nil {
-		return nil, &refusal{id, verb, err}
+		return nil, &refusal{id: id, op: verb, err: err}
 	}
 	return f, nil
 }

@@ -194,9 +194,9 @@ func weight(f any, bytes int64) int64 {
 }
 
 // refuse answers an invalid request.
-func (c *conn) refuse(id uint64, name string, err error) {
+func (c *conn) refuse(why *refusal) {
 	// The frame only carries the id: appendAnswer finds the refusal first.
-	r := &request{frame: &frame.Unwatch{ID: id}, start: c.s.uptime(), err: &refusal{id, name, err}}
+	r := &request{frame: &frame.Unwatch{ID: why.id}, start: c.s.uptime(), err: why}
 	c.mu.Lock()
 	// Refusals count as requests, so a client that sends invalid ones and doesn't read is slowed down too.
 	c.awaitRoom(c.isFullLocked)
@@ -414,7 +414,11 @@ func (c *conn) appendDone(r *request) {
 // appendAnswer appends the response, and returns the operation and the error for the metrics.
 func (c *conn) appendAnswer(r *request) (verb string, err error) {
 	if refused, ok := errors.AsType[*refusal](r.err); ok {
-		c.out.buf = c.codec.appendFailed(c.out.buf, refused.id, refused.err)
+		if refused.asReply {
+			c.out.buf = c.codec.append(c.out.buf, &frame.Reply{ID: refused.id, Result: &op.Result{Err: problem.Of(refused.err).What}})
+		} else {
+			c.out.buf = c.codec.appendFailed(c.out.buf, refused.id, refused.err)
+		}
 		return cmp.Or(refused.op, "none"), refused.err
 	}
 	switch f := r.frame.(type) {

@@ -200,7 +200,7 @@ func pongRequest(p liveness.Ping, ttl time.Duration, err error) *request {
 	r.start = p.At
 	r.err = nil
 	if err != nil {
-		r.err = &refusal{p.ID, "ping", handler.ReadError(err)}
+		r.err = &refusal{id: p.ID, op: "ping", err: handler.ReadError(err)}
 	}
 	return r
 }

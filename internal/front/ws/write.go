@@ -12,7 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -114,33 +114,15 @@ func withoutTokens(ops []op.Op) []op.Op {
 	return ops
 }
 
-// versionFor returns the state version from which all members can decode o, and the verb that needs it. The version is 0 if every
-// release can.
-func versionFor(o op.Op) (version uint32, verb op.Verb) {
-	switch x := o.(type) {
-	case *op.RaiseSequence:
-		return stateversion.RaiseSequence, x.Verb()
-	case *op.Receive:
-		return stateversion.Receive, x.Verb()
-	case *op.Txn:
-		for _, list := range [...][]op.Op{x.If, x.Then, x.Else} {
-			for _, o := range list {
-				if needed, by := versionFor(o); needed > version {
-					version, verb = needed, by
-				}
-			}
-		}
-	}
-	return version, verb
-}
-
 // checkWrite refuses invalid writes. A client can't send Attach, because hello does that.
 func (c *conn) checkWrite(w *frame.Write) error {
 	verb := w.Op.Verb()
 	if x, ok := w.Op.(*op.SetTimeout); ok && x.Session == 0 {
 		x.Session = c.session.ID()
 	}
-	version, newest := versionFor(w.Op)
+	if err := support.CheckWrite(w.Op, c.s.guard.StateVersion()); err != nil {
+		return err
+	}
 	switch {
 	case verb.Internal() || verb == op.VerbAttach || verb == op.VerbAdopt || verb == op.VerbWithdraw || isRead(verb):
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
@@ -148,8 +130,6 @@ func (c *conn) checkWrite(w *frame.Write) error {
 		return op.Errorf(op.Unsupported, "%s is only available on the ZooKeeper port", verb)
 	case verb.Administrative() || verb == op.VerbClearHistory:
 		return op.Errorf(op.Unsupported, "%s is only available over HTTP", verb)
-	case version > 0 && c.s.guard.StateVersion() < version: // an older member couldn't decode the request
-		return op.Errorf(op.Unsupported, "%s needs state version %d: see coord upgrade", newest, version)
 	case w.Seq != 0 && c.session.ID() == 0:
 		return op.Errorf(op.BadRequest, "a sequence number belongs to a session, and this connection has none")
 	case verb == op.VerbSetTimeout && c.session.ID() == 0:

@@ -24,7 +24,8 @@ const (
 	HostName        Failure = "host_name"
 	Foreign         Failure = "foreign" // a proxy or another server has answered instead of a member
 	Limit           Failure = "limit"
-	Full            Failure = "full" // a member has no memory or disk space for a new session
+	Full            Failure = "full"    // a member has no memory or disk space for a new session
+	TooOld          Failure = "too_old" // the member's release is older than the support window
 	NeedsTLS        Failure = "needs_tls"
 	NoTLS           Failure = "no_tls"
 	UnknownCA       Failure = "unknown_ca"
@@ -52,6 +53,8 @@ func (f Failure) Advice() string {
 		return "raise the limit that the error names, or run this command from another address"
 	case Full:
 		return "delete data, or give the members more memory or disk space; coord status shows what is full"
+	case TooOld:
+		return "use the command of the members' release until they are upgraded"
 	case Unauthenticated:
 		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate; " + viaSocket
 	case NoSocket:

@@ -41,15 +41,15 @@
 //
 // # Newer verbs
 //
-// A member closes the connection at a verb that its release lacks. A newer member responds with unsupported until the cluster has
-// the verb's state version, which is 5 for these:
+// In the handshake, a member names the verbs that it can decode, in the header Coord-Verbs. It responds to any other verb with a
+// reply whose error is unsupported, and keeps the connection. A member of release 0.5 has no such header. It has the verbs up to
+// 43, and closes the connection at a later one.
+//
+// A write also gets unsupported until the cluster has the verb's state version, which is 5 for these:
 //
 //	42  raise_sequence  path string, next uint
 //	43  receive         the queue's path string, maximum attempts int, first retry delay ms, refuse a last attempt bool. Only in a
 //	                    transaction, whose zxid is the token of the receipt. op.Receive describes the result
-//
-// A client sends receive only after the result of a rank of the queue's items has had more set. Otherwise it creates the claim of
-// the first item itself.
 //
 // # Frames from the server
 //

@@ -2,6 +2,7 @@ package frame
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -159,8 +160,17 @@ func FromClient(message []byte) *Decoder { return &Decoder{rest: message} }
 // FromServer returns a decoder for a message from a server.
 func FromServer(message []byte) *Decoder { return &Decoder{rest: message, fromServer: true} }
 
-// Next returns the next frame, or io.EOF after the last one. Any other error wraps wire.ErrMalformed. The rest of the
-// message, and everything that follows on the connection, must then be ignored. The frame aliases the message.
+// UnknownVerb is the error for a write, read or await with a verb of a newer release. Err is the result for its Reply.
+type UnknownVerb struct {
+	ID  uint64
+	Err *op.Error
+}
+
+func (e *UnknownVerb) Error() string { return e.Err.Error() }
+
+// Next returns the next frame, or io.EOF after the last one. The frame aliases the message. After an *UnknownVerb, the next frame
+// can be read. Any other error wraps wire.ErrMalformed. The rest of the message, and everything that follows on the connection,
+// must then be ignored.
 func (d *Decoder) Next() (Frame, error) {
 	if len(d.rest) == 0 {
 		return nil, io.EOF
@@ -177,6 +187,11 @@ func (d *Decoder) Next() (Frame, error) {
 	d.body = *wire.NewReader(body)
 	f.decode(&d.body)
 	if err := d.body.Done(); err != nil {
+		// Of all decoding errors, only that of a verb has a code. Each request begins with its id.
+		if e, ok := errors.AsType[*op.Error](err); ok {
+			why := op.Errorf(op.Unsupported, "%s: this member's release is older than the client's; upgrade the members", e.Detail)
+			return nil, &UnknownVerb{ID: wire.NewReader(body).Uint(), Err: why}
+		}
 		return nil, fmt.Errorf("a frame of kind %s: %w", kind, err)
 	}
 	return f, nil

@@ -124,6 +124,17 @@ func TestLengths(t *testing.T) {
 	}
 }
 
+func TestUnknownVerb(t *testing.T) {
+	d := FromClient(Append([]byte{byte(KindWrite), 7, 9, 0, 0, 0, 200, 1, 2}, &Ping{ID: 10}))
+	_, err := d.Next()
+	if e, ok := err.(*UnknownVerb); !ok || e.ID != 9 || e.Err.Code != op.Unsupported {
+		t.Errorf("a write with the verb 200: %v; want an UnknownVerb with the id 9", err)
+	}
+	if f, err := d.Next(); err != nil || f.Kind() != KindPing {
+		t.Errorf("the next frame: %v, %v; want the ping", f, err)
+	}
+}
+
 func TestMalformed(t *testing.T) {
 	for name, p := range map[string][]byte{
 		"kind 0":               {0, 0},
@@ -138,7 +149,6 @@ func TestMalformed(t *testing.T) {
 		"scope unknown":        {byte(KindWatch), 10, 1, 0, 3, 0, 0, 0, 0, 0, 0, 0},
 		"start unknown":        {byte(KindWatch), 10, 1, 0, 0, 0, 3, 0, 0, 0, 0, 0},
 		"level unknown":        {byte(KindWatch), 10, 1, 0, 0, 0, 0, 0, 4, 0, 0, 0},
-		"verb unknown":         {byte(KindWrite), 5, 1, 0, 0, 0, 200},
 		"txn within txn":       {byte(KindWrite), 10, 1, 0, 0, 0, byte(op.VerbTxn), 1, byte(op.VerbTxn), 0, 0, 0},
 		"duration beyond 64 b": append([]byte{byte(KindRead), 11, 1, 2}, wire.Int(nil, 1<<62)...),
 	} {

@@ -5,7 +5,7 @@
 //
 // Each rule has one owner. A member owns what it can see alone, and reports it as a condition. This package owns what needs several
 // members, and leaves out the conditions that only follow from another finding. Doctor adds forecasts and advice. Rules compare kinds
-// and codes, so any text can be reworded; only old.go reads texts, those of releases that have no codes.
+// and codes, so any text can be reworded.
 package health
 
 import (
@@ -110,7 +110,7 @@ const (
 const (
 	Relayed Code = "relayed" // it has sent them its conditions
 	Mute    Code = "mute"    // it is up, but hasn't sent them in time
-	Unasked Code = "unasked" // it is up, but its release or theirs is too old for that
+	Unasked Code = "unasked" // it is up, but they haven't asked it, for example because it has only just come up
 	Down    Code = "down"
 )
 

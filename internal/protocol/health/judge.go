@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -16,10 +15,6 @@ import (
 // Judge merges what members know, and judges their cluster. Each report has one member with a role: the one that made it.
 // Silent has the endpoints that don't answer.
 func Judge(reports []*Report, silent []Silent) *Report {
-	reports = slices.Clone(reports)
-	for i := range reports {
-		reports[i] = modernize(reports[i], time.Now())
-	}
 	clusters := byCluster(reports)
 	r := &Report{Members: []Member{}}
 	if len(clusters) > 0 {
@@ -100,6 +95,8 @@ func withoutAnswer(why endpoint.Failure) string {
 		return "the members don't accept the host names of these endpoints"
 	case why == endpoint.Limit:
 		return "a member runs, but refuses this client because of a limit"
+	case why == endpoint.TooOld:
+		return "a member runs, but its release is too old for this command"
 	case why.Runs():
 		return "a server runs, but it and this client don't agree on TLS"
 	case why == endpoint.Timeout:
@@ -316,15 +313,14 @@ func (r *Report) down(m *Member) Finding {
 	return f
 }
 
-// unchecked names the members whose conditions are unknown, so that they aren't taken for healthy. An old release causes only a note,
-// because a rolling upgrade waits for a healthy cluster at each step.
+// unchecked names the members whose conditions are unknown, so that they aren't taken for healthy.
 func (r *Report) unchecked() (all []Finding) {
 	for _, x := range []struct {
 		code          Code
 		severity, why string
 	}{
 		{Mute, condition.Warning, "there was no response in time"},
-		{Unasked, condition.Note, "members before release 0.4 don't exchange them"},
+		{Unasked, condition.Note, "the members that answer haven't asked for them"},
 	} {
 		if names := r.names(func(m *Member) bool { return m.Code == x.code && m.Silence == nil }); names != nil {
 			all = append(all, Finding{

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
@@ -52,7 +51,7 @@ func TestConditionOfAnotherMember(t *testing.T) {
 	}
 }
 
-// A member that should have sent its conditions isn't taken for healthy. One of an old release must not block the upgrade.
+// A member that should have sent its conditions isn't taken for healthy.
 func TestUnknownConditions(t *testing.T) {
 	for code, want := range map[Code]Verdict{Mute: Degraded, "": Healthy} {
 		own := leaderOf(3)
@@ -68,39 +67,6 @@ func TestLimitIsNoOutage(t *testing.T) {
 	for _, reports := range [][]*Report{nil, {leaderOf(2)}, {leaderOf(3)}} {
 		if r := Judge(reports, []Silent{refused}); r.Next != endpoint.Limit.Advice() || strings.Contains(r.Meaning[0], "down") {
 			t.Errorf("%q; next: %s", r.Meaning, r.Next)
-		}
-	}
-}
-
-func TestOldReleases(t *testing.T) {
-	in := func(d time.Duration) op.Time { return op.Time(time.Now().Add(d).UnixMilli()) }
-	for name, c := range map[string]struct {
-		change func(*Report, *Member)
-		status Verdict
-		kinds  string
-		next   string
-	}{
-		"early warnings": {func(r *Report, m *Member) {
-			r.State, m.CertificateExpires = State{MemoryUsed: 90, MemoryLimit: 100, OverQuota: 1}, in(100*time.Hour)
-			m.Conditions = []op.MemberCondition{{Name: "memory", Severity: "warning"}}
-		}, Healthy, "memory quota certificate", "delete data"},
-		"expired":   {func(_ *Report, m *Member) { m.CertificateExpires = in(-time.Hour) }, Degraded, "certificate-expired", "coord tls init"},
-		"not ready": {func(_ *Report, m *Member) { m.Ready, m.State = false, "not ready: x" }, Degraded, "serving", "repair"},
-		"a cause hides its effect": {func(_ *Report, m *Member) {
-			m.Conditions = []op.MemberCondition{
-				{Name: "peer-link", Severity: "warning", Subject: "n2", Problem: "the handshake with a peer fails"},
-				{
-					Name: "member-change", Severity: "warning", Subject: "n2", Repair: "cancel it: coord members replace n2 --cancel",
-					Problem: "the replacement of a member is in progress, and blocks other changes and automatic replacements",
-				},
-			}
-		}, Degraded, "replacing", "cancel it: coord members replace n2 --cancel"},
-	} {
-		own := leaderOf(1)
-		own.Members[0].Code = ""
-		c.change(own, &own.Members[0])
-		if r := Judge([]*Report{own}, nil); r.Status != c.status || strings.Join(kindsOf(r), " ") != c.kinds || !strings.Contains(r.Next, c.next) {
-			t.Errorf("%s: %v, %+v", name, r.Status, r.Findings)
 		}
 	}
 }

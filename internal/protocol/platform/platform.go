@@ -15,7 +15,7 @@ const (
 	Process   = "process"
 )
 
-// Platform is what runs a process. The zero value is unknown: members up to release 0.3 don't report theirs.
+// Platform is what runs a process. The zero value is unknown.
 type Platform struct {
 	Name      string `json:"name" enum:"pod,container,systemd,process"`
 	Namespace string `json:"namespace,omitempty" doc:"of the pod, if it is known"`

@@ -161,9 +161,9 @@ func (l *Latch) Wait(ctx context.Context) error {
 	return err
 }
 
-// await asks the member to leave out the counts that don't open the latch, and reads the latch after any event. An older
-// member sends all counts, and so does a replay of old events. await then skips half of the missing counts itself, so
-// that it doesn't read after each one, and asks again afterwards.
+// await asks the member to leave out the counts that don't open the latch, and reads the latch after any event. A replay of
+// stored events has all counts. await then skips half of the missing counts itself, so that it doesn't read after each one,
+// and asks again afterwards.
 func (l *Latch) await(ctx context.Context) error {
 	o := op.ReadOptions{Level: op.Linearizable}
 	for counts := false; ; {

@@ -12,10 +12,10 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// oldMember is a connection to a member that sends all counts of a latch.
-type oldMember struct{ recipe.Conn }
+// replaying is a connection that gets all counts of a latch, as in a replay of stored events.
+type replaying struct{ recipe.Conn }
 
-func (c oldMember) Watch(ctx context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
+func (c replaying) Watch(ctx context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
 	f.Types = 0
 	return c.Conn.Watch(ctx, f, from)
 }
@@ -58,9 +58,9 @@ func TestOnlyLastCountWakes(t *testing.T) {
 	}
 }
 
-func TestLatchAtOldMember(t *testing.T) {
+func TestLatchInReplay(t *testing.T) {
 	w := recipetest.New(1)
-	if _, reads := countAll(t, w, oldMember{w.Guest()}, 200); reads > 16 {
+	if _, reads := countAll(t, w, replaying{w.Guest()}, 200); reads > 16 {
 		t.Errorf("the waiter has read the latch %d times for 200 counts; want at most 16", reads)
 	}
 }

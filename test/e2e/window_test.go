@@ -1,0 +1,121 @@
+package e2e
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/support"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// Each release costs a build of the whole program, so "go test ./..." would grow for ever with all of them.
+var olderReleases = flag.Bool("older-releases", false, "run the tests whose names begin with TestOlderReleases")
+
+func TestWindowBeginsAtLastRelease(t *testing.T) {
+	last := releases[len(releases)-1]
+	if last.version != testenv.LastRelease || last.version != support.OldestRelease || last.stateVersion != support.OldestVersion {
+		t.Errorf("the last release is %s with state version %d, but package support has %s and %d",
+			last.version, last.stateVersion, support.OldestRelease, support.OldestVersion)
+	}
+}
+
+// TestOlderReleases runs a cluster of each release before the support window. New clients and a new member say that it is too old.
+// It is then upgraded as they advise, by stopping all members. Afterwards, the old commands still work.
+func TestOlderReleases(t *testing.T) {
+	if !*olderReleases {
+		t.Skip("needs -older-releases")
+	}
+	for _, r := range releases[:len(releases)-1] {
+		t.Run(r.version, func(t *testing.T) {
+			old := r.build(t)
+			c := &cluster{t: t, env: steady, program: old}
+			c.startMembers(t, 3)
+			n := c.members
+			prepareOldState(t, r, n[0])
+			expectClientsRefuse(t, n[0])
+
+			n[0].terminate()
+			n[0].program = binary
+			c.start(n[0])
+			pollUntil(t, "the new member to report the old ones", func() bool {
+				return strings.Contains(n[0].log.String(), "n2 runs a release before "+support.OldestRelease)
+			})
+			expectOutput(t, 3, "stop all members", nil, binary, "status", "-e", n[0].http)
+			pollUntil(t, "a write to the old majority", func() bool {
+				code, _, _ := n[1].do(t.Context(), "PUT", "/v1/nodes/kept", "yes", nil)
+				return code/100 == 2
+			})
+
+			for _, p := range n {
+				p.terminate()
+				p.program = binary
+			}
+			for _, p := range n {
+				c.start(p)
+			}
+			for _, p := range n {
+				c.waitReady(p)
+			}
+			c.sameState(r.stateVersion)
+			expectOutput(t, 0, "yes", nil, binary, "get", "/kept", "-e", n[0].http)
+			expectCommandsWork(t, binary, n[0])
+			expectOutput(t, 0, "the state has version", nil, binary, "upgrade", "-e", n[0].http)
+			expectCommandsWork(t, old, n[0])
+			pollUntil(t, "the new state version", func() bool { return n[2].status(t).StateLevel == int(fsm.MaxLevel) })
+		})
+	}
+}
+
+// TestOlderReleasesState: for a day after their upgrade, members of the last release have the state version of the one before.
+func TestOlderReleasesState(t *testing.T) {
+	if !*olderReleases {
+		t.Skip("needs -older-releases")
+	}
+	before, last := releases[len(releases)-2], releases[len(releases)-1]
+	c := &cluster{t: t, env: steady, program: before.build(t)}
+	c.startMembers(t, 3)
+	prepareOldState(t, before, c.members[0])
+	program := last.build(t)
+	for _, p := range c.members {
+		c.replace(p, program)
+	}
+	c.sameState(before.stateVersion)
+	p := c.members[0]
+	expectCommandsWork(t, binary, p)
+	expectOutput(t, 0, "may stop", nil, binary, "members", "may-stop", "-e", p.http)
+	expectOutput(t, 0, fmt.Sprint("the state has version ", last.stateVersion), nil, binary, "upgrade", "-e", p.http)
+}
+
+func expectClientsRefuse(t *testing.T, p *process) {
+	t.Helper()
+	const want = "runs a release before " + support.OldestRelease + ", which is too old for this client: " + support.WayToUpgrade
+	for _, args := range []string{"get /", "status", "doctor", "members", "members may-stop", "queues pop jobs", "watch /"} {
+		expectOutput(t, 1, want, []string{"COORD_ENDPOINTS=" + p.http}, append([]string{binary}, strings.Fields(args)...)...)
+	}
+	expectOutput(t, 0, want, nil, binary, "set", "/written", "x", "-e", p.http)
+	_, err := coord.Dial(t.Context(), coord.WithEndpoints(p.http))
+	if !errors.Is(err, &op.Error{Code: op.Unsupported}) || !strings.Contains(err.Error(), want) {
+		t.Errorf("Dial: %v; want unsupported, with %q", err, want)
+	}
+}
+
+// expectCommandsWork runs commands that use HTTP, and others that use the binary protocol.
+func expectCommandsWork(t *testing.T, program string, p *process) {
+	t.Helper()
+	for _, c := range []struct{ args, want string }{
+		{"set /command works", ""},
+		{"get /command", "works"},
+		{"status", "n3"},
+		{"lock x -- echo held", "held"},
+		{"queues push jobs first", ""},
+		{"queues pop jobs", "first"},
+	} {
+		expectOutput(t, 0, c.want, []string{"COORD_ENDPOINTS=" + p.http}, append([]string{program}, strings.Fields(c.args)...)...)
+	}
+}
