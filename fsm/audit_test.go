@@ -69,6 +69,7 @@ func dump(s *state) string {
 		fmt.Fprintf(&b, "client %q %+v\n", k, n)
 	}
 	fmt.Fprintf(&b, "ids %v\n", slices.Collect(s.byID.Ascend(0)))
+	fmt.Fprintf(&b, "requests %v\n", slices.Collect(s.requestSessions.Ascend(requestSession{})))
 	fmt.Fprintf(&b, "births %v\n", slices.Collect(s.keysByAge.Ascend(keyAge{})))
 	fmt.Fprintf(&b, "due %v\n", slices.Collect(s.due.Ascend(due{})))
 	fmt.Fprintf(&b, "calendar %v\n", slices.Collect(s.calendarDue.Ascend(due{})))

@@ -138,16 +138,17 @@ func (m *machine) delete(c *caller, x *op.Delete) op.Result {
 		return fail(op.BadPath, x.Path)
 	}
 	parent, ok := m.nodes.Get(dir)
+	n, exists := m.nodes.Get(x.Path)
+	own := exists && m.ownsEphemeral(c, n)
 	switch {
+	case own:
 	case !m.access.Allows(x.Path, c.auth, op.Remove), !m.recipePermits(dir, x.Path, c.auth, op.Remove):
 		return fail(op.Denied, x.Path)
 	case !ok:
 		return fail(op.NoNode, dir)
 	case !m.permits(dir, parent, c.auth, op.Remove):
 		return fail(op.Denied, dir)
-	}
-	n, ok := m.nodes.Get(x.Path)
-	if !ok {
+	case !exists:
 		return fail(op.NoNode, x.Path)
 	}
 	err := m.checkCond(x.Path, n, x.If, c.auth)
@@ -159,7 +160,11 @@ func (m *machine) delete(c *caller, x *op.Delete) op.Result {
 		err = &op.Error{Code: op.NotEmpty}
 	}
 	var nodes []treeNode
-	if err == nil {
+	switch {
+	case err != nil:
+	case own:
+		nodes, err = []treeNode{{x.Path, n}}, m.checkBudget(1, eventBytes(x.Path))
+	default:
 		nodes, err = m.deletableSubtree(x.Path, n, c.auth)
 	}
 	if err != nil {

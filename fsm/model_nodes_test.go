@@ -422,7 +422,8 @@ func (m *model) delete(r *op.Request, x *op.Delete) op.Result {
 	if _, ok := m.nodes[dir]; !ok {
 		return no(op.NoNode, dir)
 	}
-	if !m.may(dir, r.Auth, op.Remove) {
+	own := r.Session != 0 && m.nodes[x.Path].owner == r.Session && !m.sessions[r.Session].zooKeeper && m.stateVersion >= 6
+	if !own && !m.may(dir, r.Auth, op.Remove) {
 		return no(op.Denied, dir)
 	}
 	if _, ok := m.nodes[x.Path]; !ok {

@@ -139,17 +139,14 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 	if peek.Available == 0 {
 		return fail(op.NoNode, queue+queuenode.Items)
 	}
-	name := "/" + peek.First
+	name := "/" + m.chooseItem(x)
 	path := queue + queuenode.Items + name
 	res := m.get(path, c.auth)
 	if res.Err != nil {
 		return res
 	}
 	count := &op.Create{Path: queue + queuenode.Attempts + name, Kind: op.TTL, TTL: queuenode.AttemptsKept, Parents: true, Replace: true}
-	attempt := int64(1)
-	if n, ok := m.nodes.Get(count.Path); ok {
-		attempt = int64(n.version) + 2 // the first receipt has created version 0
-	}
+	attempt := m.nextAttempt(count.Path)
 	if x.NotLast && queuenode.IsLast(attempt, x.Attempts) {
 		return fail(borrowed.LastAttempt, path)
 	}
@@ -166,6 +163,52 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 	res.Path = path
 	borrowed.Receipt{Attempt: attempt, Left: peek.Available - 1}.AddTo(&res)
 	return res
+}
+
+// maxPassedOver limits the work of one Receive.
+const maxPassedOver = 1000
+
+// chooseItem returns the name of the item for a Receive of a queue that has available items. That is the first one, unless x refuses it and
+// accepts one of the next.
+func (m *machine) chooseItem(x *op.Receive) string {
+	from, to := m.queues.span(x.Queue)
+	if x.NotLast && m.stateVersion >= stateversion.PassOverLastAttempts {
+		for i := from; i < min(to, from+maxPassedOver+1); i++ {
+			name := op.Base(m.queues.available.At(i))
+			if !queuenode.IsLast(m.nextAttempt(x.Queue+queuenode.Attempts+"/"+name), x.Attempts) {
+				return name
+			}
+		}
+	}
+	return op.Base(m.queues.available.At(from))
+}
+
+// nextAttempt returns the number of an item's next attempt. count is the path of the node that counts them.
+func (m *machine) nextAttempt(count string) int64 {
+	if n, ok := m.nodes.Get(count); ok {
+		return int64(n.version) + 2 // the first receipt has created version 0
+	}
+	return 1
+}
+
+// uncountReceipt takes back an attempt, if the withdrawn node at path was the claim of an item. The count is the version of a node.
+// Versions never fall, so the node is deleted and created again, as clients do it.
+func (m *machine) uncountReceipt(path string) {
+	queue, dir, name := queuenode.Split(path)
+	if dir != queuenode.Claims || !queuenode.IsItem(name) || m.stateVersion < stateversion.WithdrawnReceipts {
+		return
+	}
+	count := queue + queuenode.Attempts + "/" + name
+	old, ok := m.nodes.Get(count)
+	if !ok || old.kind != op.TTL || old.children() > 0 { // a user has changed it
+		return
+	}
+	m.deleteSubtree([]treeNode{{count, old}})
+	if old.version > 0 {
+		n := m.newChild(&caller{}, &op.Create{Kind: op.TTL, TTL: queuenode.AttemptsKept}, count)
+		n.version = old.version - 1
+		m.add(count, n.with(count, nil), 0)
+	}
 }
 
 // Backlog returns the number of available items of the queue at path, and when the oldest one was pushed. It looks only at

@@ -42,7 +42,7 @@ type Counts struct {
 func (s *state) Counts() Counts {
 	c := Counts{
 		Nodes: make(map[op.NodeKind]int64, len(s.kinds)), DataBytes: s.dataBytes, PathBytes: s.pathBytes,
-		Sessions: int64(s.sessions.Len()) - s.leases, Leases: s.leases, Keys: int64(s.keys.Len()), KeptBytes: s.answerBytes,
+		Sessions: s.clientSessions() - s.leases, Leases: s.leases, Keys: int64(s.keys.Len()), KeptBytes: s.answerBytes,
 		ACLs: int64(s.nodes.acls.Len()), Quotas: int64(s.quotas.Len()),
 	}
 	for kind, n := range s.kinds {

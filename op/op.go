@@ -182,11 +182,13 @@ type RaiseSequence struct {
 //
 // The result has the item's Path and Stat, and its Data if that has at most 1 KiB. Count is the number of the attempt, from 1.
 // Rank.Len is the number of items that are still available.
+//
+// With NotLast, up to 1,000 such items are passed over, and none below state version 6. Then the error is precondition_failed.
 type Receive struct {
 	Queue      string        // path of the queue's node
 	Attempts   int64         // the queue's maximum number of attempts
 	RetryDelay time.Duration // the queue's delay after a first attempt, in whole milliseconds; 0 for none
-	NotLast    bool          // fail with precondition_failed if this would be the last of several attempts
+	NotLast    bool          // take no item for the last of several attempts
 }
 
 // Txn executes all of Then or nothing, at one zxid. Each operation sees the effects of those before it. If one of the
@@ -312,7 +314,8 @@ type CloseSession struct {
 // no_node if the session has no such node. It needs state version 4.
 type Adopt struct{ Path string }
 
-// Withdraw deletes the ephemeral nodes of the caller's session that have the claim of the request. It needs state version 4.
+// Withdraw deletes the ephemeral nodes of the caller's session that have the claim of the request. It needs state version 4. From state
+// version 6 on, the receipt of an item that is withdrawn doesn't count as an attempt.
 type Withdraw struct{}
 
 // ClearHistory makes every member erase what its journal has about a subtree. It needs Admin in all rules of the subtree, and

@@ -25,7 +25,8 @@ type Request struct {
 
 	// Claim identifies a client's request for which a member runs a recipe; 0 for none. It needs state version 4. The ephemeral nodes
 	// of the session that the request creates or sets get the claim. The request fails with superseded if it would delete another
-	// node of the session, or close a session that has only other nodes.
+	// node of the session, or close a session that has only other nodes. From state version 6 on, a session that the request opens
+	// stands for the claim: if that session ends without being closed, the claim is withdrawn.
 	Claim uint64
 }
 

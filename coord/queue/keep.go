@@ -57,6 +57,7 @@ const restartPause = time.Second
 // and its result is ignored. It counts for Parallel until it returns. If all jobs are overdue, k reports a gap.
 //
 // Only one job at a time has an item in its last attempt, so that a job that crashes the process doesn't make other items fail.
+// Meanwhile, the other slots pass over such items.
 //
 // Keep returns earlier if it may not use the queue, or for the reasons of coord.Keeper.Run. k reports other faults as gaps.
 func Keep(ctx context.Context, k *coord.Keeper, name string, job func(ctx context.Context, item *Item) error, opts ...KeepOption) error {

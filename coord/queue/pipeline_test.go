@@ -143,3 +143,47 @@ func TestLostResponse(t *testing.T) {
 		}
 	})
 }
+
+// TestLastAttemptsLeaveNoSlotIdle: while a worker runs a last attempt, its other slots take the fresh items behind a second one, also
+// those that come later. Waiting for the first to end takes no writes.
+func TestLastAttemptsLeaveNoSlotIdle(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, q := w.Context(), fill(w, 2)
+		if err := q.Configure(ctx, queue.Limits{Attempts: 2}); err != nil {
+			t.Fatal(err)
+		}
+		s := w.Session()
+		for range 2 {
+			clustertest.Must(queue.New(s, "jobs").TryReceive(ctx))
+		}
+		if err := s.Close(ctx); err != nil {
+			t.Fatal(err)
+		}
+		var last, fresh atomic.Int32
+		stop := keep(w, nil, func(_ context.Context, x *queue.Item) error {
+			if x.Attempts == 1 {
+				fresh.Add(1)
+				return nil
+			}
+			last.Add(1)
+			time.Sleep(time.Minute)
+			return nil
+		}, queue.Parallel(8))
+		defer stop()
+		for range 2 {
+			fill(w, 10)
+			time.Sleep(10 * time.Second)
+		}
+		clustertest.Must(q.Info(ctx))
+		before := w.Client.Zxid()
+		time.Sleep(10 * time.Second)
+		clustertest.Must(q.Info(ctx))
+		if writes := w.Client.Zxid() - before; fresh.Load() != 20 || last.Load() != 1 || writes != 0 {
+			t.Errorf("%d fresh jobs and %d last attempts have begun, and waiting took %d writes; want 20, 1 and 0", fresh.Load(), last.Load(), writes)
+		}
+		time.Sleep(40 * time.Second)
+		if n := last.Load(); n != 2 {
+			t.Errorf("%d last attempts have begun after the first has ended, want 2", n)
+		}
+	})
+}

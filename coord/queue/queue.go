@@ -15,7 +15,7 @@
 //     delays, not the clocks of clients.
 //   - An item is acknowledged at most once: Ack fails if the item no longer belongs to the consumer.
 //   - Items are received by priority, highest first, and within a priority in the order in which they were pushed. An
-//     item is skipped only while another consumer has it, or while it is delayed.
+//     item is skipped only while another consumer has it or it is delayed, or by a worker that runs a last attempt; see Keep.
 //   - An item that was received Limits.Attempts times without being acknowledged is moved to the failed items, so that
 //     it doesn't delay the others. See Queue.Failed.
 //   - The service enforces the Limits of the queue.

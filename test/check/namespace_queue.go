@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,13 +20,27 @@ func (n *Namespace) availableItems(queue string) op.Result {
 		return no(op.NoNode)
 	}
 	r := &op.RankInfo{}
-	for _, id := range n.nodes[queue+"/items"].children {
-		if itemName.MatchString(id) && n.missing(queue+"/claims/"+id) && !n.notDue(queue+"/items/"+id) {
-			r.First = min(id, cmp.Or(r.First, id))
-			r.Len++
-		}
+	if ids := n.availableIDs(queue); len(ids) > 0 {
+		r.First, r.Len = ids[0], int32(len(ids))
 	}
 	return op.Result{Rank: r}
+}
+
+// availableIDs returns the names of those items, sorted.
+func (n *Namespace) availableIDs(queue string) (ids []string) {
+	for _, id := range n.nodes[queue+"/items"].children {
+		if itemName.MatchString(id) && n.missing(queue+"/claims/"+id) && !n.notDue(queue+"/items/"+id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func (n *Namespace) nextAttempt(queue, id string) int64 {
+	if count := queue + "/attempts/" + id; !n.missing(count) {
+		return int64(n.nodes[count].version) + 2
+	}
+	return 1
 }
 
 // notDue reports whether the delay that was pushed together with an item is still there.
@@ -50,14 +63,19 @@ func (n *Namespace) receive(r *op.Request, x *op.Receive) op.Result {
 	if available == nil || available.Len == 0 {
 		return no(op.NoNode)
 	}
-	id := available.First
-	count, attempt := x.Queue+"/attempts/"+id, int64(1)
-	if !n.missing(count) {
-		attempt += int64(n.nodes[count].version) + 1
+	candidates := n.availableIDs(x.Queue)
+	if n.stateVersion < 6 {
+		candidates = candidates[:1]
 	}
-	if x.NotLast && attempt > 1 && attempt == x.Attempts {
+	accepted := slices.IndexFunc(candidates, func(id string) bool {
+		attempt := n.nextAttempt(x.Queue, id)
+		return !x.NotLast || attempt == 1 || attempt != x.Attempts
+	})
+	if accepted < 0 || accepted > 1000 {
 		return no(op.PreconditionFailed)
 	}
+	id := candidates[accepted]
+	count, attempt := x.Queue+"/attempts/"+id, n.nextAttempt(x.Queue, id)
 	delay := max(x.RetryDelay, min(x.RetryDelay<<min(attempt-1, 20), 10*time.Minute))
 	if attempt >= x.Attempts {
 		delay = 0
@@ -76,4 +94,22 @@ func (n *Namespace) receive(r *op.Request, x *op.Receive) op.Result {
 		res.Data = n.nodes[item].data
 	}
 	return res
+}
+
+// uncount takes back an attempt, if a withdrawn node was the claim of an item.
+func (n *Namespace) uncount(claim string) {
+	queue, id := op.Parent(op.Parent(claim)), op.Base(claim)
+	count := queue + "/attempts/" + id
+	isClaim := queuePath.MatchString(queue) && itemName.MatchString(id) && claim == queue+"/claims/"+id
+	old := n.nodes[count]
+	if n.stateVersion < 6 || !isClaim || old.kind != op.TTL || len(old.children) > 0 {
+		return
+	}
+	n.remove(count)
+	if old.version > 0 {
+		lower := n.born(nil, op.TTL)
+		lower.ttl = 720 * time.Hour
+		lower.version = old.version - 1
+		n.add(count, lower)
+	}
 }

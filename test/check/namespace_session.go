@@ -19,6 +19,10 @@ type session struct {
 	next, low uint64 // sequence numbers: the next one, and the lowest one whose answer is kept
 	answers   map[uint64]op.Result
 	zooKeeper bool // its responses aren't kept
+
+	// A request session stands for a claim of its client's session. Both are 0 for other sessions.
+	client op.SessionID
+	claim  uint64
 }
 
 type keyID struct{ principal, key string }
@@ -97,6 +101,10 @@ func (n *Namespace) keyed(r *op.Request) op.Result {
 
 func (n *Namespace) open(r *op.Request, x *op.OpenSession) op.Result {
 	var res op.Result
+	forRequest := n.stateVersion >= 6 && r.Session != 0 && r.Claim != 0
+	if forRequest && (x.Identity != "" || x.Lease) {
+		return no(op.BadRequest)
+	}
 	if old, s := n.byIdentity(x.Identity); s != nil {
 		who := principal(r.Auth)
 		if (s.secret == op.Hash{} || s.secret != x.Proof) && (who == "" || who != s.principal) {
@@ -109,6 +117,9 @@ func (n *Namespace) open(r *op.Request, x *op.OpenSession) op.Result {
 	n.sessions[id] = &session{
 		secret: x.Secret, identity: x.Identity, principal: principal(r.Auth), epoch: 1, next: 1, low: 1, zooKeeper: x.ZooKeeper,
 		timeout: min(max(x.Timeout, n.limits.SessionMin), n.limits.SessionMax).Milliseconds(), answers: map[uint64]op.Result{},
+	}
+	if forRequest {
+		n.sessions[id].client, n.sessions[id].claim = r.Session, r.Claim
 	}
 	res.Session = n.info(id)
 	return res
@@ -176,6 +187,9 @@ func (n *Namespace) close(r *op.Request, x *op.CloseSession) op.Result {
 	if claimed, others := n.claimed(r); r.Claim != 0 && others && len(claimed) == 0 {
 		return no(op.Superseded)
 	}
+	if n.stateVersion >= 6 && r.Claim != 0 && !x.Killed {
+		n.withdrawClaims(r.Session, r.Claim)
+	}
 	n.end(x.Session, !x.Killed)
 	return op.Result{Count: 1}
 }
@@ -220,17 +234,47 @@ func (n *Namespace) withdraw(r *op.Request) op.Result {
 	if r.Session == 0 || r.Claim == 0 {
 		return no(op.BadRequest)
 	}
-	paths, _ := n.claimed(r)
+	return op.Result{Count: n.withdrawClaims(r.Session, r.Claim)}
+}
+
+// withdrawClaims deletes the nodes and the request sessions of some claims, and returns the number of nodes.
+func (n *Namespace) withdrawClaims(id op.SessionID, claims ...uint64) int64 {
+	var paths []string
+	for _, claim := range claims {
+		more, _ := n.claimed(&op.Request{Session: id, Claim: claim})
+		paths = append(paths, more...)
+	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
 	for _, path := range paths {
 		n.remove(path)
+		n.uncount(path)
 	}
-	return op.Result{Count: int64(len(paths))}
+	for _, claim := range slices.Sorted(slices.Values(claims)) {
+		for _, other := range n.Alive() {
+			if s := n.sessions[other]; s != nil && s.client == id && s.claim == claim {
+				n.end(other, true)
+			}
+		}
+	}
+	return int64(len(paths))
 }
 
 // end ends a session and deletes its ephemeral nodes, sorted by path. Nodes with a time to live remain, unless the
 // session was closed by its owner. Of those with a number, only the first one of its directory remains.
 func (n *Namespace) end(id op.SessionID, own bool) {
+	var waiting []uint64
+	for _, s := range n.sessions {
+		if s.client == id {
+			waiting = append(waiting, s.claim)
+		}
+	}
+	n.withdrawClaims(id, waiting...)
+	s := n.sessions[id]
 	delete(n.sessions, id)
+	if s.claim != 0 && !own {
+		n.withdrawClaims(s.client, s.claim)
+	}
 	var all []string
 	goes := map[string]bool{}
 	for path, at := range n.nodes {

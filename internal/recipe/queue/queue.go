@@ -18,7 +18,7 @@
 // session or a failure, it is delayed first. Acknowledging deletes the item and the
 // claim in one transaction, and fails if the claim has ended, so each item is acknowledged at most once. The state
 // machine enforces max_items and max_bytes. Among items with the same priority, the oldest one is received first,
-// unless it was claimed or delayed at that moment.
+// unless it was claimed or delayed at that moment, or the consumer refuses its last attempt (see Slots).
 //
 // If an item was received max_attempts times without being acknowledged, it is moved to the failed items, so that it
 // doesn't delay the others. This happens when it is returned or would be received again.
