@@ -77,6 +77,9 @@ func (c *call) join(dir string, ttl time.Duration, hold bool) (*conn, error) {
 func (x *conn) conclude(err error) error {
 	granted := err == nil
 	if granted && x.Connected().Err() == nil {
+		err = x.Deliver()
+	}
+	if err == nil && x.Connected().Err() == nil { // again, because Deliver may have taken a round trip
 		return nil
 	}
 	if x.secret != "" {
@@ -92,7 +95,7 @@ func (x *conn) closeOwn() {
 	if x.Ctx.Err() != nil {
 		return
 	}
-	err := x.endSession(false, 0)
+	err := x.endSession(false, x.Claim())
 	if err != nil && err.Outcome != op.Decided {
 		x.CleanUp(&op.CloseSession{Session: x.ID})
 	}

@@ -241,10 +241,14 @@ func TestMovedClientKeepsGrant(t *testing.T) {
 				hangUp()
 				o.want(200, holder, release)
 				o.pass(length)
-				o.want(409, s, request+"?wait=1m")
+				if length > 0 { // the first request has lost its place
+					o.want(201, s, request+"?wait=1m")
+				} else {
+					o.want(409, s, request+"?wait=1m")
+				}
 				o.recover()
-				if request == lock { // the response has said that the session holds it
-					o.want(200, s, lock+"/renew")
+				if request == lock || length > 0 { // the response has said that the session holds it
+					o.want(200, s, request+"/renew")
 				} else {
 					o.want(201, s, request)
 				}

@@ -47,6 +47,18 @@ func CleanupFailed(c Conn, err error) {
 	}
 }
 
+// DeleteOwn deletes ephemeral nodes of the session, and ignores those that are gone. That needs no rights from state version 6 on. It is
+// for a waiter that may no longer send the transaction by which it leaves.
+func DeleteOwn(c Conn, paths ...string) error {
+	for _, path := range paths {
+		_, err := c.Do(c.Context(), &op.Delete{Path: path, If: op.Always})
+		if err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {
+			return err
+		}
+	}
+	return nil
+}
+
 // Keyer is a Conn that can send idempotency keys.
 type Keyer interface {
 	// DoOnce is like Do, but returns the first result if the key was used before.

@@ -34,6 +34,7 @@ func rarities() []scenario {
 		{"rare/snapshot-over-checkpoint", often(3), (*world).snapshotOverCheckpoint},
 		{"rare/refused-write", nil, (*world).refusedWrite},
 		{"rare/node-taken-again", nil, (*world).nodeTakenAgain},
+		{"rare/dead-requests", nil, (*world).deadRequests},
 	}
 }
 

@@ -134,8 +134,11 @@ func (c *Conn) sentAway() *op.Error {
 	return stale
 }
 
-// Watch returns the events after from, as this member applies them.
+// Watch returns the events after from, as this member applies them. Every recipe waits through it.
 func (c *Conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
+	if err := c.beginWaiting(f.Path); err != nil {
+		return nil, err
+	}
 	f.Auth = c.Client.Caller().Auth
 	s, err := c.Backend.Watch(f, from)
 	if err != nil {
@@ -178,6 +181,8 @@ func (e *connEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 			if err := renewer.Renew(ctx); err != nil {
 				return nil, pos, err
 			}
+		case <-e.conn.claim.placeLost():
+			return nil, pos, errPlaceLost
 		case <-e.conn.Guard.Frontend().Draining():
 			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
 		case <-ctx.Done():

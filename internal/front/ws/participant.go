@@ -41,6 +41,9 @@ func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.
 			}
 			form, held, err := f(ctx, p, in)
 			if err == nil && x.wait.Err() == nil {
+				err = p.Deliver()
+			}
+			if err == nil && x.wait.Err() == nil {
 				return form, held, nil
 			}
 			withdrawn := p.Undelivered(err == nil)

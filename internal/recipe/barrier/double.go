@@ -272,6 +272,9 @@ func (d *Double) leave(ctx context.Context) error {
 		Then: append(me[:3:3], &op.Delete{Path: d.here(), If: op.Always}),
 		Else: me,
 	})
+	if is(err, op.Denied) { // the next member to come ends the round, if this was its last one
+		return recipe.DeleteOwn(d.conn, d.me(), d.here())
+	}
 	if err == nil && res.Results[1].Stat.NumChildren == 0 && res.Results[2].Stat != nil {
 		err = d.end(ctx)
 	}

@@ -175,11 +175,16 @@ func (l *waitQueue) sweep(prefix string, err error) error {
 // deleted, that isn't an error.
 func (l *waitQueue) leave(p *queuePosition) error {
 	_, err := l.do(&op.Txn{Then: l.leaving(p)})
+	if errors.Is(err, &op.Error{Code: op.Denied}) { // the node alone needs no rights
+		_, err = l.do(deleteExact(p.path, p.token))
+	} else if !errors.Is(err, &op.Error{Code: op.NoNode}) {
+		return err
+	}
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {
 		err = nil
-		if p.marker != "" {
-			_, err = l.do(&op.Txn{Then: p.deleteMarker()})
-		}
+	}
+	if err == nil && p.marker != "" {
+		err = recipe.DeleteOwn(l.conn, p.marker)
 	}
 	return err
 }

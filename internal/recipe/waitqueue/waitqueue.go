@@ -9,7 +9,6 @@ package waitqueue
 
 import (
 	"context"
-	"errors"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
@@ -60,10 +59,4 @@ func (p *Place) First(ctx context.Context) error {
 func (p *Place) Leaving() op.Op { return &op.Delete{Path: p.path, If: op.Always} }
 
 // Leave leaves the wait queue.
-func (p *Place) Leave() error {
-	_, err := p.conn.Do(p.conn.Context(), p.Leaving())
-	if errors.Is(err, &op.Error{Code: op.NoNode}) {
-		return nil
-	}
-	return err
-}
+func (p *Place) Leave() error { return recipe.DeleteOwn(p.conn, p.path) }

@@ -1,0 +1,119 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
+)
+
+// awaitChildren returns when a directory has n children.
+func (f *fixture) awaitChildren(dir string, n int32) {
+	for {
+		if s := f.m.try(&op.Exists{Path: dir}).Stat; (s == nil && n == 0) || (s != nil && s.NumChildren == n) {
+			return
+		}
+		f.must("GET", "/livez", "")
+	}
+}
+
+// TestWaiterLosesRights: the request fails with the reason, and leaves its line, also in a state version that denies it the deletion.
+func TestWaiterLosesRights(t *testing.T) {
+	readOnly := slices.Concat(only("ops"), []op.ACL{{Perms: op.Read, Scheme: "user", ID: "shop"}})
+	for name, x := range map[string]struct {
+		change op.Op
+		want   string
+	}{
+		"token removed":   {&op.RemoveToken{Account: "shop", Name: "a"}, `"status":401`},
+		"reduced to read": {&op.SetRule{Path: "/queues/jobs", ACL: readOnly}, `"status":403`},
+	} {
+		for _, version := range []uint32{stateversion.Claims, stateversion.Newest} {
+			t.Run(name, func(t *testing.T) {
+				f := newClosed(t)
+				f.administer(&op.SetLevel{Level: version}, &op.SetRule{Path: "/queues/jobs", ACL: slices.Concat(only("ops"), only("shop"))})
+				session := f.leaseOf(as("shop"))
+				ended := make(chan string)
+				go func() {
+					ended <- f.serveDirectly(t.Context(), "/v1/queues/jobs/receive?wait=5m", session).Body.String()
+				}()
+				f.awaitChildren("/waiting/queues/jobs", 1)
+				f.administer(x.change)
+				if x.want == `"status":403` { // a reader may wait, until it tries to claim
+					f.must("POST", "/v1/queues/jobs/items", "", as("ops"))
+				}
+				if got := <-ended; !strings.Contains(got, x.want) {
+					t.Errorf("the response is %q, want %s", got, x.want)
+				}
+				f.awaitChildren("/waiting/queues/jobs", 0)
+			})
+		}
+	}
+}
+
+// leaseOf opens a long lease, and returns the headers of requests in it.
+func (f *fixture) leaseOf(headers ...string) []string {
+	text := string(f.must("POST", "/v1/leases", `{"ttl":"1h"}`, headers...).body)
+	field := func(name string) string {
+		_, rest, _ := strings.Cut(text, `"`+name+`":"`)
+		value, _, _ := strings.Cut(rest, `"`)
+		return value
+	}
+	return append(headers, "Coord-Session: "+field("id"), "Coord-Session-Secret: "+field("secret"))
+}
+
+// serveDirectly serves a POST request whose client hangs up when ctx ends.
+func (f *fixture) serveDirectly(ctx context.Context, target string, headers []string) *httptest.ResponseRecorder {
+	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://localhost"+target, nil)
+	for _, h := range headers {
+		name, value, _ := strings.Cut(h, ": ")
+		r.Header.Set(name, value)
+	}
+	w := httptest.NewRecorder()
+	f.s.Handler().ServeHTTP(w, r)
+	return w
+}
+
+// hangingUp is a member at which a client hangs up while its item is being claimed.
+type hangingUp struct {
+	*member
+	hangUp func()
+}
+
+func (m hangingUp) Do(ctx context.Context, r *op.Request) *op.Result {
+	res := m.member.Do(ctx, r)
+	if txn, ok := r.Op.(*op.Txn); ok && slices.ContainsFunc(txn.Then, func(o op.Op) bool { return o.Verb() == op.VerbReceive }) {
+		m.hangUp()
+	}
+	return res
+}
+
+// TestUnsentItemCostsNoAttempt: whether the request has waited or not, and whoever has opened its lease.
+func TestUnsentItemCostsNoAttempt(t *testing.T) {
+	for _, x := range []struct{ waits, inLease bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+		ctx, hangUp := context.WithCancel(t.Context())
+		f := newFixture(t, func(c *Config) { c.Backend = hangingUp{c.Backend.(*member), hangUp} })
+		f.administer(&op.SetLevel{Level: stateversion.WithdrawnReceipts})
+		var headers []string
+		if x.inLease {
+			headers = f.leaseOf()
+		}
+		if !x.waits {
+			f.must("POST", "/v1/queues/jobs/items", "")
+		}
+		ended := make(chan *httptest.ResponseRecorder)
+		go func() { ended <- f.serveDirectly(ctx, "/v1/queues/jobs/receive?wait=5m", headers) }()
+		if x.waits {
+			f.awaitChildren("/waiting/queues/jobs", 1)
+			f.must("POST", "/v1/queues/jobs/items", "")
+		}
+		<-ended
+		if got := string(f.must("POST", "/v1/queues/jobs/receive?wait=1m", "").body); !strings.Contains(got, `"attempts":1,`) {
+			t.Errorf("%+v: the next consumer gets %s, want the item in its first attempt", x, got)
+		}
+	}
+}

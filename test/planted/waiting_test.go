@@ -1,0 +1,28 @@
+package planted
+
+func init() { bugs = append(bugs, waitingBugs...) }
+
+// waitingBugs leave a place in line behind, or take away what a request was granted.
+var waitingBugs = []bug{
+	{"request-session-no-withdrawal", "the place of a request outlives its member", []edit{
+		{"fsm/session.go", `s.request.exists() && why != ClosedByOwner`, `false`},
+	}, "fsm"},
+	{"request-session-not-opened", "a waiting request has no request session", []edit{
+		{"internal/front/handler/requestsession.go", `if !k.wrote || k.concluded`, `if k.wrote || k.concluded`},
+	}, "test/whole"},
+	{"request-session-not-kept", "a request loses its place at a healthy member", []edit{
+		{"internal/front/handler/requestsession.go", `b.KeepAliveLater(s.id, done, nil)`, `done(nil)`},
+	}, "test/whole"},
+	{"request-session-not-closed", "a lock that was granted after a wait is taken away 10 s later", []edit{
+		{"api/connsession.go", `err = x.Deliver()`, ``},
+	}, "test/whole"},
+	{"unsent-item-counts", "an item that nobody was sent costs an attempt", []edit{
+		{"fsm/claim.go", `m.uncountReceipt(n.path)`, `_ = n`},
+	}, "api"},
+	{"denied-waiter-stays", "a waiter that has lost its rights blocks its line", []edit{
+		{"fsm/claim.go", `return own && !c.zooKeeper`, `return own && c.zooKeeper`},
+	}, "coord"},
+	{"last-attempt-blocks-slots", "a second last attempt keeps a worker from the items behind it", []edit{
+		{"fsm/queue.go", `const maxPassedOver = 1000`, `const maxPassedOver = 0`},
+	}, "coord/queue"},
+}
