@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -35,7 +36,8 @@ func (r *receipt) handOut(ctx context.Context) (outcome, error) {
 		return r.notHandedOut(err)
 	}
 	item := &res.Results[1]
-	d := &Delivery{ID: op.Base(item.Path), Claim: res.Zxid, Attempts: item.Count, most: l.Attempts, left: int(item.Rank.Len)}
+	counts := borrowed.ReceiptOf(item)
+	d := &Delivery{ID: op.Base(item.Path), Claim: res.Zxid, Attempts: counts.Attempt, most: l.Attempts, left: int(counts.Left)}
 	r.backlog.Store(d.left > 0)
 	if len(item.Data) < int(item.Stat.DataLength) {
 		item = nil
@@ -62,7 +64,7 @@ func (r *receipt) notHandedOut(err error) (outcome, error) {
 	r.backlog.Store(false)
 	switch e, ok := errors.AsType[*op.Error](err); {
 	case !ok:
-	case e.Code == op.PreconditionFailed:
+	case e.Code == borrowed.LastAttempt:
 		r.at = e.Zxid
 		return refused, nil
 	case e.Code == op.NoNode && e.Path == r.items():

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
@@ -172,7 +173,7 @@ func (r *receipt) take(ctx context.Context) (outcome, error) {
 	if r.backlog.Load() {
 		return r.handOut(ctx)
 	}
-	res, err := r.conn.Read(ctx, &op.Rank{Path: r.items()}, o)
+	res, err := r.conn.Read(ctx, borrowed.PeekAt(r.dir), o)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
 		r.at = e.Zxid
 		return empty, nil
@@ -181,13 +182,14 @@ func (r *receipt) take(ctx context.Context) (outcome, error) {
 		return 0, err
 	}
 	r.at = res.Zxid
+	peek := borrowed.PeekOf(res)
 	switch {
-	case res.Rank.First == "":
+	case peek.First == "":
 		return empty, nil
-	case res.More:
+	case peek.HandsOut:
 		return r.handOut(ctx)
 	}
-	return r.race(ctx, res.Rank.First)
+	return r.race(ctx, peek.First)
 }
 
 // commit executes the operations that claim an item, and leaves the line in the same transaction. It waits for the result even if
