@@ -10,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -54,6 +55,7 @@ func (c *call) sendBackup() error {
 	if err != nil {
 		return err
 	}
+	defer c.hold(frontend.WholeState)()
 	h := c.w.Header()
 	h["Content-Type"], h["Content-Disposition"] = octets, attachment
 	h.Set("Cache-Control", "no-store")
@@ -78,6 +80,9 @@ type download struct{ c *call }
 func (d download) Write(p []byte) (int, error) {
 	if err := context.Cause(d.c.r.Context()); err != nil {
 		return 0, err
+	}
+	if d.c.shed.Load() {
+		return 0, errShed
 	}
 	d.c.allowWrite()
 	return d.c.w.Write(p)

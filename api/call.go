@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -59,7 +60,8 @@ type call struct {
 	values    [6]string // of the response's headers, see setHeader
 	ownValues int       // number of values in use
 
-	answerBytes int64 // see takeAnswer
+	answerBytes int64       // see takeAnswer
+	shed        atomic.Bool // the member needs the memory of the state that the call holds; other goroutines set it
 }
 
 // serveHTTP serves a request. It does what all requests have in common: common headers, metrics and errors.
@@ -436,6 +438,9 @@ func (c *call) respondBytes(status int, body []byte) {
 		return
 	}
 	defer c.giveAnswer(taken)
+	if len(body) >= frontend.LargeAnswer { // the caller may still have the state that it has read
+		defer c.hold(frontend.WholeState)()
+	}
 	c.write(status, jsonType, body)
 }
 

@@ -16,7 +16,9 @@ import (
 
 // listen returns a listener that limits the connections of each client.
 func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
-	l := &frontend.Listener{Listener: ln, Conns: s.frontend.Conns, LossTimeout: s.limits.WriteTimeout, Inspect: s.zooKeeperWarning()}
+	l := &frontend.Listener{
+		Listener: ln, Conns: s.frontend.Conns, Bytes: frontend.HTTPConnBytes, LossTimeout: s.limits.WriteTimeout, Inspect: s.zooKeeperWarning(),
+	}
 	l.Count = func(by int) {
 		s.conns.add(by, 0)
 		s.metrics.AddConnections(tls, by)

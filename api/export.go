@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/protocol/history"
@@ -26,6 +27,7 @@ func (c *call) export(in *spec.Export) error {
 	if err != nil {
 		return err
 	}
+	defer c.hold(frontend.WholeState)()
 	size, _ := v.Usage(in.Path)
 	now := op.Time(c.s.now().UnixMilli())
 	if in.At == "" && in.Deleted == "" {

@@ -24,9 +24,8 @@ const (
 	maxLocation = 24 << 10
 )
 
-// checkHeaderSize refuses a request whose header fields exceed HeaderBytes.
-func (c *call) checkHeaderSize() error {
-	size := 0
+// headerSize returns the size of the request's header fields.
+func (c *call) headerSize() (size int) {
 	for name, values := range c.r.Header {
 		for _, v := range values {
 			if name != spec.PathHeader {
@@ -34,7 +33,12 @@ func (c *call) checkHeaderSize() error {
 			}
 		}
 	}
-	limit := c.s.limits.HeaderBytes
+	return size
+}
+
+// checkHeaderSize refuses a request whose header fields exceed HeaderBytes.
+func (c *call) checkHeaderSize() error {
+	size, limit := c.headerSize(), c.s.limits.HeaderBytes
 	if size <= limit+headerSlack {
 		return nil
 	}
@@ -101,6 +105,9 @@ func meterHeaders(conn net.Conn, state http.ConnState) {
 	c, ok := conn.(*meteredConn)
 	if !ok {
 		return
+	}
+	if state == http.StateHijacked { // for WebSocket, which frees the goroutine and the buffers
+		c.Resize(frontend.ConnBytes - frontend.HTTPConnBytes)
 	}
 	c.inHeader.Store(state == http.StateNew || state == http.StateIdle)
 	if state == http.StateActive {

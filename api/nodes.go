@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
@@ -48,6 +49,9 @@ func (c *call) readNode(in *spec.NodeRead) error {
 func (c *call) respondRaw(data []byte) {
 	h := c.w.Header()
 	h["Content-Disposition"], h["Content-Security-Policy"] = attachment, sandbox
+	if len(data) >= frontend.LargeAnswer { // all readers share the value, which costs memory only once it is replaced
+		defer c.hold(int64(len(data)))()
+	}
 	c.write(http.StatusOK, octets, data)
 }
 

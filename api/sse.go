@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
@@ -120,6 +121,9 @@ func (w *watching) stopped(err error) error {
 // sendInitial sends the initial state in pages. Only the last page has an id, so a client that loses its connection before that
 // starts again with the first page.
 func (w *watching) sendInitial() error {
+	if w.page != nil {
+		defer w.c.hold(frontend.WholeState)()
+	}
 	for page := w.page; page != nil; {
 		b := encode.AppendZxid([]byte("event: initial\ndata: {"), "zxid", w.pos)
 		w.c.s.frontend.CatchUp(len(page.Nodes), func() { b = encode.AppendNodes(append(b, `,"nodes":`...), page.Nodes) })
@@ -222,6 +226,9 @@ func (w *watching) send(b []byte) error {
 		return err
 	}
 	defer w.c.s.frontend.Answers.Give(w.c.who.Client, taken)
+	if w.c.shed.Load() {
+		return errShed
+	}
 	w.c.allowWrite()
 	if _, err := w.c.w.Write(b); err != nil {
 		return err

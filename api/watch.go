@@ -49,14 +49,15 @@ func (c *call) watch(in *spec.Watching) error {
 
 func (w *watching) serve(sse bool) error {
 	c := w.c
-	if err := c.s.frontend.Polls.Take(c.who.Client, 1); err != nil {
+	give, err := c.takePoll()
+	if err != nil {
 		return err
 	}
-	defer c.s.frontend.Polls.Give(c.who.Client, 1)
+	defer give()
 	if sse && c.s.frontend.IsDraining() {
 		return op.Errorf(op.Draining, "this member is stopping; open the event stream on another one")
 	}
-	err := w.begin()
+	err = w.begin()
 	if err == nil {
 		defer w.stream.Close()
 		defer c.s.metrics.WatchBegan(w.filter.Scope)()

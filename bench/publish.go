@@ -60,23 +60,20 @@ func (r *report) publish(root string) error {
 	return nil
 }
 
-// writeNodeMemory writes the resident memory of coord's large trees for each node, beside what max-data counts for it.
+// writeNodeMemory writes the resident memory of coord's large trees for each node.
 func (r *report) writeNodeMemory(out io.Writer) {
-	const record = 256
-	clickHouse := record + len(shape{perDir: 1}.leaf(0)) + leafBytes
-	t := newTable(true, "bytes for each node", "counted as data", "memory under writes")
+	t := newTable(true, "bytes for each node", "memory under writes")
 	t.out = out
 	for _, tree := range []struct {
 		name, row string
 		nodes     float64
-		counted   int
 	}{
-		{"a million with values of 100 bytes", million + "memory under sets", 1e6, record + len(key(1e6-1)) + len(newValue())},
-		{"a million like ClickHouse's, in one directory", "1,000,000 children: " + busyMemory, 1e6, clickHouse},
-		{"ten million like ClickHouse's", tenMillion + busyMemory, 1e7, clickHouse},
+		{"a million with values of 100 bytes", million + "memory under sets", 1e6},
+		{"a million like ClickHouse's, in one directory", "1,000,000 children: " + busyMemory, 1e6},
+		{"ten million like ClickHouse's", tenMillion + busyMemory, 1e7},
 	} {
 		if mib, ok := r.row(tree.row).values["coord"]; ok {
-			t.row(tree.name, number(float64(tree.counted)), number(mib*(1<<20)/tree.nodes))
+			t.row(tree.name, number(mib*(1<<20)/tree.nodes))
 		}
 	}
 	t.flush()

@@ -95,6 +95,7 @@ func audit(t *testing.T, m *machine) {
 	data := int64(0)
 	texts := int64(0)
 	seen, packed := 0, 0
+	recount := new(machine)
 	refs := map[uint64]int64{}
 	ephemerals := map[op.SessionID][]string{}
 	root, _ := s.nodes.Get(op.Root)
@@ -114,6 +115,10 @@ func audit(t *testing.T, m *machine) {
 		}
 		auditDir(t, s, p)
 		packed += auditPacked(t, s, p)
+		recount.nodeMemory += n.memory(p.path)
+		if s.nodes.isPacked(p.path) {
+			recount.countPacked(p.path, +1)
+		}
 		return true
 	})
 	for _, a := range s.nodes.acls.Snapshot().All() {
@@ -173,8 +178,11 @@ func audit(t *testing.T, m *machine) {
 	if packed != s.nodes.packed {
 		t.Errorf("the store counts %d packed nodes, want the recount %d", s.nodes.packed, packed)
 	}
-	if size := data + kept + texts + recordBytes*int64(seen+s.sessions.Len()); size != s.Size() {
-		t.Errorf("Size() = %d, want the recount %d", s.Size(), size)
+	if size := data + kept + texts + recordBytes*int64(seen+s.sessions.Len()); size != s.roughSize() {
+		t.Errorf("roughSize() = %d, want the recount %d", s.roughSize(), size)
+	}
+	if recount.nodeMemory != s.nodeMemory {
+		t.Errorf("the nodes count as %d bytes, want the recount %d", s.nodeMemory, recount.nodeMemory)
 	}
 	if all != s.sum || kept != s.answerBytes || kinds != s.kinds || data != s.dataBytes || seen != s.nodes.Len() || len(ephemerals) != 0 {
 		t.Errorf("sum %x is %x; kept %d is %d; kinds %v are %v; data %d is %d; nodes %d are %d; orphans %v",

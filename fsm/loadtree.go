@@ -138,8 +138,8 @@ func (l *loader) endLeaf(next string) {
 // addPacked stores a leaf in the names of its parent, which copy it.
 func (l *loader) addPacked(x *borrowedNode) {
 	path, n := stringOf(x.path), &x.fields
-	l.m.tally(n)
-	l.m.nodes.packed++
+	l.m.tally(path, n)
+	l.m.countPacked(path, +1)
 	l.m.sum.Add(n.statHash(path))
 	if !n.null {
 		l.m.sum.Add(hashData(path, x.data))

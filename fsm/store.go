@@ -17,7 +17,7 @@ import (
 //
 // A node gets its place when it is created or loaded; see packs. A packed one moves to the table if it stops being packable,
 // or changes often. The place therefore depends on a member's history, and must never show in a result, the digest or a
-// checkpoint.
+// checkpoint. Only the count of memory depends on it.
 type nodeStore struct {
 	table  tree.Table[string, *node]
 	packed int                   // number of packed nodes
@@ -105,7 +105,7 @@ func (m *machine) packs(path string, n *node, inTable int) bool {
 func (m *machine) storeNode(parent *dir, n *node) {
 	if m.packs(n.Key(), n, m.nodes.table.Len()) {
 		m.putPacked(parent, n)
-		m.nodes.packed++
+		m.countPacked(n.Key(), +1)
 		return
 	}
 	parent.names, _ = parent.names.Insert(&m.epoch, op.Base(n.Key()))
@@ -138,5 +138,5 @@ func (m *machine) deleteNode(path string) {
 	}
 	_, parent := m.mutableDir(op.Parent(path))
 	parent.names = parent.names.Put(&m.epoch, op.Base(path), "")
-	m.nodes.packed--
+	m.countPacked(path, -1)
 }

@@ -66,7 +66,7 @@ func observe(m *machine, b *op.Batch) observed {
 	}
 	o.Replaced = nil
 	o.digest, o.counts = m.Digest(), m.Counts()
-	o.size = m.Size()
+	o.size = m.roughSize()
 	return o
 }
 

@@ -61,14 +61,15 @@ func (m *machine) count(path string, n *node) {
 	n.cacheHash(path)
 	m.schedule(path, n)
 	m.indexQueue(path, n.czxid, true)
-	m.tally(n)
+	m.tally(path, n)
 }
 
-// tally adds a node to the totals. It reads only the lengths of the path and the data.
-func (m *machine) tally(n *node) {
+// tally adds a node to the totals. The node needn't have its text.
+func (m *machine) tally(path string, n *node) {
 	m.kinds[n.kind]++
 	m.dataBytes += int64(n.dataLen)
 	m.pathBytes += int64(n.pathLen)
+	m.nodeMemory += n.memory(path)
 }
 
 func (m *machine) erase(path string, n *node) {
@@ -79,6 +80,7 @@ func (m *machine) erase(path string, n *node) {
 	m.kinds[n.kind]--
 	m.dataBytes -= int64(n.dataLen)
 	m.pathBytes -= int64(len(path))
+	m.replacedMemory += n.memory(path)
 	m.release(n.acl())
 	m.dropQuota(path)
 	m.dropTerm(path)
@@ -90,6 +92,7 @@ func (m *machine) swap(path string, old, n *node) {
 	m.removeFromDigest(path, old)
 	m.replaceNode(n)
 	m.addToDigest(path, n)
+	m.replacedMemory += old.memory(path)
 }
 
 // linkChild stores a new node, and adds it to its parent. creates is the number by which it raises the parent's count of created children.
@@ -122,16 +125,18 @@ func (m *machine) unlinkChild(path string, n *node) {
 	m.addSize(dir, -nodes, -bytes)
 }
 
-// removeFromDigest removes a node's stat from the digest and the reap index. Call it before the stat changes, and
-// addToDigest afterwards.
+// removeFromDigest removes a node's stat from the digest, the reap index and the count of memory. Call it before the stat
+// changes, and addToDigest afterwards.
 func (m *machine) removeFromDigest(path string, n *node) {
 	m.sum.Sub(n.statHash(path))
 	m.unschedule(path, n)
+	m.nodeMemory -= n.memory(path)
 }
 
 func (m *machine) addToDigest(path string, n *node) {
 	m.sum.Add(n.statHash(path))
 	m.schedule(path, n)
+	m.nodeMemory += n.memory(path)
 }
 
 // mutableDir returns the existing node at path, and its dir, which can be changed in place.

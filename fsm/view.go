@@ -50,11 +50,3 @@ func (s *state) Counts() Counts {
 	}
 	return c
 }
-
-// recordBytes is the approximate memory that a node or session uses, without its path and data.
-const recordBytes = 256
-
-// Size returns the approximate memory that the state uses, including stored responses. It takes constant time.
-func (s *state) Size() int64 {
-	return s.dataBytes + s.pathBytes + s.answerBytes + s.textBytes + recordBytes*int64(s.nodes.Len()+s.sessions.Len())
-}

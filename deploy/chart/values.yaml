@@ -10,7 +10,7 @@ members: 3
 storage: {size: 10Gi, class: ""}
 backups: {enabled: true, size: 10Gi, class: ""}
 
-# A quarter of the memory limit is for data.
+# A third of the memory limit is for data.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}

@@ -36,6 +36,9 @@ const (
 	innerPages = 4
 	// A joined node is at most that full, so that the next insert doesn't split it again.
 	joinPercent = 75
+	// A leaf has room for this many keys, however long they are. Each leaf adds a copy of its first key to the inner nodes, so with
+	// one key in a leaf, the tree would have all keys twice.
+	minLeafKeys = 8
 )
 
 // edit returns the page of a leaf with a key at position i. found says that the page has the key already.
@@ -120,7 +123,7 @@ func (n *node[K, P]) insertLeaf(e *Epoch, k K, last bool, write edit[P]) (left, 
 	if !found {
 		n.n++
 	}
-	if n.n == 1 || n.keys.fill() <= 100 {
+	if n.n <= minLeafKeys || n.keys.fill() <= 100 {
 		return n, nil, bound
 	}
 	at := n.n / 2
@@ -190,7 +193,7 @@ func (n *node[K, P]) drop(i int) {
 func (n *node[K, P]) fits(right *node[K, P]) bool {
 	fill := n.keys.fill() + right.keys.fill()
 	if n.children == nil {
-		return fill <= joinPercent
+		return fill <= joinPercent || n.n+right.n <= minLeafKeys*joinPercent/100
 	}
 	return fill <= innerPages*joinPercent && len(n.children)+len(right.children) <= maxChildren*joinPercent/100
 }

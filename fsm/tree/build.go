@@ -20,7 +20,7 @@ func (b *NamesBuilder) Put(name, value string) {
 	if b.values || value != "" {
 		limit = valueLeafBytes - valueOverhead
 	}
-	if len(b.page)+len(name)+len(value) >= limit {
+	if b.n >= minLeafKeys && len(b.page)+len(name)+len(value) >= limit {
 		b.endLeaf()
 	}
 	b.page = appendEntry(b.page, name, value)

@@ -28,7 +28,7 @@
 //   - A container must not move to another Epoch, because two Epochs can reach the same number.
 //   - The order of a Map differs in each process. No result of the state machine may depend on it.
 //   - A name read from Names shares memory with its neighbours and keeps them in memory, usually up to 240 bytes, or
-//     1,024 with values. Clone a name to keep it for long.
+//     1,024 with values, or eight long names. Clone a name to keep it for long.
 //   - Names of several hundred bytes reduce the fan-out of a directory, down to two. It stays correct but gets slower.
 package tree
 

@@ -7,7 +7,7 @@ import (
 )
 
 // Names is an ordered set of short, non-empty strings: the names of a node's children in byte order. The zero value is
-// the empty set and needs only one pointer. Up to 240 bytes, the set is a single packed string. A larger set is a
+// the empty set and needs only one pointer. Up to 240 bytes or eight names, the set is a single packed string. A larger set is a
 // B+tree whose leaves are such strings.
 //
 // A name can have a value, which lies beside it in the leaf; see Put.

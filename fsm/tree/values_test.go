@@ -79,7 +79,7 @@ func TestGrowingValuesSplitLeaves(t *testing.T) {
 			s = s.Put(&e, string(rune('A'+c)), value)
 		}
 	}
-	if got, want := checkTree(t, s.root, strings.Compare), 100*200/valueLeafBytes; got < want {
+	if got, want := checkTree(t, s.root, strings.Compare), 100/minLeafKeys+1; got < want {
 		t.Errorf("100 values of 200 bytes are in %d leaves, want at least %d", got, want)
 	}
 }

@@ -17,7 +17,9 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/front/dns"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/internal/server/config"
@@ -76,6 +78,7 @@ func (m Member) listen() (net.Listener, error) {
 // running is a member with its front ends.
 type running struct {
 	member   *member.Member
+	frontend *frontend.Frontend
 	http     *api.Server
 	listener net.Listener
 	dns      *dns.Server    // nil if there is none
@@ -159,6 +162,10 @@ func (s *server) open(spec Member) (*running, error) {
 		NoFastPath: !s.Options.FastHTTP, Examine: r.examine, Platform: platform.Current(),
 	}
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
+	r.frontend = c.Guard.Frontend()
+	for _, option := range s.Options.BeyondBudget() {
+		r.frontend.Exempt(option)
+	}
 	if r.http, err = api.New(c); err != nil {
 		ln.Close()
 		return nil, errors.Join(err, m.Close())
@@ -228,7 +235,7 @@ func (s *server) settings(spec Member) []api.Setting {
 func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metrics) member.Config {
 	c := member.Config{
 		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
-		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.Options.History, AcceptCutTail: s.Options.AcceptCutTail,
+		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.Options.HistoryLimits(), AcceptCutTail: s.Options.AcceptCutTail,
 		JoinOnly: !s.Options.CreateCluster, JournalBytes: s.Options.JournalBytes,
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
@@ -255,7 +262,7 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 
 // maxData returns the maximum size of the state for each member. Members in one process share its memory.
 func (s *server) maxData() int64 {
-	return cmp.Or(s.Options.MaxData, config.MaxDataOf(memory.Available())/int64(len(s.Members)))
+	return cmp.Or(s.Options.MaxData, budget.Of(memory.Available()).MaxData()/int64(len(s.Members)))
 }
 
 func closeAll(listeners ...net.Listener) {

@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
@@ -117,10 +118,10 @@ func (n *nextStart) faults(ctx context.Context, status *op.Status) faults {
 	return found
 }
 
-// checkLoadable returns an error if a restart that ends with a snapshot needs more memory than there is. The default of max-data prevents that.
+// checkLoadable returns an error if a restart needs more memory than there is. The default of max-data prevents that.
 func checkLoadable(data, memory int64) error {
-	if most := config.LoadableData(memory); data > most {
-		return fmt.Errorf("the data takes %s, but %s of memory hold only about %s while a restarted member catches up; delete data or add memory",
+	if most := budget.Of(memory).MostData(); data > most {
+		return fmt.Errorf("the data takes %s, but %s of memory hold only about %s; delete data or add memory",
 			phrase.Mebibytes(data), phrase.Mebibytes(memory), phrase.Mebibytes(most))
 	}
 	return nil

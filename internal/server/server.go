@@ -58,6 +58,7 @@ func Run(ctx context.Context, c Config) error {
 		if err := enforceCoreLimit(); err != nil {
 			s.Log.Warn("couldn't turn off core dumps", "error", err)
 		}
+		defer s.limitMemory()()
 	}
 	if len(s.Members) == 0 {
 		awaitDirectory(ctx, s.Options.DataDir, s.Log)
@@ -114,6 +115,7 @@ func (s *server) run(ctx context.Context) error {
 	defer clientsGone()
 	if !s.Guest {
 		g.Go(func() error { gcpace.Run(life); return nil })
+		g.Go(func() error { watchMemory(life, running); return nil })
 	}
 	for _, r := range running {
 		g.Go(func() error { return r.member.Run(life) })

@@ -19,7 +19,7 @@ func init() {
 			{"internal/cluster/replica/replica.go", `r.refused.due = true`, `r.refused.due = false`},
 		}, whole + "rare/refused-write"},
 		{"whole-poll-not-returned", "a long poll stays in its client's share", []edit{
-			{"api/watch.go", `defer c.s.frontend.Polls.Give(c.who.Client, 1)`, ``},
+			{"api/watch.go", `defer give()`, `_ = give`},
 		}, whole + "storm"},
 		{"whole-watch-not-returned", "a watch over WebSocket stays in its client's share", []edit{
 			{"internal/front/ws/watch.go", `c.s.frontend.Watches.Give(c.who().Client, 1)`, ``},

@@ -1,7 +1,8 @@
-// Package memory returns how much memory this process may use, for limits that depend on it.
+// Package memory finds out how much memory this process may use.
 package memory
 
 import (
+	"errors"
 	"math"
 	"runtime/debug"
 	"sync"
@@ -9,27 +10,76 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// Available returns the memory that this process may use, in bytes: the value of GOMEMLIMIT, otherwise the limit of its
-// container, otherwise the memory of the machine. It returns math.MaxInt64 if all of these are unknown. The container
-// and the machine are read only once.
-func Available() int64 {
-	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 { // a negative argument doesn't change the limit
-		return limit
-	}
-	return container()
+// Limit is an amount of memory that the process may use.
+type Limit struct {
+	Bytes  int64  // math.MaxInt64 if no limit is known
+	Source string // what sets it, for people
+	Err    error  // why there may be a lower limit that couldn't be read
 }
 
-var container = sync.OnceValue(func() int64 {
-	return least(memlimit.FromCgroup, memlimit.FromSystem)
+// Available returns the bytes of Lowest.
+func Available() int64 { return Lowest().Bytes }
+
+// Lowest returns the lowest of all limits: GOMEMLIMIT, and that of Enforced.
+func Lowest() Limit {
+	l := Enforced()
+	if chosen := goLimit(); chosen < l.Bytes {
+		l.Bytes, l.Source = chosen, "GOMEMLIMIT"
+	}
+	return l
+}
+
+// Enforced returns the limit at which the system ends the process. It is read only once.
+var Enforced = sync.OnceValue(func() Limit {
+	return least(source{"machine", memlimit.FromSystem}, source{"container", memlimit.FromCgroup}, source{"ulimit -d", dataLimit})
 })
 
-// least returns the smallest known limit. The limit of a container may be higher than the memory of its machine.
-func least(limits ...memlimit.Provider) int64 {
-	all := int64(math.MaxInt64)
-	for _, limit := range limits {
-		if n, err := limit(); err == nil && n > 0 && n < math.MaxInt64 {
-			all = min(all, int64(n))
+type source struct {
+	name string
+	read memlimit.Provider
+}
+
+func least(sources ...source) Limit {
+	l := Limit{Bytes: math.MaxInt64, Source: "unknown"}
+	for _, s := range sources {
+		switch n, err := s.read(); {
+		case errors.Is(err, memlimit.ErrNoLimit), errors.Is(err, memlimit.ErrNoCgroup), errors.Is(err, memlimit.ErrCgroupsNotSupported):
+		case err != nil:
+			l.Err = errors.Join(l.Err, err)
+		case n > 0 && n < uint64(l.Bytes):
+			l.Bytes, l.Source = int64(n), s.name
 		}
 	}
-	return all
+	return l
+}
+
+// ceiling remembers the runtime's limit from before SetCeiling. Otherwise the ceiling would count as GOMEMLIMIT.
+var ceiling struct {
+	sync.Mutex
+	set    bool
+	before int64
+}
+
+func goLimit() int64 {
+	ceiling.Lock()
+	defer ceiling.Unlock()
+	if ceiling.set {
+		return ceiling.before
+	}
+	return debug.SetMemoryLimit(-1) // a negative argument only reads the limit
+}
+
+// SetCeiling makes the garbage collector keep the process below this many bytes, unless GOMEMLIMIT is lower, until undo is called.
+func SetCeiling(bytes int64) (undo func()) {
+	before := goLimit()
+	ceiling.Lock()
+	defer ceiling.Unlock()
+	ceiling.set, ceiling.before = true, before
+	debug.SetMemoryLimit(min(before, bytes))
+	return func() {
+		ceiling.Lock()
+		defer ceiling.Unlock()
+		ceiling.set = false
+		debug.SetMemoryLimit(before)
+	}
 }

@@ -9,30 +9,45 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-func TestAvailable(t *testing.T) {
+func TestLowest(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
-	if n := Available(); n < 16<<20 {
-		t.Errorf("this machine has %d bytes", n)
+	enforced := Enforced().Bytes
+	if enforced < 16<<20 {
+		t.Errorf("this machine has %d bytes", enforced)
 	}
-	debug.SetMemoryLimit(300 << 20)
-	if n := Available(); n != 300<<20 {
-		t.Errorf("%d bytes, not what GOMEMLIMIT says", n)
+	for chosen, want := range map[int64]int64{math.MaxInt64: enforced, 4 * enforced: enforced, enforced / 2: enforced / 2} {
+		debug.SetMemoryLimit(chosen)
+		undo := SetCeiling(enforced * 3 / 4)
+		if got := Available(); got != want {
+			t.Errorf("with GOMEMLIMIT=%d and a ceiling, Available() = %d, want %d", chosen, got, want)
+		}
+		if got, want := debug.SetMemoryLimit(-1), min(chosen, enforced*3/4); got != want {
+			t.Errorf("with GOMEMLIMIT=%d, the runtime's limit is %d, want %d", chosen, got, want)
+		}
+		undo()
+		if got := debug.SetMemoryLimit(-1); got != chosen {
+			t.Errorf("after undo, the runtime's limit is %d, want %d", got, chosen)
+		}
 	}
 }
 
 func TestLeast(t *testing.T) {
-	none := func() (uint64, error) { return 0, errors.New("no limit") }
+	unreadable := errors.New("no usable mount")
+	failing := func(err error) source { return source{"container", func() (uint64, error) { return 0, err }} }
+	machine := source{"machine", memlimit.Limit(8)}
 	for _, test := range []struct {
-		limits []memlimit.Provider
-		want   int64
+		sources []source
+		want    Limit
 	}{
-		{[]memlimit.Provider{none, none}, math.MaxInt64},
-		{[]memlimit.Provider{none, memlimit.Limit(8)}, 8},
-		{[]memlimit.Provider{memlimit.Limit(4), memlimit.Limit(8)}, 4},
-		{[]memlimit.Provider{memlimit.Limit(math.MaxUint64), memlimit.Limit(8)}, 8},
+		{[]source{failing(memlimit.ErrNoLimit)}, Limit{math.MaxInt64, "unknown", nil}},
+		{[]source{machine, failing(memlimit.ErrNoCgroup)}, Limit{8, "machine", nil}},
+		{[]source{machine, failing(unreadable)}, Limit{8, "machine", unreadable}},
+		{[]source{machine, {"container", memlimit.Limit(4)}}, Limit{4, "container", nil}},
+		{[]source{machine, {"container", memlimit.Limit(math.MaxUint64)}}, Limit{8, "machine", nil}},
 	} {
-		if got := least(test.limits...); got != test.want {
-			t.Errorf("%d, want %d", got, test.want)
+		got := least(test.sources...)
+		if got.Bytes != test.want.Bytes || got.Source != test.want.Source || !errors.Is(got.Err, test.want.Err) {
+			t.Errorf("least = %+v, want %+v", got, test.want)
 		}
 	}
 }

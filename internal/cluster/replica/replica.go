@@ -111,9 +111,10 @@ type Replica struct {
 	jobs    Jobs
 	jobsCtx context.Context
 
-	syncTime time.Duration             // of the latest write; only for the goroutine that does the write
-	status   atomic.Pointer[op.Status] // the latest result of Status
-	accepted func([]*raftpb.Entry)     // see Stepper; may be nil
+	syncTime  time.Duration                  // of the latest write; only for the goroutine that does the write
+	status    atomic.Pointer[op.Status]      // the latest result of Status
+	memoryUse atomic.Pointer[core.MemoryUse] // the latest measurement; may be nil
+	accepted  func([]*raftpb.Entry)          // see Stepper; may be nil
 }
 
 // NewReplica returns a replica that starts from opt.Start. Call Run to start it.
@@ -185,6 +186,9 @@ func (r *Replica) iterate(tick bool) error {
 	if tick {
 		if r.space.isDue() {
 			r.core.Free(r.opt.Disk.Free())
+		}
+		if use := r.memoryUse.Load(); use != nil {
+			r.core.SetMemoryUse(*use)
 		}
 		r.core.Tick()
 		r.tickArchiver()

@@ -9,6 +9,7 @@
 //  2. Find out who the client is: [CallerAt] its address, and whatever it proves with a certificate or a
 //     password ([Frontend.Login]).
 //  3. For each request, take what it needs from the pools of the [Frontend], and give it back when the request ends.
+//     While a slow client keeps a state or its values, say so with [Frontend.Hold].
 //     Prepare large amounts of events with [Frontend.CatchUp].
 //  4. When [Frontend.Draining] is closed, end the requests that wait for something, and refuse new ones.
 //  5. While [Frontend.Stale] returns an error, end sessions' connections and whatever follows changes, so that the clients go to
@@ -26,6 +27,7 @@ import (
 	"sync"
 
 	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -72,6 +74,13 @@ type Frontend struct {
 	// backlog on all connections at once, and a client can't wait for room: it loses its connection.
 	Notifications *Pool
 
+	// Memory has the bytes of Conns, Polls, both kinds of watches and Notifications. They share one part of the budget, because few
+	// clusters need many of each.
+	Memory *Pool
+
+	OldStates OldStates
+
+	exempt    []*Pool       // that don't count in Memory
 	member    staleReporter // may be nil
 	super     string
 	hosts     hostList
@@ -86,15 +95,15 @@ const (
 	usefulBytes  = 64 << 10 // a new client must be able to send a request of this size
 )
 
-// WatchesOf returns how many watches one ZooKeeper client may have on a member with this much memory. A watch takes about 200 bytes,
-// so all clients together can fill a quarter of the memory.
-func WatchesOf(memory int64) int { return int(min(memory/1600, 100_000_000)) }
-
 // New returns a Frontend.
 func New(c Config) *Frontend {
 	bytes := func(alone int64) int64 { return min(2*alone, memory.Available()/16) }
 	count := func(alone int) int64 { return 2 * int64(alone) }
+	b := budget.Of(memory.Available())
 	f := &Frontend{
+		Memory: &Pool{Name: "memory_bytes", Unit: "bytes for connections, watches and waiting requests", Total: b.Clients,
+			Advice: "close some, or give the member more memory"},
+
 		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), memory.Available()/connBytes), Max: int64(c.ConnsPerIP), MaxOption: "max-connections-per-ip", Rate: c.ConnRate},
 		Uploads:   &Pool{Name: "uploads", Unit: "requests with unfinished bodies", Option: "max-requests", Total: count(c.Requests)},
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
@@ -108,12 +117,19 @@ func New(c Config) *Frontend {
 		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
 
 		ZooKeeperWatches: &Pool{Name: "zk_watches", Unit: "watches of ZooKeeper clients", Option: "max-subscriptions",
-			Total: count(cmp.Or(c.ZooKeeperWatches, max(c.Watches, WatchesOf(memory.Available()))))},
+			Total: count(cmp.Or(c.ZooKeeperWatches, WatchesOf(b.Memory)))},
 		Notifications: &Pool{Name: "zk_notification_bytes", Unit: "bytes for unread notifications", Total: memory.Available() / 8},
 
 		super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
 		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 	}
+	for p, bytes := range map[*Pool]int64{
+		f.Conns: 0, f.Polls: pollBytes, f.Watches: watchBytes, f.ZooKeeperWatches: zooKeeperWatchBytes, f.Notifications: 1,
+	} {
+		p.Memory, p.UnitBytes = f.Memory, bytes // a Listener knows the size of its connections
+	}
+	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
+	f.SetTight(false)
 	f.member, _ = c.Backend.(staleReporter)
 	for _, p := range f.Pools() {
 		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }
@@ -126,7 +142,7 @@ func New(c Config) *Frontend {
 func (f *Frontend) Pools() []*Pool {
 	return []*Pool{
 		f.Conns, f.Uploads, f.Requests, f.Polls, f.Cleanups, f.Watches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes,
-		f.ZooKeeperWatches, f.Notifications,
+		f.ZooKeeperWatches, f.Notifications, f.Memory,
 	}
 }
 
@@ -203,6 +219,9 @@ func (f *Frontend) refusesAll() string {
 		if p.Share() < enough {
 			return fmt.Sprintf("no more %s are possible (option %s)", p.Unit, p.Option)
 		}
+	}
+	if m := f.Conns.Memory; m != nil && !m.hasRoomForConn(HTTPConnBytes) {
+		return "the memory for connections is used up"
 	}
 	return ""
 }

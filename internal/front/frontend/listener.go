@@ -21,6 +21,7 @@ import (
 type Listener struct {
 	net.Listener
 	Conns *Pool
+	Bytes int64 // that a connection without TLS takes of Conns.Memory
 
 	Refuse       func(conn net.Conn, err error) // sends err to a refused client; may be nil
 	ReadFirst    bool                           // Refuse waits for the client's first bytes, see refuse
@@ -156,7 +157,7 @@ func (l *Listener) accept() (net.Conn, error) {
 			return nil, err
 		}
 		client := ClientAt(AddrOf(c.RemoteAddr()))
-		if err := l.Conns.Take(client, 1); err != nil {
+		if err := l.take(client); err != nil {
 			l.refuse(c, err)
 			continue
 		}
@@ -164,8 +165,19 @@ func (l *Listener) accept() (net.Conn, error) {
 		if l.LossTimeout > 0 {
 			detectLoss(c, l.LossTimeout)
 		}
-		return &Conn{Conn: c, Client: client, listener: l}, nil
+		return &Conn{Conn: c, Client: client, listener: l, bytes: l.Bytes}, nil
 	}
+}
+
+func (l *Listener) take(client Client) error {
+	if err := l.Conns.Take(client, 1); err != nil || l.Conns.Memory == nil {
+		return err
+	}
+	err := l.Conns.Memory.takeForConn(client, l.Bytes, false)
+	if err != nil {
+		l.Conns.Give(client, 1)
+	}
+	return err
 }
 
 // A refused connection waits for its first bytes only briefly, and only while few do: it takes a file descriptor beyond the limit.
@@ -208,8 +220,27 @@ type Conn struct {
 	net.Conn
 	Client   Client
 	listener *Listener
-	closed   atomic.Bool
 	begun    atomic.Bool // input was seen
+
+	mu     sync.Mutex
+	closed bool
+	bytes  int64 // counted in Conns.Memory
+}
+
+// Resize counts that many more bytes for the connection, or fewer. It can't fail: the client's next connection is refused instead.
+func (c *Conn) Resize(by int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	memory := c.listener.Conns.Memory
+	if c.closed || memory == nil {
+		return
+	}
+	c.bytes += by
+	if by > 0 {
+		memory.takeForConn(c.Client, by, true)
+	} else {
+		memory.Give(c.Client, -by)
+	}
 }
 
 // tlsHandshake is the first byte of a TLS connection, and of no other protocol that a member serves.
@@ -228,6 +259,9 @@ func (c *Conn) Read(b []byte) (int, error) {
 // Saw tells c of input, and reports whether that is the first. It is exported for those who read the socket directly.
 func (c *Conn) Saw(input []byte) (first bool) {
 	first = len(input) > 0 && !c.begun.Swap(true)
+	if first && input[0] == tlsHandshake {
+		c.Resize(tlsBytes)
+	}
 	if first && c.listener.Inspect != nil {
 		c.listener.Inspect(c, input)
 	}
@@ -252,7 +286,14 @@ func (c *Conn) SyscallConn() (syscall.RawConn, error) {
 
 // Close frees the connection's place. It may be called more than once.
 func (c *Conn) Close() error {
-	if !c.closed.Swap(true) {
+	c.mu.Lock()
+	wasOpen := !c.closed
+	c.closed = true
+	c.mu.Unlock()
+	if wasOpen {
+		if memory := c.listener.Conns.Memory; memory != nil {
+			memory.Give(c.Client, c.bytes)
+		}
 		c.listener.Conns.Give(c.Client, 1)
 		c.listener.count(-1)
 	}

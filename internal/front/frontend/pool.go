@@ -17,11 +17,16 @@ type Pool struct {
 	Name   string // in metrics and the log
 	Unit   string // in messages, such as "open connections"
 	Option string // that sets the size; "" for none
+	Advice string // for a refused client, if there is no option
 	Total  int64
 	Max    int64 // for one client even if more is free; 0 for no such limit
 	Rate   int   // see delay; 0 for no limit
 
 	MaxOption string // that sets Max
+
+	// Each unit also takes UnitBytes from Memory, which may be nil. Its lock comes after this pool's.
+	Memory    *Pool
+	UnitBytes int64
 
 	Logger  *slog.Logger
 	Refused func() // counts a refusal; may be nil
@@ -34,12 +39,17 @@ type Pool struct {
 	full   int64                // refusals because of the use of others
 	waits  int64                // of holders
 	logged time.Time            // when a client was last named in the log
+
+	withheld int64 // the part of Total that only connections get
+	tight    bool  // because the member's memory is short
 }
 
 // shareLocked returns how much a client may hold that now holds that much. It is rounded up, so that the last one of
 // something can be taken.
-func (p *Pool) shareLocked(held int64) int64 {
-	share := (p.Total - (p.used - held) + 1) / 2
+func (p *Pool) shareLocked(held int64) int64 { return p.shareOfLocked(p.Total-p.withheld, held) }
+
+func (p *Pool) shareOfLocked(total, held int64) int64 {
+	share := max(total-(p.used-held)+1, 0) / 2
 	if p.Max > 0 {
 		return min(share, p.Max)
 	}
@@ -54,11 +64,39 @@ func (p *Pool) TryTake(c Client, n int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	held := p.held[c]
-	if held+n > p.shareLocked(held) {
+	if held+n > p.shareLocked(held) || (p.Memory != nil && !p.Memory.TryTake(c, n*p.UnitBytes)) {
 		return false
 	}
 	p.takeLocked(c, n)
 	return true
+}
+
+// takeForConn is Take with the withheld part. With force, it doesn't fail.
+func (p *Pool) takeForConn(c Client, n int64, force bool) error {
+	p.mu.Lock()
+	held := p.held[c]
+	ok := force || held+n <= p.shareOfLocked(p.Total, held)
+	if ok {
+		p.takeLocked(c, n)
+	}
+	p.mu.Unlock()
+	if !ok {
+		return p.refuse(c, n)
+	}
+	return nil
+}
+
+// hasRoomForConn reports whether a client that holds nothing could take n for a connection.
+func (p *Pool) hasRoomForConn(n int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return n <= p.shareOfLocked(p.Total, 0)
+}
+
+func (p *Pool) withhold(n int64, tight bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.withheld, p.tight = n, tight
 }
 
 func (p *Pool) takeLocked(c Client, n int64) {
@@ -88,6 +126,9 @@ func (p *Pool) Give(c Client, n int64) {
 }
 
 func (p *Pool) giveLocked(c Client, n int64) {
+	if p.Memory != nil {
+		p.Memory.Give(c, n*p.UnitBytes)
+	}
 	p.used -= n
 	p.held[c] -= n
 	if p.held[c] == 0 {
@@ -114,10 +155,15 @@ func (p *Pool) refuse(c Client, n int64) error {
 	p.mu.Lock()
 	held := p.held[c]
 	share, clients := p.shareLocked(held), int64(len(p.held))
+	if p.Memory != nil && held+n <= share {
+		p.mu.Unlock()
+		return p.Memory.refuse(c, n*p.UnitBytes)
+	}
+	tight := p.tight
 	if held == 0 {
 		clients++
 	}
-	equal := p.Total / (clients + 1)
+	equal := (p.Total - p.withheld) / (clients + 1)
 	if p.Max > 0 {
 		equal = min(equal, p.Max)
 	}
@@ -145,8 +191,13 @@ func (p *Pool) refuse(c Client, n int64) error {
 	if p.Max > 0 && share == p.Max {
 		option = p.MaxOption
 	}
-	if option != "" {
+	switch {
+	case tight:
+		e.Detail += ", which has lowered its limits because its memory is nearly used up"
+	case option != "":
 		e.Detail += " (option " + option + ")"
+	case p.Advice != "":
+		e.Detail += "; " + p.Advice
 	}
 	return &Refusal{Err: e, OwnUse: own}
 }

@@ -174,6 +174,15 @@ var (
 		ID: "memory-full", Name: "memory", Severity: Critical, Problem: "the data has reached its memory limit (--max-data): writes are refused",
 		Repair: MemoryNearlyFull.Repair,
 	})
+	MemoryUsedUp = define(Kind{
+		ID: "memory-used-up", Name: "memory", Severity: Critical, Problem: "the member's memory is nearly used up: writes are refused, and clients get less",
+		Repair: "add memory, delete data, or lower the limits that were raised above their defaults",
+	})
+	MemoryHoldsUpgrade = define(Kind{
+		ID: "memory-upgrade", Name: "memory", Severity: Warning,
+		Problem: "the state version doesn't rise, because the next one counts all memory that the data takes, and writes would be refused",
+		Repair:  MemoryNearlyFull.Repair,
+	})
 	OverQuota = define(Kind{
 		Name: "quota", Severity: Warning, Early: true, Problem: "a quota is nearly or fully used",
 		Repair: "delete data there, or raise the quota", Command: "coord quotas ls",

@@ -12,7 +12,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -71,7 +70,7 @@ type Config struct {
 	HandOverTimeout  time.Duration
 	RaiseLevelAfter  time.Duration
 	SpaceMark        int64
-	MaxData          int64 // 0 for the default, MaxDataOf
+	MaxData          int64 // 0 for the part of the budget
 	PreferredLeaders []string
 	SegmentBytes     int64
 	AcceptCutTail    bool
@@ -211,10 +210,10 @@ func (c *Config) diskOptions() []Option {
 		option("space-mark", "free disk space below which writes are refused, except deletes",
 			size[int64]{&c.SpaceMark, 1 << 20, 1 << 40}),
 		option("max-data", "size of the data above which writes are refused, except deletes; the lowest value of all members applies "+
-			"(default: a quarter of the memory, or an eighth of a memory below 512MiB)",
+			"(default: a third of the memory, and less of a memory below 512MiB)",
 			size[int64]{&c.MaxData, 1 << 20, 1 << 40}),
 		option("segment-size", "size of each file of the write-ahead log", size[int64]{&c.SegmentBytes, 1 << 20, 1 << 30}),
-		option("history-memory", "size of the event history in memory; twice that while it is written to disk",
+		option("history-memory", "size of the event history in memory; twice that while it is written to disk. The default is at most 1/32 of all memory",
 			size[int]{&c.History.MemoryBytes, 1 << 20, 4 << 30}),
 		option("event-history-size", "size of the event history on disk; a watch can't start from older events",
 			size[int]{&c.History.TotalBytes, 16 << 20, 64 << 30}),
@@ -352,16 +351,4 @@ func (c *Config) SharedOptions() map[string]string {
 		}
 	}
 	return values
-}
-
-// MaxDataOf returns the default of max-data for a member with this amount of memory. A member that receives a snapshot has
-// two states in memory, and garbage. It also needs memory for the requests of clients, which matters more if the memory is small.
-func MaxDataOf(memory int64) int64 {
-	switch {
-	case memory == math.MaxInt64: // unknown
-		return 0
-	case memory < 512<<20:
-		return memory / 8
-	}
-	return memory / 4
 }

@@ -10,8 +10,8 @@ import (
 
 func TestWarnOfMemory(t *testing.T) {
 	for flag, warns := range map[string]bool{
-		"name=n1": false, "max-data=85MiB": false, "max-data=86MiB": true, "history-memory=128MiB": false, "history-memory=129MiB": true,
-		"segment-size=1GiB": true, "max-subscriptions=600000": false, "max-subscriptions=700000": true, "max-body-memory=64GiB": false,
+		"name=n1": false, "max-data=143MiB": false, "max-data=144MiB": true, "history-memory=128MiB": false, "history-memory=129MiB": true,
+		"segment-size=1GiB": true, "max-subscriptions=500000": false, "max-subscriptions=700000": true, "max-body-memory=64GiB": false,
 	} {
 		c, flags := New(), pflag.NewFlagSet("", pflag.ContinueOnError)
 		c.Register(flags)

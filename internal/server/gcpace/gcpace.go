@@ -17,6 +17,8 @@
 //
 // The rate is measured ten times per second while it is high enough to matter, and otherwise after each collection.
 //
+// [Watch] measures the memory after each collection.
+//
 // Only internal/server uses it, because Run changes a setting of the whole process.
 package gcpace
 
@@ -159,7 +161,6 @@ func percent(h heap, rate float64, growing bool) (gogc int, least bool) {
 	if growing {
 		most /= 2
 	}
-	// Not SetMemoryLimit: memory.Available would report that as the member's memory.
 	spare := h.limit - min(h.limit, kept)
 	room = min(room, float64(max(most, roomMax)), float64(spare/2))
 	if floor := float64(max(roomMin+kept/16, kept/8)); room <= floor {

@@ -4,50 +4,94 @@ import (
 	"fmt"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op/wire"
 )
 
 // memory refuses writes before the state needs more memory than the members have. Every member has the whole state in
-// memory, and needs as much again while it receives a snapshot. Members with the same state would fail together. So each
-// member tells the others how many bytes of state it has memory for (Config.MaxData). When the state reaches the lowest
-// value of the connected members, writes are refused, except those that free memory.
+// memory, so members would fail together. Each one tells the others how many bytes of state it has memory for. When the state
+// reaches the lowest value of the connected members, writes are refused, except those that free memory.
 //
-// The limit applies to the size of the state, not of the heap. The heap also contains requests in progress, so a single
-// client could use it up and stop the writes of all others.
+// That value is Config.MaxData. But the size of the state is only a count. So while a member measures that its memory is used
+// up, its value is the size that the state had then, and it has no room for more whatever the reason is.
 type memory struct {
 	c      *Core
 	ticks  int             // until this member sends its value again
+	own    int64           // this member's value; 0 for no limit
 	limit  int64           // the lowest value; 0 for no limit
 	lowest uint64          // the member with the lowest value
 	raised *condition.Kind // by the last report; may be nil
+
+	use          MemoryUse
+	usedUp       bool // own is below Config.MaxData because of use
+	holdsUpgrade bool // by the last report
 }
+
+// MemoryUse is a measurement of the member's process.
+type MemoryUse struct {
+	Bytes    int64
+	Pressure budget.Pressure
+}
+
+// SetMemoryUse sets the latest measurement. It takes effect with the next tick.
+func (c *Core) SetMemoryUse(use MemoryUse) { c.memory.use = use }
 
 // memoryTicks is the number of ticks between two such messages: a second by default.
 const memoryTicks = 20
 
 func (m *memory) init(c *Core) {
 	m.c = c
+	m.setOwn()
 	m.setLimit()
 }
 
 func (m *memory) tick() {
+	if m.use.Pressure >= budget.Tight {
+		m.c.checkpoints.hurry() // it keeps the nodes that were replaced since it began
+	}
+	m.setOwn()
 	m.setLimit()
 	m.ticks--
 	if m.ticks < 0 {
 		m.ticks = memoryTicks
 		for _, other := range m.c.members() {
 			if !other.Self && other.Speaks != 0 {
-				m.c.send(other.ID, true, FrameMemory, wire.Uint(nil, uint64(m.c.cfg.MaxData)))
+				m.c.send(other.ID, true, FrameMemory, wire.Uint(nil, uint64(m.own)))
 			}
 		}
 	}
 	m.report()
+	m.reportUpgrade()
+}
+
+// setOwn sets this member's value.
+func (m *memory) setOwn() {
+	was, before := m.usedUp, m.own
+	size := m.c.machine.Size()
+	m.usedUp = m.use.Pressure == budget.Full
+	switch {
+	case !m.usedUp:
+		m.own = m.c.cfg.MaxData
+	case m.own == 0 || size < m.own: // it follows deletions, until a measurement shows that they have helped
+		m.own = size
+	}
+	if m.own != before {
+		m.ticks = 0 // the others must know at once
+	}
+	switch {
+	case m.usedUp == was:
+	case m.usedUp:
+		m.c.cfg.Raise(condition.MemoryUsedUp, "", phrase.Mebibytes(m.use.Bytes)+" are in use, and the data counts as "+phrase.Mebibytes(size))
+	default:
+		m.c.cfg.Clear(condition.MemoryUsedUp, "")
+	}
 }
 
 // setLimit finds the member with the least memory.
 func (m *memory) setLimit() {
-	m.limit, m.lowest = m.c.cfg.MaxData, m.c.cfg.Self
+	m.limit, m.lowest = m.own, m.c.cfg.Self
 	for _, id := range sortedKeys(m.c.contacts.all) {
 		if n := m.c.contacts.of(id).maxData; n > 0 && (m.limit == 0 || n < m.limit) && m.c.speaks(id) != 0 {
 			m.limit, m.lowest = n, id
@@ -86,6 +130,40 @@ func (m *memory) report() {
 
 // why explains why writes are refused, and what to do.
 func (m *memory) why() string {
+	size, name := phrase.Mebibytes(m.c.machine.Size()), m.c.Name(m.lowest)
+	switch {
+	case m.lowest != m.c.cfg.Self: // its frame has no reason
+		return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data, or less while its memory is used up): "+
+			"delete nodes, or raise the limit; writes then continue", size, name)
+	case m.usedUp && m.own != m.c.cfg.MaxData:
+		return fmt.Sprintf("the memory of member %s is used up (%s in use, and the data counts as %s): delete nodes, or add memory; writes then "+
+			"continue", name, phrase.Mebibytes(m.use.Bytes), size)
+	}
 	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): delete nodes, or raise the limit; writes then "+
-		"continue", phrase.Mebibytes(m.c.machine.Size()), m.c.Name(m.lowest))
+		"continue", size, name)
+}
+
+// upgradeFills reports whether the count of a newer state version would leave almost no room. The version then doesn't rise, so
+// that an upgrade can't make writes fail.
+func (m *memory) upgradeFills() bool {
+	next, _ := m.c.machine.Memory()
+	return m.limit > 0 && m.c.cfg.MaxLevel >= stateversion.CountedMemory && next > m.c.machine.Size() && next >= m.limit-m.limit/20
+}
+
+func (m *memory) nextCount() string {
+	next, _ := m.c.machine.Memory()
+	return fmt.Sprintf("the data would count as %s instead of %s, and %s", phrase.Mebibytes(next), phrase.Mebibytes(m.c.machine.Size()),
+		condition.MemoryCause(m.limit))
+}
+
+func (m *memory) reportUpgrade() {
+	was := m.holdsUpgrade
+	m.holdsUpgrade = m.upgradeFills()
+	switch {
+	case m.holdsUpgrade == was:
+	case m.holdsUpgrade:
+		m.c.cfg.Raise(condition.MemoryHoldsUpgrade, "", m.nextCount())
+	default:
+		m.c.cfg.Clear(condition.MemoryHoldsUpgrade, "")
+	}
 }

@@ -70,6 +70,7 @@ func (u *upgrade) tick() {
 		u.newCluster, u.supportedSince = false, 0
 	case u.supportedSince == 0:
 		u.supportedSince = max(1, u.c.now.Mono)
+	case u.c.memory.upgradeFills(): // a condition says so
 	case u.c.leading && !u.c.quarantine.halted() && u.c.now.Mono-u.supportedSince >= uint64(u.c.cfg.RaiseAfter.Milliseconds()):
 		u.raise(common)
 	}
@@ -86,6 +87,15 @@ func (u *upgrade) raise(version uint32) {
 
 // HeardAll reports whether this member knows which state version each member supports.
 func (c *Core) HeardAll() bool { return c.upgrade.common() != 0 }
+
+// CheckUpgrade returns an error if writes would be refused in the highest state version.
+func (c *Core) CheckUpgrade() error {
+	if !c.memory.upgradeFills() {
+		return nil
+	}
+	return op.Errorf(op.PreconditionFailed, "the next state version counts all memory that the data takes, and writes would then be refused: %s; "+
+		"first delete data, or add memory and raise max-data", c.memory.nextCount())
+}
 
 // Upgrade asks the leader to raise the state to the highest version that this member supports. If connected members
 // don't support that version, it returns their ids and does nothing else. It ignores members that are down: otherwise a

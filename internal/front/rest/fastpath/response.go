@@ -2,6 +2,7 @@ package fastpath
 
 import (
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -48,6 +49,15 @@ func (w *response) Header() http.Header { return w.header }
 
 // SetReadDeadline is for http.ResponseController. The body has already arrived.
 func (w *response) SetReadDeadline(time.Time) error { return nil }
+
+// SetWriteDeadline is for http.ResponseController too. It takes only a deadline that has passed, with which another goroutine ends a
+// write that waits. No route of the fast path needs more time than the server gives it.
+func (w *response) SetWriteDeadline(t time.Time) error {
+	if c, ok := w.to.(net.Conn); ok && t.Before(time.Now()) {
+		return c.SetWriteDeadline(t)
+	}
+	return nil
+}
 
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
 

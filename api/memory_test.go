@@ -1,0 +1,68 @@
+package api
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/base/memnet"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// begin sends a request on a connection without buffers, and returns the response before its body is read.
+func (f *fixture) begin(target, accept string) *http.Response {
+	f.t.Helper()
+	ln := memnet.Listen(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	go f.s.Serve(f.t.Context(), ln)
+	conn, err := ln.Dial()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { conn.Close() })
+	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\nAccept: %s\r\nConnection: keep-alive\r\n\r\n", target, accept)
+	r, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil || r.StatusCode != http.StatusOK {
+		f.t.Fatalf("GET %s: %v, %v", target, r, err)
+	}
+	return r
+}
+
+// TestSlowReadersOfOldStates: a slow response ends early only if memory is short, and much has changed since it began.
+func TestSlowReadersOfOldStates(t *testing.T) {
+	testenv.Long(t)
+	value := strings.Repeat("v", 500_000)
+	for target, accept := range map[string]string{
+		"/v1/export/app":               "*/*",
+		"/v1/nodes/app/a":              "application/json",
+		"/v1/nodes/app/a?raw":          "*/*",
+		"/v1/watch/app/a?initial=true": "text/event-stream",
+	} {
+		for _, test := range []struct{ tight, changed bool }{{true, false}, {false, true}, {true, true}} {
+			f := newFixture(t)
+			f.s.frontend.OldStates.Limit = 100_000
+			f.must("PUT", "/v1/nodes/app/a?parents", value)
+			r := f.begin(target, accept)
+			if test.changed {
+				f.must("PUT", "/v1/nodes/app/a", "new")
+			}
+			f.s.frontend.SetTight(test.tight)
+			_, err := io.CopyN(io.Discard, r.Body, int64(len(value)))
+			if want := test.tight && test.changed; (err != nil) != want {
+				t.Errorf("GET %s with %+v: reading got %v, want an early end: %t", target, test, err, want)
+			}
+		}
+	}
+}
+
+// TestStreamsCountInBytes: a stream counts with its connection and its path.
+func TestStreamsCountInBytes(t *testing.T) {
+	f := newFixture(t)
+	f.begin("/v1/watch/"+strings.Repeat("a", 10_000), "text/event-stream")
+	if used := f.s.frontend.Memory.Usage().Used; used < 60_000 || used > 70_000 {
+		t.Errorf("a stream with a path of 10,000 bytes counts as %d, want 60,000 to 70,000", used)
+	}
+}

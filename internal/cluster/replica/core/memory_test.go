@@ -1,0 +1,74 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
+)
+
+// TestMeasuredMemory: a follower whose memory is used up stops growth everywhere, however far the data is from max-data.
+func TestMeasuredMemory(t *testing.T) {
+	for _, maxData := range []int64{0, 1 << 30} {
+		c := &cluster{t: t}
+		c.found(3, Config{MaxData: maxData})
+		measure := func(p budget.Pressure) {
+			c.cores[3].SetMemoryUse(MemoryUse{Bytes: 400 << 20, Pressure: p})
+			c.ticks(2)
+		}
+		expect := func(id uint64, o op.Op, refusal string) {
+			t.Helper()
+			if err := c.do(id, o).Err; (err == nil) != (refusal == "") || (err != nil && !strings.Contains(err.Error(), refusal)) {
+				t.Errorf("max-data %d: %s at n%d got %v, want the refusal %q", maxData, o.Verb(), id, err, refusal)
+			}
+		}
+		measure(budget.Tight)
+		expect(1, &op.Create{Path: "/a", Data: make([]byte, 1000)}, "")
+		measure(budget.Full)
+		expect(1, &op.Create{Path: "/b"}, "memory limit of member 3")
+		expect(3, &op.Create{Path: "/b"}, "the memory of member 3 is used up (400 MiB in use")
+		expect(2, &op.Delete{Path: "/a", If: op.Always}, "")
+		measure(budget.Full)
+		expect(2, &op.Create{Path: "/b"}, "memory limit of member 3")
+		measure(budget.Tight)
+		expect(2, &op.Create{Path: "/b"}, "")
+	}
+}
+
+// TestUpgradeDoesNotFill: the state version stays while its count would refuse writes, and a condition says so.
+func TestUpgradeDoesNotFill(t *testing.T) {
+	const old = stateversion.CountedMemory - 1
+	c := &cluster{t: t}
+	c.found(1, Config{MaxLevel: old, MaxData: 100_000, RaiseAfter: time.Second})
+	path := func(i int) string { return fmt.Sprintf("/%01000d", i) }
+	for i := range 50 {
+		c.do(1, &op.Create{Path: path(i)})
+	}
+	var logged []string
+	c.fact = func(_ uint64, _ LogLevel, what string) { logged = append(logged, what) }
+	c.kill(1)
+	delete(c.dead, 1)
+	c.disks[1].cfg.MaxLevel = 0
+	c.start(1)
+	c.ticks(100)
+	core := c.cores[1]
+	if err := c.do(1, &op.Create{Path: "/a"}).Err; err != nil || core.machine.Level() != old {
+		t.Fatalf("a write got %v in state version %d; want success in the old one", err, core.machine.Level())
+	}
+	if core.CheckUpgrade() == nil || !slices.Contains(logged, condition.MemoryHoldsUpgrade.Problem) {
+		t.Errorf("CheckUpgrade() = %v, and the log has %q; want a refusal and a warning", core.CheckUpgrade(), logged)
+	}
+	for i := range 20 {
+		c.do(1, &op.Delete{Path: path(i), If: op.Always})
+	}
+	c.ticks(3)
+	if err := c.do(1, &op.Create{Path: "/b"}).Err; err != nil || core.machine.Level() == old {
+		t.Errorf("after deletions, a write got %v in state version %d; want success in the new one", err, core.machine.Level())
+	}
+}

@@ -1,0 +1,11 @@
+package replica
+
+import (
+	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"github.com/coord-kv/coord/internal/protocol/budget"
+)
+
+// SetMemoryUse takes a measurement of the process. It doesn't block, so that a busy core can't delay what else has to give way.
+func (r *Replica) SetMemoryUse(used int64, p budget.Pressure) {
+	r.memoryUse.Store(&core.MemoryUse{Bytes: used, Pressure: p})
+}

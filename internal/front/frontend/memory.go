@@ -1,0 +1,88 @@
+package frontend
+
+import (
+	"github.com/coord-kv/coord/internal/protocol/budget"
+)
+
+// What clients make a member keep, in bytes. All of it counts in the pool Memory.
+const (
+	// ConnBytes is a connection without a goroutine and buffers, as an idle one of WebSocket or ZooKeeper. The kernel has a part of it.
+	ConnBytes = 8 << 10
+	// HTTPConnBytes is a connection that net/http serves.
+	HTTPConnBytes = 24 << 10
+	// tlsBytes is what TLS adds to either.
+	tlsBytes = 24 << 10
+
+	pollBytes           = 16 << 10 // a waiting request or an event stream, without its connection and its header
+	watchBytes          = 1 << 10  // a watch of a WebSocket connection, without its path
+	zooKeeperWatchBytes = 200      // with a short path
+)
+
+// WatchesOf returns how many watches one ZooKeeper client may have on a member with this much memory. All clients together can fill
+// about a quarter of it.
+func WatchesOf(memory int64) int {
+	clients := budget.Of(memory).Clients
+	fit := (clients - forConnections(clients)) / 2 / zooKeeperWatchBytes
+	return int(min(max(memory/1600, 250_000), fit, 100_000_000))
+}
+
+// forConnections returns the part of the pool Memory that only connections get. A client that leaks watches must still be able to
+// connect, so that it gets the reason, and its other requests work.
+func forConnections(memory int64) int64 { return memory / 8 }
+
+// TakeWith takes one of a pool, and the memory for that many bytes of paths or headers that come with it.
+func (p *Pool) TakeWith(c Client, textBytes int) error {
+	if err := p.Take(c, 1); err != nil || p.Memory == nil {
+		return err
+	}
+	err := p.Memory.Take(c, textCost(textBytes))
+	if err != nil {
+		p.Give(c, 1)
+	}
+	return err
+}
+
+// GiveWith returns what TakeWith has taken.
+func (p *Pool) GiveWith(c Client, textBytes int) {
+	p.Give(c, 1)
+	if p.Memory != nil {
+		p.Memory.Give(c, textCost(textBytes))
+	}
+}
+
+// textCost counts a text twice: as it has arrived, and decoded.
+func textCost(bytes int) int64 { return 2 * int64(bytes) }
+
+// Exempt lets clients have what an option says, even if the budget has no room for that. They still give way while memory is
+// tight. It must be called before the first use.
+func (f *Frontend) Exempt(option string) {
+	for _, p := range f.Pools() {
+		if p.Option == option && p.Memory != nil {
+			p.Memory = nil
+			f.exempt = append(f.exempt, p)
+		}
+	}
+}
+
+// SetTight says whether the measured memory is short. If so, clients get less until the next call, and old states are limited.
+// Nothing that a client has is taken from it, except an old state.
+func (f *Frontend) SetTight(tight bool) {
+	withhold := func(p *Pool, usually, ifTight int64) {
+		if tight {
+			p.withhold(ifTight, true)
+		} else {
+			p.withhold(usually, false)
+		}
+	}
+	withhold(f.Memory, forConnections(f.Memory.Total), f.Memory.Total/2)
+	withhold(f.Bodies, 0, f.Bodies.Total/2)
+	withhold(f.Answers, 0, f.Answers.Total/2)
+	for _, p := range f.exempt {
+		if p != f.Conns {
+			withhold(p, 0, p.Total)
+		}
+	}
+	if tight {
+		f.OldStates.shed()
+	}
+}

@@ -1,0 +1,37 @@
+package server
+
+import (
+	"context"
+
+	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/server/gcpace"
+)
+
+// limitMemory logs the budget, and gives the collector its ceiling until undo is called. It must come before a member loads its data.
+func (s *server) limitMemory() (undo func()) {
+	limit := memory.Lowest()
+	if limit.Err != nil && limit.Source != "GOMEMLIMIT" {
+		s.Log.Warn("couldn't read the memory limit of the container; if there is one, set GOMEMLIMIT to 90 % of it", "error", limit.Err)
+	}
+	if limit.Bytes == budget.Unknown {
+		return func() {}
+	}
+	if !s.Development {
+		attrs := []any{"memory", phrase.Mebibytes(limit.Bytes), "from", limit.Source}
+		s.Log.Info("memory budget", append(attrs, budget.Of(limit.Bytes).Attrs()...)...)
+	}
+	// Not the ceiling of the budget: a lower GOMEMLIMIT is a ceiling already, which leaves room for the system.
+	return memory.SetCeiling(budget.Of(memory.Enforced().Bytes).Ceiling())
+}
+
+// watchMemory tells the members and their front ends how much memory is left, until ctx ends.
+func watchMemory(ctx context.Context, all []*running) {
+	gcpace.Watch(ctx, budget.Of(memory.Available()), func(m gcpace.Measurement) {
+		for _, r := range all {
+			r.frontend.SetTight(m.Pressure >= budget.Tight)
+			r.member.SetMemoryUse(m.Used, m.Pressure)
+		}
+	})
+}
