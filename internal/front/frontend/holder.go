@@ -40,12 +40,27 @@ func (h *Holder) add(n int64) {
 
 // TryTakeFor is TryTake for one connection of a client, which will wait if it fails. Return what it has taken with GiveFor.
 func (p *Pool) TryTakeFor(h *Holder, c Client, n int64) bool {
-	if n == 0 {
-		return true
-	}
+	return n == 0 || p.TryTakePiece(h, c, Piece{Bytes: n, Rest: n, First: true})
+}
+
+// Piece is the next part of something that is of use only when it is complete.
+type Piece struct {
+	Bytes int64
+	Rest  int64 // that would have to fit, including Bytes
+	First bool  // only a first piece waits for neighbours that hold less
+	Slow  bool  // Rest must fit into half of the share
+}
+
+// TryTakePiece is TryTakeFor for a piece.
+func (p *Pool) TryTakePiece(h *Holder, c Client, piece Piece) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.mayTakeLocked(h, p.held[c], n) {
+	held := p.held[c]
+	share := p.shareLocked(held)
+	if piece.Slow {
+		share /= 2
+	}
+	if held+piece.Rest > share || (piece.First && !p.mayTakeLocked(h, held, piece.Rest)) {
 		if !h.waits {
 			p.waits++
 		}
@@ -53,8 +68,8 @@ func (p *Pool) TryTakeFor(h *Holder, c Client, n int64) bool {
 		return false
 	}
 	h.waits = false
-	h.add(n)
-	p.takeLocked(c, n)
+	h.add(piece.Bytes)
+	p.takeLocked(c, piece.Bytes)
 	return true
 }
 

@@ -20,7 +20,7 @@ import (
 func TestSlowClientsWaitFirst(t *testing.T) {
 	small := func(c *Config) {
 		c.Limits.BodyBytes, c.Limits.AnswerBytes = 4<<20, 4<<20
-		c.Limits.PipelinedRequests = 200
+		c.Limits.PipelinedRequests = 20
 	}
 	run(t, small, func(w *world) {
 		data := make([]byte, 200_000)
@@ -52,7 +52,7 @@ func TestSlowClientsWaitFirst(t *testing.T) {
 		}
 		for _, p := range w.server.pools.Pools() {
 			u := p.Usage()
-			want := p == w.server.pools.Bodies || p == w.server.pools.Answers || p == w.server.pools.Pipelined
+			want := p == w.server.pools.Bodies || p == w.server.pools.Pipelined
 			if (u.Waits > 0) != want || u.Used >= u.Share {
 				w.Errorf("the pool %s has counted %d waits, and %d of a share of %d are used; want waits: %t, and room", p.Name, u.Waits, u.Used, u.Share, want)
 			}

@@ -79,14 +79,14 @@ func (s *Server) evict(now time.Duration) {
 	}
 }
 
-// starvesLocked reports whether the connection waits for memory of which it has none. Otherwise it goes on with its own part. A
+// starvesLocked reports whether the connection waits for memory of which it has none that it can free. Otherwise it goes on with its own part. A
 // stranger doesn't count, because it must not end the connections of others.
 func (c *conn) starvesLocked() bool {
 	switch {
 	case c.stranger.Load():
 		return false
 	case c.waitsFor == noBodyMemory:
-		return c.s.pools.Bodies.HeldBy(&c.holds.bodies) == 0
+		return c.in.midFrame || c.s.pools.Bodies.HeldBy(&c.holds.bodies) == 0
 	case c.waitsFor == noAnswerMemory:
 		return c.s.pools.Answers.HeldBy(&c.holds.answers) == 0
 	}
