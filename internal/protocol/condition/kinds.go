@@ -62,7 +62,7 @@ var (
 		Repair: "check that the cluster list has the address of NAME, and that NAME has its own data directory",
 	})
 	PeerTooOld = define(Kind{
-		ID: "peer-too-old", Name: "peer-link", Severity: Warning, Problem: "a peer's release is too old to work with this one",
+		ID: "peer-too-old", Name: "peer-link", Severity: Warning, Problem: "a peer is too old",
 		Repair: support.WayToUpgrade,
 	})
 	PeerNoReconnect = define(Kind{

@@ -187,6 +187,8 @@ func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 			NewStep("if the old directories or volumes exist, start these members with them: nothing is lost then"),
 			NewStep(`otherwise restore from a survivor, whose directory you must keep, as under "When the majority is lost" in docs/backup.md`),
 		}
+	case slices.ContainsFunc(causes, func(f Finding) bool { return f.Kind == condition.PeerTooOld.ID }): // which has the repair
+		f.Problem = "the members of this release are no majority, and don't work with the older ones below"
 	case r.Up < r.Needed:
 		reads := "reads with --consistency eventual still work"
 		if !slices.ContainsFunc(r.Members, func(m Member) bool { return m.Ready || m.Code == Stale }) {
@@ -245,7 +247,7 @@ func (r *Report) absences() (all []Finding) {
 		case r.isEmpty(m) && r.Status == NoQuorum && r.Voters-len(r.names(r.isEmpty)) < r.Needed: // no replacement can work
 		case r.isEmpty(m):
 			all = append(all, r.empty(m))
-		case !m.Up && r.isOlderCopy(m): // it runs, and the condition has the repair
+		case !m.Up && (r.isOlderCopy(m) || r.anyHas(condition.PeerTooOld, m.Name)): // it runs, and the condition has the repair
 		case !m.Up && r.Cluster != "":
 			all = append(all, r.down(m))
 			down++

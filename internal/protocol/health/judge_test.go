@@ -62,6 +62,18 @@ func TestUnknownConditions(t *testing.T) {
 	}
 }
 
+// A member that is too old counts as down, but starting it again would repair nothing.
+func TestPeerTooOld(t *testing.T) {
+	for _, unconfirmed := range []string{"", "no leader"} {
+		own := leaderOf(2)
+		own.Unconfirmed = unconfirmed
+		own.Members[0].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.PeerTooOld, Subject: "n3"})}
+		if r := Judge([]*Report{own}, nil); r.Next != condition.PeerTooOld.Repair || slices.Contains(kindsOf(r), KindDown) {
+			t.Errorf("next: %s; findings: %+v", r.Next, r.Findings)
+		}
+	}
+}
+
 func TestLimitIsNoOutage(t *testing.T) {
 	refused := Silent{Endpoint: "n2:7070", Reason: "overloaded", Code: endpoint.Limit}
 	for _, reports := range [][]*Report{nil, {leaderOf(2)}, {leaderOf(3)}} {

@@ -134,7 +134,7 @@ func (k *contacts) setTooOld(id uint64, tooOld bool) {
 	switch {
 	case tooOld && !x.tooOld:
 		*x = contact{tooOld: true}
-		c.cfg.Raise(condition.PeerTooOld, c.Name(id), c.Name(id)+" runs a release before "+support.OldestRelease)
+		c.cfg.Raise(condition.PeerTooOld, c.Name(id), "it runs a release before "+support.OldestRelease)
 	case !tooOld && x.tooOld:
 		x.tooOld = false
 		c.cfg.Clear(condition.PeerTooOld, c.Name(id))
