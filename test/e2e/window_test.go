@@ -34,19 +34,17 @@ func TestOlderReleases(t *testing.T) {
 	for _, r := range releases[:len(releases)-1] {
 		t.Run(r.version, func(t *testing.T) {
 			old := r.build(t)
-			c := &cluster{t: t, env: steady, program: old}
-			c.startMembers(t, 3)
+			c := startRelease(t, r, old)
 			n := c.members
-			prepareOldState(t, r, n[0])
 			expectClientsRefuse(t, n[0])
 
 			n[0].terminate()
 			n[0].program = binary
 			c.start(n[0])
 			pollUntil(t, "the new member to report the old ones", func() bool {
-				return strings.Contains(n[0].log.String(), "n2 runs a release before "+support.OldestRelease)
+				return strings.Contains(n[0].log.String(), "it runs a release before "+support.OldestRelease)
 			})
-			expectOutput(t, 3, "stop all members", nil, binary, "status", "-e", n[0].http)
+			expectOutput(t, 3, "next: "+support.WayToUpgrade, nil, binary, "status", "-e", n[0].http)
 			pollUntil(t, "a write to the old majority", func() bool {
 				code, _, _ := n[1].do(t.Context(), "PUT", "/v1/nodes/kept", "yes", nil)
 				return code/100 == 2
@@ -78,9 +76,7 @@ func TestOlderReleasesState(t *testing.T) {
 		t.Skip("needs -older-releases")
 	}
 	before, last := releases[len(releases)-2], releases[len(releases)-1]
-	c := &cluster{t: t, env: steady, program: before.build(t)}
-	c.startMembers(t, 3)
-	prepareOldState(t, before, c.members[0])
+	c := startRelease(t, before, before.build(t))
 	program := last.build(t)
 	for _, p := range c.members {
 		c.replace(p, program)
@@ -88,8 +84,18 @@ func TestOlderReleasesState(t *testing.T) {
 	c.sameState(before.stateVersion)
 	p := c.members[0]
 	expectCommandsWork(t, binary, p)
-	expectOutput(t, 0, "may stop", nil, binary, "members", "may-stop", "-e", p.http)
+	expectOutput(t, 0, "may stop", nil, binary, "members", "may-stop", "-e", "unix:"+p.dir+"/admin.sock")
 	expectOutput(t, 0, fmt.Sprint("the state has version ", last.stateVersion), nil, binary, "upgrade", "-e", p.http)
+}
+
+// startRelease starts three members at the state version of their release. TestOldData has a state with every kind of node.
+func startRelease(t *testing.T, r release, program string) *cluster {
+	c := &cluster{t: t, env: steady, program: program}
+	c.startMembers(t, 3)
+	for _, p := range c.members {
+		pollUntil(t, "the state version", func() bool { return p.status(t).StateLevel == r.stateVersion })
+	}
+	return c
 }
 
 func expectClientsRefuse(t *testing.T, p *process) {
