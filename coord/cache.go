@@ -307,7 +307,7 @@ func (c *Cache) check(s *subscription) (at Zxid, visible, ok bool) {
 type draft struct {
 	nodes    map[string]*CachedNode // nil for a deleted node
 	missing  map[string]bool        // paths of the nodes without their data
-	deadline time.Time              // the data may never come: it was too large for its message, or the node changes all the time
+	deadline time.Time              // the data never comes if the node changes all the time
 }
 
 // apply adds the events of whole transactions to a draft.

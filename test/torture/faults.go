@@ -385,7 +385,6 @@ func (r *round) upgrade(*machine) {
 			return coordCommand("upgrade", "-e", "unix:"+m.socket()) == nil && m.Status().StateLevel == fsm.MaxLevel
 		})
 	}
-	r.Old.Store(false)
 }
 
 // renew replaces the keys and certificates of all members while they run.

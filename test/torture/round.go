@@ -112,7 +112,6 @@ func (r *round) found(hand []fault) {
 	r.Setup = fmt.Sprint(len(r.members), " members")
 	if i := with(oldRelease); i >= 0 {
 		hand[0], hand[i] = hand[i], hand[0]
-		r.Old.Store(true)
 		for _, m := range r.members {
 			m.program = oldProgram()
 		}

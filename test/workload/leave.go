@@ -34,14 +34,9 @@ func (r *Round) takeLock() {
 func (a *actor) giveUp() {
 	r := a.r
 	ended := a.r.Ended.Load()
-	old := a.r.Old.Load()
 	ctx, cancel := context.WithTimeout(r.ctx, a.r.UpTo(8*time.Second))
 	defer cancel()
 	a.client.(waiter).wait(ctx)
-	// A member of release 0.4 gives a request no claim while it starts, and then can't remove the request after an outage.
-	if old && a.protocol != Go {
-		return
-	}
 	r.note(func(*check.History) { r.leaving[a.session] = a.protocol })
 	defer r.note(func(*check.History) { delete(r.leaving, a.session) })
 	observer := newHTTPClient(r)

@@ -49,7 +49,6 @@ type Round struct {
 	// Rand makes every choice of the clients. It is safe for concurrent use.
 	Rand *rand.Rand
 
-	Old    atomic.Bool  // members run the last release, or its state version
 	Filled atomic.Bool  // a disk has been full
 	Ended  atomic.Int64 // number of members' processes that have ended
 

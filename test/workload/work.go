@@ -390,9 +390,9 @@ func (a *actor) useToken() {
 
 // renew keeps the session alive, records what that promises, and reports whether it has worked.
 func (a *actor) renew() bool {
-	old, until := a.r.Old.Load(), a.keepAlive()
-	if old || until.IsZero() { // after a stall, release 0.2 can end a session a tick early
-		return !until.IsZero()
+	until := a.keepAlive()
+	if until.IsZero() {
+		return false
 	}
 	a.r.note(func(h *check.History) {
 		h.Promises = append(h.Promises, check.Promise{Session: a.session, Told: a.r.Now(), Timeout: until.Sub(a.r.began)})

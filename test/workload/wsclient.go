@@ -148,7 +148,7 @@ func (c *wsClient) ask(request fields, limit time.Duration) *wsMessage {
 		} else if m := c.response(); m != nil {
 			return m
 		}
-		if c.r.Old.Load() || c.r.ctx.Err() != nil { // release 0.4 can go on working for a session that has moved
+		if c.r.ctx.Err() != nil {
 			break
 		}
 	}

@@ -188,6 +188,3 @@ func (d *digests) agreeing() int {
 	}
 	return n
 }
-
-// Differ returns the members whose states differ from this one, and the first index with a difference.
-func (c *Core) Differ() map[uint64]uint64 { return c.digests.differ }
