@@ -92,7 +92,7 @@ func (m *model) event(t op.EventType, path string, n modelNode) {
 func (m *model) overQuota(path string, nodes, bytes int64) *op.Error {
 	for ; path != ""; path = op.Parent(path) {
 		q, ok := m.quotas[path]
-		if !ok {
+		if !ok || m.noQuotas {
 			continue
 		}
 		haveNodes, haveBytes := nodes, bytes

@@ -26,6 +26,8 @@ type model struct {
 	events []op.Event
 	nEvent int   // of the current request
 	bytes  int64 // of its events
+
+	noQuotas bool // during a trial; see model_room_test.go
 }
 
 type modelNode struct {
@@ -289,7 +291,7 @@ func (m *model) sequenced(r *op.Request) op.Result {
 		delete(s.results, s.low)
 	}
 	m.sessions[s.id] = s
-	free := m.free(s.client)
+	free := m.free(s.client) + m.quarters(r)*(1<<20)/4
 	if m.administers(r) {
 		free = 1 << 60
 	}
@@ -324,6 +326,9 @@ func (m *model) keyed(r *op.Request) op.Result {
 	free, ok := m.freeForKey(id, client)
 	for !ok && m.stateVersion >= 2 && m.drop(1) {
 		free, ok = m.freeForKey(id, client)
+	}
+	if q := m.quarters(r); q > 0 {
+		free, ok = free+q*(1<<20)/4, true // no history has enough keys to use up a reserve
 	}
 	if !ok && m.administers(r) {
 		return m.decide(r, 1<<62, m.limits.RequestBytes)
@@ -403,7 +408,7 @@ func (m *model) decide(r *op.Request, free, reads int64) op.Result {
 	}
 	m.zxid++
 	if x, ok := r.Op.(*op.Txn); ok {
-		return m.decided(m.txn(r, x, free, reads))
+		return m.decided(m.beyondQuotas(func() op.Result { return m.txn(r, x, free, reads) }))
 	}
 	if answerBound(r.Op) > free {
 		return m.decided(no(op.WindowFull, ""))
@@ -420,7 +425,7 @@ func (m *model) decide(r *op.Request, free, reads int64) op.Result {
 	case *op.SetLimits:
 		return m.decided(m.setLimits(r, x))
 	}
-	return m.decided(m.write(r, r.Op))
+	return m.decided(m.beyondQuotas(func() op.Result { return m.write(r, r.Op) }))
 }
 
 // Transactions.

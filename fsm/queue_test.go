@@ -111,7 +111,7 @@ func TestReceiveRights(t *testing.T) {
 		"a hidden item":      {[]op.Op{all, push, grant(push.Path, op.Make)}, op.Denied},
 		"no right to count":  {[]op.Op{all, push, grant(queue+"/attempts", op.Read)}, op.Denied},
 		"the ACL of a queue": {[]op.Op{all, push, &op.SetACL{Path: queue, ACL: readOnly}}, op.Denied},
-		"a quota":            {[]op.Op{all, push, &op.SetQuota{Path: queue, Quota: op.Quota{HardCount: 5}}}, op.QuotaExceeded},
+		"a quota":            {[]op.Op{all, push, &op.SetQuota{Path: queue, Quota: op.Quota{HardCount: 5}}}, op.OK},
 	} {
 		m := closed(t, append([]op.Op{&op.SetAccount{Name: "eve"}, grant("/other", op.Read)}, test.ops...)...)
 		apply := func(session op.SessionID, o op.Op) op.Result {

@@ -213,21 +213,21 @@ func TestCrashFailsOneItem(t *testing.T) {
 	}
 }
 
-// TestKeepFaults: a worker reports a full quota once and waits for its end. It ends if it may not use the queue.
+// TestKeepFaults: a worker reports once that a limit of its session refuses claims, and waits for its end. It ends if it may not use the queue.
 func TestKeepFaults(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		ctx, q := w.Context(), queue.New(w.Client, "jobs")
-		setQuota := func(nodes int64) {
-			clustertest.Must(w.Client.Conn().Do(ctx, &op.SetQuota{Path: "/queues/jobs", Quota: op.Quota{HardCount: nodes}}))
+		setLimit := func(bytes int64) {
+			clustertest.Must(w.Client.Conn().Do(ctx, &op.SetLimits{Limits: op.Limits{EventBytes: bytes}}))
 			time.Sleep(time.Minute)
 		}
 		clustertest.Must(q.Push(ctx, nil))
-		setQuota(4)
+		setLimit(10)
 		reports := make(chan error, 100)
 		nothing := func(context.Context, *queue.Item) error { return nil }
 		stop := keep(w, func(gap error) { reports <- gap }, nothing)
 		time.Sleep(time.Minute)
-		setQuota(0)
+		setLimit(1 << 20)
 		stop()
 		if len(reports) != 2 || !errors.Is(<-reports, coord.ErrQuotaExceeded) || <-reports != nil || clustertest.Must(q.Info(ctx)).Len != 0 {
 			t.Error("the worker didn't report the quota and continue")

@@ -100,6 +100,9 @@ func (d *Disk) Free() int64 {
 	if err != nil {
 		return replica.UnknownSpace
 	}
+	if d.Store.LacksInodes() { // what is left of the log's current file is for deletions
+		return 0
+	}
 	if n >= lastBytes {
 		n += min(d.Store.Reserved(), math.MaxInt64-n)
 	}

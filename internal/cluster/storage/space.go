@@ -15,6 +15,9 @@ func (s *Store) Free() (int64, error) {
 	return free, err
 }
 
+// LacksInodes reports whether the log can't begin another file, however many bytes are free.
+func (s *Store) LacksInodes() bool { return s.fs.LacksInodes(s.dir) }
+
 // Total returns the number of bytes that the directory's file system can store when it is empty.
 func (s *Store) Total() (int64, error) {
 	_, total, err := s.space()

@@ -179,6 +179,8 @@ func (h hooked) Free(dir string) (free, total int64, err error) {
 	return free, total, err
 }
 
+func (h hooked) LacksInodes(dir string) bool { return h.fs.LacksInodes(dir) }
+
 type hookedFile struct {
 	h    hooked
 	name string

@@ -17,15 +17,16 @@ import (
 // Mem is a file system in memory, for members without a disk and for tests, which can crash it. It starts no
 // goroutines. Its behaviour depends only on its callers and on the rand.Rand passed to Crash.
 type Mem struct {
-	mu      sync.Mutex
-	names   map[string]*content // the current names
-	durable map[string]*content // the names after a power failure that undoes all it can
-	changes map[string][]change // changes that the next SyncDir makes durable, by directory, oldest first
-	dirs    map[string]struct{} // directories are durable at once
-	locks   map[string]*memLock // by file name
-	limit   int64               // number of bytes that fit, if limited
-	limited bool
-	life    int // number of crashes; handles from before a crash are closed
+	mu       sync.Mutex
+	names    map[string]*content // the current names
+	durable  map[string]*content // the names after a power failure that undoes all it can
+	changes  map[string][]change // changes that the next SyncDir makes durable, by directory, oldest first
+	dirs     map[string]struct{} // directories are durable at once
+	locks    map[string]*memLock // by file name
+	limit    int64               // number of bytes that fit, if limited
+	limited  bool
+	noInodes bool
+	life     int // number of crashes; handles from before a crash are closed
 }
 
 // change is a change of a directory: it removes the name drop and adds the name add for node. Either may be empty.
@@ -113,6 +114,20 @@ func (m *Mem) SetFree(n int64) {
 	m.limited, m.limit = n >= 0, m.used()+n
 }
 
+// SetInodesUsedUp decides whether Create fails for lack of inodes.
+func (m *Mem) SetInodesUsedUp(usedUp bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.noInodes = usedUp
+}
+
+// LacksInodes implements FS.
+func (m *Mem) LacksInodes(string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.noInodes
+}
+
 func (m *Mem) used() (n int64) {
 	for _, c := range m.names {
 		n += c.size
@@ -161,6 +176,9 @@ func (m *Mem) Create(name string) (File, error) {
 	}
 	if _, err := m.file("create", name); !errors.Is(err, fs.ErrNotExist) {
 		return nil, &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
+	}
+	if m.noInodes {
+		return nil, &fs.PathError{Op: "create", Path: name, Err: syscall.ENOSPC}
 	}
 	c := new(content)
 	m.change(change{add: path.Clean(name), node: c})

@@ -3,6 +3,7 @@
 package vfs
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"math"
@@ -67,6 +68,21 @@ func (osFS) Free(dir string) (free, total int64, err error) {
 	}
 	free, total = space(&st)
 	return free, total, nil
+}
+
+// LacksInodes tries to create a file before it says yes, because some network file systems always report that no inode is free.
+// If statfs fails, Free returns that error.
+func (osFS) LacksInodes(dir string) bool {
+	var st unix.Statfs_t
+	if err := again(func() error { return unix.Statfs(dir, &st) }); err != nil || st.Files == 0 || st.Ffree != 0 {
+		return false
+	}
+	f, err := os.CreateTemp(dir, "inode-*.tmp")
+	if err == nil {
+		f.Close()
+		os.Remove(f.Name())
+	}
+	return errors.Is(err, unix.ENOSPC)
 }
 
 // space returns the number of bytes that an unprivileged process can store, now and in an empty file system.

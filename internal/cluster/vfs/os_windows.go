@@ -70,6 +70,8 @@ func (osFS) Free(dir string) (free, total int64, err error) {
 	return int64(min(available, unlimited)), int64(min(size, unlimited)), nil
 }
 
+func (osFS) LacksInodes(string) bool { return false }
+
 func datasync(f *os.File) error { return f.Sync() }
 
 // allocate extends the file, which reserves the space on NTFS.

@@ -36,6 +36,8 @@ type FS interface {
 	// Free returns the number of bytes that an unprivileged process can still store in the directory's file system, and
 	// the number if that were empty. If the file system doesn't report sizes, both are very high.
 	Free(dir string) (free, total int64, err error)
+	// LacksInodes reports whether no file can be created in the directory, however many bytes are free.
+	LacksInodes(dir string) bool
 }
 
 // File is an open file. Several goroutines may call ReadAt and WriteAt at the same time if their ranges don't overlap.

@@ -10,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -26,7 +27,7 @@ func Submit(ctx context.Context, b frontend.Backend, g *access.Guard, who *acces
 			}
 		}
 	}
-	return NameLimit(b, o, g.Do(ctx, who, r))
+	return NameLimit(b, who, o, g.Do(ctx, who, r))
 }
 
 // smallData is the size up to which a refused value costs the log less than checking it costs all other writes.
@@ -88,18 +89,18 @@ func exceeds(e *op.Error, l limit) string {
 }
 
 // NameLimit returns res, the result of o. If its error is about a limit and has no text, it returns a copy that names the limit.
-func NameLimit(b frontend.Backend, o op.Op, res *op.Result) *op.Result {
+func NameLimit(b frontend.Backend, who *access.Caller, o op.Op, res *op.Result) *op.Result {
 	if res.Err == nil || res.Err.Detail != "" || (res.Err.Limit == 0 && res.Err.Code != op.BadPath && res.Err.Code != op.WindowFull) {
 		return res
 	}
 	out, e := *res, *res.Err
-	e.Detail = describe(b, o, &e)
+	e.Detail = describe(b, who, o, &e)
 	out.Err = &e
 	return &out
 }
 
 // describe returns the reason of e, or "".
-func describe(b frontend.Backend, o op.Op, e *op.Error) string {
+func describe(b frontend.Backend, who *access.Caller, o op.Op, e *op.Error) string {
 	if bad, ok := errors.AsType[*op.Error](op.CheckPath(e.Path)); ok && e.Code == op.BadPath && e.Path != "" {
 		return bad.Detail
 	}
@@ -107,15 +108,35 @@ func describe(b frontend.Backend, o op.Op, e *op.Error) string {
 	if !ok || err != nil {
 		return ""
 	}
-	if _, isTxn := o.(*op.Txn); isTxn && e.Code == op.WindowFull && e.Outcome == op.Decided {
-		return fmt.Sprintf("there is no room to keep the response for a retry (limits session_results, %d bytes, and all_results); "+
-			"split the transaction, or send it without a session and a key", v.Limits().SessionResults)
+	if e.Code == op.WindowFull {
+		return describeWindow(v.Limits(), o, e)
 	}
 	var reasons []string
 	for _, l := range limitsHit(v, o, e) {
 		reasons = append(reasons, exceeds(e, l))
 	}
-	return strings.Join(reasons, "; or ")
+	text := strings.Join(reasons, "; or ")
+	if _, opens := o.(*op.OpenSession); opens && e.Code == op.QuotaExceeded {
+		return text + "; raise it with coord limits sessions=N, or " + room.EndSessions
+	}
+	if u, _ := v.Usage(e.Path); e.Code == op.QuotaExceeded && u.Quota != (op.Quota{}) {
+		return text + ". " + v.LargestIn(e.Path, e.Limit == u.Quota.HardCount, who.Auth).String()
+	}
+	return text
+}
+
+// describeWindow returns the reason of a window_full error. The error doesn't say which limit it was.
+func describeWindow(l op.Limits, o op.Op, e *op.Error) string {
+	shared := fmt.Sprintf("the responses that are stored for this client's retries have reached all_results (%d bytes) or "+
+		"principal_keys (%d keys): %s", l.AllResults, l.PrincipalKeys, room.ExpireResponses)
+	switch _, isTxn := o.(*op.Txn); {
+	case e.Outcome != op.Decided:
+		return fmt.Sprintf("the session has %d unacknowledged responses (limit seq_window), or %s", l.SeqWindow, shared)
+	case isTxn:
+		return fmt.Sprintf("there is no room to keep the response for a retry (limit session_results, %d bytes): "+
+			"split the transaction, or send it without a session and a key. Or %s", l.SessionResults, shared)
+	}
+	return shared
 }
 
 // limitsHit returns the limits that can have caused e. Several limits can have the same value, so the operation decides too.

@@ -161,7 +161,7 @@ func (r *request) result() *op.Result {
 func (c *conn) appendWritten(r *request) error {
 	res := r.result()
 	r.audit.End(res)
-	res = handler.NameLimit(c.s.backend, r.op, res)
+	res = handler.NameLimit(c.s.backend, c.who(), r.op, res)
 	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
 		e := *res.Err // an earlier copy may have taken effect
 		e.Outcome = op.Unknown

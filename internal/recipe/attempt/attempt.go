@@ -162,7 +162,7 @@ var never = []op.Op{&op.Check{Path: op.Root, If: op.Cond{Absent: true}}}
 
 func isNever(err error) bool {
 	e, ok := errors.AsType[*op.Error](err)
-	return ok && e.Outcome == op.Decided && e.Path == op.Root
+	return ok && e.Code == op.NodeExists && e.Outcome == op.Decided && e.Path == op.Root
 }
 
 // moved reports whether a transaction failed because of a concurrent write.

@@ -17,19 +17,30 @@ const UnknownSpace = math.MaxInt64
 
 // space has the rules for disks that are nearly or completely full.
 type space struct {
-	c    *Core
-	free int64 // bytes on this member's disk
+	c       *Core
+	free    int64 // bytes on this member's disk
+	written int64 // bytes of the entries that were applied since free was set
 }
 
 // Free sets the free space on this member's disk. The other members are told.
 func (c *Core) Free(bytes int64) {
 	had := c.space.enough(c.cfg.Self)
-	c.space.free = bytes
+	c.space.free, c.space.written = bytes, 0
 	switch has := c.space.enough(c.cfg.Self); {
 	case had && !has:
-		c.cfg.Raise(condition.LowSpace, "", "less than "+phrase.Mebibytes(c.cfg.MinFreeSpace)+" (--space-mark) is free", "free", phrase.Mebibytes(bytes))
+		c.cfg.Raise(condition.LowSpace, "", "less than "+phrase.Mebibytes(c.cfg.MinFreeSpace)+" (--space-mark) is free, or no inode", "free", phrase.Mebibytes(bytes))
 	case !had && has:
 		c.cfg.Clear(condition.LowSpace, "")
+	}
+}
+
+// logged counts an entry as used space until the next measurement. A fast writer would otherwise use up the space between the
+// mark and a full disk, which deletions need.
+func (s *space) logged(bytes int) {
+	const step = 256 << 10
+	s.written += int64(bytes)
+	if s.written >= step && s.free != UnknownSpace && !s.c.Replaying() {
+		s.c.Free(s.free - s.written)
 	}
 }
 
@@ -103,7 +114,7 @@ func (s *space) why() string {
 		}
 	}
 	return fmt.Sprintf("too little free space on the disk of the data directory: %s, and writes require %s (--space-mark): "+
-		"free space there, or delete nodes; writes then continue", strings.Join(full, ", "), phrase.Mebibytes(s.c.cfg.MinFreeSpace))
+		"free space or inodes there, or delete nodes; writes then continue", strings.Join(full, ", "), phrase.Mebibytes(s.c.cfg.MinFreeSpace))
 }
 
 // of returns the free space of a member, 0 if it has never reported.
@@ -118,61 +129,4 @@ func (s *space) of(id uint64) int64 {
 func (s *space) enough(id uint64) bool {
 	unknown := id != s.c.cfg.Self && !s.c.contacts.of(id).heard()
 	return unknown || s.c.cfg.MinFreeSpace == 0 || s.of(id) >= s.c.cfg.MinFreeSpace
-}
-
-// sessionsWhileFull is how many more sessions ZooKeeper's clients may open in a full cluster.
-const sessionsWhileFull = 1000
-
-// admitsWhileFull reports whether a full cluster accepts a request. A ZooKeeper client can't delete anything without a session.
-func (q *requests) admitsWhileFull(o op.Op) bool {
-	if o.Verb() != op.VerbOpenZooKeeperSession {
-		return frees(o)
-	}
-	sessions := q.c.pub.View.Counts().Sessions
-	if q.maxSessions == 0 {
-		q.maxSessions = sessions + sessionsWhileFull
-	}
-	return sessions < q.maxSessions
-}
-
-// frees reports whether a request frees space, ends something, or changes limits or a quota. Such requests are
-// always accepted, so that users can empty a full cluster, keep it from filling up again, and release their locks.
-func frees(o op.Op) bool {
-	switch o := o.(type) {
-	case *op.Delete, *op.CloseSession, *op.Attach, *op.Adopt, *op.Withdraw, *op.SetTimeout, *op.SetLimits, *op.SetQuota, *op.ClearHistory:
-		return true
-	case *op.OpenStandby: // ZooKeeper stays fenced until the attempt is cancelled
-		return true
-	case *op.Txn:
-		return concludes(o.Then) && concludes(o.Else)
-	}
-	return o.Verb().Administrative() // a client that fills the disk must not prevent its own removal
-}
-
-// maxNote is how many bytes a node may have that a transaction writes while it ends something.
-const maxNote = 1 << 10
-
-// concludes reports whether operations delete at least as many nodes as they write. For example, releasing a lock
-// deletes its node, and writes when that happened.
-func concludes(ops []op.Op) bool {
-	left := 0
-	for _, o := range ops {
-		switch o := o.(type) {
-		case *op.Delete:
-			left++
-		case *op.Set:
-			left--
-			if len(o.Data) > maxNote {
-				return false
-			}
-		case *op.Create:
-			left--
-			if len(o.Data)+len(o.Path) > maxNote || o.ACL != nil {
-				return false
-			}
-		case *op.SetACL, *op.Lead, *op.Receive:
-			return false
-		}
-	}
-	return left >= 0
 }

@@ -1,0 +1,100 @@
+package fsm
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/op"
+)
+
+// What takes the room, for the text of a refusal. No decision depends on it.
+
+// Largest returns what takes most of the state's memory. It names only nodes that the caller may see.
+func (v *View) Largest(auth []op.Identity) room.Use {
+	s := v.State.(*state)
+	sessions := sessionBytes*int64(s.sessions.Len()) + min(s.textBytes, op.MaxMetadata*int64(s.sessions.Len()))
+	switch max(s.nodeMemory, sessions, s.answerBytes) {
+	case sessions:
+		return room.Use{Kind: room.Sessions, Amount: phrase.Mebibytes(sessions)}
+	case s.answerBytes:
+		return room.Use{Kind: room.Responses, Amount: phrase.Mebibytes(s.answerBytes)}
+	}
+	perNode := (s.nodeMemory - s.dataBytes) / int64(s.nodes.Len()) // on average, because subtrees have no count of their memory
+	u, bytes := s.largestIn(op.Root, auth, func(nodes, bytes int64) int64 { return perNode*nodes + bytes })
+	u.Amount = phrase.Mebibytes(bytes)
+	return u
+}
+
+// LargestIn is like Largest for the subtree of a quota, by the number of nodes or by the size of their data.
+func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use {
+	unit, measure := "byte", func(_, bytes int64) int64 { return bytes }
+	if byNodes {
+		unit, measure = "node", func(nodes, _ int64) int64 { return nodes }
+	}
+	u, amount := v.State.(*state).largestIn(path, auth, measure)
+	u.Amount = phrase.Plural(int(amount), unit)
+	return u
+}
+
+// maxCompared is the number of children of a node that largestIn looks at. A client can repeat a refused request very often.
+const maxCompared = 200
+
+// plainPath matches the paths that a person can paste into a shell.
+var plainPath = regexp.MustCompile(`^[\w/.:@=+-]{1,200}$`)
+
+// largestIn descends from path while one child has a large part of the subtree. It ends at a queue or a configuration, which
+// have their own ways to make room.
+func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, bytes int64) int64) (room.Use, int64) {
+	sizeOf := func(path string) int64 {
+		u, _ := s.Usage(path)
+		return measure(u.Nodes, u.Bytes)
+	}
+	if !plainPath.MatchString(path) {
+		return room.Use{Path: op.Root}, 0
+	}
+	for {
+		size := sizeOf(path)
+		if u, ok := recipeUse(path, size, sizeOf); ok {
+			return u, size
+		}
+		next, most := "", int64(0)
+		ephemeral := false
+		compared := 0
+		for name := range s.ChildNames(path) {
+			child := op.Join(path, name)
+			if n := sizeOf(child); n > most {
+				next, most = child, n
+			}
+			ephemeral = ephemeral || s.Owner(child) != 0
+			compared++
+			if compared == maxCompared {
+				break
+			}
+		}
+		// Nobody can delete the root, so a smaller part of it is worth naming.
+		large := most > size/2 || (path == op.Root && most > size/8)
+		switch {
+		case ephemeral && path != op.Root:
+			return room.Use{Kind: room.Ephemerals, Path: path}, size
+		case !large || !plainPath.MatchString(next) || undeletable(next) || !s.May(path, auth, op.Read) || !s.May(next, auth, op.Read):
+			return room.Use{Path: path}, size
+		}
+		path = next
+	}
+}
+
+// recipeUse describes the node at path if that is a queue or a configuration, or a part of a queue.
+func recipeUse(path string, size int64, sizeOf func(string) int64) (u room.Use, ok bool) {
+	queue, rest := splitQueue(path)
+	switch {
+	case strings.HasPrefix(rest, failedDir), queue == path && sizeOf(queue+failedDir) > size/2:
+		return room.Use{Kind: room.FailedItems, Path: queue}, true
+	case queue != "":
+		return room.Use{Kind: room.Items, Path: queue}, true
+	case op.Parent(path) == "/config":
+		return room.Use{Kind: room.Versions, Path: path}, sizeOf(path+"/.history") > size/2
+	}
+	return u, false
+}

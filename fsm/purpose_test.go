@@ -1,0 +1,111 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/op"
+)
+
+// TestDemandChangesNothing: a member that tries requests decides all later ones like a member that doesn't.
+func TestDemandChangesNothing(t *testing.T) {
+	seen := map[room.Purpose]bool{}
+	for seed := range uint64(20) {
+		trying, plain := initial(), initial()
+		g := newGenerator(seed)
+		for range 100 {
+			g.look(plain)
+			b := g.batch(3)
+			for _, r := range b.Requests {
+				seen[trying.demand(r).Purpose] = true
+			}
+			got, want := trying.Apply(b), plain.Apply(b)
+			if eventLines(got.Events) != eventLines(want.Events) || trying.Digest() != plain.Digest() || trying.Size() != plain.Size() {
+				t.Fatalf("seed %d: after trials, a batch has the events\n%s\nand another state than without them:\n%s",
+					seed, eventLines(got.Events), eventLines(want.Events))
+			}
+		}
+		audit(t, trying)
+	}
+	if !seen[room.Adds] || !seen[room.Inspects] || !seen[room.Connects] || !seen[room.Frees] {
+		t.Errorf("the random requests had only the purposes %v", seen)
+	}
+}
+
+// play applies requests in the notation of a scenario, which must succeed.
+func (s *scenario) play(lines ...string) {
+	for _, line := range lines {
+		r := s.parse(line)
+		res := s.m.Apply(&op.Batch{Requests: []*op.Request{r}}).Results[0]
+		if res.Err != nil {
+			s.t.Fatalf("the request %q has failed: %v", line, res.Err)
+		}
+		s.remember(r.Op, &res)
+	}
+}
+
+func newScenario(t *testing.T, lines ...string) *scenario {
+	s := &scenario{t: t, m: initial(), zxids: map[string]uint64{}}
+	s.play("set_level level=6", "open_session name=a")
+	s.play(lines...)
+	return s
+}
+
+func TestDemand(t *testing.T) {
+	s := newScenario(t, "key=p/1 create /a 12345", "session=@a create /e kind=ephemeral", "create /q/items/n- sequence=1 parents=1")
+	for line, want := range map[string]room.Demand{
+		"set /a 1234":                                   {Purpose: room.Frees},
+		"set /a 54321":                                  {Purpose: room.Adds},
+		"set /a 123456":                                 {Purpose: room.Adds, Grows: true},
+		"key=p/1 create /a 12345":                       {Purpose: room.Frees},
+		"txn then delete /a; create /b 12345":           {Purpose: room.Frees},
+		"txn then set_quota /a count=1":                 {Purpose: room.Frees},
+		"txn then":                                      {Purpose: room.Inspects},
+		"create /a":                                     {Purpose: room.Inspects},
+		"key=p/2 create /a":                             {Purpose: room.Inspects, Grows: true},
+		"create /a big=9000":                            {Purpose: room.Adds, Grows: true},
+		"create /none/b big=9000":                       {Purpose: room.Inspects},
+		"txn then delete /e; create /b note":            {Purpose: room.Finishes, Grows: true},
+		"txn then delete /a; create /b 123456":          {Purpose: room.Adds, Grows: true},
+		"txn if check /a then delete /a else create /b": {Purpose: room.Frees},
+		"txn if check /b then delete /a else create /b": {Purpose: room.Adds, Grows: true},
+		"session=@a create /q/taken/n-0000000000 kind=ephemeral parents=1": {Purpose: room.Receives, Grows: true},
+	} {
+		if got := s.m.demand(s.parse(line)); got != want {
+			t.Errorf("%s: demand = %+v, want %+v", line, got, want)
+		}
+	}
+}
+
+// TestRecordsAreBounded: a holder can't use the records of its lock to exceed a quota without end.
+func TestRecordsAreBounded(t *testing.T) {
+	s := newScenario(t, "session=@a create /locks/l/lock- kind=ephemeral sequence=1 parents=1", "set_quota / count=1")
+	const record = "create /history/locks/l/t- kind=ttl ttl=1h sequence=1 parents=1"
+	for range maxRecords {
+		s.play(record)
+	}
+	if res := s.m.Apply(&op.Batch{Requests: []*op.Request{s.parse(record)}}).Results[0]; res.Err == nil {
+		t.Errorf("record %d of a lock was accepted above the quota", maxRecords+1)
+	}
+}
+
+func TestLargest(t *testing.T) {
+	for _, test := range []struct {
+		lines []string
+		want  string
+	}{
+		{[]string{"create /app/cache/a big=200000 parents=1", "create /app/cache/b big=200000"}, "The largest part (0.4 MiB) is /app/cache: " +
+			"delete what is no longer needed there; coord rm -R /app/cache deletes all of it"},
+		{[]string{"create /config/shop/.history/1 big=200000 parents=1"}, "The largest part (0.2 MiB) is the versions of the configuration shop: " +
+			"coord rm -R /config/shop/.history deletes them, and keeps the values"},
+		{[]string{"session=@a create /services/web/1 big=200000 kind=ephemeral parents=1"}, "The largest part (0.2 MiB) is the ephemeral nodes " +
+			"in /services/web: they end with their sessions; " + room.EndSessions},
+		{[]string{"create /secret big=200000 acl=r+digest:ann:h"}, room.Use{Path: op.Root}.String()},
+		{[]string{"create /$(x) big=200000"}, room.Use{Path: op.Root}.String()},
+	} {
+		if got := fmt.Sprint(newScenario(t, test.lines...).m.View().Largest(nil)); got != test.want {
+			t.Errorf("after %q:\ngot  %s\nwant %s", test.lines, got, test.want)
+		}
+	}
+}

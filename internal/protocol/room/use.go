@@ -1,0 +1,59 @@
+package room
+
+import (
+	"fmt"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// Kind is a kind of data. Each has its own way to make room.
+type Kind int
+
+// The kinds.
+const (
+	Nodes       Kind = iota // of the subtree at Path; the root if no subtree stands out
+	Ephemerals              // children of Path
+	Items                   // of the queue at Path
+	FailedItems             // of the queue at Path
+	Versions                // of the configuration at Path
+	Sessions
+	Responses
+)
+
+// Use is what takes the largest part of the room below a limit.
+type Use struct {
+	Kind   Kind
+	Path   string // needs no quotes in a shell
+	Amount string // such as "1.5 MiB" or "300 nodes"
+}
+
+// EndSessions and ExpireResponses are the next steps if sessions or stored responses take the room.
+const (
+	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions kill or coord leases kill"
+	ExpireResponses = "they expire after key_window, which coord limits key_window=1m shortens"
+)
+
+// String names the use and the next step, as a sentence without its full stop.
+func (u Use) String() string {
+	name := op.Base(u.Path)
+	what, step := u.Path, "delete what is no longer needed there; coord rm -R "+u.Path+" deletes all of it"
+	switch u.Kind {
+	case Nodes:
+		if u.Path == op.Root {
+			return "Find the largest subtree with coord doctor, and delete what is no longer needed"
+		}
+	case Ephemerals:
+		what, step = "the ephemeral nodes in "+u.Path, "they end with their sessions; "+EndSessions
+	case Items:
+		what, step = "the backlog of the queue "+name, "start its workers, which can still receive items"
+	case FailedItems:
+		what, step = "the failed items of the queue "+name, "coord queues drop "+name+" --all deletes them"
+	case Versions:
+		what, step = "the versions of the configuration "+name, "coord rm -R "+u.Path+"/.history deletes them, and keeps the values"
+	case Sessions:
+		what, step = "sessions and leases", EndSessions
+	case Responses:
+		what, step = "the responses that are stored for retries", ExpireResponses
+	}
+	return fmt.Sprintf("The largest part (%s) is %s: %s", u.Amount, what, step)
+}
