@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"net"
@@ -10,11 +11,12 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// begin sends a request on a connection without buffers, and returns the response before its body is read.
-func (f *fixture) begin(target, accept string) *http.Response {
+// dialUnbuffered returns a connection on which the server's writes wait until they are read.
+func (f *fixture) dialUnbuffered() net.Conn {
 	f.t.Helper()
 	ln := memnet.Listen(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	go f.s.Serve(f.t.Context(), ln)
@@ -23,6 +25,13 @@ func (f *fixture) begin(target, accept string) *http.Response {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// begin sends a request, and returns the response before its body is read.
+func (f *fixture) begin(target, accept string) *http.Response {
+	f.t.Helper()
+	conn := f.dialUnbuffered()
 	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\nAccept: %s\r\nConnection: keep-alive\r\n\r\n", target, accept)
 	r, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil || r.StatusCode != http.StatusOK {
@@ -54,6 +63,36 @@ func TestSlowReadersOfOldStates(t *testing.T) {
 			if want := test.tight && test.changed; (err != nil) != want {
 				t.Errorf("GET %s with %+v: reading got %v, want an early end: %t", target, test, err, want)
 			}
+		}
+	}
+}
+
+// TestSlowInitialState: the same holds for a WebSocket watch, whose path counts too.
+func TestSlowInitialState(t *testing.T) {
+	testenv.Long(t)
+	dir := "/" + strings.Repeat("d", 5000)
+	for _, tight := range []bool{false, true} {
+		f := newFixture(t)
+		f.s.frontend.OldStates.Limit = 100_000
+		for i := range 8 {
+			f.must("PUT", fmt.Sprintf("/v1/nodes%s/%d?parents", dir, i), strings.Repeat("v", 1_000_000))
+		}
+		conn, err := wsOver(f.dialUnbuffered(), wsJSON)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.converse(conn, `{"id":1,"op":"hello"}`)
+		f.converse(conn, `{"id":2,"op":"watch","recursive":true,"initial":true,"path":"`+dir+`"}`)
+		if used := f.s.frontend.Memory.Usage().Used; used < 2*int64(len(dir))+frontend.ConnBytes {
+			t.Errorf("a connection and a watch with a path of %d bytes count as %d", len(dir), used)
+		}
+		f.must("PUT", "/v1/nodes"+dir+"/7", "new")
+		f.s.frontend.SetTight(tight)
+		for page := []byte(nil); err == nil && !bytes.Contains(page, []byte(dir+"/7")); {
+			_, page, err = conn.ReadMessage()
+		}
+		if (err != nil) != tight {
+			t.Errorf("with tight = %t, reading the initial state got %v", tight, err)
 		}
 	}
 }

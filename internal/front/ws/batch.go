@@ -8,6 +8,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
@@ -20,6 +21,8 @@ type batch struct {
 	answers []*request // requests whose responses aren't encoded yet
 	events  []op.Zxid  // the events in buf whose delivery time is measured
 	taken   int64      // memory budget that large responses in buf use
+
+	unhold func() // ends the hold of the states that the answers read; nil until something large is sent
 
 	at time.Duration // when the latest responses were appended; 0 if the clock wasn't read yet
 
@@ -36,6 +39,12 @@ func (c *conn) send(q *queue, end *ending) (more bool) {
 		if p := recover(); p != nil {
 			c.panicked(p)
 			c.ws.Close()
+		}
+	}()
+	defer func() {
+		if c.out.unhold != nil {
+			c.out.unhold()
+			c.out.unhold = nil
 		}
 	}()
 	err := c.sendQueue(q, end != nil)
@@ -133,6 +142,9 @@ func (c *conn) flush() error {
 		return nil
 	}
 	defer c.freeRoom()
+	if len(p) >= frontend.LargeAnswer && len(c.out.answers) > 0 && c.out.unhold == nil {
+		c.out.unhold = c.hold()
+	}
 	c.out.frames = 0
 	c.out.at = 0
 	c.out.knowsLeader = false
@@ -155,6 +167,12 @@ func (c *conn) flush() error {
 	}
 	c.out.events = c.out.events[:0]
 	return nil
+}
+
+// hold counts the current state as kept by the connection, until release is called. If the member needs the memory, the connection
+// breaks: a last frame would wait behind what the client hasn't read.
+func (c *conn) hold() (release func()) {
+	return c.s.frontend.Hold(c.who().Client, frontend.WholeState, func() { go c.ws.Close() })
 }
 
 // freeRoom returns the memory budget of responses that were sent or dropped.

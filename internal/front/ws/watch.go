@@ -45,6 +45,7 @@ type subscription struct {
 	id     uint64
 	stream *watch.Stream // nil before the watch has started
 	state  *fsm.View     // the initial state, while it is being sent; otherwise nil
+	unhold func()        // ends the hold of state
 	after  string        // the last path of it that was sent
 	pos    op.Zxid       // all matching events up to here were sent
 	told   op.Zxid       // the last zxid that was sent to the client
@@ -79,7 +80,7 @@ func (c *conn) reserve(w *subscription) error {
 			Detail: "too many watches on this connection; watch a subtree instead of each node, or end some",
 		}
 	}
-	if err := c.s.frontend.Watches.Take(c.who().Client, 1); err != nil {
+	if err := c.s.frontend.Watches.TakeWith(c.who().Client, len(w.filter.Path)); err != nil {
 		return err
 	}
 	if c.watches.byID == nil {
@@ -106,7 +107,7 @@ func (c *conn) takeOutLocked(w *subscription) bool {
 		return false
 	}
 	delete(c.watches.byID, w.id)
-	c.s.frontend.Watches.Give(c.who().Client, 1)
+	c.s.frontend.Watches.GiveWith(c.who().Client, len(w.filter.Path))
 	return true
 }
 
@@ -114,10 +115,17 @@ func (c *conn) takeOutLocked(w *subscription) bool {
 func (w *subscription) close() {
 	if w.stream != nil {
 		w.stream.Close()
-		w.stream, w.state = nil, nil
-		w.rest = nil
+		w.stream, w.rest = nil, nil
+		w.dropState()
 		w.gauge()
 	}
+}
+
+func (w *subscription) dropState() {
+	if w.unhold != nil {
+		w.unhold()
+	}
+	w.state, w.unhold = nil, nil
 }
 
 // unwatch ends a watch for the client. Its id is free at once, for the next requests in the pipeline. The sender closes
@@ -198,6 +206,7 @@ func (c *conn) appendWatching(r *request, f *frame.Watch) error {
 	c.out.buf = c.codec.append(c.out.buf, &frame.Watching{Watch: f.ID, Pos: w.pos})
 	// Events wait until deliverInitial has sent the last page.
 	if w.state != nil {
+		w.unhold = c.hold()
 		c.again(w)
 	} else {
 		w.stream.OnReady(func() { c.again(w) })
@@ -311,7 +320,7 @@ func (c *conn) deliverInitial(w *subscription) error {
 		w.after = page.Nodes[len(page.Nodes)-1].Path
 		c.again(w)
 	} else {
-		w.state = nil
+		w.dropState()
 		w.stream.OnReady(func() { c.again(w) })
 	}
 	return c.appended()
