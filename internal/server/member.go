@@ -236,7 +236,7 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 	c := member.Config{
 		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
 		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.Options.HistoryLimits(), AcceptCutTail: s.Options.AcceptCutTail,
-		JoinOnly: !s.Options.CreateCluster, JournalBytes: s.Options.JournalBytes,
+		JoinOnly: !s.Options.CreateCluster, JournalBytes: s.Options.JournalBytes, OldStateBytes: s.oldStateBytes(),
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
 			RaiseAfter: s.Options.RaiseLevelAfter, MaxData: s.maxData(), PreferredLeaders: s.Options.PreferredLeaders,
@@ -263,6 +263,12 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 // maxData returns the maximum size of the state for each member. Members in one process share its memory.
 func (s *server) maxData() int64 {
 	return cmp.Or(s.Options.MaxData, budget.Of(memory.Available()).MaxData()/int64(len(s.Members)))
+}
+
+// oldStateBytes returns how much of an old state fits beside one of the maximum size. It is at least 1, because 0 is no limit.
+func (s *server) oldStateBytes() int64 {
+	b := budget.Of(memory.Available())
+	return max((b.Data+b.OldStates)/int64(len(s.Members))-s.maxData(), 1)
 }
 
 func closeAll(listeners ...net.Listener) {

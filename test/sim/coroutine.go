@@ -145,7 +145,7 @@ func (d slowDisk) Flush() error { return d.write(false, 0, d.Disk.Flush) }
 // Install implements replica.Disk.
 func (d slowDisk) Install(in *replica.ReceivedSnapshot) error {
 	d.l.batchAt = d.l.w.now
-	d.l.replaced = &replacement{in, d.l.w.wrongStates[in.Machine.Digest()]}
+	d.l.replaced = &replacement{in, d.l.w.wrongStates[in.Digest]}
 	err := d.write(true, 0, func() error { return d.Disk.Install(in) })
 	d.l.installFailed = err != nil
 	return err

@@ -168,6 +168,7 @@ func (l *process) open() error {
 		return err
 	}
 	l.store, l.disk = store, adapter.NewDisk(store, found)
+	l.disk.TwoStatesFit = func() bool { return l.boot%2 == 0 }
 	l.disk.Reserve = l.w.profile.spaceMark() / 2
 	if err := l.disk.KeepReserve(); err != nil {
 		return err

@@ -32,6 +32,9 @@ type Disk struct {
 	// 0 for none.
 	Reserve int64
 
+	// TwoStatesFit reports whether a snapshot may be loaded while the member still has its own state. If it is nil, it may.
+	TwoStatesFit func() bool
+
 	Journal *journal.Journal // may be nil; see OpenJournal
 
 	size   atomic.Int64 // bytes of the current checkpoint
@@ -194,6 +197,10 @@ func (d *Disk) Compact(index uint64) error {
 // Install makes a received snapshot and its history current. It replaces the log, or only the checkpoint if the log is
 // kept.
 func (d *Disk) Install(in *replica.ReceivedSnapshot) error {
+	// First, so that a state which can't be loaded doesn't replace the member's own on the disk.
+	if err := d.loadReceived(in); err != nil {
+		return err
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := in.Content.(*received)

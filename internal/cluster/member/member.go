@@ -71,6 +71,9 @@ type Config struct {
 	History       watch.Limits    // of the event history
 	JournalBytes  int64           // limit of the journal; 0 for none
 
+	// OldStateBytes is the size up to which the member keeps its state while it loads a snapshot; 0 for no limit.
+	OldStateBytes int64
+
 	// Intercept may wrap the network and the clocks of the replica before it starts, to inject faults. It may be nil.
 	Intercept func(*replica.Options)
 }
@@ -96,6 +99,7 @@ type Member struct {
 	uptime    *suspend.Clock
 
 	replica atomic.Pointer[replica.Replica] // nil until the member has a cluster
+	loading atomic.Int32                    // snapshots that the replica is to load
 	offered atomic.Pointer[replica.Replica] // the same for the front ends; nil until they may use it
 	started chan struct{}                   // closed when offered is set
 	stopped atomic.Bool                     // Run has returned
@@ -346,6 +350,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	cfg.Raise, cfg.Clear = m.conditions.Raise, m.conditions.Clear
 	m.disk.Reserve = m.reserve()
 	m.disk.Pace = pace(ctx)
+	m.disk.TwoStatesFit = m.twoStatesFit
 	if err := m.disk.KeepReserve(); err != nil {
 		return err
 	}

@@ -8,3 +8,9 @@ func (m *Member) SetMemoryUse(used int64, p budget.Pressure) {
 		r.SetMemoryUse(used, p)
 	}
 }
+
+// twoStatesFit is Disk.TwoStatesFit.
+func (m *Member) twoStatesFit() bool {
+	size, _ := m.replica.Load().Published().View.Memory()
+	return m.cfg.OldStateBytes == 0 || size <= m.cfg.OldStateBytes
+}

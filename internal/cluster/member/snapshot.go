@@ -207,7 +207,7 @@ type received struct {
 	history []storage.ChunkInfo
 }
 
-// Receive receives a snapshot of size bytes, verifies it completely, and returns it loaded and durable. Install makes
+// Receive receives a snapshot of size bytes, verifies it, and returns it durable, and loaded if TwoStatesFit. Install makes
 // it current, or Discard deletes it. If the connection breaks, the received part of the checkpoint is kept while the
 // process runs, and the next transfer of the same checkpoint continues there. Only one snapshot can be received at a
 // time.
@@ -216,7 +216,7 @@ func (d *Disk) Receive(head []byte, size int64, from Arrival) (*replica.Received
 	if err != nil {
 		return nil, fmt.Errorf("couldn't read a snapshot's header: %w", err)
 	}
-	a := &arriving{header: h, disk: d, from: from}
+	a := &arriving{header: h, disk: d, from: from, loads: d.TwoStatesFit == nil || d.TwoStatesFit()}
 	if a.in, err = d.beginReceiving(h.info); err != nil {
 		return nil, err
 	}
@@ -268,6 +268,7 @@ type arriving struct {
 	disk  *Disk
 	in    *storage.Incoming
 	from  Arrival
+	loads bool // the state is loaded while it arrives
 	asked bool // the start offset was sent
 	broke bool // the connection broke
 }
@@ -289,14 +290,16 @@ func (a *arriving) receive() (*replica.ReceivedSnapshot, error) {
 	for i := range chunks {
 		chunks[i].Seq = staged[i].Seq
 	}
-	return &replica.ReceivedSnapshot{Message: a.message, Machine: machine, History: chunks, Size: file.Size, Content: &received{file, staged}}, nil
+	return &replica.ReceivedSnapshot{
+		Message: a.message, Machine: machine, Digest: fsm.Digest(file.Digest), History: chunks, Size: file.Size, Content: &received{file, staged},
+	}, nil
 }
 
 // state loads the state while the rest of it arrives. It also verifies the part from an earlier transfer. If that is
 // damaged, the transfer starts again at 0.
 func (a *arriving) state() (*fsm.Machine, error) {
 	had := a.in.Offset() > 0
-	m, err := readState(io.MultiReader(a.in.Reader(), a), a.info)
+	m, err := a.read(io.MultiReader(a.in.Reader(), a))
 	if err == nil || a.asked || !had {
 		return m, err
 	}
@@ -304,7 +307,33 @@ func (a *arriving) state() (*fsm.Machine, error) {
 	if a.in, err = a.disk.Store.Receive(a.info); err != nil {
 		return nil, err
 	}
-	return readState(a, a.info)
+	return a.read(a)
+}
+
+// read verifies a checkpoint, and returns its state if that is to be loaded now.
+func (a *arriving) read(r io.Reader) (*fsm.Machine, error) {
+	if a.loads {
+		return readState(r, a.info)
+	}
+	c, err := storage.NewCheckpointReader(r, a.info.File)
+	if err == nil {
+		_, err = io.Copy(io.Discard, c)
+	}
+	return nil, err
+}
+
+// loadReceived loads the state of a snapshot, unless Receive has.
+func (d *Disk) loadReceived(in *replica.ReceivedSnapshot) error {
+	if in.Machine != nil {
+		return nil
+	}
+	f, err := d.Store.OpenReceived(in.Content.(*received).info)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	in.Machine, err = readState(io.NewSectionReader(f, 0, f.Info.Size), f.Info)
+	return err
 }
 
 // Read reads the next bytes of the checkpoint from the connection, and stores them.

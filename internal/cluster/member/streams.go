@@ -77,6 +77,10 @@ func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) (e
 		return err
 	}
 	h.m.log.Info("received a snapshot", "peer", h.m.nameOf(from), "index", in.Message.GetSnapshot().GetMetadata().GetIndex(), "chunks", len(in.History))
+	if in.Machine == nil {
+		h.m.loading.Add(1)
+		defer h.m.loading.Add(-1)
+	}
 	return r.ReceiveSnapshot(from, in)
 }
 

@@ -193,6 +193,16 @@ func (s *Store) OpenCheckpoint() (*CheckpointFile, error) {
 	return &CheckpointFile{s.current, f, name}, nil
 }
 
+// OpenReceived opens a checkpoint that Incoming.Finish has returned, and that isn't installed or discarded yet.
+func (s *Store) OpenReceived(info *Info) (*CheckpointFile, error) {
+	name := s.path(info.File)
+	f, err := s.fs.Open(name)
+	if err != nil {
+		return nil, fmt.Errorf("couldn't open the received checkpoint: %w", err)
+	}
+	return &CheckpointFile{info, f, name}, nil
+}
+
 // ReadAt reads bytes of the file without verifying them, to send them to another member. The receiver verifies them.
 func (c *CheckpointFile) ReadAt(p []byte, off int64) (int, error) { return c.f.ReadAt(p, off) }
 

@@ -188,6 +188,7 @@ type Core struct {
 	noFiles      bool       // the last read of the log returned ErrNoFiles
 	out          []Message
 	lastAck      ack  // of this tick, unless it may be lost
+	viewReplaced bool // the published view has other data than the machine, whatever their zxids are
 	ticked       bool // a tick has passed since the last iteration
 }
 
@@ -459,7 +460,9 @@ func (c *Core) publish() {
 	stale, until := c.stale(), c.currentUntil()
 	// Errors are compared by pointer: stale returns the same one while the reason stays.
 	fresh := c.pub.Serving != c.reads.serving || c.pub.FreshAt != c.reads.freshAt || c.pub.Stale != stale || c.pub.CurrentUntil != until
-	if members || fresh || c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level() {
+	changed := c.viewReplaced || c.pub.View.Zxid() != c.machine.Zxid() || c.pub.View.Level() != c.machine.Level()
+	if members || fresh || changed {
+		c.viewReplaced = false
 		c.pub = Published{
 			View: c.machine.View(), Serving: c.reads.serving, FreshAt: c.reads.freshAt, Stale: stale, CurrentUntil: until,
 			Removed: c.contacts.removed,

@@ -31,7 +31,7 @@ func (v *snapshotCheck) busy() bool { return len(v.cases) > 0 }
 
 // begin starts the check of a snapshot.
 func (v *snapshotCheck) begin(from uint64, in *ReceivedSnapshot) {
-	x := &snapshotCase{in: in, from: from, digest: in.Machine.Digest(), open: map[uint64]bool{}}
+	x := &snapshotCase{in: in, from: from, digest: in.digest(), open: map[uint64]bool{}}
 	for _, id := range v.c.conf.GetVoters() {
 		if id != v.c.cfg.Self && id != from {
 			x.open[id] = true

@@ -15,11 +15,13 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// ReceivedSnapshot is a snapshot from another member. It is complete, checked and loaded, and is to replace this
-// member's state.
+// ReceivedSnapshot is a snapshot from another member. It is complete and checked, and is to replace this member's state.
 type ReceivedSnapshot struct {
 	Message *raftpb.Message
+	// Machine is nil if the member has no memory for two states. The core then drops its own before the Write that installs the
+	// snapshot, and that Write must set Machine.
 	Machine *fsm.Machine
+	Digest  fsm.Digest    // of the state; needed only if Machine is nil
 	History []watch.Chunk // event history from the sender
 	Size    int64         // of its checkpoint in bytes
 	Content any           // data of the receiver, such as the file; the core doesn't use it
@@ -41,6 +43,13 @@ func (c *Core) decide(in *ReceivedSnapshot, refused error) {
 }
 
 func (in *ReceivedSnapshot) index() uint64 { return in.Message.GetSnapshot().GetMetadata().GetIndex() }
+
+func (in *ReceivedSnapshot) digest() fsm.Digest {
+	if in.Machine == nil {
+		return in.Digest
+	}
+	return in.Machine.Digest()
+}
 
 // snapshots sends checkpoints to other members, and installs theirs. The two directions share nothing.
 //
@@ -164,7 +173,21 @@ func (q *snapshots) received(s *raftpb.Snapshot) (install *ReceivedSnapshot, dis
 		q.c.decide(in, cmp.Or(in.refused, errUnwanted))
 	}
 	q.incoming, q.installing = nil, install
+	if install != nil && install.Machine == nil {
+		q.c.dropState()
+	}
 	return install, discard
+}
+
+// dropState frees the memory of the state for a snapshot. The core pauses until that is installed, so it needs no data meanwhile,
+// and a crash only loses what is on the disk too.
+func (c *Core) dropState() {
+	c.cfg.Log(Info, "dropping the old state to load a snapshot, because the memory can't hold both")
+	c.checkpoints.hurry() // it has a view
+	c.reads.halt()
+	c.machine.DropData()
+	c.viewReplaced = true
+	c.publish()
 }
 
 // installed replaces the state with that of the snapshot.
@@ -182,7 +205,7 @@ func (q *snapshots) installed(s *raftpb.Snapshot) {
 
 // replaceState replaces the state with a received one.
 func (c *Core) replaceState(in *ReceivedSnapshot, index, term uint64) {
-	c.machine = in.Machine
+	c.machine, c.viewReplaced = in.Machine, true
 	c.applied = index
 	c.appliedTerm = term
 	c.checkpoints.replaced(lastCheckpoint{index: index, size: in.Size, conf: in.Message.GetSnapshot().GetMetadata().GetConfState()})
