@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-var memoryLimit = flag.Int64("memory", 0, "`MiB` of memory for each process of TestMemoryLimit, such as 512")
+var memoryLimit = flag.Int64("memory", 0, "`MiB` of memory for each process of TestMemoryLimit and TestBudget, such as 512")
 
 // TestMemoryLimit: a member that is full by its default max-data survives everything that loads or copies its state. The kernel kills
 // a process that exceeds the limit.
@@ -137,9 +137,12 @@ func (l *limited) fill(p *process) {
 	if limit > float64(*memoryLimit<<20) {
 		l.t.Fatalf("max-data is %.0f, want a part of the limit", limit)
 	}
-	const perNode = 256
-	for ; (l.nodes+l.together)*(perNode+len(pathOfNode(0))+l.value) < int(limit*0.97); l.nodes += l.together {
-		l.write(p, "create", "", l.nodes)
+	for sample(l.t, scrape, "coord_state_bytes") < limit*0.95 {
+		for range 5 {
+			l.write(p, "create", "", l.nodes)
+			l.nodes += l.together
+		}
+		scrape, _ = p.must(l.t, "GET", "/metrics", "", nil)
 	}
 }
 

@@ -1,0 +1,316 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+var (
+	firstBudgetSeed = flag.Uint64("budget-first", 1, "first seed of TestBudget")
+	budgetSeeds     = flag.Uint64("budget-seeds", 1, "number of seeds of TestBudget")
+)
+
+// shortBudget is the memory of the short form, in MiB.
+const shortBudget = 160
+
+// TestBudget: nothing that the default limits admit kills a member.
+//
+// A leader and a learner are filled with shapes from a seed, until writes are refused. Then, all at once, clients use up every limit on
+// both members, large values are rewritten, exports and a backup stand still, the learner has to catch up by a snapshot, and both are
+// killed and started again.
+//
+// With -memory, each member runs in a control group of that size, which needs root. Without it, GOMEMLIMIT gives the members a small
+// budget, and the test fails if their peaks exceed the container for which that is the usual value.
+func TestBudget(t *testing.T) {
+	testenv.NeedLinux(t, "the test reads the memory of processes")
+	for i := range *budgetSeeds {
+		seed := *firstBudgetSeed + i
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			(&budgeted{t: t, rand: rand.New(rand.NewPCG(seed, 0)), peaks: map[string][]*atomic.Int64{}}).run()
+		})
+	}
+}
+
+// budgeted is a cluster whose members have little memory.
+type budgeted struct {
+	t       *testing.T
+	rand    *rand.Rand
+	cluster *cluster
+	peaks   map[string][]*atomic.Int64 // of each start of a member
+	limit   float64                    // max-data
+	large   int                        // number of large values
+}
+
+const largeValue = 1_000_000
+
+func largePath(i int) string { return fmt.Sprint("/large/", i) }
+
+func (b *budgeted) run() {
+	t := b.t
+	c := &cluster{t: t, env: slices.Concat(steady, []string{"GOGC=", "GOMEMLIMIT="}), prepare: withZooKeeperPort(t)}
+	memory := cmp.Or(*memoryLimit, shortBudget*10/9) << 20
+	if *memoryLimit == 0 {
+		c.env = append(c.env, fmt.Sprintf("GOMEMLIMIT=%dMiB", shortBudget))
+	}
+	b.cluster = c
+	leader, learner := c.add(t), c.add(t)
+	t.Cleanup(func() {
+		c.members = slices.DeleteFunc(c.members, func(p *process) bool { return p.cmd == nil })
+		c.stop()
+	})
+	b.start(leader)
+	leader.terminate()
+	leader.list += "," + learner.list
+	learner.list = leader.list
+	b.start(leader) // with a port for other members
+	leader.admin(t, "members", "add", learner.name, learner.peers, "--learner", "--no-wait")
+	b.start(learner)
+	b.fill(leader)
+
+	greed := newGreed(t, b.rand.IntN(1<<b.rand.IntN(14)), min(b.large, 3))
+	defer greed.end()
+	greed.useUp(learner, b.metric(learner, `coord_capacity{resource="body_bytes"}`))
+	received := b.metric(learner, receivedSnapshots)
+	learner.cmd.Process.Signal(syscall.SIGSTOP)
+	greed.useUp(leader, b.metric(leader, `coord_capacity{resource="body_bytes"}`))
+	stop := b.rewrite(leader, greed)
+	defer stop()
+	b.awaitCheckpoints(leader, 2)
+	learner.cmd.Process.Signal(syscall.SIGCONT)
+	b.until("the learner has installed a snapshot", func() bool { return b.metric(learner, receivedSnapshots) > received })
+	b.checkAlive()
+	for _, p := range c.members {
+		p.kill()
+	}
+	stop()
+	for _, p := range c.members {
+		b.start(p)
+	}
+	leader.must(t, "DELETE", "/v1/nodes"+largePath(0), "", nil)
+	b.until("writes work", func() bool {
+		code, _, _ := learner.do(t.Context(), "PUT", "/v1/nodes/done", "", nil)
+		return code/100 == 2
+	})
+
+	for _, p := range c.members {
+		var peaks []int64
+		for _, peak := range b.peaks[p.name] {
+			peaks = append(peaks, peak.Load()>>20)
+			if peak.Load() > memory {
+				t.Errorf("%s has taken %d MiB, want at most %d", p.name, peak.Load()>>20, memory>>20)
+			}
+		}
+		log := p.log.String()
+		t.Logf("%s: peaks of its starts %v MiB; ended slow readers %d times, dropped its state %d times, refused growth by measurement %d times", p.name,
+			peaks, strings.Count(log, "ended slow exports"), strings.Count(log, "dropping the old state"), strings.Count(log, "nearly used up"))
+	}
+}
+
+const receivedSnapshots = `coord_raft_snapshots_total{op="receive",result="ok"}`
+
+func (b *budgeted) start(p *process) {
+	if *memoryLimit != 0 {
+		b.cluster.under = limitMemory(b.t)
+	}
+	b.cluster.start(p)
+	b.peaks[p.name] = append(b.peaks[p.name], followPeak(p.cmd.Process.Pid))
+	b.until(p.name+" is ready", func() bool {
+		code, _, _ := p.do(b.t.Context(), "GET", "/readyz", "", nil)
+		return code == http.StatusOK
+	})
+}
+
+// checkAlive fails if a member has ended that the test hasn't ended.
+func (b *budgeted) checkAlive() {
+	b.t.Helper()
+	for _, p := range b.cluster.members {
+		if p.cmd != nil && p.cmd.ProcessState == nil && !testenv.Alive(p.cmd.Process.Pid) {
+			p.cmd.Wait()
+			b.t.Fatalf("%s has ended: %v", p.name, p.cmd.ProcessState)
+		}
+	}
+}
+
+func (b *budgeted) until(what string, done func() bool) {
+	b.t.Helper()
+	for end := time.Now().Add(5 * slowest); !done(); time.Sleep(200 * time.Millisecond) { // polls other processes
+		b.checkAlive()
+		if time.Now().After(end) {
+			b.t.Fatalf("gave up waiting until %s", what)
+		}
+	}
+}
+
+// metric returns the value of a metric, or 0 if the member has none with these labels yet.
+func (b *budgeted) metric(p *process, name string) float64 {
+	b.t.Helper()
+	var scrape string
+	b.until(p.name+" sends its metrics", func() (ok bool) {
+		code, text, _ := p.do(b.t.Context(), "GET", "/metrics", "", nil)
+		scrape = text
+		return code == http.StatusOK
+	})
+	if !strings.Contains(scrape, name) {
+		return 0
+	}
+	return sample(b.t, scrape, name)
+}
+
+func (b *budgeted) awaitCheckpoints(p *process, n float64) {
+	const created = `coord_raft_snapshots_total{op="create",result="ok"}`
+	goal := b.metric(p, created) + n
+	b.until(p.name+" has written its checkpoints", func() bool { return b.metric(p, created) >= goal })
+}
+
+// request adds data, and reports whether the cluster has taken it.
+func (b *budgeted) request(p *process, method, path, body string, header map[string]string) (text string, ok bool) {
+	b.t.Helper()
+	var code int
+	b.until(method+" "+path+" is decided", func() bool {
+		code, text, _ = p.do(b.t.Context(), method, path, body, header)
+		return code != 0 && code != http.StatusServiceUnavailable && code != http.StatusGatewayTimeout
+	})
+	if code >= 300 && code != http.StatusInsufficientStorage && code != http.StatusConflict { // a conflict is a repeated request
+		b.t.Fatalf("%s %.100s got %d %.300s", method, path, code, text)
+	}
+	return text, code != http.StatusInsufficientStorage
+}
+
+// fill adds large values, recipes and two shapes of nodes until the cluster refuses. Then it makes room for rewriting the values.
+func (b *budgeted) fill(p *process) {
+	b.limit = b.metric(p, "coord_state_limit_bytes")
+	const spare = 4
+	b.large = spare + 4 + int(b.limit*0.7*b.rand.Float64()*b.rand.Float64()/largeValue)
+	for i := range b.large {
+		b.request(p, "PUT", "/v1/nodes"+largePath(i)+"?parents", strings.Repeat("v", largeValue), nil)
+	}
+	b.addRecipes(p)
+	shapes := []*nodeShape{randomShape(b.rand, "/a"), randomShape(b.rand, "/b")}
+	b.t.Logf("max-data %.0f MiB: %d large values, %v, %v", b.limit/(1<<20), b.large, shapes[0], shapes[1])
+	for i := 0; b.addNodes(p, shapes[i%2]); i++ {
+	}
+	size := b.metric(p, "coord_state_bytes")
+	b.t.Logf("refused at %.0f %% of max-data, with %d and %d nodes", 100*size/b.limit, shapes[0].made, shapes[1].made)
+	for range spare {
+		b.large--
+		p.must(b.t, "DELETE", "/v1/nodes"+largePath(b.large), "", nil)
+	}
+}
+
+func (b *budgeted) addRecipes(p *process) {
+	text := strings.Repeat("r", 1+b.rand.IntN(100))
+	for i := range b.rand.IntN(int(b.limit) >> 20) {
+		key := map[string]string{"Idempotency-Key": fmt.Sprint(i)}
+		b.request(p, "POST", fmt.Sprintf("/v1/locks/%s%d?ttl=1h", text, i), "", nil)
+		b.request(p, "POST", fmt.Sprintf("/v1/elections/%s%d?ttl=1h", text, i), "", nil)
+		b.request(p, "POST", fmt.Sprintf("/v1/queues/%s%d/items", text, i%10), strings.Repeat(text, 100), key)
+	}
+}
+
+// nodeShape describes nodes.
+type nodeShape struct {
+	dir                       string
+	depth, name, value, inDir int
+	kind                      string
+	sequence                  bool
+	acl                       int // entries that only this node has
+
+	made    int
+	session map[string]string // headers
+	left    int               // nodes that the session may still get
+}
+
+func (s *nodeShape) String() string {
+	return fmt.Sprintf("{%s sequence=%t depth=%d name=%d value=%d acl=%d perDirectory=%d}", s.kind, s.sequence, s.depth, s.name, s.value, s.acl, s.inDir)
+}
+
+func randomShape(r *rand.Rand, dir string) *nodeShape {
+	upTo := func(bits int) int { return r.IntN(1 << r.IntN(bits+1)) } // each magnitude is equally likely
+	s := &nodeShape{
+		dir: dir, depth: upTo(7), name: upTo(15), value: upTo(17), inDir: 1 << r.IntN(21), sequence: r.IntN(4) == 0,
+		kind: []string{"persistent", "persistent", "ephemeral", "ttl", "container"}[r.IntN(5)],
+	}
+	if r.IntN(3) == 0 {
+		s.acl = 1 + upTo(8)
+	}
+	return s
+}
+
+// next returns the operation that creates the next node.
+func (s *nodeShape) next() map[string]any {
+	i := s.made
+	s.made++
+	path := fmt.Sprintf("%s%s/%d/%s%08x", s.dir, strings.Repeat("/level", s.depth), i/s.inDir, strings.Repeat("n", s.name), uint32(i)*2654435761)
+	o := map[string]any{"op": "create", "path": path, "parents": true, "data": strings.Repeat("v", s.value), "kind": s.kind, "sequence": s.sequence}
+	if s.kind == "ttl" {
+		o["ttl"] = "1h"
+	}
+	if s.acl > 0 {
+		acl := []map[string]string{{"scheme": "world", "id": "anyone", "perms": "cdrwa"}}
+		for k := range s.acl {
+			acl = append(acl, map[string]string{"scheme": "ip", "id": fmt.Sprintf("%d.%d.%d.%d", k%256, i>>16&255, i>>8&255, i&255), "perms": "r"})
+		}
+		o["acl"] = acl
+	}
+	return o
+}
+
+// addNodes sends one transaction, and reports whether the cluster has taken it.
+func (b *budgeted) addNodes(p *process, s *nodeShape) bool {
+	path := 64 + 6*s.depth + s.name
+	n := max(1, min(1000, 300_000/(path+s.value+50*s.acl)))
+	if s.kind == "ephemeral" && s.left < n {
+		text, ok := b.request(p, "POST", "/v1/leases", `{"ttl":"1h"}`, nil)
+		var lease struct{ ID, Secret string }
+		if !ok || json.Unmarshal([]byte(text), &lease) != nil {
+			return false
+		}
+		s.session, s.left = map[string]string{"Coord-Session": lease.ID, "Coord-Session-Secret": lease.Secret}, 1_500_000/path
+	}
+	s.left -= n
+	ops := make([]map[string]any, n)
+	for i := range ops {
+		ops[i] = s.next()
+	}
+	_, ok := b.request(p, "POST", "/v1/txn", string(orPanic(json.Marshal(map[string]any{"ops": ops}))), s.session)
+	return ok
+}
+
+// rewrite sets the large values until stop is called. After each round, another export begins and stands still.
+func (b *budgeted) rewrite(p *process, g *greed) (stop func()) {
+	ctx, cancel := context.WithCancel(b.t.Context())
+	var writers sync.WaitGroup
+	var next atomic.Int64
+	value := strings.Repeat("w", largeValue)
+	for range 4 {
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				i := int(next.Add(1)) % b.large
+				if i == 0 {
+					g.ask(p, "/v1/export/large")
+				}
+				if code, _, _ := p.do(ctx, "PUT", "/v1/nodes"+largePath(i), value, nil); code != http.StatusOK {
+					time.Sleep(50 * time.Millisecond) // polls another process
+				}
+			}
+		})
+	}
+	return func() {
+		cancel()
+		writers.Wait()
+	}
+}
