@@ -170,7 +170,7 @@ func TestCrashIsDeterministic(t *testing.T) {
 		infos, _ := m.List("/")
 		for _, info := range infos {
 			f, _ := m.Open("/" + info.Name)
-			fmt.Fprintln(&b, info, read(t, f))
+			fmt.Fprintln(&b, info.Name, info.Size, read(t, f))
 		}
 		return b.String()
 	}

@@ -245,6 +245,9 @@ func (f hookedFile) Size() (n int64, err error) {
 	return n, err
 }
 
+func (f hookedFile) Deleted() bool { return f.f.Deleted() }
+func (f hookedFile) Uncache()      { f.f.Uncache() }
+
 // Close always closes the handle. A fault only changes the returned error.
 func (f hookedFile) Close() error {
 	fault := f.h.hook(Op{Kind: OpClose, Name: f.name})

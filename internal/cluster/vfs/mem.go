@@ -261,7 +261,7 @@ func (m *Mem) Stat(name string) (Info, error) {
 }
 
 func fileInfo(name string, c *content) Info {
-	return Info{Name: path.Base(name), Size: c.size, Mode: 0o600}
+	return Info{Name: path.Base(name), Size: c.size, Mode: 0o600, mem: c}
 }
 
 func dirInfo(name string) Info { return Info{Name: path.Base(name), Mode: fs.ModeDir | 0o700} }

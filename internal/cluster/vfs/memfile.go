@@ -4,7 +4,9 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"syscall"
 )
 
@@ -108,6 +110,14 @@ func (f *memFile) Size() (size int64, err error) {
 	})
 	return size, err
 }
+
+func (f *memFile) Deleted() bool {
+	f.m.mu.Lock()
+	defer f.m.mu.Unlock()
+	return !slices.Contains(slices.Collect(maps.Values(f.m.names)), f.c)
+}
+
+func (f *memFile) Uncache() {}
 
 func (f *memFile) Close() error {
 	return f.do("close", func() error {

@@ -42,7 +42,7 @@ func (osFS) Stat(name string) (Info, error) {
 	return toInfo(info), nil
 }
 
-func toInfo(i fs.FileInfo) Info { return Info{Name: i.Name(), Size: i.Size(), Mode: Mode(i)} }
+func toInfo(i fs.FileInfo) Info { return Info{Name: i.Name(), Size: i.Size(), Mode: Mode(i), real: i} }
 
 func (o osFS) MkdirAll(dir string) error {
 	if info, err := os.Stat(dir); err == nil {

@@ -36,6 +36,11 @@ func openOS(name string, flag int) (File, error) {
 	return osFile{f}, nil
 }
 
+func (f osFile) Deleted() bool {
+	var st unix.Stat_t
+	return unix.Fstat(int(f.Fd()), &st) == nil && st.Nlink == 0
+}
+
 func (osFS) SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

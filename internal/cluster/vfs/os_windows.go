@@ -82,3 +82,6 @@ func CanWrite(name string) error {
 	_, err := os.Stat(name)
 	return err
 }
+
+// Deleted is false, because Windows lets nobody delete an open file.
+func (osFile) Deleted() bool { return false }

@@ -7,30 +7,49 @@ import (
 	"syscall"
 )
 
-// Pin remembers which file has a name. The file must stay open, or a new file could get its number.
+// Pin remembers which file has a name, and how long that file is. The file must stay open, or a new file could get its number.
 type Pin struct {
+	fs   FS // nil if the file is unknown
 	name string
-	file fs.FileInfo // nil if the file can't move
+	file Info
 }
 
-// NewPin returns the pin of a file. Only files of the real file system can be moved by others.
+// NewPin returns the pin of a file that the caller has just opened.
 func NewPin(fsys FS, name string) Pin {
-	if fsys != OS() {
+	file, err := fsys.Stat(name)
+	if err != nil {
 		return Pin{}
 	}
-	file, _ := os.Lstat(name) // the caller has just opened it
-	return Pin{name, file}
+	return Pin{fsys, name, file}
 }
 
 // Moved reports whether the name leads to another file now, or to none. Other errors, such as a missing permission or a file
 // server that is away, say nothing about the file.
 func (p Pin) Moved() bool {
-	if p.file == nil {
-		return false
+	moved, _ := p.look()
+	return moved
+}
+
+// Changed reports whether the file has moved, or has become shorter.
+func (p Pin) Changed() bool {
+	moved, shorter := p.look()
+	return moved || shorter
+}
+
+func (p Pin) look() (moved, shorter bool) {
+	if p.fs == nil {
+		return false, false
 	}
-	now, err := os.Lstat(p.name)
+	now, err := p.fs.Stat(p.name)
 	if err != nil {
-		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+		return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR), false
 	}
-	return !os.SameFile(p.file, now)
+	return !p.file.sameFile(now), now.Size < p.file.Size
+}
+
+func (i Info) sameFile(other Info) bool {
+	if i.real != nil {
+		return os.SameFile(i.real, other.real)
+	}
+	return i.mem == other.mem
 }

@@ -55,6 +55,10 @@ type File interface {
 	Preallocate(size int64) error
 	// Size returns the size in bytes.
 	Size() (int64, error)
+	// Deleted reports whether the file is known to have no name any more.
+	Deleted() bool
+	// Uncache asks the kernel to drop its copy of the file, so that the next read comes from the disk.
+	Uncache()
 }
 
 // Info describes a file or a directory.
@@ -62,4 +66,8 @@ type Info struct {
 	Name string // without its directory
 	Size int64  // bytes
 	Mode fs.FileMode
+
+	// One of these identifies the file, for a Pin.
+	real fs.FileInfo
+	mem  *content
 }
