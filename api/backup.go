@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
@@ -35,15 +36,32 @@ func backupRoute() route {
 	return rt
 }
 
-// backupLevel returns the consistency of a backup. A member that has lost its directory soon stops confirming reads. If it is the
-// only voter, its memory has the last copy of the data, with every acknowledged write.
-func backupLevel(st op.Status) op.Level {
-	otherVoter := func(m op.MemberStatus) bool { return !m.Self && !m.Learner }
-	moved := func(c op.MemberCondition) bool { return c.Kind == condition.DirectoryMoved.ID }
-	if st.Leader == st.Member && !slices.ContainsFunc(st.Members, otherVoter) && slices.ContainsFunc(st.Conditions, moved) {
-		return op.Eventual
+// backupLevel returns the consistency of a backup. A member that can't write to its directory soon stops confirming reads. If so many
+// voters are in that state that nothing can be committed, their memory may have the last copy of the data.
+func (c *call) backupLevel() op.Level {
+	st := c.s.backend.Status()
+	unwritable := func(c op.MemberCondition) bool { return c.Kind == condition.DirectoryMoved.ID }
+	s, ok := c.s.backend.(surveyor)
+	if !ok || !slices.ContainsFunc(st.Conditions, unwritable) {
+		return op.Linearizable
 	}
-	return op.Linearizable
+	ctx, cancel := context.WithTimeout(c.r.Context(), time.Second)
+	defer cancel()
+	reported, _ := s.Survey(ctx)
+	voters, intact := 0, 0
+	for _, m := range st.Members {
+		if m.Learner {
+			continue
+		}
+		voters++
+		if !m.Self && !slices.ContainsFunc(reported[m.ID], unwritable) {
+			intact++
+		}
+	}
+	if 2*intact > voters {
+		return op.Linearizable
+	}
+	return op.Eventual
 }
 
 func (c *call) sendBackup() error {
@@ -51,7 +69,7 @@ func (c *call) sendBackup() error {
 	if !ok {
 		return op.Errorf(op.Unsupported, "this service doesn't support backups")
 	}
-	v, err := c.viewFor(backupLevel(c.s.backend.Status()))
+	v, err := c.viewFor(c.backupLevel())
 	if err != nil {
 		return err
 	}

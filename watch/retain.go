@@ -131,6 +131,17 @@ func (h *History) Durable(seq uint64) {
 	h.trim()
 }
 
+// Lost reports that the archive has lost a chunk. The history then begins after that chunk, and streams that need earlier events get
+// history_gone.
+func (h *History) Lost(seq uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for len(h.chunks.list) > 0 && h.chunks.list[0].Seq <= seq {
+		h.chunks.dropOldest()
+	}
+	h.trim()
+}
+
 // Restore returns the History of a member that starts from a checkpoint at zxid upTo. stored has the chunks of its
 // archive by rising Seq; older ones may have no Bytes. Restore uses the contiguous chunks that end exactly at upTo.
 // Later ones aren't needed, because replaying the log creates their events again. Earlier ones, before a gap, can't be

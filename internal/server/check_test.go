@@ -115,7 +115,7 @@ func TestVerdictsAgree(t *testing.T) {
 		maps.Copy(options, e.with)
 		options[e.option] = e.value
 		next, errStart := writeAndLoad(t, options)
-		verdicts := map[string]any{"next-start": (&nextStart{running: running, member: &fakeMember{}}).faults(t.Context(), &op.Status{})}
+		verdicts := map[string]any{"next-start": (&nextStart{running: running, member: &fakeMember{}}).faults(&op.Status{})}
 		if file, err := config.CheckFile("coord.yaml"); err != nil {
 			verdicts["check-config"] = err
 		} else {

@@ -40,7 +40,7 @@ type nextStart struct {
 type checkedMember interface {
 	Status() op.Status
 	Access() *fsm.Access
-	RepairFiles(context.Context) error
+	RepairFiles() error
 }
 
 // run checks until ctx ends, which must be before the front ends stop.
@@ -52,6 +52,7 @@ func (n *nextStart) run(ctx context.Context) {
 		case <-tick:
 			n.check(ctx)
 		case done := <-n.asked:
+			_ = n.member.RepairFiles() // it updates its conditions itself
 			n.check(ctx)
 			close(done)
 		}
@@ -79,7 +80,7 @@ func (n *nextStart) update(ctx context.Context) {
 // check updates the conditions.
 func (n *nextStart) check(ctx context.Context) {
 	status := n.member.Status()
-	found := n.faults(ctx, &status)
+	found := n.faults(&status)
 	var noSocket error
 	if n.socket {
 		_, noSocket = os.Lstat(filepath.Join(n.running.DataDir, storage.AdminSocket))
@@ -102,7 +103,7 @@ func (n *nextStart) check(ctx context.Context) {
 	}
 }
 
-func (n *nextStart) faults(ctx context.Context, status *op.Status) faults {
+func (n *nextStart) faults(status *op.Status) faults {
 	next, err := n.running.Reread()
 	if err != nil {
 		next = n.running
@@ -112,7 +113,6 @@ func (n *nextStart) faults(ctx context.Context, status *op.Status) faults {
 		found.add("config", withoutTexts(err))
 	}
 	if n.running.DataDir != "" {
-		found.add(condition.LostFiles, n.member.RepairFiles(ctx))
 		found.add("max-data", checkLoadable(status.MemoryUsed, memory.Available()))
 	}
 	return found

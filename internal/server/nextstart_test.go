@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"os"
@@ -25,12 +24,11 @@ import (
 type fakeMember struct {
 	status op.Status
 	access *fsm.Access
-	lost   error
 }
 
-func (m *fakeMember) Status() op.Status                 { return m.status }
-func (m *fakeMember) Access() *fsm.Access               { return m.access }
-func (m *fakeMember) RepairFiles(context.Context) error { return m.lost }
+func (m *fakeMember) Status() op.Status   { return m.status }
+func (m *fakeMember) Access() *fsm.Access { return m.access }
+func (m *fakeMember) RepairFiles() error  { return nil }
 
 // TestNextStart: files and options that would stop the next start are a condition until they are repaired.
 func TestNextStart(t *testing.T) {
@@ -71,11 +69,6 @@ func TestNextStart(t *testing.T) {
 		must(t, os.Rename(c.to, c.from))
 		expect("after "+c.from+" was moved back", "", "")
 	}
-
-	member.lost = errors.New("a file is lost")
-	expect("with a lost file", condition.LostFiles, "a file is lost")
-	member.lost = nil
-	expect("after its repair", "", "")
 
 	stopped, stop := context.WithCancel(t.Context())
 	stop()

@@ -20,7 +20,7 @@ func init() {
 			{core + "/retention.go", `case id == c.cfg.Self || `, `case true || `},
 		}, core},
 		{"catch-up-fills-disk", "the log that was kept for a member stays on a full disk", []edit{
-			{core + "/retention.go", `r.surplus > 0 && !r.roomy()`, `false`},
+			{core + "/retention.go", `r.surplus && !r.roomy()`, `false`},
 		}, core},
 		{"catch-up-large-probes", "each repetition of a probe has all its entries", []edit{
 			{core + "/frames.go", `m.Entries = nil`, ``},

@@ -146,9 +146,7 @@ func (d slowDisk) Flush() error { return d.write(false, 0, d.Disk.Flush) }
 func (d slowDisk) Install(in *replica.ReceivedSnapshot) error {
 	d.l.batchAt = d.l.w.now
 	d.l.replaced = &replacement{in, d.l.w.wrongStates[in.Digest]}
-	err := d.write(true, 0, func() error { return d.Disk.Install(in) })
-	d.l.installFailed = err != nil
-	return err
+	return d.write(true, 0, func() error { return d.Disk.Install(in) })
 }
 
 // Discard implements replica.Disk.
@@ -160,16 +158,16 @@ func (d slowDisk) Discard(in *replica.ReceivedSnapshot) error {
 func (d slowDisk) LogComplete() error { return d.write(true, 0, d.Disk.LogComplete) }
 
 // WriteCheckpoint implements replica.Disk. Its latency is that of the adapter's Pace.
-func (d slowDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error, error) {
+func (d slowDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error) {
 	l := d.l
 	if l.m.corrupted {
 		l.w.wrongStates[cut.Digest] = true
 	}
-	size, err, fatal := d.Disk.WriteCheckpoint(cut, h)
+	size, err := d.Disk.WriteCheckpoint(cut, h)
 	if err == nil {
 		l.w.count.Checkpoints++
 	}
-	return size, err, fatal
+	return size, err
 }
 
 // StoreHistory implements replica.Disk. In a job, a snapshot or a crash can come before the write. The replay takes no time.

@@ -97,8 +97,8 @@ type process struct {
 	batchAt  time.Duration // time when it last wrote a batch to its log, or when it started
 	lead     uint64
 
-	installFailed bool
-	conditions    map[*condition.Kind]bool
+	repairing  bool // a write has failed
+	conditions map[*condition.Kind]bool
 }
 
 // replacement is a received state. It may be wrong.
@@ -246,11 +246,33 @@ func (l *process) tickLater() {
 			l.failed(errDead)
 			return
 		}
+		if !l.repairFiles() {
+			return
+		}
 		l.journalWork()
 		l.tick = true
 		l.wake()
 		l.tickLater()
 	})
+}
+
+// repairFiles follows a failed write. The member replaces its open files, or is restarted first. It returns false in that case.
+func (l *process) repairFiles() bool {
+	if len(l.store.Faults()) > 0 {
+		<-l.store.Faults()
+		l.w.count.DiskErrors++
+		l.repairing = true
+	}
+	switch {
+	case !l.repairing || l.w.chance(50):
+	case l.w.chance(25):
+		l.failed(storage.ErrDisk)
+		return false
+	default:
+		loss := l.store.Repair()
+		l.repairing = loss.Unwritable != nil || loss.Err != nil
+	}
+	return true
 }
 
 // input calls f at the start of the next iteration.
@@ -315,10 +337,7 @@ func (l *process) failed(err error) {
 	switch {
 	case errors.Is(err, errDead):
 		l.w.count.CrashesInWrite++
-	case errors.Is(err, storage.ErrDisk):
-		l.w.count.DiskErrors++
-	case errors.Is(err, storage.ErrNoSpace) && l.installFailed: // the disk became full after Raft had accepted a snapshot
-		l.w.count.DiskErrors++
+	case errors.Is(err, storage.ErrDisk): // an operator restarts the member
 	default:
 		l.w.fail("%v stops: %v", l.m, err)
 	}

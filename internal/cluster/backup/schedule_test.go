@@ -73,6 +73,9 @@ func TestSchedule(t *testing.T) {
 	must(0, os.Remove(name(status, 60)))
 	must(0, os.Remove(name(status, 183)))
 	expect("all are gone", 184, true, 0)
+	s.Source, foreign = source{}, nil
+	must(0, os.RemoveAll(dir))
+	expect("the directory is gone", 185, false, 185, 185)
 	if s.periodStart("n1", noon).Equal(s.periodStart("n2", noon)) {
 		t.Error("two members have the same schedule")
 	}

@@ -72,9 +72,9 @@ type checkpointDisk struct {
 }
 
 // WriteCheckpoint writes a checkpoint; see Disk.WriteCheckpoint.
-func (r checkpointDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (size int64, err, fatal error) {
-	if err := r.m.rememberPeers(); unlessFull(err) != nil {
-		return 0, err, err
+func (r checkpointDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error) {
+	if err := r.m.rememberPeers(); unlessFileProblem(err) != nil {
+		return 0, err
 	}
 	return r.Disk.WriteCheckpoint(cut, h)
 }

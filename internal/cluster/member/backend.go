@@ -11,8 +11,6 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
-	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -127,11 +125,6 @@ func (m *Member) Status() op.Status {
 	s.LogBytes = st.Log.Bytes
 	s.CheckpointBytes = st.Checkpoint
 	s.FreeBytes = st.free
-	if st.moved {
-		m.conditions.Set(condition.DirectoryMoved, "", storage.ErrMoved)
-	} else {
-		m.conditions.Clear(condition.DirectoryMoved, "")
-	}
 	m.addConditions(&s)
 	return s
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/iolock"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/journal"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
@@ -23,7 +24,8 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Disk implements replica.Disk with a data directory.
+// Disk implements replica.Disk with a data directory. No problem with a file ends the member: the store has recorded it, and the replica
+// repeats its write until Member.RepairFiles has made that possible.
 type Disk struct {
 	Store *storage.Store
 	Pace  func(now func() Progress) error // called before each write of a checkpoint, and may wait; may be nil
@@ -41,6 +43,7 @@ type Disk struct {
 	logged atomic.Int64 // bytes of entries appended since the start
 
 	refused    atomic.Bool // see checkpointDisk.Append
+	cramped    atomic.Bool // the file system has refused a write since the journal last gave way
 	installing atomic.Bool // between Install and Installed
 
 	mu       iolock.Mutex
@@ -70,9 +73,30 @@ func (d *Disk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) 
 		bytes += len(e.GetData()) + replica.EntryCost
 	}
 	d.logged.Add(int64(bytes))
-	err := d.Store.Append(hs, entries, sync)
-	if errors.Is(err, storage.ErrNoSpace) && !errors.Is(err, storage.ErrDisk) {
-		return fmt.Errorf("%w: %w", replica.ErrNoSpace, err)
+	return d.asRefusal(d.Store.Append(hs, entries, sync))
+}
+
+// asRefusal returns the error of a write as the replica expects it.
+func (d *Disk) asRefusal(err error) error {
+	if errors.Is(err, storage.ErrNoSpace) {
+		d.cramped.Store(true)
+	}
+	if isFileProblem(err) {
+		return fmt.Errorf("%w: %w", replica.ErrRefused, err)
+	}
+	return err
+}
+
+// isFileProblem reports whether an error of the store ends when there is space again, or when the files are repaired.
+func isFileProblem(err error) bool {
+	problems := []error{storage.ErrNoSpace, storage.ErrNoFiles, storage.ErrMoved, storage.ErrLost, storage.ErrDisk}
+	return slices.ContainsFunc(problems, func(problem error) bool { return errors.Is(err, problem) })
+}
+
+// unlessFileProblem is for a write that will be tried again anyway.
+func unlessFileProblem(err error) error {
+	if isFileProblem(err) {
+		return nil
 	}
 	return err
 }
@@ -87,10 +111,10 @@ func (d *Disk) Entries(lo, hi uint64) ([]*raftpb.Entry, error) {
 }
 
 // Flush makes the log durable in a tick without appends.
-func (d *Disk) Flush() error { return d.Store.Flush() }
+func (d *Disk) Flush() error { return d.asRefusal(d.Store.Flush()) }
 
 // LogComplete records that a truncated log has all entries again.
-func (d *Disk) LogComplete() error { return d.Store.LogComplete() }
+func (d *Disk) LogComplete() error { return d.asRefusal(d.Store.LogComplete()) }
 
 // lastBytes is less than the store leaves free while it has a reserve.
 const lastBytes = 512 << 10
@@ -120,17 +144,48 @@ func (d *Disk) LogRoom() int64 { return d.Store.LogRoom() }
 // KeepReserve creates the reserve when twice its size is free, also after it was used. The store deletes the reserve
 // when there is no other space.
 func (d *Disk) KeepReserve() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if d.Reserve == 0 || d.Store.Reserved() > 0 || d.Free() < 2*d.Reserve {
 		return nil
 	}
-	return unlessFull(d.Store.Reserve(d.Reserve))
+	return unlessFileProblem(d.Store.Reserve(d.Reserve))
 }
 
 // WriteCheckpoint writes a checkpoint and makes it current, together with the event history up to it. It takes the view out
 // of cut.
-func (d *Disk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (size int64, err, fatal error) {
+func (d *Disk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (size int64, err error) {
+	if err := d.makeRoom(cut); err != nil {
+		return 0, err
+	}
 	size, err = d.writeCheckpoint(cut, h)
-	return size, err, errors.Join(unlessFull(err), d.KeepReserve())
+	// If not even the file could be created, the inodes are used up. The reserve has one.
+	if errors.Is(err, storage.ErrNoSpace) && cut.View != nil && cut.Awaited.Load() && d.Store.ReleaseReserve() == nil {
+		size, err = d.writeCheckpoint(cut, h)
+	}
+	if errors.Is(err, storage.ErrNoSpace) {
+		d.cramped.Store(true)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return size, d.KeepReserve()
+}
+
+// makeRoom gives the reserve to a checkpoint that is awaited, because only a checkpoint frees a full disk. It returns an error if the
+// checkpoint can't fit: the attempt would only take the last space from the log.
+func (d *Disk) makeRoom(cut *replica.Checkpoint) error {
+	free, err := d.Store.Free()
+	if err != nil || free >= cut.View.Size()+historySpace {
+		return nil // the write reports a disk that fails
+	}
+	if c := cut.View.Counts(); free+d.Store.Reserved() < c.DataBytes {
+		return fmt.Errorf("%w: a checkpoint takes more than %s, and %s is free", storage.ErrNoSpace, phrase.Mebibytes(c.DataBytes), phrase.Mebibytes(free))
+	}
+	if cut.Awaited.Load() {
+		return d.Store.ReleaseReserve()
+	}
+	return nil
 }
 
 func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error) {
@@ -164,7 +219,14 @@ func (d *Disk) commit(info *storage.Info, zxid op.Zxid, h *watch.History) error 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change, last := d.history(h, zxid, math.MaxInt)
-	if err := d.Store.CommitCheckpoint(info, d.old, change); err != nil {
+	err := d.Store.CommitCheckpoint(info, d.old, change)
+	if errors.Is(err, storage.ErrNoSpace) && len(change.Add) > 0 { // the checkpoint may free the disk, which matters more than old events
+		change.Add = nil
+		if err = d.Store.CommitCheckpoint(info, d.old, change); err == nil {
+			h.Lost(last)
+		}
+	}
+	if err != nil {
 		return errors.Join(err, d.Store.Discard(info, nil))
 	}
 	d.changed(change)
@@ -175,23 +237,12 @@ func (d *Disk) commit(info *storage.Info, zxid op.Zxid, h *watch.History) error 
 	return nil
 }
 
-// unlessFull returns err, but nil for errors that do no harm: a full disk, too many open files, and a checkpoint that
-// a snapshot has overtaken or that was given up because the member stops.
-func unlessFull(err error) error {
-	for _, harmless := range []error{storage.ErrNoSpace, storage.ErrNoFiles, storage.ErrUnreachable, errStopping} {
-		if errors.Is(err, harmless) {
-			return nil
-		}
-	}
-	return err
-}
-
-// Compact allows the next checkpoint to delete the log before index.
+// Compact deletes the log before index. If that fails, the next checkpoint does it.
 func (d *Disk) Compact(index uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.old = index - 1
-	return nil
+	return unlessFileProblem(d.Store.DropLog(d.old))
 }
 
 // Install makes a received snapshot and its history current. It replaces the log, or only the checkpoint if the log is
@@ -204,8 +255,9 @@ func (d *Disk) Install(in *replica.ReceivedSnapshot) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := in.Content.(*received)
+	r.history = slices.DeleteFunc(r.history, func(c storage.ChunkInfo) bool { return !d.Store.HasChunk(c.Seq) }) // after a repair
 	if err := d.install(r, in.Keep); err != nil {
-		return err
+		return d.asRefusal(err)
 	}
 	d.installing.Store(true)
 	clear(d.stored)
@@ -247,11 +299,12 @@ func Load(s *storage.Store, r *storage.Recovered, history watch.Limits) (replica
 	if err != nil {
 		return start, fmt.Errorf("couldn't load the event history: %w", err)
 	}
-	h, err := watch.Restore(history, s, start.Machine.Floor(), stored, start.Machine.Zxid())
+	a := &archive{store: s}
+	a.history, err = watch.Restore(history, a, start.Machine.Floor(), stored, start.Machine.Zxid())
 	if err != nil {
 		return start, fmt.Errorf("couldn't load the event history: %w", err)
 	}
-	start.History = h
+	start.History = a.history
 	return start, nil
 }
 

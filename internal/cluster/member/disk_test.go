@@ -105,8 +105,8 @@ func (s *site) cut() *replica.Checkpoint {
 
 func (s *site) checkpoint() {
 	s.t.Helper()
-	_, err, fatal := s.disk.WriteCheckpoint(s.cut(), s.History)
-	must(s.t, errors.Join(err, fatal))
+	_, err := s.disk.WriteCheckpoint(s.cut(), s.History)
+	must(s.t, err)
 }
 
 // snapshot opens a snapshot of the latest checkpoint, and returns its header.
@@ -482,8 +482,8 @@ func TestReserve(t *testing.T) {
 	}
 	s.write(10)
 	s.mem.SetFree(0)
-	if _, err, fatal := s.disk.WriteCheckpoint(s.cut(), s.History); !errors.Is(err, storage.ErrNoSpace) || fatal != nil {
-		t.Fatalf("a checkpoint without any room: %v, %v", err, fatal)
+	if _, err := s.disk.WriteCheckpoint(s.cut(), s.History); !errors.Is(err, storage.ErrNoSpace) {
+		t.Fatalf("a checkpoint without any room: %v", err)
 	}
 	s.mem.SetFree(4 * s.disk.Reserve)
 	s.checkpoint()

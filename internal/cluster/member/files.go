@@ -1,43 +1,180 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/watch"
 )
 
-// RepairFiles looks for the files that the next start needs, and replaces lost ones from memory. It returns why that start would still
-// fail. A lost checkpoint or log takes several calls, between which the member writes a checkpoint.
-func (m *Member) RepairFiles(ctx context.Context) error {
+// Times of the care for the files.
+const (
+	repairInterval = 5 * time.Second        // between two looks at names and sizes
+	repairPoll     = 100 * time.Millisecond // at least between two repairs, and while a checkpoint is on its way
+	retryInterval  = time.Second            // between two attempts on a disk that takes no writes
+
+	verifyRate  = 8 << 20          // bytes per second at which all files are read in the background
+	verifyPause = 10 * time.Second // between two passes, or ten times the last pass if that is longer
+
+	// A stop reads the files once more, and repairs them, because the memory may have the only intact copy. Both fit into the 30
+	// seconds that supervisors allow.
+	lastVerifyTime = 3 * time.Second
+	lastRepairTime = 15 * time.Second
+)
+
+// files has what a member needs to repair its files.
+type files struct {
+	mu      iolock.Mutex   // held by repair
+	history *watch.History // set before Member.replica
+}
+
+// keepFiles repairs the files whenever the store has met a problem, and looks for problems regularly. It returns when ctx ends, or after a
+// last repair when stop ends.
+func (m *Member) keepFiles(ctx, stop context.Context) {
+	running, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(stop, cancel)()
+	if m.cfg.Memory {
+		<-running.Done()
+		return
+	}
+	var verifying sync.WaitGroup
+	verifying.Go(func() { m.verifyFiles(running) })
+	wasLow, spaceDue := false, time.Now().Add(repairInterval)
+	for pause := repairPoll; sleep(running, pause); {
+		pause = repairPoll
+		loss := m.repair()
+		if loss.Unwritable == nil && !time.Now().Before(spaceDue) {
+			wasLow, spaceDue = m.keepSpace(wasLow), time.Now().Add(repairInterval)
+		}
+		switch {
+		case awaitsCheckpoint(loss):
+		case loss.Err != nil || loss.Unwritable != nil:
+			pause = retryInterval
+		default:
+			select {
+			case <-running.Done():
+			case <-m.store.Faults():
+			case <-time.After(repairInterval):
+			}
+		}
+	}
+	verifying.Wait()
+	if ctx.Err() == nil && m.replica.Load() != nil {
+		m.repairBeforeStop(ctx)
+	}
+}
+
+// awaitsCheckpoint reports whether a checkpoint can end a loss.
+func awaitsCheckpoint(loss storage.Loss) bool {
+	return loss.Unwritable == nil && (loss.Log || loss.NeedsCheckpoint)
+}
+
+// verifyFiles reads all files slowly, again and again, so that damage is found before a start or another member needs the file.
+func (m *Member) verifyFiles(ctx context.Context) {
+	for took := time.Duration(0); sleep(ctx, max(verifyPause, 10*took)); {
+		began, owed := time.Now(), 0
+		_ = m.store.Verify(true, func(bytes int) error { // the error is that of ctx
+			owed += bytes
+			if owed >= verifyRate/32 {
+				sleep(ctx, time.Duration(owed)*time.Second/verifyRate)
+				owed = 0
+			}
+			return ctx.Err()
+		})
+		took = time.Since(began)
+	}
+}
+
+func (m *Member) repairBeforeStop(ctx context.Context) {
+	reading, cancel := context.WithTimeout(ctx, lastVerifyTime)
+	defer cancel()
+	_ = m.store.Verify(false, func(int) error { return reading.Err() }) // a large member verifies only a part
+	repairing, cancel := context.WithTimeout(ctx, lastRepairTime)
+	defer cancel()
+	loss := m.repair()
+	for awaitsCheckpoint(loss) && sleep(repairing, repairPoll) {
+		loss = m.repair()
+	}
+	if loss.Err != nil {
+		m.log.Error("the member stops without the files that its next start needs", "error", loss.Err)
+	}
+}
+
+// RepairFiles looks for the files that the next start needs, replaces lost ones from memory, and updates the conditions. It returns why
+// that start would still fail. A lost checkpoint or log takes several calls, between which the member writes a checkpoint. A running member
+// makes these calls itself.
+func (m *Member) RepairFiles() error {
+	loss := m.repair()
+	return cmp.Or(loss.Err, loss.Unwritable)
+}
+
+func (m *Member) repair() storage.Loss {
 	r := m.replica.Load()
 	if r == nil {
-		return nil
+		return storage.Loss{}
 	}
+	m.files.mu.Lock()
+	defer m.files.mu.Unlock()
 	loss := m.store.Repair()
-	if !loss.Log && !loss.NeedsCheckpoint {
-		return loss.Err
+	m.disk.forgetLostHistory(m.files.history)
+	switch {
+	case !awaitsCheckpoint(loss):
+	case r.FilesLost(loss.LogUpTo, loss.NeedsCheckpoint) && m.store.DropLog(loss.LogUpTo) == nil: // otherwise the next call tries again
+		m.log.Warn("a checkpoint has replaced lost or damaged log files", "error", loss.Err)
+		loss = m.store.Repair()
+	default:
+		loss.Err = fmt.Errorf("%w; a new checkpoint is on its way", loss.Err)
 	}
-	if !r.FilesLost(ctx, loss.LogUpTo, loss.NeedsCheckpoint) {
-		return fmt.Errorf("%w; a new checkpoint is on its way", loss.Err)
+	m.conditions.Set(condition.NextStart, condition.LostFiles, loss.Err)
+	m.conditions.Set(condition.DirectoryMoved, "", loss.Unwritable)
+	return loss
+}
+
+// keepSpace creates the reserve again, and reports whether writes are refused for lack of space. If they were at the last call too, a
+// checkpoint hasn't helped, and the event history gives way.
+func (m *Member) keepSpace(wasLow bool) (low bool) {
+	if m.replica.Load() == nil {
+		return false
 	}
-	if err := m.store.DropLog(loss.LogUpTo); err != nil {
-		return err
+	lacking := m.spaceMark() - m.disk.Free()
+	shrunk, err := false, m.disk.KeepReserve()
+	if err == nil && wasLow && lacking > 0 {
+		shrunk, err = m.disk.shrinkHistory(m.files.history, lacking)
 	}
-	m.log.Warn("a checkpoint has replaced log files that another program has deleted or changed", "error", loss.Err)
-	return m.store.Repair().Err
+	if err != nil {
+		m.log.Warn("couldn't make room in the data directory", "error", err)
+	} else if shrunk {
+		m.log.Warn("deleted the older event history, because the disk is nearly full", "oldest", m.files.history.Oldest())
+	}
+	return lacking > 0
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }
 
 // Append also reports a write for which the file system has no space. The replica repeats it, and sees only a disk that has stalled.
 func (r checkpointDisk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error {
 	err := r.Disk.Append(hs, entries, sync)
-	full := errors.Is(err, storage.ErrNoSpace) && !errors.Is(err, storage.ErrMoved)
+	full := errors.Is(err, storage.ErrNoSpace)
 	if was := r.refused.Swap(full); full {
 		r.m.conditions.Raise(condition.LowSpace, condition.LogWrite, r.m.explainRefusal(err))
 	} else if was {

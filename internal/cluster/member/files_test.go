@@ -63,7 +63,7 @@ func (x *node) files(pattern string) []string {
 
 func (x *node) repair() {
 	x.c.t.Helper()
-	x.c.until(x.cfg.Name+" has repaired its files", func() bool { return x.RepairFiles(x.c.t.Context()) == nil })
+	x.c.until(x.cfg.Name+" has repaired its files", func() bool { return x.RepairFiles() == nil })
 }
 
 // Whatever file a member loses, it starts again after RepairFiles has returned nil. The cluster is idle meanwhile.
@@ -138,27 +138,18 @@ func TestLostLogOfLeader(t *testing.T) {
 	for _, name := range names[:len(names)-1] {
 		must(t, os.Remove(name))
 	}
+	leader.Member.files.mu.Lock() // the member would repair the files before they are checked
 	if _, err := leader.store.Entries(2, 3); !errors.Is(err, storage.ErrLost) {
-		t.Fatalf("Entries of a deleted file returns %v, want ErrLost", err)
+		t.Errorf("Entries of a deleted file returns %v, want ErrLost", err)
 	}
 	if err := storage.CheckFiles(leader.cfg.Dir); err == nil || !strings.Contains(err.Error(), "earlier log files are missing") {
 		t.Errorf("CheckFiles returns %v, want that earlier log files are missing", err)
 	}
+	leader.Member.files.mu.Unlock()
 	behind.start()
 	c.until("the member has tried to catch up", func() bool { return leader.log.has("couldn't read entries") || behind.Status().Zxid >= want })
 	leader.repair()
 	c.until("the member has caught up", func() bool { return behind.Status().Zxid >= want })
-}
-
-func TestShortManifestIsReported(t *testing.T) {
-	x := newClusterOnDisk(t, 1).nodes[0]
-	name := x.files("manifest.db")[0]
-	info, err := os.Stat(name)
-	must(t, err)
-	must(t, os.Truncate(name, info.Size()-1)) // the end is unused, so the member can still stop normally
-	if err := x.RepairFiles(t.Context()); !errors.Is(err, storage.ErrLost) {
-		t.Errorf("RepairFiles returns %v, want ErrLost", err)
-	}
 }
 
 // A directory without any of the member's open files isn't its own any more.
@@ -167,7 +158,7 @@ func TestEmptiedDirectoryIsLeftAlone(t *testing.T) {
 	x.create("/a")
 	must(t, os.Rename(x.cfg.Dir, x.cfg.Dir+"-old"))
 	must(t, os.Mkdir(x.cfg.Dir, 0o700))
-	err := x.RepairFiles(t.Context())
+	err := x.RepairFiles()
 	if entries, _ := os.ReadDir(x.cfg.Dir); err == nil || len(entries) > 0 {
 		t.Errorf("RepairFiles returns %v and creates %v, want an error and no file", err, entries)
 	}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -33,7 +34,7 @@ func (d *Disk) StoreHistory(h *watch.History) (stored bool, err error) {
 		return false, nil
 	}
 	if err := d.Store.CommitChunks(change); err != nil {
-		return false, unlessFull(err)
+		return false, unlessFileProblem(err)
 	}
 	d.changed(change)
 	d.archived = last
@@ -88,6 +89,48 @@ func (d *Disk) changed(change storage.ChunkChange) {
 	}
 }
 
+// archive reads the history from the store. A stream that meets a lost chunk gets history_gone.
+type archive struct {
+	store   *storage.Store
+	history *watch.History
+}
+
+// Chunk implements watch.Archive.
+func (a *archive) Chunk(seq uint64) ([]byte, error) {
+	packed, err := a.store.Chunk(seq)
+	if isLostChunk(packed, err) {
+		a.history.Lost(seq)
+	}
+	return packed, err
+}
+
+func isLostChunk(packed []byte, err error) bool {
+	return errors.Is(err, storage.ErrLost) || (err == nil && packed == nil)
+}
+
+// forgetLostHistory takes the chunks out of the history that a new manifest lacks.
+func (d *Disk) forgetLostHistory(h *watch.History) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for seq := range d.stored {
+		if !d.installing.Load() && !d.Store.HasChunk(seq) {
+			delete(d.stored, seq)
+			h.Lost(seq)
+		}
+	}
+}
+
+// shrinkHistory gives up older events, if that frees these bytes. It reports whether it has.
+func (d *Disk) shrinkHistory(h *watch.History, bytes int64) (bool, error) {
+	spare := d.Store.Stats().Manifest - historySpace - bytes
+	if spare < 0 {
+		return false, nil
+	}
+	err := d.Store.ShrinkHistory(spare / 2) // the other half is room for further writes
+	d.forgetLostHistory(h)
+	return err == nil, err
+}
+
 // loadHistory loads the latest chunks, up to the memory limit. The older ones are loaded when a stream needs them.
 func loadHistory(s *storage.Store, infos []storage.ChunkInfo, room int) ([]watch.Chunk, error) {
 	stored := make([]watch.Chunk, len(infos))
@@ -98,6 +141,11 @@ func loadHistory(s *storage.Store, infos []storage.ChunkInfo, room int) ([]watch
 			continue
 		}
 		packed, err := s.Chunk(c.Seq)
+		if isLostChunk(packed, err) {
+			// The chunk stays in the list without its data, so that its number isn't used again. forgetLostHistory drops it.
+			room = -1
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -20,7 +20,13 @@ func (d *Disk) OpenJournal(bytes, mark int64, boot uint64, s fsm.State, now op.T
 	fsys, dir := d.Store.JournalDir()
 	// Free counts the journal and the reserve as free, but the log can't wait for either. So the journal leaves the size of a
 	// second reserve, which holds the log's next files, and half a mark for what the log writes until the journal has given way.
-	room := func() int64 { return max(d.Free(), 0) - 2*d.Reserve - mark - mark/2 }
+	room := func() int64 {
+		bytes := max(d.Free(), 0) - 2*d.Reserve - mark - mark/2
+		if d.cramped.Swap(false) { // inodes and quotas don't show in the free space
+			return min(bytes, d.Journal.Written()/2)
+		}
+		return bytes
+	}
 	d.Journal = journal.Open(journal.Options{FS: fsys, Dir: dir, Boot: boot, Bytes: bytes, Room: room}, s, now)
 }
 

@@ -96,6 +96,7 @@ type Member struct {
 	starts    uint64
 	network   *peer.Network
 	disk      *Disk
+	files     files
 	uptime    *suspend.Clock
 
 	replica atomic.Pointer[replica.Replica] // nil until the member has a cluster
@@ -302,22 +303,30 @@ func (m *Member) ID() uint64 { return m.id }
 // Close closes the data directory of a member that doesn't run.
 func (m *Member) Close() error { return m.store.Close() }
 
-// Run runs the member until ctx ends, and then returns nil, or until an error. It closes the data directory.
-func (m *Member) Run(ctx context.Context) (err error) {
+// Run runs the member until stop ends, and then returns nil, or until an error. It closes the data directory.
+func (m *Member) Run(stop context.Context) (err error) {
 	defer m.stopped.Store(true)
 	defer func() {
 		if err == nil {
-			err = unlessFull(m.rememberPeers())
+			err = unlessFileProblem(m.rememberPeers())
 		}
 		err = errors.Join(err, m.store.Close())
 	}()
+	ctx, end := context.WithCancel(context.WithoutCancel(stop))
+	defer end()
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer end() // the last repair needs the replica
+		m.keepFiles(ctx, stop)
+		return nil
+	})
 	if m.cfg.Listener != nil {
 		g.Go(func() error { return m.network.Serve(ctx, m.cfg.Listener) })
 	}
 	g.Go(func() error { return m.start(ctx, g) })
 	g.Go(func() error { return m.watchStatus(ctx) })
 	if err := g.Wait(); err != nil && !errors.Is(err, context.Canceled) {
+		m.log.Error("the member stops", "error", err) // now, because closing the files may wait for the disk
 		return err
 	}
 	return nil
@@ -372,6 +381,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	if err != nil {
 		return err
 	}
+	m.files.history = begin.History
 	m.replica.Store(r)
 	if m.cfg.AdminToken == nil {
 		m.offer(r)

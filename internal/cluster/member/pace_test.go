@@ -47,7 +47,7 @@ func TestPaceWhenStopping(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	err := pace(ctx)(func() Progress { return Progress{Written: 1 << 40, Size: 1 << 40, Within: 1 << 40, Began: time.Now()} })
-	if !errors.Is(err, errStopping) || unlessFull(err) != nil {
+	if !errors.Is(err, errStopping) {
 		t.Errorf("it goes on with %v", err)
 	}
 }

@@ -48,6 +48,8 @@ type Snapshot struct {
 	ends   []int64 // end offset of each chunk
 	last   int     // index of the chunk in packed
 	packed []byte  // a chunk with its length; nil if none was read yet
+
+	begun, unreadable bool // the checkpoint was read; that has failed
 }
 
 // OpenSnapshot opens the current checkpoint, which must be at this index. No history is deleted until Close.
@@ -85,7 +87,7 @@ func (d *Disk) historyUpTo(zxid uint64) (run []storage.ChunkInfo) {
 	})
 	bytes := 0
 	for _, c := range all {
-		if c.Last != zxid {
+		if c.Last != zxid || !d.Store.HasChunk(c.Seq) {
 			continue
 		}
 		bytes += lengthBytes + c.Size
@@ -123,7 +125,9 @@ func (s *Snapshot) ReadAt(p []byte, off int64) (int, error) {
 // read reads from the checkpoint file or from one chunk.
 func (s *Snapshot) read(p []byte, off int64) (int, error) {
 	if off < s.Info.Size {
-		return s.file.ReadAt(p[:min(int64(len(p)), s.Info.Size-off)], off)
+		n, err := s.file.ReadAt(p[:min(int64(len(p)), s.Info.Size-off)], off)
+		s.begun, s.unreadable = true, err != nil
+		return n, err
 	}
 	i, _ := slices.BinarySearch(s.ends, off+1)
 	if i == len(s.ends) {
@@ -428,5 +432,5 @@ func (a *arriving) chunk(left *uint64) (watch.Chunk, error) {
 // Discard deletes a received snapshot that isn't needed.
 func (d *Disk) Discard(in *replica.ReceivedSnapshot) error {
 	r := in.Content.(*received)
-	return d.Store.Discard(r.info, r.history)
+	return d.asRefusal(d.Store.Discard(r.info, r.history))
 }

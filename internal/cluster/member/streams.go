@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -26,6 +27,17 @@ func (m *Member) Queued() bool { return m.network.Queued(peer.Bulk) }
 // SendSnapshot sends the current checkpoint to a member that is too far behind, provided that it has the index that
 // Raft expects.
 func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {
+	err := m.sendSnapshot(ctx, msg)
+	if _, refused := errors.AsType[*peer.RefusedError](err); refused || errors.Is(err, storage.ErrLost) {
+		sleep(ctx, snapshotPause) // Raft would try again with the next heartbeat
+	}
+	return err
+}
+
+// snapshotPause is the time after a transfer that would fail again at once.
+const snapshotPause = time.Second
+
+func (m *Member) sendSnapshot(ctx context.Context, msg replica.Message) error {
 	s, err := m.disk.OpenSnapshot(msg.Index)
 	if err != nil {
 		return err
@@ -37,11 +49,16 @@ func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {
 		defer m.mu.Unlock()
 		delete(m.copies, msg.To)
 	}()
-	return m.network.SendSnapshot(ctx, msg.To, s.Header(msg.Payload), s.Size, s, func(offset int64) {
+	err = m.network.SendSnapshot(ctx, msg.To, s.Header(msg.Payload), s.Size, s, func(offset int64) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.copies[msg.To] = op.Transfer{Sent: offset, Size: s.Size}
 	})
+	// Only the receiver verifies the bytes. If they are damaged here, OpenSnapshot fails from now on, until there is a new checkpoint.
+	if _, refused := errors.AsType[*peer.RefusedError](err); s.unreadable || (refused && s.begun) {
+		s.file.Verify()
+	}
+	return err
 }
 
 // handler handles the calls of the network. Only Snapshot and PeerInfo may wait for the disk: the other calls hold up a stream.

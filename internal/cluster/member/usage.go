@@ -19,8 +19,7 @@ type diskUsage struct {
 
 type diskFigures struct {
 	storage.Stats
-	free  int64 // bytes; 0 if unknown
-	moved bool  // see storage.Store.Moved
+	free int64 // bytes; 0 if unknown
 }
 
 func (u *diskUsage) get(s *storage.Store) diskFigures {
@@ -42,5 +41,5 @@ func (u *diskUsage) get(s *storage.Store) diskFigures {
 // read must have been called once before get.
 func (u *diskUsage) read(s *storage.Store) {
 	free, _ := s.Free() // the log reports a disk that fails
-	u.last.Store(&diskFigures{s.Stats(), free, s.Moved()})
+	u.last.Store(&diskFigures{s.Stats(), free})
 }

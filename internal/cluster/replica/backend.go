@@ -21,8 +21,11 @@ func (r *Replica) refusal() *op.Error {
 	case <-r.done:
 		return errStopped
 	default:
-		return op.Errorf(op.Overloaded, "too many requests are waiting on this member; try again, or another member")
 	}
+	if r.blocked.Load() != nil {
+		return errBlocked
+	}
+	return op.Errorf(op.Overloaded, "too many requests are waiting on this member; try again, or another member")
 }
 
 // notInTime returns the error for a caller that has stopped waiting.
@@ -101,12 +104,12 @@ func (r *Replica) after(d time.Duration) uint64 {
 	return r.opt.Now().Mono + uint64(max(0, d.Milliseconds()))
 }
 
-// start adds a call to the inbox without driving the core. It returns false if too many requests are waiting.
+// start adds a call to the inbox without driving the core. It returns false if the call must be refused.
 func (r *Replica) start(k *Call) bool {
 	if r.watch.observe != nil {
 		k.Watch, k.Start = &r.watch, time.Now()
 	}
-	return r.inbox.put(k, r.urgencyOfWrite(k.Request.Op))
+	return r.blocked.Load() == nil && r.inbox.put(k, r.urgencyOfWrite(k.Request.Op))
 }
 
 // Submit is like Do, but doesn't wait. The goroutine that drives the core calls done, which must not block. Submit
@@ -128,6 +131,14 @@ func (r *Replica) submit(k *Call) {
 
 // ViewNow is like View, but returns ok = false instead of waiting.
 func (r *Replica) ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool) {
+	if b := r.blocked.Load(); b != nil && b.alone {
+		// The core runs no ReadIndex round now. None is needed, because the published state has every committed entry.
+		p, level := *r.pub.Load(), o.Level
+		p.FreshAt, o.Level = r.opt.Now().Mono, op.Sequential
+		v, info, err, ok = p.Serve(o, p.FreshAt)
+		info.Level = level
+		return v, info, err, ok
+	}
 	return r.pub.Load().Serve(o, r.opt.Now().Mono)
 }
 

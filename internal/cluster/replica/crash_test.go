@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -26,7 +27,9 @@ func TestPowerLossAtAnswers(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 0))
 		var answered []string
 		for life := range 60 {
-			r, ended := start(t, files, manifest)
+			ctx, end := context.WithCancel(t.Context())
+			defer end()
+			r, ended := start(ctx, t, files, manifest)
 			view, _, err := r.View(t.Context(), op.ReadOptions{Level: op.Linearizable})
 			if err != nil {
 				t.Fatal(err)
@@ -47,21 +50,22 @@ func TestPowerLossAtAnswers(t *testing.T) {
 					left--
 					if left == 0 {
 						files.Crash(rng)
+						end()
 					}
 				})
 				if i%3 == 0 {
 					r.Drive()
 				}
 			}
-			if <-ended == nil {
-				t.Error("the member didn't notice that its files are gone")
+			if err := <-ended; err != nil {
+				t.Error(err)
 			}
 		}
 	})
 }
 
 // start runs the only member of a cluster with these files.
-func start(t *testing.T, files *vfs.Mem, manifest *storage.MemManifest) (r *replica.Replica, ended chan error) {
+func start(ctx context.Context, t *testing.T, files *vfs.Mem, manifest *storage.MemManifest) (r *replica.Replica, ended chan error) {
 	t.Helper()
 	must := func(err error) {
 		if err != nil {
@@ -87,7 +91,7 @@ func start(t *testing.T, files *vfs.Mem, manifest *storage.MemManifest) (r *repl
 	})
 	must(err)
 	ended = make(chan error, 1)
-	go func() { ended <- r.Run(t.Context()) }()
+	go func() { ended <- r.Run(ctx) }()
 	r.Campaign()
 	return r, ended
 }

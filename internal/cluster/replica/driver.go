@@ -128,11 +128,11 @@ func (r *Replica) turn(tick, mayWrite bool) {
 	if r.release() {
 		r.inbox.signal()
 	}
-	err := r.write(w)
+	err := r.write(&w)
 	d.lock()
 	if d.works() {
 		d.err = r.written(w, err)
-	} else if !errors.Is(err, ErrNoSpace) { // a member that stops needn't repeat the write
+	} else if !errors.Is(err, ErrRefused) { // a member that stops needn't repeat the write
 		d.err = cmp.Or(d.err, err)
 	}
 }
@@ -177,7 +177,10 @@ func (r *Replica) run(ctx context.Context) error {
 	if r.core.Writing() { // the commit index may be ahead of the log
 		return nil
 	}
-	return r.write(r.core.LastWrite())
+	if err := r.write(new(r.core.LastWrite())); !errors.Is(err, ErrRefused) { // the next start doesn't need this write
+		return err
+	}
+	return nil
 }
 
 // loop drives the core on every tick, and when no other goroutine does.

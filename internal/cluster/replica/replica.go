@@ -18,8 +18,8 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Disk is a data directory. An error ends the member, except ErrNoFiles, ErrNoSpace and those of WriteCheckpoint: after a failed sync, it is
-// unknown what the disk contains.
+// Disk is a data directory. The methods that write the log may return ErrRefused, Entries may return ErrNoFiles, and WriteCheckpoint
+// any error. All other errors end the member.
 type Disk interface {
 	// Append writes entries and the hard state to the log. If sync is true, it makes everything durable that was
 	// written so far.
@@ -29,9 +29,8 @@ type Disk interface {
 	// Flush makes everything durable that was written so far. It is called a tick after the last Append.
 	Flush() error
 	// WriteCheckpoint writes the state and the event history to disk, makes them the current checkpoint, and returns
-	// its size. It runs concurrently with Append. After fatal, the member must stop. err alone means that the old
-	// checkpoint is still current.
-	WriteCheckpoint(cut *Checkpoint, h *watch.History) (size int64, err error, fatal error)
+	// its size. It runs concurrently with Append. After an error, the old checkpoint is still current.
+	WriteCheckpoint(cut *Checkpoint, h *watch.History) (size int64, err error)
 	// StoreHistory writes some of the oldest events that are only in memory, and reports whether it has. It runs concurrently with
 	// all other methods. It stores nothing on a full disk, and between Install and Installed.
 	StoreHistory(h *watch.History) (stored bool, err error)
@@ -106,8 +105,9 @@ type Replica struct {
 	history *watch.History
 	archive archiver
 	space   diskSpaceTimer
-	refused *refusedWrite // only for the driving goroutine; nil if there is none
-	done    chan struct{} // closed when the loop has ended
+	refused *refusedWrite            // only for the driving goroutine; nil if there is none
+	blocked atomic.Pointer[blockage] // nil unless a refused write has paused the core
+	done    chan struct{}            // closed when the loop has ended
 	jobs    Jobs
 	jobsCtx context.Context
 
@@ -208,6 +208,7 @@ func (r *Replica) work() error {
 		r.startArchiver()
 		if !more {
 			r.tellInbox()
+			r.noteBlockage()
 			return r.core.Fatal()
 		}
 		if r.accepted != nil {
@@ -301,11 +302,8 @@ func (r *Replica) observe(what string, start time.Time, err error) {
 
 func (r *Replica) writeCheckpoint(cut *Checkpoint) error {
 	start := time.Now()
-	size, err, fatal := r.opt.Disk.WriteCheckpoint(cut, r.history)
+	size, err := r.opt.Disk.WriteCheckpoint(cut, r.history)
 	r.observe("create", start, err)
-	if fatal != nil {
-		return fmt.Errorf("couldn't write a checkpoint: %w", fatal)
-	}
 	if err == nil { // the core logs errors
 		r.opt.Logger.Info("checkpoint", "index", cut.Index, "bytes", size, "took", time.Since(start))
 	}

@@ -54,8 +54,8 @@ func (s Stepper) Step(tick bool) error {
 	if s.hasWrite() {
 		w := s.takeWrite()
 		s.jobs.Go(func() error {
-			err := s.write(w)
-			if err != nil && !errors.Is(err, ErrNoSpace) {
+			err := s.write(&w)
+			if err != nil && !errors.Is(err, ErrRefused) {
 				return err
 			}
 			*s.ended = func() error { return s.written(w, err) }

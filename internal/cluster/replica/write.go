@@ -7,16 +7,38 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"github.com/coord-kv/coord/op"
 )
 
-// ErrNoSpace is the error of Disk.Append after which the call can be repeated.
-var ErrNoSpace = errors.New("the log has no space")
+// ErrRefused marks the error of a write that can be repeated: the disk is full, or the member is repairing its files.
+var ErrRefused = errors.New("the disk has refused a write")
 
-// refusedWrite is a write for which the disk had no space, although it had promised that: another program has taken the space
-// since. Raft can't take back the entries, so the write is repeated on every tick. To the core, the disk has stalled.
+// ErrNoSpace is an ErrRefused.
+var ErrNoSpace = fmt.Errorf("%w: the log has no space", ErrRefused)
+
+// refusedWrite is a write that has ended with ErrRefused. Raft can't take back the entries, so the write is repeated on every tick. To
+// the core, the disk has stalled, so the member acknowledges nothing meanwhile.
 type refusedWrite struct {
 	core.Write
 	due, running bool
+}
+
+// blockage exists while a refused write has paused the core. The member must stay useful, because its memory may have the only copy of
+// the data: it refuses writes at once, and answers the reads that it can.
+type blockage struct {
+	alone bool // see Core.Alone
+}
+
+var errBlocked = op.Errorf(op.Starting, "this member can't write to its data directory; ask another member, and run coord doctor for the cause")
+
+// noteBlockage updates r.blocked. The caller must be driving.
+func (r *Replica) noteBlockage() {
+	switch blocked := r.refused != nil && r.core.Paused(); {
+	case blocked:
+		r.blocked.Store(&blockage{alone: r.core.Alone()})
+	case r.blocked.Load() != nil:
+		r.blocked.Store(nil)
+	}
 }
 
 // hasWrite reports whether takeWrite may be called. The caller must be driving.
@@ -36,19 +58,21 @@ func (r *Replica) takeWrite() core.Write {
 	return w
 }
 
-// write does a write of the core. It doesn't use the core, which another goroutine may be driving.
-func (r *Replica) write(w core.Write) error {
+// write does a write of the core, and takes the steps out of w that must not be repeated. It doesn't use the core, which another
+// goroutine may be driving.
+func (r *Replica) write(w *core.Write) error {
 	if w.Install != nil {
 		if err := r.opt.Disk.Install(w.Install); err != nil {
 			return fmt.Errorf("couldn't install a snapshot: %w", err)
 		}
+		w.Install = nil
 	}
-	for _, in := range w.Discard {
-		if err := r.opt.Disk.Discard(in); err != nil {
+	for ; len(w.Discard) > 0; w.Discard = w.Discard[1:] {
+		if err := r.opt.Disk.Discard(w.Discard[0]); err != nil {
 			return fmt.Errorf("couldn't discard a snapshot: %w", err)
 		}
 	}
-	if err := r.append(w); err != nil {
+	if err := r.append(*w); err != nil {
 		return fmt.Errorf("couldn't write to the log: %w", err)
 	}
 	if w.LogComplete {
@@ -78,11 +102,12 @@ func (r *Replica) append(w core.Write) error {
 
 // written takes the result of a write. The caller must be driving.
 func (r *Replica) written(w core.Write, err error) error {
-	if errors.Is(err, ErrNoSpace) {
+	if errors.Is(err, ErrRefused) {
 		if r.refused == nil {
 			r.opt.Logger.Warn("couldn't write to the log; trying again on every tick", "error", err)
+			r.core.SetClock(r.opt.Now())
+			r.core.HandOver()
 		}
-		w.Install, w.Discard = nil, nil // these came before the append
 		r.refused = &refusedWrite{Write: w}
 		return nil
 	}

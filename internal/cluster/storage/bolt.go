@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
-	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -30,13 +28,20 @@ import (
 type boltManifest struct {
 	name string
 
-	size int64 // the largest size that the file has had; bbolt never shrinks it
+	// mu lets one call use bbolt at a time. A panic can leave a lock of bbolt held, and a call that waited for it would never return.
+	mu sync.Mutex
+	boltHandle
+}
 
-	// Only rewrite changes these fields, while no Commit runs.
-	mu   sync.RWMutex // keeps db open for readers
-	db   *bbolt.DB
-	file *os.File // of db
-	pin  vfs.Pin
+// boltHandle is an open bbolt file.
+type boltHandle struct {
+	db     *bbolt.DB
+	file   *os.File // of db
+	pin    vfs.Pin  // with the largest size that the file has had; bbolt never shrinks it
+	commit boltCommit
+
+	panicked bool  // db must not be closed
+	unusable error // why db must not be used at all; may be nil
 }
 
 var boltBucket = []byte("manifest")
@@ -54,9 +59,13 @@ const (
 // OpenBolt opens the manifest of a directory on the real file system. It is a ManifestOpener.
 func OpenBolt(dir string, create bool) (Manifest, error) {
 	name := filepath.Join(dir, manifestName)
-	err := checkMetas(name) // also because bbolt would initialize an empty file
+	_, err := readCommit(name) // also because bbolt would initialize an empty file
 	if errors.Is(err, fs.ErrNotExist) && create {
-		return createBolt(dir, name)
+		m := &boltManifest{name: name}
+		if err := m.Replace(func(Manifest) error { return nil }); err != nil {
+			return nil, err
+		}
+		return m, nil
 	}
 	if err != nil {
 		return nil, err
@@ -64,28 +73,40 @@ func OpenBolt(dir string, create bool) (Manifest, error) {
 	return openBolt(name, 0)
 }
 
-// createBolt renames the file to its final name only when it is complete and durable, because bbolt can't open a file
-// that a power failure left incomplete.
-func createBolt(dir, name string) (Manifest, error) {
-	temp := name + tempSuffix
-	m, err := openBolt(temp, os.O_CREATE)
+// Replace renames the new file only when it is complete and durable, because bbolt can't open a file that a power failure left
+// incomplete.
+func (m *boltManifest) Replace(fill func(Manifest) error) error {
+	temp := m.name + tempSuffix
+	_ = os.Remove(temp) // if one is left and stays, creating it fails
+	defer os.Remove(temp)
+	fresh, err := openBolt(temp, os.O_CREATE|os.O_EXCL)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	err = m.db.Update(func(tx *bbolt.Tx) error {
+	err = fresh.update(func(tx *bbolt.Tx) error {
 		_, err := tx.CreateBucket(boltBucket)
 		return err
 	})
-	if err := errors.Join(err, m.Close()); err != nil {
-		return nil, fmt.Errorf("couldn't create %s: %w", temp, err)
+	if err == nil {
+		err = fill(fresh)
 	}
-	if err := os.Rename(temp, name); err != nil {
-		return nil, err
+	if err := errors.Join(err, fresh.Close()); err != nil {
+		return fmt.Errorf("couldn't create %s: %w", temp, err)
 	}
-	if err := vfs.OS().SyncDir(dir); err != nil {
-		return nil, err
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	_ = m.close() // nobody reads the old file again, and Windows can't replace an open one
+	if err := os.Rename(temp, m.name); err != nil {
+		return err
 	}
-	return openBolt(name, 0)
+	if err := vfs.OS().SyncDir(filepath.Dir(m.name)); err != nil {
+		return err
+	}
+	if fresh, err = openBolt(m.name, 0); err != nil {
+		return err
+	}
+	m.boltHandle = fresh.boltHandle
+	return nil
 }
 
 func openBolt(name string, flag int) (*boltManifest, error) {
@@ -107,8 +128,8 @@ func openBolt(name string, flag int) (*boltManifest, error) {
 	})
 	if err == nil {
 		m.db.AllocSize = boltStep
-		m.size = m.Size()
-		m.file, m.pin = file, vfs.NewPin(vfs.OS(), name)
+		m.file = file
+		m.remember()
 		return m, nil
 	}
 	if file != nil {
@@ -141,54 +162,82 @@ func (m *boltManifest) guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
+			m.panicked = true
 			err = &CorruptError{m.name, -1, fmt.Sprintf("reading it failed: %v", p)}
 		}
 	}()
 	return f()
 }
 
-func (m *boltManifest) moved() bool { return m.pin.Moved() }
+// remember notes how the file looks after a commit. If another program changes it at this very moment, the next Check fails, or the
+// checksums of the values do.
+func (m *boltManifest) remember() {
+	m.commit, _ = readCommitOf(m.file)
+	if !m.pin.Changed() {
+		m.pin = vfs.NewPin(vfs.OS(), m.name)
+	}
+}
 
-// rewrite copies the open file, which has lost its name, and continues with the copy.
-func (m *boltManifest) rewrite() error {
-	err := createFile(vfs.OS(), m.name, func(f vfs.File) error {
-		w := &pacedFile{f: f}
-		// Not Tx.WriteTo: it can put the newer meta page where the next commit goes, which checkMetas takes for a lost write.
-		if _, err := io.Copy(w, io.NewSectionReader(m.file, 0, math.MaxInt64)); err != nil {
-			return err
-		}
-		return w.sync()
-	})
-	if err != nil {
-		return err
-	}
-	if err := vfs.OS().SyncDir(filepath.Dir(m.name)); err != nil {
-		return err
-	}
-	copied, err := openBolt(m.name, 0)
-	if err != nil {
-		return err
-	}
+func (m *boltManifest) Check() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_ = m.Close() // nobody reads the old file again
-	m.db = copied.db
-	m.file, m.pin = copied.file, copied.pin
-	return nil
+	if m.unusable != nil {
+		return m.unusable
+	}
+	if m.pin.Changed() {
+		return fmt.Errorf("%s was deleted, shortened or replaced", m.name)
+	}
+	now, err := readCommitOf(m.file)
+	if err == nil && now != m.commit {
+		err = &CorruptError{m.name, -1, "it isn't as the last commit has left it"}
+	}
+	return err
+}
+
+// transact runs f in a transaction that begin starts.
+func (m *boltManifest) transact(begin func(*bbolt.DB, func(*bbolt.Tx) error) error, f func(*bbolt.Tx) error) error {
+	if m.unusable != nil {
+		return m.unusable
+	}
+	begun := false
+	err := m.guard(func() error {
+		return begin(m.db, func(tx *bbolt.Tx) error {
+			begun = true
+			return f(tx)
+		})
+	})
+	if !begun && m.panicked {
+		m.unusable = err // bbolt releases its locks only after a panic within the transaction
+	}
+	return err
+}
+
+func (m *boltManifest) update(f func(*bbolt.Tx) error) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer m.remember()
+	return m.transact((*bbolt.DB).Update, f)
 }
 
 func (m *boltManifest) view(f func(b *bbolt.Bucket) error) error {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.guard(func() error {
-		return m.db.View(func(tx *bbolt.Tx) error {
-			b := tx.Bucket(boltBucket)
-			if b == nil {
-				return &CorruptError{m.name, -1, "its bucket is missing"}
-			}
-			return f(b)
-		})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.transact((*bbolt.DB).View, func(tx *bbolt.Tx) error {
+		b := tx.Bucket(boltBucket)
+		if b == nil {
+			return &CorruptError{m.name, -1, "its bucket is missing"}
+		}
+		return f(b)
 	})
+}
+
+// uncache makes the next reads come from the disk.
+func (m *boltManifest) uncache() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.unusable == nil {
+		vfs.UncacheMapping(m.file.Fd(), m.db.Info().Data, min(m.commit.size, boltMap))
+	}
 }
 
 func (m *boltManifest) Scan(prefix string, f func(string, []byte) error) error {
@@ -213,22 +262,19 @@ func (m *boltManifest) Get(key string) (value []byte, err error) {
 }
 
 func (m *boltManifest) Commit(set map[string][]byte, drop []string) error {
-	defer func() { m.size = max(m.size, m.Size()) }()
-	return m.guard(func() error {
-		return m.db.Update(func(tx *bbolt.Tx) error {
-			b := tx.Bucket(boltBucket)
-			for _, key := range drop {
-				if err := b.Delete([]byte(key)); err != nil {
-					return err
-				}
+	return m.update(func(tx *bbolt.Tx) error {
+		b := tx.Bucket(boltBucket)
+		for _, key := range drop {
+			if err := b.Delete([]byte(key)); err != nil {
+				return err
 			}
-			for _, key := range slices.Sorted(maps.Keys(set)) {
-				if err := b.Put([]byte(key), set[key]); err != nil {
-					return err
-				}
+		}
+		for _, key := range slices.Sorted(maps.Keys(set)) {
+			if err := b.Put([]byte(key), set[key]); err != nil {
+				return err
 			}
-			return nil
-		})
+		}
+		return nil
 	})
 }
 
@@ -241,5 +287,20 @@ func (m *boltManifest) Size() int64 {
 }
 
 func (m *boltManifest) Close() error {
-	return m.guard(m.db.Close)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.close()
+}
+
+func (m *boltManifest) close() error {
+	db := m.db
+	m.db, m.unusable = nil, fmt.Errorf("%s is closed", m.name)
+	switch {
+	case db == nil:
+		return nil
+	case m.panicked: // db.Close could wait for ever; the mapping stays until the process ends
+		vfs.Unlock(m.file)
+		return m.file.Close()
+	}
+	return m.guard(db.Close)
 }

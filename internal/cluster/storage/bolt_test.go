@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,8 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -182,7 +181,7 @@ func TestBoltLostMeta(t *testing.T) {
 func boltFile(t *testing.T, dir string) []byte {
 	m, err := OpenBolt(dir, true)
 	must(t, err)
-	v, err := openValues(m, dir, new(stickyError))
+	v, err := openValues(m, dir, new(faults))
 	must(t, err)
 	for n := range uint64(6) {
 		set := map[string][]byte{bootKey: encodeBoot(n)}
@@ -217,7 +216,7 @@ func tryBoltValues(dir string) (map[string]string, error) {
 		return nil, err
 	}
 	defer m.Close()
-	v, err := openValues(m, dir, new(stickyError))
+	v, err := openValues(m, dir, new(faults))
 	if err != nil {
 		return nil, err
 	}
@@ -232,18 +231,41 @@ func tryBoltValues(dir string) (map[string]string, error) {
 	return got, nil
 }
 
-// TestBoltCommitThatFails checks that any error of a commit is fatal for the store.
-func TestBoltCommitThatFails(t *testing.T) {
-	dir := t.TempDir()
-	s, _, err := Open(Options{Dir: privateDir(t, dir), SegmentBytes: 4096})
-	must(t, err)
-	must(t, s.Identify(testMember, "a"))
-	must(t, s.values.m.(*boltManifest).db.Close())
-	if _, err := s.NextBoot(); !errors.Is(err, ErrDisk) || !errors.Is(err, bolterrors.ErrDatabaseNotOpen) {
-		t.Errorf("a commit that failed: %v", err)
+// A manifest that bbolt can't use any more takes no commit, and Repair writes it again from memory.
+func TestBoltIsWrittenAgain(t *testing.T) {
+	testenv.NeedLinux(t, "it shortens a mapped file")
+	for name, harm := range map[string]func(m *boltManifest) error{
+		"emptied": func(m *boltManifest) error { return os.Truncate(m.name, 0) },
+		"emptied during a read": func(m *boltManifest) error {
+			err := os.Truncate(m.name, 0)
+			_, _ = m.Get(identityKey) // bbolt panics, and keeps its locks
+			return err
+		},
+		"a flipped list of free pages": func(m *boltManifest) error {
+			meta, err := readMeta(m.file, int64(m.commit.txid%2)*int64(m.db.Info().PageSize))
+			must(t, err)
+			_, err = m.file.WriteAt([]byte{0xff}, int64(binary.NativeEndian.Uint64(meta[boltFreeAt:]))*int64(m.db.Info().PageSize)+boltPageHeader)
+			return err
+		},
+	} {
+		options := Options{Dir: privateDir(t, t.TempDir()), SegmentBytes: 4096}
+		s, _, err := Open(options)
+		must(t, err)
+		must(t, errors.Join(s.Identify(testMember, "a"), s.SetCluster(testCluster, voters(testMember))))
+		must(t, harm(s.values.m.(*boltManifest)))
+		if _, err := s.NextBoot(); !errors.Is(err, ErrLost) {
+			t.Errorf("%s: a commit returns %v, want ErrLost", name, err)
+		}
+		if loss := s.Repair(); loss != (Loss{}) {
+			t.Errorf("%s: Repair returns %+v, want no loss", name, loss)
+		}
+		boot, err := s.NextBoot()
+		must(t, errors.Join(err, s.Close()))
+		s, r, err := Open(options)
+		must(t, err)
+		if r.Boot != boot || r.Identity.Name != "a" {
+			t.Errorf("%s: the next start finds boot %d of %q, want %d of a", name, r.Boot, r.Identity.Name, boot)
+		}
+		must(t, s.Close())
 	}
-	if err := s.SavePeers(nil); !errors.Is(err, ErrDisk) {
-		t.Errorf("the call after it: %v", err)
-	}
-	s.Close()
 }

@@ -102,17 +102,3 @@ func readBase(name string) (Position, error) {
 	}
 	return s.header.base, nil
 }
-
-// Moved reports whether the data directory lacks the log file that the store has open: somebody has deleted the file, or moved or
-// replaced the directory. The next start wouldn't find what is written then, so the store returns ErrMoved until the file is back, or
-// Repair has begun a new one.
-func (s *Store) Moved() bool {
-	if s.walMu.TryLock() { // otherwise an append has just looked
-		defer s.walMu.Unlock()
-		s.noteMoved()
-	}
-	return s.moved.Load()
-}
-
-// noteMoved needs walMu.
-func (s *Store) noteMoved() { s.moved.Store(s.wal != nil && s.wal.pin.Moved()) }

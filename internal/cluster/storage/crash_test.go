@@ -62,7 +62,7 @@ func (w *workload) crash(power bool) {
 }
 
 // TestEveryCallCanFail makes every operation fail, including reads, before or after it takes effect. Then either the
-// same call succeeds when it is repeated, or the store returns the error forever. In both cases, the next start must
+// same call succeeds when it is repeated, or the store refuses all writes. In both cases, the next start must
 // find what was acknowledged.
 func TestEveryCallCanFail(t *testing.T) {
 	testenv.Long(t)
@@ -109,6 +109,57 @@ func failAt(t *testing.T, seed int, n int64, fault vfs.Fault) (hit bool) {
 	return hit
 }
 
+// TestRepairAfterEveryFailure makes every operation fail, and has Repair and a repeated call follow. The process ends at some operation
+// from then on, or lives. The power then fails, and the next start must find what was acknowledged.
+func TestRepairAfterEveryFailure(t *testing.T) {
+	testenv.Long(t)
+	repairs := 0
+	for n, hit := int64(1), true; hit; n++ {
+		for i := range 4 {
+			seed, after := i/2, i%2 == 0
+			d := newDisk()
+			w := newWorkload(t, d, seed)
+			lives := 1 + seeded(int(n)*4+i).IntN(40)
+			d.setHook(vfs.Nth(n, vfs.Fault{Err: syscall.EIO, After: after}, vfs.Op.Changes))
+			hit = false
+			w.repair = func() {
+				hit = true
+				repairs++
+				d.setHook(dieAt(lives, after))
+				w.s.Repair()
+			}
+			w.run(25)
+			what := fmt.Sprintf("seed %d, operation %d, after %v, end %d operations later", seed, n, after, lives)
+			if w.failed != nil && d.see(vfs.Op{Kind: vfs.OpStat}, "").Err == nil {
+				t.Fatalf("%s: the store fails on a disk that works: %v", what, w.failed)
+			}
+			w.crash(true)
+			w.recoverAndCheck(what)
+			w.checkOn(what)
+		}
+		hit = hit || n < 100 // an error of an unfinished file needs no repair
+	}
+	if repairs < 200 {
+		t.Errorf("only %d repairs: the workload does too little", repairs)
+	}
+}
+
+// A commit that returns an error may have taken effect, so the checkpoint that it names must stay.
+func TestUncertainCommitKeepsCheckpoint(t *testing.T) {
+	d := newDisk()
+	s := newStore(t, d)
+	must(t, s.Append(hardState(1, 0, 2), entries(1, 2, 1, 10), true))
+	info, err := checkpointAt(s, 2, 1)
+	must(t, err)
+	d.setHook(vfs.Nth(1, vfs.Fault{Err: syscall.EIO, After: true}, func(op vfs.Op) bool { return op.Kind == opCommit }))
+	if err := s.CommitCheckpoint(info, 0, ChunkChange{}); !errors.Is(err, ErrDisk) {
+		t.Fatalf("CommitCheckpoint returns %v, want ErrDisk", err)
+	}
+	must(t, s.Discard(info, nil))
+	d.crash(nil)
+	reopened(t, d)
+}
+
 func checkPoisoned(t *testing.T, what string, s *Store, first error) {
 	t.Helper()
 	calls := map[string]func() error{
@@ -117,10 +168,8 @@ func checkPoisoned(t *testing.T, what string, s *Store, first error) {
 		"NextBoot":         func() error { _, err := s.NextBoot(); return err },
 		"SavePeers":        func() error { return s.SavePeers(nil) },
 		"CommitChunks":     func() error { return s.CommitChunks(ChunkChange{}) },
-		"Chunk":            func() error { _, err := s.Chunk(1); return err },
 		"WriteCheckpoint":  func() error { _, err := checkpointAt(s, 1, 1); return err },
 		"CommitCheckpoint": func() error { return s.CommitCheckpoint(&Info{}, 0, ChunkChange{}) },
-		"OpenCheckpoint":   func() error { _, err := s.OpenCheckpoint(); return err },
 		"Receive":          func() error { _, err := s.Receive(&Info{Header: Header{ClusterID: testCluster}}); return err },
 		"InstallSnapshot": func() error {
 			return s.InstallSnapshot(&Info{Header: Header{Position: Position{1 << 40, 1}}}, nil)

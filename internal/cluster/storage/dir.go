@@ -189,7 +189,7 @@ func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 // complete. The name isn't durable yet.
 func createFile(fsys vfs.FS, name string, fill func(vfs.File) error) error {
 	temp := name + tempSuffix
-	f, err := fsys.Create(temp)
+	f, err := createTemp(fsys, temp)
 	if err != nil {
 		return err
 	}
@@ -202,6 +202,15 @@ func createFile(fsys vfs.FS, name string, fill func(vfs.File) error) error {
 		_ = fsys.Remove(temp)
 	}
 	return err
+}
+
+// createTemp creates an unfinished file. It replaces one that an earlier attempt couldn't delete.
+func createTemp(fsys vfs.FS, name string) (vfs.File, error) {
+	f, err := fsys.Create(name)
+	if errors.Is(err, fs.ErrExist) && fsys.Remove(name) == nil {
+		return fsys.Create(name)
+	}
+	return f, err
 }
 
 // openAndRead opens a file and reads its content, into buf if that is large enough.

@@ -291,7 +291,7 @@ func newerManifest(t testing.TB, img image) map[string][]byte {
 	d := img.disk(t)
 	m, err := d.manifest.Open(testDir, false)
 	must(t, err)
-	v, err := openValues(m, testDir, new(stickyError))
+	v, err := openValues(m, testDir, new(faults))
 	must(t, err)
 	identity, err := v.get(identityKey)
 	must(t, err)

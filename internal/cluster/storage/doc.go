@@ -8,11 +8,13 @@
 //   - Damage to synced data is reported with file and offset, and the data is never used. Damage above the watermark,
 //     which marks the end of the synced data, comes from a power failure: the log is truncated there. The store records
 //     this, because a member that may have lost entries has to vote with restrictions.
-//   - If another program deletes files of an open store, Repair reports that, and restores what it can.
+//   - Whoever meets a missing, damaged or unreadable file of an open store reports it to one place, and [Store.Repair] decides what
+//     follows. [Store.Verify] finds damage before the file is needed.
+//   - A failed sync is never repeated, and never counts as a success. The store then takes no writes until Repair has replaced the open
+//     files. Reads go on.
 //   - If a directory belongs to another member, cluster or newer version, is in use, or is accessible to other users,
 //     Open returns an error that says what to do.
 //
 // Limitations: each Append with sync waits for the disk. Each checkpoint writes the whole state, at a limited rate.
-// After a failed write nobody knows what is on the disk, so a failed call is never repeated, and the process has to
-// end. Most methods may be called by one goroutine only; the comments name the others.
+// Most methods may be called by one goroutine only; the comments name the others.
 package storage

@@ -3,27 +3,21 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"syscall"
 )
 
-// ErrDisk marks an error after which the content of the disk is unknown. All later calls of the store return it too,
-// and nothing is retried. The process has to end, and reads the disk again when it restarts.
+// ErrDisk marks a failed write, after which the content of an open file is unknown. All later writes of the store return it too, until
+// [Store.Repair] has replaced the open files.
 var ErrDisk = errors.New("the disk failed")
 
 // ErrNoSpace marks an error of a full file system. The directory is unchanged, and the call can be repeated.
 var ErrNoSpace = errors.New("no space left in the data directory")
 
-// ErrMoved is the error while [Store.Moved] is true. Like after ErrNoSpace, the call can be repeated. The member doesn't stop,
-// because its memory may have the only copy of the data.
-var ErrMoved error = movedError{}
+// ErrMoved is the error of a write while the data directory lacks the open log file: the next start wouldn't find what is written.
+// The call can be repeated when the file is back, or after [Store.Repair].
+var ErrMoved = errors.New("the open log file was deleted, shortened or moved out of the data directory")
 
-type movedError struct{}
-
-func (movedError) Error() string        { return "the open log file is no longer in the data directory" }
-func (movedError) Is(target error) bool { return target == ErrNoSpace }
-
-// ErrLost marks the error for a file that another program has deleted or shortened. The store goes on; see [Store.Repair].
+// ErrLost marks the error for a file that is missing, damaged or unreadable. The store goes on; see [Store.Repair].
 var ErrLost = errors.New("a file is lost")
 
 // ErrNoFiles marks an error of a process or system without a free file descriptor. The call can be repeated.
@@ -60,40 +54,7 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s: %s; %s", e.Path, e.Problem, e.Remedy)
 }
 
-// stickyError stores the first fatal error. All parts of a store check it first, so that no write follows a failed one.
-type stickyError struct{ err atomic.Pointer[error] }
-
-func (l *stickyError) check() error {
-	if err := l.err.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-// fatal stores err as an ErrDisk, and returns the first fatal error.
-func (l *stickyError) fatal(err error) error {
-	err = fmt.Errorf("%w: %w", ErrDisk, err)
-	l.err.CompareAndSwap(nil, &err)
-	return *l.err.Load()
-}
-
-func (l *stickyError) close() { l.err.CompareAndSwap(nil, &closed) }
-
-var closed = ErrClosed
-
-// classify returns ErrNoSpace or ErrNoFiles. Any other error is fatal. Call it only if a failure leaves no partial
-// change.
-func (l *stickyError) classify(err error) error {
-	switch {
-	case isFull(err):
-		return fmt.Errorf("%w: %w", ErrNoSpace, err)
-	case (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && !errors.Is(err, errSync):
-		return fmt.Errorf("%w: %w", ErrNoFiles, err)
-	}
-	return l.fatal(err)
-}
-
-// errSync marks a failed sync. It is fatal even if the error code means a full file system.
+// errSync marks a failed sync. It is an ErrDisk even if the error code means a full file system.
 var errSync = errors.New("sync failed")
 
 func syncFailed(err error) error {
@@ -104,5 +65,8 @@ func syncFailed(err error) error {
 }
 
 func isFull(err error) bool {
-	return (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) && !errors.Is(err, errSync)
+	return (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) && !isUncertain(err)
 }
+
+// isUncertain reports whether an error leaves the content of the disk unknown, whatever its code is.
+func isUncertain(err error) bool { return errors.Is(err, errSync) || errors.Is(err, ErrDisk) }

@@ -132,7 +132,7 @@ func FuzzManifestValues(f *testing.F) {
 		d := img.disk(t)
 		m, err := d.manifest.Open(testDir, false)
 		must(t, err)
-		v, err := openValues(m, testDir, new(stickyError))
+		v, err := openValues(m, testDir, new(faults))
 		must(t, err)
 		must(t, v.commit(map[string][]byte{key: value}, nil))
 		if got, err := v.get(key); err != nil || !bytes.Equal(got, value) {

@@ -1,10 +1,7 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"iter"
 	"path"
 	"slices"
@@ -40,8 +37,8 @@ func (x logIndex) fromFile(seq uint64) logIndex {
 // Entries reads the entries from lo to before hi from the log's files, and verifies their checksums. It doesn't wait for an Append
 // that is in progress, so the caller must ask only for entries whose Append has returned, and that no checkpoint may delete.
 func (s *Store) Entries(lo, hi uint64) ([]*pb.Entry, error) {
-	if err := s.check(); err != nil {
-		return nil, err
+	if s.isClosed() {
+		return nil, ErrClosed
 	}
 	if s.wal == nil {
 		return nil, errNoCluster
@@ -115,11 +112,8 @@ func (w *wal) read(records logIndex) (entries []*pb.Entry, err error) {
 			_, err = f.ReadAt(buf, start)
 			f.Close()
 		}
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("%w: couldn't read %s: %w", ErrLost, name, err)
-		}
 		if err != nil {
-			return nil, w.classify(fmt.Errorf("couldn't read %s: %w", name, err))
+			return nil, w.readFailed(w.fs, name, fmt.Errorf("couldn't read %s: %w", name, err))
 		}
 		for _, l := range records[:n] {
 			var some []*pb.Entry
@@ -128,7 +122,7 @@ func (w *wal) read(records logIndex) (entries []*pb.Entry, err error) {
 				some, err = parseEntries(rec.payload)
 			}
 			if err != nil {
-				return nil, &CorruptError{name, l.off, err.Error()}
+				return nil, w.damage(name, &CorruptError{name, l.off, err.Error()})
 			}
 			// A later record replaces the entries from its first index on.
 			entries = append(entries[:l.first-base], some...)

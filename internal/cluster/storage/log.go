@@ -18,7 +18,7 @@ type wal struct {
 	dir      string
 	ids      ids
 	capacity int64 // maximum size of a file in bytes
-	*stickyError
+	*faults
 	now     func() time.Duration
 	observe func(time.Duration)
 	release func() bool             // frees the reserved space; returns false if there is none
@@ -34,7 +34,8 @@ type wal struct {
 	off    int64    // offset of the next record
 	synced int64    // offset up to which the file is durable
 	crc    uint32   // of the last record
-	buf    []byte   // records that will be written at off
+	buf    []byte   // records that aren't synced
+	sent   int      // bytes of buf that are written; the rest will be written at off
 	added  location // of the last record, without first
 
 	// indexMu is held to change the next three fields of an open log, and by locate. It is never held during I/O.
@@ -46,6 +47,8 @@ type wal struct {
 	files []walFile // all files; the last one is the current one
 	state *pb.HardState
 
+	installing bool // the last record is an install, whose snapshot hasn't replaced the log yet
+
 	stats LogStats
 }
 
@@ -54,7 +57,7 @@ type walFile struct {
 	seq  uint64
 	max  uint64 // highest index of an entry in it; 0 if none
 	size int64  // preallocated bytes
-	lost bool   // it was lost while it was open, so a file with its name may lack records
+	end  int64  // of its records; not set for the current file
 }
 
 // LogStats has the size of the log, and counters since it was opened.
@@ -95,7 +98,7 @@ func (w *wal) resume(r *replay) error {
 	w.first = r.base.Index
 	w.index = r.index
 	if err := syncFailed(w.fs.SyncDir(w.dir)); err != nil {
-		return w.fatal(fmt.Errorf("couldn't sync %s: %w", w.dir, err))
+		return w.writeFailed(fmt.Errorf("couldn't sync %s: %w", w.dir, err))
 	}
 	f, err := w.fs.Open(w.current())
 	if err != nil {
@@ -115,7 +118,7 @@ func (w *wal) resume(r *replay) error {
 	damaged := r.buf[r.tail.end:r.tail.used]
 	clear(damaged)
 	if _, err := f.WriteAt(r.buf[r.durable:r.tail.used], r.durable); err != nil {
-		return w.fatal(fmt.Errorf("couldn't rewrite the end of %s: %w", w.current(), err))
+		return w.writeFailed(fmt.Errorf("couldn't rewrite the end of %s: %w", w.current(), err))
 	}
 	w.synced = 0 // otherwise a tail that was only truncated would count as synced
 	if err := w.sync(); err != nil {
@@ -194,8 +197,8 @@ func (w *wal) add(kind recordKind, fill func([]byte) []byte) error {
 	start := len(w.buf)
 	crc := w.crc
 	w.buf, w.crc = appendRecord(w.buf, w.crc, kind, w.synced, fill)
-	w.added = location{seq: w.seq(), off: w.off + int64(start), size: uint32(len(w.buf) - start), prev: crc}
-	if w.off+int64(len(w.buf)) <= w.size {
+	w.added = location{seq: w.seq(), off: w.off + int64(start-w.sent), size: uint32(len(w.buf) - start), prev: crc}
+	if w.off+int64(len(w.buf)-w.sent) <= w.size {
 		return nil
 	}
 	// Records never span files. This one is taken back, and sealed again for the new file, because its checksum continues that
@@ -203,7 +206,6 @@ func (w *wal) add(kind recordKind, fill func([]byte) []byte) error {
 	rec := w.buf[start:]
 	w.buf, w.crc = w.buf[:start], crc
 	if err := w.roll(int64(len(rec))); err != nil {
-		w.buf = w.buf[:0]
 		return err
 	}
 	w.added.seq = w.seq()
@@ -226,7 +228,8 @@ func (w *wal) finish(sync bool) error {
 }
 
 func (w *wal) flush() error {
-	if len(w.buf) == 0 {
+	records := w.buf[w.sent:]
+	if len(records) == 0 {
 		return nil
 	}
 	// The watermark covers the previous sync, never these records. Writing it here keeps it off the path between a sync and
@@ -234,13 +237,13 @@ func (w *wal) flush() error {
 	if err := w.moveMark(); err != nil {
 		return err
 	}
-	if err := w.orReserve(func() error { _, err := w.f.WriteAt(w.buf, w.off); return err }); err != nil {
-		return w.fatal(fmt.Errorf("couldn't append to %s: %w", w.current(), err))
+	if err := w.orReserve(func() error { _, err := w.f.WriteAt(records, w.off); return err }); err != nil {
+		return w.writeFailed(fmt.Errorf("couldn't append to %s: %w", w.current(), err))
 	}
 	w.stats.Appends++
-	w.stats.Written += uint64(len(w.buf))
-	w.off += int64(len(w.buf))
-	w.buf = w.buf[:0]
+	w.stats.Written += uint64(len(records))
+	w.off += int64(len(records))
+	w.sent = len(w.buf)
 	return nil
 }
 
@@ -260,11 +263,17 @@ func (w *wal) sync() error {
 		return nil
 	}
 	if err := w.timed(w.f.Sync); err != nil {
-		// Never retried: the kernel may have dropped the unwritten pages, and would report success the next time.
-		return w.fatal(fmt.Errorf("couldn't sync %s: %w", w.current(), err))
+		// Never retried: the kernel may have dropped the unwritten pages, and would report success the next time. Repair
+		// writes the records to a new file.
+		return w.writeFailed(fmt.Errorf("couldn't sync %s: %w", w.current(), err))
 	}
-	w.synced = w.off
+	w.markSynced()
 	return nil
+}
+
+func (w *wal) markSynced() {
+	w.synced = w.off
+	w.buf, w.sent = w.buf[:copy(w.buf, w.buf[w.sent:])], 0
 }
 
 func (w *wal) timed(sync func() error) error {
@@ -284,7 +293,7 @@ func (w *wal) moveMark() error {
 		return nil
 	}
 	if err := w.orReserve(func() error { return w.mark.write(w.seq(), w.synced) }); err != nil {
-		return w.fatal(fmt.Errorf("couldn't write the watermark: %w", err))
+		return w.writeFailed(fmt.Errorf("couldn't write the watermark: %w", err))
 	}
 	w.stats.Written += markSize
 	return nil
@@ -306,7 +315,7 @@ func (w *wal) syncAll() error {
 		return nil
 	}
 	if err := w.timed(w.mark.sync); err != nil {
-		return w.fatal(fmt.Errorf("couldn't sync the watermark: %w", err))
+		return w.writeFailed(fmt.Errorf("couldn't sync the watermark: %w", err))
 	}
 	return nil
 }
@@ -320,22 +329,27 @@ func (w *wal) roll(need int64) error {
 	return w.next(w.last, segmentStart+need)
 }
 
-// next starts a new file of at least this size, whose entries follow base. On a full disk, the file is shorter than
-// usual.
+// withSize calls create with the usual size of a file. On a full disk, it tries a smaller size, but none below least.
+func (w *wal) withSize(least int64, create func(size int64) error) error {
+	size := max(w.capacity, least)
+	err := w.orReserve(func() error { return create(size) })
+	if isFull(err) {
+		if short := w.spare(); short >= least && short < size {
+			err = create(short)
+		}
+	}
+	return err
+}
+
+// next starts a new file of at least this size, whose entries follow base.
 func (w *wal) next(base Position, least int64) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
 	h := &segmentHeader{ids: w.ids, seq: w.seq() + 1, prevEnd: w.off, prevCRC: w.crc, base: base, state: w.state}
 	old := w.f
-	size := max(w.capacity, least)
-	err := w.orReserve(func() error { return w.create(h, size) })
-	if isFull(err) {
-		if short := w.spare(); short >= least && short < size {
-			err = w.create(h, short)
-		}
-	}
-	if err != nil {
+	w.files[len(w.files)-1].end = w.off
+	if err := w.withSize(least, func(size int64) error { return w.create(h, size) }); err != nil {
 		return w.classify(fmt.Errorf("couldn't start a new log file: %w", err))
 	}
 	old.Close()
@@ -369,7 +383,7 @@ func (w *wal) create(h *segmentHeader, size int64) error {
 	}
 	f, err := w.fs.Open(name)
 	if err != nil {
-		return err
+		return w.writeFailed(err) // the previous file must take no more records while this one exists
 	}
 	w.f = vfs.Appending(f, int64(len(b)))
 	w.size = size
@@ -397,8 +411,12 @@ func (w *wal) install(at Position) error {
 	if err := w.check(); err != nil {
 		return err
 	}
-	if err := w.add(kindInstall, at.appendTo); err != nil {
-		return err
+	// A repeated call adds no second record: a start would take that as proof of the first install.
+	if !w.installing {
+		if err := w.add(kindInstall, at.appendTo); err != nil {
+			return err
+		}
+		w.installing = true
 	}
 	return w.finish(true)
 }
@@ -421,6 +439,7 @@ func (w *wal) continueAfter(at Position) ([]string, error) {
 	if err := w.next(at, w.capacity); err != nil && !errors.Is(err, ErrNoSpace) {
 		return nil, err
 	}
+	w.installing = false
 	return w.removeFiles(len(w.files) - 1), nil
 }
 

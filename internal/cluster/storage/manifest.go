@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// Manifest stores a few values, which say which files are current. Scan and Get can run at the same time as each other
-// and as a Commit, and see it completely or not at all.
+// Manifest stores a few values, which say which files are current. Its methods are safe for concurrent use. Scan and Get
+// see a Commit completely or not at all.
 type Manifest interface {
 	// Scan calls f with all keys that begin with prefix, in order, and their values. A value is valid only during the
 	// call.
@@ -21,6 +21,11 @@ type Manifest interface {
 	// Commit sets and deletes values. It is atomic, and durable when it returns. After an error, it may or may not have
 	// taken effect.
 	Commit(set map[string][]byte, drop []string) error
+	// Check returns an error if the next start wouldn't find the last commit. It doesn't read the values.
+	Check() error
+	// Replace calls fill with an empty manifest, which then takes the place of this one, atomically and durably. fill may
+	// read this manifest. No Commit may run meanwhile.
+	Replace(fill func(Manifest) error) error
 	// Size returns the size on disk in bytes.
 	Size() int64
 	Close() error
@@ -84,6 +89,21 @@ func (m *MemManifest) Commit(set map[string][]byte, drop []string) error {
 	for key, value := range set {
 		m.values[key] = bytes.Clone(value)
 	}
+	return nil
+}
+
+// Check implements Manifest.
+func (m *MemManifest) Check() error { return nil }
+
+// Replace implements Manifest.
+func (m *MemManifest) Replace(fill func(Manifest) error) error {
+	fresh := NewMemManifest()
+	if err := fill(fresh); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.values = fresh.values
 	return nil
 }
 

@@ -107,6 +107,23 @@ func openMark(fsys vfs.FS, name string) (*markFile, error) {
 	return &markFile{f: f, pin: vfs.NewPin(fsys, name), last: w}, nil
 }
 
+// verify returns an error unless the file has its name, and the last watermark.
+func (m *markFile) verify(name string) error {
+	if m.pin.Changed() {
+		return fmt.Errorf("%s was deleted, shortened or replaced", name)
+	}
+	buf := make([]byte, markStride+markSize)
+	if _, err := m.f.ReadAt(buf, 0); err != nil {
+		return fmt.Errorf("couldn't read %s: %w", name, err)
+	}
+	// The other slot doesn't matter: the next write replaces it.
+	at := int64(m.last.count%2) * markStride
+	if w, _, ok := parseMark(buf[at:]); !ok || w != m.last {
+		return &CorruptError{name, at, "it doesn't have the last watermark"}
+	}
+	return nil
+}
+
 func (m *markFile) write(seq uint64, off int64) error {
 	next := m.last
 	next.count = next.count + 1

@@ -83,6 +83,7 @@ type workload struct {
 	states []modelState // the oldest state that is possible after a crash, and all later ones
 	boots  [2]uint64    // the boot number may be either
 	failed error        // of the last step
+	repair func()       // follows ErrDisk; may be nil
 }
 
 func newWorkload(t testing.TB, d *disk, seed int) *workload {
@@ -112,6 +113,9 @@ func (w *workload) step() error {
 	do := w.choose()
 	err := do()
 	if err != nil && !errors.Is(err, ErrDisk) && !errors.Is(err, errDead) {
+		err = do()
+	} else if errors.Is(err, ErrDisk) && w.repair != nil {
+		w.repair()
 		err = do()
 	}
 	return err
@@ -217,11 +221,14 @@ func (w *workload) install() func() error {
 		chunks = append(chunks, Chunk{ChunkInfo: ChunkInfo{First: 1, Last: last}, Data: fmt.Appendf(nil, "events up to %d", last)})
 		m.history = append(m.history, last)
 	}
-	return func() error {
-		info, content := snapshotFor(w.t, m.base.Index, m.base.Term)
-		got, history, err := receiveWithHistory(w.s, info, content, chunks...)
-		if err != nil {
-			return err
+	var got *Info
+	var history []ChunkInfo
+	return func() (err error) {
+		if got == nil {
+			info, content := snapshotFor(w.t, m.base.Index, m.base.Term)
+			if got, history, err = receiveWithHistory(w.s, info, content, chunks...); err != nil {
+				return err
+			}
 		}
 		w.will(m)
 		if err = w.s.InstallSnapshot(got, history); err == nil {

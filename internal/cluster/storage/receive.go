@@ -42,10 +42,10 @@ func (s *Store) Receive(info *Info) (*Incoming, error) {
 		return nil, errReceiving
 	}
 	in := &Incoming{s: s, info: *info}
-	f, err := s.fs.Create(in.name())
+	f, err := createTemp(s.fs, in.name())
 	if err != nil {
 		s.receiving.Store(false)
-		return nil, s.classify(fmt.Errorf("couldn't create %s: %w", in.name(), err))
+		return nil, s.tempFailed(fmt.Errorf("couldn't create %s: %w", in.name(), err))
 	}
 	in.f = f
 	return in, nil
@@ -84,7 +84,7 @@ func (in *Incoming) Write(p []byte) (int, error) {
 	n, err := in.f.WriteAt(p, in.off)
 	in.off += int64(n)
 	if err != nil {
-		return n, in.s.classify(fmt.Errorf("couldn't write a received checkpoint: %w", err))
+		return n, in.s.tempFailed(fmt.Errorf("couldn't write a received checkpoint: %w", err))
 	}
 	return n, nil
 }
@@ -173,30 +173,23 @@ func (in *Incoming) Finish() (*Info, error) {
 		return nil, fmt.Errorf("couldn't finish a checkpoint: only %d of %d bytes have arrived", in.off, in.info.Size)
 	}
 	// Write checks nothing, and the bytes may come from several transfers. So the whole file is read back.
-	if err := in.verify(); err != nil {
+	if err := verifyCheckpoint(in.f, in.name(), &in.info); err != nil {
 		in.Abort()
 		return nil, fmt.Errorf("couldn't accept a checkpoint: %w", err)
 	}
 	defer in.end()
 	if err := in.f.Sync(); err != nil {
-		return nil, in.s.fatal(fmt.Errorf("couldn't sync a received checkpoint: %w", err))
+		in.s.remove(in.name())
+		return nil, in.s.writeFailed(fmt.Errorf("couldn't sync a received checkpoint: %w", err))
 	}
 	return in.s.nameCheckpoint(in.name(), &in.info)
-}
-
-func (in *Incoming) verify() error {
-	r, err := readCheckpoint(in.f, in.name(), &in.info)
-	if err == nil {
-		_, err = io.Copy(io.Discard, r)
-	}
-	return err
 }
 
 // Abort deletes the received data. After Finish it does nothing.
 func (in *Incoming) Abort() {
 	if !in.ended {
 		in.s.remove(in.name())
-		_ = in.Unstage() // if this fails, the error is fatal and all later calls return it
+		_ = in.Unstage() // if this fails, the next start deletes the chunks
 		in.end()
 	}
 }

@@ -47,7 +47,8 @@ func Open(o Options) (*Store, *Recovered, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s := &Store{fs: o.FS, dir: o.Dir, log: o.Logger, opt: o, lock: lock}
+	s := &Store{fs: o.FS, dir: o.Dir, log: o.Logger, opt: o, lock: lock, lockPin: vfs.NewPin(o.FS, path.Join(o.Dir, lockName))}
+	s.wake = make(chan struct{}, 1)
 	r, err := s.recover()
 	if err != nil {
 		s.closeFiles()
@@ -176,7 +177,7 @@ func (s *Store) openManifest(files listing) error {
 	if err != nil {
 		return err
 	}
-	s.values, err = openValues(m, s.dir, &s.stickyError)
+	s.values, err = openValues(m, s.dir, &s.faults)
 	if err != nil {
 		m.Close()
 		return err

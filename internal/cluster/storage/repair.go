@@ -4,15 +4,19 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"math"
+	"path"
 	"slices"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
-// Loss describes the files that another program has deleted or shortened while the store was open.
+// Loss is what Repair couldn't repair.
 type Loss struct {
-	Err error // why the next start would fail; nil if nothing is lost
+	Unwritable error // why the store takes no writes; nil if it does
+	Err        error // which file the next start would miss; nil if none
 
 	// The store can't write these files again. They become unnecessary through a new checkpoint, and then DropLog.
 	Log             bool   // a file of the log is lost
@@ -20,128 +24,281 @@ type Loss struct {
 	NeedsCheckpoint bool   // the current checkpoint is lost, or ends before LogUpTo
 }
 
-// Repair looks for each file that the next start needs. It writes the watermark and the manifest again, continues the log in a new
-// file, and returns what is still lost. It compares names and sizes, and doesn't read the data.
+// Faults returns a channel that has a value when a problem with a file was found, so that Repair should run.
+func (s *Store) Faults() <-chan struct{} { return s.wake }
+
+// Repair acts on all reported problems, and on those that show in names, sizes and the small files. Verify finds the others. What Repair
+// does depends on what a file holds:
 //
-// If none of the open files is in the directory, somebody has moved, replaced or emptied it. It may belong to another member by now, so
-// Repair leaves it alone.
+//	lock, watermark     It creates the file again.
+//	manifest            It writes a new one from memory, without damaged history.
+//	open log file       It has the vote, and entries that may not be applied. If it is deleted, or a write has failed, Repair copies it
+//	                    to a new file. If it is damaged, the log continues in the next file, whose header has the vote.
+//	other log files,    The result names them, and the caller writes a new checkpoint. Until then, a start refuses the directory, so
+//	checkpoint          no entry is forgotten in silence.
+//
+// Each step is atomic, so a crash during a repair leaves the directory no worse than it was.
 func (s *Store) Repair() Loss {
 	s.mu.Lock() // no file becomes unnecessary meanwhile
 	defer s.mu.Unlock()
-	bolt, _ := s.values.m.(*boltManifest) // other manifests aren't files
-	var files []walFile
-	err := s.withLog(func(w *wal) error {
-		if w.pin.Moved() && w.mark.pin.Moved() && (bolt == nil || bolt.moved()) {
-			return fmt.Errorf("%s no longer has the member's log, watermark and %s", s.dir, manifestName)
-		}
-		err := errors.Join(s.repairMark(w), s.leaveLostFile(w))
-		files = slices.Clone(w.files)
-		return err
-	})
-	switch {
-	case errors.Is(err, errNoCluster), errors.Is(err, ErrClosed):
+	if s.closed || s.wal == nil {
 		return Loss{}
-	case files == nil:
-		return Loss{Err: err}
 	}
+	if err := s.claimDirectory(); err != nil {
+		return Loss{Unwritable: err, Err: err}
+	}
+	failed := s.failed.Load()
+	err := s.repairOpenFiles(failed != nil)
+	if err == nil && failed != nil {
+		s.failed.CompareAndSwap(failed, nil)
+		s.log.Warn("replaced the open files after a failed write, and takes writes again: check the disk", "error", *failed)
+	}
+	if s.check() == nil {
+		err = errors.Join(err, s.withLog(s.leaveDamagedFile))
+	}
+	files := s.logFiles()
 	loss := s.findLoss(files)
-	loss.Err = errors.Join(err, s.repairManifest(bolt), loss.Err)
+	loss.Unwritable = s.writable()
+	if failed == nil || s.moved.Load() { // a failed write alone loses nothing that was acknowledged
+		loss.Err = errors.Join(err, loss.Err)
+	}
+	if err == nil && loss.Unwritable == nil {
+		s.removeStrays(files)
+	}
 	return loss
 }
 
-// checkSize returns ErrLost if a file is missing or too short. Other errors say nothing about the file.
-func checkSize(fsys vfs.FS, name string, size int64) error {
-	switch info, err := fsys.Stat(name); {
-	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: %s is missing", ErrLost, name)
-	case err != nil:
+// writable returns an error if the store takes no writes.
+func (s *Store) writable() error {
+	if s.moved.Load() {
+		return cmp.Or(s.check(), ErrMoved)
+	}
+	return s.check()
+}
+
+// noteMoved updates s.moved, and returns it. It needs walMu.
+func (s *Store) noteMoved() bool {
+	moved := s.wal.pin.Changed()
+	if was := s.moved.Swap(moved); moved && !was {
+		s.signal()
+	}
+	return moved
+}
+
+// claimDirectory returns an error unless the store may write to its directory. If the open files were moved away, they may come back. If
+// other files have taken their place, these may belong to another member by now. Only if the open files are deleted, and the directory is
+// empty or gone, does the store begin again there. It needs mu.
+func (s *Store) claimDirectory() error {
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	w := s.wal
+	s.noteMoved()
+	if !s.lockPin.Moved() {
+		return nil
+	}
+	if w.pin.Moved() && w.mark.pin.Moved() {
+		infos, err := s.fs.List(s.dir)
+		taken := slices.ContainsFunc(infos, func(i vfs.Info) bool { return i.Name == lockName || i.Name == markName })
+		if taken || !w.f.Deleted() || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
+			return fmt.Errorf("%s was moved or replaced, and no longer has the member's open files", s.dir)
+		}
+		if err := s.fs.MkdirAll(s.dir); err != nil {
+			return fmt.Errorf("%s was deleted, and couldn't be created again: %w", s.dir, err)
+		}
+	}
+	lock, err := s.fs.Lock(s.path(lockName))
+	if err != nil && !s.moved.Load() {
+		return nil // writes go on, and the next call tries again
+	}
+	if err != nil {
+		return fmt.Errorf("couldn't lock %s again: %w", s.dir, err)
+	}
+	s.lock.Close()
+	s.lock, s.lockPin = lock, vfs.NewPin(s.fs, s.path(lockName))
+	s.logRewritten(s.path(lockName), errors.New("it was deleted"))
+	return nil
+}
+
+// repairOpenFiles replaces the open files that are lost, and those of the log if a write has failed. It needs mu.
+func (s *Store) repairOpenFiles(failed bool) error {
+	if err := s.repairLog(failed); err != nil {
 		return err
-	case info.Size < size:
-		return fmt.Errorf("%w: %s has %d bytes instead of %d", ErrLost, name, info.Size, size)
+	}
+	s.values.mu.Lock()
+	damage := s.values.checkFile()
+	s.values.mu.Unlock()
+	if damage == nil {
+		return nil
+	}
+	if err := s.rebuildManifest(math.MaxInt64); err != nil {
+		return fmt.Errorf("%w; couldn't write it again: %w", damage, err)
+	}
+	s.logRewritten(s.values.name, damage)
+	return nil
+}
+
+func (s *Store) repairLog(failed bool) error {
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	defer s.noteMoved()
+	w := s.wal
+	// The watermark comes first. It is small, so a disk that still fails costs little.
+	if damage := w.mark.verify(s.path(markName)); damage != nil || failed {
+		if err := w.rewriteMark(); err != nil {
+			return errors.Join(damage, fmt.Errorf("couldn't write %s again: %w", s.path(markName), err))
+		}
+		if !failed {
+			s.logRewritten(s.path(markName), damage)
+		}
+	}
+	if failed || w.pin.Moved() {
+		if err := w.rewriteCurrent(); err != nil {
+			return fmt.Errorf("couldn't write %s again: %w", w.current(), err)
+		}
+		if !failed {
+			s.logRewritten(w.current(), errors.New("it was deleted or replaced"))
+		}
 	}
 	return nil
 }
 
-func (s *Store) repairMark(w *wal) error {
-	name := s.path(markName)
-	if err := checkSize(s.fs, name, markStride+markSize); !errors.Is(err, ErrLost) && !w.mark.pin.Moved() {
+func (s *Store) logRewritten(name string, why error) {
+	s.log.Warn("wrote a lost or damaged file again", "file", name, "error", why)
+}
+
+func (w *wal) rewriteMark() error {
+	name := path.Join(w.dir, markName)
+	if err := w.orReserve(func() error { return createMark(w.fs, name, w.mark.last) }); err != nil {
 		return err
 	}
-	err := createMark(s.fs, name, w.mark.last)
-	if err == nil {
-		err = s.fs.SyncDir(s.dir)
+	if err := w.fs.SyncDir(w.dir); err != nil {
+		return w.writeFailed(err)
 	}
-	var mark *markFile
-	if err == nil {
-		mark, err = openMark(s.fs, name)
-	}
+	mark, err := openMark(w.fs, name)
 	if err != nil {
-		return fmt.Errorf("%s is lost, and couldn't be written again: %w", name, err)
+		return err
 	}
 	w.mark.f.Close()
 	w.mark = mark
-	s.logRewritten(name)
 	return nil
 }
 
-func (s *Store) logRewritten(name string) {
-	s.log.Warn("wrote a file again that another program has deleted or changed", "file", name)
+// rewriteCurrent replaces the current file by a copy. The records that weren't synced come from memory, so nothing relies on a
+// failed sync, and the old file is never synced again.
+func (w *wal) rewriteCurrent() error {
+	name := w.current()
+	// A failed attempt to start the next file may have left it behind.
+	if err := w.fs.Remove(path.Join(w.dir, segmentFile(w.seq()+1))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var size int64
+	err := w.withSize(w.synced+int64(len(w.buf)), func(n int64) error {
+		size = n
+		return createFile(w.fs, name, func(f vfs.File) error { return w.copyCurrent(f, size) })
+	})
+	if err != nil {
+		return err
+	}
+	// From here on, the name leads to the copy, so the old file must take no more records.
+	if err := w.fs.SyncDir(w.dir); err != nil {
+		return w.writeFailed(err)
+	}
+	f, err := w.fs.Open(name)
+	if err != nil {
+		return w.writeFailed(err)
+	}
+	w.f.Close()
+	w.f, w.pin = vfs.Appending(f, w.off), vfs.NewPin(w.fs, name)
+	w.size = size
+	w.files[len(w.files)-1].size = size
+	w.markSynced()
+	w.replaced(name)
+	if err := verifySegment(f, name, w.ids, walFile{seq: w.seq(), end: w.off}); err != nil {
+		_ = w.damage(name, err) // leaveDamagedFile follows
+	}
+	return nil
 }
 
-// leaveLostFile continues the log in a new file if the current one is lost. A checkpoint needs entries, so the log must take them first.
-func (s *Store) leaveLostFile(w *wal) error {
-	if !w.pin.Moved() && !errors.Is(checkSize(s.fs, w.current(), w.size), ErrLost) {
+// copyCurrent writes the records of the current file to f. What the file has lost becomes zeros.
+func (w *wal) copyCurrent(f vfs.File, size int64) error {
+	if err := f.Preallocate(size); err != nil {
+		return err
+	}
+	out := &pacedFile{f: f}
+	_, err := io.Copy(out, io.NewSectionReader(w.f, 0, w.synced))
+	if out.err != nil {
+		return out.err
+	}
+	if err != nil && w.damageOf(w.current()) == nil {
+		return w.damage(w.current(), err) // the file may be intact, so only a second attempt gives it up
+	}
+	if _, err := f.WriteAt(w.buf[:w.sent], w.synced); err != nil {
+		return err
+	}
+	return out.sync()
+}
+
+// leaveDamagedFile continues the log in a new file if the current one is damaged, so that a checkpoint can replace that one.
+func (s *Store) leaveDamagedFile(w *wal) error {
+	if s.findDamage(w.current(), w.size) == nil {
 		return nil
 	}
-	w.files[len(w.files)-1].lost = true
 	defer s.noteMoved()
 	return w.roll(0)
 }
 
-// repairManifest needs mu. m may be nil.
-func (s *Store) repairManifest(m *boltManifest) error {
-	if m == nil {
+// rebuildManifest replaces the manifest. It keeps no more history than fits on the disk beside the old file.
+func (s *Store) rebuildManifest(keep int64) error {
+	free, err := s.Free()
+	if err == nil && free < manifestSpace && s.releaseReserve() {
+		free, err = s.Free()
+	}
+	if err != nil {
+		return err
+	}
+	return s.values.rebuild(min(keep, (free-manifestSpace)/2)) // bbolt doesn't fill its pages
+}
+
+// findDamage returns an error if a file was reported, is missing or is too short.
+func (s *Store) findDamage(name string, size int64) error {
+	switch info, err := s.fs.Stat(name); {
+	case errors.Is(err, fs.ErrNotExist):
+		return s.damage(name, fmt.Errorf("%s is missing", name))
+	case err == nil && info.Size < size:
+		return s.damage(name, fmt.Errorf("%s has %d bytes instead of %d", name, info.Size, size))
+	}
+	return s.damageOf(name) // other errors say nothing about the file
+}
+
+// logFiles returns the files of the log. The end of the current one is that of its synced records.
+func (s *Store) logFiles() []walFile {
+	s.walMu.Lock()
+	defer s.walMu.Unlock()
+	if s.wal == nil {
 		return nil
 	}
-	s.values.mu.Lock() // a commit would miss the copy
-	defer s.values.mu.Unlock()
-	if !m.moved() {
-		if err := cmp.Or(checkSize(vfs.OS(), m.name, m.size), checkMetas(m.name)); err != nil {
-			return fmt.Errorf("%w; the member can't repair that: take a backup, and replace the member", err)
-		}
-		return nil
-	}
-	if err := m.rewrite(); err != nil {
-		return fmt.Errorf("%s is lost, and couldn't be written again: %w", m.name, err)
-	}
-	s.logRewritten(m.name)
-	return nil
+	files := slices.Clone(s.wal.files)
+	files[len(files)-1].end = s.wal.synced
+	return files
 }
 
 // findLoss looks for the files of the log and the checkpoint. Its error names only the first one. It needs mu.
 func (s *Store) findLoss(files []walFile) (loss Loss) {
 	var all []error
-	note := func(err error) (lost bool) {
-		if err != nil {
-			all = append(all, err)
-		}
-		return errors.Is(err, ErrLost)
-	}
 	var highest, checkpoint uint64
 	for _, f := range files {
 		highest = max(highest, f.max)
-		name := s.path(segmentFile(f.seq))
-		err := checkSize(s.fs, name, f.size)
-		if err == nil && f.lost {
-			err = fmt.Errorf("%w: %s was replaced or shortened", ErrLost, name)
-		}
-		if note(err) {
+		if err := s.findDamage(s.path(segmentFile(f.seq)), f.size); err != nil {
+			all = append(all, err)
 			loss.Log, loss.LogUpTo = true, highest
 		}
 	}
 	if c := s.current; c != nil {
 		checkpoint = c.Index
-		loss.NeedsCheckpoint = note(checkSize(s.fs, s.path(c.File), c.Size))
+		if err := s.findDamage(s.path(c.File), c.Size); err != nil {
+			all = append(all, err)
+			loss.NeedsCheckpoint = true
+		}
 	}
 	loss.NeedsCheckpoint = loss.NeedsCheckpoint || checkpoint < loss.LogUpTo
 	if len(all) == 1 {
@@ -150,6 +307,31 @@ func (s *Store) findLoss(files []walFile) (loss Loss) {
 		loss.Err = fmt.Errorf("%w (and %d more)", all[0], len(all)-1)
 	}
 	return loss
+}
+
+// removeStrays deletes the log files and checkpoints that the store no longer uses: a deletion has failed, or somebody has put an older
+// copy back. A start would read such a log file, and find it damaged. It also notices a lost reserve. It needs mu.
+func (s *Store) removeStrays(log []walFile) {
+	reserved := s.Reserved()
+	infos, err := s.fs.List(s.dir)
+	if err != nil {
+		return // the checks of the next start report that
+	}
+	found := listingOf(infos)
+	for _, name := range found.segments {
+		if name < segmentFile(log[0].seq) {
+			s.remove(s.path(name))
+		}
+	}
+	for _, name := range s.unnamed(found.checkpoints) {
+		if !slices.ContainsFunc(s.pending, func(p *Info) bool { return p.File == name }) {
+			s.remove(s.path(name))
+		}
+	}
+	if found.reserve < reserved {
+		s.remove(s.path(reserveName))
+		s.reserved.Store(0)
+	}
 }
 
 // DropLog deletes the files of the log that have no entry above index, nor above the checkpoint. Nobody may ask for these entries any more.
@@ -166,6 +348,9 @@ func (s *Store) DropLog(index uint64) error {
 func (s *Store) dropLog(index uint64) error {
 	var old []string
 	err := s.withLog(func(w *wal) error {
+		if s.noteMoved() {
+			return ErrMoved // the files with these names may be another member's
+		}
 		old = w.drop(index)
 		return nil
 	})

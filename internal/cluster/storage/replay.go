@@ -97,7 +97,7 @@ func (r *replay) readFile(fsys vfs.FS, name string, seq uint64, want ids) error 
 		return err
 	}
 	r.buf, r.tail = buf, s
-	r.files = append(r.files, walFile{seq: seq, size: int64(len(buf))})
+	r.files = append(r.files, walFile{seq: seq, size: int64(len(buf)), end: s.end})
 	return r.apply(name, s)
 }
 

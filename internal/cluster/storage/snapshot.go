@@ -54,32 +54,37 @@ func (p *pacedFile) sync() error {
 // If throttle isn't nil, it is called with the size before each write, and may wait. An error from it or from fill ends
 // the writing and is returned. Two checkpoints with the same index must not be written at the same time.
 func (s *Store) WriteCheckpoint(h Header, throttle func(bytes int) error, fill func(io.Writer) error) (*Info, error) {
-	if err := s.check(); err != nil {
+	if err := s.writable(); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	h.ClusterID = s.identity.ClusterID
 	s.mu.Unlock()
 	temp := s.path(checkpointFile(h.Index, [32]byte{}) + tempSuffix)
-	f, err := s.fs.Create(temp)
+	f, err := createTemp(s.fs, temp)
 	if err != nil {
-		return nil, s.classify(fmt.Errorf("couldn't create %s: %w", temp, err))
+		return nil, s.tempFailed(fmt.Errorf("couldn't create %s: %w", temp, err))
 	}
 	p := &pacedFile{f: f, throttle: throttle}
 	info, err := writeCheckpoint(p, &h, fill)
 	if err == nil {
 		err = p.sync()
 	}
+	if err == nil {
+		// This file is about to replace the previous checkpoint and the log, which may be the only intact copy.
+		err = verifyCheckpoint(f, temp, info)
+		p.err = err
+	}
 	f.Close()
 	if err == nil {
 		return s.nameCheckpoint(temp, info)
 	}
 	s.remove(temp)
-	// Only an error of the disk can be fatal. One of fill or throttle just ends this checkpoint.
-	if p.err != nil {
-		return nil, s.classify(fmt.Errorf("couldn't write the checkpoint of entry %d: %w", h.Index, p.err))
+	err = fmt.Errorf("couldn't write the checkpoint of entry %d: %w", h.Index, err)
+	if p.err != nil { // otherwise it is an error of fill or throttle
+		return nil, s.tempFailed(err)
 	}
-	return nil, fmt.Errorf("couldn't write the checkpoint of entry %d: %w", h.Index, err)
+	return nil, err
 }
 
 func writeCheckpoint(w io.Writer, h *Header, fill func(io.Writer) error) (*Info, error) {
@@ -105,11 +110,13 @@ func (s *Store) nameCheckpoint(temp string, info *Info) (*Info, error) {
 	s.pending = append(s.pending, &named)
 	s.mu.Unlock()
 	if err := s.fs.Rename(temp, s.path(named.File)); err != nil {
-		return nil, s.fatal(fmt.Errorf("couldn't rename %s: %w", temp, err))
+		s.remove(temp)
+		return nil, errors.Join(s.tempFailed(fmt.Errorf("couldn't rename %s: %w", temp, err)), s.Discard(&named, nil))
 	}
+	s.replaced(s.path(named.File)) // a repair may have written the current checkpoint again
 	// The name must be durable before the manifest refers to it.
 	if err := s.fs.SyncDir(s.dir); err != nil {
-		return nil, s.fatal(fmt.Errorf("couldn't sync %s: %w", s.dir, err))
+		return nil, errors.Join(s.writeFailed(fmt.Errorf("couldn't sync %s: %w", s.dir, err)), s.Discard(&named, nil))
 	}
 	return &named, nil
 }
@@ -120,7 +127,7 @@ func (s *Store) nameCheckpoint(temp string, info *Info) (*Info, error) {
 func (s *Store) CommitCheckpoint(info *Info, keep uint64, change ChunkChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A failed commit is fatal, so a full disk has to be noticed before it.
+	// A failed commit stops all writes, so a full disk has to be noticed before it.
 	if err := s.room(manifestSpace + change.Bytes()); err != nil {
 		return err
 	}
@@ -154,7 +161,8 @@ func (s *Store) makeCurrent(info *Info, change ChunkChange) error {
 func (s *Store) release(info *Info) {
 	s.pending = slices.DeleteFunc(s.pending, func(p *Info) bool { return p == info })
 	same := func(p *Info) bool { return p != nil && p.File == info.File }
-	if !same(s.current) && !slices.ContainsFunc(s.pending, same) {
+	// After a failed commit, the manifest on the disk may name the file. Repair deletes it later.
+	if s.writable() == nil && !same(s.current) && !slices.ContainsFunc(s.pending, same) {
 		s.remove(s.path(info.File))
 	}
 }
@@ -170,27 +178,31 @@ func (s *Store) Discard(info *Info, history []ChunkInfo) error {
 // CheckpointFile is an open checkpoint. It stays readable after a newer one has replaced it.
 type CheckpointFile struct {
 	Info *Info
+	s    *Store
 	f    vfs.File
 	name string
 }
 
-// OpenCheckpoint opens the current checkpoint.
+// OpenCheckpoint opens the current checkpoint. If the file is known to be damaged, the error is ErrLost.
 func (s *Store) OpenCheckpoint() (*CheckpointFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.check(); err != nil {
-		return nil, err
+	if s.isClosed() {
+		return nil, ErrClosed
 	}
 	if s.current == nil {
 		return nil, ErrNoCheckpoint
 	}
 	name := s.path(s.current.File)
+	if err := s.damageOf(name); err != nil {
+		return nil, err
+	}
 	// With mu held, so that makeCurrent can't delete the file first.
 	f, err := s.fs.Open(name)
 	if err != nil {
-		return nil, fmt.Errorf("couldn't open the checkpoint: %w", err)
+		return nil, s.readFailed(s.fs, name, fmt.Errorf("couldn't open the checkpoint: %w", err))
 	}
-	return &CheckpointFile{s.current, f, name}, nil
+	return &CheckpointFile{s.current, s, f, name}, nil
 }
 
 // OpenReceived opens a checkpoint that Incoming.Finish has returned, and that isn't installed or discarded yet.
@@ -200,11 +212,18 @@ func (s *Store) OpenReceived(info *Info) (*CheckpointFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("couldn't open the received checkpoint: %w", err)
 	}
-	return &CheckpointFile{info, f, name}, nil
+	return &CheckpointFile{info, s, f, name}, nil
 }
 
 // ReadAt reads bytes of the file without verifying them, to send them to another member. The receiver verifies them.
 func (c *CheckpointFile) ReadAt(p []byte, off int64) (int, error) { return c.f.ReadAt(p, off) }
+
+// Verify reads the whole file, and reports damage to the store.
+func (c *CheckpointFile) Verify() {
+	if err := verifyCheckpoint(c.f, c.name, c.Info); err != nil {
+		_ = c.s.readFailed(c.s.fs, c.name, err) // Repair returns it
+	}
+}
 
 // Close closes the file.
 func (c *CheckpointFile) Close() error { return c.f.Close() }
@@ -212,6 +231,14 @@ func (c *CheckpointFile) Close() error { return c.f.Close() }
 // Reader returns a reader of the verified content.
 func (c *CheckpointFile) Reader() (*CheckpointReader, error) {
 	return readCheckpoint(c.f, c.name, c.Info)
+}
+
+func verifyCheckpoint(f vfs.File, name string, want *Info) error {
+	r, err := readCheckpoint(f, name, want)
+	if err == nil {
+		_, err = io.Copy(io.Discard, r)
+	}
+	return err
 }
 
 // readCheckpoint returns a reader of a checkpoint file that must match want.
@@ -240,16 +267,19 @@ func readCheckpoint(f vfs.File, name string, want *Info) (*CheckpointReader, err
 //
 // The log gets a record about the snapshot before the manifest changes. If the manifest is ahead of the log after a
 // crash, the last record therefore explains it. Without such a record, the directory is damaged.
+//
+// After an error, the call can be repeated, but no Append may come first.
 func (s *Store) InstallSnapshot(info *Info, history []ChunkInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.current != nil && info.Index <= s.current.Index {
+	resumed := s.current == info && s.wal.installing // an earlier call has failed after its commit
+	if s.current != nil && !resumed && info.Index <= s.current.Index {
 		return fmt.Errorf("couldn't install the snapshot of entry %d: the checkpoint already includes entry %d", info.Index, s.current.Index)
 	}
 	change := ChunkChange{Staged: history, Drop: s.chunkSeqs()}
 	for _, c := range history {
-		if _, ok := s.values.sum(chunkKey(c.Seq)); !ok {
-			return fmt.Errorf("couldn't install the snapshot of entry %d: chunk %d of its history is not staged", info.Index, c.Seq)
+		if !s.HasChunk(c.Seq) {
+			return fmt.Errorf("%w: couldn't install the snapshot of entry %d: chunk %d of its history is not staged", ErrLost, info.Index, c.Seq)
 		}
 	}
 	if err := s.room(manifestSpace); err != nil {
@@ -261,8 +291,10 @@ func (s *Store) InstallSnapshot(info *Info, history []ChunkInfo) error {
 		if err := w.install(info.Position); err != nil {
 			return err
 		}
-		if err := s.makeCurrent(info, change); err != nil {
-			return err
+		if !resumed {
+			if err := s.makeCurrent(info, change); err != nil {
+				return err
+			}
 		}
 		old, err = w.continueAfter(info.Position)
 		return err

@@ -70,7 +70,7 @@ const pageBytes = 4 << 10
 // Reserve creates a file of this size, whose space the log and the manifest can use when the file system is full. It
 // replaces an earlier reserve. After ErrNoSpace, nothing is reserved.
 func (s *Store) Reserve(bytes int64) error {
-	if err := s.check(); err != nil {
+	if err := s.writable(); err != nil {
 		return err
 	}
 	if s.reserved.Load() > 0 {
@@ -86,7 +86,7 @@ func (s *Store) Reserve(bytes int64) error {
 		return syncFailed(f.Sync())
 	})
 	if err != nil {
-		return s.classify(fmt.Errorf("couldn't reserve %d bytes: %w", bytes, err))
+		return s.tempFailed(fmt.Errorf("couldn't reserve %d bytes: %w", bytes, err))
 	}
 	s.reserved.Store(bytes)
 	return nil
@@ -117,19 +117,28 @@ func (s *Store) releaseReserve() bool {
 // room returns an error unless that many bytes are free. Call it before a step that must not fail because the disk is
 // full.
 func (s *Store) room(bytes int64) error {
-	if err := s.check(); err != nil {
+	if err := s.writable(); err != nil {
 		return err
-	}
-	if s.moved.Load() {
-		return ErrMoved
 	}
 	free, err := s.Free()
 	// The reserve is for this case: the step can go on although the file system is full.
 	if err == nil && free < bytes && s.releaseReserve() {
 		free, err = s.Free()
 	}
-	if err == nil && free < bytes {
-		err = fmt.Errorf("%w: %d bytes are free, %d are needed", ErrNoSpace, free, bytes)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrLost, err) // usually the directory itself
 	}
-	return err
+	if free < bytes {
+		return fmt.Errorf("%w: %d bytes are free, %d are needed", ErrNoSpace, free, bytes)
+	}
+	return nil
+}
+
+// ShrinkHistory replaces the manifest by a smaller file, which has only the newest chunks, up to this size. Deleting chunks would free
+// nothing, because bbolt never shrinks its file.
+func (s *Store) ShrinkHistory(keep int64) error {
+	if err := s.writable(); err != nil {
+		return err
+	}
+	return s.rebuildManifest(keep)
 }

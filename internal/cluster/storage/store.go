@@ -75,8 +75,7 @@ type Store struct {
 	dir string
 	log *slog.Logger
 	opt Options
-	stickyError
-	lock   io.Closer
+	faults
 	values *values
 
 	// mu guards the values from the manifest.
@@ -87,6 +86,8 @@ type Store struct {
 	current  *Info   // the checkpoint
 	pending  []*Info // complete checkpoints that are neither current nor discarded yet
 	closed   bool
+	lock     io.Closer
+	lockPin  vfs.Pin
 
 	last atomic.Uint64 // see LastIndex
 
@@ -101,7 +102,7 @@ type Store struct {
 	cut       int64        // bytes removed by the start
 	receiving atomic.Bool
 	topChunk  uint64      // see noteChunks; only for Open, and then for the receiver of a snapshot
-	moved     atomic.Bool // see Moved
+	moved     atomic.Bool // see ErrMoved
 }
 
 var errNoCluster = errors.New("the member has no cluster yet")
@@ -149,7 +150,7 @@ func (s *Store) SetCluster(clusterID uint64, cs *pb.ConfState) error {
 
 func (s *Store) newWAL(i Identity) *wal {
 	return &wal{
-		fs: s.fs, dir: s.dir, stickyError: &s.stickyError,
+		fs: s.fs, dir: s.dir, faults: &s.faults,
 		ids: ids{i.ClusterID, i.MemberID}, capacity: s.opt.SegmentBytes,
 		now: s.opt.Now, observe: s.opt.ObserveSync,
 		release: s.releaseReserve, spare: s.spare, room: s.room,
@@ -210,12 +211,18 @@ func (s *Store) LogComplete() error {
 // SavePeers stores the given information about the other members, and replaces all that was stored before.
 func (s *Store) SavePeers(peers map[uint64]Peer) error { return s.put(peersKey, encodePeers(peers)) }
 
-// Chunk returns the data of a history chunk, or nil if it doesn't exist.
+// Chunk returns the data of a history chunk, or nil if it doesn't exist. For a damaged one, the error is ErrLost.
 func (s *Store) Chunk(seq uint64) ([]byte, error) {
-	if err := s.check(); err != nil {
-		return nil, err
+	if s.isClosed() {
+		return nil, ErrClosed
 	}
 	return s.values.get(chunkKey(seq))
+}
+
+// HasChunk reports whether a chunk exists. Repair and ShrinkHistory can delete chunks.
+func (s *Store) HasChunk(seq uint64) bool {
+	_, ok := s.values.sum(chunkKey(seq))
+	return ok
 }
 
 // CommitChunks adds and deletes history chunks in one durable step.
@@ -229,12 +236,11 @@ func (s *Store) CommitChunks(c ChunkChange) error {
 
 // Append writes entries and a HardState to the log, and makes them durable if sync is set. Both are optional. The
 // entries must be consecutive, and continue the log or replace its end; otherwise Append panics. If it returns
-// ErrNoSpace, some of the entries may have been written, and the call can be repeated.
+// an error, some of the entries may have been written. The call can then be repeated, but no other Append may come first.
 func (s *Store) Append(hs *pb.HardState, entries []*pb.Entry, sync bool) error {
 	return s.withLog(func(w *wal) error {
 		if len(entries) > 0 || sync { // a new commit index alone promises nothing
-			s.noteMoved()
-			if s.moved.Load() {
+			if s.noteMoved() {
 				return ErrMoved
 			}
 		}
@@ -297,8 +303,7 @@ func (s *Store) Stats() Stats {
 	return st
 }
 
-// Close makes everything durable and unlocks the directory. All later calls return ErrClosed, or an earlier fatal
-// error.
+// Close makes everything durable and unlocks the directory. All later calls return ErrClosed.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -313,15 +318,16 @@ func (s *Store) Close() error {
 		err = s.wal.close()
 	}
 	// After the log, whose last sync would be refused otherwise.
-	s.stickyError.close()
+	s.faults.close()
 	return errors.Join(err, s.values.m.Close(), s.lock.Close())
 }
 
 func (s *Store) path(name string) string { return path.Join(s.dir, name) }
 
-// remove deletes files that aren't needed any more. If that fails, the next start tries again.
+// remove deletes files that aren't needed any more. If that fails, Repair or the next start tries again.
 func (s *Store) remove(names ...string) {
 	for _, name := range names {
+		s.replaced(name)
 		if err := s.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.log.Warn("couldn't delete a file that is no longer needed", "file", name, "error", err)
 		}

@@ -1,11 +1,13 @@
 package storage
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"hash/fnv"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -19,19 +21,29 @@ import (
 type values struct {
 	m    Manifest
 	name string // the file, for errors
-	*stickyError
+	*faults
 	measure func() (done func()) // is called at the start of each commit
 
-	mu   iolock.Mutex
-	sums map[string]uint32 // checksums of all values, by key
-	hash uint64            // sum of the hashes of sums, which doesn't depend on their order
+	mu iolock.Mutex
+	inventory
+}
+
+// inventory describes the values of a manifest. With it, a manifest can be written again, except for the data of the history.
+type inventory struct {
+	sums  map[string]uint32 // checksums of all values, by key
+	hash  uint64            // sum of the hashes of sums, which doesn't depend on their order
+	small map[string][]byte // all values but the data of chunks, with their checksums
+}
+
+func newInventory() inventory {
+	return inventory{sums: map[string]uint32{}, small: map[string][]byte{}}
 }
 
 const totalKey = "total"
 
 // openValues reads the checksums of all values and verifies the total. The values are verified when they are read.
-func openValues(m Manifest, dir string, l *stickyError) (*values, error) {
-	v := &values{m: m, name: path.Join(dir, manifestName), stickyError: l, sums: make(map[string]uint32), measure: func() func() { return func() {} }}
+func openValues(m Manifest, dir string, l *faults) (*values, error) {
+	v := &values{m: m, name: path.Join(dir, manifestName), faults: l, inventory: newInventory(), measure: func() func() { return func() {} }}
 	var total []byte
 	err := m.Scan("", func(key string, value []byte) error {
 		if len(value) < crc32.Size {
@@ -40,7 +52,7 @@ func openValues(m Manifest, dir string, l *stickyError) (*values, error) {
 		if key == totalKey {
 			total = append(total, value...)
 		} else {
-			v.note(key, binary.LittleEndian.Uint32(value))
+			v.note(key, value)
 		}
 		return nil
 	})
@@ -60,16 +72,21 @@ func (v *values) corrupt(key, reason string) error {
 	return &CorruptError{v.name, -1, fmt.Sprintf("the value %q %s", key, reason)}
 }
 
-// note sets the checksum of a key.
-func (v *values) note(key string, crc uint32) {
+// note takes a value with its checksum.
+func (v *inventory) note(key string, framed []byte) {
 	v.forget(key)
+	if !strings.HasPrefix(key, chunkPrefix) {
+		v.small[key] = bytes.Clone(framed)
+	}
+	crc := binary.LittleEndian.Uint32(framed)
 	v.sums[key] = crc
 	v.hash += hashOfSum(key, crc)
 }
 
-func (v *values) forget(key string) {
+func (v *inventory) forget(key string) {
 	if crc, ok := v.sums[key]; ok {
 		delete(v.sums, key)
+		delete(v.small, key)
 		v.hash -= hashOfSum(key, crc)
 	}
 }
@@ -81,9 +98,37 @@ func hashOfSum(key string, crc uint32) uint64 {
 }
 
 // total returns the number of keys and the sum of their hashes.
-func (v *values) total() []byte {
-	b := binary.LittleEndian.AppendUint64(nil, uint64(len(v.sums)))
-	return binary.LittleEndian.AppendUint64(b, v.hash)
+func (v *inventory) total() []byte { return encodeTotal(len(v.sums), v.hash) }
+
+func encodeTotal(keys int, hash uint64) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(keys)), hash)
+}
+
+// store commits values that have their checksums, and the new total. After an error, the inventory is unchanged.
+func (v *inventory) store(m Manifest, framed map[string][]byte, drop []string) error {
+	keys, hash := len(v.sums), v.hash
+	touched := slices.AppendSeq(slices.Clone(drop), maps.Keys(framed))
+	slices.Sort(touched)
+	for _, key := range slices.Compact(touched) {
+		if crc, ok := v.sums[key]; ok {
+			keys, hash = keys-1, hash-hashOfSum(key, crc)
+		}
+		if value, ok := framed[key]; ok {
+			keys, hash = keys+1, hash+hashOfSum(key, binary.LittleEndian.Uint32(value))
+		}
+	}
+	set := maps.Clone(framed)
+	set[totalKey] = frameValue(totalKey, encodeTotal(keys, hash))
+	if err := m.Commit(set, drop); err != nil {
+		return err
+	}
+	for _, key := range drop {
+		v.forget(key)
+	}
+	for key, value := range framed {
+		v.note(key, value)
+	}
+	return nil
 }
 
 func frameValue(key string, value []byte) []byte {
@@ -115,7 +160,7 @@ func (v *values) get(key string) ([]byte, error) {
 		// Without mu, so a commit may come between sum and Get. A mismatch is damage only if the sum is still the same.
 		framed, err := v.m.Get(key)
 		if err != nil {
-			return nil, err
+			return nil, v.damage(v.name, err)
 		}
 		value, sum, err := parseValue(key, framed)
 		if err == nil && sum == want {
@@ -127,7 +172,7 @@ func (v *values) get(key string) ([]byte, error) {
 		if err == nil {
 			err = errors.New("it isn't the value that was written last")
 		}
-		return nil, v.corrupt(key, "is damaged: "+err.Error())
+		return nil, v.damage(v.name, v.corrupt(key, "is damaged: "+err.Error()))
 	}
 }
 
@@ -152,27 +197,81 @@ func (v *values) keys(prefix string) []string {
 	return keys
 }
 
-// commit sets and deletes values in one step. Every error is fatal, because bbolt may report one although the commit
-// took effect.
+// checkFile returns an error if the manifest is damaged, as far as that shows without reading the values. It needs mu.
+func (v *values) checkFile() error {
+	if err := v.damageOf(v.name); err != nil {
+		return err
+	}
+	if err := v.m.Check(); err != nil {
+		return v.damage(v.name, err)
+	}
+	return nil
+}
+
+// commit sets and deletes values in one step. It leaves a damaged file alone: bbolt would spread the damage.
 func (v *values) commit(set map[string][]byte, drop []string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err := v.check(); err != nil {
 		return err
 	}
-	framed := make(map[string][]byte, len(set)+1)
-	// The sums change before the commit. They needn't be restored if it fails, because that is fatal.
-	for _, key := range drop {
-		v.forget(key)
+	if err := v.checkFile(); err != nil {
+		return err
 	}
+	framed := make(map[string][]byte, len(set))
 	for key, value := range set {
 		framed[key] = frameValue(key, value)
-		v.note(key, valueSum(key, value))
 	}
-	framed[totalKey] = frameValue(totalKey, v.total())
 	defer v.measure()()
-	if err := v.m.Commit(framed, drop); err != nil {
-		return v.fatal(fmt.Errorf("couldn't commit to %s: %w", v.name, err))
+	if err := v.store(v.m, framed, drop); err != nil {
+		// bbolt may report an error although the commit took effect.
+		err = fmt.Errorf("couldn't commit to %s: %w", v.name, err)
+		_ = v.damage(v.name, err)
+		return v.writeFailed(err)
 	}
+	return nil
+}
+
+// rebuildStep is the size of the chunks in one commit of rebuild.
+const rebuildStep = 4 << 20
+
+// rebuild replaces the manifest by a new one. That has the newest chunks, up to keep bytes or the first damaged one, and all other values.
+func (v *values) rebuild(keep int64) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	next := newInventory()
+	err := v.m.Replace(func(fresh Manifest) error {
+		batch, batched := map[string][]byte{}, 0
+		for _, key := range slices.Backward(slices.Sorted(maps.Keys(v.sums))) {
+			if !strings.HasPrefix(key, chunkPrefix) {
+				continue
+			}
+			framed, _ := v.m.Get(key) // an error leaves no value
+			keep -= int64(len(framed))
+			if _, sum, err := parseValue(key, framed); err != nil || sum != v.sums[key] || keep < 0 {
+				break
+			}
+			batch[key], batched = framed, batched+len(framed)
+			if batched >= rebuildStep {
+				if err := next.store(fresh, batch, nil); err != nil {
+					return err
+				}
+				batch, batched = map[string][]byte{}, 0
+			}
+		}
+		for key, framed := range v.small {
+			seq, describesChunk := strings.CutPrefix(key, chunkInfoPrefix)
+			_, stored := next.sums[chunkPrefix+seq]
+			if !describesChunk || stored || batch[chunkPrefix+seq] != nil {
+				batch[key] = framed
+			}
+		}
+		return next.store(fresh, batch, nil)
+	})
+	if err != nil {
+		return err
+	}
+	v.inventory = next
+	v.replaced(v.name)
 	return nil
 }

@@ -137,10 +137,12 @@ var (
 		Name: "cpu", Severity: Warning, Problem: "the member's process gets too little CPU time",
 		Repair: "raise or remove its CPU limit, or stop other programs on its machine; also check that the machine doesn't swap",
 	})
+	// DirectoryMoved says that the member can't write, and so couldn't start either. NextStart with the subject LostFiles says
+	// whether its files also lack data.
 	DirectoryMoved = define(Kind{
-		Name: "data-dir", Severity: Critical, Error: true, Problem: "the data directory was moved, replaced or emptied, so this member stores no writes",
-		Repair: "move the original directory back, and copy it only while the member is stopped; if it is gone, replace the member; " +
-			"if all members are affected, stop none: first save the data with coord backup, and then restore that",
+		Name: "data-dir", Severity: Critical, Error: true, Problem: "this member can't write to its data directory",
+		Repair: "repair the disk (see dmesg), or move the original directory back; the member then goes on by itself; otherwise replace it; " +
+			"if a majority is affected, stop none: first save the data with coord backup, and then restore that",
 	})
 	VolatileStorage = define(Kind{
 		Name: "storage", Severity: Note, Problem: "a directory is on storage that doesn't last",
@@ -219,7 +221,8 @@ var (
 	})
 )
 
-// LostFiles is the subject of NextStart while the data directory lacks files. The other subjects are options.
+// LostFiles is the subject of NextStart while files are missing or damaged, so that some of the member's data is only in its memory.
+// The other subjects are options.
 const LostFiles = "lost files"
 
 // Files and options of the process.

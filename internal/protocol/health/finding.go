@@ -196,7 +196,7 @@ func (r *Report) findingOf(group []reported) Finding {
 func (r *Report) adviseOnLostFiles(f *Finding) {
 	intact := r.names(func(m *Member) bool { return !m.Learner && !slices.Contains(f.Members, m.Name) })
 	f.Steps = []Step{
-		NewStep("don't stop " + phrase.List(f.Members, "or") + ": with a quorum and disk space, a member replaces lost files within seconds"),
+		NewStep("don't stop " + phrase.List(f.Members, "or") + ": with disk space, a member replaces lost files within seconds"),
 		NewStep("keep cleanup jobs out of the data directory; if this lasts, see \"Lost files\" in docs/operations.md"),
 	}
 	if len(intact) < r.Needed {

@@ -37,11 +37,12 @@ const (
 // stays, and snapshots sends checkpoints to other members. The calls come in this order, and share state and current:
 //
 //	applied         after each entry       noCheckpoint → checkpointQueued, if one is possible and due
+//	tick            on each tick           noCheckpoint → checkpointQueued, if a demand has waited long enough
 //	take            in each Ready          checkpointQueued → checkpointWriting
 //	CheckpointDone  from the driver        checkpointWriting → noCheckpoint
 //	replaced        after a snapshot       checkpointQueued → noCheckpoint
 //
-// Other parts may call request and hurry at any time. Neither changes the state.
+// Other parts may call request, demand and hurry at any time. None of them changes the state.
 type checkpoints struct {
 	c       *Core
 	state   checkpointState
@@ -50,7 +51,12 @@ type checkpoints struct {
 
 	shortest, since interval // see schedule
 	requested       bool
-	pause           int // ticks until tick may request another checkpoint
+	deadline        int // ticks until a demanded checkpoint begins at any index; 0 if there is none
+	pause           int // ticks until tick or demand may request another checkpoint
+	failures        int // in a row
+
+	burden burden // that the next checkpoint would remove
+	before burden // that current removes, if it succeeds
 
 	gap    int // bytes of log applied since the last index at which a checkpoint was possible
 	maxGap int // at which the leader makes the next one possible
@@ -68,6 +74,7 @@ func (q *checkpoints) init(c *Core, s Start) {
 	q.last = lastCheckpoint{index: s.Index, size: s.Size, conf: s.ConfState}
 	q.shortest = interval{bytes: minCheckpointBytes, changes: minCheckpointChanges}
 	q.maxGap = minCheckpointBytes
+	q.burden = burden{peak: s.Machine.Size(), logged: c.logBytesUpTo(s.Index)}
 }
 
 // SetCheckpointBytes sets how many bytes of log cause a checkpoint of a small state. A quarter of that is kept before a checkpoint.
@@ -76,6 +83,11 @@ func (c *Core) SetCheckpointBytes(n int) { c.checkpoints.shortest.bytes, c.reten
 
 func (q *checkpoints) schedule() schedule {
 	s := schedule{since: q.since, shortest: q.shortest, size: q.last.size, requested: q.requested}
+	s.live = q.c.machine.Size()
+	if q.pause == 0 { // or a checkpoint that has failed would be due again at once
+		s.burden = q.burden
+	}
+	s.lowDisk = q.c.retention.lowDisk()
 	for _, n := range q.c.machine.Counts().Nodes {
 		s.nodes += n
 	}
@@ -105,31 +117,48 @@ func (q *checkpoints) request() {
 	}
 }
 
+// demand is like request, but needs neither a quorum nor a leader that adds entries: after an election timeout, the checkpoint begins at
+// whatever index the member has reached. Other members may be unable to check such a snapshot. Repeat the call until the need has ended.
+func (q *checkpoints) demand() {
+	q.hurry()
+	if !q.busy() && q.deadline == 0 && q.pause == 0 && !q.c.quarantine.halted() {
+		q.request()
+		q.deadline = q.c.cfg.ElectionTicks
+	}
+}
+
 // applied counts an entry of n bytes, and begins a checkpoint if one is possible and due.
 func (q *checkpoints) applied(n int) {
 	c := q.c
 	q.since.bytes += n + EntryCost
 	q.gap += n
+	q.burden.logged += int64(n + EntryCost)
+	q.burden.peak = max(q.burden.peak, c.machine.Size())
 	if c.applied%CheckpointEvery != 0 {
 		return // other members can check a snapshot only at an index whose digest they remember
 	}
 	q.gap = 0
-	if q.busy() || c.quarantine.halted() {
-		return
-	}
-	if c.applied < c.confIndex {
-		return // the state was frozen, and the configuration is ahead of it
-	}
-	if c.applied+CheckpointEvery <= c.replayEnd {
-		return // the rest of the replay would replace the nodes of this state long before they are written, and both would be in memory
-	}
-	if p := q.schedule().plan(); p.due {
-		q.begin(p)
-	}
+	q.beginIfDue()
 }
 
-func (q *checkpoints) begin(p plan) {
-	c := q.c
+// possible reports whether the state can become a checkpoint now.
+func (q *checkpoints) possible() bool {
+	switch c := q.c; {
+	case q.busy(), c.quarantine.halted(), c.applied == 0:
+		return false
+	case c.applied < c.confIndex:
+		return false // the state was frozen, and the configuration is ahead of it
+	case c.applied+CheckpointEvery <= c.replayEnd:
+		return false // the rest of the replay would replace the nodes of this state long before they are written, and both would be in memory
+	}
+	return true
+}
+
+func (q *checkpoints) beginIfDue() {
+	c, p := q.c, q.schedule().plan()
+	if !p.due || !q.possible() {
+		return
+	}
 	c.history.Cut()
 	if c.journal != nil {
 		c.journal.Cut(c.machine.State)
@@ -142,7 +171,9 @@ func (q *checkpoints) begin(p plan) {
 	}
 	q.current.Awaited.Store(p.awaited)
 	q.state = checkpointQueued
-	q.since, q.requested = interval{}, false
+	q.since = interval{}
+	q.requested, q.deadline = false, 0
+	q.before, q.burden = q.burden, burden{peak: c.machine.Size()}
 }
 
 // take returns the checkpoint to write, once the log has reached it on the disk: a start needs the log to continue from there.
@@ -154,23 +185,34 @@ func (q *checkpoints) take() *Checkpoint {
 	return q.current
 }
 
-// CheckpointDone says that the checkpoint at that index is durable and current, or that writing it failed without
-// damage because of a full disk. In that case the next attempt follows after the usual amount of log.
+// maxDoublings limits the pause after failed checkpoints, to 8 seconds by default.
+const maxDoublings = 4
+
+// CheckpointDone says that the checkpoint at that index is durable and current, or that writing it has failed. In that case the next
+// attempt follows after the usual amount of log, or after a pause if it is needed sooner.
 func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 	q := &c.checkpoints
 	conf := q.current.Conf // the members may have changed while the checkpoint was written
 	q.state, q.current = noCheckpoint, nil
-	c.retention.surplus = max(0, c.retention.surplus-1)
+	c.retention.surplus = false
 	if err != nil {
+		q.burden = burden{peak: max(q.burden.peak, q.before.peak), logged: q.burden.logged + q.before.logged}
+		q.failures = min(q.failures+1, maxDoublings)
+		q.pause = c.cfg.ElectionTicks << q.failures
 		c.cfg.Raise(condition.CheckpointPostponed, "", err.Error())
 		return
 	}
 	c.cfg.Clear(condition.CheckpointPostponed, "")
-	if err := c.log.CreateSnapshot(index, conf); err != nil {
+	q.failures = 0
+	again := index == q.last.index // it replaces a lost file
+	if err := c.log.CreateSnapshot(index, conf); err != nil && !again {
 		return // a snapshot from the leader has replaced it
 	}
 	q.last = lastCheckpoint{index: index, size: size, conf: conf}
 	c.retention.compact(index)
+	if !c.retention.lowDisk() { // otherwise the rest of the log is needed, and another checkpoint wouldn't free it
+		q.burden.logged += c.logBytesUpTo(index)
+	}
 }
 
 // replaced says that a snapshot has replaced the state and the last checkpoint. A checkpoint that the driver is writing goes on.
@@ -179,6 +221,7 @@ func (q *checkpoints) replaced(by lastCheckpoint) {
 		q.state, q.current = noCheckpoint, nil // one that hasn't begun is dropped
 	}
 	q.last, q.since = by, interval{}
+	q.burden = burden{peak: q.c.machine.Size()}
 }
 
 // tick brings about the checkpoints that the writes of clients wouldn't cause in time.
@@ -189,8 +232,15 @@ func (q *checkpoints) tick() {
 		q.gap = 0
 	}
 	q.pause = max(0, q.pause-1)
+	if q.deadline == 1 {
+		q.beginIfDue()
+	}
+	q.deadline = max(0, q.deadline-1)
 	if !q.busy() {
 		c.snapshots.retryNewcomers()
+	}
+	if q.schedule().frees() {
+		q.demand()
 	}
 	switch {
 	case len(c.snapshots.newcomers) == 0 && !c.retention.fillsDisk(): // nothing needs a checkpoint

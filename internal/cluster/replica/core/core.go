@@ -340,10 +340,11 @@ func (c *Core) Replaying() bool { return c.committed < c.replayEnd }
 // disk the leader would send no heartbeat for seconds.
 const maxLogReads = 2
 
-// ErrNoFiles is the error of Config.ReadLog if the process can't open a file at the moment.
-var ErrNoFiles = errors.New("no more files can be opened")
+// ErrNoFiles is the error of Config.ReadLog if the entries can't be read at the moment: the process can't open a file, or a file is
+// lost and FilesLost will follow.
+var ErrNoFiles = errors.New("the log can't be read now")
 
-// readLog stops the member if the disk fails. Raft panics on every error but ErrCompacted. After ErrNoFiles or too many
+// readLog stops the member after any other error. Raft panics on every error but ErrCompacted. After ErrNoFiles or too many
 // reads it gets no entries, and asks again after the next acknowledgement or heartbeat. Only catchUp and the replay can't wait for that.
 func (c *Core) readLog(lo, hi uint64) ([]*raftpb.Entry, error) {
 	if lo <= c.applied { // the entries are for another member

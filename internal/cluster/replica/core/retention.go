@@ -14,26 +14,26 @@ const (
 	maxTailCount = 20_000
 	cachedPart   = 64 // applied entries stay in memory up to this fraction of minCheckpointBytes
 
-	maxCatchUpBytes   = 1 << 30 // for members that are catching up, besides twice the checkpoint; a snapshot also has up to 512 MiB of event history
-	heldEntryCost     = 256     // is added for each entry, to limit the memory of the log's index
-	checkpointsToFree = 2       // until the files of that log are deleted
+	maxCatchUpBytes = 1 << 30 // for members that are catching up, besides twice the checkpoint; a snapshot also has up to 512 MiB of event history
+	heldEntryCost   = 256     // is added for each entry, to limit the memory of the log's index
 )
 
-// retention decides how much of the log stays before a checkpoint. CheckpointDone counts surplus down, and then calls compact,
+// retention decides how much of the log stays before a checkpoint. CheckpointDone clears surplus, and then calls compact,
 // which may set it again. On each tick, checkpoints asks fillsDisk.
 type retention struct {
 	c          *Core
 	maxTail    int   // see maxTailBytes
 	maxCatchUp int64 // see maxCatchUpBytes
-	surplus    int   // checkpoints until the disk has no log that was kept for catching up
+	surplus    bool  // the disk has log that was kept for catching up
 }
 
 // compact gives up the log that no member needs after a new checkpoint at that index.
 func (r *retention) compact(index uint64) {
 	tail := r.tail(index)
 	keep := r.catchUpFrom(tail)
-	if keep < tail {
-		r.surplus = checkpointsToFree
+	r.surplus = keep < tail
+	if r.lowDisk() {
+		keep = r.neededFrom(index, int64(r.maxTail)) // only for members that are up: they may have no space for a snapshot
 	}
 	if keep > 0 {
 		r.c.log.Compact(keep)
@@ -41,7 +41,7 @@ func (r *retention) compact(index uint64) {
 }
 
 // fillsDisk reports whether the disk needs the space of the log that was kept for catching up. Only checkpoints free it.
-func (r *retention) fillsDisk() bool { return r.surplus > 0 && !r.roomy() }
+func (r *retention) fillsDisk() bool { return r.surplus && !r.roomy() }
 
 // catchUpFrom returns the index up to which the log can be deleted, at most tail, so that it continues the log of each member that is
 // catching up. Without that, a member would need the next snapshot as soon as it has read the first, for as long as clients write.
@@ -49,10 +49,15 @@ func (r *retention) fillsDisk() bool { return r.surplus > 0 && !r.roomy() }
 // If the member's link is faster than the writes, the log grows by less than one snapshot during the transfer, and the member's
 // lag shrinks from then on. A member that exceeds the limit is therefore too slow to catch up in any way.
 func (r *retention) catchUpFrom(tail uint64) uint64 {
-	c := r.c
 	if !r.roomy() {
 		return tail
 	}
+	return r.neededFrom(tail, r.maxCatchUp+2*r.c.checkpoints.last.size)
+}
+
+// neededFrom returns the lowest index that a member continues from, among those that are at most limit bytes before tail.
+func (r *retention) neededFrom(tail uint64, limit int64) uint64 {
+	c := r.c
 	needs := slices.Collect(maps.Values(c.snapshots.sending))
 	if c.isLeader() {
 		c.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -65,7 +70,6 @@ func (r *retention) catchUpFrom(tail uint64) uint64 {
 			}
 		})
 	}
-	limit := r.maxCatchUp + 2*c.checkpoints.last.size
 	base := c.FirstIndex() - 1
 	if most := uint64(c.cfg.MaxData / heldEntryCost); most > 0 && tail > most {
 		base = max(base, tail-most) // the index of the log is in memory
@@ -84,11 +88,14 @@ func (r *retention) catchUpFrom(tail uint64) uint64 {
 	return keep
 }
 
-// roomy reports whether the disk has space for more log than usual. Log files that a checkpoint gives up are deleted only by the
-// next one, and the log grows meanwhile.
+// lowDisk reports whether this member has less free space than writes require.
+func (r *retention) lowDisk() bool { return !r.c.space.enough(r.c.cfg.Self) }
+
+// roomy reports whether the disk has space for more log than usual. Only the next checkpoint gives that log up, and the log grows
+// until it is written.
 func (r *retention) roomy() bool {
 	c := r.c
-	growth := (checkpointsToFree + 1) * int64(c.checkpoints.schedule().longest().bytes)
+	growth := 2 * int64(c.checkpoints.schedule().longest().bytes)
 	return c.cfg.MinFreeSpace == 0 || c.space.free-c.cfg.MinFreeSpace >= growth
 }
 
@@ -106,6 +113,14 @@ func (r *retention) tail(index uint64) uint64 {
 		}
 	}
 	return 0
+}
+
+// logBytesUpTo returns the size of the log up to an index.
+func (c *Core) logBytesUpTo(index uint64) (bytes int64) {
+	for i := c.FirstIndex(); i <= index; i++ {
+		bytes += int64(c.log.Size(i) + EntryCost)
+	}
+	return bytes
 }
 
 // FirstIndex returns the index of the first log entry that this member keeps for others.

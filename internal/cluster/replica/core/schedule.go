@@ -9,6 +9,11 @@ const (
 	minCheckpointChanges = 1 << 20
 	nodesPerChange       = 6
 
+	// A checkpoint also frees what was deleted. These fractions of minCheckpointBytes are worth it.
+	deletedPart    = 8
+	lowDeletedPart = 64 // if the disk is nearly full
+	lowLoggedPart  = 16 // of log, if the disk is nearly full
+
 	intervalSteps      = 16 // the intervals of two voters differ by at least this fraction
 	differentIntervals = 5
 )
@@ -19,6 +24,12 @@ const EntryCost = 64
 // interval is a stretch of the log: its bytes, with EntryCost for each entry, and its changes of nodes.
 type interval struct{ bytes, changes int }
 
+// burden is what a new checkpoint would take off the disk, and off the next start.
+type burden struct {
+	peak   int64 // largest size that the state has had since the last checkpoint; a start needs that much memory
+	logged int64 // bytes of log
+}
+
 // schedule has all facts that decide whether a checkpoint is due. checkpoints.schedule collects them; the methods are pure.
 type schedule struct {
 	since     interval // applied since the last checkpoint began
@@ -27,6 +38,10 @@ type schedule struct {
 	nodes     int64    // in the state
 	place     int      // number of voters with a lower id
 	requested bool     // see checkpoints.request
+
+	burden  burden
+	live    int64 // size of the state
+	lowDisk bool  // less than Config.MinFreeSpace is free
 }
 
 // plan says whether a checkpoint is due, and at what pace it is written. Checkpoint explains the pace.
@@ -38,13 +53,24 @@ type plan struct {
 
 func (s schedule) plan() plan {
 	longest := s.longest()
-	if !s.requested && s.since.bytes < longest.bytes && s.since.changes < longest.changes {
+	awaited := s.requested || s.frees()
+	if !awaited && s.since.bytes < longest.bytes && s.since.changes < longest.changes {
 		return plan{}
 	}
 	// The next interval is probably like this one. But deleted subtrees have many changes in few bytes: by the bytes alone, the
 	// next few writes would end all pacing.
 	expected := max(s.since.bytes, s.since.changes*EntryCost)
-	return plan{due: true, awaited: s.requested, within: min(expected, longest.bytes)}
+	return plan{due: true, awaited: awaited, within: min(expected, longest.bytes)}
+}
+
+// frees reports whether a checkpoint would free enough to be written now, also if no client writes. The limits grow with the state, so
+// that the work stays in proportion to the gain.
+func (s schedule) frees() bool {
+	deleted, unit := s.burden.peak-s.live, int64(s.shortest.bytes)
+	if !s.lowDisk {
+		return deleted > max(unit/deletedPart, s.live/2)
+	}
+	return deleted > max(unit, s.live)/lowDeletedPart || s.burden.logged > max(unit/lowLoggedPart, 2*s.live)
 }
 
 // longest returns the bytes and the changes after which a checkpoint is due. Either is enough.

@@ -20,6 +20,14 @@ func TestPlan(t *testing.T) {
 		"the second voter is earlier":  {schedule{since: interval{15_000, 1}, place: 1}, plan{due: true, within: 15_000}},
 		"also by its changes":          {schedule{since: interval{12_000, 150}, place: 1}, plan{due: true, within: 12_000}},
 		"the sixth is like the first":  {schedule{since: interval{15_999, 159}, place: 5}, plan{}},
+		"a small deletion":             {schedule{burden: burden{peak: 2000}}, plan{}},
+		"a large deletion":             {schedule{burden: burden{peak: 2001}}, plan{due: true, awaited: true}},
+		"a third of a large state":     {schedule{burden: burden{peak: 90_000}, live: 60_000}, plan{}},
+		"more than that":               {schedule{burden: burden{peak: 90_001}, live: 60_000}, plan{due: true, awaited: true}},
+		"much less on a full disk":     {schedule{burden: burden{peak: 61_000}, live: 60_000, lowDisk: true}, plan{due: true, awaited: true}},
+		"a log that is mostly live":    {schedule{burden: burden{logged: 2000}, live: 1000, lowDisk: true}, plan{}},
+		"overwritten values":           {schedule{burden: burden{logged: 2001}, live: 1000, lowDisk: true}, plan{due: true, awaited: true}},
+		"only on a full disk":          {schedule{burden: burden{logged: 9000}, live: 1000}, plan{}},
 		"a request":                    {schedule{since: interval{100, 1}, requested: true}, plan{due: true, awaited: true, within: 100}},
 	} {
 		c.shortest = shortest

@@ -211,6 +211,9 @@ func (c *Core) Paused() bool {
 	return c.writes.next.barrier || c.writes.running.barrier || c.writes.stalled()
 }
 
+// Alone reports whether nothing can be committed without this member, and its state has everything that is.
+func (c *Core) Alone() bool { return c.OnlyVoter() && c.leading && !c.quarantine.halted() }
+
 // Writing reports whether the driver has taken a write, and hasn't called Persisted yet.
 func (c *Core) Writing() bool { return c.writes.busy }
 
