@@ -20,6 +20,9 @@ func storm() scenario {
 		w.useDNS()
 		calm := w.between(time.Second, 5*time.Second)
 		for end := time.Now().Add(lasts); !passed(end); w.wait(w.between(calm/4, calm)) {
+			if w.rng.IntN(10) == 0 {
+				w.damageFiles()
+			}
 			w.injectRandom()
 			if w.rng.IntN(3) == 0 { // a pair
 				w.injectRandom()

@@ -1,0 +1,144 @@
+package files
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
+	"github.com/coord-kv/coord/watch"
+)
+
+// prepared calls f with a cluster that is ready for the damage of a cell.
+func prepared(t *testing.T, x cell, f func(t *testing.T, r *run)) {
+	testenv.NeedLinux(t, "it deletes open files")
+	root := scratch(t)
+	synctest.Test(t, func(t *testing.T) { f(t, newRun(t, root, x)) })
+}
+
+// A leader sends a damaged snapshot once. It needs no quorum for the next one, which the only follower that is up needs in order to vote.
+func TestDamagedSnapshotWithoutQuorum(t *testing.T) {
+	prepared(t, cell{"checkpoint", "flipped", "idle", "leader"}, func(t *testing.T, r *run) {
+		behind := r.follower()
+		behind.halt()
+		time.Sleep(3 * time.Second)
+		r.write(100)
+		time.Sleep(100 * time.Millisecond)
+		r.strike()
+		for _, m := range r.running() {
+			if m != r.subject {
+				m.halt()
+			}
+		}
+		behind.start()
+		began := time.Now()
+		r.settle(behind)
+		if n := r.logged("sending a snapshot"); n != 2 || time.Since(began) > 5*time.Second {
+			t.Errorf("the leader has sent %d snapshots in %v; want 2, before it reads its files in the background", n, time.Since(began))
+		}
+	})
+}
+
+// A member that can't write refuses writes at once, answers reads, and tells the watchdog that it is alive.
+func TestUnwritableMemberStaysUseful(t *testing.T) {
+	prepared(t, cell{"directory", "read-only", "idle", "single"}, func(t *testing.T, r *run) {
+		r.strike()
+		r.expectRescue()
+		if e, _ := errors.AsType[*op.Error](r.tryWrite()); e == nil || e.Code != op.Starting || e.Outcome != op.Refused {
+			t.Errorf("a write returns %v, want a refusal", e)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		if !r.subject.Ping(ctx) {
+			t.Error("Ping = false, so systemd would kill the member")
+		}
+		if cause := r.subject.has(condition.NextStart); cause != "" {
+			t.Errorf("the member reports lost files, although they have every acknowledged write: %s", cause)
+		}
+	})
+}
+
+// While files are lost and can't be replaced, the conditions say that data is only in memory.
+func TestOnlyCopyIsReported(t *testing.T) {
+	prepared(t, cell{"checkpoint", "deleted", "idle", "single"}, func(t *testing.T, r *run) {
+		m := r.subject
+		m.change(func() { m.readOnly = true })
+		r.strike()
+		time.Sleep(6 * time.Second)
+		if m.has(condition.NextStart) == "" {
+			t.Error("the member doesn't report its lost checkpoint")
+		}
+		r.makeWritable()
+		r.expectRecovery()
+	})
+}
+
+// A write that finds the log emptied isn't acknowledged before it is in another file.
+func TestNoWriteIntoAShortLog(t *testing.T) {
+	prepared(t, cell{"newest-log", "emptied", "idle", "single"}, func(t *testing.T, r *run) {
+		file := r.subject.dir + "/" + save(r.subject.dir).pick(r.kind)[0]
+		r.strike()
+		r.write(1)
+		if info, err := os.Stat(file); err == nil && info.Size() > 0 {
+			t.Errorf("the member has written %d bytes to the emptied file", info.Size())
+		}
+	})
+}
+
+// Damaged history is dropped, whether a watch, the background or a start finds it. A watch from before it learns of the gap.
+func TestDamagedHistory(t *testing.T) {
+	for _, finder := range []string{"watch", "background", "start"} {
+		t.Run(finder, func(t *testing.T) {
+			prepared(t, cell{role: "single"}, func(t *testing.T, r *run) {
+				m, needle := r.subject, []byte("needle")
+				r.must(r.do(&op.Create{Path: "/" + string(needle)}))
+				if finder != "start" { // which reads only the chunks that fit into memory
+					for i := range 40 {
+						r.must(r.do(&op.Create{Path: "/" + strings.Repeat(fmt.Sprint(i, "-"), 700)}))
+						time.Sleep(time.Millisecond)
+					}
+				}
+				r.write(200)
+				time.Sleep(time.Second)
+				if finder == "start" {
+					r.killAll()
+				}
+				content := save(m.dir)["manifest.db"]
+				f, err := os.OpenFile(m.dir+"/manifest.db", os.O_WRONLY, 0)
+				r.must(err)
+				_, err = f.WriteAt(bytes.ReplaceAll(content, needle, []byte("noodle")), 0)
+				r.must(errors.Join(err, f.Close()))
+				switch finder {
+				case "start":
+					m.start()
+					r.settle(m)
+				case "background":
+					time.Sleep(11 * time.Second)
+					if m.Status().Oldest == 0 {
+						t.Error("the history still claims to be complete")
+					}
+				}
+				s, err := m.Watch(watch.Filter{Path: "/", Scope: watch.Subtree}, 0)
+				if err == nil {
+					ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+					defer cancel()
+					for err == nil {
+						_, _, err = s.Next(ctx)
+					}
+				}
+				if !isGone(err) {
+					t.Errorf("a watch from the beginning ends with %v, want history_gone", err)
+				}
+				r.expectRecovery()
+			})
+		})
+	}
+}
