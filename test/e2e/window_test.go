@@ -44,7 +44,7 @@ func TestOlderReleases(t *testing.T) {
 			pollUntil(t, "the new member to report the old ones", func() bool {
 				return strings.Contains(n[0].log.String(), "it runs a release before "+support.OldestRelease)
 			})
-			expectOutput(t, 3, "next: "+support.WayToUpgrade, nil, binary, "status", "-e", n[0].http)
+			expectOutput(t, 3, "if the old members are the majority, stop them all first", nil, binary, "status", "-e", n[0].http)
 			pollUntil(t, "a write to the old majority", func() bool {
 				code, _, _ := n[1].do(t.Context(), "PUT", "/v1/nodes/kept", "yes", nil)
 				return code/100 == 2

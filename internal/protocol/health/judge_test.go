@@ -68,7 +68,7 @@ func TestPeerTooOld(t *testing.T) {
 		own := leaderOf(2)
 		own.Unconfirmed = unconfirmed
 		own.Members[0].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.PeerTooOld, Subject: "n3"})}
-		if r := Judge([]*Report{own}, nil); r.Next != condition.PeerTooOld.Repair || slices.Contains(kindsOf(r), KindDown) {
+		if r := Judge([]*Report{own}, nil); !strings.HasPrefix(r.Next, "upgrade n3 too") || slices.Contains(kindsOf(r), KindDown) {
 			t.Errorf("next: %s; findings: %+v", r.Next, r.Findings)
 		}
 	}
