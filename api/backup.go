@@ -40,28 +40,34 @@ func backupRoute() route {
 // voters are in that state that nothing can be committed, their memory may have the last copy of the data.
 func (c *call) backupLevel() op.Level {
 	st := c.s.backend.Status()
-	unwritable := func(c op.MemberCondition) bool { return c.Kind == condition.DirectoryMoved.ID }
 	s, ok := c.s.backend.(surveyor)
-	if !ok || !slices.ContainsFunc(st.Conditions, unwritable) {
+	if !ok || !slices.ContainsFunc(st.Conditions, isUnwritable) {
 		return op.Linearizable
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), time.Second)
 	defer cancel()
-	reported, _ := s.Survey(ctx)
+	if reported, _ := s.Survey(ctx); othersMayCommit(st.Members, reported) {
+		return op.Linearizable
+	}
+	return op.Eventual
+}
+
+func isUnwritable(c op.MemberCondition) bool { return c.Kind == condition.DirectoryMoved.ID }
+
+// othersMayCommit reports whether the other voters are a majority, without those that report that they can't write. A voter that has
+// reported nothing may be at work behind a broken link.
+func othersMayCommit(members []op.MemberStatus, reported map[uint64][]op.MemberCondition) bool {
 	voters, intact := 0, 0
-	for _, m := range st.Members {
+	for _, m := range members {
 		if m.Learner {
 			continue
 		}
 		voters++
-		if !m.Self && !slices.ContainsFunc(reported[m.ID], unwritable) {
+		if !m.Self && !slices.ContainsFunc(reported[m.ID], isUnwritable) {
 			intact++
 		}
 	}
-	if 2*intact > voters {
-		return op.Linearizable
-	}
-	return op.Eventual
+	return 2*intact > voters
 }
 
 func (c *call) sendBackup() error {

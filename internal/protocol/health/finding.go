@@ -129,6 +129,8 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "") || m.holdsWrite()
 	case condition.SlowDisk.ID:
 		return m.holdsWrite()
+	case condition.NextStart.ID: // a member doesn't replace the files of a directory that was moved
+		return slices.ContainsFunc(m.Conditions, func(x op.MemberCondition) bool { return x.Kind == condition.DirectoryMoved.ID && x.Cause == c.Cause })
 	case condition.NoAdminSocket.ID: // its advice to restart would lose what only the memory has
 		return m.Has(condition.DirectoryMoved, "")
 	case condition.NoCommit.ID:

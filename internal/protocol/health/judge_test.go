@@ -87,7 +87,7 @@ func TestLimitIsNoOutage(t *testing.T) {
 func TestMovedDirectoryOfAnotherMember(t *testing.T) {
 	own := leaderOf(3)
 	own.Members[2].Up = false
-	for _, k := range []*condition.Kind{condition.DirectoryMoved, condition.SlowDisk, condition.NotServing} {
+	for _, k := range []*condition.Kind{condition.DirectoryMoved, condition.NextStart, condition.SlowDisk, condition.NotServing} {
 		own.Members[2].Conditions = append(own.Members[2].Conditions, Export(condition.Condition{Kind: k}))
 	}
 	r := Judge([]*Report{own}, nil)
