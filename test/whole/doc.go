@@ -8,6 +8,9 @@
 //	rare_test.go       events that a storm seldom brings together
 //	limits_test.go     one client at a limit, and what the manual promises to it and its neighbours
 //
+// TestFull (full_test.go) is a table of clusters at their limits, which must all recover. "go test" plays a sample; -all-cells plays
+// the whole table.
+//
 // The clients are those of test/workload, the Go client's recipes (recipes_test.go, holders_test.go), and clients that stall
 // (rude_test.go). After every scenario, the cluster must recover, nothing may be left over (leftovers_test.go), and the
 // checkers of test/check judge the history.
@@ -24,7 +27,7 @@
 // In a storm, the seed chooses options and low limits. Faults overlap, and come in bursts. Clients use HTTP, WebSocket, the ZooKeeper port,
 // DNS, and the Go client with every recipe and worker. Some share an address, are slow, or stall. No two Go clients may rely on one grant
 // at once, and a holder must learn of its loss in time. A client at a limit must be served, or refused at once and for good, and its
-// neighbours must not wait.
+// neighbours must not wait. In some storms, a backlog fills max-data, and a worker must empty it afterwards (backlog_test.go).
 //
 // After every scenario, every client must succeed again, so no error can say "retry" for ever. When the clients have left, no connection,
 // goroutine, share of a pool or condition may remain.

@@ -18,6 +18,7 @@ func storm() scenario {
 		w.startHolders()
 		w.startRude()
 		w.useDNS()
+		workOff := w.startBacklog(lasts)
 		calm := w.between(time.Second, 5*time.Second)
 		for end := time.Now().Add(lasts); !passed(end); w.wait(w.between(calm/4, calm)) {
 			if w.rng.IntN(10) == 0 {
@@ -28,6 +29,7 @@ func storm() scenario {
 				w.injectRandom()
 			}
 		}
+		workOff()
 	}}
 }
 
@@ -51,6 +53,9 @@ func (w *world) chooseOptions() {
 		}
 	}
 	w.smallHistory = w.rng.IntN(3) > 0
+	if w.rng.IntN(3) == 0 {
+		w.options = append(w.options, smallMaxData)
+	}
 }
 
 // injectRandom begins a fault at the leader, at a random member, or at all.
