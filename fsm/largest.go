@@ -15,11 +15,15 @@ import (
 func (v *View) Largest(auth []op.Identity) room.Use {
 	s := v.State.(*state)
 	sessions := sessionBytes*int64(s.sessions.Len()) + min(s.textBytes, op.MaxMetadata*int64(s.sessions.Len()))
-	switch max(s.nodeMemory, sessions, s.answerBytes) {
+	responses := s.answerBytes
+	if s.keys.Len() == 0 { // the responses to sequence numbers don't expire, but end with their sessions
+		sessions, responses = sessions+responses, 0
+	}
+	switch max(s.nodeMemory, sessions, responses) {
 	case sessions:
 		return room.Use{Kind: room.Sessions, Amount: phrase.Mebibytes(sessions)}
-	case s.answerBytes:
-		return room.Use{Kind: room.Responses, Amount: phrase.Mebibytes(s.answerBytes)}
+	case responses:
+		return room.Use{Kind: room.Responses, Amount: phrase.Mebibytes(responses)}
 	}
 	perNode := (s.nodeMemory - s.dataBytes) / int64(s.nodes.Len()) // on average, because subtrees have no count of their memory
 	u, bytes := s.largestIn(op.Root, auth, func(nodes, bytes int64) int64 { return perNode*nodes + bytes })

@@ -30,7 +30,7 @@ type Use struct {
 // EndSessions and ExpireResponses are the next steps if sessions or stored responses take the room.
 const (
 	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions kill or coord leases kill"
-	ExpireResponses = "they expire after key_window, which coord limits key_window=1m shortens"
+	ExpireResponses = "they expire after key_window, which coord limits key_window=DURATION shortens"
 )
 
 // String names the use and the next step, as a sentence without its full stop.

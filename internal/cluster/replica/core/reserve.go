@@ -19,8 +19,9 @@ type reserve struct {
 	c    *Core
 	used int64 // by how much the state has grown since the limit was reached, without new work; a start resets it
 
-	sizeBefore int64            // of the state, before the batch that is being applied; 0 if that batch doesn't count
-	sessions   map[string]int64 // how many each client had when it first opened one from the reserve
+	sizeBefore int64             // of the state, before the batch that is being applied; 0 if that batch doesn't count
+	sessions   map[string]int64  // how many each client had when it first opened one from the reserve
+	uses       map[string]string // results of largest in this tick, by the caller's identities
 }
 
 // maxReserveClients bounds reserve.sessions.
@@ -35,6 +36,7 @@ func (r *reserve) size() int64 {
 }
 
 func (r *reserve) tick() {
+	r.uses = nil
 	if !r.limited() {
 		r.used = 0
 		r.sessions = nil
@@ -91,7 +93,7 @@ func (r *reserve) opened(d room.Demand) int64 {
 // refusal names the limit, what takes the room, and the next step. more is a sentence about the reserve, or "".
 func (r *reserve) refusal(x *op.Request, more string) *op.Error {
 	c := r.c
-	limit, use := c.memory.why(), c.pub.View.Largest(x.Auth).String()
+	limit, use := c.memory.why(), r.largest(x.Auth)
 	if !c.memory.full() {
 		limit = c.space.why()
 		if size := c.machine.Size(); size < c.cfg.MinFreeSpace/16 {
@@ -99,4 +101,17 @@ func (r *reserve) refusal(x *op.Request, more string) *op.Error {
 		}
 	}
 	return op.Errorf(op.NoSpace, "%s. %s%s", limit, more, use)
+}
+
+// largest describes what takes the room. It looks at hundreds of nodes, so a client that repeats a refused write gets the same text
+// for a tick.
+func (r *reserve) largest(auth []op.Identity) string {
+	caller := fmt.Sprintf("%q", auth)
+	if r.uses == nil {
+		r.uses = map[string]string{}
+	}
+	if r.uses[caller] == "" {
+		r.uses[caller] = r.c.pub.View.Largest(auth).String()
+	}
+	return r.uses[caller]
 }
