@@ -305,9 +305,9 @@ var table = map[op.Code]Info{
 	},
 	op.NoSpace: {
 		Title: "A disk or the memory for data is full, so writes are refused", Status: 507, Exit: 5, ZooKeeper: -125, Retry: Eventually,
-		HTTP:    "Free space on the members that GET /v1/cluster names; reads and deletions still work.",
+		HTTP:    "Make room as the detail says; reads, deletions, workers and waiters go on.",
 		Command: "coord status",
-		Go:      "Free disk space on the members; reads and deletions still work.",
+		Go:      "Make room as the error says; reads, deletions, workers and waiters go on.",
 	},
 	op.SequenceExhausted: {
 		Title: "The directory has given out all its sequence numbers", Status: 507, Exit: 1, ZooKeeper: -125,

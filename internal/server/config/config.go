@@ -207,9 +207,9 @@ func (c *Config) timeOptions() []Option {
 
 func (c *Config) diskOptions() []Option {
 	return []Option{
-		option("space-mark", "free disk space below which writes are refused, except deletes",
+		option("space-mark", "free disk space below which new work is refused",
 			size[int64]{&c.SpaceMark, 1 << 20, 1 << 40}),
-		option("max-data", "size of the data above which writes are refused, except deletes; the lowest value of all members applies "+
+		option("max-data", "size of the data above which new work is refused; the lowest value of all members applies "+
 			"(default: a third of the memory, and less of a memory below 512MiB)",
 			size[int64]{&c.MaxData, 1 << 20, 1 << 40}),
 		option("segment-size", "size of each file of the write-ahead log", size[int64]{&c.SegmentBytes, 1 << 20, 1 << 30}),
