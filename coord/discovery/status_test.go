@@ -23,7 +23,7 @@ func allow(w *clustertest.World, perms op.Perm) {
 	clustertest.Must(w.Client.Conn().Do(w.Context(), &op.SetACL{Path: "/services/web", ACL: acl, Version: op.AnyVersion}))
 }
 
-// TestCriticalUnwritten: an instance that can't become critical leaves its service. Its session ends only if nothing else helps.
+// TestCriticalUnwritten: an instance that can't become critical leaves its service, and its session goes on.
 func TestCriticalUnwritten(t *testing.T) {
 	for _, perms := range []op.Perm{op.AllPerm &^ op.Write, op.Read} {
 		clustertest.Run(t, 1, func(w *clustertest.World) {
@@ -42,7 +42,7 @@ func TestCriticalUnwritten(t *testing.T) {
 			for len(told) > 0 {
 				last = <-told
 			}
-			if closed := s.Context().Err() != nil; closed != (perms == op.Read) || !errors.Is(last, coord.ErrDenied) {
+			if closed := s.Context().Err() != nil; closed || !errors.Is(last, coord.ErrDenied) {
 				w.Errorf("with the rights %v, the session is closed: %t; the last report is %v", perms, closed, last)
 			}
 		})
