@@ -136,7 +136,7 @@ func (c *Conn) sentAway() *op.Error {
 
 // Watch returns the events after from, as this member applies them. Every recipe waits through it.
 func (c *Conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
-	if err := c.beginWaiting(f.Path); err != nil {
+	if err := c.beginWaiting(); err != nil {
 		return nil, err
 	}
 	f.Auth = c.Client.Caller().Auth

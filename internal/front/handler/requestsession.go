@@ -37,12 +37,12 @@ type requestSession struct {
 
 // beginWaiting opens the request session, unless the request has one or needs none. After an error the request must fail: a session
 // that was opened nevertheless will expire, and withdraw the claim.
-func (c *Conn) beginWaiting(dir string) error {
+func (c *Conn) beginWaiting() error {
 	k := &c.claim
 	if !k.wrote || k.concluded || k.waiting != nil || k.id == 0 || c.Guard.StateVersion() < stateversion.RequestSessions {
 		return nil
 	}
-	res, err := c.Do(c.Ctx, &op.OpenSession{Timeout: requestTimeout, Name: frontend.Label("a request of " + c.ID.String() + " waits for " + dir)})
+	res, err := c.Do(c.Ctx, &op.OpenSession{Timeout: requestTimeout, Name: "a waiting request of " + c.ID.String()})
 	if err != nil {
 		return err
 	}
