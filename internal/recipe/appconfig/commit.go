@@ -250,14 +250,16 @@ func (p *plan) put(key string, value *string) {
 
 func (p *plan) fits() *op.Error {
 	if n := len(p.values); n > MaxKeys {
-		return &op.Error{Code: op.TooLarge, Path: p.dir, Limit: MaxKeys, Have: int64(n)}
+		detail := fmt.Sprintf("the application would have %d keys, and the limit is %d; delete some, or use a second application", n, MaxKeys)
+		return &op.Error{Code: op.TooLarge, Path: p.dir, Limit: MaxKeys, Have: int64(n), Detail: detail}
 	}
 	n := 0
 	for key, value := range p.values {
 		n += len(key) + len(value)
 	}
 	if n > MaxBytes {
-		return &op.Error{Code: op.TooLarge, Path: p.dir, Limit: MaxBytes, Have: int64(n)}
+		detail := fmt.Sprintf("the keys and values of the application would have %d bytes, and the limit is %d; store large values elsewhere", n, MaxBytes)
+		return &op.Error{Code: op.TooLarge, Path: p.dir, Limit: MaxBytes, Have: int64(n), Detail: detail}
 	}
 	if n := len(encode(p.values)); n > maxEncoded {
 		return &op.Error{
