@@ -80,6 +80,15 @@ function milliseconds(duration) {
   return [...duration.matchAll(/([\d.]+)([a-z]+)/g)].reduce((sum, [, number, unit]) => sum + Number(number) * units[unit], 0);
 }
 
+/**
+ * Encodes a name for a URL. A proxy may decode a slash or resolve dots, and the request would then be about another name.
+ * @param {string} name
+ */
+function segment(name) {
+  if (name.includes("/") || ["", ".", ".."].includes(name)) throw new Error(`the name "${name}" must be one path segment`);
+  return encodeURIComponent(name);
+}
+
 /** A lease for one attempt to acquire something. Closing it removes all that the attempt has left. */
 class Lease {
   /** The response that granted the lock, item or instance. @type {Json} */
@@ -164,18 +173,11 @@ async function hold(acquire, confirm, use) {
 
 /** Waits for a lock, and holds it until use returns or left() is 0. @param {string} name @param {Action} use */
 function lock(name, use) {
-  const path = `/v1/locks/${encodeURIComponent(name)}`;
+  const path = `/v1/locks/${segment(name)}`;
   return hold(
     (lease) => send("POST", `${path}?wait=${LOCK_WAIT}ms`, lease.headers, undefined, LOCK_WAIT),
     (lease) => send("POST", `${path}/renew`, lease.headers), // a keep-alive wouldn't notice a broken lock
-    async (lease) => {
-      try {
-        return await use(lease);
-      } finally {
-        lease.ended = true;
-        await send("DELETE", path, lease.headers).catch(asProblem); // closing the lease releases the lock too, but the history would say "expired"
-      }
-    },
+    use, // closing the lease releases the lock
   );
 }
 
@@ -184,7 +186,7 @@ function lock(name, use) {
  * @param {string} service @param {string} instance @param {string} address @param {number} port
  */
 async function register(service, instance, address, port) {
-  const path = `/v1/services/${service}/instances/${encodeURIComponent(instance)}`;
+  const path = `/v1/services/${segment(service)}/instances/${segment(instance)}`;
   /** @type {Action} */
   const confirm = async (lease) => {
     await lease.keepAlive();
@@ -209,11 +211,17 @@ async function register(service, instance, address, port) {
  * @param {string} queue @param {Action} job
  */
 async function work(queue, job) {
-  const path = `/v1/queues/${encodeURIComponent(queue)}`;
+  const path = `/v1/queues/${segment(queue)}`;
   /** @param {Lease} lease */
   const receive = (lease) => send("POST", `${path}/receive?wait=${ITEM_WAIT}ms`, lease.headers, undefined, ITEM_WAIT);
+  /** @type {Action} */
+  const confirm = async (lease) => {
+    await lease.keepAlive();
+    const { ephemerals } = await send("GET", `/v1/leases/${lease.id}`, {});
+    if (ephemerals === 0) throw new Problem(409, `${lease.grant.id} was taken away`); // the lease has nothing but the item
+  };
   for (;;) {
-    await hold(receive, (lease) => lease.keepAlive(), async (lease) => {
+    await hold(receive, confirm, async (lease) => {
       const item = lease.grant;
       let [method, url] = ["DELETE", item.ack];
       try {
@@ -222,6 +230,7 @@ async function work(queue, job) {
         console.log(`failed ${item.id}: ${error}`);
         [method, url] = ["POST", `${path}/items/${item.id}/fail?token=${item.token}`];
       }
+      lease.ended = true; // or a renewal would take the acknowledgement for a loss
       try {
         await retry(method, url, { "Idempotency-Key": randomUUID() });
       } catch (error) {

@@ -16,7 +16,7 @@ import urllib.error
 import urllib.request
 import uuid
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any
 from urllib.parse import quote
 
@@ -80,6 +80,13 @@ def seconds(duration: str) -> float:
     """Converts a duration such as 1m30s."""
     units = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
     return sum(float(number) * units[unit] for number, unit in re.findall(r"([\d.]+)([a-z]+)", duration))
+
+
+def segment(name: str) -> str:
+    """Encodes a name for a URL. A proxy may decode a slash or resolve dots, and the request would then be about another name."""
+    if "/" in name or name in ("", ".", ".."):
+        raise ValueError(f"the name {name!r} must be one path segment")
+    return quote(name, safe="")
 
 
 class Lease:
@@ -157,22 +164,17 @@ def hold(acquire: Callable[[Lease], Json], confirm: Callable[[Lease], object]) -
 @contextmanager
 def lock(name: str) -> Iterator[Lease]:
     """Waits for a lock, and holds it until the block ends or left() is 0."""
-    path = f"/v1/locks/{quote(name, safe='')}"
+    path = f"/v1/locks/{segment(name)}"
     with hold(
         lambda lease: send("POST", f"{path}?wait={LOCK_WAIT}s", lease.headers, wait=LOCK_WAIT),
         lambda lease: send("POST", f"{path}/renew", lease.headers),  # a keep-alive wouldn't notice a broken lock
     ) as lease:
-        try:
-            yield lease
-        finally:
-            lease.ended.set()
-            with suppress(Problem):  # closing the lease releases the lock too, but the history would say "expired"
-                send("DELETE", path, lease.headers)
+        yield lease  # closing the lease releases the lock
 
 
 def register(service: str, instance: str, address: str, port: int) -> None:
     """Keeps an instance registered for ever. While another lease has its id, it waits."""
-    path = f"/v1/services/{service}/instances/{quote(instance, safe='')}"
+    path = f"/v1/services/{segment(service)}/instances/{segment(instance)}"
     body = json.dumps({"address": address, "port": port})
 
     def confirm(lease: Lease) -> None:
@@ -195,13 +197,18 @@ def register(service: str, instance: str, address: str, port: int) -> None:
 
 def work(queue: str, job: Callable[[Lease], None]) -> None:
     """Runs job for each item, for ever. The item is lease.grant. If job raises an exception, the item is tried again."""
-    path = f"/v1/queues/{quote(queue, safe='')}"
+    path = f"/v1/queues/{segment(queue)}"
 
     def receive(lease: Lease) -> Json:
         return send("POST", f"{path}/receive?wait={ITEM_WAIT}s", lease.headers, wait=ITEM_WAIT)
 
+    def confirm(lease: Lease) -> None:
+        lease.keep_alive()
+        if send("GET", f"/v1/leases/{lease.id}", {})["ephemerals"] == 0:  # the lease has nothing but the item
+            raise Problem(409, f"{lease.grant['id']} was taken away")
+
     while True:
-        with hold(receive, Lease.keep_alive) as lease:
+        with hold(receive, confirm) as lease:
             item = lease.grant
             method, url = "DELETE", item["ack"]
             try:
@@ -209,6 +216,7 @@ def work(queue: str, job: Callable[[Lease], None]) -> None:
             except Exception as error:
                 log(f"failed {item['id']}: {error}")
                 method, url = "POST", f"{path}/items/{item['id']}/fail?token={item['token']}"
+            lease.ended.set()  # or a renewal would take the acknowledgement for a loss
             try:
                 retry(method, url, {"Idempotency-Key": str(uuid.uuid4())})
             except Problem as problem:

@@ -36,6 +36,7 @@ func TestLanguages(t *testing.T) {
 	for program, file := range map[string]string{"python3": "holder.py", "node": "holder.mjs"} {
 		for name, scenario := range map[string]func(*holders){
 			"cut-off": holdersCutOff, "broken": holdersBroken, "restart": holdersRestart, "lost-responses": holdersLoseResponses,
+			"item-returned": holdersLoseItem,
 		} {
 			t.Run(program+"/"+name, func(t *testing.T) {
 				t.Parallel()
@@ -109,6 +110,18 @@ func holdersBroken(h *holders) {
 		status, _, _ := other.do(h.t.Context(), "GET", "/v1/services/web/instances/web-1", "", nil)
 		return status == http.StatusOK
 	})
+}
+
+// holdersLoseItem returns the item of a worker whose lease outlasts the test. It takes the item again only if it notices the loss.
+func holdersLoseItem(h *holders) {
+	p := h.cluster(1).members[0]
+	h.allowAttempts(p)
+	job := h.push(p, endlessJob)
+	h.start("work", longLease, p.http)
+	h.await("the worker works", func() bool { return h.token(job) != 0 })
+	token := h.token(job)
+	p.must(h.t, "POST", fmt.Sprint("/v1/queues/jobs/items/", job, "/return?token=", token), "", nil)
+	h.await("the worker notices the loss, and starts again", func() bool { return h.count("was taken away") > 0 && h.token(job) > token })
 }
 
 // holdersRestart restarts one member after the other. That must cost no lock, instance or job.
