@@ -122,8 +122,8 @@ func (t Token) String() string {
 	return prefix + url.PathEscape(name) + "=" + strconv.FormatUint(uint64(t.Zxid), 10)
 }
 
-// ParseToken reads the form that String returns. This form doesn't include Shared and Slots, so the result is the token
-// of an exclusive lock.
+// ParseToken reads the form that String returns. This form doesn't include Shared and Slots. A fenced write needs
+// neither.
 func ParseToken(text string) (Token, error) {
 	at := strings.LastIndexByte(text, '=')
 	if at < 0 {

@@ -48,7 +48,7 @@
 //
 // What recipes and front ends need:
 //
-//	lock         the order of lock nodes, and fencing tokens; lockevent reports changes of the holder
+//	lock         the order of lock nodes, and fencing tokens; lockevent reports changes of the holder, and lockhistory records a close
 //	claim        how a member cleans up after a client that may have moved; requestsession does that for a member that has failed
 //	queue        the index of available items
 //	reap         the deletion of containers and TTL nodes; calendar has their clock

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm/tree"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -152,7 +153,8 @@ func (s *state) holder(x *op.Holder, auth []op.Identity) op.Result {
 	if err != nil {
 		return failed(err, x.Dir)
 	}
-	if !dir.sequence().holds(x.Token, x.Rule) {
+	byName := x.Rule == op.Rule{} && s.stateVersion >= stateversion.HolderByName
+	if !dir.sequence().holds(x.Token, x.Rule, byName) {
 		return fail(op.StaleToken, x.Dir)
 	}
 	return op.Result{}
@@ -175,7 +177,8 @@ func (s *sequenceNodes) first() string {
 	return s.all.At(0).Name
 }
 
-func (s *sequenceNodes) holds(token op.Zxid, rule op.Rule) bool {
+// holds reports whether the node that was created at token holds the lock: under a rule, or under the rule that its name has.
+func (s *sequenceNodes) holds(token op.Zxid, rule op.Rule, byName bool) bool {
 	if s == nil {
 		return false
 	}
@@ -185,6 +188,8 @@ func (s *sequenceNodes) holds(token op.Zxid, rule op.Rule) bool {
 	switch {
 	case at == s.all.Len() || s.all.At(at).Czxid != token:
 		return false
+	case byName:
+		return s.isHolder(s.all.At(at))
 	case rule.Shared:
 		return s.exclusive.Rank(s.all.At(at)) == 0
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -80,7 +81,11 @@ func (m *model) holder(x *op.Holder, auth []op.Identity) op.Result {
 	writers := 0
 	for i, name := range names {
 		if m.nodes[op.Join(cmp.Or(x.Dir, "/"), name)].czxid == x.Token {
-			if (x.Rule.Shared && writers == 0) || (!x.Rule.Shared && i < max(1, int(x.Rule.Slots))) {
+			rule := x.Rule
+			if rule == (op.Rule{}) && m.stateVersion >= 6 {
+				rule = op.Rule{Shared: shared[name], Slots: int32(locknode.Slots(name))}
+			}
+			if (rule.Shared && writers == 0) || (!rule.Shared && i < max(1, int(rule.Slots))) {
 				return op.Result{}
 			}
 			return no(op.StaleToken, x.Dir)

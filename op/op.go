@@ -240,7 +240,7 @@ type Rule struct {
 }
 
 // Holder fails the transaction with stale_token unless the node in Dir that was created at zxid Token holds the lock
-// under Rule.
+// under Rule. From state version 6 on, the zero Rule stands for the one in that node's name, because the text of a token has none.
 type Holder struct {
 	Dir   string
 	Token Zxid

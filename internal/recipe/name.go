@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -12,7 +13,7 @@ const (
 	LocksDir     = "/locks"
 	ElectionsDir = "/elections"
 	FencesDir    = "/fences"
-	HistoryDir   = "/history" // the history of /locks/a is in /history/locks/a
+	HistoryDir   = locknode.HistoryDir // the history of /locks/a is in /history/locks/a
 )
 
 // Dir returns the directory for a name: "nightly" means base + "/nightly", and a name that begins with a slash is a

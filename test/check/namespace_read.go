@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -204,9 +205,13 @@ func (n *Namespace) rank(path string) op.Result {
 func (n *Namespace) holder(x *op.Holder) op.Result {
 	writers := 0
 	for i, s := range n.numberedChildren(orRoot(x.Dir)) {
+		rule := x.Rule
+		if rule == (op.Rule{}) && n.stateVersion >= 6 {
+			rule = op.Rule{Shared: s.shared, Slots: int32(locknode.Slots(s.name))}
+		}
 		switch {
 		case s.czxid != x.Token:
-		case x.Rule.Shared && writers == 0, !x.Rule.Shared && i < int(max(1, x.Rule.Slots)):
+		case rule.Shared && writers == 0, !rule.Shared && i < int(max(1, rule.Slots)):
 			return op.Result{}
 		}
 		if !s.shared {

@@ -3,6 +3,7 @@ package check
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -275,11 +276,14 @@ func (n *Namespace) end(id op.SessionID, own bool) {
 	if s.claim != 0 && !own {
 		n.withdrawClaims(s.client, s.claim)
 	}
-	var all []string
+	var all, locks []string
 	goes := map[string]bool{}
 	for path, at := range n.nodes {
 		if at.owner == id {
 			all = append(all, path)
+			if at.numbered && own && !s.zooKeeper && n.stateVersion >= 6 {
+				locks = append(locks, op.Parent(path))
+			}
 			goes[path] = own || at.ttl == 0 || (at.numbered && n.numberedChildren(op.Parent(path))[0].name != op.Base(path))
 		}
 	}
@@ -294,6 +298,24 @@ func (n *Namespace) end(id op.SessionID, own bool) {
 		at.owner = 0
 		at.touched = n.clock(path, op.TTL)
 		n.changed(path, at)
+	}
+	slices.Sort(locks)
+	for _, dir := range locks {
+		n.release(id, "/history"+dir)
+	}
+}
+
+// release completes the open records of a closed session in the history of a lock.
+func (n *Namespace) release(id op.SessionID, history string) {
+	if len(n.nodes[history].children) > 1000 {
+		return
+	}
+	for _, name := range n.nodes[history].children {
+		path := op.Join(history, name)
+		last := `,"session":"` + id.String() + `"`
+		if front, open := strings.CutSuffix(string(n.nodes[path].data), last+"}"); open && n.nodes[path].kind == op.TTL {
+			n.set(&op.Set{Path: path, Data: []byte(front + last + `,"ended":"released"}`), If: op.Always})
+		}
 	}
 }
 

@@ -25,4 +25,10 @@ var waitingBugs = []bug{
 	{"last-attempt-blocks-slots", "a second last attempt keeps a worker from the items behind it", []edit{
 		{"fsm/queue.go", `const maxPassedOver = 1000`, `const maxPassedOver = 0`},
 	}, "coord/queue"},
+	{"fence-first-holder-only", "the second holder of a semaphore doesn't pass a fence", []edit{
+		{"fsm/lock.go", `return s.isHolder(s.all.At(at))`, `return at == 0`},
+	}, "internal/recipe/lock"},
+	{"close-shows-expired", "the history shows a closed session as expired", []edit{
+		{"fsm/session.go", `m.recordReleases(id, released)`, `_ = released`},
+	}, "internal/recipe/lock"},
 }

@@ -39,7 +39,8 @@ such commands can't deadlock. One coord lock inside another can.
 ` + fmt.Sprintf(command.WrapperEnv, "the lock") + `
   COORD_LOCK            the name of the lock
   COORD_FENCING_TOKEN   a number that increases with each holder. After the lock has a new holder, writes with
-                        --fence "$COORD_LOCK=$COORD_FENCING_TOKEN" are refused. With --shared or --limit, it protects nothing
+                        --fence "$COORD_LOCK=$COORD_FENCING_TOKEN" are refused. With --shared or --limit, they are
+                        refused once this holder has lost the lock, but the number can't protect other systems
 
 With several locks, both variables have one word for each lock, in the order of the arguments.
 

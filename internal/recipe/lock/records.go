@@ -18,8 +18,8 @@ import (
 // the participant's node, and the record's czxid is the token. A participant that has to wait deletes the record again,
 // and creates one when it gets the lock.
 //
-// The client that ends a grant adds the reason to the record. If a record has no reason and its participant's node
-// doesn't exist, the session has expired. No process has to be alive to record that.
+// The client that ends a grant adds the reason to the record, and so does the state machine when the holder closes its session. If a
+// record has no reason and its participant's node doesn't exist, the session has expired. No process has to be alive to record that.
 
 const (
 	recordPrefix = "t-"
@@ -27,7 +27,7 @@ const (
 	keepFor      = 7 * 24 * time.Hour // since the start or end of the grant
 )
 
-// historyRecord is the data of a record.
+// historyRecord is the data of a record. locknode.Released depends on the order of its fields.
 type historyRecord struct {
 	Token   op.Zxid      `json:"token,omitempty"` // if it isn't the czxid of the record
 	Owner   string       `json:"owner"`
