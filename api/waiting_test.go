@@ -117,3 +117,38 @@ func TestUnsentItemCostsNoAttempt(t *testing.T) {
 		}
 	}
 }
+
+// losing is a member that loses the result of each write with this verb that concerns a request session.
+type losing struct {
+	*member
+	verb op.Verb
+}
+
+func (m losing) Do(ctx context.Context, r *op.Request) *op.Result {
+	res := m.member.Do(ctx, r)
+	if r.Op.Verb() == m.verb && r.Session != 0 {
+		return &op.Result{Err: &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}}
+	}
+	return res
+}
+
+// TestUnconfirmedRequestSession: the client is told to ask again, and its first request keeps neither a place nor the item.
+func TestUnconfirmedRequestSession(t *testing.T) {
+	for _, verb := range []op.Verb{op.VerbOpenSession, op.VerbCloseSession} {
+		f := newFixture(t, func(c *Config) { c.Backend = losing{c.Backend.(*member), verb} })
+		f.administer(&op.SetLevel{Level: stateversion.RequestSessions})
+		session, ended := f.leaseOf(), make(chan *httptest.ResponseRecorder)
+		go func() { ended <- f.serveDirectly(t.Context(), "/v1/queues/jobs/receive?wait=5m", session) }()
+		if verb == op.VerbCloseSession {
+			for !strings.Contains(string(f.must("GET", "/v1/sessions", "").body), "waiting") {
+				f.must("GET", "/livez", "")
+			}
+			f.must("POST", "/v1/queues/jobs/items", "")
+		}
+		if got := <-ended; got.Code != http.StatusServiceUnavailable {
+			t.Errorf("after an unknown outcome of %s, the response is %d %s; want 503", verb, got.Code, got.Body)
+		}
+		f.awaitChildren("/waiting/queues/jobs", 0)
+		f.awaitChildren("/queues/jobs/claims", 0)
+	}
+}

@@ -28,6 +28,15 @@ var errPlaceLost = &op.Error{
 	Detail: "the request has lost its place: this member was out of touch with the leader for too long, or an operator has ended the wait",
 }
 
+// unconfirmed returns the error of a request whose request session couldn't be opened or closed. Even if the outcome of that write is
+// unknown, the client's isn't: the claim is withdrawn, and it may ask again, as after any outage.
+func unconfirmed(err error) error {
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Outcome == op.Unknown {
+		return &op.Error{Code: op.NoQuorum, Outcome: op.Unknown, Detail: "the cluster hasn't confirmed the request's place in time; send it again"}
+	}
+	return err
+}
+
 // requestSession is the request session of a claim.
 type requestSession struct {
 	id    op.SessionID
@@ -44,7 +53,7 @@ func (c *Conn) beginWaiting() error {
 	}
 	res, err := c.Do(c.Ctx, &op.OpenSession{Timeout: requestTimeout, Name: "a waiting request of " + c.ID.String()})
 	if err != nil {
-		return err
+		return unconfirmed(err)
 	}
 	ctx, stop := context.WithCancel(c.Ctx)
 	k.waiting = &requestSession{id: res.Session.ID, ended: make(chan struct{}), stop: stop}
@@ -109,6 +118,6 @@ func (c *Conn) Deliver() error {
 	case err.Code == op.SessionExpired:
 		return errPlaceLost
 	default:
-		return err
+		return unconfirmed(err)
 	}
 }
