@@ -77,9 +77,6 @@ func (q *quarantine) reason() string {
 	}
 }
 
-// Halted returns whether the member has halted because states differ, and why.
-func (c *Core) Halted() StateHealth { return c.quarantine.health }
-
 // judge reacts to new results of the comparison.
 func (q *quarantine) judge() {
 	d, voters := &q.c.digests, len(q.c.conf.GetVoters())
