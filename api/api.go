@@ -23,7 +23,7 @@
 //	access         who calls, and who may; auth checks the secrets of sessions, and guard is shared with the other front ends
 //	headers        the headers of coord; conditions, cors and poll have the standard ones
 //	problem        the response to an error
-//	memory         what a request that waits, or whose client is slow, counts for
+//	memory         what a request that waits, or whose client is slow, counts for; sharedbody has large values
 //
 // The routes:
 //

@@ -97,6 +97,29 @@ func TestSlowInitialState(t *testing.T) {
 	}
 }
 
+// TestReadersShareValue: slow readers of one value leave room for their neighbour, who still gets the newest value.
+func TestReadersShareValue(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.Limits.AnswerBytes = 500_000 })
+	old, next := strings.Repeat("a", 200_000), strings.Repeat("b", 200_000)
+	f.must("PUT", "/v1/nodes/map", old)
+	var slow []*http.Response
+	for range 10 {
+		slow = append(slow, f.begin("/v1/nodes/map", "application/json"), f.begin("/v1/nodes/map?raw", "*/*"))
+	}
+	if used := f.s.frontend.Answers.Usage().Used; used < 200_000 || used > 201_000 {
+		t.Errorf("20 readers of 200,000 bytes count as %d, want one copy", used)
+	}
+	f.must("PUT", "/v1/nodes/map", next)
+	if r := f.must("GET", "/v1/nodes/map", ""); !bytes.Contains(r.body, []byte(next)) {
+		t.Errorf("the neighbour got %.50s, want the new value", r.body)
+	}
+	for _, r := range slow {
+		if body, err := io.ReadAll(r.Body); err != nil || !bytes.Contains(body, []byte(old)) {
+			t.Errorf("a slow reader got %.50s and %v, want the old value", body, err)
+		}
+	}
+}
+
 // TestStreamsCountInBytes: a stream counts with its connection and its path.
 func TestStreamsCountInBytes(t *testing.T) {
 	f := newFixture(t)

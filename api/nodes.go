@@ -33,14 +33,10 @@ func (c *call) readNode(in *spec.NodeRead) error {
 		return err
 	case in.Raw || f == spec.Raw:
 		c.respondRaw(res.Data)
+	case len(res.Data) >= frontend.LargeAnswer:
+		return c.respondShared(o, res)
 	default:
-		taken, err := c.s.frontend.TakeAnswer(c.who.Client, len(res.Data)) // a response without room isn't built
-		if err != nil {
-			return err
-		}
-		body := c.appendRead(o, res)
-		c.s.frontend.Answers.Give(c.who.Client, taken)
-		c.respondBytes(http.StatusOK, body)
+		c.respondBytes(http.StatusOK, c.appendRead(o, res))
 	}
 	return nil
 }

@@ -50,6 +50,7 @@ type Server struct {
 	routes   map[*spec.Info]*route
 	console  map[string]*router.Route // by path
 	conns    connCounts
+	shared   sharedBodies
 	settings []Setting
 	examine  func(context.Context)
 
