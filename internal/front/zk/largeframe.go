@@ -11,7 +11,7 @@ import (
 //
 //  1. A buffer grows only if the whole rest of its frame would fit. So the frame that grew last can always be completed, and
 //     unfinished frames can't block each other for good.
-//  2. A frame that has been arriving for longer than quickFrame may use only half of the share. The other half stays free for
+//  2. A frame that would take longer than quickFrame at its speed so far may use only half of the share. The other half stays free for
 //     neighbours with faster links.
 //  3. One frame of each client at a time may break the second rule, and then takes its whole rest at once.
 //
@@ -19,6 +19,7 @@ import (
 const (
 	firstPiece = 32 << 10
 	quickFrame = time.Second
+	slowStart  = quickFrame / 5 // before that, the speed says little
 )
 
 // arriving is a large frame that isn't complete.
@@ -102,7 +103,8 @@ func (c *conn) takePieceLocked(a *arriving) bool {
 		a.began = c.s.now()
 		piece.First = true
 	}
-	piece.Slow = c.s.now()-a.began > quickFrame
+	took := c.s.now() - a.began
+	piece.Slow = took > slowStart && took.Seconds()*float64(a.size) > quickFrame.Seconds()*float64(r.n)
 	ok := bodies.TryTakePiece(r.holder, r.client, piece)
 	if !ok && piece.Slow {
 		if _, taken := c.s.finishers.LoadOrStore(r.client, nil); taken {

@@ -110,30 +110,37 @@ func TestSplicedResponses(t *testing.T) {
 	})
 }
 
-// TestSlowUploads: frames count as they arrive. Ten times the share is announced, the neighbour never waits, and all frames complete.
+// TestSlowUploads: frames count as they arrive. More than the share is announced, the neighbour never waits, and all frames complete.
 func TestSlowUploads(t *testing.T) {
 	run(t, smallShares, func(w *world) {
-		const clients, size = 20, 1_000_000
+		const clients, size = 10, 300_000
 		request := frame(jute.OpSetData, set("/", make([]byte, size)))
-		done := make(chan jute.Code, clients)
+		done := make(chan error, clients)
 		for range clients {
 			slow := w.resume(zkclient.Session{Timeout: time.Hour})
 			go func() {
 				for piece := range slices.Chunk(request, 30_000) {
 					slow.Write(piece)
-					time.Sleep(time.Second / 25)
+					time.Sleep(time.Second / 2)
 				}
-				done <- slow.next().Code
+				reply, err := slow.Receive()
+				if err == nil && reply.Code != jute.OK {
+					err = fmt.Errorf("code %d", reply.Code)
+				}
+				done <- err
 			}()
 		}
 		synctest.Wait()
 		if used := w.server.pools.Bodies.Usage().Used; used > clients*firstPiece {
 			w.Errorf("the first pieces count as %d bytes, want at most %d", used, clients*firstPiece)
 		}
-		w.expectNoWait(jute.OpSetData, set("/", make([]byte, 200_000)))
+		for range 10 {
+			w.expectNoWait(jute.OpSetData, set("/", make([]byte, 200_000)))
+			time.Sleep(time.Second)
+		}
 		for range clients {
-			if code := <-done; code != jute.OK {
-				w.Errorf("a slow write got %v", code)
+			if err := <-done; err != nil {
+				w.Errorf("a slow write got %v", err)
 			}
 		}
 		synctest.Wait()
