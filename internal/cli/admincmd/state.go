@@ -29,6 +29,8 @@ func nextVersion(s *health.State) string {
 		return ""
 	case len(u.WaitsFor) > 0:
 		return fmt.Sprintf("; version %d waits for %s to run the new release", u.Level, strings.Join(u.WaitsFor, ", "))
+	case u.In == "":
+		return fmt.Sprintf("; version %d is held back, and coord doctor says why", u.Level)
 	default:
 		return fmt.Sprintf("; version %d follows in %s, or now by coord upgrade. Until then the old release can start again", u.Level, u.In)
 	}

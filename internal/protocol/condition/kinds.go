@@ -180,7 +180,7 @@ var (
 		Repair: "add memory, delete data, or lower the limits that were raised above their defaults",
 	})
 	MemoryHoldsUpgrade = define(Kind{
-		ID: "memory-upgrade", Name: "memory", Severity: Warning,
+		ID: "memory-upgrade", Name: "memory", Severity: Warning, Early: true,
 		Problem: "the state version doesn't rise, because the next one counts all memory that the data takes, and writes would be refused",
 		Repair:  MemoryNearlyFull.Repair,
 	})

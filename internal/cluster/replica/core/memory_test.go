@@ -64,6 +64,9 @@ func TestUpgradeDoesNotFill(t *testing.T) {
 	if core.CheckUpgrade() == nil || !slices.Contains(logged, condition.MemoryHoldsUpgrade.Problem) {
 		t.Errorf("CheckUpgrade() = %v, and the log has %q; want a refusal and a warning", core.CheckUpgrade(), logged)
 	}
+	if _, in := core.upgrade.next(); in >= 0 {
+		t.Errorf("the status announces the version in %v", in)
+	}
 	for i := range 20 {
 		c.do(1, &op.Delete{Path: path(i), If: op.Always})
 	}

@@ -44,13 +44,13 @@ func (u *upgrade) common() uint32 {
 }
 
 // next returns the state version to which the state can be raised, 0 for none, and the time until that happens. The
-// time is negative if some members don't support the new version or are down.
+// time is negative if some members don't support the new version or are down, or if the version would make the cluster full.
 func (u *upgrade) next() (version uint32, in time.Duration) {
 	version = u.c.cfg.MaxLevel
 	if version <= u.c.machine.Level() {
 		return 0, 0
 	}
-	if u.supportedSince == 0 || u.common() < version {
+	if u.supportedSince == 0 || u.common() < version || u.c.memory.upgradeFills() {
 		return version, -1
 	}
 	return version, max(0, u.c.cfg.RaiseAfter-time.Duration(u.c.now.Mono-u.supportedSince)*time.Millisecond)
