@@ -22,7 +22,7 @@ func init() {
 			{"api/watch.go", `defer give()`, `_ = give`},
 		}, whole + "storm"},
 		{"whole-watch-not-returned", "a watch over WebSocket stays in its client's share", []edit{
-			{"internal/front/ws/watch.go", `c.s.frontend.Watches.Give(c.who().Client, 1)`, ``},
+			{"internal/front/ws/watch.go", `c.s.frontend.Watches.GiveWith(c.who().Client, len(w.filter.Path))`, ``},
 		}, whole + "limit/watches"},
 		{"whole-key-ignored", "a write over HTTP is done again although it has an idempotency key", []edit{
 			{"api/headers.go", `if s == "" || !c.route.spec.Headers.HasKey() {`, `if s == "" || c.route.spec.Headers.HasKey() {`},
