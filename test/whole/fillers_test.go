@@ -18,11 +18,12 @@ import (
 // The limits of the table in full_test.go, and what fills them.
 
 type limit struct {
-	name    string
-	options []string
-	fillers []filler
-	code    op.Code
-	named   string // pattern for the text of a refusal
+	name      string
+	options   []string
+	fillers   []filler
+	itemBytes int // such that some hundred items reach the limit
+	code      op.Code
+	named     string // pattern for the text of a refusal
 
 	impose, lift func(*cell)
 	remedy       func(context.Context, *cell) error // if the refusal names another one than the filler's
@@ -37,28 +38,31 @@ type filler struct {
 }
 
 func fullLimits() []limit {
+	// The log leaves 3 MiB of a disk free. The rest of the mark must hold the entries of the workers until a checkpoint fits.
+	const spaceMark = "--space-mark=8MiB"
 	nothing := func(*cell) {}
 	inTree := []filler{smallNodes, largeValues, queueItems, failedItems, lockRecords, configVersions}
 	inQueue := []filler{queueItems, failedItems}
 	return []limit{
 		{
 			name: "max-data", options: []string{"--max-data=1MiB"}, fillers: append(inTree[:len(inTree):len(inTree)], leases, responses),
-			code: op.NoSpace, named: "max-data", impose: nothing, lift: (*cell).emptyTree,
+			itemBytes: 3000, code: op.NoSpace, named: "max-data", impose: nothing, lift: (*cell).emptyTree,
 		},
 		quota("queue-nodes", "/queues/jobs", false, inQueue),
 		quota("queue-bytes", "/queues/jobs", true, inQueue),
 		quota("root-nodes", "/", false, inTree),
 		quota("root-bytes", "/", true, inTree),
 		{
-			name: "disk", options: []string{"--journal-size=16MiB"}, fillers: []filler{largeValues, queueItems, oldValues},
-			code: op.NoSpace, named: "space-mark", impose: leaveFree(1 << 20), lift: leaveFree(-1),
+			name: "disk", options: []string{spaceMark, "--journal-size=16MiB"}, fillers: []filler{largeValues, queueItems, oldValues},
+			itemBytes: 30_000, code: op.NoSpace, named: "space-mark", impose: leaveFree(1 << 20), lift: leaveFree(-1),
 		},
 		{
-			name: "no-disk", fillers: []filler{smallNodes, failedItems, configVersions, leases},
-			code: op.NoSpace, named: "space-mark", impose: (*cell).takeDisk, lift: leaveFree(-1),
+			name: "no-disk", options: []string{spaceMark}, fillers: []filler{smallNodes, failedItems, configVersions, leases},
+			itemBytes: 30_000, code: op.NoSpace, named: "space-mark", impose: (*cell).takeDisk, lift: leaveFree(-1),
 		},
 		{
-			name: "inodes", fillers: []filler{largeValues, queueItems}, code: op.NoSpace, named: "inodes", impose: useUpInodes(true), lift: nothing,
+			name: "inodes", fillers: []filler{largeValues, queueItems},
+			itemBytes: 3000, code: op.NoSpace, named: "inodes", impose: useUpInodes(true), lift: nothing,
 			remedy: func(_ context.Context, c *cell) error {
 				useUpInodes(false)(c)
 				return nil
@@ -88,7 +92,7 @@ func quota(name, path string, bytes bool, fillers []filler) limit {
 		c.mustRequest(c.members[0], "PUT", route, body)
 	}
 	lift := func(c *cell) { c.mustRequest(c.members[0], "DELETE", route, "") }
-	return limit{name: name, fillers: fillers, code: op.QuotaExceeded, named: "quota", impose: impose, lift: lift}
+	return limit{name: name, fillers: fillers, itemBytes: 300, code: op.QuotaExceeded, named: "quota", impose: impose, lift: lift}
 }
 
 // clusterLimit is one of "coord limits".
@@ -160,7 +164,9 @@ func (c *cell) createMany(ctx context.Context, prefix string, nodes, size int) e
 
 var smallNodes = filler{
 	name: "nodes", named: "coord rm -R /junk", remedy: remove("/junk"),
-	step: func(ctx context.Context, c *cell) error { return c.createMany(ctx, "/junk/n-", 50, 200) },
+	step: func(ctx context.Context, c *cell) error {
+		return c.createMany(ctx, "/junk/n-", 50, max(200, c.limit.itemBytes/10))
+	},
 }
 
 // largeValues also creates small nodes, so that it reaches a quota of nodes.
@@ -176,13 +182,7 @@ var largeValues = filler{
 var queueItems = filler{
 	name: "items", named: "queue jobs: start its workers", remedy: func(context.Context, *cell) error { return nil },
 	step: func(ctx context.Context, c *cell) error {
-		size := 3000
-		if c.limit.code == op.QuotaExceeded {
-			size = 300
-		} else if c.limit.name != "max-data" {
-			size = 10_000
-		}
-		return c.createMany(ctx, "/queues/jobs/items/99-", 5, size)
+		return c.createMany(ctx, "/queues/jobs/items/99-", 5, c.limit.itemBytes)
 	},
 }
 

@@ -65,6 +65,7 @@ var events = []event{
 		}
 	}},
 	{"new-leader", func(w *world) {
+		w.Await("there is a leader", func() bool { return w.leader() != nil })
 		victim := w.leader()
 		if victim == w.members[0] { // the leader of a nearly full disk has handed over
 			victim = w.members[1]
@@ -101,6 +102,8 @@ var sample = []string{
 	"queue-bytes/failed/go/new-leader",
 	"root-nodes/nodes/zookeeper/restart",
 	"root-bytes/values/go/new-leader",
+	"disk/values/http/restart",
+	"no-disk/failed/zookeeper/new-leader",
 	"inodes/values/go/new-leader",
 	"sessions/sessions/zookeeper/new-leader",
 	"principal_keys/responses/go/new-leader",

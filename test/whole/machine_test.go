@@ -131,7 +131,7 @@ func (p *process) adjust(c *member.Config) {
 	w := p.m.w
 	c.Memory = false // only to the server, which then leaves the real disk alone
 	c.Disk = p.storage(c.Disk.SegmentBytes)
-	c.Replica.MinFreeSpace = 4 << 20
+	c.Replica.MinFreeSpace = p.m.options().SpaceMark
 	c.Replica.CheckpointBytes = w.checkpointBytes
 	if w.smallHistory {
 		c.History.ChunkBytes, c.History.MemoryBytes = 1<<10, 32<<10
