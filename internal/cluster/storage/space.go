@@ -46,7 +46,7 @@ func (s *Store) LogRoom() int64 {
 	}
 	capacity := s.wal.capacity
 	room := s.wal.size - s.wal.off - capacity/16
-	spare := s.lastFree.Load() - manifestSpace
+	spare := s.lastFree.Load() - leftByLog
 	if room < muchRoom {
 		spare = s.spare()
 	}
@@ -54,14 +54,17 @@ func (s *Store) LogRoom() int64 {
 	return max(room, (spare-capacity/16)/2, 0)
 }
 
-// spare returns how many bytes new files of the log may take, with the reserve. It leaves space for the manifest, without
-// which the member couldn't start again.
+// leftByLog is the space that the log never takes: for the manifest, without which the member couldn't start again, and for a
+// small checkpoint, without which a log that has filled the disk could never be deleted.
+const leftByLog = manifestSpace + 1<<20
+
+// spare returns how many bytes new files of the log may take, with the reserve.
 func (s *Store) spare() int64 {
 	free, err := s.Free()
 	if err != nil {
 		return math.MaxInt64 // the next append will return the error
 	}
-	return (free + min(s.Reserved(), math.MaxInt64-free) - manifestSpace) &^ (pageBytes - 1)
+	return (free + min(s.Reserved(), math.MaxInt64-free) - leftByLog) &^ (pageBytes - 1)
 }
 
 // pageBytes is the unit in which file systems allocate space.
