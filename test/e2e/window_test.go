@@ -19,7 +19,10 @@ var olderReleases = flag.Bool("older-releases", false, "run the tests whose name
 
 func TestWindowBeginsAtLastRelease(t *testing.T) {
 	last := releases[len(releases)-1]
-	if last.version != testenv.LastRelease || last.version != support.OldestRelease || last.stateVersion != support.OldestVersion {
+	if last.version != testenv.LastRelease {
+		t.Errorf("the list of releases ends with %s, want %s", last.version, testenv.LastRelease)
+	}
+	if last.version != support.OldestRelease || last.stateVersion != support.OldestVersion {
 		t.Errorf("the last release is %s with state version %d, but package support has %s and %d",
 			last.version, last.stateVersion, support.OldestRelease, support.OldestVersion)
 	}

@@ -1,7 +1,11 @@
 package planted
 
 func init() {
-	const storage, member, core = "internal/cluster/storage", "internal/cluster/member", "internal/cluster/replica/core"
+	const (
+		storage = "internal/cluster/storage"
+		member  = "internal/cluster/member"
+		core    = "internal/cluster/replica/core"
+	)
 	bugs = append(bugs, []bug{
 		{"files-copy-forgets-unsynced", "the copy of a log file after a failed sync lacks the records that weren't synced", []edit{
 			{storage + "/repair.go", `f.WriteAt(w.buf[:w.sent], w.synced)`, `f.WriteAt(nil, w.synced)`},
