@@ -22,8 +22,8 @@ func (s *server) limitMemory() (undo func()) {
 		attrs := []any{"memory", phrase.Mebibytes(limit.Bytes), "from", limit.Source}
 		s.Log.Info("memory budget", append(attrs, budget.Of(limit.Bytes).Attrs()...)...)
 	}
-	// Not the ceiling of the budget: a lower GOMEMLIMIT is a ceiling already, which leaves room for the system.
-	return memory.SetCeiling(budget.Of(memory.Enforced().Bytes).Ceiling())
+	// From the enforced limit: a lower GOMEMLIMIT is a limit for the collector already.
+	return memory.SetCeiling(budget.Of(memory.Enforced().Bytes).CollectorLimit())
 }
 
 // watchMemory tells the members and their front ends how much memory is left, until ctx ends.

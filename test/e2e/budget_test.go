@@ -30,7 +30,7 @@ const shortBudget = 160
 // TestBudget: nothing that the default limits admit kills a member.
 //
 // A leader and a learner are filled with shapes from a seed, until writes are refused. Then, all at once, clients use up every limit on
-// both members, large values are rewritten, exports and a backup stand still, the learner has to catch up by a snapshot, and both are
+// both members, large values are rewritten, exports stand still, the learner has to catch up by a snapshot, and both are
 // killed and started again.
 //
 // With -memory, each member runs in a control group of that size, which needs root. Without it, GOMEMLIMIT gives the members a small
@@ -89,6 +89,8 @@ func (b *budgeted) run() {
 	greed.useUp(leader, b.metric(leader, `coord_capacity{resource="body_bytes"}`))
 	stop := b.rewrite(leader, greed)
 	defer stop()
+	// The leader keeps its log for a member that seems to be up.
+	b.until("the learner counts as down", func() bool { return b.metric(leader, `coord_raft_peer_up{peer="n2"}`) == 0 })
 	b.awaitCheckpoints(leader, 2)
 	learner.cmd.Process.Signal(syscall.SIGCONT)
 	b.until("the learner has installed a snapshot", func() bool { return b.metric(learner, receivedSnapshots) > received })

@@ -56,7 +56,6 @@ func (g *greed) end() {
 
 // useUp returns when the member has refused each client. bodyBytes is the size of its pools for bodies and for responses.
 func (g *greed) useUp(p *process, bodyBytes float64) {
-	g.ask(p, "/v1/cluster/backup")
 	var streams, watches, zooKeeperWatches int
 	var clients sync.WaitGroup
 	clients.Go(func() { streams = g.openStreams(p, 1) })

@@ -60,8 +60,12 @@ func (b Budget) MaxData() int64 {
 	return b.Data
 }
 
-// Ceiling returns how much memory Go's runtime may take. The collector runs as often as that needs.
+// Ceiling returns how much memory Go's runtime may take.
 func (b Budget) Ceiling() int64 { return b.Memory - b.System }
+
+// CollectorLimit returns the limit for the collector, which is below the Ceiling. Go takes it as a goal, and exceeds it by a tenth
+// and more while large values are written during a collection.
+func (b Budget) CollectorLimit() int64 { return b.Ceiling() - b.Garbage }
 
 // Pressure says how close the measured memory is to the Ceiling.
 type Pressure uint8

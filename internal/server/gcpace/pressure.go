@@ -75,7 +75,7 @@ func (g *gauge) measure() Measurement {
 	u := g.read()
 	m := Measurement{u.used, g.budget.PressureAt(u.used)}
 	// Go doesn't move objects. If few remain in each page, the collector can't keep the ceiling although little is live.
-	if u.resident-u.resident/32 > u.ceiling {
+	if u.resident-u.resident/32 > max(u.ceiling, g.budget.Ceiling()) {
 		m = Measurement{u.resident, budget.Full}
 	}
 	// One measurement may include a burst, or what Tight will free. Writes are refused only if the next one confirms it.
