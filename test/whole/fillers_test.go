@@ -250,7 +250,7 @@ var configVersions = filler{
 // leases is a program that forgets its leases. It has an address of its own, because a limit can't tell its sessions from those
 // of a worker at the same address.
 var leases = filler{
-	name: "sessions", named: "coord leases kill",
+	name: "sessions", named: "coord leases revoke",
 	step: func(ctx context.Context, c *cell) error {
 		leaker := *c
 		leaker.web = &http.Client{Transport: &http.Transport{DialContext: c.dialerAt(c.proxy), DisableKeepAlives: true}}

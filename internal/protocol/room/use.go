@@ -29,7 +29,7 @@ type Use struct {
 
 // EndSessions and ExpireResponses are the next steps if sessions or stored responses take the room.
 const (
-	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions kill or coord leases kill"
+	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions close or coord leases revoke"
 	ExpireResponses = "they expire after key_window, which coord limits key_window=DURATION shortens"
 )
 
