@@ -9,7 +9,7 @@ func init() {
 		}, zkmove},
 		{"standby-undelivered", "a server is final although the cluster lacks its last records", []edit{
 			{"fsm/standby.go", ` && x.Zxid <= o.zxid`, ``},
-		}, zkmove},
+		}, zkmove + ":NeedsAMajority"},
 		{"standby-copy-counts", "a copy of a server's directory counts as the server", []edit{
 			{"fsm/standby.go", `old.proven && old.source == x.Source`, `old.proven`},
 		}, zkmove},

@@ -398,6 +398,16 @@ func TestStandbyNeedsAMajority(t *testing.T) {
 			x.settle(b)
 			x.do(&late)
 		},
+		"a last report names records that haven't arrived": func(x *trial, a, b *simulated) {
+			x.settle(a, b)
+			a.running, b.running = false, false
+			x.open()
+			x.settle(a)
+			last := a.follower.report
+			last.Server, last.Source = b.follower.report.Server, b.follower.report.Source
+			last.Zxid += 5
+			x.do(&last)
+		},
 		"a server starts before its fence is in place": func(x *trial, a, b *simulated) {
 			x.settle(a, b)
 			b.running, a.follower.Running = false, func() (bool, error) { return a.fenced(), nil }
