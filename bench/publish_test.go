@@ -97,7 +97,7 @@ func TestPublishInParts(t *testing.T) {
 	if !strings.Contains(page, "| set 64x1 | MiB | 4 |  |  |\n| "+memory+" | MiB | 300 |") || strings.Contains(page, "given up") {
 		t.Error(page)
 	}
-	contains(t, root, "docs/sizing.md", "| a million with values of 100 bytes | 370 | 315 |")
+	contains(t, root, "docs/sizing.md", "| a million with values of 100 bytes | 315 |")
 	if page := run("B with 3 syncs", "", map[string]float64{"set 64x1": 5}); strings.Contains(page, memory) {
 		t.Error(page)
 	}
