@@ -31,7 +31,7 @@ func TestBackupAfterEmptiedDirectory(t *testing.T) {
 	p, file := startCluster(t, 1).members[0], filepath.Join(t.TempDir(), "b")
 	p.must(t, "PUT", "/v1/nodes/kept", "x", nil)
 	p.emptyDirectory(t)
-	expectOutput(t, 1, "data directory was moved", nil, binary, "check", "--member", "-e", p.http)
+	expectOutput(t, 1, "can't write to its data directory", nil, binary, "check", "--member", "-e", p.http)
 	p.admin(t, "backup", file)
 	expectOutput(t, 0, "/kept", nil, binary, "backup", "show", file, "/kept")
 }
