@@ -142,7 +142,8 @@ func TestBindTransfersNoValues(t *testing.T) {
 			if i >= 10 {
 				clustertest.Must(config.Set(w.Context(), w.Client, "shop", map[string]string{"n": fmt.Sprint(i)}))
 			}
-			time.Sleep(7 * time.Second) // virtual time
+			// Virtual time. A check at the very instant of a change would be ahead of its event, and rightly read everything.
+			time.Sleep(7*time.Second + time.Millisecond)
 			if age := time.Since(v.AsOf()); age > 10*time.Second {
 				w.Errorf("AsOf is %s old in round %d; want at most the 10 s of CheckEvery", age, i)
 			}
