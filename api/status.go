@@ -1,10 +1,10 @@
 package api
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
 )
@@ -26,7 +26,7 @@ const statusAge = 250 * time.Millisecond
 
 // statusCache caches the status of the member. One caller at a time renews it, while the others use the old one.
 type statusCache struct {
-	renewing sync.Mutex
+	renewing iolock.Mutex // a status asks the disk for its free space
 	last     atomic.Pointer[agedStatus]
 }
 
