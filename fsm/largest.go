@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -37,12 +39,41 @@ func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use
 	if byNodes {
 		unit, measure = "node", func(nodes, _ int64) int64 { return nodes }
 	}
-	u, amount := v.State.(*state).largestIn(path, auth, measure)
+	s := v.State.(*state)
+	u, amount := s.largestIn(path, auth, measure)
+	u.RefusesWorkers = u.Kind == room.Items && s.stateVersion < stateversion.Reserves && op.Within(u.Path+queuenode.Claims, path)
 	u.Amount = phrase.Plural(int(amount), unit)
 	return u
 }
 
-// maxCompared is the number of children of a node that largestIn looks at. A client can repeat a refused request very often.
+// SessionsOf names the client whose share of the sessions a caller uses. name is that of most of its sessions, as far as a sample
+// shows and the caller may see them, or "".
+func (v *View) SessionsOf(auth []op.Identity) (client, name string) {
+	s := v.State.(*state)
+	if s.fair() {
+		client = clientOf(auth)
+	}
+	seesAll := !s.access.HasRules() || s.access.Administers(auth)
+	names, sampled := map[string]int{}, 0
+	for i := 0; i < s.byID.Len(); i += 1 + s.byID.Len()/maxCompared {
+		x, _ := s.sessions.Get(s.byID.At(i))
+		if x.client != client || x.request.exists() {
+			continue
+		}
+		sampled++
+		if seesAll || x.public().OpenedBy(auth) {
+			names[x.name]++
+		}
+	}
+	for name, n := range names {
+		if n > sampled/2 {
+			return client, name
+		}
+	}
+	return client, ""
+}
+
+// maxCompared is the number of sessions, or of the children of a node, that are looked at. A client can repeat a refused request very often.
 const maxCompared = 200
 
 // plainPath matches the paths that a person can paste into a shell.
@@ -60,7 +91,7 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 	}
 	for {
 		size := sizeOf(path)
-		if u, ok := recipeUse(path, size, sizeOf); ok {
+		if u, ok := s.recipeUse(path, size, sizeOf); ok {
 			return u, size
 		}
 		next, most := "", int64(0)
@@ -90,15 +121,38 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 }
 
 // recipeUse describes the node at path if that is a queue or a configuration, or a part of a queue.
-func recipeUse(path string, size int64, sizeOf func(string) int64) (u room.Use, ok bool) {
+func (s *state) recipeUse(path string, size int64, sizeOf func(string) int64) (u room.Use, ok bool) {
 	queue, rest := splitQueue(path)
 	switch {
 	case strings.HasPrefix(rest, failedDir), queue == path && sizeOf(queue+failedDir) > size/2:
 		return room.Use{Kind: room.FailedItems, Path: queue}, true
+	case queue != "" && s.mostlyDelayed(queue):
+		return room.Use{Kind: room.DelayedItems, Path: queue}, true
 	case queue != "":
 		return room.Use{Kind: room.Items, Path: queue}, true
 	case op.Parent(path) == "/config":
 		return room.Use{Kind: room.Versions, Path: path}, sizeOf(path+"/.history") > size/2
 	}
 	return u, false
+}
+
+// mostlyDelayed estimates whether more than half of a queue's items are delayed. A delay is a node among the claims that no session owns.
+func (s *state) mostlyDelayed(queue string) bool {
+	dir := queue + queuenode.Claims
+	claims, _ := s.Usage(dir)
+	if claims.Nodes <= 1 {
+		return false
+	}
+	var delays, compared int64
+	for name := range s.ChildNames(dir) {
+		if s.Owner(op.Join(dir, name)) == 0 {
+			delays++
+		}
+		compared++
+		if compared == maxCompared {
+			break
+		}
+	}
+	items, _ := s.Usage(queue + queuenode.Items)
+	return 2*(claims.Nodes-1)*delays > (items.Nodes-1)*compared
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/coord-kv/coord/internal/protocol/room"
@@ -96,7 +97,12 @@ func TestLargest(t *testing.T) {
 		want  string
 	}{
 		{[]string{"create /app/cache/a big=200000 parents=1", "create /app/cache/b big=200000"}, "The largest part (0.4 MiB) is /app/cache: " +
-			"delete what is no longer needed there; coord rm -R /app/cache deletes all of it"},
+			"if it is a backlog, start its consumers; otherwise list it with coord ls /app/cache, and delete what is no longer needed"},
+		{[]string{"create /queues/q/items/99-1 big=200000 parents=1", "session=@a create /queues/q/claims/99-1 kind=ephemeral parents=1"},
+			"The largest part (0.2 MiB) is the backlog of the queue q: start its workers, which can still receive items"},
+		{[]string{"create /queues/q/items/99-1 big=200000 parents=1", "create /queues/q/claims/due-1 kind=ttl ttl=1h parents=1"},
+			"The largest part (0.2 MiB) is the delayed items of the queue q: workers get them only when they are due; raise the limit, " +
+				"or list them with coord queues show q, and delete some with coord queues cancel q ID"},
 		{[]string{"create /config/shop/.history/1 big=200000 parents=1"}, "The largest part (0.2 MiB) is the versions of the configuration shop: " +
 			"coord rm -R /config/shop/.history deletes them, and keeps the values"},
 		{[]string{"session=@a create /services/web/1 big=200000 kind=ephemeral parents=1"}, "The largest part (0.2 MiB) is the ephemeral nodes " +
@@ -106,6 +112,21 @@ func TestLargest(t *testing.T) {
 	} {
 		if got := fmt.Sprint(newScenario(t, test.lines...).m.View().Largest(nil)); got != test.want {
 			t.Errorf("after %q:\ngot  %s\nwant %s", test.lines, got, test.want)
+		}
+	}
+}
+
+// TestQuotaNamesUpgrade: the advice for a backlog names the upgrade exactly if the quota refuses the workers.
+func TestQuotaNamesUpgrade(t *testing.T) {
+	for _, test := range []struct {
+		version int
+		quota   string
+		want    bool
+	}{{5, "/", true}, {5, "/queues/q", true}, {5, "/queues/q/items", false}, {6, "/queues/q", false}} {
+		s := &scenario{t: t, m: initial(), zxids: map[string]uint64{}}
+		s.play(fmt.Sprint("set_level level=", test.version), "create /queues/q/items/99-1 big=200000 parents=1")
+		if got := s.m.View().LargestIn(test.quota, false, nil).String(); strings.Contains(got, "coord upgrade") != test.want {
+			t.Errorf("version %d, quota on %s: %s", test.version, test.quota, got)
 		}
 	}
 }

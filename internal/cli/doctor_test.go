@@ -154,8 +154,10 @@ var doctorDrills = map[string]struct {
 		}
 		d.finds(2, "warning [disk-space] the disk of n1 has 8.8 GiB free…in 8 hours")
 		disk.SetFree(100 << 20)
+		time.Sleep(time.Minute) // the member measures its disk
 		d.finds(3, "critical [disk-space] the disk of n1 has … MiB free, and counts as full below 256 MiB")
 		disk.SetFree(100 << 30)
+		time.Sleep(time.Minute)
 	}},
 	"memory": {1, littleMemory, func(d *drill) {
 		for range 12 {
@@ -170,6 +172,14 @@ var doctorDrills = map[string]struct {
 		d.shows(d.shell("coord queues push jobs new-work"), "max-data…/junk")
 		d.must("coord ls /junk")
 		d.must("coord rm -R /junk -y")
+		time.Sleep(time.Minute)
+		for range 2 {
+			d.send("POST", "/v1/queues/jobs/items", strings.Repeat("x", 600<<10))
+		}
+		time.Sleep(time.Second)
+		d.finds(3, "critical [memory]\nmost of the data is in /queues/jobs/items; if it is a backlog, start its workers")
+		d.shows(d.shell("coord status"), "start its workers")
+		d.must("coord queues rm jobs")
 		time.Sleep(time.Minute)
 	}},
 	"polling": {1, nil, func(d *drill) {

@@ -43,6 +43,8 @@ func fullLimits() []limit {
 	nothing := func(*cell) {}
 	inTree := []filler{smallNodes, largeValues, queueItems, failedItems, lockRecords, configVersions}
 	inQueue := []filler{queueItems, failedItems}
+	sessions := clusterLimit("sessions", 60, op.QuotaExceeded, leases)
+	sessions.named = `the client ip:\S+ .* the limit sessions .* the name "leak"`
 	return []limit{
 		{
 			name: "max-data", options: []string{"--max-data=1MiB"}, fillers: append(inTree[:len(inTree):len(inTree)], leases, responses),
@@ -54,7 +56,7 @@ func fullLimits() []limit {
 		quota("root-bytes", "/", true, inTree),
 		{
 			name: "disk", options: []string{spaceMark, "--journal-size=16MiB"}, fillers: []filler{largeValues, queueItems, oldValues},
-			itemBytes: 30_000, code: op.NoSpace, named: "space-mark", impose: leaveFree(1 << 20), lift: leaveFree(-1),
+			itemBytes: 30_000, code: op.NoSpace, named: "space-mark", impose: leaveFree(32 << 20), lift: leaveFree(-1),
 		},
 		{
 			name: "no-disk", options: []string{spaceMark}, fillers: []filler{smallNodes, failedItems, configVersions, leases},
@@ -68,7 +70,7 @@ func fullLimits() []limit {
 				return nil
 			},
 		},
-		clusterLimit("sessions", 60, op.QuotaExceeded, leases),
+		sessions,
 		clusterLimit("principal_keys", 100, op.WindowFull, responses),
 		clusterLimit("all_results", 100_000, op.WindowFull, responses),
 	}
@@ -163,7 +165,7 @@ func (c *cell) createMany(ctx context.Context, prefix string, nodes, size int) e
 }
 
 var smallNodes = filler{
-	name: "nodes", named: "coord rm -R /junk", remedy: remove("/junk"),
+	name: "nodes", named: "coord ls /junk", remedy: remove("/junk"),
 	step: func(ctx context.Context, c *cell) error {
 		return c.createMany(ctx, "/junk/n-", 50, max(200, c.limit.itemBytes/10))
 	},
@@ -171,7 +173,7 @@ var smallNodes = filler{
 
 // largeValues also creates small nodes, so that it reaches a quota of nodes.
 var largeValues = filler{
-	name: "values", named: "coord rm -R /junk", remedy: remove("/junk"),
+	name: "values", named: "coord ls /junk", remedy: remove("/junk"),
 	step: func(ctx context.Context, c *cell) error {
 		_, err := c.producer.Create(ctx, fmt.Sprint("/junk/", c.steps, strings.Repeat("/d", 9)), make([]byte, 100_000), coord.Parents())
 		return err
@@ -214,7 +216,7 @@ var failedItems = filler{
 
 // lockRecords takes each lock once, which leaves its record.
 var lockRecords = filler{
-	name: "locks", named: "coord rm -R /history/locks", remedy: remove("/history/locks"),
+	name: "locks", named: "coord ls /history/locks", remedy: remove("/history/locks"),
 	step: func(ctx context.Context, c *cell) error {
 		if c.lockSession == nil {
 			c.lockSession = c.session()
@@ -230,7 +232,7 @@ var lockRecords = filler{
 
 // configVersions has several applications, because one keeps only a hundred versions.
 var configVersions = filler{
-	name: "config", named: "coord rm -R /config",
+	name: "config", named: "coord (ls|rm -R) /config",
 	step: func(ctx context.Context, c *cell) error {
 		app := fmt.Sprint("shop-", c.steps/60)
 		_, err := config.Set(ctx, c.producer, app, map[string]string{"motd": fmt.Sprint(c.steps, strings.Repeat("x", 20_000))})
@@ -250,7 +252,7 @@ var configVersions = filler{
 // leases is a program that forgets its leases. It has an address of its own, because a limit can't tell its sessions from those
 // of a worker at the same address.
 var leases = filler{
-	name: "sessions", named: "coord leases revoke",
+	name: "sessions", named: "coord leases revoke --kill",
 	step: func(ctx context.Context, c *cell) error {
 		leaker := *c
 		leaker.web = &http.Client{Transport: &http.Transport{DialContext: c.dialerAt(c.proxy), DisableKeepAlives: true}}

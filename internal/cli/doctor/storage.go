@@ -59,9 +59,9 @@ func memory(c *Cluster) []health.Finding {
 		limit += ", set on " + strings.Join(lowest, ", ")
 	}
 	when, urgent := forecast(s.MemoryLimit-s.MemoryUsed, growth)
-	find := step("find data that you can delete", "coord", "ls", "/")
+	find := step("find a backlog whose workers you can start, or data that you can delete", "coord", "ls", "/")
 	if path := c.newest().Largest; path != "" {
-		find = step("most of the data is in "+path+"; delete what isn't needed", "coord", "ls", path)
+		find = step("most of the data is in "+path+"; if it is a backlog, start its workers; otherwise delete what isn't needed", "coord", "ls", path)
 	}
 	describe := func(f *health.Finding) {
 		f.Severity = health.CriticalIf(urgent || f.Severity == condition.Critical)

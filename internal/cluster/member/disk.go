@@ -33,6 +33,8 @@ type Disk struct {
 	// Reserve is the size of the space that is reserved for the log and the manifest, for when the file system is full;
 	// 0 for none.
 	Reserve int64
+	// Withheld is how many bytes don't count as free while the reserve exists, because the mark is too low to protect it.
+	Withheld int64
 
 	// TwoStatesFit reports whether a snapshot may be loaded while the member still has its own state. If it is nil, it may.
 	TwoStatesFit func() bool
@@ -119,8 +121,8 @@ func (d *Disk) LogComplete() error { return d.asRefusal(d.Store.LogComplete()) }
 // lastBytes is less than the store leaves free while it has a reserve.
 const lastBytes = 512 << 10
 
-// Free returns the free space for the member in bytes. The reserve counts as free, unless nothing else is: the member's
-// own files never take the last bytes, so another program has filled the disk. The size of the next checkpoint doesn't
+// Free returns the free space for the member in bytes. The reserve counts as free as far as the mark covers it, unless nothing else is:
+// the member's own files never take the last bytes, so another program has filled the disk. The size of the next checkpoint doesn't
 // count, because the current one can be deleted only after the next one is complete. The journal counts as free, because it gives way.
 func (d *Disk) Free() int64 {
 	n, err := d.Store.Free()
@@ -130,8 +132,8 @@ func (d *Disk) Free() int64 {
 	if d.Store.LacksInodes() { // what is left of the log's current file is for deletions
 		return 0
 	}
-	if n >= lastBytes {
-		n += min(d.Store.Reserved(), math.MaxInt64-n)
+	if reserved := d.Store.Reserved(); reserved > 0 && n >= lastBytes {
+		n += min(reserved-d.Withheld, math.MaxInt64-n)
 	}
 	n += d.journalBytes(n)
 	size := d.size.Load()

@@ -168,14 +168,22 @@ func Open(cfg Config) (*Member, error) {
 	}
 	store, found, err := storage.Open(opt)
 	if err != nil {
-		return nil, err
+		return nil, withNextStep(err)
 	}
 	m.store, m.recovered = store, found
 	if err := m.prepare(); err != nil {
 		store.Close()
-		return nil, err
+		return nil, withNextStep(err)
 	}
 	return m, nil
+}
+
+// withNextStep adds what to do to the error of a start on a full disk.
+func withNextStep(err error) error {
+	if !errors.Is(err, storage.ErrNoSpace) {
+		return err
+	}
+	return fmt.Errorf("%w; enlarge the volume, or delete files outside the data directory (never inside it), and start again", err)
 }
 
 func (m *Member) prepare() (err error) {
@@ -231,6 +239,7 @@ func (m *Member) identify() error {
 	m.starts = m.store.Starts()
 	m.peers = m.recovered.Peers
 	m.disk = NewDisk(m.store, m.recovered)
+	m.sizeReserve()
 	if m.peers == nil {
 		m.peers = map[uint64]storage.Peer{}
 	}
@@ -250,13 +259,22 @@ func (m *Member) spaceMark() int64 {
 	return cmp.Or(m.cfg.Replica.MinFreeSpace, spaceMark)
 }
 
-// reserve returns the size of the reserve: a third of a small volume, or 0 without a disk.
-func (m *Member) reserve() int64 {
+// sizeReserve sets the size of the reserve: a third of a small volume, or 0 without a disk.
+func (m *Member) sizeReserve() {
 	total, err := m.store.Total()
 	if err != nil || m.cfg.Memory {
-		return 0
+		return
 	}
-	return min(maxReserve, total/3)
+	m.disk.Reserve = min(maxReserve, total/3)
+	m.disk.Withheld = withheld(total, m.disk.Reserve, m.spaceMark(), cmp.Or(m.cfg.Disk.SegmentBytes, storage.DefaultSegmentBytes))
+}
+
+// withheld returns by how much a mark is too low to cover the reserve, the log's next file and the manifest. New work must stop that
+// much earlier, or it would make the store give up the reserve. It takes at most half of what the volume has beyond the
+// minimum of CheckVolume, so that every such volume accepts writes.
+func withheld(total, reserve, mark, segmentBytes int64) int64 {
+	const manifest = 4 << 20
+	return max(0, min(reserve+segmentBytes+manifest-mark, (total-mark-segmentBytes)/2))
 }
 
 // CheckVolume returns an error if a volume of this size can't have the required free space beside the first log file. A member could
@@ -357,7 +375,6 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	cfg.Addr = func(id uint64) string { return m.configuredAddr(cfg.Name(id)) }
 	cfg.OnMembers = m.membersChanged
 	cfg.Raise, cfg.Clear = m.conditions.Raise, m.conditions.Clear
-	m.disk.Reserve = m.reserve()
 	m.disk.Pace = pace(ctx)
 	m.disk.TwoStatesFit = m.twoStatesFit
 	if err := m.disk.KeepReserve(); err != nil {

@@ -56,6 +56,43 @@ func TestFullVolume(t *testing.T) {
 	}
 }
 
+// New work stops before it needs the reserve, even if that is larger than the mark. The smallest volume still accepts writes.
+func TestNewWorkLeavesReserve(t *testing.T) {
+	const mark, segment = 8 << 20, 1 << 20
+	for _, volume := range []int64{48 << 20, mark + segment + 1<<20} {
+		c := newCluster(t, 1)
+		x := c.nodes[0]
+		x.cfg.Disk.SegmentBytes, x.cfg.Replica.CheckpointBytes, x.cfg.Replica.MinFreeSpace = segment, 0, mark
+		x.cfg.Disk.FS.(*vfs.Mem).SetFree(volume)
+		c.start()
+		for i := 0; ; i++ {
+			r := x.Do(t.Context(), &op.Request{Op: &op.Create{Path: fmt.Sprint("/n", i), Data: make([]byte, 200_000)}})
+			if r.Err != nil && (r.Err.Code != op.NoSpace || i == 0) {
+				t.Fatalf("write %d on a volume of %d bytes: %v", i, volume, r.Err)
+			}
+			if r.Err != nil {
+				break
+			}
+		}
+		if volume < 2*mark {
+			continue // too small to keep the reserve beside the next file of the log
+		}
+		if got := x.store.Reserved(); got != volume/3 {
+			t.Errorf("%d of %d bytes are reserved, want a third", got, volume)
+		}
+	}
+}
+
+func TestStartOnFullDisk(t *testing.T) {
+	x := newCluster(t, 1).start().nodes[0]
+	x.halt()
+	must(t, x.cfg.Disk.FS.Remove(x.cfg.Dir+"/reserve"))
+	x.cfg.Disk.FS.(*vfs.Mem).SetFree(0)
+	if _, err := Open(x.cfg); !errors.Is(err, storage.ErrNoSpace) || !strings.Contains(err.Error(), "enlarge the volume") {
+		t.Errorf("Open() = %v; want an error with the next step", err)
+	}
+}
+
 // TestAnswersAreSynced checks that the log is synced between the arrival of a write and its response.
 func TestAnswersAreSynced(t *testing.T) {
 	x := newCluster(t, 1).nodes[0]

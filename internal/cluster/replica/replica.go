@@ -179,6 +179,9 @@ func (r *Replica) iterate(tick bool) error {
 	if !r.core.Writing() {       // otherwise the call would wait for the write
 		r.core.LogRoom(r.opt.Disk.LogRoom())
 	}
+	if r.core.FreeInDoubt() {
+		r.core.Free(r.opt.Disk.Free())
+	}
 	for _, in := range inputs {
 		r.input(in)
 	}

@@ -111,18 +111,29 @@ func describe(b frontend.Backend, who *access.Caller, o op.Op, e *op.Error) stri
 	if e.Code == op.WindowFull {
 		return describeWindow(v.Limits(), o, e)
 	}
+	if _, opens := o.(*op.OpenSession); opens && e.Code == op.QuotaExceeded {
+		return describeSessions(v, who, e)
+	}
 	var reasons []string
 	for _, l := range limitsHit(v, o, e) {
 		reasons = append(reasons, exceeds(e, l))
 	}
 	text := strings.Join(reasons, "; or ")
-	if _, opens := o.(*op.OpenSession); opens && e.Code == op.QuotaExceeded {
-		return text + "; raise it with coord limits sessions=N, or " + room.EndSessions
-	}
 	if u, _ := v.Usage(e.Path); e.Code == op.QuotaExceeded && u.Quota != (op.Quota{}) {
 		return text + ". " + v.LargestIn(e.Path, e.Limit == u.Quota.HardCount, who.Auth).String()
 	}
 	return text
+}
+
+// describeSessions returns the reason why a client can't open another session.
+func describeSessions(v *fsm.View, who *access.Caller, e *op.Error) string {
+	client, name := v.SessionsOf(who.Auth)
+	text := fmt.Sprintf("%s would have %d sessions and leases, and its share of the limit sessions is %d",
+		strings.TrimSpace("the client "+client), e.Have, e.Limit)
+	if name != "" {
+		text += fmt.Sprintf(". Most of them have the name %q", name)
+	}
+	return text + ". Raise the limit with coord limits sessions=N, or " + room.EndSessions
 }
 
 // describeWindow returns the reason of a window_full error. The error doesn't say which limit it was.
@@ -157,11 +168,10 @@ func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 	if e.Code == op.QuotaExceeded {
 		u, _ := v.Usage(e.Path)
 		ephemeral := u.Quota == (op.Quota{}) && has(createsEphemeral)
-		add(u.Quota.HardCount, !opens, limit{"of its quota", "the subtree would have %d nodes"})
-		add(u.Quota.HardBytes, !opens, limit{"of its quota", "the subtree would have %d bytes"})
+		add(u.Quota.HardCount, true, limit{"of its quota", "the subtree would have %d nodes"})
+		add(u.Quota.HardBytes, true, limit{"of its quota", "the subtree would have %d bytes"})
 		add(l.Ephemerals, ephemeral, limit{"ephemerals", "the session would have %d ephemeral nodes"})
 		add(l.EventBytes, ephemeral, limit{"event_bytes", "the end of the session would cause %d bytes of events"})
-		add(e.Limit, opens, limit{"for its share of sessions", "the client would have %d sessions"})
 		return hit
 	}
 	if e.Code != op.TooLarge {

@@ -114,6 +114,16 @@ func freeBytes(st *op.Status) int64 {
 	return st.FreeBytes + min(st.Journal.Bytes, math.MaxInt64-max(0, st.FreeBytes))
 }
 
+// countedFree returns the free space that the member compares with space-mark, or an estimate while it isn't in a cluster.
+func countedFree(st *op.Status) int64 {
+	for _, m := range st.Plan.Members {
+		if m.ID == st.Member {
+			return m.Free
+		}
+	}
+	return freeBytes(st) - st.CheckpointBytes
+}
+
 // Load returns the load of the last hour, the oldest first.
 func (r *Recorder) Load() []Load {
 	r.mu.Lock()
@@ -147,7 +157,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 	v := &health.Vitals{
 		Time: now.wall, Started: now.wall - op.Time(st.Uptime.Milliseconds()), ClockJump: largestJump(all).Milliseconds(),
 		Syncs: now.syncs - before.syncs, SlowSyncs: now.slowSyncs - before.slowSyncs, StillSlow: now.slowSyncs > lately.slowSyncs,
-		DiskFree:     max(0, now.free-st.CheckpointBytes),
+		DiskFree:     max(0, countedFree(&st)),
 		DiskGrowth:   growth(all, func(s sample) int64 { return -s.free }),
 		MemoryGrowth: growth(all, func(s sample) int64 { return s.Memory }),
 		Conditions:   st.Conditions,

@@ -122,11 +122,14 @@ const LogWrite = "log"
 
 const makeRoom = "enlarge the volume, or delete files outside the data directory"
 
+// startWorkers comes before any advice to delete: a backlog is the usual cause, and its items are work that nobody has done yet.
+const startWorkers = "if a queue's backlog takes the room, start its workers; otherwise "
+
 // The disk and the data.
 var (
 	LowSpace = define(Kind{
 		Name: "disk-space", Severity: Warning, Problem: "the data directory's disk has less free space than writes require",
-		Repair: makeRoom,
+		Repair: startWorkers + makeRoom,
 	})
 	SlowDisk = define(Kind{
 		Name: "slow-disk", Severity: Warning, Problem: "the data directory's disk is slow",
@@ -169,7 +172,7 @@ var (
 	})
 	MemoryNearlyFull = define(Kind{
 		Name: "memory", Severity: Warning, Early: true, Problem: "the data takes more than 80 % of its memory limit (--max-data), at which writes are refused",
-		Repair: "delete data, or add memory and raise max-data",
+		Repair: startWorkers + "delete data, or add memory and raise max-data",
 	})
 	MemoryFull = define(Kind{
 		ID: "memory-full", Name: "memory", Severity: Critical, Problem: "the data has reached its memory limit (--max-data): writes are refused",
@@ -177,16 +180,16 @@ var (
 	})
 	MemoryUsedUp = define(Kind{
 		ID: "memory-used-up", Name: "memory", Severity: Critical, Problem: "the member's memory is nearly used up: writes are refused, and clients get less",
-		Repair: "add memory, delete data, or lower the limits that were raised above their defaults",
+		Repair: startWorkers + "add memory, delete data, or lower the limits that were raised above their defaults",
 	})
 	MemoryHoldsUpgrade = define(Kind{
 		ID: "memory-upgrade", Name: "memory", Severity: Warning, Early: true,
-		Problem: "the state version doesn't rise, because the next one counts all memory that the data takes, and writes would be refused",
+		Problem: "the state version doesn't rise, because by the next one's count, the data takes 95 % of max-data or more",
 		Repair:  MemoryNearlyFull.Repair,
 	})
 	OverQuota = define(Kind{
 		Name: "quota", Severity: Warning, Early: true, Problem: "a quota is nearly or fully used",
-		Repair: "delete data there, or raise the quota", Command: "coord quotas ls",
+		Repair: startWorkers + "delete data there, or raise the quota", Command: "coord quotas ls",
 	})
 	HighSequence = define(Kind{
 		Name: "sequence", Severity: Note, Lasts: 24 * time.Hour,

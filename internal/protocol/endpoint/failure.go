@@ -52,7 +52,7 @@ func (f Failure) Advice() string {
 	case Limit:
 		return "raise the limit that the error names, or run this command from another address"
 	case Full:
-		return "delete data, or give the members more memory or disk space; coord status shows what is full"
+		return "start the workers of a backlog, delete data, or give the members more memory or disk space; coord status shows what is full"
 	case TooOld:
 		return "use the command of the members' release until they are upgraded"
 	case Unauthenticated:

@@ -299,9 +299,9 @@ var table = map[op.Code]Info{
 	},
 	op.QuotaExceeded: {
 		Title: "A quota is used up", Status: 507, Exit: 1, ZooKeeper: -125,
-		HTTP:    "Delete what is not needed any more, or raise the quota with PUT ?quota.",
-		Command: "delete what is not needed, or have the quota raised",
-		Go:      "Delete what is not needed any more, or raise the quota.",
+		HTTP:    "Start the workers of a backlog, delete what is not needed any more, or raise the quota with PUT ?quota.",
+		Command: "start the workers of a backlog, delete what is not needed, or have the quota raised",
+		Go:      "Start the workers of a backlog, delete what is not needed any more, or raise the quota.",
 	},
 	op.NoSpace: {
 		Title: "A disk or the memory for data is full, so writes are refused", Status: 507, Exit: 5, ZooKeeper: -125, Retry: Eventually,

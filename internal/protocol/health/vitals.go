@@ -11,7 +11,7 @@ type Vitals struct {
 	SlowSyncs int64 `json:"slow_syncs" doc:"how many of them took 100 ms or more"`
 	StillSlow bool  `json:"still_slow,omitempty" doc:"one of these was in about the last 30 seconds"`
 
-	DiskFree     int64 `json:"disk_free" doc:"free bytes on the disk, with those of the journal, which gives way, and less the size of the next checkpoint"`
+	DiskFree     int64 `json:"disk_free" doc:"free bytes as space-mark counts them: with the journal and the reserve, and less the size of the next checkpoint"`
 	DiskGrowth   int64 `json:"disk_growth" doc:"bytes per hour by which the free space has been falling steadily"`
 	MemoryGrowth int64 `json:"memory_growth" doc:"bytes per hour by which the data has been growing steadily"`
 

@@ -11,11 +11,12 @@ type Kind int
 
 // The kinds.
 const (
-	Nodes       Kind = iota // of the subtree at Path; the root if no subtree stands out
-	Ephemerals              // children of Path
-	Items                   // of the queue at Path
-	FailedItems             // of the queue at Path
-	Versions                // of the configuration at Path
+	Nodes        Kind = iota // of the subtree at Path; the root if no subtree stands out
+	Ephemerals               // children of Path
+	Items                    // of the queue at Path
+	DelayedItems             // of the queue at Path
+	FailedItems              // of the queue at Path
+	Versions                 // of the configuration at Path
 	Sessions
 	Responses
 )
@@ -25,27 +26,42 @@ type Use struct {
 	Kind   Kind
 	Path   string // needs no quotes in a shell
 	Amount string // such as "1.5 MiB" or "300 nodes"
+
+	RefusesWorkers bool // the limit is a quota, and the state version has no reserve for receipts yet
+}
+
+// InQueue reports whether a queue takes the room.
+func (u Use) InQueue() bool {
+	return u.Kind == Items || u.Kind == DelayedItems || u.Kind == FailedItems
 }
 
 // EndSessions and ExpireResponses are the next steps if sessions or stored responses take the room.
 const (
-	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions close or coord leases revoke"
+	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions close --kill or coord leases revoke --kill"
 	ExpireResponses = "they expire after key_window, which coord limits key_window=DURATION shortens"
 )
 
 // String names the use and the next step, as a sentence without its full stop.
 func (u Use) String() string {
 	name := op.Base(u.Path)
-	what, step := u.Path, "delete what is no longer needed there; coord rm -R "+u.Path+" deletes all of it"
+	// An unknown directory may be the queue of a ZooKeeper client, so the step has no command that deletes it.
+	what, step := u.Path, "if it is a backlog, start its consumers; otherwise list it with coord ls "+u.Path+", and delete what is no longer needed"
 	switch u.Kind {
 	case Nodes:
 		if u.Path == op.Root {
-			return "Find the largest subtree with coord doctor, and delete what is no longer needed"
+			return "Find the largest subtree with coord doctor. If it is a backlog, start its consumers; otherwise delete what is no longer needed"
 		}
 	case Ephemerals:
 		what, step = "the ephemeral nodes in "+u.Path, "they end with their sessions; "+EndSessions
 	case Items:
 		what, step = "the backlog of the queue "+name, "start its workers, which can still receive items"
+		if u.RefusesWorkers {
+			step = "in this state version, the quota refuses its workers too; run coord upgrade or raise the quota, and then start them"
+		}
+	case DelayedItems:
+		what = "the delayed items of the queue " + name
+		step = "workers get them only when they are due; raise the limit, or list them with coord queues show " + name +
+			", and delete some with coord queues cancel " + name + " ID"
 	case FailedItems:
 		what, step = "the failed items of the queue "+name, "coord queues drop "+name+" --all deletes them"
 	case Versions:

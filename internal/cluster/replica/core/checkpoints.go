@@ -51,9 +51,10 @@ type checkpoints struct {
 
 	shortest, since interval // see schedule
 	requested       bool
-	deadline        int // ticks until a demanded checkpoint begins at any index; 0 if there is none
-	pause           int // ticks until tick or demand may request another checkpoint
-	failures        int // in a row
+	deadline        int  // ticks until a demanded checkpoint begins at any index; 0 if there is none
+	pause           int  // ticks until tick or demand may request another checkpoint
+	failures        int  // in a row
+	cramped         bool // the disk has been too full for a checkpoint since the last one failed
 
 	burden burden // that the next checkpoint would remove
 	before burden // that current removes, if it succeeds
@@ -194,6 +195,7 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 	q := &c.checkpoints
 	conf := q.current.Conf // the members may have changed while the checkpoint was written
 	q.state, q.current = noCheckpoint, nil
+	q.cramped = false
 	c.retention.surplus = false
 	if err != nil {
 		q.burden = burden{peak: max(q.burden.peak, q.before.peak), logged: q.burden.logged + q.before.logged}
@@ -239,7 +241,11 @@ func (q *checkpoints) tick() {
 	if !q.busy() {
 		c.snapshots.retryNewcomers()
 	}
-	if q.schedule().frees() {
+	// A checkpoint that was postponed for lack of space follows when there is room, so that its condition ends in an idle cluster too.
+	if q.failures > 0 && !q.fits() {
+		q.cramped = true
+	}
+	if q.schedule().frees() || (q.cramped && q.fits()) {
 		q.demand()
 	}
 	switch {
@@ -250,6 +256,11 @@ func (q *checkpoints) tick() {
 		q.request()
 		q.pause = c.cfg.ElectionTicks
 	}
+}
+
+// fits reports whether the disk has room for a checkpoint. The free space already leaves out the size of the last one.
+func (q *checkpoints) fits() bool {
+	return !q.c.retention.lowDisk() && q.c.space.free >= q.c.machine.Size()-q.last.size
 }
 
 // pad adds empty entries to an idle log until an index is reached at which a checkpoint is possible.

@@ -134,12 +134,12 @@ func (m *memory) why() string {
 	switch {
 	case m.lowest != m.c.cfg.Self: // its frame has no reason
 		return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data, or less while its memory is used up): "+
-			"delete nodes, or raise the limit; writes then continue", size, name)
+			"make the data smaller, or raise the limit; writes then continue", size, name)
 	case m.usedUp && m.own != m.c.cfg.MaxData:
-		return fmt.Sprintf("the memory of member %s is used up (%s in use, and the data counts as %s): delete nodes, or add memory; writes then "+
+		return fmt.Sprintf("the memory of member %s is used up (%s in use, and the data counts as %s): make the data smaller, or add memory; writes then "+
 			"continue", name, phrase.Mebibytes(m.use.Bytes), size)
 	}
-	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): delete nodes, or raise the limit; writes then "+
+	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): make the data smaller, or raise the limit; writes then "+
 		"continue", size, name)
 }
 
@@ -152,7 +152,7 @@ func (m *memory) upgradeFills() bool {
 
 func (m *memory) nextCount() string {
 	next, _ := m.c.machine.Memory()
-	return fmt.Sprintf("the data would count as %s instead of %s, and %s", phrase.Mebibytes(next), phrase.Mebibytes(m.c.machine.Size()),
+	return fmt.Sprintf("the data would count as %s (now %s), and %s", phrase.Mebibytes(next), phrase.Mebibytes(m.c.machine.Size()),
 		condition.MemoryCause(m.limit))
 }
 

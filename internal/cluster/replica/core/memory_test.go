@@ -64,6 +64,11 @@ func TestUpgradeDoesNotFill(t *testing.T) {
 	if core.CheckUpgrade() == nil || !slices.Contains(logged, condition.MemoryHoldsUpgrade.Problem) {
 		t.Errorf("CheckUpgrade() = %v, and the log has %q; want a refusal and a warning", core.CheckUpgrade(), logged)
 	}
+	for _, text := range []string{fmt.Sprint(core.CheckUpgrade()), condition.MemoryHoldsUpgrade.Problem} {
+		if !strings.Contains(text, "95 % of max-data") {
+			t.Errorf("%q doesn't name the rule", text)
+		}
+	}
 	if _, in := core.upgrade.next(); in >= 0 {
 		t.Errorf("the status announces the version in %v", in)
 	}

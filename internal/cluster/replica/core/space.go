@@ -34,14 +34,12 @@ func (c *Core) Free(bytes int64) {
 	}
 }
 
-// logged counts an entry as used space until the next measurement. A fast writer would otherwise use up the space between the
-// mark and a full disk, which deletions need.
-func (s *space) logged(bytes int) {
-	const step = 256 << 10
-	s.written += int64(bytes)
-	if s.written >= step && s.free != UnknownSpace && !s.c.Replaying() {
-		s.c.Free(s.free - s.written)
-	}
+// FreeInDoubt reports whether the entries since the last call of Free may have taken the disk below the mark. The driver then measures
+// again at once: by the next tick, a fast writer would have used up the space that deletions need. Subtracting the entries instead
+// would refuse writes too early, because most go into a file that is allocated already.
+func (c *Core) FreeInDoubt() bool {
+	s := &c.space
+	return c.cfg.MinFreeSpace > 0 && s.enough(c.cfg.Self) && s.free-s.written < c.cfg.MinFreeSpace
 }
 
 // LogRoom sets how many bytes of entries the log can take. The core accepts no more than that, because Raft can't take
@@ -114,7 +112,7 @@ func (s *space) why() string {
 		}
 	}
 	return fmt.Sprintf("too little free space on the disk of the data directory: %s, and writes require %s (--space-mark): "+
-		"free space or inodes there, or delete nodes; writes then continue", strings.Join(full, ", "), phrase.Mebibytes(s.c.cfg.MinFreeSpace))
+		"free space or inodes there, or make the data smaller; writes then continue", strings.Join(full, ", "), phrase.Mebibytes(s.c.cfg.MinFreeSpace))
 }
 
 // of returns the free space of a member, 0 if it has never reported.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -93,8 +94,8 @@ func (c *Core) CheckUpgrade() error {
 	if !c.memory.upgradeFills() {
 		return nil
 	}
-	return op.Errorf(op.PreconditionFailed, "the next state version counts all memory that the data takes, and writes would then be refused: %s; "+
-		"first delete data, or add memory and raise max-data", c.memory.nextCount())
+	return op.Errorf(op.PreconditionFailed, "the state version rises only if the data then takes less than 95 %% of max-data: %s; %s",
+		c.memory.nextCount(), condition.MemoryHoldsUpgrade.Repair)
 }
 
 // Upgrade asks the leader to raise the state to the highest version that this member supports. If connected members
