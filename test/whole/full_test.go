@@ -2,6 +2,7 @@ package whole
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -263,6 +264,7 @@ func (c *cell) operate(ctx context.Context) error {
 		noBackup = errors.New(string(answer))
 	}
 	return errors.Join(
+		labelled("sign in", c.signIn(ctx)),
 		labelled("shorten a value", err),
 		labelled("raise the limits of a queue", queue.New(c.operator, "jobs").Configure(ctx, limits)),
 		c.call(ctx, nil, "PUT", "/v1/cluster/limits", `{"session_max":"2h"}`),
@@ -270,6 +272,26 @@ func (c *cell) operate(ctx context.Context) error {
 		labelled("take a backup", noBackup),
 		labelled("repeat a write that has succeeded", c.keyedWrite(ctx)),
 	)
+}
+
+// signIn is for an operator who has no token yet. The socket of a member gives one.
+func (c *cell) signIn(ctx context.Context) error {
+	var issued struct{ Token string }
+	answer, ok := c.members[0].Request("PUT", "/v1/accounts/ops", "")
+	if ok {
+		answer, ok = c.members[0].Request("PUT", "/v1/accounts/ops/tokens/laptop", "")
+	}
+	if !ok || json.Unmarshal(answer, &issued) != nil {
+		return errors.New(string(answer))
+	}
+	var caller struct{ Principal string }
+	if err := c.call(ctx, &caller, "GET", "/v1/whoami", "", "Authorization", "Bearer "+issued.Token); err != nil {
+		return err
+	}
+	if caller.Principal != "user:ops" {
+		return fmt.Errorf("the caller is %q", caller.Principal)
+	}
+	return nil
 }
 
 func (c *cell) keyedWrite(ctx context.Context) error {

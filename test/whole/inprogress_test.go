@@ -62,6 +62,8 @@ var ports = []port{
 		{"a leader resigns", httpHandOver("/v1/elections/boss", "&value="+strings.Repeat("v", 3000), "")},
 		{"a run ends", httpOnce},
 		{"a latch opens", httpLatch},
+		{"a barrier opens", httpBarriers},
+		{"a member and an instance leave", httpMembers},
 	}, httpWorker},
 	{"zookeeper", []activity{
 		{"a lock passes on", zooKeeperLock},
@@ -276,6 +278,32 @@ func httpOnce(c *cell) step {
 func httpLatch(c *cell) step {
 	c.must("set a latch", c.request("PUT", "/v1/latches/loaded?count=1")(c.Context()))
 	return inOrder(c.request("POST", "/v1/latches/loaded?id=shard-1"), c.inBackground(c.request("GET", "/v1/latches/loaded?wait=10m")))
+}
+
+func httpBarriers(c *cell) step {
+	const gate, double = "/v1/barriers/upgrade", "/v1/barriers/phase"
+	c.must("close a barrier", c.request("PUT", gate)(c.Context()))
+	lifted := c.inBackground(c.request("GET", gate+"?wait=10m"))
+	var one, other holding
+	enter := func(member *holding) step {
+		return func(ctx context.Context) error {
+			return c.call(ctx, member, "POST", double+"/enter?count=2&ttl=1h", "")
+		}
+	}
+	c.must("enter a double barrier", inOrder(enter(&one), c.inBackground(enter(&other)))(c.Context()))
+	left := c.inBackground(c.request("POST", double+"/leave?wait=10m", other.header()...))
+	return inOrder(c.request("DELETE", gate), lifted, c.refill, c.request("POST", double+"/leave", one.header()...), left)
+}
+
+func httpMembers(c *cell) step {
+	const member, instance = "/v1/groups/crew/members/one", "/v1/services/web/instances/one"
+	var joined holding
+	c.must("join a group", c.call(c.Context(), &joined, "PUT", member+"?ttl=1h", ""))
+	c.must("register an instance", c.call(c.Context(), nil, "PUT", instance, `{"address":"`+serviceIP+`","port":80}`, joined.header()...))
+	return inOrder(
+		c.request("GET", "/v1/groups/crew"), c.request("GET", instance),
+		c.request("DELETE", instance, joined.header()...), c.refill, c.request("DELETE", member, joined.header()...),
+	)
 }
 
 // httpWorker has a lease for each item.
