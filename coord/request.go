@@ -99,8 +99,9 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 	return a, err
 }
 
-// fragile matches what some proxies change in the path of a URL: an escaped slash, backslash or percent sign, and a semicolon.
-var fragile = regexp.MustCompile(`(?i)%(2F|5C|25|3B)|;`)
+// fragile matches a URL path that a proxy may change: one with a character that RFC 3986 doesn't call unreserved, or with a segment
+// that is empty, "." or "..". Other paths go without spec.PathHeader, which would halve the longest path that a proxy accepts.
+var fragile = regexp.MustCompile(`[^\w.~/-]|//|/\.\.?(/|$)`)
 
 // begin sends a request, and waits for the header of the response.
 //

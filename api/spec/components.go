@@ -14,8 +14,8 @@ otherwise in "data_base64". So is a text above 1 MiB of which more than a sixth 
 The {path} of a node is the rest of the URL path: its percent-encoded names, joined by single slashes. A slash may be sent as
 %2F. A path with an empty, "." or ".." segment, or with a slash at the end, is refused.
 
-Some proxies decode %2F, which turns the lock /a into the lock a. Repeat such a URL's path, from /v1 on, in the header X-Coord-Path:
-the member then restores it, or refuses a request whose path has changed in another way.
+Some proxies decode a URL, which turns the lock /a into the lock a, or why? into why. If a name needs any encoding, repeat the URL's
+path, from /v1 on, in the header X-Coord-Path: the member then restores it, or refuses a request that has lost a part of the name.
 
 Unknown parameters and fields are refused. Each response has the header Coord-Max-State-Version: the highest state version that
 the member supports.`

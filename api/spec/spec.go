@@ -136,7 +136,7 @@ func (i *Info) URL(values ...string) string {
 }
 
 // PathHeader is the request header that repeats the path of the URL, from /v1 on. With it, a name stays the same although a proxy
-// decodes %2F. It doesn't begin with Coord-, because members refuse such a header if their release lacks it.
+// decodes it. It doesn't begin with Coord-, because members refuse such a header if their release lacks it.
 const PathHeader = "X-Coord-Path"
 
 var all []*Info

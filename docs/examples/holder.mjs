@@ -41,6 +41,7 @@ function asProblem(error) {
 async function send(method, path, headers, body, wait = 0) {
   const used = member;
   const url = MEMBERS[used] + path;
+  headers = { ...headers, "X-Coord-Path": path.split("?")[0] }; // or a proxy that decodes could change a name
   let problem;
   try {
     const response = await fetch(url, { method, headers, body, signal: AbortSignal.timeout(wait + TIMEOUT) });

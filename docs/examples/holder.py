@@ -49,6 +49,7 @@ def send(method: str, path: str, headers: dict[str, str], body: str = "", wait: 
     used = member
     url = MEMBERS[used] + path
     request = urllib.request.Request(url, body.encode() or None, headers, method=method)
+    request.add_header("X-Coord-Path", path.partition("?")[0])  # or a proxy that decodes could change a name
     try:
         try:
             with urllib.request.urlopen(request, timeout=wait + TIMEOUT) as response:

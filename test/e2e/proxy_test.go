@@ -1,27 +1,38 @@
 package e2e
 
 import (
+	"errors"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// TestProxies runs the configurations of the manual with the real programs, and an nginx that decodes URLs. Behind each, a lock has
-// one holder, whatever its name.
+// TestProxies runs the configurations of the manual with the real programs, and the usual ones that decode URLs. Behind each, a lock
+// has one holder, and a request is about the name that was sent, whatever that is.
 func TestProxies(t *testing.T) {
 	const keeps = "proxy_pass http://coord$coord_uri;"
 	for _, test := range []struct {
 		name, program string
 		changes       []string
 		decodes       bool
+		refuses       string // the characters that this proxy can't pass on
 	}{
 		{name: "nginx", program: "nginx"},
 		{name: "haproxy", program: "haproxy"},
 		{name: "nginx that decodes", program: "nginx", changes: []string{keeps, "proxy_pass http://coord/;"}, decodes: true},
+		{name: "nginx with a capture", program: "nginx", decodes: true, refuses: " %?", changes: []string{
+			"location /coord/ {", "location ~ ^/coord/(.*)$ {", keeps, "proxy_pass http://coord/$1$is_args$args;",
+		}},
+		{name: "haproxy that decodes", program: "haproxy", decodes: true, refuses: " %?", changes: []string{
+			"    option httpchk", "    http-request set-path %[path,url_dec]\n    option httpchk",
+		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			testenv.NeedPrograms(t, test.program)
@@ -32,7 +43,11 @@ func TestProxies(t *testing.T) {
 			proxy := &process{name: test.name, http: addr + "/coord"}
 			endpoint := "--endpoints=http://" + proxy.http
 
+			tryNames(t, "http://"+proxy.http, test.refuses)
 			for _, name := range []string{"/billing", "/a/renew", "%2F", `a\b`, "a;b", "a b+c?d#é"} {
+				if strings.ContainsAny(name, test.refuses) {
+					continue
+				}
 				lock := "/v1/locks/" + url.PathEscape(name) + "?wait=0s&ttl=1h"
 				direct.must(t, "POST", lock, "", nil)
 				if out, err := c.output(nil, "locks", "acquire", endpoint, "--ttl=1h", "--", name); err == nil || !strings.Contains(err.Error(), "lock_held") {
@@ -53,6 +68,44 @@ func TestProxies(t *testing.T) {
 				t.Errorf("GET of a long path: %d bytes; want 1 MiB", len(text))
 			}
 		})
+	}
+}
+
+// tryNames puts each character at each position of a name. The member must say that exactly this node or lock doesn't exist.
+// A request may be refused only if the name has one of the given characters.
+func tryNames(t *testing.T, endpoint, refuses string) {
+	client := orPanic(coord.New(coord.WithEndpoints(endpoint)))
+	defer client.Close()
+	parts := []string{"é", "\u00a0", "\u202e", "語", "%2F", "%2e", "%41", "..", `\\`, "?recursive"}
+	for c := ' '; c <= '~'; c++ {
+		if c != '/' {
+			parts = append(parts, string(c))
+		}
+	}
+	for _, part := range parts {
+		for _, name := range []string{part, part + "x", "x" + part + "y", "x" + part} {
+			if op.CheckPath("/"+name) != nil {
+				continue
+			}
+			for path, node := range map[string]string{
+				spec.ReadNode.URL("/" + name):        "/" + name,
+				spec.ReadNode.URL("/" + name + "/z"): "/" + name + "/z",
+				spec.ReadLock.URL(name):              "/locks/" + name,
+			} {
+				_, err := client.Do(t.Context(), &coord.Request{Method: "GET", Path: path})
+				e, ok := errors.AsType[*coord.Error](err)
+				switch {
+				case !ok:
+					t.Errorf("GET %s: %v; want that it doesn't exist", path, err)
+				case e.Code == op.NoNode || e.Code == op.NoLock:
+					if e.Path != node {
+						t.Errorf("GET %s was about %q: %v", path, e.Path, err)
+					}
+				case !strings.ContainsAny(name, refuses):
+					t.Errorf("GET %s was refused: %v", path, err)
+				}
+			}
+		}
 	}
 }
 

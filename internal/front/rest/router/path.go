@@ -2,6 +2,8 @@ package router
 
 import (
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,25 +73,51 @@ func SentPath(u *url.URL) string {
 }
 
 // OriginalPath returns the URL path that the client has sent, given the one that has arrived and the values of spec.PathHeader. The
-// header only restores slashes and backslashes. Otherwise it would get around a proxy that allows some paths and not others.
+// header only confirms what a proxy can have made of that path. Otherwise it would get around a proxy that blocks some paths.
 func OriginalPath(arrived string, header []string) (string, error) {
 	if len(header) == 0 {
 		return arrived, nil
 	}
-	if len(header) > 1 || proxied(header[0]) != proxied(arrived) {
+	if len(header) > 1 || !mayArriveAs(header[0], arrived) {
 		return "", problem.WithHint(0, op.BadRequest, "A proxy must pass the path on as it is, apart from a prefix that it removes.",
 			"the URL has the path %.200q, but %s says that it was %.200q", arrived, spec.PathHeader, strings.Join(header, ", "))
 	}
 	return header[0], nil
 }
 
-// proxied returns a path as the proxies that change the most pass it on: decoded, with slashes for backslashes, and with those merged.
-func proxied(escaped string) string {
-	path, err := url.PathUnescape(escaped)
-	if err != nil {
-		return escaped
+var slashes = regexp.MustCompile(`//+`)
+
+// mayArriveAs reports whether a proxy can turn the path sent into the one that has arrived, without losing a character of a name.
+// A proxy may encode a name in another way, decode %2F, turn backslashes into slashes, and merge slashes. None does the reverse.
+func mayArriveAs(sent, arrived string) bool {
+	want, sentOK := segments(sent)
+	got, arrivedOK := segments(arrived)
+	if !sentOK || !arrivedOK {
+		return false
 	}
-	return strings.Join(strings.FieldsFunc(path, func(c rune) bool { return c == '/' || c == '\\' }), "/")
+	if slices.Equal(got, want) {
+		return true
+	}
+	decoded := strings.Join(want, "/")
+	for _, path := range []string{decoded, strings.ReplaceAll(decoded, `\`, "/")} {
+		merged := slashes.ReplaceAllString(path, "/")
+		if slices.Equal(got, strings.Split(path, "/")) || slices.Equal(got, strings.Split(merged, "/")) {
+			return true
+		}
+	}
+	return false
+}
+
+// segments splits a URL path at its slashes, and decodes each part.
+func segments(escaped string) (parts []string, ok bool) {
+	for seg := range strings.SplitSeq(escaped, "/") {
+		part, err := url.PathUnescape(seg)
+		if err != nil {
+			return nil, false
+		}
+		parts = append(parts, part)
+	}
+	return parts, true
 }
 
 // plainPath decodes characters of a URL path that need no percent-encoding (RFC 3986, 6.2.2.2). For example, /v1/node%73 becomes

@@ -123,3 +123,42 @@ func FuzzNodePath(f *testing.F) {
 		}
 	})
 }
+
+// TestOriginalPath: the header confirms what a proxy can have made of a path, and leads nowhere else.
+func TestOriginalPath(t *testing.T) {
+	for _, test := range []struct {
+		header, arrived string
+		confirmed       bool
+	}{
+		{"/v1/locks/%2Fa%2Fb", "/v1/locks/%2fa%2fb", true},
+		{"/v1/locks/%2Fa%2Fb", "/v1/locks//a/b", true},
+		{"/v1/locks/%2Fa%2Fb", "/v1/locks/a/b", true},
+		{"/v1/nodes/a%3Bb", "/v1/nodes/a;b", true},
+		{"/v1/nodes/a:b", "/v1/nodes/a%3Ab", true},
+		{"/v1/nodes/a%5Cb", `/v1/nodes/a\b`, true},
+		{"/v1/nodes/a%5C%5Cb", "/v1/nodes/a//b", true},
+		{"/v1/nodes/a%5C%5Cb", "/v1/nodes/a/b", true},
+
+		// The proxy has lost or changed a part of the name.
+		{"/v1/nodes/why%3F", "/v1/nodes/why", false},
+		{"/v1/nodes/a%3Bb", "/v1/nodes/a", false},
+		{"/v1/nodes/%2541", "/v1/nodes/%41", false},
+		{"/v1/nodes/a+b", "/v1/nodes/a%20b", false},
+		{"/v1/queues/../items", "/v1/items", false},
+
+		// No proxy does that to a path, so a proxy that blocks the header's path has seen another one.
+		{"/v1/nodes/secret", "/v1/nodes%5Csecret", false},
+		{"/v1/nodes/secret", `/v1/nodes\secret`, false},
+		{"/v1/nodes/secret", "/v1/nodes%2Fsecret", false},
+		{"/v1/nodes/secret", "/v1/nodes//secret", false},
+		{"/v1/nodes/secret", "//v1/nodes/secret", false},
+		{"/v1/nodes/secret", "/v1/nodes/secret/", false},
+		{"/v1/nodes/%zz", "/v1/nodes/%25zz", false},
+		{"v1/nodes/secret", "/v1/nodes/secret", false},
+	} {
+		path, err := OriginalPath(test.arrived, []string{test.header})
+		if confirmed := err == nil && path == test.header; confirmed != test.confirmed {
+			t.Errorf("%s with the header %s: %q, %v; want confirmed = %v", test.arrived, test.header, path, err, test.confirmed)
+		}
+	}
+}

@@ -24,7 +24,10 @@ export function saveFile(path, extension, content) {
  */
 async function download(path, format) {
   try {
-    const answer = await fetch(location.origin + prefix + exportURL(path, format), { headers: authorization.value ? { Authorization: authorization.value } : {} })
+    const url = new URL(exportURL(path, format), location.origin)
+    const headers = new Headers({ 'X-Coord-Path': url.pathname }) // or a proxy that decodes could change the name
+    if (authorization.value) headers.set('Authorization', authorization.value)
+    const answer = await fetch(url.origin + prefix + url.pathname + url.search, { headers })
     if (!answer.ok) return { problem: await answer.json() }
     const file = await answer.blob()
     saveFile(path, '.' + format, file)
