@@ -84,7 +84,7 @@ func (l *loader) advance(x *borrowedNode) {
 	}
 }
 
-// misplaced returns why x can't come next in the tree, or "".
+// misplaced returns why x can't come next in the tree, or "". It judges checkpoints, and also imports from ZooKeeper.
 func (l *loader) misplaced(x *borrowedNode) string {
 	path, n := stringOf(x.path), &x.fields
 	if path == op.Root {

@@ -2,7 +2,8 @@ package op
 
 import "time"
 
-// Verb is the kind of an operation. The list is append-only, because the numbers are stored in the log.
+// Verb is the kind of an operation. The list is append-only, because the numbers are stored in the log. The methods
+// below sort the verbs into kinds, and package internal/protocol/support keeps a new verb from members that lack it.
 type Verb uint8
 
 const (
@@ -92,6 +93,9 @@ func (v Verb) Internal() bool {
 
 // Administrative reports whether the verb changes the cluster itself, not its data. Such verbs need state version 2.
 func (v Verb) Administrative() bool { return v >= VerbSetAccount && v <= VerbInitMembers }
+
+// Reads reports whether the verb returns data and changes nothing. The conditions Check, Holder and Term return no data.
+func (v Verb) Reads() bool { return v >= VerbGet && v <= VerbRank }
 
 // InTxn reports whether a transaction may contain the verb.
 func (v Verb) InTxn() bool {

@@ -87,7 +87,9 @@ func (w *worker) work(ctx context.Context, s *coord.Session, ready func()) error
 			return q.receive(ctx, t)
 		}
 		// The first try doesn't wait, so that an idle worker reports that it is ready.
-		x, d, err := q.receive(ctx, queue.Terms{NoLastUntil: t.NoLastUntil})
+		atOnce := t
+		atOnce.Wait = false
+		x, d, err := q.receive(ctx, atOnce)
 		if err == nil || errors.Is(err, ErrEmpty) {
 			working = true
 			ready()

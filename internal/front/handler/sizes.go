@@ -185,8 +185,8 @@ func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 	if len(hit) > 0 {
 		return hit[:1]
 	}
-	reads := has(func(o op.Op) bool { return o.Verb() >= op.VerbGet && o.Verb() <= op.VerbRank })
-	writes := has(func(o op.Op) bool { return o.Verb() < op.VerbGet || o.Verb() > op.VerbRank })
+	reads := has(func(o op.Op) bool { return o.Verb().Reads() })
+	writes := has(func(o op.Op) bool { return !o.Verb().Reads() })
 	add(l.ACLEntries, writes, limit{"acl_entries", "the access control list has %d entries"})
 	add(l.ReadBytes, reads, limit{"read_bytes", "the transaction reads %d bytes"})
 	add(l.RequestBytes, reads, limit{"request_bytes", "the transaction reads %d bytes"})

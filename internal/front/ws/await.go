@@ -14,7 +14,7 @@ import (
 
 // startAwait adds the watch. It starts once the state has reached since, because a zxid in the future is an error.
 func (c *conn) startAwait(r *request, f *frame.Await) {
-	if !isRead(f.Op.Verb()) {
+	if !f.Op.Verb().Reads() {
 		c.finishWith(r, op.Errorf(op.BadRequest, "%s is not a read", f.Op.Verb()))
 		return
 	}

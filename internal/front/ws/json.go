@@ -96,7 +96,7 @@ func (c *jsonCodec) frame(id uint64, verb string, o *bind.Object) any {
 	switch {
 	case x == nil:
 		return nil
-	case isRead(x.Verb()):
+	case x.Verb().Reads():
 		return &frame.Read{ID: id, Options: o.ReadOptions(), Op: x}
 	}
 	return &frame.Write{
@@ -186,7 +186,7 @@ func readAwait(id uint64, o *bind.Object) frame.Frame {
 	}
 	o.Nested("read", raw, func(in *bind.Object) {
 		f.Op = readOp(in.Require("op"), in)
-		if f.Op == nil || !isRead(f.Op.Verb()) {
+		if f.Op == nil || !f.Op.Verb().Reads() {
 			in.Fault("op", "must be a read, such as get, exists, list, subtree or rank")
 			clear(in.Fields)
 		}
@@ -225,7 +225,7 @@ func (c *jsonCodec) appendReply(b []byte, o op.Op, r *frame.Reply) []byte {
 	if r.Info.Zxid != 0 {
 		b = encode.AppendZxid(append(b, ','), "zxid", r.Info.Zxid)
 	}
-	if o != nil && isRead(o.Verb()) {
+	if o != nil && o.Verb().Reads() {
 		b = encode.AppendString(append(b, `,"consistency":`...), r.Info.Level.String())
 		if r.Info.Staleness >= 0 {
 			b = append(append(b, `,"staleness":`...), encode.Seconds(r.Info.Staleness)...)

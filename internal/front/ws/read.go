@@ -12,13 +12,11 @@ import (
 
 // A read is answered at once if this member already has a state that is fresh enough. Otherwise it waits for one.
 
-func isRead(v op.Verb) bool { return v >= op.VerbGet && v <= op.VerbRank }
-
 // isCheck reports whether the operation is a condition of transactions that can also be used as a read.
 func isCheck(v op.Verb) bool { return v == op.VerbCheck || v == op.VerbHolder || v == op.VerbTerm }
 
 // isAsked reports whether a read may contain the operation.
-func isAsked(v op.Verb) bool { return isRead(v) || isCheck(v) }
+func isAsked(v op.Verb) bool { return v.Reads() || isCheck(v) }
 
 // readNow answers a read at once, and returns false if that isn't possible. Such a read doesn't count as a request in
 // progress, because it uses only space in the buffer.

@@ -187,7 +187,7 @@ func weight(f any, bytes int64) int64 {
 		return bytes
 	}
 	t, ok := w.Op.(*op.Txn)
-	if ok && slices.ContainsFunc(slices.Concat(t.Then, t.Else), func(o op.Op) bool { return isRead(o.Verb()) }) {
+	if ok && slices.ContainsFunc(slices.Concat(t.Then, t.Else), func(o op.Op) bool { return o.Verb().Reads() }) {
 		return max(bytes, maxHeldBytes/2)
 	}
 	return bytes

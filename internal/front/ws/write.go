@@ -124,7 +124,7 @@ func (c *conn) checkWrite(w *frame.Write) error {
 		return err
 	}
 	switch {
-	case verb.Internal() || verb == op.VerbAttach || verb == op.VerbAdopt || verb == op.VerbWithdraw || isRead(verb):
+	case verb.Internal() || verb == op.VerbAttach || verb == op.VerbAdopt || verb == op.VerbWithdraw || verb.Reads():
 		return op.Errorf(op.BadRequest, "%s is not a write", verb)
 	case verb == op.VerbOpenZooKeeperSession:
 		return op.Errorf(op.Unsupported, "%s is only available on the ZooKeeper port", verb)

@@ -24,9 +24,9 @@ func TestLackingIn(t *testing.T) {
 
 // A verb that is missing in writeVersions would reach the log of a member that can't decode it, and stop that member.
 func TestNewVerbsHaveAVersion(t *testing.T) {
-	exempt := []op.Verb{} // reads, and verbs that a client can't send over a WebSocket
+	exempt := []op.Verb{} // verbs that a client can't send over a WebSocket
 	for _, v := range op.Verbs() {
-		if v > lastUnnamed && !slices.Contains(exempt, v) && writeVersions[v] <= OldestVersion {
+		if v > lastUnnamed && !v.Reads() && !slices.Contains(exempt, v) && writeVersions[v] <= OldestVersion {
 			t.Errorf("add %s to writeVersions, or to the exempt verbs of this test", v)
 		}
 	}

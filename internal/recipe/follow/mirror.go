@@ -206,7 +206,7 @@ func (m *Mirror[T]) publish() {
 	m.draft = newDraft(m.at)
 }
 
-// replace makes a whole state the copy. It keeps the values of the nodes that haven't changed.
+// replace makes a whole state the copy: every complete read ends here. It keeps the values of the nodes that haven't changed.
 func (m *Mirror[T]) replace(all recipe.Update) {
 	entries := make([]*entry[T], 0, len(all.Nodes))
 	for _, n := range readable(all.Nodes) {

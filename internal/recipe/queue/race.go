@@ -10,6 +10,8 @@ import (
 
 // race is the protocol below state version 5: each consumer tries to claim the first item that it has read, and one of them succeeds.
 // A member that has opened the data of an older release runs at such a version until it is raised.
+//
+// The terms are checked before the claim, not in it. If another consumer receives and returns the item in between, they are missed.
 func (r *receipt) race(ctx context.Context, id string) (outcome, error) {
 	before, l, _, err := r.standing(ctx, id, op.ReadOptions{Level: op.Eventual, MinZxid: r.at})
 	if err != nil {

@@ -236,6 +236,7 @@ func (r *receipt) leaveLine() error {
 	return p.Leave()
 }
 
+// standBack follows a refusal, so Terms.NoLastUntil isn't nil.
 func (r *receipt) standBack(ctx context.Context) error {
 	if err := r.leaveLine(); err != nil {
 		return err
