@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -159,10 +160,14 @@ func (m *boltManifest) classify(err error) error {
 
 // guard converts a panic or a memory fault into a CorruptError.
 func (m *boltManifest) guard(f func() error) (err error) {
+	defer vfs.Finished.Add(1)
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
 			m.panicked = true
+			if _, ok := p.(runtime.Error); ok { // its text would suggest a bug
+				p = "it is too short, or a page has invalid content"
+			}
 			err = &CorruptError{m.name, -1, fmt.Sprintf("reading it failed: %v", p)}
 		}
 	}()

@@ -62,10 +62,13 @@ func (d *decoder) header() Header {
 // Info describes a checkpoint file completely.
 type Info struct {
 	Header
-	File string   // name in the data directory; empty for a checkpoint of another member
+	File string   // name in the data directory; ParseInfo leaves it empty
 	Size int64    // bytes
 	Sum  [32]byte // the SHA-256 in its trailer
 }
+
+// Name returns the name that the file has in the data directory of any member.
+func (i *Info) Name() string { return checkpointFile(i.Index, i.Sum) }
 
 // Append appends the info without the file name, for another member that will receive the checkpoint.
 func (i *Info) Append(b []byte) []byte {

@@ -113,6 +113,14 @@ func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
 		if isSystemFile(i) || i.Name == AdminSocket || (i.Name == journalName && i.Mode.IsDir()) {
 			continue
 		}
+		if original := originalOf(i.Name); original != "" {
+			if err := checkCopy(dir, i.Name, original, infos); err != nil {
+				return err
+			}
+			log.Warn("ignoring a file that another program has made of one of coord's: keep that program out of the data directory, and delete the file",
+				"file", path.Join(dir, i.Name))
+			continue
+		}
 		if err := checkFile(dir, i); err != nil {
 			return err
 		}
@@ -139,6 +147,40 @@ func checkFile(dir string, i vfs.Info) error {
 	return nil
 }
 
+// originalOf returns the file of a store from which a program such as gzip or logrotate has made the file with this name, or "".
+func originalOf(name string) string {
+	if isOwnFile(name) || strings.HasSuffix(name, tempSuffix) { // a start deletes the latter
+		return ""
+	}
+	for i, c := range name {
+		if (c == '.' || c == '-') && isOwnFile(name[:i]) {
+			return name[:i]
+		}
+	}
+	return ""
+}
+
+// checkCopy returns an error if a start may need the original of a compressed or renamed file. It doesn't if the member was running
+// at that time: the member has then written the file again, or has replaced it by a checkpoint.
+func checkCopy(dir, name, original string, infos []vfs.Info) error {
+	files := listingOf(infos)
+	replaced := slices.ContainsFunc(infos, func(i vfs.Info) bool { return i.Name == original })
+	switch {
+	case replaced, len(files.segments) == 0:
+	case segmentName.MatchString(original): // the start checks that the checkpoint leaves no gap
+		replaced = len(files.checkpoints) > 0 && original < files.segments[0]
+	case checkpointName.MatchString(original): // the start checks that the current one exists
+		replaced = len(files.checkpoints) > 0
+	default:
+		replaced = original != manifestName && original != markName
+	}
+	if replaced {
+		return nil
+	}
+	return &RefusedError{path.Join(dir, name), "another program has compressed or renamed " + original,
+		"undo that while the member is stopped, for example with gunzip, and keep that program out of the data directory"}
+}
+
 // refuseCreation adds advice to an error of creating the directory. err may be nil.
 func refuseCreation(dir string, err error) error {
 	switch {
@@ -153,14 +195,17 @@ func refuseCreation(dir string, err error) error {
 
 // refuseAccess adds advice to an error of the operating system about the directory or a file in it.
 func refuseAccess(dir string, err error) error {
+	const remount = "mount the volume for writing; if it became read-only after errors (see dmesg), unmount it and run fsck first"
 	switch {
+	case errors.Is(err, syscall.EPERM): // a wrong owner or mode causes EACCES
+		return &RefusedError{dir, err.Error(), "the directory or its files are probably immutable (see lsattr): run chattr -R -i " + shellWord(dir)}
 	case errors.Is(err, fs.ErrPermission):
 		return &RefusedError{dir, err.Error(), fmt.Sprintf("give the directory and its files to the user that runs coord: chown -R %d %s && chmod -R u+rwX %[2]s", os.Geteuid(), shellWord(dir))}
 	case errors.Is(err, syscall.EROFS) && platform.Current().Name == platform.Systemd:
 		return &RefusedError{dir, err.Error(), "the unit lets coord write only to a few directories: run systemctl edit coord, " +
-			"and add ReadWritePaths=" + shellWord(dir) + " under [Service]; also check that the volume is mounted for writing"}
+			"and add ReadWritePaths=" + shellWord(dir) + " under [Service]; if that is done, " + remount}
 	case errors.Is(err, syscall.EROFS):
-		return &RefusedError{dir, err.Error(), "mount the volume so that coord can write to it, or use another directory"}
+		return &RefusedError{dir, err.Error(), remount}
 	}
 	return fmt.Errorf("couldn't use the data directory %s: %w", dir, err)
 }

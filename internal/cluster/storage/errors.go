@@ -20,6 +20,24 @@ var ErrMoved = errors.New("the open log file was deleted, shortened or moved out
 // ErrLost marks the error for a file that is missing, damaged or unreadable. The store goes on; see [Store.Repair].
 var ErrLost = errors.New("a file is lost")
 
+// lost marks an error as an ErrLost, and keeps its text: that says what is wrong with the file.
+type lost struct{ error }
+
+func (e lost) Unwrap() []error { return []error{e.error, ErrLost} }
+
+// MovedError says that the data directory no longer has the open files of the store, which therefore leaves it alone.
+type MovedError struct {
+	Dir string
+	To  string // the directory that has these files now; empty if they are deleted, or if the system doesn't tell
+}
+
+func (e *MovedError) Error() string {
+	if e.To != "" {
+		return fmt.Sprintf("%s was moved to %s", e.Dir, e.To)
+	}
+	return fmt.Sprintf("%s was moved or replaced, and no longer has the member's open files", e.Dir)
+}
+
 // ErrNoFiles marks an error of a process or system without a free file descriptor. The call can be repeated.
 var ErrNoFiles = errors.New("out of file descriptors")
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -66,7 +67,7 @@ func (f *faults) tempFailed(err error) error {
 	if isUncertain(err) || shortage(err) != nil {
 		return f.classify(err)
 	}
-	return fmt.Errorf("%w: %w", ErrLost, err)
+	return lost{err}
 }
 
 // readFailed reports a file that the next start needs, and that is missing, short, damaged or unreadable.
@@ -75,15 +76,36 @@ func (f *faults) readFailed(fsys vfs.FS, name string, err error) error {
 		return lack
 	}
 	if _, statErr := fsys.Stat(name); errors.Is(statErr, fs.ErrPermission) {
-		return fmt.Errorf("%w: %w", ErrLost, err) // the directory is inaccessible, which says nothing about the file
+		return lost{err} // the directory is inaccessible, which says nothing about the file
+	}
+	if isWriteProtected(err) && probeWriting(fsys, path.Dir(name)) != nil {
+		return lost{err} // the same for a read-only directory, which Repair reports
 	}
 	return f.damage(name, err)
+}
+
+// isWriteProtected reports whether an error comes from a read-only file system or an immutable file. Reads get it too, because files
+// are opened for both.
+func isWriteProtected(err error) bool {
+	return errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EPERM)
+}
+
+// probeWriting returns an error if a data directory is write-protected. It changes nothing. access(2) wouldn't do: it allows writes
+// to an ext4 that has stopped after an error.
+func probeWriting(fsys vfs.FS, dir string) error {
+	f, err := fsys.Open(path.Join(dir, markName))
+	if err == nil {
+		f.Close()
+	} else if isWriteProtected(err) {
+		return err
+	}
+	return nil
 }
 
 // damage records that a file has to be replaced, and returns the reason as an ErrLost.
 func (f *faults) damage(name string, err error) error {
 	if !errors.Is(err, ErrLost) {
-		err = fmt.Errorf("%w: %w", ErrLost, err)
+		err = lost{err}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

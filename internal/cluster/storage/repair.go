@@ -47,6 +47,9 @@ func (s *Store) Repair() Loss {
 	if err := s.claimDirectory(); err != nil {
 		return Loss{Unwritable: err, Err: err}
 	}
+	if err := probeWriting(s.fs, s.dir); err != nil { // an idle member has no write that would fail
+		_ = s.writeFailed(err)
+	}
 	failed := s.failed.Load()
 	err := s.repairOpenFiles(failed != nil)
 	if err == nil && failed != nil {
@@ -100,7 +103,7 @@ func (s *Store) claimDirectory() error {
 		infos, err := s.fs.List(s.dir)
 		taken := slices.ContainsFunc(infos, func(i vfs.Info) bool { return i.Name == lockName || i.Name == markName })
 		if taken || !w.f.Deleted() || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
-			return fmt.Errorf("%s was moved or replaced, and no longer has the member's open files", s.dir)
+			return &MovedError{s.dir, s.movedTo()}
 		}
 		if err := s.fs.MkdirAll(s.dir); err != nil {
 			return fmt.Errorf("%s was deleted, and couldn't be created again: %w", s.dir, err)
@@ -117,6 +120,24 @@ func (s *Store) claimDirectory() error {
 	s.lock, s.lockPin = lock, vfs.NewPin(s.fs, s.path(lockName))
 	s.logRewritten(s.path(lockName), errors.New("it was deleted"))
 	return nil
+}
+
+// Whereabouts reports whether the data directory is the one that the store has locked. If not, movedTo is as in MovedError.
+func (s *Store) Whereabouts() (inPlace bool, movedTo string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.lockPin.Moved() {
+		return true, ""
+	}
+	return false, s.movedTo()
+}
+
+// movedTo needs mu.
+func (s *Store) movedTo() string {
+	if name := s.lockPin.Find(s.lock); name != "" {
+		return path.Dir(name)
+	}
+	return ""
 }
 
 // repairOpenFiles replaces the open files that are lost, and those of the log if a write has failed. It needs mu.

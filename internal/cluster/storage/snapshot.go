@@ -104,7 +104,7 @@ func writeCheckpoint(w io.Writer, h *Header, fill func(io.Writer) error) (*Info,
 // nameCheckpoint renames a complete and synced file to its final name, and returns info with that name.
 func (s *Store) nameCheckpoint(temp string, info *Info) (*Info, error) {
 	named := *info
-	named.File = checkpointFile(info.Index, info.Sum)
+	named.File = info.Name()
 	s.mu.Lock()
 	// Before the rename: otherwise release could delete the file for an equal checkpoint that has the same name.
 	s.pending = append(s.pending, &named)

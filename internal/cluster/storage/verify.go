@@ -61,15 +61,12 @@ func (v *verifier) file(name string, verify func(vfs.File) error) {
 		}
 		err = verify(slowFile{f, pin, v})
 	}
-	if err != nil && v.stopped == nil && !pin.Moved() && v.inOwnDirectory() {
+	if err == nil || v.stopped != nil || pin.Moved() {
+		return
+	}
+	if inPlace, _ := v.Whereabouts(); inPlace {
 		_ = v.readFailed(v.fs, name, err) // Repair returns it
 	}
-}
-
-func (s *Store) inOwnDirectory() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.lockPin.Moved()
 }
 
 // slowFile reads at the pace of a verifier.

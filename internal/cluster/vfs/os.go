@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -66,7 +67,16 @@ func (o osFS) MkdirAll(dir string) error {
 // osFile adds the missing methods to os.File.
 type osFile struct{ *os.File }
 
+// Finished counts the reads and syncs of real files that have ended in this process. It tells a slow disk from one that hangs.
+var Finished atomic.Uint64
+
+func (f osFile) ReadAt(p []byte, off int64) (int, error) {
+	defer Finished.Add(1)
+	return f.File.ReadAt(p, off)
+}
+
 func (f osFile) Sync() error {
+	defer Finished.Add(1)
 	if err := again(func() error { return datasync(f.File) }); err != nil {
 		return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 	}

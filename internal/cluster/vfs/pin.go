@@ -2,6 +2,8 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"syscall"
@@ -34,6 +36,22 @@ func (p Pin) Moved() bool {
 func (p Pin) Changed() bool {
 	moved, shorter := p.look()
 	return moved || shorter
+}
+
+// Find returns the name that the file has now, or "" if it has none or the system doesn't tell; only Linux does. open is the open file.
+func (p Pin) Find(open io.Closer) string {
+	f, ok := open.(*os.File)
+	if !ok || p.fs == nil {
+		return ""
+	}
+	name, err := os.Readlink(fmt.Sprint("/proc/self/fd/", f.Fd()))
+	if err != nil {
+		return ""
+	}
+	if now, err := p.fs.Stat(name); err != nil || !p.file.sameFile(now) { // the link of a deleted file has its last name
+		return ""
+	}
+	return name
 }
 
 func (p Pin) look() (moved, shorter bool) {
