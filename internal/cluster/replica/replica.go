@@ -374,15 +374,16 @@ func (r *Replica) Campaign() { r.enqueue(func(c *Core) { c.Campaign() }) }
 func (r *Replica) Leads() bool { return r.leader.Load() == r.opt.Config.Self }
 
 // HandOver transfers leadership to another member, and waits until that is done or ctx ends. It returns immediately if
-// this member doesn't lead, or if no other member can.
+// this member doesn't lead, or if no other member can. A member that can't write takes no part, and the others elect a leader themselves.
 func (r *Replica) HandOver(ctx context.Context) error {
 	begun := make(chan bool, 1)
-	if !r.Leads() || !r.enqueue(func(c *Core) { begun <- c.HandOver() }) {
+	leads := func() bool { return r.Leads() && r.blocked.Load() == nil }
+	if !leads() || !r.enqueue(func(c *Core) { begun <- c.HandOver() }) {
 		return nil
 	}
 	poll := time.NewTicker(5 * time.Millisecond)
 	defer poll.Stop()
-	for r.Leads() {
+	for leads() {
 		select {
 		case ok := <-begun:
 			if !ok {

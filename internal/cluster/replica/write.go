@@ -29,7 +29,7 @@ type blockage struct {
 	alone bool // see Core.Alone
 }
 
-var errBlocked = op.Errorf(op.Starting, "this member can't write to its data directory; ask another member, and run coord doctor for the cause")
+var errBlocked = op.Errorf(op.Starting, "this member can't write to its data directory; coord doctor has the cause and the repair")
 
 // noteBlockage updates r.blocked. The caller must be driving.
 func (r *Replica) noteBlockage() {
@@ -106,6 +106,7 @@ func (r *Replica) written(w core.Write, err error) error {
 		if r.refused == nil {
 			r.opt.Logger.Warn("couldn't write to the log; trying again on every tick", "error", err)
 			r.core.SetClock(r.opt.Now())
+			r.core.Refused()
 			r.core.HandOver()
 		}
 		r.refused = &refusedWrite{Write: w}

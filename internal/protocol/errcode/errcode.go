@@ -280,7 +280,7 @@ var table = map[op.Code]Info{
 		Go:      "Bring a majority of the members back; reads with Eventual still work.",
 	},
 	op.Starting: {
-		Title: "This member is still starting", Status: 503, Exit: 5, ZooKeeper: -4, Retry: AtOnce,
+		Title: "This member is starting, or can't serve for now", Status: 503, Exit: 5, ZooKeeper: -4, Retry: AtOnce,
 		HTTP:    "Ask another member, or wait until /readyz is 200; /readyz?verbose says what it waits for.",
 		Command: "coord status",
 		Go:      "Name other members as well, with WithEndpoints.",

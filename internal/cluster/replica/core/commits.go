@@ -113,7 +113,8 @@ func (m *commits) watchIndex() {
 	if c.committed != m.seen || c.committed >= end {
 		m.seen, m.stood = c.committed, 0
 	}
-	switch stuck := m.stuck() && c.isLeader(); {
+	// The advice of the condition is about the other members.
+	switch stuck := m.stuck() && c.isLeader() && !c.OnlyVoter() && !c.writes.running.refused; {
 	case stuck && !m.raised:
 		c.cfg.Raise(condition.NoCommit, "", "")
 		m.raised = true

@@ -31,7 +31,11 @@ func (s *slowness) init(c *Core) {
 // tick is also called while the core is paused.
 func (s *slowness) tick(skipped int) {
 	c := s.c
-	s.disk.add(c.latency.sync(), skipped)
+	if c.writes.running.refused {
+		s.disk.add(c.latency.syncs.typical(), skipped)
+	} else {
+		s.disk.add(c.latency.sync(), skipped)
+	}
 	if took := s.disk.judge(c, condition.SlowDisk); took != 0 {
 		cause := "a sync of the log takes " + rough(took)
 		if age := c.writes.age(); age >= 1000 {

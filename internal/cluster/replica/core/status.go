@@ -52,6 +52,8 @@ func (c *Core) serves() (bool, string) {
 		return false, c.fatal.Error()
 	case c.membership.removed():
 		return false, "this member was removed from the cluster"
+	case c.writes.running.refused && c.Paused():
+		return false, "this member can't write to its data directory"
 	case c.writes.stalled():
 		return false, "this member's disk has stalled"
 	case c.lead == 0 && c.truncatedLog.reason() != "":
@@ -106,7 +108,7 @@ func (c *Core) members() []op.MemberStatus {
 	add(c.conf.GetVoters(), false)
 	add(c.conf.GetLearners(), true)
 	slices.SortFunc(all, func(a, b op.MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
-	if c.isLeader() {
+	if c.isLeader() && !c.mayBeDeposed() {
 		last := c.lastIndex()
 		c.raft.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 			for i := range all {

@@ -49,6 +49,7 @@ type writes struct {
 type pendingWrite struct {
 	Write
 	barrier  bool
+	refused  bool              // see Core.Refused
 	dropped  uint64            // index of the first entry that a snapshot has replaced before it was written; 0 if none
 	bytes    int64             // that the entries take in the log
 	messages []*raftpb.Message // for Raft itself and for other members
@@ -242,10 +243,16 @@ func (c *Core) LastWrite() Write {
 	return Write{}
 }
 
+// Refused says that the disk has refused the current write, and that the driver will repeat it. The time until Persisted then says
+// nothing about the speed of the disk or of the other members.
+func (c *Core) Refused() { c.writes.running.refused = true }
+
 // Persisted says that the write is done. Call SetClock before it, and Ready after it.
 func (c *Core) Persisted() {
 	w := &c.writes
-	c.latency.wrote(w.running.Write, w.diskTime())
+	if !w.running.refused {
+		c.latency.wrote(w.running.Write, w.diskTime())
+	}
 	p := w.running
 	w.running = pendingWrite{messages: p.messages[:0]}
 	w.busy = false
