@@ -83,6 +83,8 @@ func backups(c *Cluster) []health.Finding {
 		age := timeOf(m.Time).Sub(timeOf(cmp.Or(m.LastBackup, m.Started)))
 		switch {
 		case !m.BacksUp:
+		case m.LastBackup == 0 && c.has(m.Name, condition.BackupUnusable): // it has written one, and the condition says what became of it
+			return nil
 		case age > m.BackupEvery+backupGrace, m.LastBackup == 0 && age > firstBackupGrace:
 			overdue = append(overdue, finding(condition.Warning, fmt.Sprintf("%s has written no backup for %s", m.Name, span(age)), now, c.Health.ReadLog(m.Name)))
 		case m.LastBackup == 0:

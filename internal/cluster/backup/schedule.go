@@ -50,6 +50,7 @@ type Schedule struct {
 	mu      sync.Mutex                  // held while the directory is in use
 	checked map[fileVersion]checkResult // files that needn't be read again
 	nodes   int64                       // in the newest valid backup
+	last    string                      // name of the backup that was written last, or found at the start
 	readAt  time.Time                   // when these were last forgotten
 	readFor time.Duration               // how long Verify has taken
 
@@ -132,7 +133,8 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 	if status.Ready {
 		s.checkOrigin(ctx, status, files, now)
 	}
-	if err != nil || !status.Ready || s.Newest() >= s.periodStart(status.Name, now).Unix() {
+	due := s.Newest() < s.periodStart(status.Name, now).Unix() || s.lostLast()
+	if err != nil || !status.Ready || !due {
 		return err
 	}
 	name := filepath.Join(s.Dir, fileName(status, now))
@@ -159,7 +161,7 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		return err
 	}
 	s.newest.Store(info.Time.Unix())
-	s.nodes = info.Nodes
+	s.nodes, s.last = info.Nodes, name
 	s.lacked, s.deleted = 0, 0
 	s.Conditions.Clear(condition.BackupUnusable, "")
 	s.Log.Info("wrote a backup", "file", name, "zxid", info.Zxid, "bytes", info.Bytes)
@@ -169,6 +171,12 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		}
 	}
 	return nil
+}
+
+// lostLast reports whether another program has deleted the last backup.
+func (s *Schedule) lostLast() bool {
+	_, err := os.Stat(s.last)
+	return s.last != "" && errors.Is(err, os.ErrNotExist)
 }
 
 // deletingHelps reports whether a backup has failed for lack of space that the old files can provide. The first of them, the newest
@@ -291,6 +299,9 @@ func (s *Schedule) list(status op.Status, now time.Time) (files []file, err erro
 func (s *Schedule) newestValid(files []file) int64 {
 	known, damage := s.checked, error(nil)
 	s.checked = map[fileVersion]checkResult{}
+	if s.lostLast() {
+		damage = fmt.Errorf("%s was deleted or moved; the member writes a new backup within a minute", s.last)
+	}
 	defer func() { s.Conditions.Set(condition.BackupUnusable, "", damage) }()
 	for _, f := range files {
 		stat, err := os.Stat(f.name)
@@ -308,6 +319,7 @@ func (s *Schedule) newestValid(files []file) int64 {
 		}
 		if result.err == nil {
 			s.nodes = result.nodes
+			s.last = cmp.Or(s.last, f.name)
 			return f.time.Unix()
 		}
 		damage = cmp.Or(damage, result.err)

@@ -227,3 +227,22 @@ func TestEmptyBackup(t *testing.T) {
 	expect("with data", noon, true)
 	expect("after the next backup", noon.Add(time.Hour), false)
 }
+
+// A deleted directory of backups is a condition until the next backup, which comes at once.
+func TestDeletedBackups(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	s := &Schedule{Source: source{}, Dir: filepath.Join(t.TempDir(), "backups"), Every: time.Hour, Keep: 2, Log: log, Conditions: condition.NewList(log)}
+	reported := func() bool {
+		return slices.ContainsFunc(s.Conditions.Current(), func(c condition.Condition) bool { return c.Kind == condition.BackupUnusable })
+	}
+	must(0, s.step(t.Context(), source{}.Status(), time.Now()))
+	must(0, os.RemoveAll(s.Dir))
+	s.Verify(t.Context())
+	if !reported() {
+		t.Errorf("after the deletion, the conditions are %+v, want that the backup is unusable", s.Conditions.Current())
+	}
+	must(0, s.step(t.Context(), source{}.Status(), time.Now()))
+	if reported() || s.Newest() == 0 {
+		t.Errorf("after the next step, the newest backup is from %d, and the conditions are %+v", s.Newest(), s.Conditions.Current())
+	}
+}
