@@ -7,7 +7,7 @@
 //
 // It stops them in this order: the front ends refuse new requests and send their clients to other members; the member
 // hands over its leadership; requests in progress are finished; the member stops. A member that reaches no majority
-// doesn't wait for the requests.
+// doesn't wait for the requests, and no stop waits for a disk that hangs.
 //
 // The long-lived goroutines of a member are:
 //   - the loop that drives the core, and jobs that write a checkpoint or the event history (one of each at a time), or send a

@@ -150,6 +150,7 @@ func (s *server) open(spec Member) (*running, error) {
 	}
 	r := &running{member: m, listener: ln, admin: spec.Admin, certs: spec.certs, backups: s.backupSchedule(spec, m, metrics)}
 	r.next = &nextStart{conditions: spec.conditions, running: s.optionsOf(spec), member: m, asked: make(chan chan struct{})}
+	r.next.noSocket.List = spec.conditions
 	if !s.Development {
 		checkStorage(r.next.running, spec.conditions)
 		r.next.public = r.next.running.PublicAddress()
@@ -177,10 +178,11 @@ func (s *server) open(spec Member) (*running, error) {
 		r.zk.attach(m, spec, s.Options, c)
 	}
 	if !spec.Memory {
-		if r.admin, err = listenAdmin(spec.Dir); err != nil && !s.Development {
+		if r.next.socket, err = listenAdmin(spec.Dir); err == nil {
+			r.admin = r.next.socket
+		} else if !s.Development {
 			spec.conditions.Set(condition.NoAdminSocket, "", err)
 		}
-		r.next.socket = err == nil
 	}
 	if spec.plain != "" {
 		if r.plain, err = Listen(spec.plain); err != nil {
@@ -281,6 +283,7 @@ func closeAll(listeners ...net.Listener) {
 
 func (r *running) close() {
 	closeAll(r.listener, r.plain, r.admin)
+	r.next.socket.remove()
 	r.zk.close()
 	if r.dns != nil {
 		r.dns.Close()

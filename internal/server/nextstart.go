@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -29,11 +26,12 @@ type nextStart struct {
 	conditions *condition.List
 	running    *config.Config // DataDir is empty for a member in memory
 	member     checkedMember
-	socket     bool   // the member has opened its administration socket
-	public     string // an address at which other machines reach the member without a certificate; may be empty
+	socket     *adminSocket // nil if the member has none
+	public     string       // an address at which other machines reach the member without a certificate; may be empty
 
-	asked chan chan struct{} // see update
-	last  faults
+	asked    chan chan struct{} // see update
+	last     faults
+	noSocket condition.Slot
 }
 
 // checkedMember is the part of member.Member that nextStart uses.
@@ -41,9 +39,10 @@ type checkedMember interface {
 	Status() op.Status
 	Access() *fsm.Access
 	RepairFiles() error
+	Whereabouts() (inPlace bool, movedTo string)
 }
 
-// run checks until ctx ends, which must be before the front ends stop.
+// run checks until ctx ends, which must be before the front ends stop. It also restores the administration socket.
 func (n *nextStart) run(ctx context.Context) {
 	for tick := time.Tick(nextStartInterval); ; {
 		select {
@@ -81,11 +80,7 @@ func (n *nextStart) update(ctx context.Context) {
 func (n *nextStart) check(ctx context.Context) {
 	status := n.member.Status()
 	found := n.faults(&status)
-	var noSocket error
-	if n.socket {
-		_, noSocket = os.Lstat(filepath.Join(n.running.DataDir, storage.AdminSocket))
-	}
-	if ctx.Err() != nil { // the stop may have removed the socket
+	if ctx.Err() != nil { // the stop may have closed what the checks look at
 		return
 	}
 	for option := range n.last {
@@ -95,11 +90,19 @@ func (n *nextStart) check(ctx context.Context) {
 		n.conditions.Set(condition.NextStart, option, err)
 	}
 	n.last = found
-	if n.socket {
-		n.conditions.Set(condition.NoAdminSocket, "", noSocket)
+	if n.socket != nil {
+		n.keepSocket()
 	}
 	if n.public != "" && status.Ready { // before that, the member may lack the rules
 		n.conditions.Set(condition.Option, "rules", checkOpen(n.public, n.member.Access()))
+	}
+}
+
+func (n *nextStart) keepSocket() {
+	if movedTo, err := n.socket.restore(n.member); err != nil {
+		n.noSocket.Raise(condition.NoAdminSocket, movedTo, err.Error())
+	} else {
+		n.noSocket.Clear()
 	}
 }
 

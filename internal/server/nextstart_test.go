@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"log/slog"
 	"net"
 	"os"
@@ -22,9 +21,13 @@ import (
 )
 
 type fakeMember struct {
-	status op.Status
-	access *fsm.Access
+	status  op.Status
+	access  *fsm.Access
+	away    bool // its directory is moved or replaced
+	movedTo string
 }
+
+func (m *fakeMember) Whereabouts() (bool, string) { return !m.away, m.movedTo }
 
 func (m *fakeMember) Status() op.Status   { return m.status }
 func (m *fakeMember) Access() *fsm.Access { return m.access }
@@ -47,7 +50,7 @@ func TestNextStart(t *testing.T) {
 	must(t, flags.Parse([]string{"--config", "coord.yaml", "--backup-dir", "backups"}))
 	must(t, options.Load(flags, func(string) (string, bool) { return "", false }))
 	member := &fakeMember{status: op.Status{Members: make([]op.MemberStatus, 3)}}
-	next := &nextStart{conditions: condition.NewList(slog.New(slog.DiscardHandler)), running: options, member: member, socket: true}
+	next := &nextStart{conditions: condition.NewList(slog.New(slog.DiscardHandler)), running: options, member: member}
 	expect := func(what, option, cause string) {
 		t.Helper()
 		next.check(t.Context())
@@ -62,22 +65,12 @@ func TestNextStart(t *testing.T) {
 		{"certs/n1/tls.key", "moved", "tls-dir", "tls.key"},
 		{"coord.yaml", "moved", "config", "coord.yaml"},
 		{"logs", "moved", "audit-log", "logs"},
-		{"data/admin.sock", "moved", "", "admin.sock"},
 	} {
 		must(t, os.Rename(c.from, c.to))
 		expect("after "+c.from+" was moved to "+c.to, c.option, c.cause)
 		must(t, os.Rename(c.to, c.from))
 		expect("after "+c.from+" was moved back", "", "")
 	}
-
-	stopped, stop := context.WithCancel(t.Context())
-	stop()
-	must(t, os.Rename("data/admin.sock", "moved"))
-	next.check(stopped)
-	if got := next.conditions.Current(); len(got) > 0 {
-		t.Errorf("a member that has closed its socket to stop has the conditions %+v, want none", got)
-	}
-	must(t, os.Rename("moved", "data/admin.sock"))
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)

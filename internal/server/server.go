@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
@@ -53,7 +56,26 @@ type server struct {
 
 // Run serves until ctx ends or a member fails. The package comment has the order in which it starts and stops the parts.
 func Run(ctx context.Context, c Config) error {
-	s := &server{Config: c, loaded: *c.Options}
+	for loaded := *c.Options; ; *c.Options = loaded {
+		err := (&server{Config: c, loaded: loaded}).runWatched(ctx)
+		// Members that the caller has described can't start again, because their listeners are closed.
+		if !errors.Is(err, member.ErrNoState) || len(c.Members) > 0 || ctx.Err() != nil {
+			return err
+		}
+		c.Log.Warn("starting again with the old state, to get another snapshot; if this repeats, check the disk")
+	}
+}
+
+func (s *server) runWatched(ctx context.Context) error {
+	serve := func(life context.Context, endLife func()) error { return s.prepareAndRun(ctx, life, endLife) }
+	if s.Guest { // its process goes on, so nothing may stay behind
+		return serve(context.WithCancel(context.WithoutCancel(ctx)))
+	}
+	return stopWatch{s.Options.HandOverTimeout + s.Options.Limits.DrainTimeout, vfs.Finished.Load}.run(ctx, serve)
+}
+
+func (s *server) prepareAndRun(ctx, life context.Context, stop func()) error {
+	defer stop()
 	if !s.Guest {
 		if err := enforceCoreLimit(); err != nil {
 			s.Log.Warn("couldn't turn off core dumps", "error", err)
@@ -84,13 +106,14 @@ func Run(ctx context.Context, c Config) error {
 		defer file.Close()
 		s.Audit = file
 	}
-	return s.run(ctx)
+	return s.run(ctx, life, stop)
 }
 
 // conditions returns the list for what concerns the whole process.
 func (s *server) conditions() *condition.List { return s.Members[0].conditions }
 
-func (s *server) run(ctx context.Context) error {
+// run serves clients until ctx ends, and then calls stop, which ends life and with it the members.
+func (s *server) run(ctx, life context.Context, stop func()) error {
 	hangups := make(chan os.Signal, 1)
 	if !s.Guest {
 		signal.Notify(hangups, syscall.SIGHUP)
@@ -108,8 +131,6 @@ func (s *server) run(ctx context.Context) error {
 		}
 		running = append(running, r)
 	}
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
 	g, life := errgroup.WithContext(life)
 	clients, clientsGone := context.WithCancel(context.WithoutCancel(ctx)) // outlasts a member that stops first
 	defer clientsGone()
@@ -117,8 +138,16 @@ func (s *server) run(ctx context.Context) error {
 		g.Go(func() error { gcpace.Run(life); return nil })
 		g.Go(func() error { watchMemory(life, running); return nil })
 	}
+	checking, stopChecking := context.WithCancel(life)
+	defer stopChecking()
 	for _, r := range running {
 		g.Go(func() error { return r.member.Run(life) })
+		g.Go(func() error { // this may wait for the disk, so the front ends don't wait for it
+			r.next.run(checking)
+			<-clients.Done()
+			r.next.socket.remove()
+			return nil
+		})
 		if r.backups != nil {
 			g.Go(func() error { r.backups.Run(life); return nil })
 		}
@@ -140,7 +169,7 @@ func (s *server) run(ctx context.Context) error {
 	g.Go(func() error {
 		defer stop()
 		defer clientsGone()
-		return s.serveFrontends(ctx, life, running)
+		return s.serveFrontends(ctx, life, running, stopChecking)
 	})
 	s.announce()
 	return g.Wait()
@@ -181,14 +210,11 @@ func (s *server) logEdits() {
 }
 
 // serveFrontends serves clients until ctx ends. It also stops if a member fails, which ends life.
-func (s *server) serveFrontends(ctx, life context.Context, all []*running) error {
+func (s *server) serveFrontends(ctx, life context.Context, all []*running, stopChecking func()) error {
 	serving, stopServing := context.WithCancel(life)
 	defer stopServing()
-	checking, stopChecking := context.WithCancel(serving)
-	defer stopChecking()
 	var g errgroup.Group
 	for i, r := range all {
-		g.Go(func() error { r.next.run(checking); return nil })
 		g.Go(func() error { return r.serve(serving) })
 		if r.plain != nil {
 			g.Go(func() error { return r.http.Serve(serving, r.plain) })

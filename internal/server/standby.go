@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
@@ -28,6 +29,21 @@ func standbyMark(spec Member) string { return filepath.Join(spec.Dir, storage.St
 func wasStandby(spec Member) bool {
 	_, err := os.Stat(standbyMark(spec))
 	return err == nil && !spec.Memory
+}
+
+// keepMark creates the mark unless it exists. It leaves a directory alone that isn't the member's own at the moment.
+func (r *running) keepMark(spec Member) {
+	if spec.Memory || wasStandby(spec) {
+		return
+	}
+	if inPlace, _ := r.member.Whereabouts(); !inPlace {
+		return
+	}
+	err := os.WriteFile(standbyMark(spec), nil, 0o600)
+	if err == nil {
+		err = vfs.OS().SyncDir(spec.Dir)
+	}
+	reportMark(spec, err)
 }
 
 // reportMark takes the result of a change of the mark.
@@ -58,13 +74,13 @@ func (r *running) serveZooKeeper(ctx context.Context, spec Member) error {
 		wait()
 		r.zk.close()
 		spec.conditions.Clear(condition.ZooKeeperPortTaken, "")
-		reportMark(spec, os.WriteFile(standbyMark(spec), nil, 0o600))
 		var checked time.Time
 		opened := func() bool {
 			if !current() {
 				return false
 			}
-			if time.Since(checked) > time.Second { // ZooKeeper's clients go on to change ACLs
+			if time.Since(checked) > time.Second { // ZooKeeper's clients go on to change ACLs, and the mark may be deleted
+				r.keepMark(spec)
 				spec.conditions.Set(condition.StandbyWithoutPort, "", r.zk.canServe(v))
 				checked = time.Now()
 			}

@@ -124,21 +124,25 @@ func (m *machine) start() {
 	go func() { ended <- running.Run(ctx) }()
 }
 
-// halt stops a member as SIGTERM does.
-func (m *machine) halt() {
+// halt stops a member as SIGTERM does, and returns the result of one that can't write.
+func (m *machine) halt() (unwritable error) {
 	if m.Member == nil {
-		return
+		return nil
 	}
 	m.stop()
 	m.Member = nil
 	select {
 	case err := <-m.ended:
-		if err != nil && !errors.Is(err, storage.ErrDisk) {
+		if errors.Is(err, storage.ErrDisk) || errors.As(err, new(*storage.MovedError)) {
+			return err
+		}
+		if err != nil {
 			m.c.t.Errorf("the stop of %s has failed: %v", m.name, err)
 		}
 	case <-time.After(patience):
 		m.c.t.Errorf("the stop of %s hangs", m.name)
 	}
+	return nil
 }
 
 func (c *cluster) running() []*machine {

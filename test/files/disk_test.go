@@ -116,7 +116,7 @@ func (d *disk) hook(o vfs.Op) (fault vfs.Fault) {
 	spring()
 	d.change(func() {
 		switch {
-		case d.readOnly && o.Changes():
+		case d.readOnly && (o.Changes() || o.Kind == vfs.OpOpen): // all files are opened for writing
 			fault.Err = syscall.EROFS
 		case d.failSync && o.Kind == vfs.OpSync && !strings.Contains(o.Name, "journal"):
 			fault.Err, d.failSync = syscall.EIO, false

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
@@ -63,7 +64,80 @@ func TestUnwritableMemberStaysUseful(t *testing.T) {
 		if cause := r.subject.has(condition.NextStart); cause != "" {
 			t.Errorf("the member reports lost files, although they have every acknowledged write: %s", cause)
 		}
+		if reason := r.subject.Status().Reason; !strings.Contains(reason, "can't write") {
+			t.Errorf("the member isn't ready because %q, want that it can't write", reason)
+		}
+		r.must(r.subject.HandOver(ctx))
+		r.makeWritable()
+		r.write(1)
+		time.Sleep(10 * time.Second)
+		for _, wrong := range []*condition.Kind{condition.SlowDisk, condition.NoCommit} {
+			if r.logged(wrong.Problem) > 0 {
+				t.Errorf("the member has logged %q", wrong.Problem)
+			}
+		}
 	})
+}
+
+// A read-only directory is reported although nothing is written, and none of its files counts as lost.
+func TestIdleReadOnlyMember(t *testing.T) {
+	prepared(t, cell{"directory", "read-only", "idle", "single"}, func(t *testing.T, r *run) {
+		r.strike()
+		time.Sleep(time.Minute)
+		if lost := r.subject.has(condition.NextStart); lost != "" || r.subject.has(condition.DirectoryMoved) == "" {
+			t.Errorf("the conditions are %+v, want only that the member can't write", r.subject.Status().Conditions)
+		}
+		r.makeWritable()
+		r.write(1)
+	})
+}
+
+// A member that is stopped while its directory is elsewhere says where that is.
+func TestStopAfterMove(t *testing.T) {
+	prepared(t, cell{role: "single"}, func(t *testing.T, r *run) {
+		m := r.subject
+		r.must(os.Rename(m.dir, m.dir+"-moved"))
+		err := m.halt()
+		moved, ok := errors.AsType[*storage.MovedError](err)
+		if !ok || !strings.HasSuffix(moved.To, "/n1-moved") {
+			t.Fatalf("the stop returns %v, want the new place of the directory", err)
+		}
+		r.must(os.Rename(moved.To, m.dir))
+		m.start()
+		r.settle(m)
+	})
+}
+
+// A file that is compressed while the member runs is replaced, and the result doesn't stop a start. If the member is down, the start says
+// what to undo.
+func TestCompressedFiles(t *testing.T) {
+	for _, kind := range []string{"old-log", "newest-log", "checkpoint", "manifest", "directory"} {
+		t.Run(kind, func(t *testing.T) {
+			prepared(t, cell{role: "single"}, func(t *testing.T, r *run) {
+				m := r.subject
+				compress := func(suffix string) {
+					for _, name := range save(m.dir).pick(kind) {
+						content, err := os.ReadFile(m.dir + "/" + name)
+						if err == nil && !strings.HasSuffix(name, ".gz") { // not a file of the journal
+							r.must(errors.Join(os.WriteFile(m.dir+"/"+name+suffix, content, 0o600), os.Remove(m.dir+"/"+name)))
+						}
+					}
+				}
+				compress(".gz")
+				r.expectRecovery()
+				r.must(storage.CheckDir(m.dir))
+				r.killAll()
+				m.start()
+				r.settle(m)
+				r.write(40)
+				r.must(m.halt())
+				compress(".1")
+				if err := storage.CheckDir(m.dir); err == nil || !strings.Contains(err.Error(), "gunzip") {
+					t.Errorf("CheckDir without the original = %v, want advice to decompress it", err)
+				}
+			})
+		})
+	}
 }
 
 // While files are lost and can't be replaced, the conditions say that data is only in memory.

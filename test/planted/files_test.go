@@ -22,6 +22,18 @@ func init() {
 		{"files-no-background-reading", "a member never reads its files until it needs them", []edit{
 			{member + "/files.go", `verifying.Go(func() { m.verifyFiles(running) })`, ``},
 		}, "test/files:DamagedHistory"},
+		{"files-stop-hides-loss", "a member that stops without its directory reports success", []edit{
+			{member + "/files.go", `return &LossError{loss.Err}`, `return nil`},
+		}, "test/files:StopAfterMove"},
+		{"files-read-only-is-lost", "the files of a read-only directory count as lost", []edit{
+			{storage + "/faults.go", `isWriteProtected(err) && probeWriting`, `false && probeWriting`},
+		}, "test/files:IdleReadOnly"},
+		{"files-refusal-is-slow", "the time for which a write was refused counts as that of a sync", []edit{
+			{core + "/writes.go", `c.writes.running.refused = true`, ``},
+		}, "test/files:UnwritableMember"},
+		{"files-slow-stop-gives-up", "a stop gives up on a disk that is only slow", []edit{
+			{"internal/server/stop.go", `seen, idle = now, -1`, `seen = now`},
+		}, "internal/server:StopWatch"},
 		{"files-deletion-frees-nothing", "no checkpoint follows a large deletion", []edit{
 			{core + "/checkpoints.go", `q.burden.peak = max(q.burden.peak, c.machine.Size())`, ``},
 		}, "test/files:RoomAfterDeletion"},

@@ -19,7 +19,7 @@ const (
 	ExitUnavailable = 5
 	ExitDenied      = 6
 	ExitHistoryGone = 7
-	ExitDisk        = 74 // serve, dev: a write to the data directory failed (EX_IOERR)
+	ExitDisk        = 74 // serve, dev: the data directory couldn't be written (EX_IOERR)
 	ExitDamaged     = 65 // serve, dev: the data directory is damaged or not this member's (EX_DATAERR)
 )
 

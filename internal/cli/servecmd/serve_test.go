@@ -15,8 +15,10 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/server"
 )
 
 // TestExplain: what can be wrong with a machine when a member starts has something to do about it, and an exit code.
@@ -27,6 +29,7 @@ func TestExplain(t *testing.T) {
 	for err, code := range map[error]int{
 		syscall.EADDRINUSE: command.ExitOther, syscall.EADDRNOTAVAIL: command.ExitOther, syscall.EACCES: command.ExitOther, syscall.ENOENT: command.ExitOther,
 		syscall.ENOTDIR: command.ExitOther, syscall.EROFS: command.ExitOther, storage.ErrDisk: command.ExitDisk,
+		&member.LossError{Err: &storage.CorruptError{}}: command.ExitDisk, server.ErrHung: command.ExitDisk,
 		errors.Join(storage.ErrDisk, syscall.EROFS): command.ExitDisk, errors.Join(storage.ErrDisk, syscall.EACCES): command.ExitDisk,
 	} {
 		got, ok := errors.AsType[*command.Error](explain(fmt.Errorf("couldn't do it: %w", err)))

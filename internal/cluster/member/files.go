@@ -40,14 +40,14 @@ type files struct {
 }
 
 // keepFiles repairs the files whenever the store has met a problem, and looks for problems regularly. It returns when ctx ends, or after a
-// last repair when stop ends.
-func (m *Member) keepFiles(ctx, stop context.Context) {
+// last repair when stop ends. If that repair fails, it returns a LossError.
+func (m *Member) keepFiles(ctx, stop context.Context) error {
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(stop, cancel)()
 	if m.cfg.Memory {
 		<-running.Done()
-		return
+		return nil
 	}
 	var verifying sync.WaitGroup
 	verifying.Go(func() { m.verifyFiles(running) })
@@ -71,10 +71,20 @@ func (m *Member) keepFiles(ctx, stop context.Context) {
 		}
 	}
 	verifying.Wait()
-	if ctx.Err() == nil && m.replica.Load() != nil {
-		m.repairBeforeStop(ctx)
+	if ctx.Err() != nil || m.replica.Load() == nil {
+		return nil
 	}
+	return m.repairBeforeStop(ctx)
 }
+
+// LossError is the result of a member that has stopped without the files that its next start needs.
+type LossError struct{ Err error }
+
+func (e *LossError) Error() string {
+	return "the member has stopped without the files that its next start needs: " + e.Err.Error()
+}
+
+func (e *LossError) Unwrap() error { return e.Err }
 
 // awaitsCheckpoint reports whether a checkpoint can end a loss.
 func awaitsCheckpoint(loss storage.Loss) bool {
@@ -97,7 +107,7 @@ func (m *Member) verifyFiles(ctx context.Context) {
 	}
 }
 
-func (m *Member) repairBeforeStop(ctx context.Context) {
+func (m *Member) repairBeforeStop(ctx context.Context) error {
 	reading, cancel := context.WithTimeout(ctx, lastVerifyTime)
 	defer cancel()
 	_ = m.store.Verify(false, func(int) error { return reading.Err() }) // a large member verifies only a part
@@ -108,9 +118,13 @@ func (m *Member) repairBeforeStop(ctx context.Context) {
 		loss = m.repair()
 	}
 	if loss.Err != nil {
-		m.log.Error("the member stops without the files that its next start needs", "error", loss.Err)
+		return &LossError{loss.Err}
 	}
+	return nil
 }
+
+// Whereabouts is [storage.Store.Whereabouts].
+func (m *Member) Whereabouts() (inPlace bool, movedTo string) { return m.store.Whereabouts() }
 
 // RepairFiles looks for the files that the next start needs, replaces lost ones from memory, and updates the conditions. It returns why
 // that start would still fail. A lost checkpoint or log takes several calls, between which the member writes a checkpoint. A running member
@@ -129,15 +143,17 @@ func (m *Member) repair() storage.Loss {
 	defer m.files.mu.Unlock()
 	loss := m.store.Repair()
 	m.disk.forgetLostHistory(m.files.history)
+	cause := loss.Err
 	switch {
 	case !awaitsCheckpoint(loss):
 	case r.FilesLost(loss.LogUpTo, loss.NeedsCheckpoint) && m.store.DropLog(loss.LogUpTo) == nil: // otherwise the next call tries again
 		m.log.Warn("a checkpoint has replaced lost or damaged log files", "error", loss.Err)
 		loss = m.store.Repair()
+		cause = loss.Err
 	default:
-		loss.Err = fmt.Errorf("%w; a new checkpoint is on its way", loss.Err)
+		cause = fmt.Errorf("%w; a new checkpoint is on its way", cause)
 	}
-	m.conditions.Set(condition.NextStart, condition.LostFiles, loss.Err)
+	m.conditions.Set(condition.NextStart, condition.LostFiles, cause)
 	m.conditions.Set(condition.DirectoryMoved, "", loss.Unwritable)
 	return loss
 }
@@ -171,7 +187,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Append also reports a write for which the file system has no space. The replica repeats it, and sees only a disk that has stalled.
+// Append also reports a write for which the file system has no space. The replica repeats it, and doesn't know the cause.
 func (r checkpointDisk) Append(hs *raftpb.HardState, entries []*raftpb.Entry, sync bool) error {
 	err := r.Disk.Append(hs, entries, sync)
 	full := errors.Is(err, storage.ErrNoSpace)

@@ -162,6 +162,8 @@ func TestEmptiedDirectoryIsLeftAlone(t *testing.T) {
 	if entries, _ := os.ReadDir(x.cfg.Dir); err == nil || len(entries) > 0 {
 		t.Errorf("RepairFiles returns %v and creates %v, want an error and no file", err, entries)
 	}
+	must(t, os.Remove(x.cfg.Dir))
+	must(t, os.Rename(x.cfg.Dir+"-old", x.cfg.Dir))
 }
 
 // A file system that has free bytes and no inodes is reported with its error.

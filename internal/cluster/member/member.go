@@ -324,18 +324,19 @@ func (m *Member) Close() error { return m.store.Close() }
 // Run runs the member until stop ends, and then returns nil, or until an error. It closes the data directory.
 func (m *Member) Run(stop context.Context) (err error) {
 	defer m.stopped.Store(true)
+	var loss error
 	defer func() {
 		if err == nil {
 			err = unlessFileProblem(m.rememberPeers())
 		}
-		err = errors.Join(err, m.store.Close())
+		err = errors.Join(err, cmp.Or(loss, m.store.Close())) // after a loss, the error of Close has the same cause
 	}()
 	ctx, end := context.WithCancel(context.WithoutCancel(stop))
 	defer end()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer end() // the last repair needs the replica
-		m.keepFiles(ctx, stop)
+		loss = m.keepFiles(ctx, stop)
 		return nil
 	})
 	if m.cfg.Listener != nil {
@@ -549,7 +550,7 @@ func (m *Member) clock() replica.Clock {
 // HandOver transfers leadership to another member, if this one is the leader and there is another, and waits until that
 // is done or ctx ends.
 func (m *Member) HandOver(ctx context.Context) error {
-	if r := m.replica.Load(); r != nil {
+	if r := m.replica.Load(); r != nil && m.cfg.Listener != nil { // the only member needn't wait for a stalled core to say so
 		return r.HandOver(ctx)
 	}
 	return nil

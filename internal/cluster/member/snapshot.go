@@ -193,6 +193,7 @@ func parseHeader(b []byte, size int64) (h header, err error) {
 	if h.info, err = storage.ParseInfo(info); err != nil {
 		return h, err
 	}
+	h.info.File = h.info.Name() // for errors
 	switch {
 	case h.info.Index != h.message.GetSnapshot().GetMetadata().GetIndex():
 		return h, errors.New("it has two different indexes")
@@ -233,7 +234,7 @@ func (d *Disk) Receive(head []byte, size int64, from Arrival) (*replica.Received
 	} else {
 		a.in.Abort()
 	}
-	return nil, fmt.Errorf("couldn't receive a snapshot: %w", err)
+	return nil, err
 }
 
 // beginReceiving continues an interrupted transfer if it was the same checkpoint.
@@ -326,18 +327,24 @@ func (a *arriving) read(r io.Reader) (*fsm.Machine, error) {
 	return nil, err
 }
 
+// ErrNoState ends a member that has dropped its state for a snapshot, and then can't load that. Its directory still has the old state,
+// so it can be opened again, and then gets another snapshot.
+var ErrNoState = errors.New("the member has dropped its old state, and couldn't load the new one")
+
 // loadReceived loads the state of a snapshot, unless Receive has.
 func (d *Disk) loadReceived(in *replica.ReceivedSnapshot) error {
 	if in.Machine != nil {
 		return nil
 	}
 	f, err := d.Store.OpenReceived(in.Content.(*received).info)
-	if err != nil {
-		return err
+	if err == nil {
+		defer f.Close()
+		in.Machine, err = readState(io.NewSectionReader(f, 0, f.Info.Size), f.Info)
 	}
-	defer f.Close()
-	in.Machine, err = readState(io.NewSectionReader(f, 0, f.Info.Size), f.Info)
-	return err
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNoState, err)
+	}
+	return nil
 }
 
 // Read reads the next bytes of the checkpoint from the connection, and stores them.

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
@@ -89,10 +90,11 @@ func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) (e
 		defer func() { observer.CheckpointDone("receive", time.Since(start), err) }()
 	}
 	in, err := h.m.disk.Receive(t.Header, t.Size, t)
-	h.m.conditions.Set(condition.SnapshotFailed, "", err)
 	if err != nil {
+		h.m.conditions.Raise(condition.SnapshotFailed, "", fmt.Sprintf("from %s: %v", h.m.nameOf(from), err))
 		return err
 	}
+	h.m.conditions.Clear(condition.SnapshotFailed, "")
 	h.m.log.Info("received a snapshot", "peer", h.m.nameOf(from), "index", in.Message.GetSnapshot().GetMetadata().GetIndex(), "chunks", len(in.History))
 	if in.Machine == nil {
 		h.m.loading.Add(1)

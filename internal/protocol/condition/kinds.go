@@ -143,8 +143,8 @@ var (
 	// whether its files also lack data.
 	DirectoryMoved = define(Kind{
 		Name: "data-dir", Severity: Critical, Error: true, Problem: "this member can't write to its data directory",
-		Repair: "repair the disk (see dmesg), or move the original directory back; the member then goes on by itself; otherwise replace it; " +
-			"if a majority is affected, stop none: first save the data with coord backup, and then restore that",
+		Repair: "move the directory back, or make it writable: the member then goes on by itself; " +
+			"before you stop it, for example for fsck, take a backup; coord doctor has the steps",
 	})
 	VolatileStorage = define(Kind{
 		Name: "storage", Severity: Note, Problem: "a directory is on storage that doesn't last",
@@ -219,7 +219,7 @@ var (
 	})
 	BackupUnusable = define(Kind{
 		ID: "backup-unusable", Name: "backup", Severity: Warning, Error: true, Problem: "the newest backup is unusable",
-		Repair: "check the disk of backup-dir, and take a backup now", Command: "coord backup coord.backup",
+		Repair: "check the disk of backup-dir, keep cleanup jobs out of it, and take a backup now", Command: "coord backup coord.backup",
 	})
 )
 
@@ -280,8 +280,10 @@ var (
 		Name: "keytab", Severity: Note, Lasts: 5 * time.Minute, Problem: "Kerberos logins fail, because their tickets name a newer key than the keytab has",
 		Repair: "put the service's newest key into the file of zk-keytab; the member needs no signal",
 	})
+	// NoAdminSocket has a subject if the socket was moved with the directory: its new path.
 	NoAdminSocket = define(Kind{
-		Name: "admin-socket", Severity: Note, Problem: "there is no administration socket", Repair: "repair the cause, and restart the member",
+		Name: "admin-socket", Severity: Note, Problem: "the data directory has no administration socket",
+		Repair: "repair the cause: the member then creates the socket again; if it never had one, restart it",
 	})
 )
 
