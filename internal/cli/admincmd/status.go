@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -105,9 +106,10 @@ func printReport(a *command.Invocation, r *health.Report) {
 	}
 	a.Out.Line("")
 	rows := [][]string{{"MEMBER", "ENDPOINT", "ROLE", "ZXID", "LAG", "VERSION", "STATE"}}
+	measured := slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Name == r.Leader && m.Answered() })
 	for _, v := range r.Members {
-		lag := "-" // unknown for a member that is down
-		if v.Zxid != "" || v.Up {
+		lag := "-" // unknown for a member that is down, and without the leader for one that doesn't serve
+		if (v.Answered() || v.Up) && (measured || v.Ready) {
 			lag = fmt.Sprint(v.Lag)
 		}
 		rows = append(rows, []string{

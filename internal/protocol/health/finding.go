@@ -81,7 +81,7 @@ func (m *Member) Has(k *condition.Kind, subject string) bool {
 	return slices.ContainsFunc(m.Conditions, func(c op.MemberCondition) bool { return c.Kind == k.ID && c.Subject == subject })
 }
 
-// holdsWrite reports whether the member repeats a write that has failed. Its other rules see a disk that has stalled.
+// holdsWrite reports whether the member repeats a write that has failed. Members of release 0.5 report a slow disk then too.
 func (m *Member) holdsWrite() bool {
 	return m.Has(condition.DirectoryMoved, "") || m.Has(condition.LowSpace, condition.LogWrite)
 }
@@ -129,9 +129,9 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "") || m.holdsWrite()
 	case condition.SlowDisk.ID:
 		return m.holdsWrite()
-	case condition.NextStart.ID: // a member doesn't replace the files of a directory that was moved
-		return slices.ContainsFunc(m.Conditions, func(x op.MemberCondition) bool { return x.Kind == condition.DirectoryMoved.ID && x.Cause == c.Cause })
-	case condition.NoAdminSocket.ID: // its advice to restart would lose what only the memory has
+	case condition.NextStart.ID:
+		return m.Has(condition.DirectoryMoved, "") && (c.Cause == m.cause(condition.DirectoryMoved, "") || c.Subject == dataDirOption)
+	case condition.NoAdminSocket.ID:
 		return m.Has(condition.DirectoryMoved, "")
 	case condition.NoCommit.ID:
 		return r.Voters-len(r.names(func(m *Member) bool { return !m.Learner && (!m.Up || m.holdsWrite()) })) < r.Needed &&
@@ -185,26 +185,11 @@ func (r *Report) findingOf(group []reported) Finding {
 	}
 	// Repair ends with the command, for clients that have no field for it.
 	f.Steps = []Step{{strings.TrimSuffix(c.Repair, ": "+c.Command), strings.Fields(c.Command)}}
-	if c.Kind == condition.NextStart.ID && c.Subject == condition.LostFiles {
-		r.adviseOnLostFiles(&f)
-	}
+	r.adviseOnFiles(&f, c.Subject)
 	if c.Name == condition.NotServing.Name {
 		f.Steps = append(f.Steps, r.ReadLog(c.by))
 	}
 	return f
-}
-
-// adviseOnLostFiles makes the finding critical if no majority could start after a power failure.
-func (r *Report) adviseOnLostFiles(f *Finding) {
-	intact := r.names(func(m *Member) bool { return !m.Learner && !slices.Contains(f.Members, m.Name) })
-	f.Steps = []Step{
-		NewStep("don't stop " + phrase.List(f.Members, "or") + ": with disk space, a member replaces lost files within seconds"),
-		NewStep("keep cleanup jobs out of the data directory; if this lasts, see \"Lost files\" in docs/operations.md"),
-	}
-	if len(intact) < r.Needed {
-		f.Severity = condition.Critical
-		f.Steps = slices.Insert(f.Steps, 1, NewStep("no majority could start again, so take a backup now", "coord", "backup", "coord.backup"))
-	}
 }
 
 // distant names the few members to which all slow links lead, or returns "" if that would take over half of the members. Both ends

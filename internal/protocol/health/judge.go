@@ -36,6 +36,10 @@ func Judge(reports []*Report, silent []Silent) *Report {
 		r.Meaning = []string{"no member with data answers, so the state of the cluster is unknown"}
 	case !slices.ContainsFunc(reports, func(one *Report) bool { return one.Unconfirmed == "" }):
 		r.Status = NoQuorum
+		if r.onlyBlockedAnswer() {
+			r.withoutWitness()
+			break
+		}
 		causes := r.conditions()
 		r.Findings = slices.Concat([]Finding{r.withoutQuorum(causes, reports[len(reports)-1].Unconfirmed)}, causes, r.absences())
 	default:
