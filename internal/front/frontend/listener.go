@@ -147,6 +147,10 @@ func (l *Listener) passNow(a accepted) {
 	}
 }
 
+// maxUnsent is how much the kernel may hold for a connection that it hasn't sent. Its default is megabytes, which count in the memory
+// of a container, and with which a slow client would seem to stand still for many seconds.
+const maxUnsent = 128 << 10
+
 func (l *Listener) accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
@@ -162,6 +166,7 @@ func (l *Listener) accept() (net.Conn, error) {
 			continue
 		}
 		l.count(1)
+		socket.LimitUnsent(c, maxUnsent)
 		if l.LossTimeout > 0 {
 			detectLoss(c, l.LossTimeout)
 		}
