@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -102,6 +103,7 @@ func (c *call) sendBackup() error {
 type download struct{ c *call }
 
 func (d download) Write(p []byte) (int, error) {
+	memory.Admit()
 	if err := context.Cause(d.c.r.Context()); err != nil {
 		return 0, err
 	}

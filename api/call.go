@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/deadline"
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -175,6 +176,9 @@ func (c *call) run() (err error) {
 	c.route = c.s.routes[c.match.Select(&c.q).Info]
 	c.q.Advice, c.q.MaxWait = c.match, c.s.limits.PollMax
 	c.checkHeaders()
+	if !c.route.unthrottled && !c.checksHealth() {
+		memory.Admit()
+	}
 	if err := c.awaitState(); err != nil {
 		return err
 	}
@@ -390,6 +394,9 @@ func (m meteredBody) Read(p []byte) (int, error) {
 		return 0, full
 	}
 	m.c.held += int64(n)
+	if m.c.held >= frontend.LargeAnswer { // a body with keep-alives is smaller
+		memory.Admit()
+	}
 	return n, err
 }
 

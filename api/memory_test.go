@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -58,7 +59,9 @@ func TestSlowReadersOfOldStates(t *testing.T) {
 			if test.changed {
 				f.must("PUT", "/v1/nodes/app/a", "new")
 			}
-			f.s.frontend.SetTight(test.tight)
+			if test.tight {
+				f.s.frontend.SetPressure(budget.Tight)
+			}
 			_, err := io.CopyN(io.Discard, r.Body, int64(len(value)))
 			if want := test.tight && test.changed; (err != nil) != want {
 				t.Errorf("GET %s with %+v: reading got %v, want an early end: %t", target, test, err, want)
@@ -87,7 +90,9 @@ func TestSlowInitialState(t *testing.T) {
 			t.Errorf("a connection and a watch with a path of %d bytes count as %d", len(dir), used)
 		}
 		f.must("PUT", "/v1/nodes"+dir+"/7", "new")
-		f.s.frontend.SetTight(tight)
+		if tight {
+			f.s.frontend.SetPressure(budget.Tight)
+		}
 		for page := []byte(nil); err == nil && !bytes.Contains(page, []byte(dir+"/7")); {
 			_, page, err = conn.ReadMessage()
 		}

@@ -6,7 +6,7 @@
 //	iolock     a lock that may be held during I/O
 //	kerberos   checks a Kerberos login, with only a keytab
 //	memnet     a listener for connections within the process
-//	memory     finds out how much memory the process may use
+//	memory     finds out how much memory the process may use, and keeps it below that
 //	phrase     words quantities and lists for messages
 //	socket     reads and writes sockets without waiting, and watches idle ones
 //	suggest    finds the name that a misspelt one may mean

@@ -2,6 +2,9 @@ package server
 
 import (
 	"context"
+	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/phrase"
@@ -9,11 +12,12 @@ import (
 	"github.com/coord-kv/coord/internal/server/gcpace"
 )
 
-// limitMemory logs the budget, and gives the collector its ceiling until undo is called. It must come before a member loads its data.
+// limitMemory logs the budget, and gives the collector its limit and the brake until undo is called. It must come before a member
+// loads its data.
 func (s *server) limitMemory() (undo func()) {
 	limit := memory.Lowest()
 	if limit.Err != nil && limit.Source != "GOMEMLIMIT" {
-		s.Log.Warn("couldn't read the memory limit of the container; if there is one, set GOMEMLIMIT to 90 % of it", "error", limit.Err)
+		s.Log.Warn("couldn't read the memory limit of the container; if there is one, set GOMEMLIMIT to 80 % of it", "error", limit.Err)
 	}
 	if limit.Bytes == budget.Unknown {
 		return func() {}
@@ -23,14 +27,25 @@ func (s *server) limitMemory() (undo func()) {
 		s.Log.Info("memory budget", append(attrs, budget.Of(limit.Bytes).Attrs()...)...)
 	}
 	// From the enforced limit: a lower GOMEMLIMIT is a limit for the collector already.
-	return memory.SetCeiling(budget.Of(memory.Enforced().Bytes).CollectorLimit())
+	undoCeiling := memory.SetCeiling(budget.Of(memory.Enforced().Bytes).CollectorLimit())
+	rarely := rate.Sometimes{Interval: time.Minute}
+	undoBrake := memory.SetBrake(func(waited time.Duration, resident int64) {
+		rarely.Do(func() {
+			s.Log.Warn("requests have waited for the garbage collector, because memory is short; add memory or CPU, or write less",
+				"waited", waited.Round(time.Millisecond), "resident", phrase.Mebibytes(resident), "memory", phrase.Mebibytes(limit.Bytes))
+		})
+	})
+	return func() {
+		undoBrake()
+		undoCeiling()
+	}
 }
 
 // watchMemory tells the members and their front ends how much memory is left, until ctx ends.
 func watchMemory(ctx context.Context, all []*running) {
 	gcpace.Watch(ctx, budget.Of(memory.Available()), func(m gcpace.Measurement) {
 		for _, r := range all {
-			r.frontend.SetTight(m.Pressure >= budget.Tight)
+			r.frontend.SetPressure(m.Pressure)
 			r.member.SetMemoryUse(m.Used, m.Pressure)
 		}
 	})

@@ -1,4 +1,4 @@
-// Package memory finds out how much memory this process may use.
+// Package memory finds out how much memory this process may use, and keeps it below that.
 package memory
 
 import (

@@ -3,6 +3,8 @@ package peer
 import (
 	"fmt"
 	"net"
+
+	"github.com/coord-kv/coord/internal/base/memory"
 )
 
 // receive passes the frames of an accepted stream to the Handler until the stream ends.
@@ -15,15 +17,18 @@ func (p *peer) receive(conn net.Conn, class Class, boot uint64) {
 		defer p.noteSource(conn)()
 	}
 	p.wake() // the peer has reached us, so we can probably reach it
-	err := p.hand(newAnsweringWire(p.wire(conn), p.net.cfg.PingInterval*3/2))
+	err := p.hand(newAnsweringWire(p.wire(conn), p.net.cfg.PingInterval*3/2), class)
 	close(s.done)
 	p.removeStream(s)
 	p.streamLog.Do(func() { p.log.Info("stream from peer ended", "class", class.String(), "error", err) })
 }
 
-func (p *peer) hand(conn *answeringWire) error {
+func (p *peer) hand(conn *answeringWire, class Class) error {
 	frames := newFrameReader(conn, p.net.cfg.MaxFrame)
 	for {
+		if class == Bulk {
+			memory.Admit()
+		}
 		f, err := frames.next()
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
@@ -205,6 +206,7 @@ func (r *Replica) iterate(tick bool) error {
 // work does what the core asks for, until it has nothing left.
 func (r *Replica) work() error {
 	for {
+		memory.Proceed(0) // the core copies what was admitted, and it reads the log at a start and for members that are behind
 		r.watch.now = time.Time{}
 		w, more := r.core.Ready(r.opt.Now())
 		r.leader.Store(r.core.Leader())

@@ -6,6 +6,9 @@ import (
 	"runtime"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 	"github.com/coord-kv/coord/op"
 )
@@ -88,6 +91,7 @@ func (r *Replica) append(w core.Write) error {
 		runtime.Gosched() // let other goroutines send the entries before this one blocks on the disk
 	}
 	if w.HardState != nil || len(w.Entries) > 0 {
+		memory.Proceed(buffersFor(w.Entries))
 		start := time.Now()
 		if err := r.opt.Disk.Append(w.HardState, w.Entries, w.Sync); err != nil {
 			return err
@@ -98,6 +102,15 @@ func (r *Replica) append(w core.Write) error {
 		return r.opt.Disk.Flush()
 	}
 	return nil
+}
+
+// buffersFor returns how much memory it may take to write entries. The log copies them into a buffer that grows in many steps, and
+// then into one for direct I/O.
+func buffersFor(entries []*raftpb.Entry) (bytes int64) {
+	for _, e := range entries {
+		bytes += 6 * int64(len(e.GetData()))
+	}
+	return bytes
 }
 
 // written takes the result of a write. The caller must be driving.

@@ -1,5 +1,7 @@
 package frontend
 
+import "github.com/coord-kv/coord/internal/base/memory"
+
 // ManyEvents is from how many events or nodes on the preparation of a message may have to wait.
 const ManyEvents = 64
 
@@ -7,7 +9,10 @@ const ManyEvents = 64
 // the processors, of which one always stays free for other work. Otherwise, a hundred watches that catch up after a change of
 // leader would each get ten milliseconds of a processor before a goroutine that has just become runnable, and every write and
 // keep-alive would take seconds.
+//
+// It also waits while the process has no memory, because one event can cause a large message for each of many clients.
 func (f *Frontend) CatchUp(n int, prepare func()) {
+	memory.Admit()
 	if n >= ManyEvents {
 		f.catchUp <- struct{}{}
 		defer func() { <-f.catchUp }()

@@ -124,12 +124,12 @@ func New(c Config) *Frontend {
 		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 	}
 	for p, bytes := range map[*Pool]int64{
-		f.Conns: 0, f.Polls: pollBytes, f.Watches: watchBytes, f.ZooKeeperWatches: zooKeeperWatchBytes, f.Notifications: 1,
+		f.Conns: 0, f.Polls: pollBytes, f.Watches: watchBytes, f.ZooKeeperWatches: ZooKeeperWatchBytes, f.Notifications: 1,
 	} {
 		p.Memory, p.UnitBytes = f.Memory, bytes // a Listener knows the size of its connections
 	}
 	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
-	f.SetTight(false)
+	f.SetPressure(budget.Roomy)
 	f.member, _ = c.Backend.(staleReporter)
 	for _, p := range f.Pools() {
 		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }

@@ -13,16 +13,18 @@ const (
 	// tlsBytes is what TLS adds to either.
 	tlsBytes = 24 << 10
 
-	pollBytes           = 16 << 10 // a waiting request or an event stream, without its connection and its header
-	watchBytes          = 1 << 10  // a watch of a WebSocket connection, without its path
-	zooKeeperWatchBytes = 200      // with a short path
+	pollBytes  = 16 << 10 // a waiting request or an event stream, without its connection and its header
+	watchBytes = 1 << 10  // a watch of a WebSocket connection, without its path
+
+	// ZooKeeperWatchBytes is a watch of the ZooKeeper port with a short path.
+	ZooKeeperWatchBytes = 200
 )
 
 // WatchesOf returns how many watches one ZooKeeper client may have on a member with this much memory. All clients together can fill
 // about a quarter of it.
 func WatchesOf(memory int64) int {
 	clients := budget.Of(memory).Clients
-	fit := (clients - forConnections(clients)) / 2 / zooKeeperWatchBytes
+	fit := (clients - forConnections(clients)) / 2 / ZooKeeperWatchBytes
 	return int(min(max(memory/1600, 250_000), fit, 100_000_000))
 }
 
@@ -64,22 +66,30 @@ func (f *Frontend) Exempt(option string) {
 	}
 }
 
-// SetTight says whether the measured memory is short. If so, clients get less until the next call, and old states are limited.
+// SetPressure says how short the measured memory is. Under pressure, clients get less until the next call, and old states are limited.
 // Nothing that a client has is taken from it, except an old state.
-func (f *Frontend) SetTight(tight bool) {
-	withhold := func(p *Pool, usually, ifTight int64) {
-		if tight {
-			p.withhold(ifTight, true)
-		} else {
+func (f *Frontend) SetPressure(pressure budget.Pressure) {
+	tight := pressure >= budget.Tight
+	withhold := func(p *Pool, usually int64) {
+		switch pressure {
+		case budget.Roomy:
 			p.withhold(usually, false)
+		case budget.Tight:
+			p.withhold(p.Total/2, true)
+		case budget.Full:
+			p.withhold(p.Total/4*3, true)
 		}
 	}
-	withhold(f.Memory, forConnections(f.Memory.Total), f.Memory.Total/2)
-	withhold(f.Bodies, 0, f.Bodies.Total/2)
-	withhold(f.Answers, 0, f.Answers.Total/2)
+	withhold(f.Memory, forConnections(f.Memory.Total))
+	withhold(f.Bodies, 0)
+	withhold(f.Answers, 0)
 	for _, p := range f.exempt {
-		if p != f.Conns {
-			withhold(p, 0, p.Total)
+		switch {
+		case p == f.Conns:
+		case tight:
+			p.withhold(p.Total, true)
+		default:
+			p.withhold(0, false)
 		}
 	}
 	if tight {

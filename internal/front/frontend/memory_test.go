@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/internal/protocol/budget"
 )
 
 // small returns a Frontend with 8 MiB for connections and watches, and counts that are out of reach.
@@ -15,7 +17,7 @@ func small() *Frontend {
 		Logger: slog.New(slog.DiscardHandler), Refused: func(string) {},
 	})
 	f.Memory.Total = 8 << 20
-	f.SetTight(false)
+	f.SetPressure(budget.Roomy)
 	return f
 }
 
@@ -42,7 +44,7 @@ func TestLeakEndsAtMemory(t *testing.T) {
 		{func(f *Frontend) *Pool { return f.Polls }, 0, share / pollBytes},
 		{func(f *Frontend) *Pool { return f.Watches }, 0, share / watchBytes},
 		{func(f *Frontend) *Pool { return f.Watches }, 60_000, share / (watchBytes + 120_000)},
-		{func(f *Frontend) *Pool { return f.ZooKeeperWatches }, 0, share / zooKeeperWatchBytes},
+		{func(f *Frontend) *Pool { return f.ZooKeeperWatches }, 0, share / ZooKeeperWatchBytes},
 	} {
 		f := small()
 		p := test.pool(f)
@@ -72,7 +74,7 @@ func TestTightMemory(t *testing.T) {
 	if n, err := leak(f.Watches, 100); err != nil {
 		t.Errorf("with an explicit option, watch %d was refused: %v", n, err)
 	}
-	f.SetTight(true)
+	f.SetPressure(budget.Tight)
 	if n, err := leak(f.Polls, 0); n != 2<<20/pollBytes || !strings.Contains(err.Error(), "nearly used up") {
 		t.Errorf("poll %d got %v; want the refusal after 2 MiB, with its reason", n, err)
 	}
@@ -82,7 +84,12 @@ func TestTightMemory(t *testing.T) {
 	if why := f.refusesAll(); why != "" {
 		t.Errorf("the member isn't ready: %s", why)
 	}
-	f.SetTight(false)
+	f.Bodies.Give(modest, 400<<10)
+	f.SetPressure(budget.Full)
+	if f.Bodies.TryTake(modest, 300<<10) || !f.Bodies.TryTake(modest, 200<<10) {
+		t.Error("with full memory, want a quarter of the share of bodies")
+	}
+	f.SetPressure(budget.Roomy)
 	if !f.Watches.TryTake(modest, 1) || !f.Bodies.TryTake(modest, 600<<10) {
 		t.Error("the limits haven't come back")
 	}

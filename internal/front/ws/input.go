@@ -10,6 +10,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -201,6 +202,7 @@ func (c *conn) readAll(m *message, r io.Reader) ([]byte, error) {
 func (c *conn) readInto(p []byte, m *message, r io.Reader) ([]byte, error) {
 	for {
 		if len(p) == cap(p) {
+			memory.Admit()
 			p = append(make([]byte, 0, 2*cap(p)), p...) // exactly twice, so that a buffer of scratchBytes can be shared
 		}
 		n, err := r.Read(p[len(p):cap(p)])
@@ -320,6 +322,7 @@ func (c *conn) handle(m *message, f any) bool {
 	if ping, ok := f.(*frame.Ping); ok {
 		return c.ping(ping.ID)
 	}
+	memory.Admit()
 	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
 		return true
 	}

@@ -3,6 +3,7 @@ package zk
 import (
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/frontend"
 )
 
@@ -66,6 +67,7 @@ func (c *conn) readLarge(a *arriving) (frame []byte) {
 			if !c.awaitPiece(a) {
 				return nil
 			}
+			memory.Admit()
 			frame = append(make([]byte, 0, lengthBytes+a.counted.n), frame...)
 		}
 		free := frame[len(frame):cap(frame)]

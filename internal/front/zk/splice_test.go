@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 	"github.com/coord-kv/coord/op"
@@ -164,7 +165,9 @@ func TestReaderOfOldState(t *testing.T) {
 		expect := func(tight bool, ended int) {
 			w.Helper()
 			synctest.Wait()
-			w.server.pools.SetTight(tight)
+			if tight {
+				w.server.pools.SetPressure(budget.Tight)
+			}
 			synctest.Wait()
 			if got := 2 - len(w.server.connected()); got != ended {
 				w.Errorf("with tight = %t, %d readers were disconnected, want %d", tight, got, ended)

@@ -63,8 +63,8 @@ func (b Budget) MaxData() int64 {
 // Ceiling returns how much memory Go's runtime may take.
 func (b Budget) Ceiling() int64 { return b.Memory - b.System }
 
-// CollectorLimit returns the limit for the collector, which is below the Ceiling. Go takes it as a goal, and exceeds it by a tenth
-// and more while large values are written during a collection.
+// CollectorLimit returns the limit for the collector, which is below the Ceiling. Go takes it as a goal, and may exceed it during
+// a collection. The brake of package memory keeps that within the Ceiling.
 func (b Budget) CollectorLimit() int64 { return b.Ceiling() - b.Garbage }
 
 // Pressure says how close the measured memory is to the Ceiling.
@@ -74,7 +74,7 @@ type Pressure uint8
 const (
 	Roomy Pressure = iota
 	Tight          // clients get half of their parts, old states are limited to theirs, and checkpoints hurry
-	Full           // the data must not grow either
+	Full           // clients get a quarter, and the data must not grow either
 )
 
 // PressureAt returns the pressure if a collection has left that many bytes in use.

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/protocol/budget"
 )
 
@@ -52,16 +53,17 @@ const recheckPause = 10
 
 // usage is what the runtime reports after a collection.
 type usage struct {
-	used     int64 // live objects, stacks, and the runtime's own structures
-	resident int64 // also garbage, and the gaps between objects
-	ceiling  int64
+	used   int64 // live objects, stacks, the runtime's own structures, and unusually large buffers of sockets
+	pinned int64 // also the gaps between live objects, which only objects of the same size can fill
+	limit  int64 // of the collector
 }
 
 func readUsage() usage {
-	resident := sum("/memory/classes/total:bytes") - sum("/memory/classes/heap/released:bytes")
 	used := sum("/gc/heap/live:bytes", "/memory/classes/heap/stacks:bytes", "/memory/classes/metadata/mspan/inuse:bytes",
 		"/memory/classes/metadata/other:bytes", "/memory/classes/other:bytes")
-	return usage{int64(used), int64(resident), int64(sum("/gc/gomemlimit:bytes"))}
+	used += uint64(memory.ExcessSockets())
+	gaps := sum("/memory/classes/heap/unused:bytes")
+	return usage{int64(used), int64(used + gaps), int64(sum("/gc/gomemlimit:bytes"))}
 }
 
 // gauge turns the usage after each collection into a pressure.
@@ -74,9 +76,13 @@ type gauge struct {
 func (g *gauge) measure() Measurement {
 	u := g.read()
 	m := Measurement{u.used, g.budget.PressureAt(u.used)}
-	// Go doesn't move objects. If few remain in each page, the collector can't keep the ceiling although little is live.
-	if u.resident-u.resident/32 > max(u.ceiling, g.budget.Ceiling()) {
-		m = Measurement{u.resident, budget.Full}
+	// Go doesn't move objects. If few remain in each page, the collector can't keep its limit although little is live. Gaps
+	// count only then, because a member that replaces small nodes has many, and fills them again.
+	switch {
+	case u.pinned-u.limit > u.limit/16:
+		m = Measurement{u.pinned, budget.Full}
+	case u.pinned > u.limit && m.Pressure == budget.Roomy:
+		m = Measurement{u.pinned, budget.Tight}
 	}
 	// One measurement may include a burst, or what Tight will free. Writes are refused only if the next one confirms it.
 	wasFull := g.full
