@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
@@ -48,17 +49,18 @@ func TestWatchConditions(t *testing.T) {
 	})
 }
 
+func liveHeap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
 // TestMemoryOfWatches: five million watches of one client fit on a machine with 8 GiB, of which the kernel keeps a part.
 func TestMemoryOfWatches(t *testing.T) {
 	const memory, watches = 7700 << 20, 50_000
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	run(t, nil, func(w *world) {
-		c, before := w.connect(), heap()
+		c, before := w.connect(), liveHeap()
 		for first := 0; first < watches; first += 1000 {
 			var paths []string
 			for i := range 1000 {
@@ -66,11 +68,39 @@ func TestMemoryOfWatches(t *testing.T) {
 			}
 			c.call(jute.OK, jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), nil), paths), nil))
 		}
-		each, alone := (heap()-before)/watches, int64(frontend.WatchesOf(memory))
+		each, alone := (liveHeap()-before)/watches, int64(frontend.WatchesOf(memory))
 		if w.server.watches.count() != watches || alone < 5_000_000 || 2*alone*each > memory/3 {
 			w.Errorf("%d watches take %d bytes each, and a client may have %d", w.server.watches.count(), each, alone)
 		}
 	})
+}
+
+// TestWatchesCountAsTheirMemory tries lengths of paths on both sides of those at which a watch counts once more.
+func TestWatchesCountAsTheirMemory(t *testing.T) {
+	const watches, batch = 4000, 200
+	for _, length := range []int{20, 127, 255, 256, 1023} {
+		run(t, nil, func(w *world) {
+			c := w.connect()
+			pool := w.server.pools.Memory
+			before, idle := liveHeap(), pool.Usage().Used
+			for first := 0; first < watches; first += batch {
+				var paths []string
+				for i := range batch {
+					paths = append(paths, fmt.Sprintf("/%0*d", length-1, first+i))
+				}
+				c.call(jute.OK, jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), nil), paths), nil))
+			}
+			taken, counted := liveHeap()-before, pool.Usage().Used-idle
+			if taken > counted*5/4 {
+				w.Errorf("watches with paths of %d bytes take %d bytes each, and count as %d", length, taken/watches, counted/watches)
+			}
+			c.Close()
+			synctest.Wait()
+			if left := pool.Usage().Used; left > idle {
+				w.Errorf("%d bytes count after the connection has ended, and %d before its watches", left, idle)
+			}
+		})
+	}
 }
 
 // TestWatchersOfOnePath: the connection that came first has a place of its own.
