@@ -30,11 +30,11 @@ const shortBudget = 160
 // TestBudget: nothing that the default limits admit kills a member.
 //
 // A leader and a learner are filled with shapes from a seed, until writes are refused. Then, all at once, clients use up every limit on
-// both members, large values are rewritten, exports stand still, the learner has to catch up by a snapshot, and both are
+// both members, large values are rewritten, exports and a backup stand still, the learner has to catch up by a snapshot, and both are
 // killed and started again.
 //
 // With -memory, each member runs in a control group of that size, which needs root. Without it, GOMEMLIMIT gives the members a small
-// budget, and the test fails if their peaks exceed the container for which that is the usual value.
+// budget, and the test fails if their peaks exceed the container whose collector has that limit.
 func TestBudget(t *testing.T) {
 	testenv.NeedLinux(t, "the test reads the memory of processes")
 	for i := range *budgetSeeds {
@@ -53,6 +53,8 @@ type budgeted struct {
 	peaks   map[string][]*atomic.Int64 // of each start of a member
 	limit   float64                    // max-data
 	large   int                        // number of large values
+
+	written atomic.Int64 // large values that were rewritten
 }
 
 const largeValue = 1_000_000
@@ -62,7 +64,7 @@ func largePath(i int) string { return fmt.Sprint("/large/", i) }
 func (b *budgeted) run() {
 	t := b.t
 	c := &cluster{t: t, env: slices.Concat(steady, []string{"GOGC=", "GOMEMLIMIT="}), prepare: withZooKeeperPort(t)}
-	memory := cmp.Or(*memoryLimit, shortBudget*10/9) << 20
+	memory := cmp.Or(*memoryLimit, shortBudget*10/8) << 20
 	if *memoryLimit == 0 {
 		c.env = append(c.env, fmt.Sprintf("GOMEMLIMIT=%dMiB", shortBudget))
 	}
@@ -86,14 +88,17 @@ func (b *budgeted) run() {
 	greed.useUp(learner, b.metric(learner, `coord_capacity{resource="body_bytes"}`))
 	received := b.metric(learner, receivedSnapshots)
 	learner.cmd.Process.Signal(syscall.SIGSTOP)
+	// The leader keeps its log for a member that seems to be up.
+	b.until("the learner counts as down", func() bool { return b.metric(leader, `coord_raft_peer_up{peer="n2"}`) == 0 })
 	greed.useUp(leader, b.metric(leader, `coord_capacity{resource="body_bytes"}`))
 	stop := b.rewrite(leader, greed)
 	defer stop()
-	// The leader keeps its log for a member that seems to be up.
-	b.until("the learner counts as down", func() bool { return b.metric(leader, `coord_raft_peer_up{peer="n2"}`) == 0 })
+	b.awaitWrites(20)
+	greed.finishUploads(leader)
 	b.awaitCheckpoints(leader, 2)
 	learner.cmd.Process.Signal(syscall.SIGCONT)
 	b.until("the learner has installed a snapshot", func() bool { return b.metric(learner, receivedSnapshots) > received })
+	b.awaitWrites(20)
 	b.checkAlive()
 	for _, p := range c.members {
 		p.kill()
@@ -117,8 +122,12 @@ func (b *budgeted) run() {
 			}
 		}
 		log := p.log.String()
-		t.Logf("%s: peaks of its starts %v MiB; ended slow readers %d times, dropped its state %d times, refused growth by measurement %d times", p.name,
-			peaks, strings.Count(log, "ended slow exports"), strings.Count(log, "dropping the old state"), strings.Count(log, "nearly used up"))
+		if p == leader && !strings.Contains(log, `"op":"backup"`) {
+			t.Error("no backup has begun, so the test shows too little")
+		}
+		t.Logf("%s: peaks of its starts %v MiB; ended slow readers %d times, dropped its state %d times, refused growth by measurement %d times; "+
+			"requests have waited: %t", p.name, peaks, strings.Count(log, "ended slow exports"), strings.Count(log, "dropping the old state"),
+			strings.Count(log, "nearly used up"), strings.Contains(log, "waited for the garbage collector"))
 	}
 }
 
@@ -128,8 +137,9 @@ func (b *budgeted) start(p *process) {
 	if *memoryLimit != 0 {
 		b.cluster.under = limitMemory(b.t)
 	}
+	sockets := socketBytes(b.cluster.under)
 	b.cluster.start(p)
-	b.peaks[p.name] = append(b.peaks[p.name], followPeak(p.cmd.Process.Pid))
+	b.peaks[p.name] = append(b.peaks[p.name], followPeak(p.cmd.Process.Pid, sockets))
 	b.until(p.name+" is ready", func() bool {
 		code, _, _ := p.do(b.t.Context(), "GET", "/readyz", "", nil)
 		return code == http.StatusOK
@@ -176,6 +186,11 @@ func (b *budgeted) awaitCheckpoints(p *process, n float64) {
 	const created = `coord_raft_snapshots_total{op="create",result="ok"}`
 	goal := b.metric(p, created) + n
 	b.until(p.name+" has written its checkpoints", func() bool { return b.metric(p, created) >= goal })
+}
+
+func (b *budgeted) awaitWrites(n int64) {
+	goal := b.written.Load() + n
+	b.until("values were rewritten", func() bool { return b.written.Load() >= goal })
 }
 
 // request adds data, and reports whether the cluster has taken it.
@@ -292,7 +307,7 @@ func (b *budgeted) addNodes(p *process, s *nodeShape) bool {
 	return ok
 }
 
-// rewrite sets the large values until stop is called. After each round, another export begins and stands still.
+// rewrite sets the large values until stop is called. After each round, another export and a backup begin and stand still.
 func (b *budgeted) rewrite(p *process, g *greed) (stop func()) {
 	ctx, cancel := context.WithCancel(b.t.Context())
 	var writers sync.WaitGroup
@@ -304,10 +319,13 @@ func (b *budgeted) rewrite(p *process, g *greed) (stop func()) {
 				i := int(next.Add(1)) % b.large
 				if i == 0 {
 					g.ask(p, "/v1/export/large")
+					g.askForBackup(p)
 				}
 				if code, _, _ := p.do(ctx, "PUT", "/v1/nodes"+largePath(i), value, nil); code != http.StatusOK {
 					time.Sleep(50 * time.Millisecond) // polls another process
+					continue
 				}
+				b.written.Add(1)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -27,10 +28,12 @@ type greed struct {
 
 	mu    sync.Mutex
 	conns []net.Conn
+
+	uploads map[*process][]net.Conn // each lacks its last byte
 }
 
 func newGreed(t *testing.T, pathBytes, large int) *greed {
-	return &greed{t: t, suffix: strings.Repeat("w", pathBytes), large: large}
+	return &greed{t: t, suffix: strings.Repeat("w", pathBytes), large: large, uploads: map[*process][]net.Conn{}}
 }
 
 // dial connects from the address of a client.
@@ -41,6 +44,11 @@ func (g *greed) dial(client int, addr string) net.Conn {
 		return nil
 	}
 	conn.(*net.TCPConn).SetReadBuffer(16 << 10)
+	return g.keep(conn)
+}
+
+// keep lets a connection stay open until the end.
+func (g *greed) keep(conn net.Conn) net.Conn {
 	conn.SetDeadline(time.Now().Add(slowest))
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -68,7 +76,8 @@ func (g *greed) useUp(p *process, bodyBytes float64) {
 			io.WriteString(conn, strings.Repeat(request, 8)) // the kernel's buffers take the first few responses
 		}
 		if conn := g.dial(6+i%3, p.http); conn != nil {
-			fmt.Fprintf(conn, "PUT /v1/nodes/upload HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%*s", largeValue, largeValue-1, "")
+			fmt.Fprintf(conn, "PUT /v1/nodes%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%*s", largePath(0), largeValue, largeValue-1, "")
+			g.uploads[p] = append(g.uploads[p], conn)
 		}
 	}
 	g.t.Logf("%s: %d streams, %d WebSocket and %d ZooKeeper watches with paths of %d bytes", p.name, streams, watches,
@@ -78,12 +87,26 @@ func (g *greed) useUp(p *process, bodyBytes float64) {
 	}
 }
 
+// finishUploads completes all uploads at the same moment.
+func (g *greed) finishUploads(p *process) {
+	for _, conn := range g.uploads[p] {
+		io.WriteString(conn, " ")
+	}
+}
+
 func (g *greed) path(i int) string { return fmt.Sprintf("/watched/%07d%s", i, g.suffix) }
 
 // ask sends a request whose response nobody reads.
 func (g *greed) ask(p *process, target string) {
 	if conn := g.dial(0, p.http); conn != nil {
 		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", target)
+	}
+}
+
+// askForBackup begins a backup that nobody reads. The member refuses it unless it has ended the previous one.
+func (g *greed) askForBackup(p *process) {
+	if conn, err := net.Dial("unix", filepath.Join(p.dir, "admin.sock")); err == nil {
+		io.WriteString(g.keep(conn), "GET /v1/cluster/backup HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	}
 }
 

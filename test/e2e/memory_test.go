@@ -188,7 +188,7 @@ func logBytes(p *process) (sum int64) {
 func (l *limited) start(p *process) *atomic.Int64 {
 	l.cluster.under = limitMemory(l.t)
 	l.cluster.start(p)
-	peak := followPeak(p.cmd.Process.Pid)
+	peak := followPeak(p.cmd.Process.Pid, nil)
 	l.cluster.waitReady(p)
 	return peak
 }
@@ -201,7 +201,7 @@ func (l *limited) command(what string, args ...string) {
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err := cmd.Start()
 	if err == nil {
-		peak := followPeak(cmd.Process.Pid)
+		peak := followPeak(cmd.Process.Pid, nil)
 		err = cmd.Wait()
 		l.report(what, peak.Load())
 	}
@@ -213,20 +213,42 @@ func (l *limited) command(what string, args ...string) {
 var anonymousMemory = regexp.MustCompile(`RssAnon:\s*(\d+) kB`)
 
 // followPeak measures the memory of a process until that ends. The kernel's own peaks include cached files, which it can give up.
-func followPeak(pid int) *atomic.Int64 {
+// more returns bytes to add, and may be nil.
+func followPeak(pid int, more func() int64) *atomic.Int64 {
 	peak := new(atomic.Int64)
 	go func() {
-		for range time.Tick(10 * time.Millisecond) {
+		for range time.Tick(25 * time.Millisecond) {
 			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 			found := anonymousMemory.FindSubmatch(status)
 			if found == nil {
 				return
 			}
 			kib, _ := strconv.ParseInt(string(found[1]), 10, 64)
-			peak.Store(max(peak.Load(), kib<<10))
+			bytes := kib << 10
+			if more != nil {
+				bytes += more()
+			}
+			peak.Store(max(peak.Load(), bytes))
 		}
 	}()
 	return peak
+}
+
+// socketBytes returns a function that measures the socket buffers of the group that limitMemory has made. Version 2 counts them in
+// its limit. Version 1 doesn't, so the test has to add them. The result is nil if there is no such group.
+func socketBytes(under []string) func() int64 {
+	if len(under) == 0 {
+		return nil
+	}
+	dir := under[len(under)-1]
+	if os.WriteFile(filepath.Join(dir, "memory.kmem.tcp.limit_in_bytes"), []byte("1T"), 0o644) != nil { // this turns the count on
+		return nil
+	}
+	return func() int64 {
+		text, _ := os.ReadFile(filepath.Join(dir, "memory.kmem.tcp.usage_in_bytes"))
+		n, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+		return n
+	}
 }
 
 // limitMemory returns a command that runs a program in a new control group with the limit. With version 1, that is below the group of

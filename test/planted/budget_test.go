@@ -21,6 +21,15 @@ func init() {
 		{"budget-two-states", "a member keeps its state while it loads a snapshot that doesn't fit beside it", []edit{
 			{"internal/cluster/replica/core/snapshots.go", `c.machine.DropData()`, ``},
 		}, "internal/cluster/member:CatchUpWithOneState"},
+		{"budget-brake-stays-closed", "a member with too much live data collects before each request", []edit{
+			{"internal/base/memory/brake.go", `base := max(b.limit, b.kept.Load())`, `base := b.limit`},
+		}, "internal/base/memory"},
+		{"budget-brake-stays-loose", "after a deletion, requests wait only just below the container's limit", []edit{
+			{"internal/base/memory/brake.go", `if has < b.kept.Load() {`, `if false {`},
+		}, "internal/base/memory"},
+		{"budget-watch-paths", "a ZooKeeper watch with a path of 255 bytes counts like one with a short path", []edit{
+			{"internal/front/zk/watches.go", `const withoutPath = 136`, `const withoutPath = -1 << 20`},
+		}, "internal/front/zk:WatchesCountAsTheirMemory"},
 		{"budget-announced-size", "a ZooKeeper request counts with its announced size", []edit{
 			{"internal/front/zk/largeframe.go", `Bytes: min(max(r.n, firstPiece), rest)`, `Bytes: rest`},
 		}, "internal/front/zk:SlowUploads"},
