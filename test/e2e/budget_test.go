@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -54,16 +55,22 @@ type budgeted struct {
 	limit   float64                    // max-data
 	large   int                        // number of large values
 
-	written atomic.Int64 // large values that were rewritten
+	written   atomic.Int64 // large values that were rewritten
+	lastWrite atomic.Int64 // the writers pause there; 0 for never
 }
 
-const largeValue = 1_000_000
+const (
+	largeValue = 1_000_000
+	keptValues = 40 // more than fit into the log that a leader keeps before its checkpoint
+)
 
 func largePath(i int) string { return fmt.Sprint("/large/", i) }
 
 func (b *budgeted) run() {
 	t := b.t
-	c := &cluster{t: t, env: slices.Concat(steady, []string{"GOGC=", "GOMEMLIMIT="}), prepare: withZooKeeperPort(t)}
+	// Without the long timeouts, a busy machine would end the greedy clients before the load begins.
+	env := []string{"GOGC=", "GOMEMLIMIT=", "COORD_BODY_TIMEOUT=1h", "COORD_WRITE_TIMEOUT=1h"}
+	c := &cluster{t: t, env: slices.Concat(steady, env), prepare: withZooKeeperPort(t)}
 	memory := cmp.Or(*memoryLimit, shortBudget*10/8) << 20
 	if *memoryLimit == 0 {
 		c.env = append(c.env, fmt.Sprintf("GOMEMLIMIT=%dMiB", shortBudget))
@@ -93,12 +100,15 @@ func (b *budgeted) run() {
 	greed.useUp(leader, b.metric(leader, `coord_capacity{resource="body_bytes"}`))
 	stop := b.rewrite(leader, greed)
 	defer stop()
-	b.awaitWrites(20)
+	b.awaitWrites(keptValues)
 	greed.finishUploads(leader)
-	b.awaitCheckpoints(leader, 2)
+	missed := b.status(leader).Applied
+	b.until("the log has lost what the learner needs", func() bool { return b.status(leader).CheckpointIndex >= missed })
 	learner.cmd.Process.Signal(syscall.SIGCONT)
+	b.lastWrite.Store(b.written.Load() + 2*keptValues) // on a busy machine, the snapshot would take thousands of writes
 	b.until("the learner has installed a snapshot", func() bool { return b.metric(learner, receivedSnapshots) > received })
-	b.awaitWrites(20)
+	b.lastWrite.Store(0)
+	b.awaitWrites(keptValues / 2)
 	b.checkAlive()
 	for _, p := range c.members {
 		p.kill()
@@ -182,10 +192,13 @@ func (b *budgeted) metric(p *process, name string) float64 {
 	return sample(b.t, scrape, name)
 }
 
-func (b *budgeted) awaitCheckpoints(p *process, n float64) {
-	const created = `coord_raft_snapshots_total{op="create",result="ok"}`
-	goal := b.metric(p, created) + n
-	b.until(p.name+" has written its checkpoints", func() bool { return b.metric(p, created) >= goal })
+func (b *budgeted) status(p *process) (status spec.Status) {
+	b.t.Helper()
+	b.until(p.name+" sends its status", func() bool {
+		code, text, _ := p.do(b.t.Context(), "GET", "/v1/cluster", "", nil)
+		return code == http.StatusOK && json.Unmarshal([]byte(text), &status) == nil
+	})
+	return status
 }
 
 func (b *budgeted) awaitWrites(n int64) {
@@ -316,6 +329,10 @@ func (b *budgeted) rewrite(p *process, g *greed) (stop func()) {
 	for range 4 {
 		writers.Go(func() {
 			for ctx.Err() == nil {
+				if last := b.lastWrite.Load(); last > 0 && b.written.Load() >= last {
+					time.Sleep(200 * time.Millisecond) // polls the test, which waits for another process
+					continue
+				}
 				i := int(next.Add(1)) % b.large
 				if i == 0 {
 					g.ask(p, "/v1/export/large")

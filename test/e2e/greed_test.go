@@ -70,7 +70,7 @@ func (g *greed) useUp(p *process, bodyBytes float64) {
 	clients.Go(func() { watches = g.watchByWebSocket(p, 2) })
 	clients.Go(func() { zooKeeperWatches = g.watchByZooKeeper(p, 3) })
 	clients.Wait()
-	for i := range int(bodyBytes / largeValue) { // last, because timeouts end them
+	for i := range int(bodyBytes / largeValue) {
 		if conn := g.dial(4+i%2, p.http); conn != nil {
 			request := "GET /v1/nodes" + largePath(i%g.large) + "?consistency=eventual HTTP/1.1\r\nHost: localhost\r\n\r\n"
 			io.WriteString(conn, strings.Repeat(request, 8)) // the kernel's buffers take the first few responses
@@ -90,6 +90,7 @@ func (g *greed) useUp(p *process, bodyBytes float64) {
 // finishUploads completes all uploads at the same moment.
 func (g *greed) finishUploads(p *process) {
 	for _, conn := range g.uploads[p] {
+		conn.SetDeadline(time.Time{})
 		io.WriteString(conn, " ")
 	}
 }
@@ -196,7 +197,7 @@ func (g *greed) watchByZooKeeper(p *process, client int) (n int) {
 		n += perConn
 		c.Send(jute.OpGetData, jute.AppendBool(jute.AppendString(nil, largePath(n%g.large)), false))
 		c.Flush()
-		go func() { // slowly enough to keep the value, and fast enough for write-timeout
+		go func() { // slowly enough to keep the value, and fast enough not to count as stalled
 			conn.SetReadDeadline(time.Time{})
 			for err := error(nil); err == nil; time.Sleep(time.Second) {
 				_, err = io.CopyN(io.Discard, conn, 8<<10)
