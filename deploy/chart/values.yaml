@@ -10,13 +10,33 @@ members: 3
 storage: {size: 10Gi, class: ""}
 backups: {enabled: true, size: 10Gi, class: ""}
 
-# A third of the memory limit is for data.
+# A third of the memory limit is for data. The request for memory equals the limit, unless you set it.
 resources:
-  requests: {cpu: 500m, memory: 1Gi}
+  requests: {cpu: 500m}
   limits: {memory: 1Gi}
 
 # For all pods: imagePullSecrets, nodeSelector, tolerations and priorityClassName, as in the spec of a pod.
 pod: {}
+
+# Labels for all objects and pods, and annotations for all objects. The members' volume claims get neither.
+commonLabels: {}
+commonAnnotations: {}
+# For all pods.
+podLabels: {}
+podAnnotations: {}
+
+# Each field replaces that of the default, and null removes it. The defaults meet the Pod Security Standard "restricted":
+#   {runAsNonRoot: true, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+# On OpenShift, the chart leaves out fsGroup.
+podSecurityContext: {}
+#   {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+containerSecurityContext: {}
+
+# For the members, as env, envFrom, volumes and volumeMounts in the spec of a pod. Mount the files that options name here.
+extraEnv: []
+extraEnvFrom: []
+extraVolumes: []
+extraVolumeMounts: []
 
 admin:
   # A new cluster starts closed, with the account admin. With false, it is open to every pod that reaches it.
@@ -42,3 +62,6 @@ monitoring: {enabled: false, labels: {}}
 
 # Replaces the members with the pod coord-restore. Only for the steps of a restore.
 restore: false
+
+# With members: 0, adds a pod with the volume of this member, such as coord-2. Only for the steps after the loss of a majority.
+survivor: ""

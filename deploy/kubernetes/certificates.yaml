@@ -1,7 +1,8 @@
 # Rendered from deploy/chart; see docs/kubernetes-manifests.md.
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: coord-ca}
+metadata:
+  name: coord-ca
 spec:
   isCA: true
   commonName: coord CA
@@ -12,7 +13,8 @@ spec:
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: coord-members}
+metadata:
+  name: coord-members
 spec:
   commonName: coord-members
   secretName: coord-members
@@ -33,12 +35,14 @@ spec:
 # A CA for coord alone, and the members' certificate. It needs cert-manager.
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: self-signed}
+metadata:
+  name: self-signed
 spec:
   selfSigned: {}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: coord-ca}
+metadata:
+  name: coord-ca
 spec:
   ca: {secretName: coord-ca}

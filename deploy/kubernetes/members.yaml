@@ -1,16 +1,26 @@
 # Rendered from deploy/chart; see docs/kubernetes-manifests.md.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: coord}
+metadata:
+  name: coord
 spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: coord}}
+---
+# Each container reads the list of members at its start. In the template of the pods, a shorter list would also replace those that stay,
+# while the others are deleted.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: coord-cluster
+data:
+  COORD_CLUSTER: "coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071"
 ---
 apiVersion: v1
 kind: Service
 metadata:
   name: coord-members
-  labels: {app: coord, service: members}
+  labels: {"app":"coord","service":"members"}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # members must find each other to become ready
@@ -19,14 +29,16 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: coord}
+metadata:
+  name: coord
 spec:
   selector: {app: coord}
   ports: [{name: https, port: 7070}, {name: zk, port: 2181}, {name: zk-tls, port: 2281}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: coord}
+metadata:
+  name: coord
 spec:
   serviceName: coord-members
   replicas: 3
@@ -37,16 +49,18 @@ spec:
   minReadySeconds: 30 # cached DNS answers may have a pod's old address
   selector: {matchLabels: {app: coord}}
   template:
-    metadata: {labels: {app: coord}}
+    metadata:
+      labels: {"app":"coord"}
     spec:
       terminationGracePeriodSeconds: 86400 # how long preStop can wait for a member that is down
       enableServiceLinks: false # their variables would begin with COORD_ too
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -59,7 +73,7 @@ spec:
           labelSelector: {matchLabels: {app: coord}}
       containers:
         - name: coord
-          image: registry.example.com/coord:VERSION
+          image: "registry.example.com/coord:VERSION"
           args: [serve]
           ports:
             - {name: https, containerPort: 7070}
@@ -67,13 +81,12 @@ spec:
             - {name: zk, containerPort: 2181}
             - {name: zk-tls, containerPort: 2281}
           envFrom:
+            - configMapRef: {name: coord-cluster}
             - configMapRef: {name: coord-no-new-cluster, optional: true}
             - configMapRef: {name: coord-journal, optional: true}
           env:
             - name: COORD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: COORD_CLUSTER
-              value: coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071
             - name: COORD_TLS_DIR
               value: /tls
             - name: COORD_AUTO_REPLACE # a pod that has lost its volume joins again
@@ -105,7 +118,12 @@ spec:
             requests:
               cpu: 500m
               memory: 1Gi
-          securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: backups, mountPath: /backups}
@@ -114,9 +132,9 @@ spec:
         - name: tls
           projected:
             sources:
-              - configMap: {name: coord-trust}
+              - configMap: {name: "coord-trust"}
               - secret:
-                  name: coord-members
+                  name: "coord-members"
                   items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
   volumeClaimTemplates:
     - metadata: {name: data}

@@ -2,7 +2,8 @@
 # Prometheus signs in with this certificate.
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: coord-prometheus}
+metadata:
+  name: coord-prometheus
 spec:
   commonName: prometheus
   secretName: coord-prometheus
@@ -25,7 +26,7 @@ spec:
       interval: 15s
       tlsConfig:
         serverName: coord.coord.svc # the pods' addresses aren't in the certificate
-        ca: {configMap: {name: coord-trust, key: ca.crt}}
+        ca: {configMap: {name: "coord-trust", key: ca.crt}}
         cert: {secret: {name: coord-prometheus, key: tls.crt}}
         keySecret: {name: coord-prometheus, key: tls.key}
       relabelings: # the alert rules require that members differ only in the label instance

@@ -2,7 +2,8 @@
 # Only members reach the peer port, and only namespaces with the label coord-client=true reach the client ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: {name: coord}
+metadata:
+  name: coord
 spec:
   podSelector: {matchLabels: {app: coord}}
   policyTypes: [Ingress]

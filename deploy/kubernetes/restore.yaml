@@ -1,41 +1,48 @@
 # Rendered from deploy/chart; see docs/kubernetes-manifests.md.
-# Only for a restore: a new data volume for coord-0.
+# Only for a restore: a new data volume for coord-0. The StatefulSet finds it by its name.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: data-coord-0 # the StatefulSet finds it by this name
+  name: data-coord-0
 spec:
   accessModes: [ReadWriteOnce]
   resources: {requests: {storage: 10Gi}}
 ---
-# Only for a restore: the pod in which "coord restore" fills the volume.
+# Only for a restore: the pod in which "coord restore" fills the volume. It lacks the label app, so that no Service selects it.
 apiVersion: v1
 kind: Pod
-metadata: {name: coord-restore} # without the label app, so that no Service selects it
+metadata:
+  name: coord-restore
 spec:
   enableServiceLinks: false # their variables would begin with COORD_ too
   automountServiceAccountToken: false
   securityContext:
-    runAsNonRoot: true
     fsGroup: 65532
     fsGroupChangePolicy: OnRootMismatch
-    seccompProfile: {type: RuntimeDefault}
+    runAsNonRoot: true
+    seccompProfile:
+      type: RuntimeDefault
   containers:
     - name: coord
-      image: registry.example.com/coord:VERSION
+      image: "registry.example.com/coord:VERSION"
       args: [status, --wait, healthy, --timeout, 24h] # only keeps the pod running: the image has no sleep
-      env:
-        - name: COORD_NAME
-          value: coord-0
-        - name: COORD_CLUSTER # as in members.yaml
-          value: coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071
       resources:
         limits:
           memory: 1Gi
         requests:
           cpu: 500m
           memory: 1Gi
-      securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities:
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
+      env:
+        - name: COORD_NAME
+          value: coord-0
+        - name: COORD_CLUSTER # as in members.yaml
+          value: coord-0=coord-0.coord-members:7071,coord-1=coord-1.coord-members:7071,coord-2=coord-2.coord-members:7071
       volumeMounts:
         - {name: data, mountPath: /data}
         - {name: backups, mountPath: /backups}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // kubectl runs the commands of docs/kubernetes-manifests.md without Kubernetes, which test/kube has. A pod is a process, and a volume
@@ -20,7 +22,7 @@ type kubectl struct {
 	all      map[string]*manifest
 	ca       string
 	tls      string            // the volume of the certificate
-	lists    map[string]string // COORD_CLUSTER of the running pods
+	running  map[string]bool   // by the name of the pod
 	applied  map[string]bool   // by the name of the file
 	files    map[string][]byte // in the working directory
 }
@@ -30,7 +32,7 @@ const rollout = "./rollout"
 func newKubectl(t *testing.T) *kubectl {
 	k := &kubectl{
 		cluster: &cluster{t: t}, all: readManifests(t), ca: newCA(t),
-		lists: map[string]string{}, applied: map[string]bool{}, files: map[string][]byte{},
+		running: map[string]bool{}, applied: map[string]bool{}, files: map[string][]byte{},
 	}
 	k.tls = k.issue("coord-members")
 	for i := range 5 {
@@ -42,15 +44,8 @@ func newKubectl(t *testing.T) *kubectl {
 
 func (k *kubectl) set() *manifest { return k.all["StatefulSet/coord"] }
 
-// list returns COORD_CLUSTER of a container.
-func (c container) list() *string {
-	for i := range c.Env {
-		if c.Env[i].Name == "COORD_CLUSTER" {
-			return &c.Env[i].Value
-		}
-	}
-	return nil
-}
+// list returns COORD_CLUSTER of the members.
+func (k *kubectl) list() string { return k.all["ConfigMap/coord-cluster"].Data["COORD_CLUSTER"] }
 
 // commandsOf returns the commands below a heading of the page, up to the next heading, without "kubectl -n coord". What the page
 // of the plain manifests lacks is on that of the chart.
@@ -94,7 +89,7 @@ func (k *kubectl) run(t *testing.T, line string, fails bool) {
 	case strings.HasPrefix(line, "delete pvc "):
 		for _, claim := range words[2:] {
 			volume, pod, _ := strings.Cut(claim, "-")
-			if k.lists[pod] != "" {
+			if k.running[pod] {
 				t.Fatalf("%s is in use", claim)
 			}
 			orPanic(0, os.RemoveAll(filepath.Join(k.pod(pod).dir, volume)))
@@ -111,10 +106,12 @@ func (k *kubectl) imitate(t *testing.T, line string) {
 		k.scale(k.set().Replicas)
 	case command == "scale statefulset/coord --replicas":
 		k.scale(orPanic(strconv.Atoi(value)))
-	case command == "set env statefulset/coord COORD_CLUSTER":
-		*k.set().Template.Spec.Containers[0].list() = value
+	case strings.HasPrefix(line, "patch configmap coord-cluster -p "):
+		orPanic(0, yaml.Unmarshal([]byte(strings.Split(line, "'")[1]), k.all["ConfigMap/coord-cluster"]))
+	case line == "rollout restart statefulset/coord":
+		k.restart(t)
 	case line == rollout:
-		k.rollOut(t)
+		k.untilReady(t)
 	case verb != "apply" && verb != "delete" && verb != "wait":
 		t.Fatalf("this test doesn't know kubectl %s", line)
 	}
@@ -127,25 +124,28 @@ func (k *kubectl) pod(name string) *process {
 // scale starts and stops pods as the policy Parallel does.
 func (k *kubectl) scale(replicas int) {
 	for i, p := range k.members {
-		if running := k.lists[p.name] != ""; i < replicas && !running {
+		if running := k.running[p.name]; i < replicas && !running {
 			k.startPod(p, k.set().Template.Spec.Containers[0])
 		} else if i >= replicas && running {
 			p.cmd.Process.Signal(syscall.SIGTERM)
 			defer p.cmd.Wait()
-			delete(k.lists, p.name)
+			delete(k.running, p.name)
 		}
 	}
 }
 
-// rollOut replaces the pods of an older template, and waits until all are ready.
-func (k *kubectl) rollOut(t *testing.T) {
-	pod := k.set().Template.Spec.Containers[0]
-	for _, p := range k.members[:len(k.lists)] {
-		if k.lists[p.name] != *pod.list() {
-			p.terminate()
-			k.startPod(p, pod)
-		}
-		pollUntil(t, "the readiness of "+p.name, func() bool { return p.passes(pod.Readiness) })
+// restart replaces one pod after the other.
+func (k *kubectl) restart(t *testing.T) {
+	for _, p := range k.members[:len(k.running)] {
+		p.terminate()
+		k.startPod(p, k.set().Template.Spec.Containers[0])
+		k.untilReady(t)
+	}
+}
+
+func (k *kubectl) untilReady(t *testing.T) {
+	for _, p := range k.members[:len(k.running)] {
+		pollUntil(t, "the readiness of "+p.name, func() bool { return p.passes(k.set().Template.Spec.Containers[0].Readiness) })
 	}
 }
 
@@ -160,7 +160,7 @@ func (k *kubectl) exec(t *testing.T, words []string, fails bool) {
 	if name != "coord-restore" {
 		p, pod = k.pod(name), k.set().Template.Spec.Containers[0]
 	}
-	if k.lists[name] == "" && !(name == "coord-restore" && k.applied["restore.yaml"]) {
+	if !k.running[name] && !(name == "coord-restore" && k.applied["restore.yaml"]) {
 		t.Fatalf("there is no pod %s", name)
 	}
 	var in []byte

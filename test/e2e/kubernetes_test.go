@@ -61,12 +61,7 @@ func TestKubernetesSecret(t *testing.T) {
 	volume := t.TempDir()
 	rsaKey, ecKey := orPanic(rsa.GenerateKey(rand.Reader, 2048)), orPanic(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	cert := m.mount(volume, ca, rsaKey, &pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(rsaKey)}, 20)
-	var list []string
-	for _, v := range readManifests(t)["StatefulSet/coord"].Template.Spec.Containers[0].Env {
-		if v.Name == "COORD_CLUSTER" {
-			list = strings.Split(v.Value, ",")
-		}
-	}
+	list := strings.Split(readManifests(t)["ConfigMap/coord-cluster"].Data["COORD_CLUSTER"], ",")
 	env := []string{"COORD_TLS_DIR=" + volume}
 	c := (&cluster{t: t, env: append(env, steady...), prepare: func(p *process) {
 		p.name, _, _ = strings.Cut(list[0], "=")

@@ -65,7 +65,10 @@ type container struct {
 		From        map[string]map[string]string `yaml:"valueFrom"`
 	}
 	EnvFrom []struct {
-		ConfigMap struct{ Name string } `yaml:"configMapRef"`
+		ConfigMap struct {
+			Name     string
+			Optional bool
+		} `yaml:"configMapRef"`
 	} `yaml:"envFrom"`
 	Mounts    []map[string]string `yaml:"volumeMounts"`
 	Lifecycle struct {
@@ -122,7 +125,7 @@ func statusOf(client *http.Client, url string) int {
 func (k *kubectl) podEnv(p *process, pod container) (list []string) {
 	_, env := readComposeFile(k.t)
 	for _, from := range pod.EnvFrom {
-		if name := from.ConfigMap.Name; k.applied[strings.TrimPrefix(name, "coord-")+".yaml"] {
+		if name := from.ConfigMap.Name; !from.ConfigMap.Optional || k.applied[strings.TrimPrefix(name, "coord-")+".yaml"] {
 			maps.Copy(env, k.all["ConfigMap/"+name].Data)
 		}
 	}
@@ -152,7 +155,7 @@ func (k *kubectl) podEnv(p *process, pod container) (list []string) {
 
 // startPod starts p as a pod of the StatefulSet.
 func (k *kubectl) startPod(p *process, pod container) {
-	k.lists[p.name] = *pod.list()
+	k.running[p.name] = true
 	p.cmd = exec.Command(binary, pod.Args...)
 	p.cmd.Env, p.cmd.Stderr = k.podEnv(p, pod), p.log
 	orPanic(0, p.cmd.Start())
@@ -199,8 +202,10 @@ func TestKubernetesManifests(t *testing.T) {
 		t.Error("the backups are on the data volume")
 	}
 
-	if restore := all["Pod/coord-restore"].Containers[0]; *restore.list() != *pod.list() {
-		t.Errorf("restore.yaml has other members: %s", *restore.list())
+	for _, v := range all["Pod/coord-restore"].Containers[0].Env {
+		if v.Name == "COORD_CLUSTER" && v.Value != all["ConfigMap/coord-cluster"].Data[v.Name] {
+			t.Errorf("restore.yaml has other members: %s", v.Value)
+		}
 	}
 
 	defaults, hook := config.New(), strings.Join(pod.Lifecycle.PreStop.Exec.Command, " ")

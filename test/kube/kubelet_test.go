@@ -72,7 +72,7 @@ func (c *cluster) syncPods() {
 			c.background.Go(w.run)
 		}
 		if p.Spec.Node != "" && p.Metadata.deleted() {
-			c.workers[uid].deadline.Store(&p.Metadata.Deadline)
+			c.workers[uid].deadline.CompareAndSwap(nil, &p.Metadata.Deadline) // a kubelet never shortens a termination that has begun
 		}
 	}
 	maps.DeleteFunc(c.workers, func(uid string, w *worker) bool {
@@ -169,7 +169,7 @@ func (w *worker) start() (_ *process, obstacle string) {
 	}
 	log := must(os.OpenFile(w.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
 	defer log.Close()
-	p.cmd = p.command(w.c.ctx, w.spec.Args)
+	p.cmd = p.command(w.c.ctx, w.spec.args())
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if err := p.cmd.Start(); err != nil {
 		return nil, "RunContainerError"

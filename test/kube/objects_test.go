@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -82,6 +83,14 @@ type container struct {
 	Readiness struct {
 		Get struct{ Path string } `yaml:"httpGet"`
 	} `yaml:"readinessProbe"`
+}
+
+// args returns the arguments as the kubelet passes them on. The chart has no $(NAME) for it to expand.
+func (c container) args() (args []string) {
+	for _, arg := range c.Args {
+		args = append(args, strings.ReplaceAll(arg, "$$", "$"))
+	}
+	return args
 }
 
 // addEnv adds the container's own variables. The only one that comes from a field is the name of the pod.

@@ -197,8 +197,19 @@ func TestChart(t *testing.T) {
 		o.run("kubectl uncordon node-0; " + settled)
 	})
 
+	t.Log("== a pod that waits, and must stop now")
+	o.run("kubectl drain node-0; kubectl -n coord delete pod coord-2 --wait=false")
+	o.untilLogged("coord-2", "coord-0 is down")
+	o.follow(chartPage, "Ending a pod that waits")
+	o.run("until [ -z \"$(kubectl -n coord get pod coord-2 -o 'jsonpath={.metadata.deletionTimestamp}')\" ]; do sleep 1; done")
+	o.run("kubectl uncordon node-0; " + settled)
+
+	o.rolls("values that would stop a majority", 0, func() {
+		o.expect("! "+upgrade+"members=1", "members rm coord-1")
+		o.expect("! "+upgrade+"restore=true", "set members=0 first")
+	})
 	o.rolls("two pods that are deleted together", 2, func() { o.run("kubectl -n coord delete pod coord-0 coord-1; " + settled) })
-	o.rolls("from three to five", 3, func() { o.follow(chartPage, "From three to five") })
+	o.rolls("from three to five", 0, func() { o.follow(chartPage, "From three to five") })
 	o.expect(inPod+"members ls", "5 voters, 5 up")
 	o.rolls("from five to three", 3, func() { o.follow(chartPage, "From five to three") })
 	o.expect(inPod+"members ls", "3 voters, 3 up")
@@ -213,6 +224,13 @@ func TestChart(t *testing.T) {
 	o.run("mv whole coord.backup")
 	o.follow(chartPage, "Restore")
 	o.expect(shop+" get /shop", "saved")
+
+	t.Log("== the loss of the majority")
+	o.run(shop + " set /shop newer; " + asShop + o.addr("coord", "coord-2:7070") + " get /shop")
+	o.follow(chartPage, "When the majority is lost")
+	o.follow(chartPage, "Restore")
+	o.expect(shop+" get /shop", "newer")
+	o.run(shop + " set /shop saved")
 
 	t.Log("== another installation on the same volumes")
 	o.run("helm -n coord uninstall coord; kubectl -n coord wait --for=delete pod -l app=coord --timeout=90s")
@@ -249,11 +267,15 @@ func TestPlainPage(t *testing.T) {
 		o.run("until kubectl -n coord get pod coord-2 2>&1 | grep ImagePullBackOff; do sleep 1; done")
 		o.run("kubectl -n coord set image statefulset/coord coord=coord:NEW; deploy/kubernetes/rollout")
 	})
-	o.rolls("from three to five", 3, func() { o.follow(plainPage, "From three to five") })
+	o.rolls("from three to five", 0, func() { o.follow(plainPage, "From three to five") })
 	o.rolls("from five to three", 3, func() { o.follow(plainPage, "From five to three") })
 	o.run(inPod + "set /state saved; cd deploy/kubernetes; " + o.steps(chartPage, "Backups"))
 	o.follow(plainPage, "Restore")
 	o.expect(inPod+"get /state", "saved")
+	o.run(inPod + "set /state newer; kubectl -n coord exec coord-2 -- /coord get /state")
+	o.follow(plainPage, "When the majority is lost")
+	o.follow(plainPage, "Restore")
+	o.expect(inPod+"get /state", "newer")
 }
 
 // TestOlderManifests runs the last release with the manifests of each release, and upgrades it by the documented steps.
@@ -271,7 +293,7 @@ func TestOlderManifests(t *testing.T) {
 	} {
 		t.Run(from.release+" "+from.apply+" "+from.section, func(t *testing.T) {
 			o := &operator{o.cluster, t, o.home}
-			defer o.run("kubectl -n coord delete statefulset/coord; kubectl -n coord delete pod --all --grace-period=1; kubectl delete namespace coord")
+			defer o.run("kubectl -n coord delete statefulset/coord; kubectl -n coord delete pod --all --force; kubectl delete namespace coord")
 			o.follow(plainPage, "Certificates")
 			old := hurry(must(testenv.ReleaseFile(root, from.release, "deploy/kubernetes/members.yaml")))
 			if network, err := testenv.ReleaseFile(root, from.release, "deploy/kubernetes/network.yaml"); err == nil { // release 0.2 has none

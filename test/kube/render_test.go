@@ -2,6 +2,7 @@ package kube
 
 import (
 	"flag"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,11 +54,14 @@ func plain(t *testing.T, file string) string {
 	if file == "restore.yaml" {
 		values += ",restore=true"
 	}
+	if file == "survivor.yaml" {
+		values += ",members=0,survivor=coord-2"
+	}
 	text, failure := render(t, "--set", values, "--show-only", "templates/"+file)
 	if failure != "" {
 		t.Fatalf("helm template of %s: %s", file, failure)
 	}
-	text = regexp.MustCompile(`(?m)^(# Source: .*|  annotations: \{helm\.sh/.*| *)\n`).ReplaceAllString(text, "")
+	text = regexp.MustCompile(`(?m)^(# Source: .*|  annotations: \{.*"helm\.sh/.*| *)\n`).ReplaceAllString(text, "")
 	return "# Rendered from deploy/chart; see docs/kubernetes-manifests.md.\n" + strings.TrimPrefix(text, "---\n")
 }
 
@@ -104,29 +108,32 @@ func TestAlertRules(t *testing.T) {
 
 // TestValuesReachMembers reads the options of the rendered pod as a member would.
 func TestValuesReachMembers(t *testing.T) {
-	values := filepath.Join(t.TempDir(), "values.yaml")
-	must(0, os.WriteFile(values, []byte(`
+	values := valuesFile(t, `
 members: 5
 zookeeper: {plain: true, tls: true}
 backups: {enabled: false}
-options: {max-connections: 1000000, allow-host: [a, b], fast-http: false, journal-size: 0, log-level: null}
-`), 0o600))
+options: {max-connections: 1000000, allow-host: [a, 1000000], fast-http: false, journal-size: 0, log-level: null, audit-log: "/$$/$(COORD_NAME)"}
+extraEnv: [{name: COORD_MAX_REQUESTS, value: 1000000}]
+`)
 	all := objects(t, "--values", values)
 	pod := decode[struct{ Spec struct{ Template pod } }](all["StatefulSet/coord"]).Spec.Template.Spec.Containers[0]
 	env := imageEnv()
-	env["COORD_JOURNAL_SIZE"] = decode[object](all["ConfigMap/coord-journal"]).Data["COORD_JOURNAL_SIZE"]
+	for _, from := range pod.EnvFrom {
+		maps.Copy(env, decode[object](all["ConfigMap/"+from.ConfigMap.Name]).Data)
+	}
 	pod.addEnv(env, "coord-4")
 	c, flags := config.New(), pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	c.Register(flags)
-	must(0, flags.Parse(pod.Args[1:]))
+	must(0, flags.Parse(pod.args()[1:]))
 	must(0, c.Load(flags, func(name string) (string, bool) { return env[name], true }))
 	got := map[string]string{}
 	for _, s := range c.Effective() {
 		got[s.Name] = s.Value
 	}
 	for name, want := range map[string]string{
-		"max-connections": "1000000", "allow-host": "a,b", "fast-http": "false", "journal-size": "0B", "log-level": "info",
+		"max-connections": "1000000", "allow-host": "a,1000000", "fast-http": "false", "journal-size": "0B", "log-level": "info",
 		"zk-listen": ":2181", "zk-tls-listen": ":2281", "backup-dir": "", "admin-token-file": "/admin/token",
+		"audit-log": "/$$/$(COORD_NAME)", "max-requests": "1000000",
 	} {
 		if got[name] != want {
 			t.Errorf("the member has %s=%q, want %q", name, got[name], want)
@@ -155,27 +162,28 @@ func TestOwnSecrets(t *testing.T) {
 
 // A pod without the Secret for the registry would fail only in a restore, or at the end of the installation.
 func TestPodFields(t *testing.T) {
-	const set = "pod.imagePullSecrets[0].name=my-registry"
-	all := objects(t, "--set", set)
-	all["Pod/coord-restore"] = objects(t, "--set", set+",restore=true")["Pod/coord-restore"]
-	for _, name := range []string{"StatefulSet/coord", "Job/coord-first-start", "Pod/coord-restore"} {
-		if !strings.Contains(all[name], "name: my-registry") {
-			t.Errorf("with --set %s, %s lacks that Secret:\n%s", set, name, all[name])
-		}
-	}
+	all := everything(t, "--set", "pod.imagePullSecrets[0].name=my-registry")
+	expectInPods(t, all, "my-registry", "spec", "imagePullSecrets", 0, "name")
 }
 
 func TestWrongValues(t *testing.T) {
 	for set, want := range map[string]string{
-		"image=":                     "set the value image",
-		"replicas=5":                 "replicas",
-		"storage.size=10GB":          "size",
-		"resources.limit.memory=2Gi": "limit",
-		"options.log_level=debug":    "log_level",
-		"members=9":                  "members",
-		"zookeeper.enabled=true":     "enabled",
-		"options.name=x":             "the chart sets this option itself",
-		"members=0,restore=true":     "size of the restored cluster",
+		"image=":                            "set the value image",
+		"replicas=5":                        "replicas",
+		"storage.size=10GB":                 "size",
+		"resources.limit.memory=2Gi":        "limit",
+		"options.log_level=debug":           "log_level",
+		"members=9":                         "members",
+		"zookeeper.enabled=true":            "enabled",
+		"options.name=x":                    "the chart sets this option itself",
+		"members=0,restore=true":            "size of the restored cluster",
+		"survivor=coord-2":                  "needs members=0",
+		"members=0,survivor=2":              "survivor",
+		"podLabels.app=shop":                "selects its pods",
+		"commonLabels.app=shop":             "selects its pods",
+		"extraVolumes[0].name=data":         "choose another name",
+		"extraEnv[0].name=COORD_CLUSTER":    "sets COORD_CLUSTER itself",
+		"extraEnv[0].name=COORD_BACKUP_DIR": "use options.backup-dir",
 	} {
 		if _, failure := render(t, "--set", set); !strings.Contains(failure, want) {
 			t.Errorf("helm template --set %s: the error is %q, want one with %q", set, failure, want)

@@ -3,9 +3,7 @@
 # The token with which a new cluster creates its account admin. Like the volumes, it outlasts an uninstallation.
 apiVersion: v1
 kind: Secret
-metadata:
-  name: coord-admin
-  annotations: {helm.sh/resource-policy: keep}
+{{ include "coord.metadata" (dict "root" . "name" "coord-admin" "annotations" (dict "helm.sh/resource-policy" "keep")) }}
 immutable: true # a tool that renders without the cluster makes up another token each time; its sync must fail, not lose this one
 data:
   token: {{ dig "data" "token" "" $old | default (printf "coord-%s" (randAlphaNum 43) | b64enc) }}

@@ -3,11 +3,7 @@
 {{- $rules := .Files.Get "alerts.yml" | fromYaml }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: coord
-  {{- with .Values.monitoring.labels }}
-  labels: {{ toJson . }}
-  {{- end }}
+{{ include "coord.metadata" (dict "root" . "name" "coord" "labels" .Values.monitoring.labels) }}
 spec:
   groups:
     {{- required "alerts.yml of the chart has no rules: copy docs/prometheus/alerts.yml there" $rules.groups | toYaml | nindent 4 }}

@@ -2,33 +2,39 @@
 # A CA for coord alone, and the members' certificate. It needs cert-manager.
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: self-signed}
+{{ include "coord.metadata" (dict "root" . "name" "self-signed") }}
 spec:
   selfSigned: {}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: coord-ca}
+{{ include "coord.metadata" (dict "root" . "name" "coord-ca") }}
 spec:
   isCA: true
   commonName: coord CA
   secretName: coord-ca
+  {{- with include "coord.texts" (list .Values.commonLabels) }}
+  secretTemplate: {labels: {{ . }}}
+  {{- end }}
   duration: 87600h # 10 years
   privateKey: {algorithm: ECDSA, rotationPolicy: Never} # with a new key, a renewal would replace the CA
   issuerRef: {name: self-signed}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: coord-ca}
+{{ include "coord.metadata" (dict "root" . "name" "coord-ca") }}
 spec:
   ca: {secretName: coord-ca}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: coord-members}
+{{ include "coord.metadata" (dict "root" . "name" "coord-members") }}
 spec:
   commonName: coord-members
   secretName: coord-members
+  {{- with include "coord.texts" (list .Values.commonLabels) }}
+  secretTemplate: {labels: {{ . }}}
+  {{- end }}
   duration: 2160h # 90 days
   renewBefore: 1080h # 45 days, before coord status warns
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}

@@ -2,13 +2,12 @@
 # Holds back the next hook, coord-no-new-cluster, until the cluster runs. The Service leads only to members that are ready.
 apiVersion: batch/v1
 kind: Job
-metadata:
-  name: coord-first-start
-  annotations: {helm.sh/hook: "post-install,post-upgrade", helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}
+{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{ include "coord.metadata" (dict "root" . "name" "coord-first-start" "annotations" $hook) }}
 spec:
   backoffLimit: 20 # without helm --wait, the first attempts come too early
   template:
-    metadata: {labels: {app: coord-first-start}}
+    {{- include "coord.metadata" (dict "root" . "pod" true "labels" (dict "app" "coord-first-start")) | nindent 4 }}
     spec:
       restartPolicy: Never
       {{- include "coord.pod" . | nindent 6 }}

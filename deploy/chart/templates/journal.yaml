@@ -10,8 +10,6 @@ to the first revision would otherwise meet an object that Helm doesn't own.
 # installation gets this, and no upgrade. A pod reads it at its start.
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: coord-journal
-  annotations: {helm.sh/resource-policy: keep}
+{{ include "coord.metadata" (dict "root" . "name" "coord-journal" "annotations" (dict "helm.sh/resource-policy" "keep")) }}
 data: {COORD_JOURNAL_SIZE: {{ dig "data" "COORD_JOURNAL_SIZE" "256MiB" $old | quote }}}
 {{- end }}

@@ -1,8 +1,14 @@
+# Each container reads the list of members at its start. In the template of the pods, a shorter list would also replace those that stay,
+# while the others are deleted.
+apiVersion: v1
+kind: ConfigMap
+{{ include "coord.metadata" (dict "root" . "name" "coord-cluster") }}
+data:
+  COORD_CLUSTER: {{ include "coord.cluster" . | quote }}
+---
 apiVersion: v1
 kind: Service
-metadata:
-  name: coord-members
-  labels: {app: coord, service: members}
+{{ include "coord.metadata" (dict "root" . "name" "coord-members" "labels" (dict "app" "coord" "service" "members")) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # members must find each other to become ready
@@ -11,21 +17,21 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: coord}
+{{ include "coord.metadata" (dict "root" . "name" "coord") }}
 spec:
   selector: {app: coord}
   ports: [{name: https, port: 7070}, {name: zk, port: 2181}, {name: zk-tls, port: 2281}]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: coord}
+{{ include "coord.metadata" (dict "root" . "name" "coord") }}
 spec:
   maxUnavailable: 1
   selector: {matchLabels: {app: coord}}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: coord}
+{{ include "coord.metadata" (dict "root" . "name" "coord") }}
 spec:
   serviceName: coord-members
   replicas: {{ ternary 0 .Values.members .Values.restore }}
@@ -36,7 +42,7 @@ spec:
   minReadySeconds: 30 # cached DNS answers may have a pod's old address
   selector: {matchLabels: {app: coord}}
   template:
-    metadata: {labels: {app: coord}}
+    {{- include "coord.metadata" (dict "root" . "pod" true "labels" (dict "app" "coord")) | nindent 4 }}
     spec:
       terminationGracePeriodSeconds: 86400 # how long preStop can wait for a member that is down
       {{- include "coord.pod" . | nindent 6 }}
@@ -60,13 +66,15 @@ spec:
             - {name: zk, containerPort: 2181}
             - {name: zk-tls, containerPort: 2281}
           envFrom:
+            {{- with .Values.extraEnvFrom }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+            - configMapRef: {name: coord-cluster}
             - configMapRef: {name: coord-no-new-cluster, optional: true}
             - configMapRef: {name: coord-journal, optional: true}
           env:
             - name: COORD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: COORD_CLUSTER
-              value: {{ include "coord.cluster" . }}
             - name: COORD_TLS_DIR
               value: /tls
             - name: COORD_AUTO_REPLACE # a pod that has lost its volume joins again
@@ -82,6 +90,11 @@ spec:
             # For ZooKeeper's clients, with TLS or without:
             {{ if not .Values.zookeeper.tls }}# {{ end }}- {name: COORD_ZK_TLS_LISTEN, value: ":2281"}
             {{ if not .Values.zookeeper.plain }}# {{ end }}- {name: COORD_ZK_LISTEN, value: ":2181"}
+            {{- range .Values.extraEnv }}
+            {{- $variable := deepCopy . }}
+            {{- if not (kindIs "invalid" .value) }}{{ $_ := set $variable "value" (include "coord.text" .value) }}{{ end }}
+            - {{ toJson $variable }}
+            {{- end }}
           startupProbe: # ten minutes to read the data directory
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             periodSeconds: 2
@@ -98,8 +111,7 @@ spec:
           lifecycle:
             preStop: # it gives up in time for hand-over-timeout and drain-timeout
               exec: {command: [/coord, members, may-stop, --pre-stop, --timeout=23h45m]}
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
+          {{- include "coord.resources" . | nindent 10 }}
           {{- include "coord.containerSecurity" . | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /data}
@@ -110,11 +122,14 @@ spec:
             - {name: admin, mountPath: /admin, readOnly: true}
             {{- end }}
             - {name: tls, mountPath: /tls, readOnly: true} # no subPath: such mounts aren't updated
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         {{- if .Values.admin.enabled }}
         - name: admin # only a new cluster needs it
           projected:
-            sources: [{secret: {name: {{ .Values.admin.secret | default "coord-admin" }}, optional: true}}]
+            sources: [{secret: {name: {{ .Values.admin.secret | default "coord-admin" | quote }}, optional: true}}]
         {{- end }}
         - name: tls
           projected:
@@ -123,6 +138,10 @@ spec:
               - secret:
                   name: {{ include "coord.tlsSecret" . }}
                   items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  {{- /* Kubernetes refuses to change these, so they get no labels or annotations of the user. */}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -3,10 +3,13 @@
 # Prometheus signs in with this certificate.
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: coord-prometheus}
+{{ include "coord.metadata" (dict "root" . "name" "coord-prometheus") }}
 spec:
   commonName: prometheus
   secretName: coord-prometheus
+  {{- with include "coord.texts" (list .Values.commonLabels) }}
+  secretTemplate: {labels: {{ . }}}
+  {{- end }}
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   usages: [digital signature, client auth]
   issuerRef: {name: coord-ca}
@@ -15,11 +18,7 @@ spec:
 # Scrapes every member, ready or not. It needs the Prometheus Operator.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: coord
-  {{- with .Values.monitoring.labels }}
-  labels: {{ toJson . }}
-  {{- end }}
+{{ include "coord.metadata" (dict "root" . "name" "coord" "labels" .Values.monitoring.labels) }}
 spec:
   jobLabel: app
   selector: {matchLabels: {app: coord, service: members}}
@@ -31,7 +30,7 @@ spec:
       tlsConfig:
         serverName: coord.{{ .Release.Namespace }}.svc # the pods' addresses aren't in the certificate
         {{- if .Values.tls.trust }}
-        ca: {configMap: {name: {{ .Values.tls.trust }}, key: ca.crt}}
+        ca: {configMap: {name: {{ quote .Values.tls.trust }}, key: ca.crt}}
         {{- else }}
         ca: {secret: {name: {{ include "coord.tlsSecret" . }}, key: ca.crt}}
         {{- end }}

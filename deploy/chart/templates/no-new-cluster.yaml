@@ -14,8 +14,7 @@
 # reads it at its start, so it needs no rollout.
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: coord-no-new-cluster
-  annotations: {helm.sh/hook: {{ ternary "pre-install,pre-upgrade" "post-install,post-upgrade" .Values.restore | quote }}, helm.sh/hook-weight: "1"}
+{{- $hook := ternary "pre-install,pre-upgrade" "post-install,post-upgrade" .Values.restore }}
+{{ include "coord.metadata" (dict "root" . "name" "coord-no-new-cluster" "annotations" (dict "helm.sh/hook" $hook "helm.sh/hook-weight" "1")) }}
 data: {COORD_CREATE_CLUSTER: "false"}
 {{- end }}
