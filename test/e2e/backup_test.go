@@ -82,8 +82,8 @@ func TestRestore(t *testing.T) {
 	_, header := n1.must(t, "PUT", "/v1/nodes/lost", "", ops)
 
 	n1.kill()
-	if out := n1.restoreFrom(t, file); !strings.Contains(out, "valid again") {
-		t.Errorf("no warning about tokens: %s", out)
+	if out := n1.restoreFrom(t, file); !strings.Contains(out, "valid again") || strings.Contains(out, "no rules") {
+		t.Errorf("no warning about tokens, or one about rules: %s", out)
 	}
 	c.start(n1)
 	pollUntil(t, "n1 to find the old cluster", func() bool {

@@ -23,6 +23,8 @@ import (
 
 // The commands that read a backup. They need no cluster.
 
+const openBackup = "the backup has no rules, so a cluster that is restored from it is open to every caller"
+
 func newRestore(g *command.Globals) *cobra.Command {
 	cfg, io := config.New(), g.IO
 	var above uint64
@@ -61,6 +63,9 @@ if this machine's clock is right. See docs/backup.md.`,
 			}
 			if m.Access().HasAccounts() {
 				fmt.Fprintln(io.Out, "accounts and rules are those of the backup: tokens that were removed since are valid again")
+			}
+			if info.Open {
+				fmt.Fprintln(io.Out, openBackup+": add accounts and rules before you let callers reach it (see coord rules --help)")
 			}
 			fmt.Fprintln(io.Out, "next:", afterRestore(cfg))
 			return nil
@@ -142,6 +147,9 @@ much memory as a member, but no cluster. "-" is standard input. The exit code is
 				return a.Out.Encode(info)
 			}
 			a.Out.Line("ok: %s\ncluster %s, state version %d, digest %s", backupSummary(info), info.Cluster, m.Level(), info.Digest)
+			if info.Open {
+				a.Out.Line(openBackup)
+			}
 			return nil
 		}),
 	})

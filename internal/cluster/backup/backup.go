@@ -32,6 +32,10 @@ type Info struct {
 
 	// Imported says that the state is the last one of a ZooKeeper ensemble. A restore keeps its sessions.
 	Imported bool `json:"imported,omitempty"`
+
+	// Open says that the state has no rules, so that a cluster restored from it admits every caller. For a checkpoint, or a
+	// backup of release 0.5 or earlier, only Load sets it.
+	Open bool `json:"open,omitempty"`
 }
 
 // meta is what a backup adds to the header of a checkpoint.
@@ -39,6 +43,7 @@ type meta struct {
 	Time     time.Time `json:"time,omitzero"`
 	Nodes    int64     `json:"nodes"`
 	Imported bool      `json:"imported,omitempty"`
+	Open     bool      `json:"open,omitempty"`
 }
 
 // Write writes a backup of the state that a cluster had at a time.
@@ -52,7 +57,7 @@ func WriteImported(w io.Writer, v *fsm.View, at time.Time) (Info, error) {
 }
 
 func write(w io.Writer, v *fsm.View, cluster uint64, at time.Time, imported bool) (Info, error) {
-	extra, err := json.Marshal(meta{at.UTC().Truncate(time.Second), countNodes(v), imported})
+	extra, err := json.Marshal(meta{at.UTC().Truncate(time.Second), countNodes(v), imported, !v.Access().HasRules()})
 	if err != nil {
 		return Info{}, err
 	}
@@ -84,7 +89,7 @@ func describe(h storage.Header, size int64) (Info, error) {
 			return Info{}, fmt.Errorf("invalid header: %w", err)
 		}
 	}
-	return Info{fmt.Sprintf("c-%016x", h.ClusterID), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size, m.Imported}, nil
+	return Info{fmt.Sprintf("c-%016x", h.ClusterID), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size, m.Imported, m.Open}, nil
 }
 
 // Check verifies the checksums of a backup, with constant memory. name is for errors.
@@ -104,7 +109,7 @@ func Load(r io.Reader, name string) (m *fsm.Machine, info Info, err error) {
 	if m.Digest().String() != info.Digest {
 		return nil, Info{}, &storage.CorruptError{File: name, Offset: -1, Reason: "the state doesn't have the digest in the header"}
 	}
-	info.Nodes = countNodes(m.View())
+	info.Nodes, info.Open = countNodes(m.View()), !m.Access().HasRules()
 	return m, info, nil
 }
 

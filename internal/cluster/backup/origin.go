@@ -39,7 +39,7 @@ func (s *Schedule) checkEmpty(ctx context.Context) {
 		return
 	}
 	builtIn := countNodes(fsm.New().View())
-	if s.Newest() != 0 && s.nodes <= builtIn && countNodes(v) > builtIn {
+	if s.Newest() != 0 && s.valid.Nodes <= builtIn && countNodes(v) > builtIn {
 		s.Conditions.Raise(condition.EmptyBackup, "", "")
 	} else {
 		s.Conditions.Clear(condition.EmptyBackup, "")

@@ -49,7 +49,7 @@ type Schedule struct {
 
 	mu      sync.Mutex                  // held while the directory is in use
 	checked map[fileVersion]checkResult // files that needn't be read again
-	nodes   int64                       // in the newest valid backup
+	valid   Info                        // of the newest valid backup
 	last    string                      // name of the backup that was written last, or found at the start
 	readAt  time.Time                   // when these were last forgotten
 	readFor time.Duration               // how long Verify has taken
@@ -63,8 +63,8 @@ type Schedule struct {
 const verifyInterval = time.Hour
 
 type checkResult struct {
-	nodes int64
-	err   error
+	info Info
+	err  error
 }
 
 type fileVersion struct {
@@ -120,7 +120,7 @@ func (s *Schedule) Verify(ctx context.Context) {
 	}
 }
 
-// step writes a backup if the current period has none.
+// step writes a backup if one is due.
 func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,8 +133,7 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 	if status.Ready {
 		s.checkOrigin(ctx, status, files, now)
 	}
-	due := s.Newest() < s.periodStart(status.Name, now).Unix() || s.lostLast()
-	if err != nil || !status.Ready || !due {
+	if err != nil || !status.Ready || !s.due(ctx, status.Name, now) {
 		return err
 	}
 	name := filepath.Join(s.Dir, fileName(status, now))
@@ -161,7 +160,7 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		return err
 	}
 	s.newest.Store(info.Time.Unix())
-	s.nodes, s.last = info.Nodes, name
+	s.valid, s.last = info, name
 	s.lacked, s.deleted = 0, 0
 	s.Conditions.Clear(condition.BackupUnusable, "")
 	s.Log.Info("wrote a backup", "file", name, "zxid", info.Zxid, "bytes", info.Bytes)
@@ -171,6 +170,16 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 		}
 	}
 	return nil
+}
+
+// due reports whether the current period has no backup, or only one from before the first rule. A restore of that one would open
+// the cluster to every caller.
+func (s *Schedule) due(ctx context.Context, member string, now time.Time) bool {
+	if s.Newest() < s.periodStart(member, now).Unix() || s.lostLast() {
+		return true
+	}
+	v, _, err := s.Source.View(ctx, op.ReadOptions{Level: op.Eventual})
+	return err == nil && s.valid.Open && v.Access().HasRules() // after an error, the next step asks again
 }
 
 // lostLast reports whether another program has deleted the last backup.
@@ -312,13 +321,13 @@ func (s *Schedule) newestValid(files []file) int64 {
 		result, checked := known[version]
 		if !checked {
 			info, err := checkFile(f.name)
-			result = checkResult{info.Nodes, err}
+			result = checkResult{info, err}
 		}
 		if !errors.As(result.err, new(*os.PathError)) { // otherwise it may be readable next time
 			s.checked[version] = result
 		}
 		if result.err == nil {
-			s.nodes = result.nodes
+			s.valid = result.info
 			s.last = cmp.Or(s.last, f.name)
 			return f.time.Unix()
 		}

@@ -246,3 +246,27 @@ func TestDeletedBackups(t *testing.T) {
 		t.Errorf("after the next step, the newest backup is from %d, and the conditions are %+v", s.Newest(), s.Conditions.Current())
 	}
 }
+
+// The first backup of a cluster is older than its first rule, and must not stay the newest for a whole period.
+func TestBackupFollowsFirstRule(t *testing.T) {
+	from := &changing{state: fsm.New()}
+	s := &Schedule{Source: from, Dir: t.TempDir(), Every: 1000 * time.Hour, Keep: 3, Log: slog.New(slog.DiscardHandler)}
+	expect := func(what string, at, newest time.Time) {
+		t.Helper()
+		if err := s.step(t.Context(), from.Status(), at); err != nil || s.Newest() != newest.Unix() {
+			t.Errorf("%s: step returns %v, and the newest backup is of %s; want %s", what, err, time.Unix(s.Newest(), 0).UTC(), newest)
+		}
+	}
+	expect("at the start", noon, noon)
+	expect("without rules", noon.Add(time.Minute), noon)
+	for _, o := range []op.Op{
+		&op.SetLevel{Level: fsm.MaxLevel},
+		&op.SetRule{Path: op.Root, ACL: []op.ACL{{Scheme: "x509", ID: "CN=ops", Perms: op.AllPerm}}},
+	} {
+		if err := from.state.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: super}}}).Results[0].Err; err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect("with a rule", noon.Add(2*time.Minute), noon.Add(2*time.Minute))
+	expect("later", noon.Add(3*time.Minute), noon.Add(2*time.Minute))
+}
