@@ -1,0 +1,60 @@
+package fsm
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
+)
+
+// TestIssued: from its state version on, a token that expires has the time of its issue, also after a restart.
+func TestIssued(t *testing.T) {
+	m := New()
+	apply := func(wall op.Time, o op.Op) {
+		t.Helper()
+		if err := m.Apply(&op.Batch{Wall: wall, Requests: []*op.Request{{Op: o, Auth: super}}}).Results[0].Err; err != nil {
+			t.Fatalf("couldn't apply %T: %v", o, err)
+		}
+	}
+	add := func(wall op.Time, name byte, expires op.Time) {
+		t.Helper()
+		apply(wall, &op.AddToken{Account: "shop", Token: op.Token{Name: string(name), Hash: op.Hash{name}, Expires: expires}})
+	}
+	apply(1, &op.SetLevel{Level: stateversion.TokenLifetimes - 1})
+	apply(1, &op.SetAccount{Name: "shop"})
+	add(10, 'a', 99)
+	apply(11, &op.SetLevel{Level: stateversion.TokenLifetimes})
+	add(20, 'b', 99)
+	add(30, 'c', 0)
+	add(40, 'd', 99)
+	add(50, 'e', 99)
+	before := m.View()
+	add(60, 'd', 199)
+	apply(70, &op.RemoveToken{Account: "shop", Name: "e"})
+	apply(70, &op.SetAccount{Name: "shop", Rate: 5})
+
+	var checkpoint bytes.Buffer
+	if _, err := m.View().WriteTo(&checkpoint); err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := Restore(&checkpoint)
+	if err != nil || loaded.Digest() != m.Digest() {
+		t.Fatalf("the checkpoint gives another state; error: %v", err)
+	}
+	for what, c := range map[string]struct {
+		view *View
+		want [5]op.Time
+	}{
+		"an older view":    {before, [5]op.Time{0, 20, 0, 40, 50}},
+		"the state":        {m.View(), [5]op.Time{0, 20, 0, 60, 0}},
+		"the loaded state": {loaded.View(), [5]op.Time{0, 20, 0, 60, 0}},
+	} {
+		shop, _ := c.view.Access().Account("shop")
+		for i, want := range c.want {
+			if got := shop.Issued(op.Hash{'a' + byte(i)}); got != want {
+				t.Errorf("in %s, the token %c was issued at %d, want %d", what, 'a'+i, got, want)
+			}
+		}
+	}
+}
