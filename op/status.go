@@ -112,6 +112,7 @@ type MemberStatus struct {
 	Received uint64        // bytes received from the member
 	Dropped  uint64        // frames that were dropped before sending
 	Snapshot Transfer      // that the reporting member is sending to the member; zero for none
+	Starts   int           // how often it has started in the last two hours, if it keeps restarting; otherwise 0
 }
 
 // Transfer is the progress of a snapshot, in bytes.

@@ -7,18 +7,34 @@
 groups:
   - name: coord
     rules:
+      # The series up of coord's members. Other programs have "coord" in their job too, such as a coordinator. So unless the job is exactly
+      # "coord", a target of the cluster must have shown a metric of coord. The last line remembers that, however long the cluster is down.
+      - record: coord:up
+        expr: >-
+          up{job="coord"} or up{job=~".*coord.*"} and ignoring (instance) (
+          last_over_time(coord_raft_has_leader[1d])
+          or last_over_time(coord:up[1d]))
       - alert: CoordMemberDown
         expr: >-
-          up{job=~".*coord.*"} == 0
+          coord:up == 0
         for: 3m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberdown
+      - alert: CoordMemberRestarts
+        expr: >- # a member that its supervisor starts again at once is up at each scrape
+          changes(process_start_time_seconds[2h]) >= 5
+          and changes(process_start_time_seconds[20m]) > 0
+          and last_over_time(coord_raft_has_leader[20m])
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times within two hours."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberrestarts
       - alert: CoordClusterDown
         expr: >- # the targets may be gone from service discovery too
-          count without (instance) (last_over_time(up{job=~".*coord.*"}[1d]))
-          unless max without (instance) (up{job=~".*coord.*"}) == 1
+          count without (instance) (last_over_time(coord:up[1d]))
+          unless max without (instance) (coord:up) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -26,9 +42,9 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordclusterdown
       - alert: CoordQuorumAtRisk
         expr: >-
-          sum without (instance) (up{job=~".*coord.*"} unless last_over_time(coord_raft_is_learner[1d]) == 1)
-          <= floor(count without (instance) (up{job=~".*coord.*"} unless last_over_time(coord_raft_is_learner[1d]) == 1) / 2) + 1
-          and count without (instance) (up{job=~".*coord.*"} unless last_over_time(coord_raft_is_learner[1d]) == 1) >= 3
+          sum without (instance) (coord:up unless last_over_time(coord_raft_is_learner[1d]) == 1)
+          <= floor(count without (instance) (coord:up unless last_over_time(coord_raft_is_learner[1d]) == 1) / 2) + 1
+          and count without (instance) (coord:up unless last_over_time(coord_raft_is_learner[1d]) == 1) >= 3
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -252,3 +268,17 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no backup from the last 26 hours."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordbackupmissing
+      # A fault that ends before the "for" of its alert starts that time anew, and so would never fire. ALERTS_FOR_STATE has the time at
+      # which an alert became pending. This alert has no severity of its own: it keeps that of the other one, whose name is in the label alert.
+      #
+      # Left out are a forecast, and what a rolling restart causes once for each member. CoordMemberDown and CoordPeerLinkDown cover that.
+      - alert: CoordFaultRecurs
+        expr: >-
+          label_replace(
+          changes(ALERTS_FOR_STATE{alertname=~"Coord[A-Z].*", alertname!~"Coord(FaultRecurs|DiskWillFill|QuorumAtRisk)", condition!="peer-link"}[2h]) + 1 >= 6
+          and last_over_time(ALERTS_FOR_STATE{alertname=~"Coord[A-Z].*"}[20m])
+          unless ignoring (alertstate) last_over_time(ALERTS{alertname=~"Coord[A-Z].*", alertstate="firing"}[20m]),
+          "alert", "$1", "alertname", "(.*)")
+        annotations:
+          summary: "The fault of {{ $labels.alert }} in {{ $labels.job }} has begun {{ $value }} times within two hours."
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfaultrecurs

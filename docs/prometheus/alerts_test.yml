@@ -450,3 +450,74 @@ tests:
             exp_annotations:
               summary: "The queues of coord have failed items: 1."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemsfailed
+  - name: other programs have "coord" in their job
+    interval: 1m
+    input_series:
+      - {series: 'up{job="trino-coordinator", instance="a"}', values: "1x10 0x20"}
+      - {series: 'up{job="trino-coordinator", instance="b"}', values: "0x30"}
+      - {series: 'up{job="coord-machines", instance="a"}', values: "1x30"}
+      - {series: 'up{job="coord-machines", instance="b"}', values: "1x30"}
+      - {series: 'up{job="coord-machines", instance="c"}', values: "1x10 0x20"}
+      - {series: 'process_start_time_seconds{job="trino-coordinator", instance="a"}', values: "0+60x30"}
+      - {series: 'ALERTS_FOR_STATE{alertname="CoordinatorSlow", job="trino-coordinator"}', values: "0+60x30"}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+  - name: jobs of coord have longer names; one has a member that has never answered, and the other is known only from the recording rule
+    interval: 1m
+    input_series:
+      - {series: 'up{job="prod/coord", instance="n1"}', values: "1x10"}
+      - {series: 'coord_raft_has_leader{job="prod/coord", instance="n1"}', values: "1x10"}
+      - {series: 'up{job="prod/coord", instance="n2"}', values: "0x10"}
+      - {series: 'up{job="coord-down-for-days", instance="n1"}', values: "0x10"}
+      - {series: 'coord:up{job="coord-down-for-days", instance="n1"}', values: "0"}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="CoordMemberDown", job="prod/coord"}', value: 1}
+          - {labels: '{alertname="CoordMemberDown", job="coord-down-for-days"}', value: 1}
+          - {labels: '{alertname="CoordClusterDown", job="coord-down-for-days"}', value: 1}
+  - name: one member crashes between all scrapes, and another one is restarted four times
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{job="coord", instance="n1"}', values: "0+60x10 600x40"}
+      - {series: 'process_start_time_seconds{job="coord", instance="n2"}', values: "0+60x4 240x46"}
+      - {series: 'coord_raft_has_leader{job="coord", instance="n1"}', values: "1x50"}
+      - {series: 'coord_raft_has_leader{job="coord", instance="n2"}', values: "1x50"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: CoordMemberRestarts
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord, instance: n1}
+            exp_annotations:
+              summary: "n1 has restarted 10 times within two hours."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberrestarts
+      - {eval_time: 31m, alertname: CoordMemberRestarts, exp_alerts: []}
+  - name: faults come back six times, and always end before their alerts fire
+    interval: 1m
+    input_series:
+      - {series: 'coord_read_only{job="coord", instance="n1"}', values: "0 1 0 1 0 1 0 1 0 1 0 1 0x120"}
+      - {series: 'coord_ready{job="coord", instance="n2"}', values: "1 0 1 0 1 0 1 0 1 0 1x120"} # only five times
+      - series: 'coord_conditions{job="coord", instance="n3", condition="disk-space", severity="warning"}'
+        values: "1x13 stale 1x13 stale 1x13 stale 1x13 stale 1x13 stale 1x13 stale"
+    alert_rule_test:
+      - {eval_time: 10m, alertname: CoordFaultRecurs, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoordFaultRecurs
+        exp_alerts:
+          - exp_labels: {severity: critical, job: coord, alert: CoordReadOnly}
+            exp_annotations:
+              summary: "The fault of CoordReadOnly in coord has begun 6 times within two hours."
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfaultrecurs
+    promql_expr_test:
+      - expr: count by (alert, condition, instance, severity) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{alert="CoordCondition", condition="disk-space", instance="n3", severity="warning"}', value: 1}]
+      - {expr: ALERTS, eval_time: 115m, exp_samples: []}
+  - name: seven members are restarted one after the other
+    interval: 1m
+    input_series:
+      - series: 'coord_conditions{job="coord", instance="n1", condition="peer-link", severity="warning"}'
+        values: "1 stale 1 stale 1 stale 1 stale 1 stale 1 stale"
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 15m, exp_samples: []}

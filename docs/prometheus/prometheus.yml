@@ -1,4 +1,4 @@
-# Scrapes a coord cluster. The alerts and dashboards select the members by their job, whose name must contain "coord".
+# Scrapes a coord cluster. For the alerts, the name of the job must contain "coord".
 # Members answer requests only for names that they know: start them with --allow-host and the names used here, or scrape
 # their addresses.
 global:

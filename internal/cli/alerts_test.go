@@ -48,6 +48,27 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(1)
 	}},
+	{"MemberRestarts", 1, nil, func(d *scrapedDrill) {
+		d.pass(5, func() {
+			d.nodes[0].halt()
+			d.startAll()
+		})
+		d.fires()
+		d.resolves(21)
+	}},
+	{"FaultRecurs", 1, nil, func(d *scrapedDrill) {
+		for range 6 {
+			d.findsNothing()
+			d.must("coord members add n44 --no-wait")
+			d.pass(2, nil)
+			d.must("coord members rm n44")
+			d.pass(1, nil)
+		}
+		d.fires()
+		d.must("coord doctor --ignore backup,member-change")
+		d.resolves(21)
+		d.findsNothing()
+	}},
 	{"Condition", 1, nil, func(d *scrapedDrill) {
 		d.must("coord members add n44 --no-wait")
 		d.pass(17, nil)
@@ -282,7 +303,8 @@ func (d *scrapedDrill) pass(minutes int, each func()) {
 func (d *scrapedDrill) scrape(n *drillNode) {
 	text := "up 0\n"
 	if n.stop != nil {
-		text = "up 1\n" + n.request("GET", "/metrics", "").Body.String()
+		started := time.Since(d.began) - n.Status().Uptime // the members of a drill have no process of their own
+		text = fmt.Sprintf("up 1\nprocess_start_time_seconds %.0f\n", started.Seconds()) + n.request("GET", "/metrics", "").Body.String()
 	}
 	for line := range strings.Lines(text) {
 		split := strings.LastIndex(line, " ")

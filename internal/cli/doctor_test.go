@@ -224,6 +224,23 @@ var doctorDrills = map[string]struct {
 		d.finds(0, "note [imported-sessions] sessions that were imported from ZooKeeper: 1;")
 		d.do(&op.CloseSession{Session: s, Killed: true})
 	}},
+	"restarts": {3, nil, func(d *drill) {
+		restart := func(times int) {
+			for range times {
+				d.nodes[1].halt()
+				d.startAll()
+			}
+		}
+		restart(4)
+		d.findsNothing()
+		restart(1)
+		const finding = "warning [restarts] n2 keeps restarting: it has started 6 times in the last 2 hours"
+		d.finds(2, finding+"\nproblems: 1")
+		for _, endpoint := range []string{"n1:7070", "n2:7070"} { // each has its own record
+			d.shows(d.shell("coord doctor -e "+endpoint), finding)
+		}
+		time.Sleep(21 * time.Minute)
+	}},
 	"token": {1, nil, func(d *drill) {
 		d.must("coord accounts add batch --ttl 240h")
 		d.must("coord accounts add shop --ttl 50m")
@@ -232,10 +249,9 @@ var doctorDrills = map[string]struct {
 		d.finds(2, "warning [token] the token first of the account shop expires in 8 minutes\nproblems: 1")
 		time.Sleep(6 * time.Minute)
 		d.finds(3, "critical [token] the token first of the account shop expires in 2 minutes\nproblems: 1")
-		d.nodes[0].halt() // the member no longer knows the lifetimes
+		d.nodes[0].halt() // the lifetimes outlast the member
 		d.startAll()
-		d.finds(3, "critical [token] the token first of the account shop expires\n"+
-			"coord accounts token add shop --ttl 2160h\nwarning [token] …batch expires in 10 days")
+		d.finds(3, "critical [token] the token first of the account shop expires\ncoord accounts token add shop --ttl 2160h\nproblems: 1")
 		d.must("coord accounts token add shop --ttl 2160h")
 		d.must("coord accounts token remove batch first")
 		d.finds(0, "note [token] …shop")

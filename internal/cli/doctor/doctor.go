@@ -48,7 +48,7 @@ var checks = []struct {
 	name string
 	run  func(*Cluster) []health.Finding
 }{
-	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory},
+	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"restarts", restarts},
 	{"lag", lag}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups}, {"history", histories},
 	{"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
@@ -85,7 +85,7 @@ func Examine(c *Cluster) []health.Finding {
 			added = append(added, f)
 		}
 	}
-	all := append(c.known, added...)
+	all := slices.Concat(c.known, added, recurring(c))
 	health.Sort(all)
 	for i := range all {
 		all[i].Steps = slices.Clone(all[i].Steps)

@@ -126,6 +126,7 @@ func (m *Member) Status() op.Status {
 	s.CheckpointBytes = st.Checkpoint
 	s.FreeBytes = st.free
 	m.addConditions(&s)
+	m.restarts.addTo(&s)
 	return s
 }
 

@@ -94,6 +94,7 @@ type Member struct {
 	id        uint64
 	boot      uint64 // grows by a random step, so that a copy of the directory gets another number
 	starts    uint64
+	restarts  restarts
 	network   *peer.Network
 	disk      *Disk
 	files     files
@@ -237,6 +238,7 @@ func (m *Member) identify() error {
 	m.id = id.MemberID
 	m.boot = boot
 	m.starts = m.store.Starts()
+	m.noteOwnStart()
 	m.peers = m.recovered.Peers
 	m.disk = NewDisk(m.store, m.recovered)
 	m.sizeReserve()

@@ -108,6 +108,7 @@ func (h handler) PeerUp(id, boot uint64) {
 	h.m.mu.Lock()
 	if p, ok := h.m.peers[id]; ok && boot > p.Boot {
 		p.Boot = boot
+		h.m.restarts.note(id, time.Now())
 		h.m.peers[id] = p
 	}
 	h.m.mu.Unlock()

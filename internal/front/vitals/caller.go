@@ -96,7 +96,7 @@ func (c caller) largest() (path string) {
 	}
 }
 
-func (c caller) tokens(added tokenTimes) (all []health.TokenExpiry, hidden bool) {
+func (c caller) tokens() (all []health.TokenExpiry, hidden bool) {
 	if !c.administers() {
 		return nil, c.view.Access().HasAccounts()
 	}
@@ -104,7 +104,7 @@ func (c caller) tokens(added tokenTimes) (all []health.TokenExpiry, hidden bool)
 		for _, t := range a.Tokens {
 			if t.Expires != 0 {
 				successor := slices.ContainsFunc(a.Tokens, func(other op.Token) bool { return other.ValidAt(t.Expires) })
-				all = append(all, health.TokenExpiry{Account: a.Name, Name: t.Name, Expires: t.Expires, Added: added[t.Hash], Successor: successor})
+				all = append(all, health.TokenExpiry{Account: a.Name, Name: t.Name, Expires: t.Expires, Added: a.Issued(t.Hash), Successor: successor})
 			}
 		}
 	}

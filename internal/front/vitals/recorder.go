@@ -39,8 +39,8 @@ type Recorder struct {
 	Past    Past                  // observes the state once a second
 
 	mu      sync.Mutex
-	samples []sample   // the oldest first
-	tokens  tokenTimes // is replaced, never changed
+	samples []sample // the oldest first
+	faults  faults
 }
 
 type sample struct {
@@ -71,24 +71,9 @@ func (r *Recorder) Run(ctx context.Context) {
 		case <-second:
 			if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
 				r.Past.Observe(view, r.Now())
-				r.observeTokens(view)
 			}
 		}
 	}
-}
-
-// observeTokens returns the times of the tokens in a view. It begins once the member has caught up: until then, old tokens appear too.
-func (r *Recorder) observeTokens(view *fsm.View) tokenTimes {
-	r.mu.Lock()
-	begun := r.tokens != nil
-	r.mu.Unlock()
-	if !begun && !r.Member.Status().Ready {
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.tokens = r.tokens.next(view.Access(), op.Time(r.Now().UnixMilli()))
-	return r.tokens
 }
 
 func (r *Recorder) record() {
@@ -100,6 +85,7 @@ func (r *Recorder) record() {
 	}
 	r.samples = slices.DeleteFunc(r.samples, func(s sample) bool { return time.Since(s.at) > retention })
 	r.samples = append(r.samples, r.measure(&st))
+	r.faults.observe(st.Conditions, r.Now())
 }
 
 func (r *Recorder) measure(st *op.Status) sample {
@@ -143,6 +129,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 	r.mu.Lock()
 	now := r.measure(&st)
 	all := append(slices.Clone(r.samples), now)
+	recurring := r.faults.recurring(r.Now())
 	r.mu.Unlock()
 
 	var before, lately sample // the counters start at 0
@@ -162,6 +149,8 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		MemoryGrowth: growth(all, func(s sample) int64 { return s.Memory }),
 		Conditions:   st.Conditions,
 		Journal:      st.Journal,
+		Recurring:    recurring,
+		Restarts:     restarts(st.Members),
 	}
 	v.LastBackup, v.BacksUp = r.Metrics.LastBackup()
 	if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
@@ -169,7 +158,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		v.HotPaths, v.BusyLocks = c.hotPaths(r.Metrics.HotPaths()), c.busyLocks()
 		v.MixedLocks, v.ImportedSessions = c.mixedLocks(), c.importedSessions()
 		v.Largest, v.Restricted = c.largest(), !c.administers()
-		v.Tokens, v.TokensHidden = c.tokens(r.observeTokens(view))
+		v.Tokens, v.TokensHidden = c.tokens()
 		v.OldSubjects = c.oldSubjects(r.Renamed())
 	}
 	return v

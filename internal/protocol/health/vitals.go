@@ -33,6 +33,15 @@ type Vitals struct {
 	ImportedSessions int         `json:"imported_sessions,omitempty" doc:"number of sessions that were imported from ZooKeeper"`
 
 	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"as in /v1/cluster, after the member has checked its files again"`
+
+	Recurring []Recurrence   `json:"recurring,omitempty" doc:"the conditions that keep coming back"`
+	Restarts  map[string]int `json:"restarts,omitempty" doc:"by the name of each member that keeps restarting: its starts in the last two hours"`
+}
+
+// Recurrence is a condition that keeps coming back.
+type Recurrence struct {
+	Last  op.MemberCondition `json:"last" doc:"the condition as it was the last time"`
+	Times int                `json:"times" doc:"how often the member has noticed it in the last two hours"`
 }
 
 // OldSubject is an entry of a rule or an ACL that names a certificate by an old text of its subject.
@@ -68,6 +77,6 @@ type TokenExpiry struct {
 	Account   string  `json:"account"`
 	Name      string  `json:"name"`
 	Expires   op.Time `json:"expires"`
-	Added     op.Time `json:"added,omitzero" doc:"about when the token was added; absent if that was before the member's start"`
+	Added     op.Time `json:"added,omitzero" doc:"when the token was issued; absent if that was before state version 6"`
 	Successor bool    `json:"successor" doc:"the account has a token that is valid for longer"`
 }

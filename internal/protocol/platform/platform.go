@@ -69,6 +69,14 @@ func (p Platform) Log(member string) []string {
 	return p.choose([]string{"journalctl", "-u", "coord", "-n", "100"}, logs, logs)
 }
 
+// EarlierLog is like Log, for a member that has started again. Kubernetes keeps the log of each start apart.
+func (p Platform) EarlierLog(member string) []string {
+	if p.Name == Pod {
+		return append(p.Log(member), "--previous")
+	}
+	return p.Log(member)
+}
+
 // Exec returns the words that run coord in the pod or container with this host name. Without a terminal, the output can be binary.
 func (p Platform) Exec(host string, terminal bool) []string {
 	words := []string{"exec", host}
