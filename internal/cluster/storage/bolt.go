@@ -240,9 +240,13 @@ func (m *boltManifest) view(f func(b *bbolt.Bucket) error) error {
 func (m *boltManifest) uncache() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.unusable == nil {
-		vfs.UncacheMapping(m.file.Fd(), m.db.Info().Data, min(m.commit.size, boltMap))
+	if m.unusable != nil {
+		return
 	}
+	_ = m.guard(func() error { // Info touches the mapping, which faults if the file is empty; the next read reports that
+		vfs.UncacheMapping(m.file.Fd(), m.db.Info().Data, min(m.commit.size, boltMap))
+		return nil
+	})
 }
 
 func (m *boltManifest) Scan(prefix string, f func(string, []byte) error) error {
