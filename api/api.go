@@ -99,8 +99,8 @@ type Config struct {
 
 	// Settings are the member's options, for /v1/cluster/config.
 	Settings []Setting
-	// Examine updates those conditions of the member that it checks only now and then. It is called for /v1/cluster/vitals,
-	// and may be nil.
+	// Examine updates those conditions of the member that it checks only now and then. It is called for /v1/cluster/vitals
+	// and /v1/cluster/may-stop, and may be nil.
 	Examine func(context.Context)
 
 	// Platform is what runs this process. Repairs name its tools.

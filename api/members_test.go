@@ -15,7 +15,9 @@ var twoVoters = &op.InitMembers{Members: []op.Member{
 
 func (upgraded) TransferTo(context.Context, string) error { return nil }
 
-func (upgraded) MayStop(context.Context) health.StopVerdict { return health.StopVerdict{MayStop: true} }
+func (upgraded) MayStop(health.StopRequest) health.StopVerdict {
+	return health.StopVerdict{MayStop: true}
+}
 
 func TestMemberRequests(t *testing.T) {
 	w := &world{fixture: newClosed(t)}

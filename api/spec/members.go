@@ -19,8 +19,9 @@ var (
 	DeleteMember = newRoute[MemberName, Members](Info{
 		Method: "DELETE", Path: "/v1/cluster/members/{id}", ID: "deleteMember", Needs: Administrator, Headers: administering,
 		Summary: "Remove a member or an open seat",
-		Detail:  "This fails with `precondition_failed` for the last voter, or if no majority of the remaining voters is up.",
-		Answer:  planAccepted,
+		Detail: "This fails with `precondition_failed` for the last voter, or if no majority of the remaining voters is up. " +
+			"The removal waits while that majority needs a member that may stop.",
+		Answer: planAccepted,
 	})
 	PutLeader = newRoute[NextLeader, Members](Info{
 		Method: "PUT", Path: "/v1/cluster/leader", ID: "putLeader", Needs: Administrator, Headers: Headers{Repeatable: true},
@@ -28,11 +29,12 @@ var (
 		Detail:  "This fails with `precondition_failed` if the member is down, behind, or a learner.",
 		Answer:  "The members, after the transfer.",
 	})
-	MayStop = newRoute[None, health.StopVerdict](Info{
+	MayStop = newRoute[health.StopRequest, health.StopVerdict](Info{
 		Method: "POST", Path: "/v1/cluster/may-stop", ID: "mayStop", Needs: Administrator, Headers: Headers{Repeatable: true},
 		Summary: "Ask whether this member may stop",
-		Detail: "A voter may stop if all other voters are ready, and none of them is about to stop. After a yes, the others get none until " +
-			"this member is back, or has gone on running for 5 minutes. After a no, ask again after a random pause of about half a second.",
+		Detail: "A yes means that a majority remains unless the response has `outage`, that the member can start again, and that its files have " +
+			"all its data. The other members and changes of the voters respect a yes until this member is back, or has gone on running " +
+			"for 5 minutes. After a no, ask again after a random pause of about half a second.",
 		Answer: "The verdict.",
 	})
 )

@@ -7,6 +7,7 @@
 //	journal   what the changes of nodes have replaced, on disk and outside the replicated state
 //	vfs       the file system below storage, and one in memory that simulates power failures
 //	peer      streams between members, and the first start of a cluster
+//	turn      the rule by which a member may stop
 //	member    builds one member from these; it is the Backend of the front ends
 //	backup    writes, schedules, verifies and restores backups
 //	zkmove    imports ZooKeeper's data, and exports a state for ZooKeeper

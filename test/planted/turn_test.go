@@ -1,20 +1,60 @@
 package planted
 
 func init() {
-	const turn, admin = "internal/cluster/member/turn.go", "internal/cluster/member/firstadmin.go"
+	const (
+		rule, facts    = "internal/cluster/turn/decide.go", "internal/cluster/turn/facts.go"
+		ledger, admin  = "internal/cluster/turn/ledger.go", "internal/cluster/member/firstadmin.go"
+		orders, drills = "internal/cluster/turn:TestAllOrders", "internal/cli:TestMayStop"
+	)
 	bugs = append(bugs, []bug{
-		{"turn-claim-unseen", "two members that ask at the same moment may both stop", []edit{
-			{turn, `claimed := t.claims > 0`, `claimed := false`},
-		}, "internal/cli:TestMayStop"},
-		{"turn-not-held", "a second member may stop before the first one has", []edit{
-			{turn, `held := now < t.heldUntil`, `held := false`},
-		}, "internal/cli:TestMayStop"},
+		{"turn-asking-unseen", "two members that ask at the same moment may both stop", []edit{
+			{rule, `passing = r.Objection(x.Name)`, ``},
+		}, orders},
+		{"turn-yes-unseen", "a second member may stop before the first one has", []edit{
+			{rule, `cmp.Or(r.Claim.obstacle(name), r.unsettled(name),`, `cmp.Or(r.unsettled(name),`},
+		}, orders},
+		{"turn-silence-consents", "a voter that doesn't respond counts as ready", []edit{
+			{rule, `lasting = cmp.Or(lasting, Obstacle{Cause: Unavailable, Member: x.Name, Detail: "doesn't respond"})`, ``},
+		}, orders},
+		{"turn-during-change", "a voter may stop while a removal is being committed", []edit{
+			{rule, "case r.Changing:\n\t\treturn Obstacle", "case false:\n\t\treturn Obstacle"},
+		}, orders},
+		{"turn-old-voters", "a voter that has missed a removal may stop", []edit{
+			{rule, `if !r.sameVoters(&f.Self) {`, `if false {`},
+		}, orders},
+		{"turn-cut-off-forgets", "a member that is cut off ignores the yes that it has seen", []edit{
+			{facts, `return p.Note.Notice`, `return Notice{}`},
+		}, orders},
+		{"turn-broken-needed", "a member that doesn't serve may stop, although the majority needs its vote", []edit{
+			{rule, `case r.isMajority(len(r.Voters) - 1):`, `case false:`},
+		}, orders},
+		{"turn-broken-overconfident", "a broken member promises a majority without having reached the leader", []edit{
+			{rule, `v.Outage && !f.allConfirm(r)`, `false`},
+		}, orders},
+		{"turn-broken-blocks", "a broken member blocks its own repair", []edit{
+			{rule, `case f.Broken:`, `case false:`},
+		}, orders},
+		{"turn-two-voters-silent", "the yes for one of two voters doesn't mention the outage", []edit{
+			{rule, `Outage: !f.Self.isMajority(len(f.Self.Voters) - 1)`, `Outage: false`},
+		}, orders},
+		{"turn-leader-counts-holder", "the leader counts on a member that has a yes", []edit{
+			{facts, `case n.Claim != Unclaimed:`, `case false:`},
+		}, orders},
+		{"turn-leader-counts-learner", "the leader counts on a learner that may be getting a yes", []edit{
+			{facts, `case !n.Current, n.Learner:`, `case !n.Current:`},
+		}, orders},
+		{"turn-not-held", "a yes leaves no claim", []edit{
+			{ledger, `l.grantedUntil = now + Hold`, ``},
+		}, drills},
+		{"turn-core-ignores", "changes of the members don't see the claims", []edit{
+			{"internal/cluster/replica/core/members.go", `if 2*staying > len(voters) {`, `if 2*staying >= len(voters) {`},
+		}, drills},
 		{"turn-election", "a member counts as broken during an election", []edit{
-			{turn, `m.unreadyFor() > max(brokenAfter, 20*m.electionTimeout())`, `true`},
-		}, "internal/cli:TestMayStop"},
+			{"internal/cluster/member/turn.go", `now-t.readyAt > max(brokenAfter, 20*m.electionTimeout())`, `true`},
+		}, drills},
 		{"turn-shutdown-anywhere", "members on machines stop together after a failed upgrade", []edit{
-			{"internal/cli/admincmd/maystop.go", `preStop && responded.Sub(needed)`, `responded.Sub(needed)`},
-		}, "internal/cli:TestMayStop"},
+			{"internal/cluster/member/turn.go", `Hook: ask.PreStop`, `Hook: true`},
+		}, drills},
 		{"admin-closes-used", "admin-token-file closes a cluster whose nodes come and go", []edit{
 			{admin, `root.Pzxid == 0`, `root.NumChildren <= 1`},
 		}, "internal/cli:TestNewClusterStartsClosed"},

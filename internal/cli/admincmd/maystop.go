@@ -11,32 +11,39 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cluster/turn"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/op"
 )
 
 const (
 	stopPoll    = 500 * time.Millisecond // on average; it varies, or two members could keep claiming the turn at the same moment
 	stopSilence = 30 * time.Second       // without a response, after which the command fails
 
-	serviceDelay  = 5 * time.Second  // a Service sends new connections until all nodes have removed the pod
-	shutdownAfter = 20 * time.Second // time for a pod to come back, if all were deleted and not scaled to zero
+	serviceDelay = 5 * time.Second // a Service sends new connections until all nodes have removed the pod
 )
 
 func mayStop(g *command.Globals) *cobra.Command {
-	preStop := false
+	var ask health.StopRequest
 	c := &cobra.Command{
 		Use:   "may-stop",
 		Short: "Wait until a member may stop",
-		Long: `Wait until the member at the endpoint may stop: all other voters are ready, and none of them is about to stop.
-The command stops nothing. After it has succeeded, the other voters wait until this member is back, or has gone on
-running for 5 minutes. So you can run it on all machines at once.
+		Long: `Wait until the member at the endpoint may stop: a majority remains, the member can start again as far as it knows,
+and its files have all its data. If the stop may make the cluster unavailable, as with one or two voters, the answer
+says so. The command stops nothing.
 
-Warnings don't delay it. A learner and the only voter may stop at once. So may a member that is still starting, or
-hasn't been ready for 15 seconds.
+After a yes, the other voters and changes of the members wait until this member is back, or has gone on running for
+5 minutes. So you can run the command on all machines at once.
+
+A voter waits until all other voters are ready. A learner doesn't. A member that hasn't been ready for 15 seconds
+waits only while another one has the turn, or the majority needs its vote. Other warnings don't delay a stop.
+
+--force turns a no into a yes, and prints what it has overridden. It also releases a hook that waits at this member.
 
 --pre-stop is for the hook of a pod, which stops in any case. The command then takes at least 5 seconds, in which
-Services drop the pod. It also succeeds once all voters that are up have wanted to stop for 20 seconds.
+Services drop the pod. It doesn't wait for faults that a new pod can repair. It also succeeds once most voters, and
+all that are up, have been in their hooks for 20 seconds.
 
 The command waits for ever, or for --timeout if that is set. Exit code 4: the time is over. Exit code 5: the
 member doesn't run, or hasn't responded for 30 seconds.`,
@@ -46,7 +53,7 @@ member doesn't run, or hasn't responded for 30 seconds.`,
 			if len(a.Endpoints) != 1 {
 				return command.UsageError(a.Cmd, errors.New("--endpoints has several members; name only the one that is to stop"))
 			}
-			v, err := awaitTurn(ctx, a, preStop)
+			v, err := awaitTurn(ctx, a, ask)
 			switch {
 			case err != nil:
 				return err
@@ -58,34 +65,31 @@ member doesn't run, or hasn't responded for 30 seconds.`,
 			return nil
 		}),
 	}
-	c.Flags().BoolVar(&preStop, "pre-stop", false, "for the preStop hook of a pod: also succeed if the whole cluster stops")
+	c.Flags().BoolVar(&ask.Force, "force", false, "succeed at once, even if the stop loses the majority or data")
+	c.Flags().BoolVar(&ask.PreStop, "pre-stop", false, "for the preStop hook of a pod: also succeed if the whole cluster stops")
 	return g.WithFlags(c)
 }
 
 // awaitTurn asks the member until it may stop. Kubernetes stops a pod whose hook has failed, so a busy member gets time to respond.
-func awaitTurn(ctx context.Context, a *command.Invocation, preStop bool) (*health.StopVerdict, error) {
+func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopRequest) (*health.StopVerdict, error) {
 	began := time.Now()
-	if preStop {
+	if ask.PreStop {
 		pause(ctx, serviceDelay)
 	}
+	asker := stopAsker{a: a, request: ask}
 	var last *health.StopVerdict
-	responded, needed := time.Now(), time.Now() // when the member last responded, and when a voter last wanted to stay
-	for {
-		v, err := askMayStop(ctx, a)
+	for responded := time.Now(); ; {
+		v, err := asker.ask(ctx)
 		switch {
 		case err == nil && v.MayStop:
 			return v, nil
 		case err == nil:
-			if last == nil || last.Reason != v.Reason {
+			if last == nil {
+				a.Note("waiting: %s (--force overrides this)", v.Reason)
+			} else if last.Reason != v.Reason {
 				a.Note("waiting: %s", v.Reason)
 			}
 			last, responded = v, time.Now()
-			if !v.AllStopping {
-				needed = responded
-			}
-			if preStop && responded.Sub(needed) >= shutdownAfter {
-				return &health.StopVerdict{Member: v.Member, MayStop: true, Reason: "the whole cluster is stopping"}, nil
-			}
 		case !mayPass(err), time.Since(responded) >= stopSilence:
 			return nil, adminFailed(err, listMembersCommand, "ask whether the member may stop")
 		}
@@ -94,11 +98,22 @@ func awaitTurn(ctx context.Context, a *command.Invocation, preStop bool) (*healt
 				return nil, adminFailed(err, listMembersCommand, "ask whether the member may stop")
 			}
 			return nil, &command.Error{
-				Code: command.ExitConflict, Err: fmt.Errorf("%s may not stop yet", last.Member), Why: command.OneLine(last.Reason), Next: "coord status",
+				Code: command.ExitConflict, Err: fmt.Errorf("%s may not stop yet", last.Member), Why: command.OneLine(last.Reason), Next: afterNo(last),
 			}
 		}
 		pause(ctx, stopPoll/2+rand.N(stopPoll))
 	}
+}
+
+// afterNo returns the next step after a no.
+func afterNo(v *health.StopVerdict) string {
+	switch turn.Cause(v.Cause) {
+	case turn.LostFiles:
+		return "save the data with coord backup, and see coord doctor; --force overrides this no, and can lose data"
+	case turn.NextStart:
+		return "repair that, and ask again; --force overrides this no"
+	}
+	return "see coord status, and ask again; --force overrides this no, and can cost the majority"
 }
 
 // mayPass reports whether an error can come from a healthy member that is busy.
@@ -114,8 +129,38 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-func askMayStop(ctx context.Context, a *command.Invocation) (*health.StopVerdict, error) {
+// stopAsker asks one member. It stands in for a member of release 0.5, whose route has no parameters.
+type stopAsker struct {
+	a       *command.Invocation
+	request health.StopRequest
+
+	legacy bool      // the member has refused the parameters
+	needed time.Time // with legacy: when a voter last wanted to stay
+}
+
+func (s *stopAsker) ask(ctx context.Context) (*health.StopVerdict, error) {
+	if !s.legacy {
+		v, err := s.send(ctx, s.request)
+		if !errors.Is(err, &op.Error{Code: op.UnknownField}) {
+			return v, err
+		}
+		s.legacy, s.needed = true, time.Now()
+	}
+	v, err := s.send(ctx, health.StopRequest{})
+	switch {
+	case err != nil, v.MayStop:
+	case s.request.Force:
+		v = &health.StopVerdict{Member: v.Member, MayStop: true, Outage: true, Cause: string(turn.Forced), Reason: "forced, although " + v.Reason}
+	case !v.AllStopping:
+		s.needed = time.Now()
+	case time.Since(s.needed) >= turn.ShutdownAfter:
+		v = new((&turn.Verdict{Cause: turn.Shutdown, Outage: true}).Export(v.Member))
+	}
+	return v, err
+}
+
+func (s *stopAsker) send(ctx context.Context, request health.StopRequest) (*health.StopVerdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, oneLook)
 	defer cancel()
-	return command.AskMember(ctx, a.Globals, a.Endpoints[0], spec.MayStop, &spec.None{})
+	return command.AskMember(ctx, s.a.Globals, s.a.Endpoints[0], spec.MayStop, &request)
 }

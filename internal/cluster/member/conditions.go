@@ -26,8 +26,8 @@ func (m *Member) watchStatus(ctx context.Context) error {
 			m.Status()
 		case id := <-m.survey.askers:
 			m.sendConditions(id)
-		case asker := <-m.turn.askers:
-			m.sendTurnReply(asker)
+		case asker := <-m.turns.askers:
+			m.sendReport(asker)
 		}
 	}
 }

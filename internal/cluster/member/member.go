@@ -124,7 +124,7 @@ type Member struct {
 	conditions                           *condition.List
 	serving, changing, expiring, standby condition.Slot // see addConditions
 	survey                               survey
-	turn                                 turn
+	turns                                turns
 
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
@@ -152,7 +152,7 @@ func Open(cfg Config) (*Member, error) {
 	m.expiring.List = m.conditions
 	m.standby.List = m.conditions
 	m.survey.askers, m.survey.open = make(chan uint64, maxPeers), map[uint64]*inquiry{}
-	m.turn.askers = make(chan turnAsker, maxPeers)
+	m.turns.askers, m.turns.ledger.Current = make(chan turnAsker, maxPeers), noticesCurrent*m.noticeInterval()
 	opt := cfg.Disk
 	opt.Dir = cfg.Dir
 	opt.Logger = cfg.Logger
@@ -376,7 +376,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	cfg.OnPeerApplied = m.acked.heard
 	cfg.MinFreeSpace, cfg.Name = m.spaceMark(), m.names()
 	cfg.Addr = func(id uint64) string { return m.configuredAddr(cfg.Name(id)) }
-	cfg.OnMembers = m.membersChanged
+	cfg.OnMembers, cfg.Awaited = m.membersChanged, m.awaited
 	cfg.Raise, cfg.Clear = m.conditions.Raise, m.conditions.Clear
 	m.disk.Pace = pace(ctx)
 	m.disk.TwoStatesFit = m.twoStatesFit
@@ -425,6 +425,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 	}
 	g.Go(func() error { return m.followMembers(ctx, r) })
 	g.Go(func() error { return m.watchList(ctx) })
+	g.Go(func() error { return m.sendNotices(ctx, r) })
 	return m.network.Run(ctx)
 }
 

@@ -106,12 +106,17 @@ func (h handler) Snapshot(ctx context.Context, from uint64, t *peer.Transfer) (e
 // PeerUp notes a member's boot number. followMembers stores it.
 func (h handler) PeerUp(id, boot uint64) {
 	h.m.mu.Lock()
-	if p, ok := h.m.peers[id]; ok && boot > p.Boot {
+	p, ok := h.m.peers[id]
+	restarted := ok && boot > p.Boot
+	if restarted {
 		p.Boot = boot
 		h.m.restarts.note(id, time.Now())
 		h.m.peers[id] = p
 	}
 	h.m.mu.Unlock()
+	if restarted {
+		h.m.forgetClaim(id)
+	}
 	h.m.membersChanged()
 }
 

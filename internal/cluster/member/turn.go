@@ -1,231 +1,214 @@
 package member
 
 import (
-	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/coord-kv/coord/internal/cluster/peer"
-	"github.com/coord-kv/coord/internal/cluster/replica/core"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/coord-kv/coord/internal/cluster/turn"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/op/wire"
 )
 
-// turn lets the voters stop one at a time. A voter first claims the turn, and then asks all other voters. It keeps the turn only if each
-// of them is ready and has no claim. Of two voters that do this, the later one sees the claim of the earlier one. At worst, both give up,
-// and try again.
-//
-// A claim ends with its process. The member then counts as down, and after its start as not ready, so the others go on waiting.
-//
-// The leader could hand out the turn instead. But it would have to pass that knowledge on in an election.
-type turn struct {
+// turns collects the facts by which package turn decides whether this member may stop. turnframes.go talks to the other members.
+type turns struct {
+	rounds    singleflight.Group // calls that overlap share one question
 	questions questions[turnReply]
 	askers    chan turnAsker
 
-	// The times are those of Member.uptime.
-	mu         sync.Mutex
-	claims     int           // calls of MayStop that are asking the others
-	heldUntil  time.Duration // after a yes
-	stopping   bool
-	wantsUntil time.Duration // after any call
-	readyAt    time.Duration // when Status last saw this member ready
-	logged     string        // the reason of the last verdict in the log
-}
-
-type turnAsker struct{ member, question uint64 }
-
-// turnReply is the response of another voter.
-type turnReply struct {
-	member   uint64
-	wants    bool   // it wants to stop too
-	obstacle string // why the asker must wait; "" if it needn't
+	// The core takes mu, so its holder must not wait for the core. The times are those of Member.uptime.
+	mu        sync.Mutex
+	ledger    turn.Ledger
+	listeners []uint64      // members that can decode notices
+	readyAt   time.Duration // when Status last saw this member ready
+	logged    string        // the reason of the last verdict in the log
 }
 
 const (
-	turnHold  = 5 * time.Minute // long enough to install a package; a caller that stops nothing blocks the others for this long
-	turnWish  = 5 * time.Second // how long a call shows that the member wants to stop
-	turnReach = 3 * time.Second // for the responses
-
-	// brokenAfter is how long a member must have been unready until it may stop regardless of the others. It outlasts an election,
-	// in which no member is ready, by more than statusInterval.
+	// brokenAfter is how long a member must have been unready to count as broken. It outlasts an election, in which no member is
+	// ready, by more than statusInterval.
 	brokenAfter = 15 * time.Second
+
+	corePatience = 500 * time.Millisecond // after which a report counts the core as stuck
 )
 
-// MayStop says whether this member can stop now without harm to the majority. After a yes for a healthy voter, no other healthy
-// voter gets one until this member is back, or has gone on running for turnHold.
-func (m *Member) MayStop(ctx context.Context) health.StopVerdict {
-	v := m.decideStop(ctx)
-	v.Member = m.cfg.Name
-	t := &m.turn
+func (m *Member) now() time.Duration { return m.uptime.At(time.Now()) }
+
+// MayStop says whether this member can stop now without harm; see package turn. It takes at most a little more than turn.Reach.
+func (m *Member) MayStop(ask health.StopRequest) health.StopVerdict {
+	t, call := &m.turns, turn.Call{Force: ask.Force, Hook: ask.PreStop}
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	if v.Reason != t.logged { // nobody sees the output of a preStop hook
-		t.logged = v.Reason
-		if v.MayStop {
-			m.log.Info("this member may stop", "reason", v.Reason)
-		} else {
-			m.log.Info("waiting for the turn to stop", "reason", v.Reason)
-		}
+	t.ledger.Begin(call, m.now())
+	t.mu.Unlock()
+
+	// A call may join a question that is already on its way, because the claim has been held ever since.
+	shared, _, _ := t.rounds.Do("", func() (any, error) { return m.collectFacts(), nil })
+	facts := shared.(turn.Facts)
+	facts.Others, facts.Faults = slices.Clone(facts.Others), m.faults()
+
+	t.mu.Lock()
+	now := m.now()
+	facts.Self.Notice = m.ownNotice()
+	facts.Broken = !facts.Self.Ready && now-t.readyAt > max(brokenAfter, 20*m.electionTimeout())
+	for i := range facts.Others {
+		facts.Others[i].Note = t.ledger.Note(facts.Others[i].ID, now)
+	}
+	verdict := t.ledger.End(call, facts, now)
+	m.announce(0)
+	v := verdict.Export(m.cfg.Name)
+	news := v.Reason != t.logged
+	t.logged = v.Reason
+	t.mu.Unlock()
+
+	switch { // nobody sees the output of a preStop hook
+	case !news:
+	case verdict.Cause == turn.Forced:
+		m.log.Warn("this member may stop", "reason", v.Reason)
+	case v.MayStop:
+		m.log.Info("this member may stop", "reason", v.Reason)
+	default:
+		m.log.Info("waiting for the turn to stop", "reason", v.Reason, "override", "coord members may-stop --force")
 	}
 	return v
 }
 
-func (m *Member) decideStop(ctx context.Context) health.StopVerdict {
-	t := &m.turn
-	t.mu.Lock()
-	t.claims++
-	t.wantsUntil = m.uptime.At(time.Now()) + turnWish
-	t.mu.Unlock()
-	granted := false
-	defer func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.claims--
-		if granted {
-			t.heldUntil = m.uptime.At(time.Now()) + turnHold
-		}
-	}()
+// collectFacts asks the other members. This member must have claimed the turn.
+func (m *Member) collectFacts() turn.Facts {
+	self, s := m.report()
+	reports := m.askOthers(&s, self)
+	f := turn.Facts{ID: m.id, Name: m.cfg.Name, Self: *self, Removed: m.removed.Load(), Outside: m.intro.Load().Fresh}
+	for _, id := range m.peerIDs() {
+		f.Others = append(f.Others, turn.Peer{ID: id, Name: m.nameOf(id), Report: reports[id]})
+	}
+	return f
+}
 
+// peerIDs returns the ids of all other members, sorted.
+func (m *Member) peerIDs() (ids []uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id := range m.peers {
+		if id != m.id {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// faults returns why this member couldn't start again, the gravest reason first.
+func (m *Member) faults() []turn.Obstacle {
+	var files, others []turn.Obstacle
+	for _, c := range m.conditions.Current() {
+		switch {
+		case c.Kind == condition.DirectoryMoved, c.Kind == condition.NextStart && c.Subject == condition.LostFiles:
+			files = []turn.Obstacle{{Cause: turn.LostFiles, Detail: c.Cause}} // both usually have the same cause
+		case c.Kind == condition.NextStart:
+			others = append(others, turn.Obstacle{Cause: turn.NextStart, Detail: c.Subject + ": " + c.Cause})
+		}
+	}
+	return append(files, others...)
+}
+
+// report describes this member, and also returns the status that it is made from.
+func (m *Member) report() (*turn.Report, op.Status) {
+	// Changing comes first: a change that is applied between the two looks then shows in the voters.
+	changing, err := m.changingMembers()
 	s := m.Status()
-	switch {
-	case m.replica.Load() == nil, m.removed.Load(), !s.Ready && m.unreadyFor() > max(brokenAfter, 20*m.electionTimeout()):
-		return health.StopVerdict{MayStop: true, Reason: "it doesn't serve: " + s.Reason}
-	case s.Ready && s.Role == "learner":
-		return health.StopVerdict{MayStop: true, Reason: "it has no vote"}
+	r := &turn.Report{Ready: s.Ready, Reason: s.Reason, Changing: changing}
+	if err != nil && s.Ready {
+		r.Ready, r.Reason = false, "this member is too busy to respond"
 	}
-	obstacle, allWant := m.askVoters(ctx, &s)
-	if obstacle == "" && !s.Ready {
-		obstacle = notReady(&s)
-	}
-	if obstacle != "" {
-		return health.StopVerdict{Reason: obstacle, AllStopping: allWant}
-	}
-	granted = true
-	if len(otherVoters(&s)) == 0 {
-		return health.StopVerdict{MayStop: true, Reason: "it is the only voter"}
-	}
-	return health.StopVerdict{MayStop: true, Reason: "all other voters are ready"}
-}
-
-// askVoters returns the first reason why this member must wait for another voter, and whether all those that are up want to stop.
-func (m *Member) askVoters(ctx context.Context, s *op.Status) (obstacle string, allWant bool) {
-	ctx, cancel := context.WithTimeout(ctx, turnReach)
-	defer cancel()
-	question, replies := m.turn.questions.begin(m.boot)
-	defer m.turn.questions.end(question)
-	asked := map[uint64]bool{}
-	for _, x := range otherVoters(s) {
-		if x.Up && m.network.Send(x.ID, peer.Urgent, core.FrameTurnRequest, wire.Uint(nil, question)) {
-			asked[x.ID] = true
-		}
-	}
-	got := map[uint64]turnReply{}
-	for len(got) < len(asked) && ctx.Err() == nil {
-		select {
-		case r := <-replies:
-			got[r.member] = r
-		case <-ctx.Done():
-		}
-	}
-	obstacle, allWant = unavailableVoter(s), true
-	for _, x := range otherVoters(s) {
-		r, responded := got[x.ID]
-		if !responded {
-			r.obstacle = x.Name + " doesn't respond"
-		}
-		obstacle = cmp.Or(obstacle, r.obstacle)
-		allWant = allWant && (r.wants || !x.Up)
-	}
-	return obstacle, allWant
-}
-
-func otherVoters(s *op.Status) (voters []op.MemberProgress) {
+	r.Intact = !slices.ContainsFunc(m.faults(), func(x turn.Obstacle) bool { return x.Cause == turn.LostFiles })
 	for _, x := range s.Plan.Members {
-		if x.Role == op.Voter && x.ID != s.Member {
-			voters = append(voters, x)
+		if x.Role != op.Voter {
+			continue
 		}
+		v := turn.Voter{ID: x.ID, Name: x.Name, Presence: m.presence(x.ID, speaks(&s, x.ID))}
+		switch {
+		case x.ID == m.id:
+		case !x.Up:
+			v.Presence = turn.Down
+		case x.Behind > turn.MaxLag:
+			v.Presence = turn.Behind
+		}
+		r.Voters = append(r.Voters, v)
 	}
-	return voters
+	m.turns.mu.Lock()
+	defer m.turns.mu.Unlock()
+	r.Notice = m.ownNotice()
+	return r, s
 }
 
-// unavailableVoter describes the first other voter that is down or behind, or returns "".
-func unavailableVoter(s *op.Status) (why string) {
-	for _, x := range otherVoters(s) {
-		why = cmp.Or(why, health.Unavailable(x.Name, x.Up, x.Behind))
+func (m *Member) changingMembers() (bool, error) {
+	r := m.replica.Load()
+	if r == nil {
+		return false, nil
 	}
-	return why
+	ctx, cancel := context.WithTimeout(context.Background(), corePatience)
+	defer cancel()
+	return r.ChangingMembers(ctx)
 }
 
-func notReady(s *op.Status) string { return s.Name + " isn't ready: " + s.Reason }
+// speaks returns the highest state version that a member supports, or 0 if it is down.
+func speaks(s *op.Status, id uint64) uint32 {
+	if i := slices.IndexFunc(s.Members, func(x op.MemberStatus) bool { return x.ID == id }); i >= 0 {
+		return s.Members[i].Speaks
+	}
+	return 0
+}
 
-// BeginStop tells the other voters, if they ask, that this member is stopping. It still looks healthy while it finishes its requests.
+// ownNotice returns this member's notice. The caller must hold turns.mu.
+func (m *Member) ownNotice() turn.Notice {
+	self := m.membership().ByID(m.id)
+	return m.turns.ledger.Notice(self != nil && self.Role == op.Learner && self.Target != op.Voter, m.now())
+}
+
+// presence says whether a member that is up, and supports this state version, can be counted on.
+func (m *Member) presence(id uint64, version uint32) turn.Presence {
+	t := &m.turns
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if id == m.id {
+		return turn.Note{Notice: m.ownNotice(), Current: true}.Presence()
+	}
+	n := t.ledger.Note(id, m.now())
+	n.Current = n.Current || !m.exchangesNotices(version)
+	return n.Presence()
+}
+
+// awaited is core.Config.Awaited.
+func (m *Member) awaited(id uint64, version uint32) string {
+	switch m.presence(id, version) {
+	case turn.Leaving:
+		return "restart, or its turn to stop to end"
+	case turn.Unconfirmed:
+		return "confirm that it stays"
+	}
+	return ""
+}
+
+// BeginStop tells the other members that this one is stopping. It still looks healthy while it finishes its requests.
 func (m *Member) BeginStop() {
-	m.turn.mu.Lock()
-	defer m.turn.mu.Unlock()
-	m.turn.stopping = true
+	m.turns.mu.Lock()
+	defer m.turns.mu.Unlock()
+	m.turns.ledger.Stop()
+	m.announce(0)
 }
 
 func (m *Member) noteReady() {
-	m.turn.mu.Lock()
-	defer m.turn.mu.Unlock()
-	m.turn.readyAt = m.uptime.At(time.Now())
+	m.turns.mu.Lock()
+	defer m.turns.mu.Unlock()
+	m.turns.readyAt = m.now()
 }
 
-func (m *Member) unreadyFor() time.Duration {
-	m.turn.mu.Lock()
-	defer m.turn.mu.Unlock()
-	return m.uptime.At(time.Now()) - m.turn.readyAt
-}
-
-// receiveTurnRequest leaves the response to watchStatus, because Status may block.
-func (m *Member) receiveTurnRequest(from uint64, payload []byte) {
-	r := wire.NewReader(payload)
-	asker := turnAsker{from, r.Uint()}
-	if err := r.Done(); err != nil {
-		m.conditions.Raise(condition.InvalidMessage, "", "couldn't decode its request to stop: "+err.Error(), "peer", from)
-		return
-	}
-	select {
-	case m.turn.askers <- asker:
-	default: // the asker waits, and asks again
-	}
-}
-
-func (m *Member) sendTurnReply(to turnAsker) {
-	s := m.Status()
-	t, now := &m.turn, m.uptime.At(time.Now())
-	t.mu.Lock()
-	claimed := t.claims > 0
-	held := now < t.heldUntil
-	stopping := t.stopping
-	wants := claimed || held || stopping || now < t.wantsUntil
-	t.mu.Unlock()
-	obstacle := ""
-	switch {
-	case stopping:
-		obstacle = s.Name + " is stopping"
-	case held:
-		obstacle = s.Name + " has the turn to stop"
-	case claimed:
-		obstacle = s.Name + " wants to stop too"
-	case !s.Ready:
-		obstacle = notReady(&s)
-	case unavailableVoter(&s) != "": // the asker may be the only link between the others
-		obstacle = "as seen from " + s.Name + ", " + unavailableVoter(&s)
-	}
-	m.network.Send(to.member, peer.Urgent, core.FrameTurn, wire.String(wire.Bool(wire.Uint(nil, to.question), wants), obstacle))
-}
-
-func (m *Member) receiveTurnReply(from uint64, payload []byte) {
-	r := wire.NewReader(payload)
-	question := r.Uint()
-	reply := turnReply{from, r.Bool(), r.String()}
-	if err := r.Done(); err != nil {
-		m.conditions.Raise(condition.InvalidMessage, "", "couldn't decode its response to a request to stop: "+err.Error(), "peer", from)
-		return
-	}
-	m.turn.questions.deliver(question, reply)
+// forgetClaim ends the claim of a member that has started again.
+func (m *Member) forgetClaim(id uint64) {
+	m.turns.mu.Lock()
+	defer m.turns.mu.Unlock()
+	m.turns.ledger.Forget(id)
 }

@@ -24,6 +24,11 @@ func ask[T any](ctx context.Context, r *Replica, f func(*Core) T) (result T, err
 // Plan returns the members, and what a change of them waits for.
 func (r *Replica) Plan(ctx context.Context) (op.Plan, error) { return ask(ctx, r, (*Core).Plan) }
 
+// ChangingMembers is Core.ChangingMembers. The result covers every change that the core has decided on before the call.
+func (r *Replica) ChangingMembers(ctx context.Context) (bool, error) {
+	return ask(ctx, r, (*Core).ChangingMembers)
+}
+
 // TransferTo makes the named member the leader, and waits until it leads or ctx ends. It works on any member.
 func (r *Replica) TransferTo(ctx context.Context, name string) error {
 	type answer struct {

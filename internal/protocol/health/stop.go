@@ -1,25 +1,18 @@
 package health
 
-import "fmt"
+// StopRequest asks whether a member may stop now.
+type StopRequest struct {
+	Force   bool `json:"force,omitempty" doc:"turn a no into a yes; for 5 minutes, requests with pre_stop then get a yes too"`
+	PreStop bool `json:"pre_stop,omitempty" doc:"the caller is the preStop hook of a pod, which stops in any case"`
+}
 
 // StopVerdict says whether a member may stop now.
 type StopVerdict struct {
 	Member      string `json:"member" doc:"the member that answers"`
 	MayStop     bool   `json:"may_stop" doc:"the member may stop now"`
+	Cause       string `json:"cause,omitempty" enum:"others_ready,only_voter,no_vote,not_serving,shutdown,forced,lost_files,next_start,turn_taken,unavailable,members_changing" doc:"the reason, for programs; the first six are those of a yes"`
 	Reason      string `json:"reason" doc:"why it may stop, or what it waits for; for people"`
+	Outage      bool   `json:"outage,omitempty" doc:"it may stop, but the cluster may be unavailable until it is back"`
 	AllStopping bool   `json:"all_stopping,omitempty" doc:"it may not, but every voter that is up wants to stop too"`
-}
-
-// maxLag is the number of log entries that a member may lack without counting as behind.
-const maxLag = 1000
-
-// Unavailable returns why a voter can't stand in for another one, by what the others know about it, or "".
-func Unavailable(name string, up bool, behind uint64) string {
-	switch {
-	case !up:
-		return name + " is down"
-	case behind > maxLag:
-		return fmt.Sprintf("%s is more than %d log entries behind", name, maxLag)
-	}
-	return ""
+	Hint        string `json:"hint,omitempty" doc:"how to override a no"`
 }

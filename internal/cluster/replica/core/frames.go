@@ -39,8 +39,10 @@ const (
 	FrameConditions                           // the sender's conditions, as JSON
 	FrameHorizonRequest                       // asks how far back the journal reaches: question, path, recursive. Package member handles it too
 	FrameHorizon                              // question, whether there is a journal, zxid, time
-	FrameTurnRequest                          // asks whether the sender may stop: question. Package member handles it too
+	FrameTurnRequest                          // FrameStopNotice with a question, for release 0.5: question. Package member handles it and the next three
 	FrameTurn                                 // question, whether the sender wants to stop too, why the receiver must wait
+	FrameStopNotice                           // question or 0, a turn.Notice
+	FrameStopReport                           // question, a turn.Report
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.
