@@ -43,7 +43,7 @@ waits only while another one has the turn, or the majority needs its vote. Other
 
 --pre-stop is for the hook of a pod, which stops in any case. The command then takes at least 5 seconds, in which
 Services drop the pod. It doesn't wait for faults that a new pod can repair. It also succeeds once most voters, and
-all that are up, have been in their hooks for 20 seconds.
+all that are up, have been in their hooks for 20 seconds. In a pod, it ends a member that doesn't respond.
 
 The command waits for ever, or for --timeout if that is set. Exit code 4: the time is over. Exit code 5: the
 member doesn't run, or hasn't responded for 30 seconds.`,
@@ -91,6 +91,9 @@ func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopReques
 			}
 			last, responded = v, time.Now()
 		case !mayPass(err), time.Since(responded) >= stopSilence:
+			if ask.PreStop && endpoint.FailureOf(err) == endpoint.Timeout {
+				endHungMember(ctx, a)
+			}
 			return nil, adminFailed(err, listMembersCommand, "ask whether the member may stop")
 		}
 		if ctx.Err() != nil || (a.Cmd.Flags().Changed("timeout") && time.Since(began) >= a.Timeout) {
