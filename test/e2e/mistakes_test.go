@@ -21,7 +21,7 @@ func (p *process) emptyDirectory(t *testing.T) {
 		defer cancel()
 		p.do(ctx, "PUT", "/v1/nodes/later", "x", nil)
 		_, text, _ := p.do(t.Context(), "GET", "/readyz", "", nil)
-		return strings.Contains(text, "ready: this member can't write")
+		return strings.Contains(text, "serving: this member can't write")
 	})
 }
 

@@ -83,8 +83,10 @@ func TestStandby(t *testing.T) {
 	run(4, "0 of ZooKeeper's servers stopped", "zookeeper", "open", "--wait", "100ms")
 	run(4, "next: ZooKeeper still runs", "zookeeper", "open", "--wait", "100ms")
 
-	// The member restarts while the port is free, and leaves it so.
-	pollUntil(t, "the mark", func() bool { _, err := os.Stat(filepath.Join(p.dir, "standby")); return err == nil })
+	// The member restarts while the port is free, and leaves it so, although its mark was deleted once.
+	mark := filepath.Join(p.dir, "standby")
+	pollUntil(t, "the mark", func() bool { return os.Remove(mark) == nil })
+	pollUntil(t, "another mark", func() bool { _, err := os.Stat(mark); return err == nil })
 	p.kill()
 	port.Close()
 	c.start(p)
