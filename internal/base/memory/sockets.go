@@ -5,7 +5,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,22 +16,23 @@ func ExcessSockets() int64 {
 	if limit.Source != "container" {
 		return 0
 	}
-	sockets.Lock()
-	defer sockets.Unlock()
-	if time.Since(sockets.readAt) >= socketsMaxAge {
-		sockets.bytes = socketBytes(os.ReadFile)
-		sockets.readAt = time.Now()
+	// In the background, because the kernel may take milliseconds to add up its statistics, and requests are waiting.
+	if !sockets.recent.Swap(true) {
+		go func() {
+			sockets.bytes.Store(socketBytes(os.ReadFile))
+			time.Sleep(socketsPause)
+			sockets.recent.Store(false)
+		}()
 	}
-	return max(0, sockets.bytes-limit.Bytes/32)
+	return max(0, sockets.bytes.Load()-limit.Bytes/32)
 }
 
-// socketsMaxAge limits the cost: reading the files takes a hundred times as long as measuring Go's memory.
-const socketsMaxAge = 100 * time.Millisecond
+// socketsPause is the least time between two measurements.
+const socketsPause = 100 * time.Millisecond
 
 var sockets struct {
-	sync.Mutex
-	bytes  int64
-	readAt time.Time
+	bytes  atomic.Int64 // of the latest measurement
+	recent atomic.Bool  // a measurement is running, or has just ended
 }
 
 // socketBytes reads the size of the socket buffers of the process's control group. Version 2 counts them in the group's limit.
