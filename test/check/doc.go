@@ -11,6 +11,6 @@
 // order of the log.
 //
 // Limitations: Namespace has no access control, so histories with access control lists, or with quotas or limits that
-// are reached, can't be checked. Checkers find only bugs that occur in the histories: see the counters of the
+// are reached, can't be checked. The exception is a queue's quota of nodes. Checkers find only bugs that occur in the histories: see the counters of the
 // simulator.
 package check

@@ -12,7 +12,7 @@ import (
 
 // Namespace is a second implementation of coord's state machine, as simple as possible: the tree is a map by path, and
 // a failed transaction is undone by restoring a copy. It follows ZooKeeper's rules. It has no access control, no
-// quotas, and no limits except timeouts.
+// quotas except for pushes, and no limits except timeouts.
 type Namespace struct {
 	zxid         op.Zxid
 	age          uint64
@@ -43,7 +43,8 @@ type node struct {
 	touched             uint64   // value of clock when the node was created or, with a time to live, last written
 	creates             uint64   // number of children ever created
 	children            []string // sorted names; never changed in place
-	numbered, hasQuota  bool
+	numbered            bool
+	quota               op.Quota
 	ofZooKeeper         bool // a container that a ZooKeeper client has created
 	number              uint64
 }
@@ -288,6 +289,8 @@ func (n *Namespace) createUnder(session op.SessionID, x *op.Create, dir string) 
 		return no(op.NodeExists)
 	case parent.kind == op.Ephemeral:
 		return no(op.ChildrenOfEphemeral)
+	case n.refusesPush(dir):
+		return no(op.QuotaExceeded)
 	}
 	added := n.born(x.Data, x.Kind)
 	added.ttl = x.TTL
@@ -371,7 +374,6 @@ func (n *Namespace) changed(path string, at node) {
 	n.event(op.Changed, path, at)
 }
 
-// setQuota only notes that there is a quota. Quotas are never reached.
 func (n *Namespace) setQuota(x *op.SetQuota) op.Result {
 	switch q := x.Quota; {
 	case n.badPath(x.Path):
@@ -382,7 +384,7 @@ func (n *Namespace) setQuota(x *op.SetQuota) op.Result {
 		return no(op.BadRequest)
 	}
 	at := n.nodes[x.Path]
-	at.hasQuota = x.Quota != op.Quota{}
+	at.quota = x.Quota
 	n.put(x.Path, at)
 	return op.Result{Stat: n.stat(x.Path)}
 }

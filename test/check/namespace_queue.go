@@ -36,6 +36,22 @@ func (n *Namespace) availableIDs(queue string) (ids []string) {
 	return ids
 }
 
+// refusesPush reports whether dir has the items of a queue whose quota of nodes is used up. A quota refuses nothing else here,
+// so the checkers demand that the workers go on.
+func (n *Namespace) refusesPush(dir string) bool {
+	queue, ok := strings.CutSuffix(dir, "/items")
+	limit := n.nodes[queue].quota.HardCount
+	return ok && limit > 0 && queuePath.MatchString(queue) && n.countNodes(queue) >= limit
+}
+
+func (n *Namespace) countNodes(path string) int64 {
+	count := int64(1)
+	for _, name := range n.nodes[path].children {
+		count += n.countNodes(op.Join(path, name))
+	}
+	return count
+}
+
 func (n *Namespace) nextAttempt(queue, id string) int64 {
 	if count := queue + "/attempts/" + id; !n.missing(count) {
 		return int64(n.nodes[count].version) + 2

@@ -370,7 +370,7 @@ func (n *Namespace) due(path string) bool {
 	at, ok := n.nodes[path]
 	idle := n.clock(path, at.kind) - at.touched
 	switch {
-	case !ok || len(at.children) > 0 || (at.hasQuota && n.stateVersion >= 3):
+	case !ok || len(at.children) > 0 || (at.quota != op.Quota{} && n.stateVersion >= 3):
 		return false
 	case at.kind == op.TTL:
 		return idle > uint64(at.ttl.Milliseconds())

@@ -53,8 +53,11 @@ func (w *world) chooseOptions() {
 		}
 	}
 	w.smallHistory = w.rng.IntN(3) > 0
-	if w.rng.IntN(3) == 0 {
+	switch w.rng.IntN(3) {
+	case 0:
 		w.options = append(w.options, smallMaxData)
+	case 1:
+		w.backlogQuota = 10 + w.rng.IntN(50)
 	}
 }
 

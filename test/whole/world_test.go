@@ -35,6 +35,7 @@ type world struct {
 	options         []string // of all members, as flags
 	smallHistory    bool     // the event history has less memory than the options allow, so that it is written between checkpoints
 	checkpointBytes int      // 0 for the default
+	backlogQuota    int      // nodes that the queue of startBacklog may have; 0 for no quota
 	syncTime        time.Duration
 	crowded         bool // some clients share an address, are slow, or stall
 
