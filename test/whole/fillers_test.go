@@ -38,7 +38,7 @@ type filler struct {
 }
 
 func fullLimits() []limit {
-	// The log leaves 3 MiB of a disk free. The rest of the mark must hold the entries of the workers until a checkpoint fits.
+	// The lowest mark of which a member doesn't warn.
 	const spaceMark = "--space-mark=8MiB"
 	nothing := func(*cell) {}
 	inTree := []filler{smallNodes, largeValues, queueItems, failedItems, lockRecords, configVersions}

@@ -25,6 +25,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/iolock"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/suspend"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
@@ -82,7 +83,10 @@ type Config struct {
 // of the manifest, and a reserve for the next checkpoint.
 const spaceMark = 256 << 20
 
-// maxReserve is the part of it that a file really occupies: two log files, and one growth step of the manifest.
+// lowestSafeMark leaves 5 MiB for the entries of workers and deletions until a checkpoint fits. The log never takes the other 3 MiB.
+const lowestSafeMark = 8 << 20
+
+// maxReserve is the part of spaceMark that a file really occupies: two log files, and one growth step of the manifest.
 const maxReserve = 2*storage.DefaultSegmentBytes + 4<<20
 
 // Member is an open or running member. Its methods are safe for concurrent use.
@@ -292,6 +296,10 @@ func CheckVolume(total, spaceMark, segmentBytes int64) error {
 // checkVolume refuses a new directory on a volume that is too small. If the directory is in use, there is only a warning, because the
 // member still serves reads and votes.
 func (m *Member) checkVolume() error {
+	if mark := m.spaceMark(); mark > 0 && mark < lowestSafeMark {
+		m.log.Warn("space-mark is so low that a full disk may refuse workers and deletions too, until the volume is enlarged",
+			"space-mark", phrase.Mebibytes(mark), "repair", "set --space-mark to "+phrase.Mebibytes(lowestSafeMark)+" or more")
+	}
 	total, err := m.store.Total()
 	if err != nil {
 		return nil

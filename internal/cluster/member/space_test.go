@@ -83,6 +83,17 @@ func TestNewWorkLeavesReserve(t *testing.T) {
 	}
 }
 
+func TestLowMarkWarns(t *testing.T) {
+	for mark, want := range map[int64]bool{lowestSafeMark - 1: true, lowestSafeMark: false} {
+		x := newCluster(t, 1).nodes[0]
+		x.cfg.Replica.MinFreeSpace = mark
+		x.c.start()
+		if got := x.log.has("set --space-mark to 8"); got != want {
+			t.Errorf("a mark of %d bytes: warned is %t, want %t", mark, got, want)
+		}
+	}
+}
+
 func TestStartOnFullDisk(t *testing.T) {
 	x := newCluster(t, 1).start().nodes[0]
 	x.halt()
