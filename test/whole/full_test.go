@@ -122,7 +122,7 @@ func TestFull(t *testing.T) {
 	}
 }
 
-// run doesn't call the checkers of test/check, whose model has no quotas.
+// run doesn't call the checkers of test/check, whose model has only the quota of a queue.
 func (c cell) run(t *testing.T) {
 	s := scenario{c.name(), func(w *world) { w.options = c.limit.options }, func(*world) { c.play() }}
 	var err error

@@ -57,8 +57,8 @@ func newUpgrade(st *op.Status) *spec.Upgrade {
 		return nil
 	}
 	f := &spec.Upgrade{Level: st.NextLevel}
-	if in := spec.Duration(st.NextLevelIn.Round(time.Second)); in >= 0 {
-		f.In = &in
+	if st.NextLevelIn >= 0 {
+		f.In = new(spec.Duration(st.NextLevelIn.Round(time.Second)))
 	}
 	for _, m := range st.Members {
 		if m.Speaks < st.NextLevel {

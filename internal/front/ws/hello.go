@@ -112,7 +112,7 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 			return nil, err
 		}
 	}
-	res := c.s.guard.Do(ctx, c.who(), &op.Request{Op: o})
+	res := handler.NameLimit(c.s.backend, c.who(), o, c.s.guard.Do(ctx, c.who(), &op.Request{Op: o}))
 	if res.Err != nil {
 		return nil, explainHello(res.Err, f)
 	}
