@@ -78,8 +78,12 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 			gap = err
 			k.report(gap)
 		}
-		if err := pauseFor(ctx, backoff(failures, backoffCap, k.c.cfg.float)); err != nil {
-			return err
+		ended := pauseFor(ctx, backoff(failures, backoffCap, k.c.cfg.float))
+		if ended != nil && s == nil && errors.Is(err, ended) {
+			return err // it also says why no session was opened
+		}
+		if ended != nil {
+			return ended
 		}
 	}
 }
