@@ -62,7 +62,9 @@ func TestNewWorkLeavesReserve(t *testing.T) {
 	for _, volume := range []int64{48 << 20, mark + segment + 1<<20} {
 		c := newCluster(t, 1)
 		x := c.nodes[0]
-		x.cfg.Disk.SegmentBytes, x.cfg.Replica.CheckpointBytes, x.cfg.Replica.MinFreeSpace = segment, 0, mark
+		x.cfg.Disk.SegmentBytes = segment
+		x.cfg.Replica.CheckpointBytes = 0
+		x.cfg.Replica.MinFreeSpace = mark
 		x.cfg.Disk.FS.(*vfs.Mem).SetFree(volume)
 		c.start()
 		for i := 0; ; i++ {
