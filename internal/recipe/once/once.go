@@ -120,16 +120,16 @@ func (o *Once) Begin(ctx context.Context, owner string, every time.Duration, atM
 
 // begin returns the transaction that starts a run if nothing has changed since s was read.
 func (o *Once) begin(s seen, owner string, every time.Duration) []op.Op {
-	ops := []op.Op{&op.Check{Path: o.at("last"), If: s.last.same()}}
+	ops := []op.Op{&op.Check{Path: o.at(LastNode), If: s.last.same()}}
 	if s.last == nil && s.period == nil && s.run == nil {
 		ops = []op.Op{&op.Create{Path: o.dir, Parents: true, Replace: true}}
 	}
 	if s.period != nil {
-		ops = append(ops, &op.Delete{Path: o.at("period"), If: s.period.same()})
+		ops = append(ops, &op.Delete{Path: o.at(PeriodNode), If: s.period.same()})
 	}
 	return append(ops,
-		&op.Create{Path: o.at("period"), Data: []byte(owner), Kind: op.TTL, TTL: every},
-		&op.Create{Path: o.at("run"), Data: []byte(owner), Kind: op.Ephemeral})
+		&op.Create{Path: o.at(PeriodNode), Data: []byte(owner), Kind: op.TTL, TTL: every},
+		&op.Create{Path: o.at(RunNode), Data: []byte(owner), Kind: op.Ephemeral})
 }
 
 func (o *Once) at(name string) string { return op.Join(o.dir, name) }
@@ -146,8 +146,8 @@ func (r *Run) End(ctx context.Context, status string, failed bool) error {
 	}
 	mine := op.Cond{Version: op.AnyVersion, Mzxid: r.Token}
 	_, err = r.o.conn.Do(ctx, &op.Txn{Then: []op.Op{
-		&op.Delete{Path: r.o.at("run"), If: mine},
-		&op.Create{Path: r.o.at("last"), Data: data, Replace: true},
+		&op.Delete{Path: r.o.at(RunNode), If: mine},
+		&op.Create{Path: r.o.at(LastNode), Data: data, Replace: true},
 	}})
 	if e, ok := errors.AsType[*op.Error](err); ok && (e.Code == op.NoNode || e.Code == op.BadVersion) {
 		return r.o.notMine(e.Zxid, "this is no longer the current run")
@@ -158,7 +158,7 @@ func (r *Run) End(ctx context.Context, status string, failed bool) error {
 // Lost waits until this is no longer the current run, and returns the reason: not_holder or session_expired. If ctx ends first,
 // Lost returns its error.
 func (r *Run) Lost(ctx context.Context) error {
-	if err := follow.UntilDeleted(ctx, r.o.conn, r.o.at("run"), r.Token); err != nil {
+	if err := follow.UntilDeleted(ctx, r.o.conn, r.o.at(RunNode), r.Token); err != nil {
 		return err
 	}
 	return r.o.notMine(0, "another client has ended or deleted the run")
@@ -167,10 +167,10 @@ func (r *Run) Lost(ctx context.Context) error {
 // Undo deletes a run whose job was never started, and its period. The record of the last run stays.
 func (r *Run) Undo(ctx context.Context) error {
 	mine := op.Cond{Version: op.AnyVersion, Mzxid: r.Token}
-	run := &op.Delete{Path: r.o.at("run"), If: mine}
+	run := &op.Delete{Path: r.o.at(RunNode), If: mine}
 	_, err := r.o.conn.Do(ctx, &op.Txn{
-		If:   []op.Op{&op.Check{Path: r.o.at("period"), If: mine}},
-		Then: []op.Op{run, &op.Delete{Path: r.o.at("period"), If: mine}},
+		If:   []op.Op{&op.Check{Path: r.o.at(PeriodNode), If: mine}},
+		Then: []op.Op{run, &op.Delete{Path: r.o.at(PeriodNode), If: mine}},
 		Else: []op.Op{run},
 	})
 	return err
@@ -183,7 +183,7 @@ func (o *Once) notMine(at op.Zxid, why string) error {
 // Mine returns the run that the session has started and not finished. If token isn't 0, it must be the one with this
 // token. The error is not_holder if there is none.
 func (o *Once) Mine(ctx context.Context, token op.Zxid) (*Run, error) {
-	res, err := o.conn.Read(ctx, &op.Get{Path: o.at("run")}, op.ReadOptions{Level: op.Linearizable})
+	res, err := o.conn.Read(ctx, &op.Get{Path: o.at(RunNode)}, op.ReadOptions{Level: op.Linearizable})
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
 		return nil, o.notMine(e.Zxid, "it isn't running")
 	}
@@ -205,7 +205,7 @@ func (o *Once) State(ctx context.Context, ro op.ReadOptions) (State, error) {
 
 // Last reads the record of the last finished run. The error is no_node if there is none.
 func (o *Once) Last(ctx context.Context) (*Record, error) {
-	res, err := o.conn.Read(ctx, &op.Get{Path: o.at("last")}, op.ReadOptions{Level: op.Linearizable})
+	res, err := o.conn.Read(ctx, &op.Get{Path: o.at(LastNode)}, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
 		return nil, err
 	}
@@ -254,11 +254,11 @@ func (o *Once) look(ctx context.Context, ro op.ReadOptions) (s seen, err error) 
 	for i := range res.Nodes {
 		c := &child{&res.Nodes[i]}
 		switch path.Base(c.Path) {
-		case "run":
+		case RunNode:
 			s.run = c
-		case "period":
+		case PeriodNode:
 			s.period = c
-		case "last":
+		case LastNode:
 			s.last = c
 			if s.record, err = o.record(c.Node); err != nil {
 				return s, err
@@ -271,7 +271,7 @@ func (o *Once) look(ctx context.Context, ro op.ReadOptions) (s seen, err error) 
 func (o *Once) record(n *op.Node) (*Record, error) {
 	r := &Record{Ended: n.Stat.Mtime}
 	if err := json.Unmarshal(n.Data, r); err != nil {
-		return nil, op.Errorf(op.BadRequest, "%s isn't the record of a run (its data is %.32q); delete it", o.at("last"), n.Data)
+		return nil, op.Errorf(op.BadRequest, "%s isn't the record of a run (its data is %.32q); delete it", o.at(LastNode), n.Data)
 	}
 	return r, nil
 }

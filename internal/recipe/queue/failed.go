@@ -38,7 +38,7 @@ func (q *Queue) about(id string) string { return q.aside(id) + "/about" }
 const aboutBytes = 128 + 6*MaxReason
 
 // failedQuota limits the failed items to the same number as the waiting ones. Each has two nodes.
-func (q *Queue) failedQuota(l Limits) op.Op {
+func (q *Queue) failedQuota(l Limits) *op.SetQuota {
 	return &op.SetQuota{Path: q.failed(), Quota: op.Quota{HardCount: 2*l.Items + 1, HardBytes: l.Bytes + aboutBytes*l.Items}}
 }
 
@@ -56,15 +56,22 @@ func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []b
 	if err != nil {
 		return err
 	}
-	move := &op.Txn{Then: []op.Op{
-		exactly(q.claim(id), claim), &op.Delete{Path: q.item(id), If: op.Always, Recursive: true}, &op.Delete{Path: q.count(id), If: op.Always},
-		&op.Create{Path: q.aside(id), Data: data}, &op.Create{Path: q.about(id), Data: about},
-	}}
-	_, err = q.conn.Do(ctx, move)
+	move := func(to string) error {
+		_, err := q.conn.Do(ctx, &op.Txn{Then: []op.Op{
+			exactly(q.claim(id), claim), &op.Delete{Path: q.item(id), If: op.Always, Recursive: true}, &op.Delete{Path: q.count(id), If: op.Always},
+			&op.Create{Path: q.aside(to), Data: data}, &op.Create{Path: q.about(to), Data: about},
+		}})
+		return err
+	}
+	err = move(id)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode && (e.Path == q.failed() || e.Path == q.aside(id)) {
 		if err = q.makeFailed(ctx); err == nil {
-			_, err = q.conn.Do(ctx, move)
+			err = move(id)
 		}
+	}
+	// Ids begin at 0 again if somebody deletes the directory of the items. An older failed item must not block the queue then.
+	for n := 0; is(err, op.NodeExists); n++ {
+		err = move(otherID(id, n))
 	}
 	if is(err, op.NoNode) || is(err, op.BadVersion) {
 		return lostClaim(q.item(id))

@@ -6,6 +6,7 @@
 //	/queues/NAME/claims/due-N       TTL: the delay of the item that was pushed with it
 //	/queues/NAME/attempts/PP-N      its version is the number of receipts minus 1
 //	/queues/NAME/failed/PP-N        a failed item; the node below it has the number of receipts
+//	/history/queues/NAME/restored   the deleted items that an undo has pushed again; see ledger.go
 //
 // The first release knows only the first three, and can use the same queue. Its receipts aren't counted.
 //
@@ -159,7 +160,7 @@ func (q *Queue) data(l Limits) []byte {
 }
 
 // quota makes the state machine enforce the limits. The directory itself counts as a node.
-func (q *Queue) quota(l Limits) op.Op {
+func (q *Queue) quota(l Limits) *op.SetQuota {
 	return &op.SetQuota{Path: q.items(), Quota: op.Quota{HardCount: l.Items + 1, HardBytes: l.Bytes}}
 }
 

@@ -23,8 +23,9 @@ import (
 // World is a service and the programs that use it.
 type World struct {
 	Rand    *rand.Rand
-	Applied func(*fsm.View) // called with each new state; may be nil
-	Read    int             // number of nodes read so far
+	Applied func(*fsm.View)                            // called with each new state; may be nil
+	Journal func(*op.Batch, []fsm.Replaced, fsm.State) // called with the changes of each request; may be nil
+	Read    int                                        // number of nodes read so far
 	machine *fsm.Machine
 	history *watch.History
 	views   []*fsm.View // the latest states, the newest last
@@ -53,6 +54,9 @@ func (w *World) Chance(n int) bool { return w.Rand.IntN(n) == 0 }
 // View returns the current state.
 func (w *World) View() *fsm.View { return w.views[len(w.views)-1] }
 
+// Now returns the wall clock of the next request.
+func (w *World) Now() op.Time { return w.wall }
+
 // Pass advances the cluster clock, and deletes nodes whose time to live has ended.
 func (w *World) Pass(d time.Duration) {
 	w.age += uint64(d / time.Millisecond)
@@ -69,7 +73,11 @@ func (w *World) reap() {
 }
 
 func (w *World) apply(r *op.Request) *op.Result {
-	done := w.machine.Apply(&op.Batch{Wall: w.wall, Age: w.age, Requests: []*op.Request{r}})
+	b := &op.Batch{Wall: w.wall, Age: w.age, Requests: []*op.Request{r}}
+	done := w.machine.Apply(b)
+	if w.Journal != nil {
+		w.Journal(b, done.Replaced, w.machine)
+	}
 	w.age = 0
 	w.wall++
 	w.history.Publish(done.Events, w.machine.Zxid())
