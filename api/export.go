@@ -33,12 +33,12 @@ func (c *call) export(in *spec.Export) error {
 	if in.At == "" && in.Deleted == "" {
 		src := handler.SubtreeSource(v, in.Path, c.who.Auth)
 		if in.ForRestore {
-			src = treefile.ForRestore(in.Path, src, now, func(string) bool { return true })
+			src = treefile.ForRestore(in.Path, src, now, func(*treefile.Node) bool { return true })
 		}
 		return c.sendFile(in, size, src)
 	}
 	return c.withPast(v, func(r *past.Reader) error {
-		tree, err := c.exportedTree(r, in)
+		tree, err := c.oldTree(r, in.Path, in.Deleted, in.At)
 		if err != nil {
 			return err
 		}
@@ -50,16 +50,20 @@ func (c *call) export(in *spec.Export) error {
 	})
 }
 
-func (c *call) exportedTree(r *past.Reader, in *spec.Export) (*past.Tree, error) {
-	if first, last, ok := history.ParseRange(in.Deleted); ok {
-		return r.Deleted(c.r.Context(), in.Path, first, last)
+// oldTree returns the nodes of a deletion, or else the subtree at a moment.
+func (c *call) oldTree(r *past.Reader, path, deleted, at string) (*past.Tree, error) {
+	if first, last, ok := history.ParseRange(deleted); ok {
+		return r.Deleted(c.r.Context(), path, first, last)
 	}
-	return c.treeAt(r, in.Path, true, in.At)
+	return c.treeAt(r, path, true, at)
 }
+
+// pageMemory is what a page of a file takes, or a transaction of an undo.
+const pageMemory = 2 * fsm.PageBytes
 
 // sendFile walks the subtree twice, because a refusal must come before the status.
 func (c *call) sendFile(in *spec.Export, size fsm.Usage, pages treefile.Source) error {
-	taken, err := c.takeAnswer(int(min(size.Bytes+size.Nodes*statBytes, 2*fsm.PageBytes)))
+	taken, err := c.takeAnswer(int(min(size.Bytes+size.Nodes*statBytes, pageMemory)))
 	if err != nil {
 		return err
 	}

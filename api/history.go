@@ -34,6 +34,7 @@ func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 		held += taken
 		return err
 	}}
+	r.Memory = int(max(1, c.s.frontend.Answers.Alone()-c.s.frontend.AnswerCost(pageMemory)) / 4 * 3)
 	if b, ok := c.s.backend.(journaling); ok {
 		r.Journal = b.Journal()
 	}

@@ -45,7 +45,7 @@ func TestUndo(t *testing.T) {
 
 	run(0, "", "counters", "set", "n", "1")
 	run(0, "", "counters", "set", "n", "2")
-	run(2, "which an undo would bypass", "undo", "/counters", "--to", strings.Fields(run(0, "", "history", "/counters/n"))[14])
+	run(2, "belongs to the counter n, whose later changes would be lost", "undo", "/counters", "--to", strings.Fields(run(0, "", "history", "/counters/n"))[14])
 }
 
 // TestUndoOfPart: ZooKeeper's shell deletes a subtree with several requests, so the zxid before its root's deletion has only a part.
@@ -70,15 +70,17 @@ func TestUndoOfPart(t *testing.T) {
 }
 
 // playUndo runs commands on a new member. Each line has a command, and after " => " a pattern for its output. ADVICE is the first
-// coord undo that the command before has printed.
+// coord undo that the command before has printed, and DELETION has the zxids of the last ADVICE.
 func playUndo(t *testing.T, script string) {
 	t.Helper()
 	endpoint, last := startMember(t), result{}
+	deletion := ""
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		command, want, _ := strings.Cut(strings.TrimSpace(line), " => ")
-		if advice := regexp.MustCompile(`coord (undo .*)`).FindStringSubmatch(last.err); advice != nil {
-			command = strings.Replace(command, "ADVICE", advice[1], 1)
+		if advice := regexp.MustCompile(`coord (undo .* (\S+))`).FindStringSubmatch(last.err); advice != nil && strings.Contains(command, "ADVICE") {
+			command, deletion = strings.Replace(command, "ADVICE", advice[1], 1), advice[2]
 		}
+		command = strings.Replace(command, "DELETION", deletion, 1)
 		last = execute(t.Context(), last.out, append([]string{"-e", endpoint}, strings.Fields(command)...)...)
 		got := fmt.Sprintf("%s%sexit %d", last.out, last.err, last.code)
 		if !regexp.MustCompile("(?s)"+want).MatchString(got) || (last.code != 0 && !strings.Contains(want, "exit")) {
@@ -120,15 +122,65 @@ func TestUndoContinuesNumbers(t *testing.T) {
 		queues push jobs x => 99-0000000000
 		queues push jobs y => 99-0000000001
 		history /queues/jobs -R
-		ADVICE => /items/99-00000000010  "b".*have the ids of 1 old
-		history /queues/jobs -R
-		ADVICE => nothing to change
-		queues push jobs z => 99-0000000004
+		ADVICE => /items/99-0000000001  "b"\n.*"c", due in .*the queue jobs gets 2 items back
+		queues push jobs z => 99-0000000005
 		queues pop jobs --try => ^x
 		queues pop jobs --try => ^y
 		queues pop jobs --try => ^b
 		queues pop jobs --try => ^z
+		undo /queues/jobs --deleted DELETION => already brought back 2 items.*nothing to change
 		queues pop jobs --try => exit [1-9]`)
+}
+
+func TestUndoChecksLimitsFirst(t *testing.T) {
+	playUndo(t, `
+		set /a/x/1 v -p
+		set /a/x/2 v
+		rm -R /a/x
+		quotas set /a --hard-count 3
+		undo /a --deleted 3 -n => would be refused: the quota of /a has room for 2 nodes, and the undo adds 3; raise it
+		undo /a --deleted 3 => nothing was changed.*coord quotas set.*exit [1-9]
+		ls /a => ^exit
+		queues push jobs a
+		queues push jobs b
+		rm -R /queues/jobs
+		queues limits jobs --items 1
+		history /queues/jobs -R --deleted
+		ADVICE => keeps its new limits.*the queue jobs has room for 1 item, and the undo adds 2.*coord queues limits.*exit [1-9]
+		queues limits jobs --items 2
+		undo /queues/jobs --deleted DELETION => gets 2 items back`)
+}
+
+func TestUndoThroughRecipes(t *testing.T) {
+	playUndo(t, `
+		config set pay a=1 b=2
+		config set pay a=2 c=3
+		undo /config --to 1 => belongs to the configuration pay.*--force.*exit 2
+		undo /config --to 1 --force => - /config/pay/c  "3"\n~ /config/pay/a  "2" -> "1"\n.*as a new version
+		config history pay => 3 [^\n]*coord undo[^\n]*back to zxid 1
+		rm /config/pay/b
+		undo /config/pay --deleted 4 -o json => ^\{"changes":\[\{"path":"/config/pay/b","change":"create","details":\["\\"2\\""\]\}\]\}\n
+		config get pay b => ^2
+		queues limits jobs --items 20000 --attempts 7
+		queues push jobs same
+		queues rm jobs
+		queues push jobs same
+		history /queues/jobs -R --deleted
+		ADVICE => max_attempts.*gets 1 item back
+		queues limits jobs => 20000`)
+}
+
+// TestNamesAreEscaped: lines for people can reach them through a file, so they don't rely on the terminal's filter.
+func TestNamesAreEscaped(t *testing.T) {
+	playUndo(t, strings.NewReplacer("NAME", "a\u202eb", "SHOWN", `a\\u202eb`).Replace(`
+		set /NAME x => ^/SHOWN
+		rm -R /NAME => ^/SHOWN deleted
+		undo /NAME --deleted 2 => ^\+ /SHOWN
+		export /NAME
+		import /NAME/copy - => ^\+ /SHOWN/copy
+		history clear /NAME => ^erased the history of /SHOWN
+		config set NAME k=v => ^SHOWN version
+		latches set NAME 2 => ^SHOWN`))
 }
 
 func TestUndoLeavesRecipes(t *testing.T) {
@@ -140,7 +192,7 @@ func TestUndoLeavesRecipes(t *testing.T) {
 		set /history/locks/cron/t-2 new
 		set /history/locks/later/t-1 new -p
 		rm -R /a
-		undo / --to 3 -y => \+ /a/x.*stay as they are: the lock later, the lock cron, the fence register db\n2 changes
+		undo / --to 3 -y => \+ /a/x.*the fence register db has a higher token.*stay as they are: the lock cron, the lock later\n2 changes
 		rm -R /fences
 		undo /fences --to 3 => /fences/db  "9"
 		config set pay old=1
@@ -201,7 +253,7 @@ func TestUndoAfterTwoDeletions(t *testing.T) {
 		rm -R /queues/jobs
 		history /queues/jobs -R --deleted
 		ADVICE => "x"
-		queues push jobs y => 99-0000000003
+		queues push jobs y => 99-0000000004
 		set /fences/db 41 -p
 		rm /fences/db
 		set /fences/db 5
@@ -248,7 +300,7 @@ func TestUndoOfRecipesThatExistAgain(t *testing.T) {
 		config set shop c=1
 		history /config -R --deleted
 		ADVICE --force => the configuration shop was created again.*WARNING.*nothing was brought back
-		undo /config/shop/a --deleted 11 => the configuration shop exists.*nothing was brought back
+		undo /config/shop/a --deleted 11 => the configuration shop was created again.*nothing was brought back
 		get /config/shop/a => exit 3`)
 }
 

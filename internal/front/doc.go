@@ -13,6 +13,7 @@
 //
 //	handler    serves the requests that api/spec describes
 //	past       the versions of nodes and older states, from the journal
+//	undo       brings back deleted nodes and older states, each recipe with its own operations
 //	liveness   the rules for a session that lives on a WebSocket: keep-alives, pings, and its end; only ws uses it
 //	vitals     what the state lacks: the last hour of measurements, the times of events, lost services, the end of the log
 //

@@ -28,7 +28,7 @@ func init() {
 			{"internal/recipe/appconfig/saved.go", `case s.Empty() && err == nil`, `case false && err == nil`},
 		}, "coord/config"},
 		{"import-prunes-recipes", "an import deletes the nodes of a recipe", []edit{
-			{"internal/protocol/treefile/recipes.go", `c.Old != nil && c.New != nil && !c.changesData()`, `c.Old != nil && (c.New == nil || !c.changesData())`},
+			{"internal/protocol/treefile/recipes.go", `c.Old != nil && c.New != nil && !c.ChangesData()`, `c.Old != nil && (c.New == nil || !c.ChangesData())`},
 		}, "internal/protocol/treefile"},
 	}...)
 }

@@ -10,8 +10,23 @@ func init() {
 			{"fsm/create.go", `case x.Next > n.creates():`, `case x.Next > 0:`},
 		}, "fsm"},
 		{"undo-other-authors", "an undo brings back what others have deleted meanwhile", []edit{
-			{"internal/front/past/restore.go", `x.Zxid <= last && authorOf(x) == who`, `x.Zxid <= last && (who != author{} || authorOf(x) == who)`},
+			{"internal/front/past/restore.go", `x.Zxid <= m.last && authorOf(x) == m.who`, `x.Zxid <= m.last && (m.who != author{} || authorOf(x) == m.who)`},
 		}, "internal/cluster/journal"},
+		{"undo-items-twice", "a second undo pushes the items again", []edit{
+			{"internal/recipe/queue/ledger.go", `return sameDeletion && `, `return !sameDeletion && `},
+		}, "internal/front/undo"},
+		{"undo-ledger-unguarded", "two undos at once both push an item", []edit{
+			{"internal/recipe/queue/ledger.go", `Data: data, Parents: true}`, `Data: data, Parents: true, Replace: true}`},
+		}, "internal/front/undo"},
+		{"undo-id-unchecked", "a delay goes to the item of a producer that was faster", []edit{
+			{"internal/recipe/queue/restore.go", `&op.Check{Path: item, If: op.Cond{Absent: true}}, push`, `push`},
+		}, "internal/front/undo"},
+		{"undo-window-loses-parent", "a parent is left out if its deleted nodes are in the next window", []edit{
+			{"internal/front/past/window.go", `need(c.beyond)`, ``},
+		}, "internal/front/undo"},
+		{"undo-period-unlinked", "a job runs again in the period that has come back", []edit{
+			{"internal/recipe/once/restore.go", `s.record.Token = token`, `_ = token`},
+		}, "internal/front/undo"},
 		{"secret-acl-within-txn", "an old value has the ACL that its transaction has set", []edit{
 			{"fsm/replaced.go", `r.ACL = before.aclOf(r.Path, old)`, ``},
 		}, "internal/cluster/journal"},

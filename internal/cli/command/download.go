@@ -13,6 +13,11 @@ import (
 // "the backup". --timeout limits each wait for the member, but not the time that read takes. The error is that of
 // the request, or that of read.
 func (a *Invocation) Download(ctx context.Context, r *coord.Request, what string, read func(io.Reader) error) error {
+	return a.Stream(ctx, r, what, func(body io.Reader) error { return read(a.ProgressReader(body, "downloading "+what, 0)) })
+}
+
+// Stream is Download for a caller that shows the progress itself.
+func (a *Invocation) Stream(ctx context.Context, r *coord.Request, what string, read func(io.Reader) error) error {
 	asking, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	a.Progress("waiting for %s", what)
@@ -22,7 +27,7 @@ func (a *Invocation) Download(ctx context.Context, r *coord.Request, what string
 	}
 	defer body.Close()
 	defer context.AfterFunc(ctx, func() { body.Close() })()
-	return read(a.ProgressReader(timedReader{body, a.Timeout, what}, "downloading "+what, 0))
+	return read(timedReader{body, a.Timeout, what})
 }
 
 // timedReader ends a download if one Read takes too long.

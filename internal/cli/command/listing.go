@@ -12,7 +12,7 @@ func (a *Invocation) Shown(body []byte, line string) {
 	case a.Output == "json":
 		a.Out.JSON(body)
 	case !a.Quiet:
-		a.Out.Line("%s", line)
+		a.Out.Line("%s", Escaped(line))
 	}
 }
 

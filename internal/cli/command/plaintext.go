@@ -55,6 +55,14 @@ func (t *plainText) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// Escaped returns s as a terminal gets it. It is for lines that people read, because those reach them through files and pipes too.
+// Lines that programs read, such as the names of coord ls, stay exact there.
+func Escaped(s string) string {
+	var b strings.Builder
+	(&plainText{w: &b}).Write([]byte(strings.ToValidUTF8(s, "\uFFFD")))
+	return b.String()
+}
+
 // Messages returns the writer for everything that isn't data.
 func (s Stdio) Messages() io.Writer {
 	return withoutTokens{&plainText{w: aboveProgress{s.progress, s.Err}}}

@@ -66,7 +66,7 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 		text, err = download(ctx, a, exportRequest(a, in), args[0])
 	} else {
 		err = withJournal(ctx, a, args[0], true, func(a *command.Invocation) (err error) {
-			text, _, err = exportAt(ctx, a, in)
+			text, err = exportAt(ctx, a, in)
 			return err
 		})
 	}
@@ -106,9 +106,6 @@ func exportRequest(a *command.Invocation, in *spec.Export) *coord.Request {
 	query := url.Values{"format": {in.Format}}
 	if in.At != "" {
 		query.Set("at", in.At)
-	}
-	if in.Deleted != "" {
-		query.Set("deleted", in.Deleted)
 	}
 	if in.ForRestore {
 		query.Set("for_restore", "true")

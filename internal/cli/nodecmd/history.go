@@ -180,10 +180,10 @@ func getAt(ctx context.Context, a *command.Invocation, path, at string, raw bool
 	})
 }
 
-// exportAt returns the file of a subtree as it was, and the zxid of that state. a must be a client of one journal.
-func exportAt(ctx context.Context, a *command.Invocation, in *spec.Export) ([]byte, op.Zxid, error) {
+// exportAt returns the file of a subtree as it was. a must be a client of one journal.
+func exportAt(ctx context.Context, a *command.Invocation, in *spec.Export) ([]byte, error) {
 	if err := resolveNumber(ctx, a, &in.At); err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	root, at := in.Path, in.At
 	r := exportRequest(a, in)
@@ -204,10 +204,10 @@ func exportAt(ctx context.Context, a *command.Invocation, in *spec.Export) ([]by
 	text, err := download(ctx, a, r, root)
 	err = cmp.Or(err, unresolved)
 	if err != nil {
-		return nil, 0, pastFailed(err, "read the old state of", root, at)
+		return nil, pastFailed(err, "read the old state of", root, at)
 	}
 	a.Note("%s as it was at %s", root, describeMoment(at, zxid))
-	return text, zxid, nil
+	return text, nil
 }
 
 // afterAll is the Since of a request that needs no changes.

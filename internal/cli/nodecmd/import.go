@@ -18,15 +18,45 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// importFlags are the flags of coord import and coord undo.
+// applyFlags are the flags of both coord import and coord undo.
+type applyFlags struct{ dryRun, yes, force bool }
+
+func (o *applyFlags) addTo(c *cobra.Command, force string) {
+	c.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only show the difference")
+	c.Flags().BoolVar(&o.force, "force", false, force)
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "don't ask for confirmation")
+}
+
+// confirm asks whether a command is to apply its changes. It returns false if there is nothing to apply, or with an error.
+func (o *applyFlags) confirm(a *command.Invocation, root string, changes, deletions, steps int) (bool, error) {
+	all := phrase.Plural(changes, "change")
+	if steps > 1 {
+		a.Note("this is too large for one transaction: it takes %d, and others can see it partly applied", steps)
+	}
+	switch {
+	case steps == 0:
+		a.Note("nothing to change")
+		return false, nil
+	case o.dryRun:
+		a.Note("%s; none was applied (--dry-run)", all)
+		return false, nil
+	case !o.yes && !command.Confirm(a.IO, fmt.Sprintf("Apply %s to %s?", all, root)):
+		return false, &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
+	}
+	if deletions > 0 && !o.yes && !atTerminal(a) {
+		warn(a, "this %s deletes %s without asking, because there is no terminal; --dry-run shows them first", a.Cmd.Name(), phrase.Plural(deletions, "node"))
+	}
+	return true, nil
+}
+
+// importFlags are the flags of coord import.
 type importFlags struct {
-	verb                      string // the command
-	dryRun, prune, yes, force bool
-	incomplete                bool // some deleted nodes can't come back
+	applyFlags
+	prune bool
 }
 
 func newImport(g *command.Globals) *cobra.Command {
-	o := &importFlags{verb: "import"}
+	o := &importFlags{}
 	c := &cobra.Command{
 		Use:   "import PATH FILE|-",
 		Short: "Show how a subtree differs from a YAML or JSON file, and apply the file",
@@ -55,15 +85,8 @@ since it was compared.`,
 		RunE:              g.AsksForever(o.run),
 	}
 	c.Flags().BoolVar(&o.prune, "prune", false, "delete or reset what the file doesn't mention")
-	o.addTo(c)
+	o.addTo(c, "also change the nodes of recipes, which can break them")
 	return g.WithFlags(c)
-}
-
-// addTo adds the flags that both commands have.
-func (o *importFlags) addTo(c *cobra.Command) {
-	c.Flags().BoolVarP(&o.dryRun, "dry-run", "n", false, "only show the difference")
-	c.Flags().BoolVar(&o.force, "force", false, "also change the nodes of recipes, which can break them")
-	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "don't ask for confirmation")
 }
 
 func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
@@ -86,28 +109,12 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 	if err := o.checkRecipes(ctx, a, root, plan); err != nil {
 		return err
 	}
-	steps, changes := plan.Steps(), phrase.Plural(len(plan.Changes), "change")
-	if len(steps) > 1 {
-		a.Note("this is too large for one transaction: it takes %d, and others can see it partly applied", len(steps))
-	}
-	switch {
-	case len(steps) == 0 && o.incomplete:
-		a.Note("nothing was brought back")
-		return nil
-	case len(steps) == 0:
-		a.Note("nothing to change")
-		return nil
-	case o.dryRun:
-		a.Note("%s; none was applied (--dry-run)", changes)
-		return nil
-	case !o.yes && !command.Confirm(a.IO, fmt.Sprintf("Apply %s to %s?", changes, root)):
-		return &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
-	}
-	if n := plan.Deletions(); n > 0 && !o.yes && !atTerminal(a) {
-		warn(a, "this %s deletes %s without asking, because there is no terminal; --dry-run shows them first", o.verb, phrase.Plural(n, "node"))
+	steps := plan.Steps()
+	if ok, err := o.confirm(a, root, len(plan.Changes), plan.Deletions(), len(steps)); !ok {
+		return err
 	}
 	for i, s := range steps {
-		a.Progress("%sing %s: transaction %d of %d", o.verb, root, i+1, len(steps))
+		a.Progress("importing %s: transaction %d of %d", root, i+1, len(steps))
 		err := s.Apply(func(txn op.Op) error {
 			return within(ctx, a.Timeout, func(ctx context.Context) error {
 				_, err := a.Client.Conn().Do(ctx, txn)
@@ -115,10 +122,10 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 			})
 		})
 		if err != nil {
-			return o.notApplied(a, root, err, i, len(steps))
+			return notApplied(a, root, err, i, len(steps))
 		}
 	}
-	a.Note("%s applied to %s", changes, root)
+	a.Note("%s applied to %s", phrase.Plural(len(plan.Changes), "change"), root)
 	return nil
 }
 
@@ -167,13 +174,9 @@ func (o *importFlags) plan(ctx context.Context, a *command.Invocation, root, nam
 // compare compares the content of a file with the subtree.
 func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, name string, raw []byte, mode treefile.Mode) (*treefile.Plan, error) {
 	wrong := func(err error) error {
-		next := "correct the file; docs/export.md describes the format"
-		if o.verb == "undo" {
-			next = "write it with coord export --at --for-restore, correct the file, and apply it with coord import --prune"
-		}
 		return &command.Error{
 			Code: command.ExitUsage, Err: fmt.Errorf("%s: %w", name, err), Why: "nothing was changed",
-			Next: next,
+			Next: "correct the file; docs/export.md describes the format",
 		}
 	}
 	a.Progress("reading %s", name)
@@ -204,17 +207,13 @@ func (o *importFlags) checkRecipes(ctx context.Context, a *command.Invocation, r
 	case !ok:
 		return command.Failed(err, "read %s", root)
 	case o.force:
-		a.Note("%v, which this %s bypasses (--force)", err, o.verb)
+		a.Note("%v, which this import bypasses (--force)", err)
 	case o.dryRun:
-		a.Note("%v, so the %s would be refused; use %s", err, o.verb, bypass.Instead)
+		a.Note("%v, so the import would be refused; use %s", err, bypass.Instead)
 	default:
-		next := "use " + bypass.Instead
-		if o.verb == "undo" {
-			next = "name a smaller subtree, bring back only deleted nodes with --deleted, or " + next
-		}
 		return &command.Error{
-			Code: command.ExitUsage, Err: fmt.Errorf("couldn't %s %s", o.verb, root),
-			Why: fmt.Sprintf("%v, which an %s would bypass; nothing was changed", err, o.verb), Next: next,
+			Code: command.ExitUsage, Err: fmt.Errorf("couldn't import %s", root),
+			Why: fmt.Sprintf("%v, which an import would bypass; nothing was changed", err), Next: "use " + bypass.Instead,
 		}
 	}
 	return nil
@@ -232,8 +231,8 @@ func nodeExists(ctx context.Context, a *command.Invocation) func(path string) (b
 }
 
 // notApplied returns the error for a step that failed after others were done.
-func (o *importFlags) notApplied(a *command.Invocation, root string, err error, done, steps int) error {
-	out, _ := errors.AsType[*command.Error](command.Failed(err, "%s %s", o.verb, root))
+func notApplied(a *command.Invocation, root string, err error, done, steps int) error {
+	out, _ := errors.AsType[*command.Error](command.Failed(err, "import %s", root))
 	e, _ := errors.AsType[*op.Error](err)
 	unknown, conflict := e == nil || e.Outcome == op.Unknown, errors.Is(err, treefile.ErrConflict)
 	switch {
@@ -253,37 +252,12 @@ func (o *importFlags) notApplied(a *command.Invocation, root string, err error, 
 
 // showPlan prints the difference.
 func showPlan(a *command.Invocation, plan *treefile.Plan) error {
-	type change struct {
-		Path    string   `json:"path"`
-		Verb    string   `json:"change"`
-		Details []string `json:"details,omitempty"`
-	}
-	changes := make([]change, 0, len(plan.Changes))
+	list := newChangeList(a)
 	for _, c := range plan.Changes {
-		changes = append(changes, change{c.Path, c.Verb(), c.Details()})
+		list.add(&spec.UndoChange{Path: c.Path, Change: c.Verb(), Details: c.Details()})
 	}
-	if a.Output == "json" {
-		a.Out.Encode(map[string]any{"changes": changes})
-		changes = nil
-	}
-	marks := map[string]string{
-		"create": a.Out.Color(command.Good, "+"), "change": a.Out.Color(command.Poor, "~"), "delete": a.Out.Color(command.Bad, "-"),
-	}
-	for _, c := range changes {
-		switch {
-		case a.Output == "raw":
-			a.Out.Line("%s", c.Path)
-		case len(c.Details) == 1:
-			a.Out.Line("%s %s  %s", marks[c.Verb], c.Path, c.Details[0])
-		default:
-			a.Out.Line("%s %s", marks[c.Verb], c.Path)
-			for _, line := range c.Details {
-				a.Out.Line("    %s", line)
-			}
-		}
-	}
-	if err := a.Out.Writer.Flush(); err != nil {
-		return &command.Error{Code: command.ExitOther, Err: errors.New("couldn't write to standard output"), Why: err.Error() + "; nothing was changed"}
+	if err := list.end(); err != nil {
+		return err
 	}
 	for _, note := range plan.Notes {
 		a.Note("%s", note)

@@ -178,7 +178,7 @@ func printWritten(a *command.Invocation, res *spec.Written, answer *coord.Answer
 	case a.Output == "raw":
 		a.Out.Line("%s", res.Path)
 	case !a.Quiet:
-		a.Out.Line("%s", line)
+		a.Out.Line("%s", command.Escaped(line))
 	}
 }
 

@@ -48,7 +48,7 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 			case a.Output == "json":
 				return a.Out.Encode(map[string]any{"path": path, "deleted": n})
 			case a.Output == "table" && !a.Quiet:
-				a.Out.Line("%s deleted, %s", path, phrase.Plural(int(n), "node"))
+				a.Out.Line("%s deleted, %s", command.Escaped(path), phrase.Plural(int(n), "node"))
 			}
 			return nil
 		}),

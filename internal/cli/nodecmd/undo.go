@@ -1,21 +1,30 @@
 package nodecmd
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/front/undo"
 	"github.com/coord-kv/coord/internal/protocol/history"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
 
 func newUndo(g *command.Globals) *cobra.Command {
-	o, in := &importFlags{verb: "undo"}, &spec.Export{Format: string(treefile.JSON), ForRestore: true}
+	o, in := &applyFlags{}, &spec.Undo{}
 	c := &cobra.Command{
 		Use:   "undo PATH --deleted ZXIDS | --to TIME|ZXID",
 		Short: "Bring back deleted nodes, or restore a subtree to an earlier state",
@@ -26,9 +35,10 @@ With --to, restore the state at a time or zxid: deleted nodes come back, newer o
 control lists get their old values. The state at a zxid includes the change with that zxid. Changing a recipe that
 exists needs --force.
 
-Both show the difference first, and ask at a terminal unless you add -y. Restored directories continue their sequence
-numbers. Ephemeral nodes, locks and elections stay as they are. An undo makes new writes, which can be undone too. The
-member must have had the option journal-size at the time; see docs/history.md.
+Both show the difference first, and ask at a terminal unless you add -y. They check quotas and max-data before the first
+change. If a large undo stops, run it again: it continues. A queue pushes its lost items again, each only once, and a
+configuration gets a new version. Ephemeral nodes, locks and elections stay as they are. An undo makes new writes, which
+can be undone too. The member must have had the option journal-size at the time; see docs/history.md.
 
 Exit code 3: there is no such deletion, or the node didn't exist then. 4: another client has changed a node since it was
 compared. 7: the history doesn't reach back that far.`,
@@ -39,96 +49,192 @@ compared. 7: the history doesn't reach back that far.`,
 			in.Path = args[0]
 			usage := &command.Error{Code: command.ExitUsage, Next: "coord history -R " + command.Pasteable(in.Path)}
 			switch _, _, ok := history.ParseRange(in.Deleted); {
-			case (in.At == "") == (in.Deleted == ""):
+			case (in.To == "") == (in.Deleted == ""):
 				usage.Err, usage.Why = errors.New("give either --deleted or --to"), "--deleted takes the zxids of a deletion, and --to "+momentHelp
 			case in.Deleted != "" && !ok:
 				usage.Err, usage.Why = errors.New("--deleted is invalid"), "it takes the zxid of a deletion, or a range such as 4711-4720"
 			default:
-				return o.undo(ctx, a, in)
+				return withJournal(ctx, a, in.Path, true, func(a *command.Invocation) error { return o.undo(ctx, a, in) })
 			}
 			return usage
 		}),
 	}
 	c.Flags().StringVar(&in.Deleted, "deleted", "", "the zxid of the deletion to bring back, or the range of its requests, such as 4711-4720")
-	c.Flags().Var(momentFlag{&in.At}, "to", "the state to restore: "+momentHelp)
-	o.addTo(c)
+	c.Flags().Var(momentFlag{&in.To}, "to", "the state to restore: "+momentHelp)
+	o.addTo(c, "with --to, also take back the changes of recipes; begin although the undo exceeds a quota or max-data")
 	return g.WithFlags(c)
 }
 
-// oldState is the file that an undo applies.
-type oldState struct {
-	text  []byte
-	notes []string
-}
-
-func (o *importFlags) undo(ctx context.Context, a *command.Invocation, in *spec.Export) error {
-	read, mode := readState, treefile.Prune
-	if in.Deleted != "" {
-		read, mode = readDeleted, treefile.BringBack
-	}
-	var old oldState
-	err := withJournal(ctx, a, in.Path, true, func(a *command.Invocation) (err error) {
-		old, err = read(ctx, a, in)
+// undo lets a member plan the undo, asks, and lets the member apply it.
+func (o *applyFlags) undo(ctx context.Context, a *command.Invocation, in *spec.Undo) error {
+	if err := resolveNumber(ctx, a, &in.To); err != nil {
 		return err
-	})
-	if e, ok := errors.AsType[*command.Error](err); ok && e.Code == command.ExitNotFound && mode == treefile.Prune {
-		mode, old.text = treefile.Remove, []byte("{}")
-		err = o.mayRemove(ctx, a, in.Path, e)
 	}
+	in.Force = o.force
+	start, plan, err := o.planUndo(ctx, a, *in)
 	if err != nil {
 		return err
 	}
-	plan, err := o.compare(ctx, a, in.Path, "the old state", old.text, mode)
-	if err != nil {
+	if in.To != "" {
+		plan.Notes = append(plan.Notes, partlyDeleted(ctx, a, in.Path, start.Zxid)...)
+		in.To = command.Decimal(start.Zxid)
+	}
+	explainUndo(a, in.Path, start, plan, &spec.UndoEnd{})
+	switch {
+	case plan.Refusal != nil && o.dryRun:
+		a.Note("the undo would be refused: %s; %s", plan.Refusal.Detail, plan.Refusal.Hint)
+	case plan.Refusal != nil:
+		return undoFailed(a, in.Path, plan)
+	case plan.Transactions == 0 && plan.Lost > 0:
+		a.Note("nothing was brought back")
+		return nil
+	}
+	if ok, err := o.confirm(a, in.Path, plan.Changes, plan.Deletions, plan.Transactions); !ok {
 		return err
 	}
-	if err := plan.LeaveRecipes(nodeExists(ctx, a)); err != nil {
-		return command.Failed(err, "read %s", in.Path)
+	if !o.yes && atTerminal(a) { // the user has agreed to these changes
+		in.Compared = start.Compared
 	}
-	if parent := op.Parent(in.Path); parent != "" {
-		res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: parent}, op.Eventual)
-		if err == nil && res.Stat == nil { // the steps report a lasting error
-			plan.Warnings = append(plan.Warnings, parent+" is missing too: it is created without its old data, ACL and sequence numbers, unless you undo it instead")
+	end, err := askUndo(ctx, a, in, func(line *spec.UndoLine) error {
+		if p := line.Progress; p != nil && p.All > 0 {
+			a.Progress("undoing %s: %d of %d changes", in.Path, p.Done, max(p.Done, p.All))
 		}
+		return nil
+	})
+	if err != nil {
+		failed, _ := errors.AsType[*command.Error](err)
+		failed.Next = "a part may have been applied; " + continueUndo
+		return failed
 	}
-	plan.Notes = append(plan.Notes, old.notes...)
-	if first, _, ok := history.ParseRange(in.Deleted); ok {
-		o.incomplete = plan.WarnOfLost(fmt.Sprintf("coord export %s --at %d", command.Pasteable(in.Path), first-1))
+	if end.Refusal != nil || end.Error != nil {
+		return undoFailed(a, in.Path, end)
 	}
-	return o.apply(ctx, a, in.Path, plan)
-}
-
-// mayRemove returns nil if an undo to a time before the creation of root may delete it, and otherwise the error of the export. A wrong
-// zxid costs the whole subtree then, so a script must ask for that with -y.
-func (o *importFlags) mayRemove(ctx context.Context, a *command.Invocation, root string, missing *command.Error) error {
-	switch found, err := nodeExists(ctx, a)(root); {
-	case err != nil:
-		return command.Failed(err, "read %s", root)
-	case !found:
-		return missing
-	case !o.yes && !o.dryRun && !atTerminal(a):
-		missing.Next = "to delete it with all nodes below it, add -y"
-		return missing
-	}
-	a.Note("%s didn't exist then, so the undo deletes it", root)
+	explainUndo(a, in.Path, start, end, plan)
+	a.Note("%s applied to %s", phrase.Plural(end.Changes, "change"), in.Path)
 	return nil
 }
 
-// readState reads a subtree as it was at in.At.
-func readState(ctx context.Context, a *command.Invocation, in *spec.Export) (old oldState, err error) {
-	var zxid op.Zxid
-	old.text, zxid, err = exportAt(ctx, a, in)
-	if err == nil {
-		old.notes = partlyDeleted(ctx, a, in.Path, zxid)
+const continueUndo = "run the same command again: it continues with what still differs"
+
+// planUndo prints the changes of an undo.
+func (o *applyFlags) planUndo(ctx context.Context, a *command.Invocation, in spec.Undo) (start *spec.UndoStart, end *spec.UndoEnd, err error) {
+	in.DryRun = true
+	list := newChangeList(a)
+	end, err = askUndo(ctx, a, &in, func(line *spec.UndoLine) error {
+		switch {
+		case line.Start != nil:
+			start = line.Start
+			return o.announce(a, &in, start)
+		case line.Change != nil:
+			list.add(line.Change)
+		}
+		return nil
+	})
+	if err == nil && end.Error != nil {
+		end.Transactions = 0 // they were only planned
+		err = undoFailed(a, in.Path, end)
 	}
-	return old, err
+	if err != nil {
+		a.Out.Flush()
+		return nil, nil, err
+	}
+	return start, end, list.end()
 }
 
-// readDeleted reads the nodes of the deletion in.Deleted.
-func readDeleted(ctx context.Context, a *command.Invocation, in *spec.Export) (old oldState, err error) {
-	old.text, err = download(ctx, a, exportRequest(a, in), in.Path)
-	if err != nil {
-		return old, pastFailed(err, "read the deleted nodes of", in.Path, "")
+// announce names the old state. If that lacks the node, a wrong zxid costs the whole subtree, so a script must ask for that with -y.
+func (o *applyFlags) announce(a *command.Invocation, in *spec.Undo, start *spec.UndoStart) error {
+	switch {
+	case in.To == "":
+	case !start.Missing:
+		a.Note("%s as it was at %s", in.Path, describeMoment(in.To, start.Zxid))
+	case o.yes || o.dryRun || atTerminal(a):
+		a.Note("%s didn't exist then, so the undo deletes it", in.Path)
+	default:
+		return &command.Error{
+			Code: command.ExitNotFound, Err: fmt.Errorf("couldn't undo %s", in.Path),
+			Why: fmt.Sprintf("%s didn't exist at zxid %d", in.Path, start.Zxid), Next: "to delete it with all nodes below it, add -y",
+		}
 	}
-	return old, nil
+	return nil
+}
+
+// explainUndo prints the notes and warnings of an undo, except those that were shown before.
+func explainUndo(a *command.Invocation, root string, start *spec.UndoStart, end, shown *spec.UndoEnd) {
+	for _, note := range end.Notes {
+		if !slices.Contains(shown.Notes, note) {
+			a.Note("%s", note)
+		}
+	}
+	for _, text := range end.Warnings {
+		if !slices.Contains(shown.Warnings, text) {
+			warn(a, "%s", text)
+		}
+	}
+	if end.Lost > shown.Lost {
+		warn(a, "%s", undo.WarnOfLost(end.Lost, fmt.Sprintf("coord export %s --at %d", command.Pasteable(root), start.Zxid)))
+	}
+}
+
+// undoFailed returns the error for an undo that was refused, or has stopped.
+func undoFailed(a *command.Invocation, root string, end *spec.UndoEnd) error {
+	p := cmp.Or(end.Error, end.Refusal)
+	code, _ := op.CodeOf(p.Code)
+	out, _ := errors.AsType[*command.Error](pastFailed(&op.Error{Code: cmp.Or(code, op.Internal), Path: p.Path, Detail: p.Detail}, "undo", root, ""))
+	switch {
+	case end.Error == nil:
+		out.Why, out.Next = p.Detail+"; nothing was changed", p.Hint
+	case code == op.BadVersion || code == op.Draining || p.Outcome == op.Unknown.String():
+		out.Next = continueUndo
+	case end.Transactions > 0:
+		out.Next += "; then " + continueUndo
+	default:
+		out.Why += "; nothing was changed"
+	}
+	if end.Error != nil && end.Transactions > 0 {
+		a.Note("%s applied before this", phrase.Plural(end.Changes, "change"))
+	}
+	return out
+}
+
+// askUndo sends an undo to a member, and passes each line but the last to f. The error is a *command.Error.
+func askUndo(ctx context.Context, a *command.Invocation, in *spec.Undo, f func(*spec.UndoLine) error) (end *spec.UndoEnd, err error) {
+	query := url.Values{"dry_run": {strconv.FormatBool(in.DryRun)}, "force": {strconv.FormatBool(in.Force)}}
+	if in.To != "" {
+		query.Set("to", in.To)
+	} else {
+		query.Set("deleted", in.Deleted)
+	}
+	if in.Compared != 0 {
+		query.Set("compared", command.Decimal(in.Compared))
+	}
+	r := &coord.Request{Method: spec.UndoSubtree.Method, Path: spec.UndoSubtree.URL(in.Path), Query: query, Harmless: true}
+	err = a.Stream(ctx, r, "the undo of "+in.Path, func(body io.Reader) error {
+		for lines := json.NewDecoder(body); end == nil; {
+			var line spec.UndoLine
+			if err := lines.Decode(&line); err != nil {
+				return err
+			}
+			if err := f(&line); err != nil {
+				return err
+			}
+			end = line.End
+		}
+		return nil
+	})
+	switch {
+	case err == nil:
+		return end, nil
+	case lacksRoute(err):
+		return nil, &command.Error{
+			Code: command.ExitOther, Err: fmt.Errorf("couldn't undo %s", in.Path), Why: "this member runs release 0.5, and this command needs a newer one",
+			Next: "name only upgraded members in --endpoints, or use the coord command of release 0.5",
+		}
+	}
+	return nil, pastFailed(err, "undo", in.Path, in.To)
+}
+
+// lacksRoute reports whether an error is that of release 0.5 for an unknown URL. A member without a journal has the same code.
+func lacksRoute(err error) bool {
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && e.Code == op.Unsupported && strings.HasPrefix(e.Detail, "there is no such resource")
 }

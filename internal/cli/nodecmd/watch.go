@@ -161,7 +161,7 @@ func (o *watchFlags) show(ctx context.Context, a *command.Invocation, ev *coord.
 		if ev.Data != nil {
 			value = "  " + command.Cell(ev.Data)
 		}
-		a.Out.Line("%d  %s  %s%s", ev.Zxid, ev.Type, ev.Path, value)
+		a.Out.Line("%d  %s  %s%s", ev.Zxid, ev.Type, command.Escaped(ev.Path), value)
 	}
 	return nil
 }

@@ -257,9 +257,9 @@ func (o *committing) commit(
 	case a.Output == "json":
 		a.Out.JSON(answer.Body)
 	case v.Version == before:
-		a.Out.Line("%s version %d: nothing to change", app, v.Version)
+		a.Out.Line("%s version %d: nothing to change", command.Escaped(app), v.Version)
 	case !a.Quiet:
-		a.Out.Line("%s version %d: %s", app, v.Version, changed(v))
+		a.Out.Line("%s version %d: %s", command.Escaped(app), v.Version, changed(v))
 	}
 	return nil
 }

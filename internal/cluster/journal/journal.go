@@ -63,6 +63,7 @@ type Journal struct {
 	written atomic.Int64                    // bytes in files
 	horizon atomic.Pointer[history.Horizon] // of the whole tree, at the last drain
 	scans   turns
+	undos   atomic.Int32 // see Stretch
 
 	files   chan struct{} // a lock for the fields below, and for all segments
 	groups  [groups]group
@@ -100,6 +101,13 @@ func (j *Journal) Work(ctx context.Context) error {
 	fault := j.fault
 	j.fault = nil
 	return fault
+}
+
+// Stretch doubles the limit of the size until end is called, as far as the disk has space. An undo writes a record for each that it reads, and
+// would otherwise push out those that it still needs.
+func (j *Journal) Stretch() (end func()) {
+	j.undos.Add(1)
+	return func() { j.undos.Add(-1) }
 }
 
 // Written returns the size of the files, all of which the journal gives up if the disk needs it.

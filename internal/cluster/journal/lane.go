@@ -165,9 +165,13 @@ func (j *Journal) read(s *segment, offset, end int, buf []byte) ([]byte, error) 
 
 // trim makes the journal fit into its limit and onto the disk.
 func (j *Journal) trim() {
-	for j.size > max(0, min(j.opt.Bytes, j.room)) {
+	limit := j.opt.Bytes
+	if j.undos.Load() > 0 {
+		limit *= 2
+	}
+	for j.size > max(0, min(limit, j.room)) {
 		why := "the journal has reached journal-size"
-		if j.room < j.opt.Bytes {
+		if j.room < limit {
 			why = "the disk of this member was nearly full"
 		}
 		j.largest().lose(j, 1, history.Horizon{Why: why})

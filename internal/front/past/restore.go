@@ -3,11 +3,11 @@ package past
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,46 +21,19 @@ func (r *Reader) Deleted(ctx context.Context, path string, first, last op.Zxid) 
 	if err != nil {
 		return nil, err
 	}
-	t := &Tree{Zxid: first - 1, r: r, root: path, changed: map[string]was{}, partial: true}
-	q := r.query(path, true)
-	q.After.Zxid = t.Zxid
-	// The deletion whose record counts so far, for each path. A transaction may have changed a node before it has deleted it.
-	type choice struct {
-		zxid     op.Zxid
-		mistaken bool
-	}
-	chosen := map[string]choice{}
-	err = t.collect(ctx, q, func(x *history.Record) bool {
-		c := chosen[x.Path]
-		if x.Type != op.Deleted {
-			return x.Zxid == c.zxid
-		}
-		mistaken := x.Zxid <= last && authorOf(x) == who
-		if c.mistaken && !mistaken {
-			return false
-		}
-		chosen[x.Path] = choice{x.Zxid, mistaken}
-		return true
-	})
-	if err != nil {
-		return nil, err
-	}
-	needed := map[string]bool{}
-	for deleted, c := range chosen {
-		if !c.mistaken || t.changed[deleted].ref == nil {
-			continue
-		}
-		for p := deleted; p != "" && !needed[p]; p = op.Parent(p) {
-			needed[p] = true
-		}
-	}
-	maps.DeleteFunc(t.changed, func(p string, w was) bool { return !needed[p] || w.ref == nil })
-	t.existed = slices.SortedFunc(maps.Keys(t.changed), comparePaths)
-	if slices.ContainsFunc(t.existed, func(p string) bool { return t.changed[p].hidden }) { // even their names may be secret
-		detail := "this deletion has nodes that you may not read; name a smaller subtree, or ask an administrator"
-		return nil, &op.Error{Code: op.Denied, Path: path, Detail: detail}
-	}
-	return t, nil
+	t := &Tree{Zxid: first - 1, r: r, root: path, recursive: true, upTo: r.View.Zxid(), mistake: &mistake{last, who}}
+	return t, t.load(ctx, "")
+}
+
+// mistake is a deletion, which begins after the zxid of its tree.
+type mistake struct {
+	last op.Zxid
+	who  author
+}
+
+// took reports whether a record after the zxid of the tree is a part of the deletion. m may be nil.
+func (m *mistake) took(x *history.Record) bool {
+	return m != nil && x.Type == op.Deleted && x.Zxid <= m.last && authorOf(x) == m.who
 }
 
 // authorAt returns who has deleted nodes of a subtree at a zxid.
@@ -104,28 +77,36 @@ func (t *Tree) recipeDiffers(path string, acl []op.ACL) bool {
 
 // ForRestore is Source with what treefile.ForRestore adds, and with the highest numbers that its paths have ever had.
 func (t *Tree) ForRestore(ctx context.Context, now op.Time) treefile.Source {
-	if err := t.raiseNumbers(ctx); err != nil {
+	if err := t.WithHighestNumbers(ctx); err != nil {
 		return func(string) ([]treefile.Node, bool, error) { return nil, false, err }
 	}
-	return treefile.ForRestore(t.root, t.Source(ctx), now, func(path string) bool { return t.changed[path].deleted })
+	return treefile.ForRestore(t.root, t.Source(ctx), now, func(n *treefile.Node) bool { return n.Deleted })
 }
 
-// raiseNumbers gives each deleted node the highest sequence number of all deletions of its path, and each fence register the highest
+// WithHighestNumbers makes the tree fit for a restore; see raiseNumbers.
+func (t *Tree) WithHighestNumbers(ctx context.Context) error {
+	t.forRestore = true
+	return t.raiseNumbers(ctx)
+}
+
+// raiseNumbers gives each deleted node of the window the highest sequence number of all deletions of its path, and each fence register the highest
 // token. Those before the tree's zxid count too, because a node that an application creates again begins with low numbers.
 func (t *Tree) raiseNumbers(ctx context.Context) error {
+	if !slices.ContainsFunc(t.window.sorted, func(w *was) bool { return w.deleted }) {
+		return nil
+	}
 	tokens := map[string]uint64{}
 	filter := t.r.filter(t.root)
 	_, err := t.r.Journal.Scan(ctx, t.r.query(t.root, true), func(x *history.Record, ref history.Ref) bool {
-		w, visible := t.changed[x.Path], filter(x)
-		if x.Type != op.Deleted || w.ref == nil || !w.deleted {
+		w, visible := t.window.byPath[x.Path], filter(x)
+		if x.Type != op.Deleted || w == nil || w.ref == nil || !w.deleted {
 			return true
 		}
 		w.nextSequence = max(w.nextSequence, x.NextSequence)
-		if token := treefile.FenceToken(x.Path, x.Data); visible && token > tokens[x.Path] {
+		if token := lock.FenceToken(x.Path, x.Data); visible && token > tokens[x.Path] {
 			tokens[x.Path] = token
 			w.ref = ref
 		}
-		t.changed[x.Path] = w
 		return true
 	})
 	return err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -19,49 +18,15 @@ import (
 type Tree struct {
 	Zxid op.Zxid
 
-	r       *Reader
-	root    string
-	changed map[string]was // the paths that have changed since
-	partial bool           // it has only the nodes in changed; see Deleted
-	existed []string       // those of them that had a node, in the order of a listing
+	r          *Reader
+	root       string
+	recursive  bool
+	upTo       op.Zxid  // later changes don't count
+	mistake    *mistake // if not nil, the tree has only the nodes of this deletion; see Deleted
+	forRestore bool     // see raiseNumbers
+	window     window
+	charged    int // bytes; each window uses those of the one before
 }
-
-// was is what a path had. The data stays on the disk, because a busy subtree can have a million of these.
-type was struct {
-	ref    history.Ref // nil if there was no node
-	quota  *op.Quota   // of the node when it was deleted; may be nil
-	hidden bool        // the caller may not see the record
-
-	// About all deletions of the path since.
-	deleted         bool   // there was one
-	nextSequence    uint64 // the highest of the deleted nodes
-	unknownSequence bool   // a record of release 0.4 lacks it
-}
-
-// choose makes a record the one that has the old node.
-func (w *was) choose(x *history.Record, ref history.Ref, visible bool) {
-	w.ref, w.hidden = ref, !visible
-	switch {
-	case x.Type != op.Deleted:
-	case x.Quota == op.Quota{}:
-		w.quota = nil
-	default:
-		w.quota = new(x.Quota)
-	}
-}
-
-// noteDeletion takes what a restore needs from the record of a deletion.
-func (w *was) noteDeletion(x *history.Record) {
-	w.deleted = true
-	w.nextSequence = max(w.nextSequence, x.NextSequence)
-	w.unknownSequence = w.unknownSequence || !x.Complete
-}
-
-// The approximate memory of a changed path without its text, and the unit in which it is charged.
-const (
-	wasBytes    = 192
-	chargeBytes = 256 << 10
-)
 
 // At returns a node or a subtree as it was at a zxid, or at a time if that isn't 0. A time means the state before the first later
 // change that the journal has of the top-level directory, so that people can use the zxid for the nodes around it too.
@@ -80,18 +45,8 @@ func (r *Reader) At(ctx context.Context, path string, recursive bool, at history
 	if at.Zxid > q.UpTo {
 		return nil, op.Errorf(op.FutureZxid, "zxid %d is ahead of the current one, %d", at.Zxid, q.UpTo)
 	}
-	t := &Tree{Zxid: at.Zxid, r: r, root: path, changed: map[string]was{}}
-	q.After.Zxid = at.Zxid
-	if err := t.collect(ctx, q, func(*history.Record) bool { return true }); err != nil {
-		return nil, err
-	}
-	for path, w := range t.changed {
-		if w.ref != nil {
-			t.existed = append(t.existed, path)
-		}
-	}
-	slices.SortFunc(t.existed, comparePaths)
-	return t, nil
+	t := &Tree{Zxid: at.Zxid, r: r, root: path, recursive: recursive, upTo: q.UpTo}
+	return t, t.load(ctx, "")
 }
 
 func (r *Reader) zxidAt(ctx context.Context, q history.Query, t op.Time) (op.Zxid, error) {
@@ -115,47 +70,6 @@ func (r *Reader) zxidAt(ctx context.Context, q history.Query, t op.Time) (op.Zxi
 	return zxid, err
 }
 
-// collect finds for each path the first of the records that counts. counts gets all records of nodes, the newest first.
-func (t *Tree) collect(ctx context.Context, q history.Query, counts func(*history.Record) bool) error {
-	var erased history.Horizon
-	var refused error
-	unpaid, filter := 0, t.r.filter(t.root)
-	h, err := t.r.Journal.Scan(ctx, q, func(x *history.Record, ref history.Ref) bool {
-		w, known := t.changed[x.Path]
-		visible := filter(x)
-		switch x.Type {
-		case history.Cleared:
-			return true
-		case history.Erased:
-			erased = erased.Max(erasure(x, visible))
-			return false
-		case op.Created:
-			ref = nil
-		case op.Deleted:
-			w.noteDeletion(x)
-		}
-		switch {
-		case counts(x):
-			w.choose(x, ref, visible)
-		case x.Type != op.Deleted:
-			return true
-		}
-		t.changed[x.Path] = w
-		if !known {
-			unpaid += wasBytes + len(x.Path)
-		}
-		if unpaid >= chargeBytes && t.r.Charge != nil && refused == nil {
-			refused, unpaid = t.r.Charge(unpaid), 0
-		}
-		return refused == nil
-	})
-	h = h.Max(erased)
-	if err == nil && t.Zxid < h.Zxid {
-		err = t.r.gone(ctx, q, h)
-	}
-	return cmp.Or(err, refused)
-}
-
 // comparePaths orders paths like a listing of a subtree: the nodes below /a come before /a-b.
 func comparePaths(a, b string) int {
 	for i := range min(len(a), len(b)) {
@@ -174,9 +88,13 @@ func comparePaths(a, b string) int {
 
 // Node returns the top node. Its stat has at least Mzxid, Mtime, Version, Kind and TTL.
 func (t *Tree) Node(ctx context.Context) (op.Node, error) {
-	w, changed := t.changed[t.root]
-	if w.ref != nil {
-		n, err := t.old(ctx, t.root)
+	w, err := t.next(ctx, "")
+	if err != nil {
+		return op.Node{}, err
+	}
+	changed := w != nil && w.path == t.root
+	if changed && w.ref != nil {
+		n, err := t.old(ctx, w)
 		if err == nil && n.Unreadable() {
 			err = &op.Error{Code: op.Denied, Path: t.root, Detail: "the ACL that " + t.root + " had then doesn't let you read it"}
 		}
@@ -190,8 +108,8 @@ func (t *Tree) Node(ctx context.Context) (op.Node, error) {
 }
 
 // old returns a node from the journal, or only its path if the caller may not read it.
-func (t *Tree) old(ctx context.Context, path string) (treefile.Node, error) {
-	w := t.changed[path]
+func (t *Tree) old(ctx context.Context, w *was) (treefile.Node, error) {
+	path := w.path
 	if w.hidden {
 		return treefile.Node{Node: op.Node{Path: path}}, nil
 	}
@@ -205,13 +123,14 @@ func (t *Tree) old(ctx context.Context, path string) (treefile.Node, error) {
 	now, _ := t.r.View.Usage(path)
 	n := treefile.Node{Node: x.Node, ACL: t.aclOf(path, x.ACL, x.Inherited), Quota: cmp.Or(now.Quota, *cmp.Or(w.quota, &op.Quota{}))}
 	n.NextSequence, n.UnknownSequence = max(w.nextSequence, t.r.View.NextSequence(path)), w.unknownSequence
+	n.Deleted = w.deleted
 	return n, nil
 }
 
 // aclOf returns the ACL that an export has for a node. That of a recipe is only written at the recipe's own node, if the subtree has
 // that: it may have changed since the node has.
 func (t *Tree) aclOf(path string, acl []op.ACL, inherited bool) []op.ACL {
-	if !inherited || op.Depth(t.root) > 2 || (t.partial && t.recipeDiffers(path, acl)) {
+	if !inherited || op.Depth(t.root) > 2 || (t.mistake != nil && t.recipeDiffers(path, acl)) {
 		return acl
 	}
 	return op.OpenACL
@@ -220,7 +139,7 @@ func (t *Tree) aclOf(path string, acl []op.ACL, inherited bool) []op.ACL {
 // Source returns the subtree, for an export.
 func (t *Tree) Source(ctx context.Context) treefile.Source {
 	return func(after string) (page []treefile.Node, more bool, err error) {
-		if after == "" && !t.partial {
+		if after == "" && t.mistake == nil {
 			if _, err := t.Node(ctx); err != nil {
 				return nil, false, err
 			}
@@ -240,20 +159,23 @@ func (t *Tree) Source(ctx context.Context) treefile.Source {
 func (t *Tree) nodes(ctx context.Context, after string) iter.Seq2[treefile.Node, error] {
 	return func(yield func(treefile.Node, error) bool) {
 		v := t.r.View
-		next, found := slices.BinarySearchFunc(t.existed, after, comparePaths)
-		if found {
-			next++
-		}
-		oldBefore := func(path string) bool {
-			for ; next < len(t.existed) && (path == "" || comparePaths(t.existed[next], path) <= 0); next++ {
-				if !yield(t.old(ctx, t.existed[next])) {
-					return false
+		next, err := t.next(ctx, after)
+		// oldUpTo yields the old nodes up to a path, or all for "". It reports whether that path has changed, and whether to go on.
+		oldUpTo := func(path string) (changed, more bool) {
+			for err == nil && next != nil && (path == "" || comparePaths(next.path, path) <= 0) {
+				changed = next.path == path
+				if next.ref != nil && !yield(t.old(ctx, next)) {
+					return changed, false
 				}
+				next, err = t.next(ctx, next.path)
 			}
-			return true
+			if err != nil {
+				yield(treefile.Node{}, err)
+			}
+			return changed, err == nil
 		}
 		current := handler.SubtreeSource(v, t.root, t.r.Auth)
-		for more := !t.partial; more; {
+		for more := t.mistake == nil; more; {
 			page, rest, err := current(after)
 			if err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {
 				yield(treefile.Node{}, err)
@@ -261,16 +183,20 @@ func (t *Tree) nodes(ctx context.Context, after string) iter.Seq2[treefile.Node,
 			}
 			for _, n := range page {
 				after = n.Path
-				if _, changed := t.changed[n.Path]; changed || v.Owner(n.Path) != 0 {
+				changed, more := oldUpTo(n.Path)
+				if !more {
+					return
+				}
+				if changed || v.Owner(n.Path) != 0 {
 					continue
 				}
 				n.ACL, n.Covers = t.aclOf(n.Path, n.ACL, v.InheritsACL(n.Path)), false
-				if !oldBefore(n.Path) || !yield(n, nil) {
+				if !yield(n, nil) {
 					return
 				}
 			}
 			more = rest && len(page) > 0
 		}
-		oldBefore("")
+		oldUpTo("")
 	}
 }

@@ -17,15 +17,18 @@ type Step struct {
 	lines []int // of the file, for each operation
 }
 
+// StepOf returns a step whose operations don't come from a file.
+func StepOf(ops []op.Op) Step { return Step{ops: ops} }
+
 // Steps returns the transactions that apply the plan, in order. There is one, unless the plan exceeds the limits of a
 // transaction. The data and the ACL of a node always change in the same one.
 func (p *Plan) Steps() (steps []Step) {
-	// The rest is for missing parents, and for the header of the request.
-	room := cost{min(p.limits.TxnOps, op.MaxTextOps, p.limits.ChangedNodes-int64(op.Depth(p.root))), p.limits.RequestBytes / 8 * 7, p.limits.EventBytes / 8 * 7}
-	var used cost
-	add := func(line int, need cost, ops ...op.Op) {
-		used = cost{used.ops + need.ops, used.bytes + need.bytes, used.events + need.events}
-		if steps == nil || used.ops > room.ops || used.bytes > room.bytes || used.events > room.events {
+	room := Room(p.limits, p.root)
+	var used Cost
+	add := func(line int, ops ...op.Op) {
+		need := CostOf(ops...)
+		used = used.Plus(need)
+		if steps == nil || !used.Within(room) {
 			steps, used = append(steps, Step{}), need
 		}
 		s := &steps[len(steps)-1]
@@ -35,24 +38,24 @@ func (p *Plan) Steps() (steps []Step) {
 	// its children: it would count as used, and be deleted while it is empty.
 	late := func(c *Change) bool { return c.Old == nil && c.New.Stat.Kind == op.Container }
 	for _, c := range p.Changes {
-		ops := c.ops(c.Path == p.root)
+		ops := c.Ops(c.Path == p.root)
 		if c.raisesSequence() && !late(&c) {
 			ops = append(ops, c.raise())
 		}
 		if len(ops) > 0 {
-			add(c.line, costOf(c.Path, ops...), ops...)
+			add(c.line, ops...)
 		}
 	}
 	for _, c := range p.Changes {
 		if c.raisesSequence() && late(&c) {
-			add(c.line, costOf(c.Path, c.raise()), c.raise())
+			add(c.line, c.raise())
 		}
 	}
 	// A subtree may be larger than its quota, so a quota that becomes stricter is set after the nodes.
 	for _, c := range p.Changes {
 		if c.New != nil && c.New.Quota != c.interimQuota() {
 			o := &op.SetQuota{Path: c.Path, Quota: c.New.Quota}
-			add(c.line, costOf(c.Path, o), o)
+			add(c.line, o)
 		}
 	}
 	for i, s := range steps {
@@ -75,21 +78,22 @@ func (s Step) sequencesLast() (out Step) {
 	return out
 }
 
-func (c *Change) ops(isRoot bool) (ops []op.Op) {
+// Ops returns the operations for the node, its data and its ACL. A new sequence number or a stricter quota needs further ones.
+func (c *Change) Ops(isRoot bool) (ops []op.Op) {
 	if n := c.New; c.Old == nil {
-		return []op.Op{&op.Create{Path: c.Path, Data: n.Data, Kind: n.Stat.Kind, TTL: n.Stat.TTL, ACL: n.ownACL(), Parents: isRoot}}
+		return []op.Op{&op.Create{Path: c.Path, Data: n.Data, Kind: n.Stat.Kind, TTL: n.Stat.TTL, ACL: n.OwnACL(), Parents: isRoot}}
 	}
 	unchanged := op.Cond{Version: c.Old.Stat.Version, Mzxid: c.Old.Stat.Mzxid}
 	if c.New == nil {
 		return []op.Op{&op.Delete{Path: c.Path, If: unchanged}}
 	}
-	if c.changesACL() {
+	if c.ChangesACL() {
 		ops = append(ops, &op.SetACL{Path: c.Path, ACL: c.New.ACL, Version: c.Old.Stat.Aversion})
 	}
 	if q := c.interimQuota(); q != c.Old.Quota {
 		ops = append(ops, &op.SetQuota{Path: c.Path, Quota: q})
 	}
-	if c.changesData() {
+	if c.ChangesData() {
 		ops = append(ops, &op.Set{Path: c.Path, Data: c.New.Data, If: unchanged})
 	}
 	return ops
@@ -109,25 +113,49 @@ func (c *Change) interimQuota() (q op.Quota) {
 	return q
 }
 
-// cost is an upper bound for what operations use of the limits of a transaction.
-type cost struct{ ops, bytes, events int64 }
+// Cost is an upper bound for what operations use of the limits of a transaction.
+type Cost struct{ Ops, Bytes, Events int64 }
 
-func costOf(path string, ops ...op.Op) (c cost) {
+// Room returns what one transaction below root may cost. The rest is for missing parents, and for the header of the request.
+func Room(l op.Limits, root string) Cost {
+	return Cost{min(l.TxnOps, op.MaxTextOps, l.ChangedNodes-int64(op.Depth(root))), l.RequestBytes / 8 * 7, l.EventBytes / 8 * 7}
+}
+
+// Plus returns the sum of two costs.
+func (c Cost) Plus(o Cost) Cost { return Cost{c.Ops + o.Ops, c.Bytes + o.Bytes, c.Events + o.Events} }
+
+// Within reports whether no part of c exceeds that of room.
+func (c Cost) Within(room Cost) bool {
+	return c.Ops <= room.Ops && c.Bytes <= room.Bytes && c.Events <= room.Events
+}
+
+// CostOf returns the cost of operations on single nodes.
+func CostOf(ops ...op.Op) (c Cost) {
 	const fields = 64
 	for _, o := range ops {
-		times, bytes := 1, len(path)+fields
+		var path string
+		times, content := 1, 0
 		switch o := o.(type) {
 		case *op.Create:
 			if o.ACL != nil { // see aclsLast
 				times = 2
 			}
-			bytes = times*(bytes+len(op.AppendACL(nil, o.ACL))) + len(o.Data)
+			path, content = o.Path, times*len(op.AppendACL(nil, o.ACL))+len(o.Data)
 		case *op.Set:
-			bytes += len(o.Data)
+			path, content = o.Path, len(o.Data)
 		case *op.SetACL:
-			bytes += len(op.AppendACL(nil, o.ACL))
+			path, content = o.Path, len(op.AppendACL(nil, o.ACL))
+		case *op.Delete:
+			path = o.Path
+		case *op.Check:
+			path = o.Path
+		case *op.SetQuota:
+			path = o.Path
+		case *op.RaiseSequence:
+			path = o.Path
 		}
-		c = cost{c.ops + int64(times), c.bytes + int64(bytes), c.events + int64(times*(len(path)+fields))}
+		named := int64(times * (len(path) + fields))
+		c = c.Plus(Cost{int64(times), named + int64(content), named})
 	}
 	return c
 }

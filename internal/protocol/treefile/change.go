@@ -32,29 +32,32 @@ func (c *Change) Verb() string {
 	return "change"
 }
 
-func (c *Change) changesData() bool {
+// ChangesData reports whether a node that stays gets other data.
+func (c *Change) ChangesData() bool {
 	return !bytes.Equal(c.Old.Data, c.New.Data) || (c.Old.Data == nil) != (c.New.Data == nil)
 }
 
-func (c *Change) changesACL() bool { return !slices.Equal(c.Old.ACL, c.New.ACL) }
+// ChangesACL reports whether a node that stays gets another ACL.
+func (c *Change) ChangesACL() bool { return !slices.Equal(c.Old.ACL, c.New.ACL) }
 
 func (c *Change) raisesSequence() bool {
 	return c.New != nil && c.New.NextSequence > cmp.Or(c.Old, &Node{}).NextSequence
 }
 
-// skipsNumbers reports whether the node's sequence rises further than by the creation of its children.
-func (c *Change) skipsNumbers() bool {
+// SkipsNumbers reports whether the node's sequence rises further than by the creation of its children.
+func (c *Change) SkipsNumbers() bool {
 	return c.raisesSequence() && (c.Old != nil || c.New.NextSequence > uint64(c.New.Stat.NumChildren))
 }
 
-func (c *Change) empty() bool {
-	return c.Old != nil && c.New != nil && !c.changesData() && !c.changesACL() && c.Old.Quota == c.New.Quota && !c.raisesSequence()
+// Empty reports whether the node stays as it is.
+func (c *Change) Empty() bool {
+	return c.Old != nil && c.New != nil && !c.ChangesData() && !c.ChangesACL() && c.Old.Quota == c.New.Quota && !c.raisesSequence()
 }
 
 // Details describes the change for people, in lines of bounded length. Values are quoted.
 func (c *Change) Details() []string {
 	lines := c.settings()
-	if c.skipsNumbers() {
+	if c.SkipsNumbers() {
 		lines = append(lines, fmt.Sprint("next_sequence: ", c.New.NextSequence))
 	}
 	return lines
@@ -64,12 +67,12 @@ func (c *Change) settings() (lines []string) {
 	if c.Old == nil || c.New == nil {
 		n := cmp.Or(c.Old, c.New)
 		if n.Data != nil {
-			lines = append(lines, preview(n.Data))
+			lines = append(lines, Preview(n.Data))
 		}
 		if n.Stat.Kind != op.Persistent {
 			lines = append(lines, "kind: "+kindText(n.Stat.Kind, n.Stat.TTL))
 		}
-		if acl := n.ownACL(); acl != nil {
+		if acl := n.OwnACL(); acl != nil {
 			lines = append(lines, "acl: "+aclText(acl))
 		}
 		if n.Quota != (op.Quota{}) {
@@ -77,10 +80,10 @@ func (c *Change) settings() (lines []string) {
 		}
 		return lines
 	}
-	if c.changesData() {
+	if c.ChangesData() {
 		lines = dataDifference(c.Old.Data, c.New.Data)
 	}
-	if c.changesACL() {
+	if c.ChangesACL() {
 		lines = append(lines, "acl: "+aclText(c.Old.ACL)+" -> "+aclText(c.New.ACL))
 	}
 	if c.Old.Quota != c.New.Quota {
@@ -114,7 +117,7 @@ const (
 // dataDifference shows two values. Of long texts, it shows the lines from the first that differs to the last.
 func dataDifference(from, to []byte) []string {
 	if from == nil || to == nil || !isText(from) || !isText(to) || max(len(from), len(to)) <= previewBytes {
-		return []string{preview(from) + " -> " + preview(to)}
+		return []string{Preview(from) + " -> " + Preview(to)}
 	}
 	same := 0
 	for same < min(len(from), len(to)) && from[same] == to[same] {
@@ -140,13 +143,13 @@ func previews(mark string, lines [][]byte) (list []string) {
 		if i == previewLines {
 			return append(list, fmt.Sprintf("%s… (%d lines in all)", mark, len(lines)))
 		}
-		list = append(list, mark+preview(line))
+		list = append(list, mark+Preview(line))
 	}
 	return list
 }
 
-// preview returns the beginning of data for a line of a difference.
-func preview(data []byte) string {
+// Preview returns the beginning of data for a line of a difference.
+func Preview(data []byte) string {
 	switch {
 	case data == nil:
 		return "null"

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -25,9 +22,6 @@ type Plan struct {
 	root   string
 	limits op.Limits
 	mode   Mode
-	again  map[string]bool // with BringBack, the nodes of the file that exist
-	lost   map[string]bool // with BringBack, the nodes of the file whose data doesn't come back
-	undoes bool            // see LeaveRecipes
 }
 
 // Mode says what a plan does with the nodes that exist.
@@ -35,10 +29,8 @@ type Mode int
 
 // The modes. None changes the nodes of sessions, or deletes those above them.
 const (
-	Merge     Mode = iota // what the file doesn't mention stays: nodes, data, ACLs and quotas
-	Prune                 // it is deleted or reset instead
-	Remove                // like Prune, but the top node is deleted too; the file is empty
-	BringBack             // all nodes stay as they are, except that sequence numbers and fencing tokens may rise
+	Merge Mode = iota // what the file doesn't mention stays: nodes, data, ACLs and quotas
+	Prune             // it is deleted or reset instead
 )
 
 // Plan compares the file with the subtree at root, which needn't exist.
@@ -47,9 +39,6 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 	want, err := f.byPath(root, limits)
 	if err != nil {
 		return nil, err
-	}
-	if mode == Remove {
-		clear(want)
 	}
 	have := map[string]*Node{}
 	for n, err := range src.nodes() {
@@ -62,12 +51,8 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		}
 		have[n.Path] = n
 	}
-	p := &Plan{root: root, limits: limits, mode: mode, again: map[string]bool{}, lost: map[string]bool{}}
-	if mode == BringBack {
-		p.renameItems(have, want)
-	} else {
-		p.deleteOthers(have, want, mode != Merge)
-	}
+	p := &Plan{root: root, limits: limits, mode: mode}
+	p.deleteOthers(have, want, mode == Prune)
 	children := map[string]int32{}
 	for path := range want {
 		children[op.Parent(path)]++
@@ -85,7 +70,7 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		}
 	}
 	if len(unknown) > 0 {
-		p.Warnings = append(p.Warnings, "release 0.4 has deleted "+some(unknown)+", and hasn't recorded their sequence numbers: "+numbersRepeat)
+		p.Warnings = append(p.Warnings, WarnOfUnknownSequences(some(unknown)))
 	}
 	return p, nil
 }
@@ -167,77 +152,22 @@ func (p *Plan) compare(old *Node, e *entry) error {
 	switch {
 	case old.Unreadable():
 		return errorAt(e.line, "no permission to read %s", old.Path)
-	case old.Stat.Kind == op.Ephemeral && p.mode != BringBack:
+	case old.Stat.Kind == op.Ephemeral:
 		return errorAt(e.line, "%s is ephemeral: it belongs to session %s", old.Path, old.Stat.EphemeralOwner)
 	case e.implied:
 		return nil
 	}
-	c := Change{old.Path, old, e.applied(*old, p.mode != Merge), e.line}
-	switch kind := *cmp.Or(e.kind, new(op.Persistent)); {
-	case p.mode == BringBack:
-		c.New = p.keep(&c)
-	case (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL):
+	c := Change{old.Path, old, e.applied(*old, p.mode == Prune), e.line}
+	kind := *cmp.Or(e.kind, new(op.Persistent))
+	if (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL) {
 		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s; for %s, delete it first",
 			c.Path, kindText(old.Stat.Kind, old.Stat.TTL), kindText(kind, e.ttl)))
 	}
-	if old.Stat.Kind != op.Ephemeral {
-		c.New.NextSequence = max(old.NextSequence, e.nextSequence)
-	}
-	if !c.empty() {
+	c.New.NextSequence = max(old.NextSequence, e.nextSequence)
+	if !c.Empty() {
 		p.Changes = append(p.Changes, c)
 	}
 	return nil
-}
-
-// keep returns what becomes of a deleted node that exists again.
-func (p *Plan) keep(c *Change) *Node {
-	p.again[c.Path] = true
-	kept := new(*c.Old)
-	switch {
-	case c.raisesToken():
-		kept.Data = c.New.Data
-	case c.changesData() && FenceToken(c.Path, c.Old.Data) > 0:
-		p.Notes = append(p.Notes, "the fence register "+op.Base(c.Path)+" has a higher token now, and keeps it")
-	case c.changesData():
-		p.lost[c.Path] = true
-		fallthrough
-	case c.changesACL():
-		p.Notes = append(p.Notes, cmp.Or(counterNote(c), c.Path+" exists again, and keeps its new data and ACL"))
-	}
-	return kept
-}
-
-// WarnOfLost adds a warning if deleted nodes can't come back, and reports that. export is the command that prints their old values.
-func (p *Plan) WarnOfLost(export string) bool {
-	if len(p.lost) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("%s can't come back, because the same names or recipes exist again; for the old values: %s",
-			phrase.Plural(len(p.lost), "deleted node"), export))
-	}
-	return len(p.lost) > 0
-}
-
-// sequential matches the path of a sequence node.
-var sequential = regexp.MustCompile(`\d{10}$`)
-
-// warnOfRestarts warns if the plan deletes directories that have given out numbers. Nothing remembers those afterwards.
-func (p *Plan) warnOfRestarts() {
-	numbered := map[string]bool{}
-	var dirs []string
-	for _, c := range p.Changes { // children come first
-		if c.New != nil {
-			continue
-		}
-		if sequential.MatchString(c.Path) {
-			numbered[op.Parent(c.Path)] = true
-		}
-		_, dir, _ := queuenode.Split(c.Path + "/id")
-		if numbered[c.Path] || (dir == queuenode.Items && op.Depth(c.Path) == 3 && c.Old.NextSequence > 0) {
-			dirs = append(dirs, c.Path)
-		}
-	}
-	if len(dirs) > 0 {
-		p.Warnings = append(p.Warnings, "this deletes "+some(dirs)+": if they are created again, their sequence numbers and ids begin at 0, and so are used twice")
-	}
 }
 
 // applied returns n with the data, ACL and quota of e. With reset, what e doesn't mention gets its default.
@@ -250,7 +180,7 @@ func (e *entry) applied(n Node, reset bool) *Node {
 	}
 	if e.acl != nil && !slices.Equal(e.acl, op.OpenACL) {
 		n.ACL = e.acl
-	} else if (e.acl != nil || reset) && n.ownACL() != nil {
+	} else if (e.acl != nil || reset) && n.OwnACL() != nil {
 		n.ACL = op.OpenACL
 	}
 	return &n
@@ -258,6 +188,16 @@ func (e *entry) applied(n Node, reset bool) *Node {
 
 // numbersRepeat is the harm of a directory without its sequence.
 const numbersRepeat = "their sequence nodes can get numbers that were used before. ClickHouse then drops inserts"
+
+// WarnOfUnknownSequences returns the warning for directories whose records lack their sequence numbers.
+func WarnOfUnknownSequences(dirs string) string {
+	return "release 0.4 has deleted " + dirs + ", and hasn't recorded their sequence numbers: " + numbersRepeat
+}
+
+// WarnOfRestarts returns the warning for directories whose sequence numbers a state version can't raise.
+func WarnOfRestarts(stateVersion uint32, dirs string) string {
+	return fmt.Sprintf("state version %d can't continue the sequence of %s: %s. To avoid that, first run coord upgrade", stateVersion, dirs, numbersRepeat)
+}
 
 // Deletions returns the number of nodes that the plan deletes.
 func (p *Plan) Deletions() (n int) {
@@ -281,17 +221,16 @@ func (p *Plan) Fit(stateVersion uint32) {
 	}
 	var restart []string
 	for _, c := range p.Changes {
-		if c.skipsNumbers() {
+		if c.SkipsNumbers() {
 			restart = append(restart, c.Path)
 		}
 		if c.New != nil {
 			c.New.NextSequence = 0
 		}
 	}
-	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.empty() })
+	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Empty() })
 	if len(restart) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("state version %d can't continue the sequence of %s: %s. To avoid that, first run coord upgrade",
-			stateVersion, some(restart), numbersRepeat))
+		p.Warnings = append(p.Warnings, WarnOfRestarts(stateVersion, some(restart)))
 	}
 }
 

@@ -1,14 +1,9 @@
 package treefile
 
 import (
-	"bytes"
 	"fmt"
-	"maps"
-	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
@@ -64,13 +59,12 @@ func (e *RecipeError) Error() string { return fmt.Sprintf("%.200s belongs to %s"
 
 // CheckRecipes returns a *RecipeError if the plan changes more than the settings of a recipe that exists. An older copy of its
 // nodes would make a version count twice, bring back acknowledged items, or lower a token. A plan may create a whole recipe, so that
-// it can be copied, and may bring back what a deletion has taken. Any other error is that of exists, which reports whether there is
-// a node.
+// it can be copied. Any other error is that of exists, which reports whether there is a node.
 func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 	plain := map[string]bool{}
 	for _, c := range p.Changes {
 		r, ok := recipeOf(c.Path)
-		if !ok || p.mode == BringBack || c.onlySettings() || (p.undoes && c.raisesToken()) {
+		if !ok || c.onlySettings() {
 			continue
 		}
 		bypass := &RecipeError{c.Path, r.String(), r.instead}
@@ -94,145 +88,4 @@ func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 	return nil
 }
 
-func (c *Change) onlySettings() bool { return c.Old != nil && c.New != nil && !c.changesData() }
-
-// FenceToken returns the token of a fence register, or 0 for any other node.
-func FenceToken(path string, data []byte) uint64 {
-	if op.Parent(path) != "/fences" {
-		return 0
-	}
-	token, err := strconv.ParseUint(string(data), 10, 63)
-	if err != nil {
-		return 0
-	}
-	return token
-}
-
-// raisesToken reports whether a change gives a higher token to a fence register that exists.
-func (c *Change) raisesToken() bool {
-	if c.Old == nil || c.New == nil {
-		return false
-	}
-	now := FenceToken(c.Path, c.Old.Data)
-	return now > 0 && FenceToken(c.Path, c.New.Data) > now
-}
-
-// counterNote describes a counter that keeps its new value. It returns "" for any other node.
-func counterNote(c *Change) string {
-	now, err1 := strconv.ParseInt(string(c.Old.Data), 10, 64)
-	was, err2 := strconv.ParseInt(string(c.New.Data), 10, 64)
-	if op.Parent(c.Path) != "/counters" || err1 != nil || err2 != nil {
-		return ""
-	}
-	return fmt.Sprintf("the counter %s was created again, and stays at %d; it was %d", op.Base(c.Path), now, was)
-}
-
-// LeaveRecipes takes out of the plan of an undo what must stay as it is. The error is that of exists.
-//
-//   - Locks and elections. Their nodes describe who holds them now, and only an ACL or quota on their own node is worth restoring.
-//   - Fence registers that exist, unless their tokens rise: those must never go down.
-//   - With BringBack, a recipe that was created again, because its old and new nodes don't fit together. The items
-//     of a queue do. A configuration takes no part of its nodes back either, because its values would change without a version.
-func (p *Plan) LeaveRecipes(exists func(path string) (bool, error)) error {
-	p.undoes = true
-	created := map[string]bool{}
-	for _, c := range p.Changes {
-		created[c.Path] = c.Old == nil
-	}
-	stays := map[string]bool{} // by the node of the recipe
-	var left []string
-	for _, c := range p.Changes {
-		r, ok := recipeOf(c.Path)
-		if _, known := stays[r.node]; !ok || known || c.raisesToken() {
-			continue
-		}
-		conflicts := p.mode == BringBack && (r.in("/config") || (p.again[r.node] && !r.in(queuenode.Dir)))
-		stays[r.node] = r.hasHolders() && created[r.markPath()]
-		if !stays[r.node] && (conflicts || r.hasHolders() || r.in("/fences")) {
-			var err error
-			if stays[r.node], err = exists(r.markPath()); err != nil {
-				return err
-			}
-		}
-		switch {
-		case !stays[r.node]:
-		case r.hasHolders() || r.in("/fences"):
-			left = append(left, r.String())
-		case !p.again[r.node]:
-			p.Notes = append(p.Notes, fmt.Sprintf("%s exists, and changes only by new versions; use %s", r, r.instead))
-		default:
-			p.Notes = append(p.Notes, fmt.Sprintf("%s was created again, and stays as it is; use %s", r, r.instead))
-		}
-	}
-	if len(left) > 0 {
-		p.Notes = append(p.Notes, "these stay as they are: "+some(left))
-	}
-	p.drop(func(c *Change) bool {
-		r, ok := recipeOf(c.Path)
-		if !ok || !stays[r.node] || (c.Path == r.node && c.protects()) {
-			return false
-		}
-		if p.mode == BringBack && c.Old == nil && !r.hasHolders() {
-			p.lost[c.Path] = true
-		}
-		return true
-	})
-	p.warnOfRestarts()
-	return nil
-}
-
-// protects reports whether a change restores an ACL or a quota, and changes no data.
-func (c *Change) protects() bool {
-	if c.Old == nil {
-		return c.New.ownACL() != nil || c.New.Quota != op.Quota{}
-	}
-	return c.onlySettings() && (c.changesACL() || c.Old.Quota != c.New.Quota)
-}
-
-// drop takes changes out of the plan, and the deletions of the parents that they need.
-func (p *Plan) drop(unwanted func(*Change) bool) {
-	needed := map[string]bool{}
-	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { // deletions have their children first
-		if !unwanted(&c) && (c.New != nil || !needed[c.Path]) {
-			return false
-		}
-		if c.New == nil {
-			needed[op.Parent(c.Path)] = true
-		}
-		return true
-	})
-}
-
-// renameItems gives another id to each item of the file whose id a new item has: the next push creates a deleted queue again, and its
-// ids then begin at 0. The old id gets one more digit. So no push can take it, the item keeps its place, and a repeated undo finds it.
-func (p *Plan) renameItems(have map[string]*Node, want map[string]*entry) {
-	renamed := 0
-	for _, path := range slices.Backward(slices.Sorted(maps.Keys(want))) {
-		queue, dir, id := queuenode.Split(path)
-		if dir != queuenode.Items || !queuenode.IsItem(id) {
-			continue
-		}
-		zeros := ""
-		for n := have[path]; n != nil && !bytes.Equal(n.Data, want[path].data); n = have[path+zeros] {
-			zeros += "0"
-			for want[path+zeros] != nil { // an earlier undo has given that id to another item of the file
-				zeros += "0"
-			}
-		}
-		if zeros == "" {
-			continue
-		}
-		if have[path+zeros] == nil {
-			renamed++
-		}
-		for _, dir := range []string{queuenode.Items, queuenode.Claims, "/attempts"} {
-			if old := queue + dir + "/" + id; want[old] != nil {
-				want[old+zeros] = want[old]
-				delete(want, old)
-			}
-		}
-	}
-	if renamed > 0 {
-		p.Notes = append(p.Notes, "newer items have the ids of "+phrase.Plural(renamed, "old item")+"; each of those gets a 0 at the end of its id")
-	}
-}
+func (c *Change) onlySettings() bool { return c.Old != nil && c.New != nil && !c.ChangesData() }

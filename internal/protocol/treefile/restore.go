@@ -20,7 +20,7 @@ const (
 //     item by their common czxid, which no copy has. So it becomes a delay with the item's name, as after a failed attempt.
 //
 // The second applies to the delays for which gone reports true. The others must stay equal to their nodes.
-func ForRestore(root string, src Source, now op.Time, gone func(path string) bool) Source {
+func ForRestore(root string, src Source, now op.Time, gone func(*Node) bool) Source {
 	r := &restorer{root: root, src: src, now: now, gone: gone}
 	return r.page
 }
@@ -29,7 +29,7 @@ type restorer struct {
 	root string
 	src  Source
 	now  op.Time
-	gone func(path string) bool
+	gone func(*Node) bool
 
 	// The last page ends with another path than that of src, if its last node was renamed or left out.
 	shown, read string
@@ -66,7 +66,7 @@ func (r *restorer) page(after string) (out []Node, more bool, err error) {
 // add appends what a file has for a node.
 func (r *restorer) add(out []Node, n Node) ([]Node, error) {
 	queue, dir, name := queuenode.Split(n.Path)
-	if dir != queuenode.Claims || n.Stat.Kind != op.TTL || !op.Within(queue, r.root) || !r.gone(n.Path) {
+	if dir != queuenode.Claims || n.Stat.Kind != op.TTL || !op.Within(queue, r.root) || !r.gone(&n) {
 		return append(out, n), nil
 	}
 	n.Stat.TTL = min(n.Stat.TTL, n.Stat.TTL-time.Duration(r.now-n.Stat.Mtime)*time.Millisecond)

@@ -24,6 +24,7 @@ type Node struct {
 
 	NextSequence    uint64 // the lowest number that a sequence node below it can get
 	UnknownSequence bool   // the node may have given out higher numbers
+	Deleted         bool   // the node is from an older state, and has been deleted since
 
 	inherited  bool // the ACL is that of a node above
 	forRestore bool // a file has its sequence
@@ -60,8 +61,8 @@ func (src Source) nodes() iter.Seq2[*Node, error] {
 	}
 }
 
-// ownACL returns the ACL that was set on the node, or nil if that is the default.
-func (n *Node) ownACL() []op.ACL {
+// OwnACL returns the ACL that was set on the node, or nil if that is the default.
+func (n *Node) OwnACL() []op.ACL {
 	if n.inherited || slices.Equal(n.ACL, op.OpenACL) {
 		return nil
 	}

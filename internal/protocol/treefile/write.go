@@ -113,7 +113,7 @@ func fieldsOf(n *Node) []field {
 	if n.Stat.Kind == op.TTL {
 		fields = append(fields, field{"ttl", n.Stat.TTL.String()})
 	}
-	if acl := n.ownACL(); acl != nil {
+	if acl := n.OwnACL(); acl != nil {
 		fields = append(fields, field{"acl", aclTexts(acl)})
 	}
 	if n.Quota != (op.Quota{}) {

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/past"
-	journal "github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -19,7 +16,6 @@ import (
 // The member compares in its own memory, which coord import spares it.
 const (
 	maxUploadBytes = 1 << 20
-	maxUndoBytes   = 8 << 20  // of an older state as a file
 	maxUploadNodes = 100_000  // of the file, and of the subtree before the upload
 	maxUploadPaths = 32 << 20 // bytes of the full paths of the file's nodes
 	maxShown       = 200      // changes and notes
@@ -34,18 +30,13 @@ type Upload struct {
 	File    string `json:"file"`    // its name
 	Prune   bool   `json:"prune"`   // delete what the file lacks
 	Apply   string `json:"apply"`   // Difference.Tag of a comparison; without it, nothing changes
-	At      string `json:"at"`      // the zxid of an older state, which takes the place of the file; see Undo
+	At      string `json:"at"`      // the zxid of an older state, which takes the place of the file; see PlanUndo
 	Deleted string `json:"deleted"` // likewise the zxids of a deletion, whose nodes come back
 	spec.Data
 }
 
-func (in *Upload) undoes() bool { return in.At != "" || in.Deleted != "" }
-
 func (in *Upload) mode() treefile.Mode {
-	switch {
-	case in.Deleted != "":
-		return treefile.BringBack
-	case in.Prune || in.At != "":
+	if in.Prune {
 		return treefile.Prune
 	}
 	return treefile.Merge
@@ -86,20 +77,10 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 		_, exists := x.State().Usage(path)
 		return exists && x.State().Access().Allows(path, x.Auth(), op.Read), nil
 	}
-	if in.undoes() {
-		err = plan.LeaveRecipes(exists)
-	}
-	if first, _, ok := journal.ParseRange(in.Deleted); ok {
-		plan.WarnOfLost(fmt.Sprintf("coord export with --at %d", first-1))
-	}
 	plan.Fit(x.State().Level())
-	err = cmp.Or(err, plan.CheckRecipes(exists))
+	err = plan.CheckRecipes(exists)
 	if bypass, ok := errors.AsType[*treefile.RecipeError](err); ok {
-		what := "an upload"
-		if in.undoes() {
-			what = "an undo"
-		}
-		return nil, op.Errorf(op.BadRequest, "%v, which %s would bypass; nothing was changed. Use %s", bypass, what, bypass.Instead)
+		return nil, op.Errorf(op.BadRequest, "%v, which an upload would bypass; nothing was changed. Use %s", bypass, bypass.Instead)
 	}
 	out, steps := newDifference(plan), plan.Steps()
 	out.Steps = len(steps)
@@ -126,59 +107,12 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	return out, nil
 }
 
-// Undo is Import with the subtree at the zxid in.At, or with the nodes of in.Deleted, as the file.
-func Undo(ctx context.Context, x handler.Request, r *past.Reader, in *Upload, now op.Time) (*Difference, error) {
-	tree, err := oldTree(ctx, r, in)
-	if err == nil {
-		err = r.Charge(maxUndoBytes)
-	}
-	var file undoFile
-	if err == nil {
-		err = treefile.Write(&file, in.Path, tree.ForRestore(ctx, now), treefile.JSON)
-	}
-	if err != nil {
-		return nil, err
-	}
-	in.File = "the old state"
-	in.Bytes = file
-	return Import(ctx, x, in)
-}
-
-func oldTree(ctx context.Context, r *past.Reader, in *Upload) (*past.Tree, error) {
-	if err := op.CheckPath(in.Path); err != nil {
-		return nil, err
-	}
-	if in.Deleted != "" {
-		first, last, ok := journal.ParseRange(in.Deleted)
-		if !ok {
-			return nil, op.Errorf(op.BadRequest, "deleted must be a zxid, or a range such as 40-45")
-		}
-		return r.Deleted(ctx, in.Path, first, last)
-	}
-	var at journal.Moment
-	if err := at.Zxid.UnmarshalText([]byte(in.At)); err != nil {
-		return nil, err
-	}
-	return r.At(ctx, in.Path, true, at)
-}
-
-// undoFile is a writer of up to maxUndoBytes.
-type undoFile []byte
-
-func (f *undoFile) Write(p []byte) (int, error) {
-	if len(*f)+len(p) > maxUndoBytes {
-		return 0, op.Errorf(op.TooLarge, "the console restores subtrees of up to 8 MiB; use coord undo")
-	}
-	*f = append(*f, p...)
-	return len(p), nil
-}
-
 func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 	v := x.State()
 	switch below, _ := v.Usage(in.Path); {
 	case !v.Access().Allows(in.Path, x.Auth(), op.Read), below.Nodes > 0 && !v.May(in.Path, x.Auth(), op.Read):
 		return nil, &op.Error{Code: op.Denied, Path: in.Path}
-	case len(in.Bytes) > maxUploadBytes && !in.undoes(), below.Nodes > maxUploadNodes:
+	case len(in.Bytes) > maxUploadBytes, below.Nodes > maxUploadNodes:
 		return nil, op.Errorf(op.TooLarge, "the console uploads files of up to 1 MiB to subtrees of up to 100,000 nodes; use coord import")
 	}
 	var plan *treefile.Plan
