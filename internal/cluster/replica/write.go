@@ -104,11 +104,11 @@ func (r *Replica) append(w core.Write) error {
 	return nil
 }
 
-// buffersFor returns how much memory it may take to write entries. The log copies them into a buffer that grows in many steps, and
-// then into one for direct I/O.
+// buffersFor returns how much memory it may take to write entries. The log copies them into a buffer, and then into one for
+// direct I/O. Both grow with room to spare.
 func buffersFor(entries []*raftpb.Entry) (bytes int64) {
 	for _, e := range entries {
-		bytes += 6 * int64(len(e.GetData()))
+		bytes += 3 * int64(len(e.GetData()))
 	}
 	return bytes
 }

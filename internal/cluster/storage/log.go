@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
@@ -137,6 +138,12 @@ func (w *wal) append(state *pb.HardState, entries []*pb.Entry, sync bool) error 
 	if err := w.checkEntries(entries); err != nil {
 		return err
 	}
+	// Growing step by step would leave four times the size of a large write as garbage.
+	size := 0
+	for _, e := range entries {
+		size += len(e.GetData())
+	}
+	w.buf = slices.Grow(w.buf, size+size/64)
 	for rest := entries; len(rest) > 0; {
 		var err error
 		if rest, err = w.addEntries(rest); err != nil {
