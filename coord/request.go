@@ -245,6 +245,8 @@ func failedChecks(body string) string {
 func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error {
 	e := op.Errorf(op.Unsupported, "%s answered %q, which is no response of coord's%s", at, resp.Status, c.proxy(at))
 	switch status := resp.StatusCode; {
+	case status == http.StatusBadRequest && resp.Request.Header.Get(spec.PathHeader) != "":
+		e.Detail += "; a proxy that decodes URLs can't pass this name on: see Proxies in docs/install.md"
 	case status == http.StatusUnauthorized:
 		e.Code = op.Unauthenticated
 	case status == http.StatusForbidden:

@@ -220,6 +220,7 @@ async function work(queue, job) {
     await lease.keepAlive();
     const { ephemerals } = await send("GET", `/v1/leases/${lease.id}`, {});
     if (ephemerals === 0) throw new Problem(409, `${lease.grant.id} was taken away`); // the lease has nothing but the item
+    await send("HEAD", `/v1/nodes/queues/${segment(queue)}/items/${lease.grant.id}`, {}); // 404 if somebody has deleted the item
   };
   for (;;) {
     await hold(receive, confirm, async (lease) => {

@@ -207,6 +207,7 @@ def work(queue: str, job: Callable[[Lease], None]) -> None:
         lease.keep_alive()
         if send("GET", f"/v1/leases/{lease.id}", {})["ephemerals"] == 0:  # the lease has nothing but the item
             raise Problem(409, f"{lease.grant['id']} was taken away")
+        send("HEAD", f"/v1/nodes/queues/{segment(queue)}/items/{lease.grant['id']}", {})  # 404 if somebody has deleted the item
 
     while True:
         with hold(receive, confirm) as lease:

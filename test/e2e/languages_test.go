@@ -122,6 +122,10 @@ func holdersLoseItem(h *holders) {
 	token := h.token(job)
 	p.must(h.t, "POST", fmt.Sprint("/v1/queues/jobs/items/", job, "/return?token=", token), "", nil)
 	h.await("the worker notices the loss, and starts again", func() bool { return h.count("was taken away") > 0 && h.token(job) > token })
+
+	next := h.push(p, endlessJob)
+	p.must(h.t, "DELETE", fmt.Sprint("/v1/nodes/queues/jobs/items/", job), "", nil)
+	h.await("the worker notices that its item is deleted, and takes the next one", func() bool { return h.token(next) != 0 })
 }
 
 // holdersRestart restarts one member after the other. That must cost no lock, instance or job.

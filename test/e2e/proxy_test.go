@@ -103,6 +103,8 @@ func tryNames(t *testing.T, endpoint, refuses string) {
 					}
 				case !strings.ContainsAny(name, refuses):
 					t.Errorf("GET %s was refused: %v", path, err)
+				case !strings.Contains(e.Detail, "a proxy"):
+					t.Errorf("GET %s: %v; want that the refusal names the proxy", path, err)
 				}
 			}
 		}

@@ -80,7 +80,7 @@ func OriginalPath(arrived string, header []string) (string, error) {
 	}
 	if len(header) > 1 || !mayArriveAs(header[0], arrived) {
 		return "", problem.WithHint(0, op.BadRequest, "A proxy must pass the path on as it is, apart from a prefix that it removes.",
-			"the URL has the path %.200q, but %s says that it was %.200q", arrived, spec.PathHeader, strings.Join(header, ", "))
+			"a proxy has changed the URL: its path is %.200q, but %s says that it was %.200q", arrived, spec.PathHeader, strings.Join(header, ", "))
 	}
 	return header[0], nil
 }
