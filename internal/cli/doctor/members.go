@@ -25,9 +25,6 @@ func quorum(c *Cluster) []health.Finding {
 		f.Problem += fmt.Sprintf("; %d of %d voters are up, and writes need %d", h.Up, h.Voters, h.Needed)
 	}, health.KindDown, health.KindEmpty)
 	c.amend(func(f *health.Finding) {
-		if h.Platform.Name == platform.Pod {
-			f.Steps = append(f.Steps, step(`for the chart, the commands are under "When the majority is lost" in docs/kubernetes.md`))
-		}
 		i := slices.IndexFunc(c.Members, func(m Member) bool { return slices.Contains(f.Members, m.Name) })
 		if i < 0 || len(f.Members) > 1 || h.Platform.Name != platform.Process { // of several survivors, the operator has to choose
 			return
@@ -39,6 +36,11 @@ func quorum(c *Cluster) []health.Finding {
 			step("restore the data", "coord", "restore", "last.backup", "--name", m.Name, "--data-dir", m.DataDir, "--cluster", m.ClusterList),
 			step("start "+m.Name+" again; the members on empty directories join it"))
 	}, health.KindMajorityLost)
+	if h.Platform.Name == platform.Pod && h.Cluster != "" && h.Up < h.Needed {
+		c.amend(func(f *health.Finding) {
+			f.Steps = append(f.Steps, step(`in Kubernetes, the commands for that are under "When the majority is lost" in docs/kubernetes.md`))
+		}, health.KindQuorum, health.KindMajorityLost)
+	}
 	return nil
 }
 
