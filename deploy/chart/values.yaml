@@ -15,7 +15,7 @@ resources:
   requests: {cpu: 500m}
   limits: {memory: 1Gi}
 
-# For all pods: imagePullSecrets, nodeSelector, tolerations and priorityClassName, as in the spec of a pod.
+# For all pods: imagePullSecrets, nodeSelector, tolerations, priorityClassName and serviceAccountName, as in the spec of a pod.
 pod: {}
 
 # Labels for all objects and pods, and annotations for all objects. The members' volume claims get neither.

@@ -236,6 +236,7 @@ func (c *cluster) program(tag string) string {
 
 func (c *cluster) build(tag string) string {
 	path := filepath.Join(c.dir, "images", tag, "coord")
+	must(0, os.MkdirAll(filepath.Dir(path), 0o700))
 	if tag == testenv.LastRelease {
 		if err := testenv.BuildRelease(c.ctx, root, tag, path); err != nil {
 			c.t.Error(err)

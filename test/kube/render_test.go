@@ -177,6 +177,9 @@ func TestWrongValues(t *testing.T) {
 		"zookeeper.enabled=true":            "enabled",
 		"options.name=x":                    "the chart sets this option itself",
 		"members=0,restore=true":            "size of the restored cluster",
+		"replicaCount=5":                    "use members",
+		"nodeSelector.disk=ssd":             "use pod.nodeSelector",
+		"commonLabels.team=a b":             "team",
 		"survivor=coord-2":                  "needs members=0",
 		"members=0,survivor=2":              "survivor",
 		"podLabels.app=shop":                "selects its pods",
@@ -184,6 +187,10 @@ func TestWrongValues(t *testing.T) {
 		"extraVolumes[0].name=data":         "choose another name",
 		"extraEnv[0].name=COORD_CLUSTER":    "sets COORD_CLUSTER itself",
 		"extraEnv[0].name=COORD_BACKUP_DIR": "use options.backup-dir",
+
+		"extraVolumes[0].name=a,extraVolumes[0].secret.secretName=456":                             "secretName",
+		"extraVolumeMounts[0].name=a,extraVolumeMounts[0].mountPath=/a":                            "no volume named a",
+		"extraVolumes[0].name=a,extraVolumeMounts[0].name=a,extraVolumeMounts[0].mountPath=/data/": "choose another path",
 	} {
 		if _, failure := render(t, "--set", set); !strings.Contains(failure, want) {
 			t.Errorf("helm template --set %s: the error is %q, want one with %q", set, failure, want)

@@ -1,5 +1,26 @@
 {{- /* Refuses values that would break the cluster, as far as the schema can't say that. This template renders no object. */}}
 
+{{- /* The schema admits these names of other charts only for this message. */}}
+{{- $instead := dict
+  "replicas" "members"
+  "replicaCount" "members"
+  "nodeSelector" "pod.nodeSelector"
+  "affinity" "pod.nodeSelector; the chart spreads the members itself"
+  "tolerations" "pod.tolerations"
+  "imagePullSecrets" "pod.imagePullSecrets"
+  "priorityClassName" "pod.priorityClassName"
+  "serviceAccount" "pod.serviceAccountName"
+  "securityContext" "podSecurityContext or containerSecurityContext"
+  "env" "extraEnv"
+  "extraEnvVars" "extraEnv"
+  "volumes" "extraVolumes"
+  "volumeMounts" "extraVolumeMounts"
+  "persistence" "storage"
+}}
+{{- range $name, $own := $instead }}
+{{- if hasKey $.Values $name }}{{ fail (printf "the chart has no value %s: use %s" $name $own) }}{{ end }}
+{{- end }}
+
 {{- $fixed := list "name" "cluster" "data-dir" "listen" "peer-listen" "tls-dir" "admin-token-file" }}
 {{- range $name, $_ := .Values.options }}
 {{- if has $name $fixed }}{{ fail (printf "options.%s: the chart sets this option itself" $name) }}{{ end }}
@@ -12,8 +33,16 @@
 {{- fail (printf "extraEnv: the chart may set %s itself; use options.%s" .name $option) }}
 {{- end }}
 {{- end }}
+{{- $volumes := list "data" "backups" "admin" "tls" }}
 {{- range .Values.extraVolumes }}
-{{- if has .name (list "data" "backups" "admin" "tls") }}{{ fail (printf "extraVolumes: the chart has a volume named %s; choose another name" .name) }}{{ end }}
+{{- if has .name $volumes }}{{ fail (printf "extraVolumes: there is a volume named %s already; choose another name" .name) }}{{ end }}
+{{- $volumes = append $volumes .name }}
+{{- end }}
+{{- range .Values.extraVolumeMounts }}
+{{- if not (has .name $volumes) }}{{ fail (printf "extraVolumeMounts: extraVolumes has no volume named %s" .name) }}{{ end }}
+{{- if regexMatch "^/(data|backups|admin|tls)(/|$)" (clean .mountPath) }}
+{{- fail (printf "extraVolumeMounts: %s is in a volume of the chart; choose another path" .mountPath) }}
+{{- end }}
 {{- end }}
 {{- range $value := list "commonLabels" "podLabels" }}
 {{- if hasKey (get $.Values $value | default dict) "app" }}
