@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/op"
 )
@@ -27,4 +28,13 @@ func (s *server) adminToken() (op.Hash, error) {
 		return op.Hash{}, fmt.Errorf("admin-token-file: %w", err)
 	}
 	return sha256.Sum256([]byte(token)), nil
+}
+
+// checkClosed returns an error if admin-token-file has had no effect, for example after the restore of a backup without rules.
+func checkClosed(access *fsm.Access) error {
+	if access == nil || access.HasRules() {
+		return nil
+	}
+	return errors.New("admin-token-file is ignored, because the cluster has had nodes before: it has no rules, and is open to every caller; " +
+		"add accounts and rules through admin.sock (see coord rules --help), or remove the option")
 }

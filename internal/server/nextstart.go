@@ -96,6 +96,9 @@ func (n *nextStart) check(ctx context.Context) {
 	if n.public != "" && status.Ready { // before that, the member may lack the rules
 		n.conditions.Set(condition.Option, "rules", checkOpen(n.public, n.member.Access()))
 	}
+	if n.running.AdminTokenFile != "" && status.Ready {
+		n.conditions.Set(condition.Option, "admin-token-file", checkClosed(n.member.Access()))
+	}
 }
 
 func (n *nextStart) keepSocket() {

@@ -65,7 +65,8 @@ if this machine's clock is right. See docs/backup.md.`,
 				fmt.Fprintln(io.Out, "accounts and rules are those of the backup: tokens that were removed since are valid again")
 			}
 			if info.Open {
-				fmt.Fprintln(io.Out, openBackup+": add accounts and rules before you let callers reach it (see coord rules --help)")
+				fmt.Fprintln(io.Out, openBackup+": add accounts and rules before you let callers reach it (see coord rules --help). "+
+					"admin-token-file closes it only if it has never had a node")
 			}
 			fmt.Fprintln(io.Out, "next:", afterRestore(cfg))
 			return nil
