@@ -29,7 +29,7 @@ groups:
           and last_over_time(coord_raft_has_leader[20m])
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has restarted {{ $value }} times within two hours."
+          summary: "{{ $labels.instance }} has restarted at least {{ $value }} times within two hours."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberrestarts
       - alert: CoordClusterDown
         expr: >- # the targets may be gone from service discovery too
@@ -95,7 +95,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The leader of {{ $labels.job }} changed {{ $value | humanize }} times in a quarter of an hour."
+          summary: "The leader of {{ $labels.job }} changed {{ $value | printf `%.0f` }} times in a quarter of an hour."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfrequentleaderchanges
       - alert: CoordFollowerLagging
         expr: >-
@@ -205,7 +205,7 @@ groups:
           sum without (instance, reason) (increase(coord_lock_lost_total[10m])) > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} locks of {{ $labels.job }} were lost within ten minutes without having been given back."
+          summary: "{{ $value | printf `%.0f` }} locks of {{ $labels.job }} were lost within ten minutes without having been given back."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockslost
       - alert: CoordStaleHolderFenced
         expr: >-
@@ -280,5 +280,5 @@ groups:
           unless ignoring (alertstate) last_over_time(ALERTS{alertname=~"Coord[A-Z].*", alertstate="firing"}[20m]),
           "alert", "$1", "alertname", "(.*)")
         annotations:
-          summary: "The fault of {{ $labels.alert }} in {{ $labels.job }} has begun {{ $value }} times within two hours."
+          summary: "The fault of {{ $labels.alert }} in {{ $labels.job }} has begun at least {{ $value }} times within two hours."
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfaultrecurs

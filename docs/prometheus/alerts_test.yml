@@ -490,7 +490,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coord, instance: n1}
             exp_annotations:
-              summary: "n1 has restarted 10 times within two hours."
+              summary: "n1 has restarted at least 10 times within two hours."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberrestarts
       - {eval_time: 31m, alertname: CoordMemberRestarts, exp_alerts: []}
   - name: faults come back six times, and always end before their alerts fire
@@ -507,7 +507,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: coord, alert: CoordReadOnly}
             exp_annotations:
-              summary: "The fault of CoordReadOnly in coord has begun 6 times within two hours."
+              summary: "The fault of CoordReadOnly in coord has begun at least 6 times within two hours."
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfaultrecurs
     promql_expr_test:
       - expr: count by (alert, condition, instance, severity) (ALERTS{alertstate="firing"})

@@ -228,13 +228,16 @@ var doctorDrills = map[string]struct {
 		restart := func(times int) {
 			for range times {
 				d.nodes[1].halt()
+				time.Sleep(15 * time.Second) // so the others miss their streams to it
 				d.startAll()
 			}
 		}
 		restart(4)
 		d.findsNothing()
 		restart(1)
-		const finding = "warning [restarts] n2 keeps restarting: it has started 6 times in the last 2 hours"
+		d.finds(2, "warning [restarts] n2 keeps restarting: it has started 6 times in the last 2 hours")
+		restart(1)
+		const finding = "warning [restarts] n2 keeps restarting: it has started 7 times"
 		d.finds(2, finding+"\nproblems: 1")
 		for _, endpoint := range []string{"n1:7070", "n2:7070"} { // each has its own record
 			d.shows(d.shell("coord doctor -e "+endpoint), finding)

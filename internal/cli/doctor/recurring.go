@@ -14,12 +14,7 @@ import (
 // restarts reports members that are up at each look, because a supervisor starts them again. A member has the full count of its own
 // starts. The others have those that they have seen, which matters if only their endpoints are known.
 func restarts(c *Cluster) (all []health.Finding) {
-	starts := map[string]int{}
-	for _, m := range c.Members {
-		for name, n := range m.Restarts {
-			starts[name] = max(starts[name], n)
-		}
-	}
+	starts := c.starts()
 	for _, name := range slices.Sorted(maps.Keys(starts)) {
 		problem := fmt.Sprintf("%s keeps restarting: it has started %d times in the last %s", name, starts[name], span(condition.RecurrenceWindow))
 		f := finding(condition.Warning, problem,
@@ -31,8 +26,20 @@ func restarts(c *Cluster) (all []health.Finding) {
 	return all
 }
 
+// starts returns the number of starts of each member that keeps restarting.
+func (c *Cluster) starts() map[string]int {
+	starts := map[string]int{}
+	for _, m := range c.Members {
+		for name, n := range m.Restarts {
+			starts[name] = max(starts[name], n)
+		}
+	}
+	return starts
+}
+
 // recurring reports the conditions that have ended, but keep coming back. Each has the name of its condition, so that --ignore covers it.
 func recurring(c *Cluster) (all []health.Finding) {
+	starts := c.starts()
 	for _, m := range c.Members {
 		for _, r := range m.Recurring {
 			last := r.Last
@@ -40,14 +47,18 @@ func recurring(c *Cluster) (all []health.Finding) {
 			if slices.ContainsFunc(m.Conditions, present) { // the report has it
 				continue
 			}
-			problem := fmt.Sprintf("%s, %d times in the last %s: %s", m.Name, r.Times, span(condition.RecurrenceWindow), last.Problem)
+			if last.Name == condition.PeerUnreachable.Name && starts[last.Subject] > 0 { // the restarts are the cause
+				continue
+			}
+			problem := fmt.Sprintf("%s had this %d times in the last %s, but not now: %s", m.Name, r.Times, span(condition.RecurrenceWindow), last.Problem)
 			if last.Subject != "" {
 				problem += " (" + last.Subject + ")"
 			}
 			if last.Cause != "" {
-				problem += ": " + last.Cause
+				problem += "; the last time: " + last.Cause
 			}
-			f := finding(last.Severity, problem, step(strings.TrimSuffix(last.Repair, ": "+last.Command), strings.Fields(last.Command)...))
+			advice := strings.TrimSuffix(last.Repair, ": "+last.Command)
+			f := finding(last.Severity, problem, step("if it comes back, "+advice, strings.Fields(last.Command)...))
 			f.Check = last.Name
 			f.Kind = "doctor-recurring"
 			f.Members = []string{m.Name}
