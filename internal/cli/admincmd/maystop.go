@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,14 +56,12 @@ member doesn't run, or hasn't responded for 30 seconds.`,
 			}
 			v, err := awaitTurn(ctx, a, ask)
 			switch {
-			case err != nil:
-				return err
-			case a.Output == "json":
-				return a.Out.Encode(v)
-			case !a.Quiet:
+			case v != nil && a.Output == "json":
+				return cmp.Or(a.Out.Encode(v), err)
+			case err == nil && !a.Quiet:
 				a.Out.Line("%s may stop: %s", v.Member, command.OneLine(v.Reason))
 			}
-			return nil
+			return err
 		}),
 	}
 	c.Flags().BoolVar(&ask.Force, "force", false, "succeed at once, even if the stop loses the majority or data")
@@ -70,7 +69,8 @@ member doesn't run, or hasn't responded for 30 seconds.`,
 	return g.WithFlags(c)
 }
 
-// awaitTurn asks the member until it may stop. Kubernetes stops a pod whose hook has failed, so a busy member gets time to respond.
+// awaitTurn asks the member until it may stop. If the time is over first, it returns the last no and an error. Kubernetes stops a
+// pod whose hook has failed, so a busy member gets time to respond.
 func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopRequest) (*health.StopVerdict, error) {
 	began := time.Now()
 	if ask.PreStop {
@@ -100,7 +100,7 @@ func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopReques
 			if last == nil {
 				return nil, adminFailed(err, listMembersCommand, "ask whether the member may stop")
 			}
-			return nil, &command.Error{
+			return last, &command.Error{
 				Code: command.ExitConflict, Err: fmt.Errorf("%s may not stop yet", last.Member), Why: command.OneLine(last.Reason), Next: afterNo(last),
 			}
 		}
@@ -112,7 +112,10 @@ func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopReques
 func afterNo(v *health.StopVerdict) string {
 	switch turn.Cause(v.Cause) {
 	case turn.LostFiles:
-		return "save the data with coord backup, and see coord doctor; --force overrides this no, and can lose data"
+		return "move the data directory back if it was moved, or else save the data with coord backup and see coord doctor; " +
+			"--force overrides this no, and can lose data"
+	case turn.Taken:
+		return "restart the member that has the turn, or wait for the turn to end; --force overrides this no, and can cost the majority"
 	case turn.NextStart:
 		return "repair that, and ask again; --force overrides this no"
 	}

@@ -2,6 +2,7 @@ package admincmd
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
@@ -9,9 +10,10 @@ import (
 )
 
 // stateLines describes the replicated state.
-func stateLines(s *health.State) (all []string) {
+func stateLines(r *health.Report) (all []string) {
+	s := &r.State
 	if s.Version != 0 {
-		all = append(all, fmt.Sprintf("state version %d%s", s.Version, nextVersion(s)))
+		all = append(all, fmt.Sprintf("state version %d%s", s.Version, nextVersion(r)))
 	}
 	if s.MemoryLimit != 0 {
 		all = append(all, fmt.Sprintf("data: %s of the %s that there is memory for", phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit)))
@@ -22,13 +24,32 @@ func stateLines(s *health.State) (all []string) {
 	return all
 }
 
+// awaitedMembers says what the named members must do for an upgrade. The release of a member that is down is unknown.
+func awaitedMembers(r *health.Report, names []string) string {
+	var old, down, parts []string
+	for _, name := range names {
+		if slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Name == name && m.Up }) {
+			old = append(old, name)
+		} else {
+			down = append(down, name)
+		}
+	}
+	if len(old) > 0 {
+		parts = append(parts, strings.Join(old, ", ")+" to run the new release")
+	}
+	if len(down) > 0 {
+		parts = append(parts, strings.Join(down, ", ")+" to come up")
+	}
+	return strings.Join(parts, ", and for ")
+}
+
 // nextVersion says when the state gets its next version.
-func nextVersion(s *health.State) string {
-	switch u := s.Upgrade; {
-	case u == nil || u.Level <= s.Version:
+func nextVersion(r *health.Report) string {
+	switch u := r.State.Upgrade; {
+	case u == nil || u.Level <= r.State.Version:
 		return ""
 	case len(u.WaitsFor) > 0:
-		return fmt.Sprintf("; version %d waits for %s to run the new release", u.Level, strings.Join(u.WaitsFor, ", "))
+		return fmt.Sprintf("; version %d waits for %s", u.Level, awaitedMembers(r, u.WaitsFor))
 	case u.In == "":
 		return fmt.Sprintf("; version %d is held back, and coord doctor says why", u.Level)
 	default:

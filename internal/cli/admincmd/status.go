@@ -117,7 +117,7 @@ func printReport(a *command.Invocation, r *health.Report) {
 		})
 	}
 	a.Out.Table(rows)
-	if lines := stateLines(&r.State); len(lines) > 0 {
+	if lines := stateLines(r); len(lines) > 0 {
 		a.Out.Line("\n%s", strings.Join(lines, "\n"))
 	}
 }

@@ -57,6 +57,7 @@ func waited(f *Facts)   { f.Shutdown = true }
 
 func TestDecide(t *testing.T) {
 	const onlyCopy = "its memory may have the only copy of some data (no log)"
+	const turnEnds = " (until it restarts, or for 5 minutes after its last yes)"
 	inHook, byHand := Notice{Wish: Leave}, Notice{Wish: Ask}
 	for _, c := range []struct {
 		name    string
@@ -72,7 +73,8 @@ func TestDecide(t *testing.T) {
 			"all other voters are ready; one of two voters is no majority, so the cluster is unavailable until this member is back"},
 		{"one of five is down", 5, []change{down(5)}, Unavailable, false, "n5 is down"},
 		{"the only link", 3, []change{func(f *Facts) { f.Others[0].Report.Voters[2].Presence = Down }}, Unavailable, false, "as seen from n2, n3 is down"},
-		{"a lasting reason comes first", 3, []change{says(2, Notice{Claim: Asking}), says(3, Notice{Claim: Granted})}, Taken, false, "n3 has the turn to stop"},
+		{"a lasting reason comes first", 3, []change{says(2, Notice{Claim: Asking}), says(3, Notice{Claim: Granted})}, Taken, false,
+			"n3 has the turn to stop" + turnEnds},
 		{"a learner doesn't wait", 3, []change{learner, down(3)}, NoVote, false, "it has no vote"},
 
 		{"a typo", 3, []change{typo}, NextStart, false, "its next start would fail (typo)"},
@@ -83,6 +85,8 @@ func TestDecide(t *testing.T) {
 
 		{"broken", 3, []change{broken}, NotServing, false, "it doesn't serve: no leader"},
 		{"broken and alone", 3, []change{broken, down(2), down(3)}, NotServing, true, "it doesn't serve: no leader; it can't confirm that a majority remains"},
+		{"broken, and a claim is newer than its report", 3, []change{broken, func(f *Facts) { f.Others[0].Note.Claim = Granted }}, Taken, false,
+			"n2 has the turn to stop" + turnEnds},
 		{"broken, but needed", 3, []change{broken, down(3)}, Unavailable, false, "as seen from n2, n3 is down, so the majority needs this member"},
 
 		{"forced", 3, []change{force, down(3)}, Forced, true, "forced, although n3 is down; the cluster may be unavailable until this member is back"},

@@ -101,10 +101,10 @@ type Peer struct {
 	Report *Report // made after the peer has recorded the asker's claim; nil if it hasn't responded
 }
 
-// notice returns the peer's claim and wish. A claim that is newer than a report doesn't matter, because its member has seen the
-// asker's. A learner is the exception: it doesn't look at claims.
+// notice returns the peer's claim and wish. A claim counts even if the report has none: if either member was a learner, the peer
+// may have got a yes since, despite the asker's claim.
 func (p *Peer) notice() Notice {
-	if p.Report != nil && !p.Report.Learner {
+	if p.Report != nil && p.Note.Claim == Unclaimed {
 		return p.Report.Notice
 	}
 	return p.Note.Notice

@@ -108,7 +108,11 @@ func (v *Verdict) Export(name string) health.StopVerdict {
 	out := health.StopVerdict{Member: name, MayStop: v.Yes(), Cause: string(v.Cause), Outage: v.Outage}
 	var obstacles []string
 	for _, x := range v.Obstacles {
-		obstacles = append(obstacles, x.String())
+		text := x.String()
+		if !v.Yes() && x.Detail == claimWords[Granted] { // the time that is left would make each reason a new one
+			text += " (until it restarts, or for 5 minutes after its last yes)"
+		}
+		obstacles = append(obstacles, text)
 	}
 	if !v.Yes() {
 		out.Reason, out.AllStopping = strings.Join(obstacles, ", and "), v.AllAsk

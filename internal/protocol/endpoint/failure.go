@@ -58,7 +58,8 @@ func (f Failure) Advice() string {
 	case Unauthenticated:
 		return "set COORD_TOKEN to a valid token, or COORD_TLS_DIR to a client certificate; " + viaSocket
 	case NoSocket:
-		return "is the member running, and is this its data directory? Only its user and root can use the socket"
+		return "is the member running, and is this DATA_DIR/admin.sock? The socket moves with its directory, " +
+			"and only the member's user and root can use it"
 	case UnknownCA, NeedsTLS:
 		return "name the cluster's CA with --cacert, --tls-dir or COORD_TLS_DIR, and use https:// in --endpoints"
 	case NoTLS:

@@ -48,7 +48,7 @@ func (u *upgrade) common() uint32 {
 // time is negative if some members don't support the new version or are down, or if the version would make the cluster full.
 func (u *upgrade) next() (version uint32, in time.Duration) {
 	version = u.c.cfg.MaxLevel
-	if version <= u.c.machine.Level() {
+	if version <= u.c.machine.Level() || u.newCluster { // a new cluster gets its version at once
 		return 0, 0
 	}
 	if u.supportedSince == 0 || u.common() < version || u.c.memory.upgradeFills() {
