@@ -31,7 +31,7 @@ func (o *applyFlags) addTo(c *cobra.Command, force string) {
 func (o *applyFlags) confirm(a *command.Invocation, root string, changes, deletions, steps int) (bool, error) {
 	all := phrase.Plural(changes, "change")
 	if steps > 1 {
-		a.Note("this is too large for one transaction: it takes %d, and others can see it partly applied", steps)
+		a.Note("this doesn't fit into one transaction: it takes %d, and others can see it partly applied", steps)
 	}
 	switch {
 	case steps == 0:

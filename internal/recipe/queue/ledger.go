@@ -25,10 +25,12 @@ type Ledger struct {
 // Span has the items with paths from From to To that existed at one time and were deleted at another. Those times tell apart all items
 // that have ever had one id.
 type Span struct {
-	From, To    string  // relative to the queue
-	CreatedBy   op.Zxid // the items were created at this zxid or before
-	First, Last op.Zxid // of their deletions
-	Author      uint64  `json:",omitempty,string"` // of their deletions; 0 for any
+	From      string  `json:"from"` // relative to the queue
+	To        string  `json:"to"`
+	CreatedBy op.Zxid `json:"created_by"` // the items were created at this zxid or before
+	First     op.Zxid `json:"first"`      // of their deletions
+	Last      op.Zxid `json:"last"`
+	Author    uint64  `json:"author,omitempty,string"` // of their deletions; 0 for any
 }
 
 // keptSpans is the number of undos that a ledger remembers.
