@@ -24,6 +24,9 @@ func init() {
 		{"undo-window-loses-parent", "a parent is left out if its deleted nodes are in the next window", []edit{
 			{"internal/front/past/window.go", `need(c.beyond)`, ``},
 		}, "internal/front/undo"},
+		{"undo-evicts-itself", "the records of an undo push its deletion out of the journal", []edit{
+			{"internal/cluster/journal/lane.go", `limit *= 2`, ``},
+		}, "internal/front/undo"},
 		{"undo-period-unlinked", "a job runs again in the period that has come back", []edit{
 			{"internal/recipe/once/restore.go", `s.record.Token = token`, `_ = token`},
 		}, "internal/front/undo"},

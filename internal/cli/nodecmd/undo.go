@@ -103,6 +103,7 @@ func (o *applyFlags) undo(ctx context.Context, a *command.Invocation, in *spec.U
 	})
 	if err != nil {
 		failed, _ := errors.AsType[*command.Error](err)
+		failed.Err = fmt.Errorf("couldn't follow the undo of %s to its end", in.Path)
 		failed.Next = "a part may have been applied; " + continueUndo
 		return failed
 	}
