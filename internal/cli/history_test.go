@@ -141,6 +141,9 @@ func TestUndoChecksLimitsFirst(t *testing.T) {
 		undo /a --deleted 3 -n => would be refused: the quota of /a has room for 2 nodes, and the undo adds 3; raise it
 		undo /a --deleted 3 => nothing was changed.*coord quotas set.*exit [1-9]
 		ls /a => ^exit
+		undo /a --deleted 3 --force => 2 changes applied before this.*the quota of /a has no room for the rest.*run the same command again.*exit [1-9]
+		quotas set /a --hard-count 4
+		undo /a --deleted 3 => ^\+ /a/x/2  "v"\n1 change applied
 		queues push jobs a
 		queues push jobs b
 		rm -R /queues/jobs
@@ -149,6 +152,17 @@ func TestUndoChecksLimitsFirst(t *testing.T) {
 		ADVICE => keeps its new limits.*the queue jobs has room for 1 item, and the undo adds 2.*coord queues limits.*exit [1-9]
 		queues limits jobs --items 2
 		undo /queues/jobs --deleted DELETION => gets 2 items back`)
+}
+
+// TestAdviceLeavesOutFinishedJobs: an acknowledgement deletes nodes too.
+func TestAdviceLeavesOutFinishedJobs(t *testing.T) {
+	playUndo(t, `
+		queues push jobs lost
+		queues rm jobs
+		queues push jobs finished
+		queues pop jobs --try
+		history /queues/jobs -R --deleted
+		ADVICE => "lost".*gets 1 item back`)
 }
 
 func TestUndoThroughRecipes(t *testing.T) {

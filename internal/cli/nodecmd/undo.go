@@ -104,6 +104,9 @@ func (o *applyFlags) undo(ctx context.Context, a *command.Invocation, in *spec.U
 	if err != nil {
 		failed, _ := errors.AsType[*command.Error](err)
 		failed.Err = fmt.Errorf("couldn't follow the undo of %s to its end", in.Path)
+		if ctx.Err() != nil {
+			failed.Why = "interrupted"
+		}
 		failed.Next = "a part may have been applied; " + continueUndo
 		return failed
 	}
@@ -186,6 +189,8 @@ func undoFailed(a *command.Invocation, root string, end *spec.UndoEnd) error {
 		out.Why, out.Next = p.Detail+"; nothing was changed", p.Hint
 	case code == op.BadVersion || code == op.Draining || p.Outcome == op.Unknown.String():
 		out.Next = continueUndo
+	case code == op.QuotaExceeded: // the detail has the remedy
+		out.Next = "after that, " + continueUndo
 	case end.Transactions > 0:
 		out.Next += "; then " + continueUndo
 	default:
@@ -225,6 +230,8 @@ func askUndo(ctx context.Context, a *command.Invocation, in *spec.Undo, f func(*
 	switch {
 	case err == nil:
 		return end, nil
+	case ctx.Err() != nil:
+		err = ctx.Err()
 	case lacksRoute(err):
 		return nil, &command.Error{
 			Code: command.ExitOther, Err: fmt.Errorf("couldn't undo %s", in.Path), Why: "this member runs release 0.5, and this command needs a newer one",

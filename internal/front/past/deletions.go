@@ -156,11 +156,7 @@ func (r *Reader) highestDeleted(ctx context.Context, path string) (zxid op.Zxid,
 // runs returns the latest runs up to a zxid, newest first.
 func (r *Reader) runs(ctx context.Context, path string, upTo op.Zxid, limit int) ([]*run, error) {
 	var all, open []*run // earlier deletions can still join the open ones
-	visible := r.filter(path)
-	_, err := r.Journal.Scan(ctx, r.query(path, true), func(x *history.Record, _ history.Ref) bool {
-		if !visible(x) || x.Type >= history.Cleared || x.Zxid > upTo {
-			return true
-		}
+	records := &withoutQueueWork{next: func(x *history.Record) bool {
 		dir := topLevel(x.Path)
 		near := func(o *run) bool { return op.Within(o.top, dir) }
 		open = slices.DeleteFunc(open, func(o *run) bool { return near(o) && o.endsAt(x) })
@@ -182,7 +178,12 @@ func (r *Reader) runs(ctx context.Context, path string, upTo op.Zxid, limit int)
 			all = all[:limit]
 		}
 		return true
+	}}
+	visible := r.filter(path)
+	_, err := r.Journal.Scan(ctx, r.query(path, true), func(x *history.Record, _ history.Ref) bool {
+		return !visible(x) || x.Type >= history.Cleared || x.Zxid > upTo || records.add(x)
 	})
+	records.flush()
 	return all, err
 }
 

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -143,13 +144,25 @@ func (g *growth) refusal() *Refusal {
 	if more <= 0 || limit == 0 || have+more <= limit {
 		return nil
 	}
-	holder, next := "the quota of "+g.Path, "raise it with coord quotas set, or delete other nodes there"
-	if role, dir, _ := queue.RoleOf(g.Path); role == queue.Directory && g.Path != dir {
-		holder, next = "the queue "+op.Base(dir), "raise its limits with coord queues limits"
-		if what == "node" && g.Path == dir+queuenode.Items {
-			what = "item"
-		}
+	holder, next := describeQuota(g.Path)
+	if _, dir, _ := queue.RoleOf(g.Path); what == "node" && dir != "" && g.Path == dir+queuenode.Items {
+		what = "item"
 	}
 	detail := fmt.Sprintf("%s has room for %s, and the undo adds %d", holder, phrase.Plural(int(max(0, limit-have)), what), more)
 	return &Refusal{&op.Error{Code: op.QuotaExceeded, Path: g.Path, Detail: detail}, next + orForce}
+}
+
+// describeQuota names the quota at path, and the way to more room.
+func describeQuota(path string) (holder, next string) {
+	if role, dir, _ := queue.RoleOf(path); role == queue.Directory && path != dir {
+		return "the queue " + op.Base(dir), "raise its limits with coord queues limits"
+	}
+	return "the quota of " + path, "raise it with coord quotas set, or delete other nodes there"
+}
+
+// quotaUsedUp rewords a quota_exceeded. The usual text blames the largest part of the subtree, but here the undo is what needs the room.
+func quotaUsedUp(err error) error {
+	e, _ := errors.AsType[*op.Error](err)
+	holder, next := describeQuota(e.Path)
+	return &op.Error{Code: e.Code, Outcome: e.Outcome, Path: e.Path, Detail: holder + " has no room for the rest of the undo; " + next}
 }

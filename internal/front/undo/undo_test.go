@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -173,5 +175,27 @@ func TestLatchDeletedTwice(t *testing.T) {
 	report, err := r.bringBack("/latches")
 	if want := map[string]string{"/latches/l": "2", "/latches/l/first": ""}; err != nil || report.Lost != 1 || !reflect.DeepEqual(r.contents("/latches/l"), want) {
 		t.Errorf("the undo returns %+v, %v, and the latch is %v; want %v", report, err, r.contents("/latches/l"), want)
+	}
+}
+
+// TestTwoAtOnce: beside a producer and another undo, each item comes back once, and no other item gets its delay.
+func TestTwoAtOnce(t *testing.T) {
+	for seed := range uint64(60) {
+		r := newRig(t, seed, 16<<20)
+		q, _ := queue.New(r.Guest(), "q")
+		delay := time.Duration(seed%2) * time.Hour
+		q.PushWith(ctx, []byte("old"), queue.Pushing{Delay: delay})
+		r.remove("/queues/q")
+		q.Push(ctx, []byte("new"), 0)
+		r.Go(func() { q.Push(ctx, []byte("new"), 0) })
+		for range 2 {
+			r.Go(func() { r.bringBack("/queues/q") })
+		}
+		r.Run()
+		items, _, _, _ := q.Items(ctx, queue.Page{}, newest)
+		wrongDelay := func(x queue.Item) bool { return (x.Due != 0) != (string(x.Data) == "old" && delay > 0) }
+		if len(items) != 3 || slices.ContainsFunc(items, wrongDelay) {
+			t.Fatalf("seed %d: the items are %+v; want two new ones, and the old one with a delay of %s", seed, items, delay)
+		}
 	}
 }

@@ -25,6 +25,7 @@ type walk struct {
 
 	lacksParent bool // the parent of the tree's root was missing
 
+	most  int    // entries of a step; see run
 	lead  uint64 // see outrun
 	known known  // about the items of queues that lie ahead
 }
@@ -50,6 +51,7 @@ type step struct {
 	final               bool // later entries must see its effect
 	cost                treefile.Cost
 
+	entries int
 	changes []Change
 	remarks []remark
 	lost    int // deleted nodes that can't come back
@@ -73,7 +75,7 @@ func (s *step) add(part *step) {
 
 func newWalk(ctx context.Context, u *Undo) *walk {
 	_, _, deletion := u.Tree.Deletion()
-	return &walk{Undo: u, ctx: ctx, rollback: !deletion}
+	return &walk{Undo: u, ctx: ctx, rollback: !deletion, most: mostEntries}
 }
 
 // mostEntries limits a step whose entries need no operations.
@@ -97,7 +99,7 @@ func (w *walk) nextStep() (_ *step, err error) {
 		w.lacksParent = !w.exists(parent)
 	}
 	w.in.queue.beginStep()
-	for n := 0; n < mostEntries && !w.ended && !w.step.final; n++ {
+	for ; w.step.entries < w.most && !w.ended && !w.step.final; w.step.entries++ {
 		before := w.position.clone()
 		w.part = &step{}
 		if err := w.advance(); err != nil {
