@@ -14,22 +14,22 @@ func init() {
 		}, "internal/cluster/journal"},
 		{"undo-items-twice", "a second undo pushes the items again", []edit{
 			{"internal/recipe/queue/ledger.go", `return sameDeletion && `, `return !sameDeletion && `},
-		}, "internal/front/undo"},
+		}, "internal/front/undo:TestItemsWithOneID"},
 		{"undo-ledger-unguarded", "two undos at once both push an item", []edit{
 			{"internal/recipe/queue/ledger.go", `Data: data, Parents: true}`, `Data: data, Parents: true, Replace: true}`},
-		}, "internal/front/undo"},
+		}, "internal/front/undo:TestTwoAtOnce"},
 		{"undo-id-unchecked", "a delay goes to the item of a producer that was faster", []edit{
 			{"internal/recipe/queue/restore.go", `&op.Check{Path: item, If: op.Cond{Absent: true}}, push`, `push`},
-		}, "internal/front/undo"},
+		}, "internal/front/undo:TestTwoAtOnce"},
 		{"undo-window-loses-parent", "a parent is left out if its deleted nodes are in the next window", []edit{
 			{"internal/front/past/window.go", `need(c.beyond)`, ``},
-		}, "internal/front/undo"},
+		}, "internal/front/undo:TestBoundedMemory"},
 		{"undo-evicts-itself", "the records of an undo push its deletion out of the journal", []edit{
 			{"internal/cluster/journal/lane.go", `limit *= 2`, ``},
-		}, "internal/front/undo"},
+		}, "internal/front/undo:TestDeletionThatFillsJournal"},
 		{"undo-period-unlinked", "a job runs again in the period that has come back", []edit{
 			{"internal/recipe/once/restore.go", `s.record.Token = token`, `_ = token`},
-		}, "internal/front/undo"},
+		}, "internal/front/undo:TestSeeds/once"},
 		{"secret-acl-within-txn", "an old value has the ACL that its transaction has set", []edit{
 			{"fsm/replaced.go", `r.ACL = before.aclOf(r.Path, old)`, ``},
 		}, "internal/cluster/journal"},
