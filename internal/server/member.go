@@ -164,6 +164,7 @@ func (s *server) open(spec Member) (*running, error) {
 	}
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
 	r.frontend = c.Guard.Frontend()
+	r.frontend.ReportLeaks(spec.conditions)
 	for _, option := range s.Options.BeyondBudget() {
 		r.frontend.Exempt(option)
 	}

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"runtime/debug"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -24,7 +26,13 @@ func (s *server) limitMemory() (undo func()) {
 	}
 	if !s.Development {
 		attrs := []any{"memory", phrase.Mebibytes(limit.Bytes), "from", limit.Source}
-		s.Log.Info("memory budget", append(attrs, budget.Of(limit.Bytes).Attrs()...)...)
+		b := budget.Of(limit.Bytes)
+		b.Data = cmp.Or(s.Options.MaxData, b.Data)
+		s.Log.Info("memory budget", append(attrs, b.Attrs()...)...)
+	}
+	if chosen := debug.SetMemoryLimit(-1); chosen != budget.Unknown && chosen > limit.Bytes {
+		s.Log.Warn("GOMEMLIMIT is above the member's memory, and doesn't apply; remove it", "GOMEMLIMIT", phrase.Mebibytes(chosen),
+			"memory", phrase.Mebibytes(limit.Bytes), "from", limit.Source)
 	}
 	// From the enforced limit: a lower GOMEMLIMIT is a limit for the collector already.
 	undoCeiling := memory.SetCeiling(budget.Of(memory.Enforced().Bytes).CollectorLimit())

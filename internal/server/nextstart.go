@@ -126,7 +126,7 @@ func (n *nextStart) faults(status *op.Status) faults {
 
 // checkLoadable returns an error if a restart needs more memory than there is. The default of max-data prevents that.
 func checkLoadable(data, memory int64) error {
-	if most := budget.Of(memory).MostData(); data > most {
+	if most := budget.Of(memory).CollectorLimit(); data > most {
 		return fmt.Errorf("the data takes %s, but %s of memory hold only about %s; delete data or add memory",
 			phrase.Mebibytes(data), phrase.Mebibytes(memory), phrase.Mebibytes(most))
 	}

@@ -16,7 +16,7 @@ func stateLines(r *health.Report) (all []string) {
 		all = append(all, fmt.Sprintf("state version %d%s", s.Version, nextVersion(r)))
 	}
 	if s.MemoryLimit != 0 {
-		all = append(all, fmt.Sprintf("data: %s of the %s that there is memory for", phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit)))
+		all = append(all, fmt.Sprintf("data: %s; it may grow to %s", phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit)))
 	}
 	if s.Standby != nil {
 		all = append(all, standbyLines(s.Standby)...)

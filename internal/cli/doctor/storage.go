@@ -47,8 +47,11 @@ func memory(c *Cluster) []health.Finding {
 	if s.MemoryLimit == 0 {
 		return nil
 	}
-	var lowest []string
+	var lowest, usedUp []string
 	for _, m := range c.Members {
+		if c.has(m.Name, condition.MemoryUsedUp) {
+			usedUp = append(usedUp, m.Name)
+		}
 		growth = max(growth, m.MemoryGrowth)
 		if m.MaxData == s.MemoryLimit {
 			lowest = append(lowest, m.Name)
@@ -67,6 +70,10 @@ func memory(c *Cluster) []health.Finding {
 		f.Severity = health.CriticalIf(urgent || f.Severity == condition.Critical)
 		f.Problem = fmt.Sprintf("the data takes %d%% of max-data (%s), and writes are refused at 100%%%s", s.MemoryUsed*100/s.MemoryLimit, limit, when)
 		f.Steps = []health.Step{find, c.restartAll("or add memory and raise max-data")}
+		if len(usedUp) > 0 { // the limit is then the size of the data, whatever max-data is
+			f.Problem = fmt.Sprintf("the data takes %s, and can't grow, because the memory of %s is used up", size(s.MemoryUsed), strings.Join(usedUp, ", "))
+			f.Steps = []health.Step{find, c.restartAll("or add memory; if you have set max-data, lower it to a third of the memory")}
+		}
 	}
 	if c.amend(describe, condition.MemoryNearlyFull.ID, condition.MemoryFull.ID) || when == "" {
 		return nil

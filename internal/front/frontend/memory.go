@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // What clients make a member keep, in bytes. All of it counts in the pool Memory.
@@ -63,6 +64,13 @@ func (f *Frontend) Exempt(option string) {
 			p.Memory = nil
 			f.exempt = append(f.exempt, p)
 		}
+	}
+}
+
+// ReportLeaks raises a condition when a client is refused more of what it can keep for long. It must be called before the first use.
+func (f *Frontend) ReportLeaks(conditions *condition.List) {
+	for _, p := range []*Pool{f.Memory, f.Polls, f.Watches} {
+		p.Exceeded = func(cause string) { conditions.Raise(condition.ShareUsedUp, "", cause) }
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
 // small returns a Frontend with 8 MiB for connections and watches, and counts that are out of reach.
@@ -65,6 +66,15 @@ func TestLeakEndsAtMemory(t *testing.T) {
 		if used := f.Memory.Usage().Used; used != HTTPConnBytes || p.Usage().Used != 0 {
 			t.Errorf("%s: %d bytes and %d units are left, want only the connection", p.Name, used, p.Usage().Used)
 		}
+	}
+}
+
+func TestLeakIsACondition(t *testing.T) {
+	f, conditions := small(), condition.NewList(slog.New(slog.DiscardHandler))
+	f.ReportLeaks(conditions)
+	_, err := leak(f.Polls, 0)
+	if got := conditions.Current(); len(got) != 1 || !strings.Contains(err.Error(), got[0].Cause) {
+		t.Errorf("after %v, the conditions are %v; want one with that cause", err, got)
 	}
 }
 

@@ -28,8 +28,9 @@ type Pool struct {
 	Memory    *Pool
 	UnitBytes int64
 
-	Logger  *slog.Logger
-	Refused func() // counts a refusal; may be nil
+	Logger   *slog.Logger
+	Refused  func()             // counts a refusal; may be nil
+	Exceeded func(cause string) // is called at most once a minute, if a client is refused for its own use; may be nil
 
 	mu     sync.Mutex
 	used   int64
@@ -198,6 +199,9 @@ func (p *Pool) refuse(c Client, n int64) error {
 		e.Detail += " (option " + option + ")"
 	case p.Advice != "":
 		e.Detail += "; " + p.Advice
+	}
+	if log && p.Exceeded != nil {
+		p.Exceeded(e.Detail)
 	}
 	return &Refusal{Err: e, OwnUse: own}
 }

@@ -265,7 +265,12 @@ var (
 	WatchesRefused = define(Kind{
 		ID: "watches-refused", Name: "watches", Severity: Warning, Lasts: 10 * time.Minute,
 		Problem: "a ZooKeeper client was disconnected because it had too many watches (--max-subscriptions), and may have missed changes",
-		Repair:  WatchesNearlyFull.Repair + "; the log names the client",
+		Repair:  "stop the client if it leaks watches; otherwise " + WatchesNearlyFull.Repair,
+	})
+	ShareUsedUp = define(Kind{
+		ID: "watches-share", Name: "watches", Severity: Warning, Lasts: 10 * time.Minute,
+		Problem: "a client was refused a connection, a watch, an event stream or a waiting request, because it has too many",
+		Repair:  "stop the client if it leaks them; otherwise add memory, raise the option that the cause names, or spread the clients over more members",
 	})
 	ZooKeeperLimitStrikes = define(Kind{
 		Name: "zookeeper-limit", Severity: Warning, Lasts: 5 * time.Minute, Problem: "ZooKeeper's clients keep meeting a limit",

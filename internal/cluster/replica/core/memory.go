@@ -25,8 +25,8 @@ type memory struct {
 	raised *condition.Kind // by the last report; may be nil
 
 	use          MemoryUse
-	usedUp       bool // own is below Config.MaxData because of use
-	holdsUpgrade bool // by the last report
+	usedUp       bool   // own is below Config.MaxData because of use
+	holdsUpgrade string // the cause in the last report; "" if the version may rise
 }
 
 // MemoryUse is a measurement of the member's process.
@@ -131,6 +131,9 @@ func (m *memory) report() {
 // why explains why writes are refused, and what to do.
 func (m *memory) why() string {
 	size, name := phrase.Mebibytes(m.c.machine.Size()), m.c.Name(m.lowest)
+	if next, _ := m.c.machine.Memory(); m.upgradeFills() { // the rest of the refusal has the new count
+		size += " by the old count (" + phrase.Mebibytes(next) + " in memory)"
+	}
 	switch {
 	case m.lowest != m.c.cfg.Self: // its frame has no reason
 		return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data, or less while its memory is used up): "+
@@ -158,11 +161,14 @@ func (m *memory) nextCount() string {
 
 func (m *memory) reportUpgrade() {
 	was := m.holdsUpgrade
-	m.holdsUpgrade = m.upgradeFills()
+	m.holdsUpgrade = ""
+	if m.upgradeFills() {
+		m.holdsUpgrade = m.nextCount()
+	}
 	switch {
 	case m.holdsUpgrade == was:
-	case m.holdsUpgrade:
-		m.c.cfg.Raise(condition.MemoryHoldsUpgrade, "", m.nextCount())
+	case m.holdsUpgrade != "":
+		m.c.cfg.Raise(condition.MemoryHoldsUpgrade, "", m.holdsUpgrade)
 	default:
 		m.c.cfg.Clear(condition.MemoryHoldsUpgrade, "")
 	}

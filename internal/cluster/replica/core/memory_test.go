@@ -72,6 +72,13 @@ func TestUpgradeDoesNotFill(t *testing.T) {
 	if _, in := core.upgrade.next(); in >= 0 {
 		t.Errorf("the status announces the version in %v", in)
 	}
+	before := core.memory.holdsUpgrade
+	c.do(1, &op.Create{Path: "/more", Data: make([]byte, 100_000)})
+	c.ticks(1)
+	if core.memory.holdsUpgrade == before {
+		t.Errorf("the data has grown, but the condition still says: %s", before)
+	}
+	c.do(1, &op.Delete{Path: "/more", If: op.Always})
 	for i := range 20 {
 		c.do(1, &op.Delete{Path: path(i), If: op.Always})
 	}
