@@ -88,7 +88,7 @@ func TestDebug(t *testing.T) {
 	}
 	files, dir := unpackReport(t, string(archive)), strings.ReplaceAll(address, ":", "_")+"/"
 	for name, want := range map[string]string{
-		"status.json": "healthy", "doctor.json": "account shop expires", "client.txt": "coord", dir + "version.json": "revision",
+		"status.json": "healthy", "doctor.json": "no member writes backups", "client.txt": "coord", dir + "version.json": "revision",
 		dir + "status.json": "digest", dir + "config.json": `"super"`, dir + "vitals.json": "syncs", dir + "metrics.txt": "coord_ready 1",
 		dir + "log.txt": "msg=starting", dir + "goroutines.txt": "(*Member).Run", dir + "heap.pprof": "inuse_space", dir + "cpu.pprof": "cpu",
 	} {
