@@ -44,9 +44,6 @@ func newKubectl(t *testing.T) *kubectl {
 
 func (k *kubectl) set() *manifest { return k.all["StatefulSet/coord"] }
 
-// list returns COORD_CLUSTER of the members.
-func (k *kubectl) list() string { return k.all["ConfigMap/coord-cluster"].Data["COORD_CLUSTER"] }
-
 // commandsOf returns the commands below a heading of the page, up to the next heading, without "kubectl -n coord". What the page
 // of the plain manifests lacks is on that of the chart.
 func commandsOf(t *testing.T, heading string) (lines []string) {
