@@ -168,5 +168,5 @@ func (s *stopAsker) ask(ctx context.Context) (*health.StopVerdict, error) {
 func (s *stopAsker) send(ctx context.Context, request health.StopRequest) (*health.StopVerdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, oneLook)
 	defer cancel()
-	return command.AskMember(ctx, s.a.Globals, s.a.Endpoints[0], spec.MayStop, &request)
+	return command.AskMember(ctx, s.a.Globals, s.a.Endpoints[0], spec.MayStopWith, &request)
 }
