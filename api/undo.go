@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
@@ -80,10 +81,8 @@ type pacedConn struct{ *conn }
 func (x pacedConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	c := x.c
 	for x.wrote != 0 && c.s.guard.Throttle(&c.who) != nil { // the request itself has paid for the first
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if err := wakeup.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return nil, err
 		}
 	}
 	c.s.guard.Charge(&c.who, access.Writes(o))

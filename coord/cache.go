@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -161,7 +162,7 @@ func (c *Cache) Err() error {
 func (c *Cache) OnStale(f func(reason error)) {
 	c.tasks.Go(func() {
 		var last error
-		for pauseFor(c.ctx, cachePause) == nil {
+		for wakeup.Sleep(c.ctx, cachePause) == nil {
 			why := c.staleness()
 			if c.ctx.Err() == nil && ((why == nil) != (last == nil) || codeOf(why) != codeOf(last)) {
 				f(why)
@@ -215,7 +216,7 @@ func (c *Cache) run(s *subscription) {
 			c.mu.Lock()
 			c.err = err
 			c.mu.Unlock()
-			_ = pauseFor(c.ctx, cachePause)
+			_ = wakeup.Sleep(c.ctx, cachePause)
 		}
 		if c.ctx.Err() != nil {
 			return

@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/dialing"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
@@ -92,12 +93,7 @@ func newEngine(values context.Context, cfg *config, open *frame.Open) *engine {
 	return e
 }
 
-func (e *engine) signal() {
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
-}
+func (e *engine) signal() { wakeup.Signal(e.wake) }
 
 // run keeps a connection as long as one is wanted.
 func (e *engine) run() {
@@ -131,7 +127,7 @@ func (e *engine) connect() transport {
 	better := e.better
 	e.better = ""
 	e.mu.Unlock()
-	if failures > 0 && !e.sleep(backoff(failures, e.maxPause(), e.cfg.float)) {
+	if failures > 0 && wakeup.Sleep(e.life, backoff(failures, e.maxPause(), e.cfg.float)) != nil {
 		return nil
 	}
 	var errs []error
@@ -238,17 +234,6 @@ func (e *engine) maxPause() time.Duration {
 		return backoffCap
 	}
 	return max(time.Until(e.lease.until)/8, backoffBase)
-}
-
-func (e *engine) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-e.life.Done():
-		return false
-	}
 }
 
 // dial connects to one address. The connection calls alive whenever it has received bytes.

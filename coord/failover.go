@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
@@ -121,7 +122,7 @@ func (c *Client) failOver(
 		}
 		pause := max(seen.pause, backoff(round, requestPause, c.cfg.float))
 		deadline, _ := ctx.Deadline()
-		if (bounded && ((round == refusedRounds && seen.unconnected()) || time.Until(deadline) < pause)) || pauseFor(ctx, pause) != nil {
+		if (bounded && ((round == refusedRounds && seen.unconnected()) || time.Until(deadline) < pause)) || wakeup.Sleep(ctx, pause) != nil {
 			return nil, seen.conclude(ctx, r)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 )
 
@@ -34,7 +35,7 @@ func (e *engine) farewell(ctx context.Context) {
 				return
 			}
 		}
-		if pauseFor(ctx, backoff(failures, backoffCap, e.cfg.float)) != nil {
+		if wakeup.Sleep(ctx, backoff(failures, backoffCap, e.cfg.float)) != nil {
 			return
 		}
 	}

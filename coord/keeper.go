@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/coord/internal/background"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -78,7 +79,7 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 			gap = err
 			k.report(gap)
 		}
-		ended := pauseFor(ctx, backoff(failures, backoffCap, k.c.cfg.float))
+		ended := wakeup.Sleep(ctx, backoff(failures, backoffCap, k.c.cfg.float))
 		if ended != nil && s == nil && errors.Is(err, ended) {
 			return err // it also says why no session was opened
 		}

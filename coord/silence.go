@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // A member whose machine has frozen closes no connection, and looks like a slow one. A short timeout would drop both. So the
@@ -139,7 +141,7 @@ func (e *engine) scout(ctx context.Context, l transport) {
 			break
 		}
 	}
-	if better == "" || pauseFor(ctx, scoutDelay) != nil { // after a pause of this process, both responses arrive together
+	if better == "" || wakeup.Sleep(ctx, scoutDelay) != nil { // after a pause of this process, both responses arrive together
 		return
 	}
 	e.mu.Lock()

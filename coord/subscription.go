@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -147,12 +148,7 @@ func (s *subscription) fail(err error) {
 	s.signal()
 }
 
-func (s *subscription) signal() {
-	select {
-	case s.ready <- struct{}{}:
-	default:
-	}
-}
+func (s *subscription) signal() { wakeup.Signal(s.ready) }
 
 // next waits for the next item. The error is the context's error, or the reason why the watch has ended.
 func (s *subscription) next(ctx context.Context) (item, error) {

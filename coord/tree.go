@@ -6,8 +6,8 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -206,20 +206,9 @@ func (t tree) Update(
 		if !errors.Is(err, ErrBadVersion) {
 			return n, err
 		}
-		if err := pauseFor(ctx, backoff(failures, backoffCap, t.e.cfg.float)); err != nil {
+		if err := wakeup.Sleep(ctx, backoff(failures, backoffCap, t.e.cfg.float)); err != nil {
 			return nil, interrupt(path, false, err, nil)
 		}
-	}
-}
-
-func pauseFor(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/following"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
@@ -350,10 +351,7 @@ func (v *Value[T]) recover(err error) {
 	if !errors.Is(err, coord.ErrClusterChanged) {
 		v.fail(fmt.Errorf("config: couldn't read %s: %w", v.name, err))
 	}
-	select {
-	case <-time.After(min(v.every, time.Second)): // the cause of the error is likely to last for a while
-	case <-v.ctx.Done():
-	}
+	wakeup.Sleep(v.ctx, min(v.every, time.Second)) // the cause of the error is likely to last for a while
 }
 
 // renew publishes the time of the last confirmation. An error of a read is over then.

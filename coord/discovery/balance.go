@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // ErrNoInstance is the error if a service has no usable instance.
@@ -67,10 +69,7 @@ func (b *Balancer) follow() {
 		if b.ctx.Err() != nil || b.c.Conn().Context().Err() != nil {
 			return
 		}
-		select {
-		case <-time.After(time.Second): // a cause such as a missing right may go away
-		case <-b.ctx.Done():
-		}
+		wakeup.Sleep(b.ctx, time.Second) // a cause such as a missing right may go away
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/follow"
@@ -300,10 +301,7 @@ func (r *Registration) oversee(s *coord.Session) {
 		} else if !logged && r.ctx.Err() == nil {
 			recipe.Log(conn).Warn("couldn't watch an instance, so its replacement may go unnoticed", "path", path, "error", err)
 		}
-		select {
-		case <-r.ctx.Done():
-		case <-time.After(s.TTL() / 2):
-		}
+		wakeup.Sleep(r.ctx, s.TTL()/2)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 )
@@ -24,12 +25,7 @@ func newOwnStatus(h health) *ownStatus {
 	return o
 }
 
-func (o *ownStatus) wakeWriter() {
-	select {
-	case o.dirty <- struct{}{}:
-	default:
-	}
-}
+func (o *ownStatus) wakeWriter() { wakeup.Signal(o.dirty) }
 
 // follow takes each status from a channel, which may be nil, until ctx ends or the channel is closed.
 func (o *ownStatus) follow(ctx context.Context, statuses <-chan Status) {

@@ -10,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/hold"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
@@ -104,10 +105,7 @@ func (w *worker) work(ctx context.Context, s *coord.Session, ready func()) error
 		return err
 	}
 	_ = s.Close(ctx) // Run begins again, and the next session ends this one if necessary
-	select {
-	case <-time.After(restartPause):
-	case <-ctx.Done():
-	}
+	wakeup.Sleep(ctx, restartPause)
 	return err
 }
 

@@ -12,6 +12,7 @@
 //	suggest    finds the name that a misspelt one may mean
 //	suspend    measures the time in which the machine sleeps
 //	userfile   reads files that users write, in the encodings that editors and other programs use
+//	wakeup     sleeps until a context ends, and wakes a goroutine without blocking
 //
 // This group may import no other package of coord.
 package base

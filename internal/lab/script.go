@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/lab/check"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 )
@@ -52,10 +53,7 @@ func (s *script) check(err error) {
 }
 
 func (s *script) sleep(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-s.ctx.Done():
-	}
+	wakeup.Sleep(s.ctx, d)
 	s.check(nil)
 }
 

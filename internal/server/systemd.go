@@ -7,6 +7,8 @@ import (
 	"os"
 	"strconv"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // Messages of sd_notify(3).
@@ -45,10 +47,8 @@ func feedWatchdog(ctx context.Context, log *slog.Logger, ping func(context.Conte
 		if err := notifySystemd(systemdAlive); err != nil {
 			log.Warn("couldn't reset the watchdog of systemd", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, interval) != nil {
 			return
-		case <-time.After(interval):
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/health"
@@ -138,12 +139,8 @@ func await(ctx context.Context, g *command.Globals, limit time.Duration) *health
 			return r
 		}
 		g.Progress("waiting until the cluster is healthy: %s", whyUnhealthy(r))
-		t := time.NewTimer(pollInterval)
-		select {
-		case <-ctx.Done():
-			t.Stop()
+		if wakeup.Sleep(ctx, pollInterval) != nil {
 			return r
-		case <-t.C:
 		}
 	}
 }

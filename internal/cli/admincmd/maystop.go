@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/turn"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
@@ -74,7 +75,7 @@ member doesn't run, or hasn't responded for 30 seconds.`,
 func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopRequest) (*health.StopVerdict, error) {
 	began := time.Now()
 	if ask.PreStop {
-		pause(ctx, serviceDelay)
+		wakeup.Sleep(ctx, serviceDelay)
 	}
 	asker := stopAsker{a: a, request: ask}
 	var last *health.StopVerdict
@@ -104,7 +105,7 @@ func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopReques
 				Code: command.ExitConflict, Err: fmt.Errorf("%s may not stop yet", last.Member), Why: command.OneLine(last.Reason), Next: afterNo(last),
 			}
 		}
-		pause(ctx, stopPoll/2+rand.N(stopPoll))
+		wakeup.Sleep(ctx, stopPoll/2+rand.N(stopPoll))
 	}
 }
 
@@ -126,13 +127,6 @@ func afterNo(v *health.StopVerdict) string {
 func mayPass(err error) bool {
 	f := endpoint.FailureOf(err)
 	return f == endpoint.Timeout || f == endpoint.Limit
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // stopAsker asks one member. It stands in for a member of release 0.5, whose route has no parameters.

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/op"
@@ -218,10 +219,8 @@ func (a *Invocation) WhileTaken(ctx context.Context, what string, ttl time.Durat
 	patience := ttl + ttl/5
 	a.Note("%s is there already; waiting up to %s for that to end", what, patience)
 	for end := time.Now().Add(patience); time.Now().Before(end); {
-		select {
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, min(patience/50, time.Second)) != nil {
 			return
-		case <-time.After(min(patience/50, time.Second)):
 		}
 		if !f() {
 			return

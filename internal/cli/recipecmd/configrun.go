@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
@@ -599,10 +600,7 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, c
 				s.a.Note("can't read the configuration of %s: %s; the last version stays in use", s.app, command.Reason(err))
 			}
 			reached = false
-			select {
-			case <-time.After(followPause):
-			case <-ctx.Done():
-			}
+			wakeup.Sleep(ctx, followPause)
 			continue
 		}
 		stale.Current()

@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/coord-kv/coord/coord/discovery"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/command"
 	algorithm "github.com/coord-kv/coord/internal/recipe/discovery"
 )
@@ -132,10 +132,7 @@ func (l *listedServices) follow(ctx context.Context, name string) {
 				l.update(ctx, name, all)
 			}
 		}
-		select {
-		case <-time.After(followPause):
-		case <-ctx.Done():
-		}
+		wakeup.Sleep(ctx, followPause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
@@ -141,10 +142,7 @@ line each time, and -o raw the leader's value.`,
 					return nil // interrupted
 				case !first && unavailable(err):
 					stale.Polling(err)
-					select {
-					case <-time.After(followPause):
-					case <-ctx.Done():
-					}
+					wakeup.Sleep(ctx, followPause)
 					continue
 				case err != nil:
 					return withNextStep(command.Failed(err, "watch election %q", args[0]), "coord elections ls", op.NoLock, op.NotHolder)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/op"
 )
@@ -62,10 +63,7 @@ func (j *Journal) Add(batch *op.Batch, changes []fsm.Replaced, s fsm.State) {
 	for q.bytes > q.limit+max(0, q.peak-q.state) && j.shed() {
 	}
 	if urgent || q.bytes >= wakeBytes {
-		select {
-		case q.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(q.wake)
 	}
 }
 

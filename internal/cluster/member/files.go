@@ -13,6 +13,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/watch"
@@ -52,7 +53,7 @@ func (m *Member) keepFiles(ctx, stop context.Context) error {
 	var verifying sync.WaitGroup
 	verifying.Go(func() { m.verifyFiles(running) })
 	wasLow, spaceDue := false, time.Now().Add(repairInterval)
-	for pause := repairPoll; sleep(running, pause); {
+	for pause := repairPoll; wakeup.Sleep(running, pause) == nil; {
 		pause = repairPoll
 		loss := m.repair()
 		if loss.Unwritable == nil && !time.Now().Before(spaceDue) {
@@ -93,12 +94,12 @@ func awaitsCheckpoint(loss storage.Loss) bool {
 
 // verifyFiles reads all files slowly, again and again, so that damage is found before a start or another member needs the file.
 func (m *Member) verifyFiles(ctx context.Context) {
-	for took := time.Duration(0); sleep(ctx, max(verifyPause, 10*took)); {
+	for took := time.Duration(0); wakeup.Sleep(ctx, max(verifyPause, 10*took)) == nil; {
 		began, owed := time.Now(), 0
 		_ = m.store.Verify(true, func(bytes int) error { // the error is that of ctx
 			owed += bytes
 			if owed >= verifyRate/32 {
-				sleep(ctx, time.Duration(owed)*time.Second/verifyRate)
+				wakeup.Sleep(ctx, time.Duration(owed)*time.Second/verifyRate)
 				owed = 0
 			}
 			return ctx.Err()
@@ -114,7 +115,7 @@ func (m *Member) repairBeforeStop(ctx context.Context) error {
 	repairing, cancel := context.WithTimeout(ctx, lastRepairTime)
 	defer cancel()
 	loss := m.repair()
-	for awaitsCheckpoint(loss) && sleep(repairing, repairPoll) {
+	for awaitsCheckpoint(loss) && wakeup.Sleep(repairing, repairPoll) == nil {
 		loss = m.repair()
 	}
 	if loss.Err != nil {
@@ -175,16 +176,6 @@ func (m *Member) keepSpace(wasLow bool) (low bool) {
 		m.log.Warn("deleted the older event history, because the disk is nearly full", "oldest", m.files.history.Oldest())
 	}
 	return lacking > 0
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // Append also reports a write for which the file system has no space. The replica repeats it, and doesn't know the cause.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
 )
@@ -32,10 +33,7 @@ func (m *Member) closeNewCluster(ctx context.Context, r *replica.Replica) {
 			}
 			m.closeError.Store(&err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(closePause):
-		}
+		wakeup.Sleep(ctx, closePause)
 	}
 }
 

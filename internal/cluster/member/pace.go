@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 )
 
@@ -37,10 +38,8 @@ var errStopping = errors.New("the member is stopping")
 func pace(ctx context.Context) func(func() Progress) error {
 	return func(now func() Progress) error {
 		for p := now(); p.Written > p.allowed(time.Since(p.Began)); p = now() {
-			select {
-			case <-ctx.Done():
+			if wakeup.Sleep(ctx, 5*time.Millisecond) != nil {
 				return errStopping
-			case <-time.After(5 * time.Millisecond):
 			}
 		}
 		return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -19,12 +20,7 @@ const (
 	leaveDelay  = time.Second // for which a removed member still runs, so that a client that waits for the removal sees it
 )
 
-func (m *Member) membersChanged() {
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
-}
+func (m *Member) membersChanged() { wakeup.Signal(m.changed) }
 
 // followMembers keeps the peers of the network and of the manifest, and this member's address in the state, up to date. It returns
 // when ctx ends, or with an error when this member was removed.
@@ -43,10 +39,7 @@ func (m *Member) followMembers(ctx context.Context, r *replica.Replica) error {
 		}
 	}
 	m.removed.Store(true)
-	select {
-	case <-ctx.Done():
-	case <-time.After(leaveDelay):
-	}
+	wakeup.Sleep(ctx, leaveDelay)
 	return m.removedError()
 }
 

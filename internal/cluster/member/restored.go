@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -44,10 +45,7 @@ func (m *Member) foundRestored(ctx context.Context) error {
 		}
 		m.restoreWaits.Store(&waiting)
 		m.conditions.Raise(condition.Restored, "", waiting, "error", failures)
-		select {
-		case <-ctx.Done():
-		case <-time.After(200 * time.Millisecond):
-		}
+		wakeup.Sleep(ctx, 200*time.Millisecond)
 	}
 }
 

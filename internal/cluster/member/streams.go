@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -30,7 +31,7 @@ func (m *Member) Queued() bool { return m.network.Queued(peer.Bulk) }
 func (m *Member) SendSnapshot(ctx context.Context, msg replica.Message) error {
 	err := m.sendSnapshot(ctx, msg)
 	if _, refused := errors.AsType[*peer.RefusedError](err); refused || errors.Is(err, storage.ErrLost) {
-		sleep(ctx, snapshotPause) // Raft would try again with the next heartbeat
+		wakeup.Sleep(ctx, snapshotPause) // Raft would try again with the next heartbeat
 	}
 	return err
 }

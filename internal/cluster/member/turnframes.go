@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
@@ -46,7 +47,7 @@ func (m *Member) exchangesNotices(version uint32) bool {
 
 // sendNotices repeats this member's notice until ctx ends, for members that have lost it or have just started.
 func (m *Member) sendNotices(ctx context.Context, r *replica.Replica) error {
-	for sleep(ctx, m.noticeInterval()) {
+	for wakeup.Sleep(ctx, m.noticeInterval()) == nil {
 		s := r.Status()
 		m.announceTo(&s, 0)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -135,7 +136,7 @@ func (b *bootstrap) ask(ctx context.Context, m Member) {
 		case b.results <- meetResult{name: m.Name, answer: answer, err: err}:
 		case <-ctx.Done():
 		}
-		pause(ctx, every)
+		wakeup.Sleep(ctx, every)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -60,7 +61,7 @@ func (p *peer) probe(ctx context.Context) {
 	failing := condition.Slot{List: cfg.Conditions}
 	defer failing.Clear()
 	next, tested := time.Now().Add(probeInterval), cfg.TLS.version()
-	for pause(ctx, cfg.PingInterval); ctx.Err() == nil; pause(ctx, cfg.PingInterval) {
+	for wakeup.Sleep(ctx, cfg.PingInterval) == nil && ctx.Err() == nil {
 		if !p.complete() {
 			failing.Clear()
 			continue

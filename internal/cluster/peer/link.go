@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -35,7 +36,7 @@ func (p *peer) watchLink(ctx context.Context) {
 	urgent, bulk := p.out[Urgent], p.out[Bulk]
 	var long int
 	var nextTest time.Time
-	for pause(ctx, cfg.PingInterval); ctx.Err() == nil; pause(ctx, cfg.PingInterval) {
+	for wakeup.Sleep(ctx, cfg.PingInterval) == nil && ctx.Err() == nil {
 		if !urgent.flows() { // p.missing will say more
 			long = 0
 			fault.Clear()

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -100,7 +101,7 @@ func (n *Network) setPeers(old *cluster, addrs Addrs) {
 			p.drop()
 		}
 	}
-	signal(n.changed)
+	wakeup.Signal(n.changed)
 }
 
 // Serve accepts connections from other members until ctx ends, and then returns nil. It closes ln and the accepted
@@ -124,7 +125,7 @@ func (n *Network) Serve(ctx context.Context, ln net.Listener) error {
 			return fmt.Errorf("couldn't accept connections from other members: %w", err)
 		case err != nil: // usually no free file descriptors, which is temporary
 			n.cfg.Conditions.Set(condition.PeerPort, "", err)
-			pause(ctx, time.Second)
+			wakeup.Sleep(ctx, time.Second)
 		default:
 			conns.Go(func() { n.admit(ctx, conn) })
 		}
@@ -226,16 +227,6 @@ func (n *Network) Stats() Stats {
 		return 1
 	})
 	return s
-}
-
-// pause waits for d or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }
 
 // rareLog limits log entries that other members or strangers can cause: it allows the first few, and then one in each

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/socket"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // outgoing keeps one stream to a peer, and reconnects when it breaks.
@@ -80,7 +81,7 @@ func (o *outgoing) wait(ctx context.Context, lasted time.Duration) {
 		o.backoff = 0
 	}
 	o.backoff = min(max(low, 2*o.backoff), high)
-	pause(ctx, jitter(low))
+	wakeup.Sleep(ctx, jitter(low))
 	t := time.NewTimer(jitter(o.backoff - low))
 	defer t.Stop()
 	select {
@@ -192,7 +193,7 @@ func (o *outgoing) send(f Frame) bool {
 	s.wire.sent.Add(uint64(len(all) - len(rest)))
 	if len(rest) > 0 {
 		s.buffer.Write(rest) // it fits
-		signal(o.queue.ready)
+		wakeup.Signal(o.queue.ready)
 	}
 	return true
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/coord-kv/coord/internal/base/iolock"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -110,7 +111,7 @@ func (p *peer) run(ctx context.Context) {
 // has joined or moved, or it may have closed the streams because this one was removed.
 func (p *peer) introduce(ctx context.Context) {
 	cfg := &p.net.cfg
-	for pause(ctx, jitter(cfg.PingInterval)); ctx.Err() == nil; pause(ctx, jitter(cfg.PingInterval)) {
+	for wakeup.Sleep(ctx, jitter(cfg.PingInterval)) == nil && ctx.Err() == nil {
 		if p.complete() {
 			continue
 		}
@@ -125,7 +126,7 @@ func (p *peer) introduce(ctx context.Context) {
 // wake shortens the pause before the next attempts to connect.
 func (p *peer) wake() {
 	for _, class := range classes {
-		signal(p.out[class].wake)
+		wakeup.Signal(p.out[class].wake)
 	}
 }
 

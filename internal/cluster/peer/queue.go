@@ -3,6 +3,8 @@ package peer
 import (
 	"slices"
 	"sync"
+
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // queue has the frames of an outgoing stream that Send has accepted. It is closed while there is no connection.
@@ -33,7 +35,7 @@ func (q *queue) push(f Frame) bool {
 	q.bytes += size
 	q.count++
 	if len(q.frames) == 1 {
-		signal(q.ready)
+		wakeup.Signal(q.ready)
 	}
 	return true
 }
@@ -92,12 +94,4 @@ func (q *queue) stop() int {
 	q.bytes = 0
 	q.count = 0
 	return lost
-}
-
-// signal puts a token into a channel with capacity one.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // simnet is a network in memory for testing/synctest. Its connections can be cut, frozen and slow.
@@ -51,7 +52,7 @@ func (s *simnet) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	resolve := s.resolve
 	s.mu.Unlock()
 	if resolve > 0 {
-		pause(ctx, resolve)
+		wakeup.Sleep(ctx, resolve)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}

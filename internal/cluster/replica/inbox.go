@@ -3,6 +3,8 @@ package replica
 import (
 	"sync"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // maxInbox is the maximum number of inputs that wait for the driver. After that, requests of clients are refused.
@@ -81,12 +83,7 @@ func (b *inbox) setCore(inRound, held bool) {
 }
 
 // signal wakes the loop.
-func (b *inbox) signal() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
-}
+func (b *inbox) signal() { wakeup.Signal(b.wake) }
 
 // take returns all inputs. The slice is valid until the next take.
 func (b *inbox) take() []any {

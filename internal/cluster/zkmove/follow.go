@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -71,9 +72,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		case f.standby.State == op.StandbyOpening:
 			wait = openingInterval
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, wait) != nil {
 			if f.report.Fenced {
 				f.Note("ZooKeeper can't start on %s; run this command again, which removes the fence unless the cluster has opened", f.Voter.Logs)
 			}

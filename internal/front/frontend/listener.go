@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/socket"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // Listener accepts the connections of clients that may have one more. It closes the others at once instead of leaving them in
@@ -114,10 +115,7 @@ func (l *Listener) enqueue(c *Conn) bool {
 // serveLine passes one connection in each turn, until the line is empty. After Close, passNow closes them all without a pause.
 func (l *Listener) serveLine(client Client, q *line, wait time.Duration) {
 	for {
-		select {
-		case <-time.After(wait):
-		case <-l.open.Done():
-		}
+		wakeup.Sleep(l.open, wait)
 		l.mu.Lock()
 		c := q.next(hungUp, l.Conns.Rate)
 		last := q.empty()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
@@ -186,10 +187,7 @@ func (c *conn) runRecipe(ctx context.Context, x *recipeConn, k *recipeRequest) {
 			return
 		}
 		c.s.log.Debug("couldn't find out whether a lock is held", "connection", c.who().Request.String(), "error", err)
-		select { // assume that the lock is still held, and retry
-		case <-time.After(time.Second):
-		case <-x.wait.Done():
-		}
+		wakeup.Sleep(x.wait, time.Second) // assume that the lock is still held, and retry
 	}
 }
 

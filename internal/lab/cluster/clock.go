@@ -1,9 +1,9 @@
 package cluster
 
 import (
-	"context"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
 )
@@ -39,7 +39,7 @@ func (p *process) now() (now replica.Clock) {
 
 // tick sends ticks at the speed of the member's clock. They drive elections and the expiry of sessions.
 func (p *process) tick(ticks chan<- time.Time) {
-	for sleep(p.ctx, p.tickLength()) {
+	for wakeup.Sleep(p.ctx, p.tickLength()) == nil {
 		select {
 		case ticks <- time.Now():
 		default:
@@ -54,14 +54,4 @@ func (p *process) tickLength() time.Duration {
 		return replica.DefaultTick / 8 // shortens the wait for the first election
 	}
 	return time.Duration(float64(replica.DefaultTick) / p.clock.speed)
-}
-
-// sleep returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

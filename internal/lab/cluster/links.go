@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 )
@@ -112,7 +113,7 @@ func (l *links) deliver(queue <-chan queued) {
 			return
 		case q := <-queue:
 			for d := l.delay(q); d > 0; d = l.delay(q) {
-				if !sleep(l.p.ctx, min(d, replica.DefaultTick)) { // the link may be repaired meanwhile
+				if wakeup.Sleep(l.p.ctx, min(d, replica.DefaultTick)) != nil { // the link may be repaired meanwhile
 					return
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
@@ -124,10 +125,7 @@ func (p *process) intercept(o *replica.Options) {
 	o.Now = p.now
 	o.Ticks = ticks
 	o.Config.OnApply = func(op.Zxid) {
-		select {
-		case p.applied <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(p.applied)
 	}
 }
 
