@@ -144,32 +144,26 @@ func DefaultLimits() Limits {
 	}
 }
 
-func orDefault[T int | int64 | time.Duration](v *T, def T) {
-	if *v == 0 {
-		*v = def
-	}
-}
-
 func (l Limits) withDefaults() Limits {
 	d := DefaultLimits()
-	orDefault(&l.Conns, d.Conns)
-	orDefault(&l.Requests, d.Requests)
-	orDefault(&l.Watches, d.Watches)
-	orDefault(&l.BodyBytes, d.BodyBytes)
-	orDefault(&l.AnswerBytes, d.AnswerBytes)
-	orDefault(&l.ConnRate, d.ConnRate)
-	orDefault(&l.ConnRequests, d.ConnRequests)
-	orDefault(&l.ConnWatches, d.ConnWatches)
-	orDefault(&l.Subscriptions, d.Subscriptions)
-	orDefault(&l.PipelinedRequests, d.PipelinedRequests)
-	orDefault(&l.HeaderBytes, d.HeaderBytes)
-	orDefault(&l.HeaderTimeout, d.HeaderTimeout)
-	orDefault(&l.BodyTimeout, d.BodyTimeout)
-	orDefault(&l.IdleTimeout, d.IdleTimeout)
-	orDefault(&l.RequestTimeout, d.RequestTimeout)
-	orDefault(&l.WriteTimeout, d.WriteTimeout)
-	orDefault(&l.PollMax, d.PollMax)
-	orDefault(&l.Bookmark, d.Bookmark)
-	orDefault(&l.DrainTimeout, d.DrainTimeout)
+	l.Conns = cmp.Or(l.Conns, d.Conns)
+	l.Requests = cmp.Or(l.Requests, d.Requests)
+	l.Watches = cmp.Or(l.Watches, d.Watches)
+	l.BodyBytes = cmp.Or(l.BodyBytes, d.BodyBytes)
+	l.AnswerBytes = cmp.Or(l.AnswerBytes, d.AnswerBytes)
+	l.ConnRate = cmp.Or(l.ConnRate, d.ConnRate)
+	l.ConnRequests = cmp.Or(l.ConnRequests, d.ConnRequests)
+	l.ConnWatches = cmp.Or(l.ConnWatches, d.ConnWatches)
+	l.Subscriptions = cmp.Or(l.Subscriptions, d.Subscriptions)
+	l.PipelinedRequests = cmp.Or(l.PipelinedRequests, d.PipelinedRequests)
+	l.HeaderBytes = cmp.Or(l.HeaderBytes, d.HeaderBytes)
+	l.HeaderTimeout = cmp.Or(l.HeaderTimeout, d.HeaderTimeout)
+	l.BodyTimeout = cmp.Or(l.BodyTimeout, d.BodyTimeout)
+	l.IdleTimeout = cmp.Or(l.IdleTimeout, d.IdleTimeout)
+	l.RequestTimeout = cmp.Or(l.RequestTimeout, d.RequestTimeout)
+	l.WriteTimeout = cmp.Or(l.WriteTimeout, d.WriteTimeout)
+	l.PollMax = cmp.Or(l.PollMax, d.PollMax)
+	l.Bookmark = cmp.Or(l.Bookmark, d.Bookmark)
+	l.DrainTimeout = cmp.Or(l.DrainTimeout, d.DrainTimeout)
 	return l
 }

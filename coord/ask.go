@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -35,9 +36,7 @@ func Ask[In, Out any](ctx context.Context, c *Client, r spec.Route[In, Out], in 
 func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []http.Header) (*Answer, error) {
 	q := newRequest(r, reflect.ValueOf(in).Elem())
 	for _, h := range headers {
-		for name, v := range h {
-			q.Header[name] = v
-		}
+		maps.Copy(q.Header, h)
 	}
 	if r.Headers.HasKey() && !r.ManualKey && q.Header.Get(idempotencyKey) == "" {
 		q.Header.Set(idempotencyKey, rand.Text())

@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/errcode"
@@ -385,7 +386,7 @@ func (p *pipeline) attached(w *frame.Welcome) {
 
 // detached handles the loss of the connection, with the reason why. Requests that can't be sent again safely fail.
 func (p *pipeline) detached(why error) {
-	for _, id := range sortedIDs(p.calls) {
+	for _, id := range slices.Sorted(maps.Keys(p.calls)) {
 		c := p.calls[id]
 		c.id = 0
 		switch {
@@ -401,7 +402,7 @@ func (p *pipeline) detached(why error) {
 	p.sent, p.refused = 0, false
 	// Their numbers are safe to reuse, because the next Welcome says where to continue.
 	p.ordered = slices.DeleteFunc(p.ordered, func(c *call) bool { return c.orphan })
-	for _, id := range sortedIDs(p.subs) {
+	for _, id := range slices.Sorted(maps.Keys(p.subs)) {
 		s := p.subs[id]
 		s.id = 0
 		s.detached()
@@ -411,19 +412,10 @@ func (p *pipeline) detached(why error) {
 	p.unwatch = nil
 }
 
-func sortedIDs[T any](m map[uint64]T) []uint64 {
-	ids := make([]uint64, 0, len(m))
-	for id := range m {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
-
 // end fails all requests and watches: the client or session has ended, or the endpoints belong to another cluster.
 func (p *pipeline) end(why error) {
 	all := slices.Concat(p.ordered, p.free)
-	for _, id := range sortedIDs(p.calls) {
+	for _, id := range slices.Sorted(maps.Keys(p.calls)) {
 		if c := p.calls[id]; !c.ordered && c != p.bye {
 			all = append(all, c)
 		}
@@ -431,7 +423,7 @@ func (p *pipeline) end(why error) {
 	for _, c := range all {
 		c.finish(answer{err: interrupt("", c.maybeLogged && c.read == nil, why, nil)})
 	}
-	for _, id := range sortedIDs(p.subs) {
+	for _, id := range slices.Sorted(maps.Keys(p.subs)) {
 		p.subs[id].fail(why)
 	}
 	for _, s := range p.waiting {

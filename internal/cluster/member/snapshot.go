@@ -1,10 +1,12 @@
 package member
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
 
@@ -75,16 +77,7 @@ func (d *Disk) OpenSnapshot(index uint64) (*Snapshot, error) {
 
 // historyUpTo returns the chunks in the manifest that end at a zxid and have no gap, oldest first.
 func (d *Disk) historyUpTo(zxid uint64) (run []storage.ChunkInfo) {
-	all := make([]storage.ChunkInfo, 0, len(d.stored))
-	for _, c := range d.stored {
-		all = append(all, c)
-	}
-	slices.SortFunc(all, func(a, b storage.ChunkInfo) int {
-		if a.Seq > b.Seq {
-			return -1
-		}
-		return 1
-	})
+	all := slices.SortedFunc(maps.Values(d.stored), func(a, b storage.ChunkInfo) int { return cmp.Compare(b.Seq, a.Seq) })
 	bytes := 0
 	for _, c := range all {
 		if c.Last != zxid || !d.Store.HasChunk(c.Seq) {

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,7 @@ func (c BootstrapConfig) validate() error {
 // Bootstrap is for a member whose directory has an id but no configuration. The Network must be serving during the
 // call, and continue to answer afterwards, because other members may still wait for this one.
 func Bootstrap(ctx context.Context, cfg BootstrapConfig) (Membership, error) {
-	setDefault(&cfg.Every, 200*time.Millisecond)
+	cfg.Every = cmp.Or(cfg.Every, 200*time.Millisecond)
 	if cfg.Dial == nil {
 		cfg.Dial = dialTCP
 	}

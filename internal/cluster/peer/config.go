@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,20 +164,20 @@ const (
 )
 
 func (c Config) withDefaults() Config {
-	setDefault(&c.Logger, slog.New(slog.DiscardHandler))
-	setDefault(&c.Conditions, condition.NewList(c.Logger))
-	setDefault(&c.MaxFrame, 18<<20) // for the largest request
-	setDefault(&c.UrgentQueue, QueueLimit{Bytes: 1 << 20, Frames: 4096})
-	setDefault(&c.BulkQueue, QueueLimit{Bytes: 48 << 20, Frames: 4096})
-	setDefault(&c.MaxSnapshot, 64<<30)
-	setDefault(&c.MaxPending, 256)
-	setDefault(&c.DialTimeout, 2*time.Second)
-	setDefault(&c.HandshakeTimeout, 5*time.Second)
-	setDefault(&c.WriteTimeout, 5*time.Second)
-	setDefault(&c.PingInterval, time.Second)
-	setDefault(&c.SilenceTimeout, 5*time.Second)
-	setDefault(&c.MinBackoff, 50*time.Millisecond)
-	setDefault(&c.MaxBackoff, 2*time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.Conditions = cmp.Or(c.Conditions, condition.NewList(c.Logger))
+	c.MaxFrame = cmp.Or(c.MaxFrame, 18<<20) // for the largest request
+	c.UrgentQueue = cmp.Or(c.UrgentQueue, QueueLimit{Bytes: 1 << 20, Frames: 4096})
+	c.BulkQueue = cmp.Or(c.BulkQueue, QueueLimit{Bytes: 48 << 20, Frames: 4096})
+	c.MaxSnapshot = cmp.Or(c.MaxSnapshot, 64<<30)
+	c.MaxPending = cmp.Or(c.MaxPending, 256)
+	c.DialTimeout = cmp.Or(c.DialTimeout, 2*time.Second)
+	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 5*time.Second)
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, 5*time.Second)
+	c.PingInterval = cmp.Or(c.PingInterval, time.Second)
+	c.SilenceTimeout = cmp.Or(c.SilenceTimeout, 5*time.Second)
+	c.MinBackoff = cmp.Or(c.MinBackoff, 50*time.Millisecond)
+	c.MaxBackoff = cmp.Or(c.MaxBackoff, 2*time.Second)
 	if c.Last == nil {
 		c.Last = func() uint64 { return 0 }
 	}
@@ -190,13 +191,6 @@ func (c Config) withDefaults() Config {
 		c.Dial = dialTCP
 	}
 	return c
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 func (c Config) validate() error {

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,7 +162,7 @@ const slowest = 2 * time.Minute
 // patient raises the timeouts, so that a slow machine doesn't exceed them.
 func patient(cfg Config) Config {
 	for _, d := range []*time.Duration{&cfg.DialTimeout, &cfg.HandshakeTimeout, &cfg.WriteTimeout, &cfg.SilenceTimeout} {
-		setDefault(d, time.Hour)
+		*d = cmp.Or(*d, time.Hour)
 	}
 	return cfg
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -220,12 +221,7 @@ func (n *Network) Stats() Stats {
 			s.Peers = append(s.Peers, p.stats())
 		}
 	}
-	slices.SortFunc(s.Peers, func(a, b PeerStats) int {
-		if a.ID < b.ID {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(s.Peers, func(a, b PeerStats) int { return cmp.Compare(a.ID, b.ID) })
 	return s
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -256,11 +257,7 @@ func (c *conn) endRecipesLocked(leaving bool) {
 	if c.recipes.conn == nil {
 		return
 	}
-	all := make([]*recipeRequest, 0, len(c.recipes.open))
-	for k := range c.recipes.open {
-		all = append(all, k)
-	}
-	slices.SortFunc(all, func(a, b *recipeRequest) int { return cmp.Compare(a.id, b.id) })
+	all := slices.SortedFunc(maps.Keys(c.recipes.open), func(a, b *recipeRequest) int { return cmp.Compare(a.id, b.id) })
 	for _, k := range all {
 		switch {
 		case k.held == nil:

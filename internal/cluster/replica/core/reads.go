@@ -2,6 +2,7 @@ package core
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -115,12 +116,7 @@ func (q *reads) leaderChanged() {
 	if q.round == nil {
 		return
 	}
-	live := q.round.reads[:0]
-	for _, r := range q.round.reads {
-		if !r.abandoned.Load() {
-			live = append(live, r)
-		}
-	}
+	live := slices.DeleteFunc(q.round.reads, func(r *Read) bool { return r.abandoned.Load() })
 	q.waiting = append(live, q.waiting...)
 	// With began reset, wantsProof asks the next leader on the next tick.
 	q.round, q.began = nil, 0
