@@ -59,7 +59,7 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// Reload reads the files again, for new connections. If they are invalid, it keeps the previous ones, and Check says why.
+// Reload reads the files again, for new connections. If they are invalid, it keeps the previous ones, and Open would say why.
 func (s *Store) Reload() {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
@@ -70,14 +70,6 @@ func (s *Store) Reload() {
 	if old := s.current.Load(); !b.cas.Equal(old.cas) || !slices.EqualFunc(b.chain, old.chain, (*x509.Certificate).Equal) {
 		s.use(b)
 	}
-}
-
-// Check returns the error that Open would return now.
-func (s *Store) Check() error {
-	if _, err := load(s.dir, s.member); err != nil {
-		return fmt.Errorf("couldn't reload the TLS files; the previous ones stay in use: %w", err)
-	}
-	return nil
 }
 
 // Version returns a number that grows whenever other files are loaded.

@@ -325,9 +325,6 @@ func randomID() uint64 {
 	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
-// ID returns the member's id.
-func (m *Member) ID() uint64 { return m.id }
-
 // Close closes the data directory of a member that doesn't run.
 func (m *Member) Close() error { return m.store.Close() }
 

@@ -178,7 +178,7 @@ func (w *testMember) command(t *testing.T, s *Server, d *datadriven.TestData) st
 func exchange(t testing.TB, s *Server, network string, m *dns.Msg) *dns.Msg {
 	t.Helper()
 	c := dns.Client{Net: network, UDPSize: dns.MaxMsgSize, Timeout: testTimeout}
-	r, _, err := c.Exchange(m, s.Addr().String())
+	r, _, err := c.Exchange(m, s.tcp.Addr().String())
 	if err != nil {
 		t.Fatalf("%s %s: %v", network, m.Question[0].String(), err)
 	}
@@ -282,7 +282,7 @@ func TestGoResolver(t *testing.T) {
 	w.register(t, discovery.Instance{Service: "web", ID: "b", Address: "2001:db8::7", Port: 8081})
 	s := serve(t, Config{Source: w})
 	r := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, s.Addr().String())
+		return new(net.Dialer).DialContext(ctx, network, s.tcp.Addr().String())
 	}}
 	_, srv, err := r.LookupSRV(t.Context(), "web", "tcp", "service.coord")
 	slices.SortFunc(srv, func(a, b *net.SRV) int { return int(a.Port) - int(b.Port) })

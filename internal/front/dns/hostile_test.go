@@ -120,7 +120,7 @@ func TestHostile(t *testing.T) {
 
 func dial(t testing.TB, s *Server, network string) net.Conn {
 	t.Helper()
-	c, err := net.Dial(network, s.Addr().String())
+	c, err := net.Dial(network, s.tcp.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func TestTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if _, err := Listen(s.Addr().String(), Config{Source: newWorld()}); err == nil {
+	if _, err := Listen(s.tcp.Addr().String(), Config{Source: newWorld()}); err == nil {
 		t.Error("two listen at one address")
 	}
 }
@@ -275,7 +275,7 @@ func FuzzQuery(f *testing.F) {
 		if req.Unpack(packet) != nil || req.Response || len(req.Question) > 1 {
 			return // the library and accept reject all of these
 		}
-		m := s.answer(t.Context(), req, s.Addr())
+		m := s.answer(t.Context(), req, s.tcp.Addr())
 		truncate(m, req, udp)
 		wire, err := m.Pack()
 		limit := dns.MaxMsgSize

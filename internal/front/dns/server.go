@@ -108,9 +108,6 @@ func openSockets(addr string) (net.Listener, net.PacketConn, error) {
 	return tcp, udp, nil
 }
 
-// Addr returns the address, which is the same for UDP and TCP.
-func (s *Server) Addr() net.Addr { return s.tcp.Addr() }
-
 // Close closes a server that isn't running.
 func (s *Server) Close() {
 	s.tcp.Close()

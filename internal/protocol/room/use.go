@@ -30,11 +30,6 @@ type Use struct {
 	RefusesWorkers bool // the limit is a quota, and the state version has no reserve for receipts yet
 }
 
-// InQueue reports whether a queue takes the room.
-func (u Use) InQueue() bool {
-	return u.Kind == Items || u.Kind == DelayedItems || u.Kind == FailedItems
-}
-
 // EndSessions and ExpireResponses are the next steps if sessions or stored responses take the room.
 const (
 	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions close --kill or coord leases revoke --kill"
