@@ -75,7 +75,7 @@ func TestReplace(t *testing.T) {
 	if got := n3.created(0, last); len(got) != 3*replica.CheckpointEvery {
 		t.Errorf("the new member has %d events", len(got))
 	}
-	c.until("n1 drops the old member", func() bool { return len(n1.network.Stats().Peers) == 2 })
+	c.until("n1 drops the old member", func() bool { return len(n1.network.Stats()) == 2 })
 	n3.halt()
 	n3.cfg.Disk = old
 	n3.start()

@@ -175,8 +175,8 @@ func (m *Member) describe(members []op.MemberStatus) {
 		s.Name = m.peers[s.ID].Name
 		s.PeerAddr, s.Snapshot = m.configuredAddr(s.Name), m.copies[s.ID]
 		s.Up = s.Self
-		if j := slices.IndexFunc(stats.Peers, func(p peer.PeerStats) bool { return p.ID == s.ID }); j >= 0 {
-			p := stats.Peers[j]
+		if j := slices.IndexFunc(stats, func(p peer.PeerStats) bool { return p.ID == s.ID }); j >= 0 {
+			p := stats[j]
 			s.Up = p.Up
 			s.RTT = p.RTT
 			s.Sent = p.SentBytes

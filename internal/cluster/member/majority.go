@@ -30,7 +30,7 @@ func (m *Member) AwaitIsolation(ctx context.Context) bool {
 
 func (m *Member) reachesMajority() bool {
 	voters := m.voters()
-	peers := m.network.Stats().Peers
+	peers := m.network.Stats()
 	reached := 0
 	for _, id := range voters {
 		if id == m.id || slices.ContainsFunc(peers, func(p peer.PeerStats) bool { return p.ID == id && p.Up }) {

@@ -149,10 +149,7 @@ func (g hello) encode() []byte {
 	for _, v := range []uint64{g.from.Cluster, g.from.Member, g.to, g.from.Boot, g.last} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
-	b = append(b, 0)
-	if g.logTruncated {
-		b[len(b)-1] = 1
-	}
+	b = append(b, boolByte(g.logTruncated))
 	return appendString(b, g.from.Name)
 }
 

@@ -195,34 +195,26 @@ func (n *Network) peer(id uint64) *peer {
 	return nil
 }
 
-// Stats are the current statistics of a Network.
-type Stats struct {
-	Peers   []PeerStats // by id
-	Refused uint64      // accepted connections that were closed before or during the handshake
-	Pending int         // accepted connections without a completed handshake
-}
-
 // PeerStats are the statistics of the connections to and from one member. The counters never decrease.
 type PeerStats struct {
 	ID            uint64
-	Up            bool   // a stream to or from it is open
-	Boot          uint64 // highest known boot number, 0 if none
+	Up            bool // a stream to or from it is open
 	SentBytes     uint64
 	ReceivedBytes uint64
 	Drops         uint64        // frames that Send refused, or that were queued when a stream broke
 	RTT           time.Duration // of the latest ping, 0 if none was answered yet
 }
 
-// Stats returns the current statistics.
-func (n *Network) Stats() Stats {
-	s := Stats{Refused: n.refused.Load(), Pending: n.pending.size()}
+// Stats returns the current statistics of the other members, sorted by id.
+func (n *Network) Stats() []PeerStats {
+	var all []PeerStats
 	if c := n.cluster.Load(); c != nil {
 		for _, p := range c.peers {
-			s.Peers = append(s.Peers, p.stats())
+			all = append(all, p.stats())
 		}
 	}
-	slices.SortFunc(s.Peers, func(a, b PeerStats) int { return cmp.Compare(a.ID, b.ID) })
-	return s
+	slices.SortFunc(all, func(a, b PeerStats) int { return cmp.Compare(a.ID, b.ID) })
+	return all
 }
 
 // rareLog limits log entries that other members or strangers can cause: it allows the first few, and then one in each

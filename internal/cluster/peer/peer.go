@@ -204,7 +204,6 @@ func (p *peer) stats() PeerStats {
 	return PeerStats{
 		ID:            p.id,
 		Up:            p.up.Load(),
-		Boot:          p.boot.Load(),
 		SentBytes:     p.sent.Load(),
 		ReceivedBytes: p.received.Load(),
 		Drops:         p.drops.Load(),

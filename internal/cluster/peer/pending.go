@@ -31,9 +31,3 @@ func (l *pendingConns) remove(conn net.Conn) {
 	defer l.mu.Unlock()
 	l.conns = slices.DeleteFunc(l.conns, func(c net.Conn) bool { return c == conn })
 }
-
-func (l *pendingConns) size() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.conns)
-}

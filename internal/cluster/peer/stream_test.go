@@ -178,7 +178,7 @@ func TestBrokenLinesLoseAndNeverRepeat(t *testing.T) {
 			t.Fatal("no stream after the last cut")
 		}
 		rec.await(t, "the last frame", func() bool { return rec.frames[len(rec.frames)-1].Kind == 2 })
-		arrived, drops := len(rec.received())-1, int(from.Stats().Peers[0].Drops)
+		arrived, drops := len(rec.received())-1, int(from.Stats()[0].Drops)
 		if sent < 1000 || arrived > sent || arrived < sent/2 {
 			t.Errorf("%d arrived of %d sent", arrived, sent)
 		}
@@ -224,7 +224,7 @@ func TestNewBootEndsTheOldFirst(t *testing.T) {
 		}
 		b.awaitEvent(t, "down 1", 1)
 		time.Sleep(time.Minute)
-		if slices.Contains(a.history()[up:], "up 2 boot 1") || a.Stats().Peers[0].Boot != 2 {
+		if slices.Contains(a.history()[up:], "up 2 boot 1") || a.peer(2).boot.Load() != 2 {
 			t.Errorf("the old process came back: %q", a.history())
 		}
 	})
@@ -406,7 +406,7 @@ func TestStreamsThatDontLastBackOff(t *testing.T) {
 			t.Errorf("dialled %d times in 10 seconds", n)
 		}
 		time.Sleep(10 * time.Second)
-		if !a.Stats().Peers[0].Up || !b.Stats().Peers[0].Up {
+		if !a.Stats()[0].Up || !b.Stats()[0].Up {
 			t.Error("they did not find each other again")
 		}
 	})
@@ -437,7 +437,7 @@ func TestSlowReceiverPaysAlone(t *testing.T) {
 		if taken < 40 || taken > 60 { // 4 MiB, and the content of two buffers and the connection
 			t.Errorf("%d frames of 100 KiB were taken", taken)
 		}
-		if drops := a.Stats().Peers[0].Drops; drops != uint64(1000-taken) {
+		if drops := a.Stats()[0].Drops; drops != uint64(1000-taken) {
 			t.Errorf("%d drops were counted of %d", drops, 1000-taken)
 		}
 		if !a.Send(2, Urgent, 2, []byte("heartbeat")) {
@@ -561,7 +561,7 @@ func TestSilenceEndsAWriteThatWaits(t *testing.T) {
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("it took %v", took)
 		}
-		if drops := a.Stats().Peers[0].Drops; drops != 3 {
+		if drops := a.Stats()[0].Drops; drops != 3 {
 			t.Errorf("%d drops were counted", drops)
 		}
 	})
@@ -633,7 +633,7 @@ func TestRoundTripsAreMeasured(t *testing.T) {
 		awaitUp(t, a, b)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		s := a.Stats().Peers[0]
+		s := a.Stats()[0]
 		if s.RTT != 2*time.Millisecond || observed != s.RTT {
 			t.Errorf("round trip %v, observed %v", s.RTT, observed)
 		}
@@ -658,7 +658,7 @@ func TestMembersOfDifferentClustersRefuseEachOther(t *testing.T) {
 		if err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%v", err)
 		}
-		if a.Stats().Refused == 0 {
+		if a.refused.Load() == 0 {
 			t.Error("no refusal was counted")
 		}
 	})
@@ -717,7 +717,7 @@ func TestStreamsBeforeThereIsACluster(t *testing.T) {
 		if err := n.Run(t.Context()); err == nil {
 			t.Error("ran without a cluster")
 		}
-		if n.Send(2, Urgent, 1, nil) || len(n.Stats().Peers) > 0 {
+		if n.Send(2, Urgent, 1, nil) || len(n.Stats()) > 0 {
 			t.Error("has peers without a cluster")
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -180,10 +180,9 @@ func TestStrangersAreRefused(t *testing.T) {
 		if events := h.history(); len(events) > 0 || len(h.received()) > 0 {
 			t.Errorf("a stranger was heard: %q", events)
 		}
-		s := h.Stats()
-		refused += uint64(s.Refused)
-		if s.Pending != 0 || s.Peers[0].Up {
-			t.Errorf("%+v", s)
+		refused += h.refused.Load()
+		if pending, up := h.pending.size(), h.Stats()[0].Up; pending != 0 || up {
+			t.Errorf("%d connections are pending, want 0; is the peer up? %t", pending, up)
 		}
 	}
 	if refused < 29 {
@@ -330,7 +329,7 @@ func TestFullLobbyLetsMembersIn(t *testing.T) {
 	if n := len(h.awaitFrames(t, 1)); n > complete(len(words)) {
 		t.Errorf("%d frames", n)
 	}
-	if n := h.Stats().Pending; n > 10 {
+	if n := h.pending.size(); n > 10 {
 		t.Errorf("%d connections are pending", n)
 	}
 	if _, err := silent[0].Read(make([]byte, 1)); err == nil {
@@ -387,4 +386,10 @@ func TestServeEndsWithItsListenerOrContext(t *testing.T) {
 	if _, err := conn.Read(make([]byte, 1)); err == nil {
 		t.Error("the connection is still open")
 	}
+}
+
+func (l *pendingConns) size() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.conns)
 }
