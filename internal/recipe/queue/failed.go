@@ -73,10 +73,7 @@ func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []b
 	for n := 0; is(err, op.NodeExists); n++ {
 		err = move(otherID(id, n))
 	}
-	if is(err, op.NoNode) || is(err, op.BadVersion) {
-		return lostClaim(q.item(id))
-	}
-	return err
+	return q.ended(id, err)
 }
 
 func (q *Queue) makeFailed(ctx context.Context) error {

@@ -2,7 +2,6 @@ package queue
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/coord-kv/coord/op"
@@ -53,7 +52,7 @@ func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
 			return Info{}, err
 		case n.Stat.Kind == op.TTL:
 			x.Delayed++
-		case n.Path != "":
+		default:
 			x.Claimed++
 		}
 	}
@@ -106,8 +105,8 @@ func (q *Queue) Items(ctx context.Context, p Page, o op.ReadOptions) (list []Ite
 			return nil, false, 0, err
 		}
 		if i, ok := place[op.Base(n.Path)]; ok {
-			list[i].setClaim(&n.Node)
-		} else if i, ok := pushed[n.Stat.Czxid]; ok && delaysPush(&n.Node) && list[i].Claim == 0 {
+			list[i].setClaim(&n)
+		} else if i, ok := pushed[n.Stat.Czxid]; ok && delaysPush(&n) && list[i].Claim == 0 {
 			list[i].Due = dueOf(&n.Stat)
 		}
 	}
@@ -154,31 +153,21 @@ func (q *Queue) Claimant(ctx context.Context, id string, claim op.Zxid, o op.Rea
 	return res.Stat.EphemeralOwner, nil
 }
 
-// child is a child of a directory, and the state that it was read from.
-type child struct {
-	op.Node
-	at op.Zxid
-}
-
-// children yields the children that r selects, with their stats. Before each page, it yields a child without a path, also
-// if the directory doesn't exist.
-func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) iter.Seq2[child, error] {
-	return func(yield func(child, error) bool) {
+// children yields the children that r selects, with their stats. A directory that doesn't exist has none.
+func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) iter.Seq2[op.Node, error] {
+	return func(yield func(op.Node, error) bool) {
 		for r.WithStat = true; ; {
 			res, err := q.conn.Read(ctx, new(r), o)
-			if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
-				res, err = &op.Result{Zxid: e.Zxid}, nil
-			}
-			if err != nil {
-				yield(child{}, err)
+			if is(err, op.NoNode) {
 				return
 			}
-			if !yield(child{at: res.Zxid}, nil) {
+			if err != nil {
+				yield(op.Node{}, err)
 				return
 			}
 			for _, n := range res.Nodes {
 				r.After = op.Base(n.Path)
-				if !yield(child{n, res.Zxid}, nil) {
+				if !yield(n, nil) {
 					return
 				}
 			}
