@@ -90,8 +90,11 @@ func Await(ctx context.Context, c Conn, f watch.Filter, from op.Zxid, o op.Op) (
 }
 
 // IgnoreGap ignores history_gone, for callers that read the state again afterwards.
-func IgnoreGap(err error) error {
-	if errors.Is(err, &op.Error{Code: op.HistoryGone}) {
+func IgnoreGap(err error) error { return Unless(err, op.HistoryGone) }
+
+// Unless returns err, or nil if it has this code.
+func Unless(err error, code op.Code) error {
+	if errors.Is(err, &op.Error{Code: code}) {
 		return nil
 	}
 	return err

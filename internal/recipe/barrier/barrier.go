@@ -10,7 +10,6 @@ package barrier
 
 import (
 	"context"
-	"errors"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
@@ -42,13 +41,13 @@ func New(c recipe.Conn, name string) (*Barrier, error) {
 // Close closes the barrier. It does nothing if the barrier is already closed.
 func (b *Barrier) Close(ctx context.Context) error {
 	_, err := b.conn.Do(ctx, &op.Create{Path: b.path, Parents: true})
-	return unless(op.NodeExists, err)
+	return recipe.Unless(err, op.NodeExists)
 }
 
 // Lift opens the barrier for all waiting clients. It does nothing if the barrier isn't closed.
 func (b *Barrier) Lift(ctx context.Context) error {
 	_, err := b.conn.Do(ctx, &op.Delete{Path: b.path, If: op.Always})
-	return unless(op.NoNode, err)
+	return recipe.Unless(err, op.NoNode)
 }
 
 // Closed reports whether the barrier is closed, and the position of the state that was read.
@@ -68,10 +67,3 @@ func (b *Barrier) Wait(ctx context.Context) error {
 
 // Filter matches all changes of the barrier.
 func (b *Barrier) Filter() watch.Filter { return watch.Filter{Path: b.path, Scope: watch.Exact} }
-
-func unless(code op.Code, err error) error {
-	if errors.Is(err, &op.Error{Code: code}) {
-		return nil
-	}
-	return err
-}

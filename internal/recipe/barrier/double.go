@@ -155,7 +155,7 @@ func (d *Double) come(ctx context.Context) error {
 				_, err = d.conn.Do(ctx, &op.Create{Path: d.ready(), Data: size})
 			}
 		}
-		return unless(op.NodeExists, err)
+		return recipe.Unless(err, op.NodeExists)
 	}
 }
 
@@ -186,7 +186,7 @@ func (d *Double) agrees(data string) error {
 func (d *Double) agreesWithFirst(ctx context.Context) error {
 	res, err := d.conn.Read(ctx, &op.Children{Path: d.members(), Limit: 1, WithData: true}, op.ReadOptions{Level: op.Linearizable})
 	if err != nil || len(res.Nodes) == 0 {
-		return unless(op.NoNode, err)
+		return recipe.Unless(err, op.NoNode)
 	}
 	return d.agrees(string(res.Nodes[0].Data))
 }
@@ -278,7 +278,7 @@ func (d *Double) leave(ctx context.Context) error {
 	if err == nil && res.Results[1].Stat.NumChildren == 0 && res.Results[2].Stat != nil {
 		err = d.end(ctx)
 	}
-	return unless(op.NoNode, err)
+	return recipe.Unless(err, op.NoNode)
 }
 
 // Quit leaves the barrier without waiting for the others.
@@ -310,5 +310,5 @@ func (d *Double) end(ctx context.Context) error {
 			_, err = d.conn.Do(ctx, ready)
 		}
 	}
-	return unless(op.NotEmpty, unless(op.NoNode, err))
+	return recipe.Unless(recipe.Unless(err, op.NoNode), op.NotEmpty)
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -42,7 +43,7 @@ func Consume[T any](ctx context.Context, slots *Slots, from Source[T], process f
 	work := func(slot *Slot, x T, err error) {
 		defer slot.done()
 		if err == nil {
-			err = unless(process(x, slot), op.NotHolder)
+			err = recipe.Unless(process(x, slot), op.NotHolder)
 		}
 		if err != nil && err != ErrEmpty { // errors.Is would match any no_node
 			stop(err)

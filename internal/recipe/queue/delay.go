@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -41,7 +42,7 @@ func (q *Queue) pushDelay(ctx context.Context, czxid op.Zxid, o op.ReadOptions) 
 		res, err := q.conn.Read(ctx, &op.Children{Path: q.claims(), After: after, Limit: 1, WithStat: true}, o)
 		switch {
 		case err != nil:
-			return "", unless(err, op.NoNode)
+			return "", recipe.Unless(err, op.NoNode)
 		case len(res.Nodes) == 0 || !delaysPush(&res.Nodes[0]) || res.Nodes[0].Stat.Czxid > czxid:
 			high = from - 1
 		case res.Nodes[0].Stat.Czxid < czxid:
@@ -91,7 +92,7 @@ func (q *Queue) standing(ctx context.Context, id string, o op.ReadOptions) (atte
 	}
 	dir, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, op.ReadOptions{Level: op.Eventual, MinZxid: count.Zxid})
 	if err != nil {
-		return attempts, limitsOf(nil), count.Zxid, unless(err, op.NoNode)
+		return attempts, limitsOf(nil), count.Zxid, recipe.Unless(err, op.NoNode)
 	}
 	return attempts, limitsOf(dir.Data), count.Zxid, nil
 }

@@ -42,13 +42,6 @@ func (q *Queue) failedQuota(l Limits) *op.SetQuota {
 	return &op.SetQuota{Path: q.failed(), Quota: op.Quota{HardCount: 2*l.Items + 1, HardBytes: l.Bytes + aboutBytes*l.Items}}
 }
 
-func unless(err error, code op.Code) error {
-	if is(err, code) {
-		return nil
-	}
-	return err
-}
-
 // setAside moves an item from the queue to the failed ones. The error is not_holder if the claim has ended, and
 // quota_exceeded if there are too many failed items.
 func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []byte, x About) error {
@@ -82,7 +75,7 @@ func (q *Queue) makeFailed(ctx context.Context) error {
 		return err
 	}
 	_, err = q.conn.Do(ctx, &op.Txn{Then: []op.Op{&op.Create{Path: q.failed()}, q.failedQuota(limitsOf(dir.Data))}})
-	return unless(err, op.NodeExists)
+	return recipe.Unless(err, op.NodeExists)
 }
 
 // Failed lists failed items, and reports whether there are more.

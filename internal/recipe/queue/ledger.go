@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -41,7 +42,7 @@ func (q *Queue) Ledger(ctx context.Context) (*Ledger, error) {
 	l := &Ledger{path: op.Join(LedgersDir, op.Base(q.dir)) + "/restored"}
 	res, err := q.conn.Read(ctx, &op.Get{Path: l.path}, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
-		return l, unless(err, op.NoNode)
+		return l, recipe.Unless(err, op.NoNode)
 	}
 	l.stat = res.Stat
 	if json.Unmarshal(res.Data, &l.spans) != nil {
