@@ -533,6 +533,18 @@ func (c *Core) fail(format string, args ...any) {
 	}
 }
 
+// reportCause raises a condition if its cause differs from the last one, or clears it if the cause has become empty.
+func (c *Core) reportCause(k *condition.Kind, last *string, cause string) {
+	switch {
+	case cause == *last:
+	case cause == "":
+		c.cfg.Clear(k, "")
+	default:
+		c.cfg.Raise(k, "", cause)
+	}
+	*last = cause
+}
+
 // noticeLeader reacts to a change of the leader or its term.
 func (c *Core) noticeLeader() {
 	st := c.raft.BasicStatus()

@@ -160,16 +160,9 @@ func (m *memory) nextCount() string {
 }
 
 func (m *memory) reportUpgrade() {
-	was := m.holdsUpgrade
-	m.holdsUpgrade = ""
+	cause := ""
 	if m.upgradeFills() {
-		m.holdsUpgrade = m.nextCount()
+		cause = m.nextCount()
 	}
-	switch {
-	case m.holdsUpgrade == was:
-	case m.holdsUpgrade != "":
-		m.c.cfg.Raise(condition.MemoryHoldsUpgrade, "", m.holdsUpgrade)
-	default:
-		m.c.cfg.Clear(condition.MemoryHoldsUpgrade, "")
-	}
+	m.c.reportCause(condition.MemoryHoldsUpgrade, &m.holdsUpgrade, cause)
 }

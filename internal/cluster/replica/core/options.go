@@ -52,18 +52,7 @@ func (o *options) tick() {
 			differences = append(differences, fmt.Sprintf("%s is %q on %s, but %s", name, mine, c.Name(c.cfg.Self), strings.Join(differing, " and ")))
 		}
 	}
-	o.report(strings.Join(differences, "; "))
-}
-
-func (o *options) report(cause string) {
-	switch {
-	case cause == o.reported:
-	case cause == "":
-		o.c.cfg.Clear(condition.OptionsDiffer, "")
-	default:
-		o.c.cfg.Raise(condition.OptionsDiffer, "", cause)
-	}
-	o.reported = cause
+	c.reportCause(condition.OptionsDiffer, &o.reported, strings.Join(differences, "; "))
 }
 
 func (o *options) receive(from uint64, payload []byte) error {
