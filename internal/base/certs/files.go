@@ -12,9 +12,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/userfile"
@@ -39,11 +37,8 @@ func MemberHost(member string) string { return member + memberDomain }
 // readPEM returns the text of a PEM file, in whichever encoding an editor has saved it.
 func readPEM(file string) (string, error) {
 	raw, err := userfile.Read(file, maxFile)
-	if p, ok := errors.AsType[*fs.PathError](err); ok {
-		err = p.Err
-	}
 	if err != nil {
-		return "", fmt.Errorf("couldn't read %s: %w", file, err)
+		return "", fmt.Errorf("couldn't read %s: %w", file, userfile.WithoutPath(err))
 	}
 	if len(raw) == 0 {
 		return "", fmt.Errorf("%s is empty", file)

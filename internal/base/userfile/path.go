@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,4 +44,12 @@ func Read(name string, limit int64) ([]byte, error) {
 		err = fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, limit)
 	}
 	return raw, err
+}
+
+// WithoutPath returns an error of package os without its file name, for a message that names the file itself.
+func WithoutPath(err error) error {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
+		return p.Err
+	}
+	return err
 }

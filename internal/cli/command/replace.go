@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/coord-kv/coord/internal/base/userfile"
 )
 
 // replacement is a file that gets new contents.
@@ -45,7 +47,7 @@ func ReplaceFilesUntil(ctx context.Context, files map[string][]byte) (err error)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		r, err := stage(name, files[name])
 		if err != nil {
-			return fmt.Errorf("couldn't write %s: %w", name, reasonOf(err))
+			return fmt.Errorf("couldn't write %s: %w", name, userfile.WithoutPath(err))
 		}
 		if r != nil {
 			all = append(all, r)
@@ -53,18 +55,10 @@ func ReplaceFilesUntil(ctx context.Context, files map[string][]byte) (err error)
 	}
 	for _, r := range all {
 		if err := r.commit(ctx); err != nil {
-			return fmt.Errorf("couldn't write %s: %w", r.name, reasonOf(err))
+			return fmt.Errorf("couldn't write %s: %w", r.name, userfile.WithoutPath(err))
 		}
 	}
 	return nil
-}
-
-// reasonOf removes the name of a temporary file from an error.
-func reasonOf(err error) error {
-	if p, ok := errors.AsType[*fs.PathError](err); ok {
-		return p.Err
-	}
-	return err
 }
 
 // stage prepares a replacement, so that the actual replacement is unlikely to fail. It returns nil if nothing has to

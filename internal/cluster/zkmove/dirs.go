@@ -143,9 +143,7 @@ func resolve(config, dir string) (string, error) {
 
 // unreadable converts an error of the operating system.
 func unreadable(name string, err error) *Error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		err = e.Err
-	}
+	err = userfile.WithoutPath(err)
 	next := "check the path and the disk"
 	if errors.Is(err, fs.ErrPermission) {
 		next = "run the command as ZooKeeper's user, or as root"

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -85,21 +84,13 @@ func readText(name string) ([]byte, error) {
 		return nil, errors.New("it is not a regular file")
 	}
 	if err != nil {
-		return nil, withoutPath(err)
+		return nil, userfile.WithoutPath(err)
 	}
 	text, err := userfile.Read(name, maxFile)
 	if errors.Is(err, userfile.ErrTooLarge) {
 		return nil, fmt.Errorf("it has more than %s", showSize(maxFile))
 	}
-	return text, withoutPath(err)
-}
-
-// withoutPath returns an error without the file name, which is already in the message.
-func withoutPath(err error) error {
-	if p, ok := errors.AsType[*fs.PathError](err); ok {
-		return p.Err
-	}
-	return err
+	return text, userfile.WithoutPath(err)
 }
 
 // parseFile parses the text of a file and checks all values. It doesn't decode the document into Go values, so that
