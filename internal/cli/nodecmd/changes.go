@@ -2,11 +2,11 @@ package nodecmd
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/encode"
 )
 
 // changeList prints the changes of an import or an undo as they come, because there can be millions.
@@ -32,9 +32,7 @@ func (l *changeList) add(c *spec.UndoChange) {
 		if l.begun {
 			text = bytes.NewBufferString(",")
 		}
-		e := json.NewEncoder(text)
-		e.SetEscapeHTML(false)
-		e.Encode(c) // strings can always be encoded
+		text.Write(encode.Marshal(c))
 		out.Write(bytes.TrimSuffix(text.Bytes(), []byte("\n")))
 	case l.a.Output == "raw":
 		out.Line("%s", c.Path)

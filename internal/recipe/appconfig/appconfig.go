@@ -35,6 +35,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -107,15 +108,7 @@ func versionOf(data []byte, s *op.Stat) Version {
 	return v
 }
 
-func encode(v any) []byte {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		panic(fmt.Sprintf("settings: couldn't encode %T: %v", v, err)) // these types can always be encoded
-	}
-	return bytes.TrimRight(b.Bytes(), "\n")
-}
+func marshal(v any) []byte { return bytes.TrimRight(encode.Marshal(v), "\n") }
 
 // CheckApp returns a bad_path error unless app is one path segment of up to 255 bytes that doesn't begin with a dot.
 func CheckApp(app string) error { return checkName(app) }

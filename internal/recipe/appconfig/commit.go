@@ -261,7 +261,7 @@ func (p *plan) fits() *op.Error {
 		detail := fmt.Sprintf("the keys and values of the application would have %d bytes, and the limit is %d; store large values elsewhere", n, MaxBytes)
 		return &op.Error{Code: op.TooLarge, Path: p.dir, Limit: MaxBytes, Have: int64(n), Detail: detail}
 	}
-	if n := len(encode(p.values)); n > maxEncoded {
+	if n := len(marshal(p.values)); n > maxEncoded {
 		return &op.Error{
 			Code: op.TooLarge, Path: p.dir, Limit: maxEncoded, Have: int64(n),
 			Detail: "the values are too large for the history, where each control character takes six bytes",
@@ -272,7 +272,7 @@ func (p *plan) fits() *op.Error {
 
 // all returns all operations of the commit. Deletions come first, so that their space counts as free for the quota.
 func (p *plan) all(x Change) []op.Op {
-	values := encode(p.values)
+	values := marshal(p.values)
 	rec := record{
 		Version: p.now.Number + 1, Author: x.Author, Comment: x.Comment, Set: p.set, Deleted: p.deleted,
 		RolledBack: x.rolledBack, Bytes: int64(len(values)),
@@ -280,13 +280,13 @@ func (p *plan) all(x Change) []op.Op {
 	if n := len(p.kept); n > 0 { // a user has overwritten the data of the application's node
 		rec.Version = max(rec.Version, p.kept[n-1].Number+1)
 	}
-	ops := append(p.forget(rec.Bytes), p.app(encode(rec)))
+	ops := append(p.forget(rec.Bytes), p.app(marshal(rec)))
 	if !p.now.has {
 		ops = append(ops, &op.Create{Path: historyOf(p.dir)})
 	}
 	ops = append(ops, p.ops...)
 	path := versionPath(p.dir, rec.Version)
-	ops = append(ops, &op.Create{Path: path, Data: encode(rec)}, &op.Create{Path: op.Join(path, valuesName), Data: values})
+	ops = append(ops, &op.Create{Path: path, Data: marshal(rec)}, &op.Create{Path: op.Join(path, valuesName), Data: values})
 	p.guard(ops)
 	return ops
 }

@@ -97,8 +97,8 @@ func YAML(values map[string]string) []byte {
 	}
 	var b []byte
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		b = append(append(b, encode(key)...), ": "...)
-		b = append(append(b, encode(values[key])...), '\n')
+		b = append(append(b, marshal(key)...), ": "...)
+		b = append(append(b, marshal(values[key])...), '\n')
 	}
 	return b
 }

@@ -74,11 +74,11 @@ func (s Saved) Save(file string) error {
 	if data, ok := s.Values[""]; ok {
 		c.Values, c.Data = nil, new([]byte(data))
 	}
-	config := encode(c)
+	config := marshal(c)
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return fmt.Errorf("couldn't write %s: %w", file, err)
 	}
-	err := atomicfile.WriteBytes(file, 0o600, append(encode(savedFile{savedFormat, checksum(config), config}), '\n'))
+	err := atomicfile.WriteBytes(file, 0o600, append(marshal(savedFile{savedFormat, checksum(config), config}), '\n'))
 	if err != nil {
 		return fmt.Errorf("couldn't write %s: %w", file, cmp.Or(errors.Unwrap(err), err))
 	}
