@@ -32,6 +32,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 const (
@@ -93,7 +94,7 @@ func run(ctx context.Context, collected <-chan struct{}) {
 			mayLower = kept() < roomMax // after a short pause, the load would meet a long collection that has no time left
 		case <-collected:
 			now := kept()
-			live, growing = now, now > live+live/16
+			live, growing = now, grows(live, now, growing)
 		case <-rest.C:
 			if wait := time.Until(releasedAt.Add(time.Duration(kept()) * periodPerByte / 2)); wait > 0 {
 				rest.Reset(wait) // otherwise short bursts would cause many collections
@@ -117,6 +118,15 @@ func run(ctx context.Context, collected <-chan struct{}) {
 	}
 }
 
+// grows reports whether the live data has grown between two collections. Growth halves the room for garbage, and with it the
+// growth until the next collection. With one threshold, every other collection would take that for the end of the growth.
+func grows(before, now uint64, wasGrowing bool) bool {
+	if wasGrowing {
+		return now > before+before/32
+	}
+	return now > before+before/16
+}
+
 // notify sends to c after each collection, unless c is full. Call stop to end this.
 func notify(c chan<- struct{}) (stop func()) {
 	over := new(atomic.Bool)
@@ -127,10 +137,7 @@ func notify(c chan<- struct{}) (stop func()) {
 				return
 			}
 			wait() // before sending, because the next collection may follow immediately
-			select {
-			case c <- struct{}{}:
-			default:
-			}
+			wakeup.Signal(c)
 		}, struct{}{})
 	}
 	wait()

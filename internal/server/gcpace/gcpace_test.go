@@ -82,6 +82,20 @@ func TestGrowth(t *testing.T) {
 	})
 }
 
+// A steady growth stays one, although it is half as large between two collections once it was noticed.
+func TestSteadyGrowth(t *testing.T) {
+	growing := false
+	for _, c := range []struct {
+		before, now uint64
+		want        bool
+	}{{1000, 1040, false}, {1040, 1125, true}, {1125, 1170, true}, {1170, 1215, true}, {1215, 1220, false}} {
+		growing = grows(c.before, c.now, growing)
+		if growing != c.want {
+			t.Errorf("from %d to %d bytes: growing = %v, want %v", c.before, c.now, growing, c.want)
+		}
+	}
+}
+
 var sink []byte
 
 func setting() uint64 {

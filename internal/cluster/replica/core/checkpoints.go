@@ -84,6 +84,7 @@ func (c *Core) SetCheckpointBytes(n int) { c.checkpoints.shortest.bytes, c.reten
 
 func (q *checkpoints) schedule() schedule {
 	s := schedule{since: q.since, shortest: q.shortest, size: q.last.size, requested: q.requested}
+	s.replayed = q.c.applied <= q.c.replayEnd
 	s.live = q.c.machine.Size()
 	if q.pause == 0 { // or a checkpoint that has failed would be due again at once
 		s.burden = q.burden

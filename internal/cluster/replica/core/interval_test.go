@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 
@@ -38,32 +39,58 @@ func TestVotersBeginCheckpointsApart(t *testing.T) {
 func TestCheckpointAfterStart(t *testing.T) {
 	const entries = 5*CheckpointEvery + 1
 	for size, want := range map[int64]uint64{0: 5 * CheckpointEvery, 2 * entries * EntryCost: 0} {
-		m := fsm.New()
-		start := Start{
-			HardState: &raftpb.HardState{Term: new(uint64(1)), Commit: new(uint64(entries))}, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
-			Size: size, Machine: m, History: watch.New(watch.Limits{}, nil, 0, m.Zxid()),
-		}
-		var log []*raftpb.Entry
-		for i := range uint64(entries) {
-			log = append(log, &raftpb.Entry{Index: new(i + 1), Term: new(uint64(1))})
-			start.Stored = append(start.Stored, raftlog.Summary{Term: 1})
-		}
-		read := func(lo, hi uint64) ([]*raftpb.Entry, error) { return log[lo-1 : hi-1], nil }
-		core, err := New(Config{Self: 1, Boot: 1, CheckpointBytes: 1, ReadLog: read}, start)
-		if err != nil {
-			t.Fatal(err)
-		}
+		core := startWithLog(t, Config{CheckpointBytes: 1}, size, make([][]byte, entries))
 		if serves, why := core.serves(); serves || why != "replaying the log" {
 			t.Errorf("serves() before the replay = %v, %q; want false, and the replay as the reason", serves, why)
 		}
 		var got uint64
-		for w, more := core.Ready(Clock{Mono: 1}); more; w, more = core.Ready(Clock{Mono: 1}) {
-			if w.Checkpoint != nil {
-				got = w.Checkpoint.Index
-			}
+		if cut := replay(core); cut != nil {
+			got = cut.Index
 		}
 		if got != want || core.Applied() != entries {
 			t.Errorf("after a checkpoint of %d bytes, the replay reaches %d with a checkpoint at %d, want %d and %d", size, core.Applied(), got, entries, want)
+		}
+	}
+}
+
+// startWithLog returns the only voter before it replays entries with this data. Its last checkpoint had that size.
+func startWithLog(t *testing.T, cfg Config, size int64, entries [][]byte) *Core {
+	m := fsm.New()
+	start := Start{
+		HardState: &raftpb.HardState{Term: new(uint64(1)), Commit: new(uint64(len(entries)))}, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
+		Size: size, Machine: m, History: watch.New(watch.Limits{}, nil, 0, m.Zxid()),
+	}
+	var log []*raftpb.Entry
+	for i, data := range entries {
+		log = append(log, &raftpb.Entry{Index: new(uint64(i + 1)), Term: new(uint64(1)), Data: data})
+		start.Stored = append(start.Stored, raftlog.Summary{Term: 1})
+	}
+	cfg.Self, cfg.Boot = 1, 1
+	cfg.ReadLog = func(lo, hi uint64) ([]*raftpb.Entry, error) { return log[lo-1 : hi-1], nil }
+	core, err := New(cfg, start)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return core
+}
+
+// replay applies the log, and returns the checkpoint that begins meanwhile, or nil.
+func replay(core *Core) (cut *Checkpoint) {
+	for w, more := core.Ready(Clock{Mono: 1}); more; w, more = core.Ready(Clock{Mono: 1}) {
+		cut = cmp.Or(w.Checkpoint, cut)
+	}
+	return cut
+}
+
+// TestCheckpointAfterLongReplay: a start doesn't leave a long replay to the next start, although no checkpoint is due by the interval.
+func TestCheckpointAfterLongReplay(t *testing.T) {
+	create := (&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: "/n", Sequence: true}}}}).Append(nil)
+	for changes, want := range map[int]bool{CheckpointEvery: false, 2 * CheckpointEvery: true} {
+		core := startWithLog(t, Config{}, 0, slices.Repeat([][]byte{create}, changes+1))
+		core.checkpoints.shortest.changes = 2 * CheckpointEvery * replayedPart
+		cut := replay(core)
+		if got := cut != nil && cut.Awaited.Load(); got != want {
+			t.Errorf("a replay of %d changes begins the checkpoint %+v; want one at full speed: %v", changes, cut, want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ const (
 	// number of changes. By the bytes alone, the replay would take ten times as long as the load.
 	minCheckpointChanges = 1 << 20
 	nodesPerChange       = 6
+	replayedPart         = 16 // this fraction of minCheckpointChanges is too much to replay twice
 
 	// A checkpoint also frees what was deleted. These fractions of minCheckpointBytes are worth it.
 	deletedPart    = 8
@@ -38,6 +39,7 @@ type schedule struct {
 	nodes     int64    // in the state
 	place     int      // number of voters with a lower id
 	requested bool     // see checkpoints.request
+	replayed  bool     // the start has found all these changes in the log
 
 	burden  burden
 	live    int64 // size of the state
@@ -53,7 +55,7 @@ type plan struct {
 
 func (s schedule) plan() plan {
 	longest := s.longest()
-	awaited := s.requested || s.frees()
+	awaited := s.requested || s.frees() || s.shortensStart()
 	if !awaited && s.since.bytes < longest.bytes && s.since.changes < longest.changes {
 		return plan{}
 	}
@@ -71,6 +73,12 @@ func (s schedule) frees() bool {
 		return deleted > max(unit/deletedPart, s.live/2)
 	}
 	return deleted > max(unit, s.live)/lowDeletedPart || s.burden.logged > max(unit/lowLoggedPart, 2*s.live)
+}
+
+// shortensStart reports whether the replay has taken so long that the next start shouldn't repeat it. A member that has crashed may
+// well crash again, and at the usual pace a quiet one would need minutes for the checkpoint.
+func (s schedule) shortensStart() bool {
+	return s.replayed && s.since.changes >= max(s.shortest.changes/replayedPart, int(s.nodes/nodesPerChange))
 }
 
 // longest returns the bytes and the changes after which a checkpoint is due. Either is enough.

@@ -28,6 +28,9 @@ func TestPlan(t *testing.T) {
 		"a log that is mostly live":    {schedule{burden: burden{logged: 2000}, live: 1000, lowDisk: true}, plan{}},
 		"overwritten values":           {schedule{burden: burden{logged: 2001}, live: 1000, lowDisk: true}, plan{due: true, awaited: true}},
 		"only on a full disk":          {schedule{burden: burden{logged: 9000}, live: 1000}, plan{}},
+		"a short replay":               {schedule{since: interval{1000, 9}, replayed: true}, plan{}},
+		"a long replay":                {schedule{since: interval{1000, 10}, replayed: true}, plan{due: true, awaited: true, within: 1000}},
+		"shorter than the load":        {schedule{since: interval{1000, 19}, nodes: 120, replayed: true}, plan{}},
 		"a request":                    {schedule{since: interval{100, 1}, requested: true}, plan{due: true, awaited: true, within: 100}},
 	} {
 		c.shortest = shortest
