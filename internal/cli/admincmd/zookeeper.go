@@ -130,7 +130,7 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	if err == nil {
 		a.Progress("writing the backup")
 		write := func(w io.Writer) error {
-			_, err := backup.WriteImported(interruptible{ctx, w}, m.View(), time.Now())
+			_, err := backup.WriteImported(backup.Interruptible{Context: ctx, To: w}, m.View(), time.Now())
 			return err
 		}
 		if f.Running {
@@ -151,19 +151,6 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 		a.Note("saved %s; next: coord restore %[1]s", command.Pasteable(file))
 	}
 	return err
-}
-
-// interruptible fails once its context has ended.
-type interruptible struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (i interruptible) Write(p []byte) (int, error) {
-	if err := i.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return i.w.Write(p)
 }
 
 // isZooKeeper reports whether a name is that of a directory or a zoo.cfg.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
@@ -87,10 +88,7 @@ func (s *Schedule) Run(ctx context.Context) {
 		if err == nil && !status.Ready {
 			wait = time.Second
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
+		wakeup.Sleep(ctx, wait)
 	}
 }
 
@@ -230,7 +228,7 @@ func (s *Schedule) write(ctx context.Context, name string, status op.Status, now
 		return Info{}, err
 	}
 	return Save(name, func(w io.Writer) error {
-		_, err := Write(interruptible{ctx, w}, v, status.Cluster, now)
+		_, err := Write(Interruptible{ctx, w}, v, status.Cluster, now)
 		return err
 	})
 }
@@ -260,16 +258,17 @@ func (e *spaceError) Error() string {
 	return fmt.Sprintf("%d MiB are free on the volume of the data, but a backup, a checkpoint and space-mark need %d MiB", e.free>>20, e.need>>20)
 }
 
-type interruptible struct {
-	ctx context.Context
-	w   io.Writer
+// Interruptible is a writer that fails once its context has ended.
+type Interruptible struct {
+	Context context.Context
+	To      io.Writer
 }
 
-func (i interruptible) Write(p []byte) (int, error) {
-	if err := i.ctx.Err(); err != nil {
+func (i Interruptible) Write(p []byte) (int, error) {
+	if err := i.Context.Err(); err != nil {
 		return 0, err
 	}
-	return i.w.Write(p)
+	return i.To.Write(p)
 }
 
 const stampLayout = "20060102T150405Z"

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
@@ -36,12 +37,7 @@ func (f *faults) isClosed() bool { return f.failed.Load() == &closed }
 
 var closed = ErrClosed
 
-func (f *faults) signal() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
-}
+func (f *faults) signal() { wakeup.Signal(f.wake) }
 
 // writeFailed reports a write with an unknown result, and returns the first such error as an ErrDisk.
 func (f *faults) writeFailed(err error) error {

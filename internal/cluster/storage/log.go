@@ -6,7 +6,6 @@ import (
 	"path"
 	"slices"
 	"sync"
-	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -20,8 +19,6 @@ type wal struct {
 	ids      ids
 	capacity int64 // maximum size of a file in bytes
 	*faults
-	now     func() time.Duration
-	observe func(time.Duration)
 	release func() bool             // frees the reserved space; returns false if there is none
 	spare   func() int64            // returns the size of the largest file that the log may create
 	room    func(bytes int64) error // see Store.room
@@ -63,11 +60,8 @@ type walFile struct {
 
 // LogStats has the size of the log, and counters since it was opened.
 type LogStats struct {
-	Files   int    // files in use
-	Bytes   int64  // space that they take
-	Appends uint64 // number of calls that wrote something
+	Bytes   int64  // space that its files take
 	Written uint64 // bytes written, including the watermark
-	Syncs   uint64 // of the log and the watermark
 }
 
 // start creates the first file of a log that begins at base, and the watermark.
@@ -247,7 +241,6 @@ func (w *wal) flush() error {
 	if err := w.orReserve(func() error { _, err := w.f.WriteAt(records, w.off); return err }); err != nil {
 		return w.writeFailed(fmt.Errorf("couldn't append to %s: %w", w.current(), err))
 	}
-	w.stats.Appends++
 	w.stats.Written += uint64(len(records))
 	w.off += int64(len(records))
 	w.sent = len(w.buf)
@@ -269,7 +262,7 @@ func (w *wal) sync() error {
 	if w.synced == w.off {
 		return nil
 	}
-	if err := w.timed(w.f.Sync); err != nil {
+	if err := w.f.Sync(); err != nil {
 		// Never retried: the kernel may have dropped the unwritten pages, and would report success the next time. Repair
 		// writes the records to a new file.
 		return w.writeFailed(fmt.Errorf("couldn't sync %s: %w", w.current(), err))
@@ -281,17 +274,6 @@ func (w *wal) sync() error {
 func (w *wal) markSynced() {
 	w.synced = w.off
 	w.buf, w.sent = w.buf[:copy(w.buf, w.buf[w.sent:])], 0
-}
-
-func (w *wal) timed(sync func() error) error {
-	w.stats.Syncs++
-	if w.observe == nil || w.now == nil {
-		return sync()
-	}
-	begin := w.now()
-	err := sync()
-	w.observe(w.now() - begin)
-	return err
 }
 
 // moveMark writes the watermark. This happens before more records are written, and when the log is idle.
@@ -321,7 +303,7 @@ func (w *wal) syncAll() error {
 	if !w.mark.dirty {
 		return nil
 	}
-	if err := w.timed(w.mark.sync); err != nil {
+	if err := w.mark.sync(); err != nil {
 		return w.writeFailed(fmt.Errorf("couldn't sync the watermark: %w", err))
 	}
 	return nil
@@ -380,7 +362,7 @@ func (w *wal) create(h *segmentHeader, size int64) error {
 		if _, err := f.WriteAt(b, 0); err != nil {
 			return err
 		}
-		return syncFailed(w.timed(f.Sync))
+		return syncFailed(f.Sync())
 	})
 	if err != nil {
 		return err
@@ -481,7 +463,6 @@ func (w *wal) current() string { return path.Join(w.dir, segmentFile(w.seq())) }
 
 func (w *wal) snapshotStats() LogStats {
 	s := w.stats
-	s.Files = len(w.files)
 	for _, f := range w.files {
 		s.Bytes += f.size
 	}

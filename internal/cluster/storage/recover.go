@@ -391,7 +391,6 @@ func lastChangeButOne(changes []uint64) uint64 {
 // repair makes the files match the recovered state.
 func (s *Store) repair(log *replay, cut TruncatedTail, void bool, useless []string) error {
 	if cut.Bytes > 0 {
-		s.cut = cut.Bytes
 		if err := s.values.commit(map[string][]byte{truncatedKey: {}}, nil); err != nil { // before the damage is overwritten
 			return err
 		}

@@ -36,10 +36,8 @@ type Options struct {
 	// with the same boot number.
 	RandomBoot bool
 
-	// ObserveSync is called with the duration of each sync of the log, and ObserveCommit with that of each commit to
-	// the manifest. Both may be nil. They need Now, a monotonic clock.
+	// ObserveCommit is called with the duration of each commit to the manifest. It may be nil, and needs Now, a monotonic clock.
 	Now           func() time.Duration
-	ObserveSync   func(time.Duration)
 	ObserveCommit func(time.Duration)
 }
 
@@ -99,7 +97,6 @@ type Store struct {
 
 	reserved  atomic.Int64 // size in bytes
 	lastFree  atomic.Int64 // the latest result of Free
-	cut       int64        // bytes removed by the start
 	receiving atomic.Bool
 	topChunk  uint64      // see noteChunks; only for Open, and then for the receiver of a snapshot
 	moved     atomic.Bool // see ErrMoved
@@ -152,7 +149,6 @@ func (s *Store) newWAL(i Identity) *wal {
 	return &wal{
 		fs: s.fs, dir: s.dir, faults: &s.faults,
 		ids: ids{i.ClusterID, i.MemberID}, capacity: s.opt.SegmentBytes,
-		now: s.opt.Now, observe: s.opt.ObserveSync,
 		release: s.releaseReserve, spare: s.spare, room: s.room,
 	}
 }
@@ -278,13 +274,11 @@ type Stats struct {
 	Log        LogStats
 	Checkpoint int64 // size of the current one in bytes
 	Manifest   int64 // size in bytes
-	Reserved   int64 // size in bytes
-	Cut        int64 // bytes removed from the end of the log by the start
 }
 
 // Stats returns the current statistics.
 func (s *Store) Stats() Stats {
-	st := Stats{Manifest: s.values.m.Size(), Reserved: s.reserved.Load(), Cut: s.cut}
+	st := Stats{Manifest: s.values.m.Size()}
 	s.mu.Lock()
 	if s.current != nil {
 		st.Checkpoint = s.current.Size

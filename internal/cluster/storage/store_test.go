@@ -8,10 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
 // TestFacts writes all values and reads them back, on the real file system.
@@ -161,34 +162,34 @@ func TestLogRoomCountsNewFiles(t *testing.T) {
 	}
 }
 
-func TestStatsAndObserver(t *testing.T) {
-	var now time.Duration
-	var seen []time.Duration
+func TestStats(t *testing.T) {
 	d := newDisk()
-	o := d.options()
-	o.Now = func() time.Duration { now += time.Millisecond; return now }
-	o.ObserveSync = func(d time.Duration) { seen = append(seen, d) }
-	s, _, err := Open(o)
+	s, _, err := d.open()
 	must(t, err)
 	must(t, s.Identify(testMember, "a"))
 	must(t, s.SetCluster(testCluster, nil))
-	seen = nil
-	before := s.Stats()
+	before, syncs := s.Stats(), 0
+	d.setHook(func(op vfs.Op) vfs.Fault {
+		if op.Kind == vfs.OpSync {
+			syncs++
+		}
+		return vfs.Fault{}
+	})
 	must(t, s.Append(nil, entries(1, 1, 1, 100), true))
+	if syncs != 1 {
+		t.Errorf("an append takes %d syncs, want 1", syncs)
+	}
 	must(t, s.Reserve(5000))
 	info, err := checkpointAt(s, 1, 1)
 	must(t, err)
 	must(t, s.CommitCheckpoint(info, 0, ChunkChange{}))
 	after := s.Stats()
-	if after.Log.Syncs != before.Log.Syncs+1 || after.Log.Appends != before.Log.Appends+1 || len(seen) != 1 || seen[0] != time.Millisecond {
-		t.Errorf("one append: %+v, then %+v; observed %v", before.Log, after.Log, seen)
+	if after.Log.Written < before.Log.Written+100 || after.Log.Bytes != 1024 {
+		t.Errorf("Stats().Log after an append = %+v, want Written at least %d and Bytes 1024", after.Log, before.Log.Written+100)
 	}
-	if after.Log.Written < before.Log.Written+100 || after.Log.Bytes != 1024 || after.Log.Files != 1 {
-		t.Errorf("Stats().Log after an append = %+v, want Written at least %d, Bytes 1024 and Files 1", after.Log, before.Log.Written+100)
-	}
-	if after.Reserved != 5000 || after.Checkpoint != info.Size || after.Manifest <= before.Manifest {
-		t.Errorf("Stats() after Reserve and a checkpoint = %+v, want Reserved 5000, Checkpoint %d and Manifest above %d",
-			after, info.Size, before.Manifest)
+	if s.Reserved() != 5000 || after.Checkpoint != info.Size || after.Manifest <= before.Manifest {
+		t.Errorf("after Reserve and a checkpoint, Reserved() = %d and Stats() = %+v; want 5000, Checkpoint %d and Manifest above %d",
+			s.Reserved(), after, info.Size, before.Manifest)
 	}
 }
 
