@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -225,8 +226,8 @@ func cacheAgainstModel(w *clustertest.World, seed uint64) {
 	}
 }
 
-// TestCacheWithBacklog: events that have waited at the member come without data, because their node has changed again, or
-// because the data is too large for one message.
+// TestCacheWithBacklog: events that have waited at the member come without data if their node has changed again, and in several
+// messages if their data is large.
 func TestCacheWithBacklog(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		ctx, reader := w.Context(), w.Session()
@@ -261,6 +262,30 @@ func TestCacheWithBacklog(t *testing.T) {
 			if !maps.Equal(x.nodes, m.at(x.zxid)) {
 				w.Errorf("the state at %d never existed", x.zxid)
 			}
+		}
+	})
+}
+
+// TestCacheOfRestlessNode: a node changes faster than the link carries its events, so no event has its data. The copy moves on anyway.
+func TestCacheOfRestlessNode(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := w.Cluster.Dialer()(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return narrow(0)(c), nil
+		}
+		m := &treeModel{World: w, rng: rand.New(rand.NewPCG(1, 1)), writer: w.Session(), nodes: contents{}}
+		c := clustertest.Must(w.Cluster.Client(w.T, coord.WithDialer(dial)).Cache(w.Context(), "/t", nil))
+		defer c.Close()
+		for range 60 {
+			m.burst()
+			time.Sleep(100 * time.Millisecond) // virtual
+		}
+		nodes, at := cached(c, "/t")
+		if half := m.history[len(m.history)/2].zxid; at < half || !maps.Equal(nodes, m.at(at)) {
+			w.Errorf("the copy is at %d, want a state that existed at %d or later", at, half)
 		}
 	})
 }

@@ -9,9 +9,9 @@ func init() {
 		{"cache-below-hidden", "a cache takes nodes below one that it may not read", []edit{
 			{"coord/cache.go", `case parent == nil && ev.Path != c.path:`, `case parent == nil && false:`},
 		}, "coord"},
-		{"cache-waits-for-data", "a cache waits for ever for data that was too large for its message", []edit{
+		{"cache-waits-for-data", "a cache waits for ever for the data of a node that changes all the time", []edit{
 			{"coord/cache.go", `time.Now().Add(cachePause)}`, `time.Now().Add(time.Hour)}`},
-		}, "coord"},
+		}, "coord:TestCacheOfRestlessNode"},
 		{"paused-watch-goes-on", "a watch with a full buffer continues in a replaced cluster", []edit{
 			{"coord/pipeline.go", `for s := range p.paused {`, `for _, s := range p.waiting {`},
 		}, "coord"},
