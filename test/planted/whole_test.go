@@ -43,7 +43,7 @@ func init() {
 		{"evict-unwritten", "entries leave the memory before the disk has them", []edit{
 			{"internal/cluster/replica/core/apply.go", `c.log.Evict(min(c.applied, c.writes.durable()),`, `c.log.Evict(c.applied,`},
 		}, whole + "rare/unwritten-entries"},
-		{"checkpoint-stays-busy", "a member makes no more checkpoints after a snapshot has dropped one", []edit{
+		{"checkpoint-outdated", "a member writes a checkpoint of the state that a snapshot has replaced", []edit{
 			{"internal/cluster/replica/core/checkpoints.go", `q.state, q.current = noCheckpoint, nil // one that hasn't begun is dropped`, ``},
 		}, "internal/cluster/replica/core:Barrier"},
 		{"last-write-ahead", "a member that stops writes a commit index beyond its log", []edit{

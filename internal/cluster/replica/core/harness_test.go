@@ -243,6 +243,9 @@ func (c *cluster) work(id uint64) {
 			c.checkDurable(id, m)
 			c.queue = append(c.queue, envelope{id, m})
 		}
+		if last := c.cores[id].checkpoints.last.index; w.Checkpoint != nil && w.Checkpoint.Index < last {
+			c.t.Errorf("member %d begins to write a checkpoint at %d, although it has one at %d", id, w.Checkpoint.Index, last)
+		}
 		if w.Checkpoint != nil && c.slowCut != nil {
 			c.slowCut(w.Checkpoint)
 		} else if w.Checkpoint != nil {
