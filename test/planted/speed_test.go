@@ -33,7 +33,7 @@ func init() {
 		}, "internal/front/frontend"},
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
 			{"internal/front/frontend/senders.go", "}\n\t\ts.startLocked()", `}`},
-		}, "internal/front/ws"},
+		}, "internal/front/frontend"},
 		{"speed-endless-patience", "a request for a contended lock waits for a tick", []edit{
 			{"internal/cluster/replica/inbox.go", `maxPatience, b.signal`, `time.Hour, b.signal`},
 		}, "internal/cluster/replica"},

@@ -60,6 +60,29 @@ func TestSlowClientsWaitFirst(t *testing.T) {
 	})
 }
 
+// TestLongPipelinesWaitFirst: responses that are copied count in a share. Clients that have asked for many of them leave room for their
+// neighbour's only one, although none of them has held anything before.
+func TestLongPipelinesWaitFirst(t *testing.T) {
+	run(t, func(c *Config) { c.Limits.AnswerBytes, c.Limits.ConnRequests = 4<<20, 1 }, func(w *world) {
+		w.admin(&op.Create{Path: "/value", Data: make([]byte, 20_000)})
+		reads := multi(jute.OpGetData, slices.Repeat([][]byte{read("/value", false)}, 10)...)
+		defer w.hangUpAll()
+		for range 30 {
+			deaf := w.resume(zkclient.Session{Timeout: time.Minute})
+			release := w.delayNextResult() // so that the whole pipeline arrives before its first response
+			go deaf.Write(append(frame(jute.OpSetData, set("/", nil)), bytes.Repeat(frame(jute.OpMultiRead, reads), 200)...))
+			synctest.Wait()
+			release()
+			deaf.next()
+			synctest.Wait()
+		}
+		if w.server.pools.Answers.Usage().Waits == 0 {
+			w.Fatal("no client waits for the memory of a response")
+		}
+		w.expectNoWait(jute.OpMultiRead, reads)
+	})
+}
+
 // watchAll returns a client with a recursive watch.
 func (w *world) watchAll(path string) *client {
 	c := w.resume(zkclient.Session{Timeout: time.Minute})

@@ -182,12 +182,18 @@ func TestNothingFollowsAnUncommittedChange(t *testing.T) {
 	c.change(&op.RemoveMember{Name: "4"}, "")
 	c.drop = isAck
 	c.ticks(1)
+	last := c.cores[1].lastIndex()
+	c.submit(1, &op.Request{Op: &op.Create{Path: "/w"}})
+	c.run()
+	if !c.cores[1].ChangingMembers() || c.cores[1].lastIndex() != last {
+		t.Error("the leader has proposed no change, or a write after it")
+	}
 	c.kill(1)
 	for id := range uint64(3) {
 		c.restart(id + 2)
 	}
 	lead := c.another(1)
-	last := c.cores[lead].lastIndex()
+	last = c.cores[lead].lastIndex()
 	res := c.submit(lead, &op.Request{Op: &op.Create{Path: "/x"}})
 	c.ticks(2)
 	if c.cores[lead].lastIndex() != last {
