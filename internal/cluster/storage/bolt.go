@@ -251,6 +251,8 @@ func (m *boltManifest) uncache() {
 
 func (m *boltManifest) Scan(prefix string, f func(string, []byte) error) error {
 	return m.view(func(b *bbolt.Bucket) error {
+		// A start scans the whole event history, which would otherwise stay in the process's memory beside the state.
+		defer vfs.ReleaseMapping(m.db.Info().Data, min(m.commit.size, boltMap))
 		c := b.Cursor()
 		for k, v := c.Seek([]byte(prefix)); k != nil && strings.HasPrefix(string(k), prefix); k, v = c.Next() {
 			if err := f(string(k), v); err != nil {
