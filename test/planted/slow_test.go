@@ -24,6 +24,7 @@ func init() {
 		}, core},
 		{"slow-alike-hands-over", "a slow leader hands over although the others are as slow", []edit{
 			{core + "/speed.go", `known && muchSlower(own, cost)`, `known && muchSlower(own, 0*cost)`},
+			{core + "/speed.go", `!muchSlower(c.latency.wait, theirs)`, `!muchSlower(c.latency.wait, 0)`},
 		}, core},
 		{"slow-preference-circles", "two members that prefer each other exchange leadership every 10 seconds", []edit{
 			{core + "/handover.go", `h.preferAt = c.now.Mono + h.backoff`, ``},
