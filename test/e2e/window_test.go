@@ -117,6 +117,8 @@ func expectClientsRefuse(t *testing.T, p *process) {
 // expectCommandsWork runs commands that use HTTP, and others that use the binary protocol.
 func expectCommandsWork(t *testing.T, program string, p *process) {
 	t.Helper()
+	// A member that has just become ready counts as down until the others have had its next tick.
+	expectOutput(t, 0, "healthy", nil, binary, "status", "--wait", "healthy", "-e", p.http)
 	for _, c := range []struct{ args, want string }{
 		{"set /command works", ""},
 		{"get /command", "works"},
