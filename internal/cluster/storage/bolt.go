@@ -255,6 +255,7 @@ func (m *boltManifest) Scan(prefix string, f func(string, []byte) error) error {
 		defer vfs.ReleaseMapping(m.db.Info().Data, min(m.commit.size, boltMap))
 		c := b.Cursor()
 		for k, v := c.Seek([]byte(prefix)); k != nil && strings.HasPrefix(string(k), prefix); k, v = c.Next() {
+			vfs.Prefetch(v)
 			if err := f(string(k), v); err != nil {
 				return err
 			}
@@ -266,7 +267,9 @@ func (m *boltManifest) Scan(prefix string, f func(string, []byte) error) error {
 func (m *boltManifest) Get(key string) (value []byte, err error) {
 	err = m.view(func(b *bbolt.Bucket) error {
 		// bbolt's value is in its memory mapping, and valid only during the transaction.
-		value = bytes.Clone(b.Get([]byte(key)))
+		mapped := b.Get([]byte(key))
+		vfs.Prefetch(mapped)
+		value = bytes.Clone(mapped)
 		return nil
 	})
 	return value, err

@@ -4,6 +4,9 @@ package vfs
 
 func (osFile) Uncache() {}
 
+// Prefetch does nothing on this system.
+func Prefetch([]byte) {}
+
 // ReleaseMapping does nothing on this system.
 func ReleaseMapping(uintptr, int64) {}
 
