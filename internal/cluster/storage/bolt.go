@@ -208,6 +208,9 @@ func (m *boltManifest) transact(begin func(*bbolt.DB, func(*bbolt.Tx) error) err
 	err := m.guard(func() error {
 		return begin(m.db, func(tx *bbolt.Tx) error {
 			begun = true
+			// Otherwise the event history would gather in the process's memory: a start checks all of it, and a commit reads the
+			// neighbours of its chunks.
+			defer vfs.ReleaseMapping(m.db.Info().Data, min(m.commit.size, boltMap))
 			return f(tx)
 		})
 	})
@@ -251,8 +254,6 @@ func (m *boltManifest) uncache() {
 
 func (m *boltManifest) Scan(prefix string, f func(string, []byte) error) error {
 	return m.view(func(b *bbolt.Bucket) error {
-		// A start scans the whole event history, which would otherwise stay in the process's memory beside the state.
-		defer vfs.ReleaseMapping(m.db.Info().Data, min(m.commit.size, boltMap))
 		c := b.Cursor()
 		for k, v := c.Seek([]byte(prefix)); k != nil && strings.HasPrefix(string(k), prefix); k, v = c.Next() {
 			vfs.Prefetch(v)

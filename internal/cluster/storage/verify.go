@@ -141,7 +141,7 @@ func (v *verifier) manifest() {
 	}
 	defer uncache()
 	for i, key := range v.values.keys("") {
-		if i%256 == 0 { // or the whole file would count as memory of the process
+		if i%256 == 0 { // or the whole file would stay in the page cache
 			uncache()
 		}
 		value, err := v.values.get(key) // it reports damage
