@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -47,6 +48,14 @@ func (s *server) limitMemory() (undo func()) {
 		undoBrake()
 		undoCeiling()
 	}
+}
+
+// anyStale reports whether a member doesn't serve current data, as during its start and while it receives a snapshot.
+func anyStale(all []*running) bool {
+	return slices.ContainsFunc(all, func(r *running) bool {
+		why, _ := r.member.Stale()
+		return why != nil
+	})
 }
 
 // watchMemory tells the members and their front ends how much memory is left, until ctx ends.

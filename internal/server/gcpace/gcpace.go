@@ -10,7 +10,8 @@
 // more.
 //
 // While the live data grows, a server can allocate only half as much as by default. Otherwise, loading data would end with up to
-// twice the memory that the data needs.
+// twice the memory that the data needs. The same holds while a member loads or replays its state: a replay makes so much garbage that
+// the growth between two collections is too small to show.
 //
 // The collector doesn't read values, so a heap of large values is cheap to collect, and gets less room for garbage. Garbage also gets
 // at most half of the memory that the live data leaves in the container.
@@ -62,18 +63,18 @@ const (
 )
 
 // Run controls the collector until ctx ends, and then restores the default. It does nothing if GOGC or GOMEMLIMIT is
-// set, because the user has chosen the settings.
-func Run(ctx context.Context) {
+// set, because the user has chosen the settings. loading reports whether a member may be building its state.
+func Run(ctx context.Context, loading func() bool) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	collected := make(chan struct{}, 1)
 	defer notify(collected)()
-	run(ctx, collected)
+	run(ctx, collected, loading)
 }
 
 // run controls the collector. It measures after each collection that it receives, and regularly until the rate is low.
-func run(ctx context.Context, collected <-chan struct{}) {
+func run(ctx context.Context, collected <-chan struct{}, loading func() bool) {
 	look := time.NewTimer(interval)
 	defer look.Stop()
 	set := 100
@@ -94,7 +95,7 @@ func run(ctx context.Context, collected <-chan struct{}) {
 			mayLower = kept() < roomMax // after a short pause, the load would meet a long collection that has no time left
 		case <-collected:
 			now := kept()
-			live, growing = now, grows(live, now, growing)
+			live, growing = now, now > live+live/16 || loading()
 		case <-rest.C:
 			if wait := time.Until(releasedAt.Add(time.Duration(kept()) * periodPerByte / 2)); wait > 0 {
 				rest.Reset(wait) // otherwise short bursts would cause many collections
@@ -116,15 +117,6 @@ func run(ctx context.Context, collected <-chan struct{}) {
 			rest.Reset(restAfter)
 		}
 	}
-}
-
-// grows reports whether the live data has grown between two collections. Growth halves the room for garbage, and with it the
-// growth until the next collection. With one threshold, every other collection would take that for the end of the growth.
-func grows(before, now uint64, wasGrowing bool) bool {
-	if wasGrowing {
-		return now > before+before/32
-	}
-	return now > before+before/16
 }
 
 // notify sends to c after each collection, unless c is full. Call stop to end this.

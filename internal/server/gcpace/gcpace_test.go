@@ -61,15 +61,19 @@ func smallNodes(bytes int) any {
 	return []any{make([]*byte, bytes/8/(bits.UintSize/8)), make([]byte, bytes/8*7)}
 }
 
-// A large heap has less garbage after a collection that has found more live data, until one doesn't.
+func serving() bool { return false }
+
+// A large heap has less garbage after a collection that has found more live data, until one doesn't, and while a member loads its state.
 func TestGrowth(t *testing.T) {
 	defer runtime.GC() // for the next test
 	synctest.Test(t, func(t *testing.T) {
 		collected := make(chan struct{})
-		go run(t.Context(), collected)
+		loading := false
+		go run(t.Context(), collected, func() bool { return loading })
 		synctest.Wait()
 		live := smallNodes(3 * roomMax)
-		for _, want := range []uint64{50, 100} {
+		for i, want := range []uint64{50, 100, 50, 100} {
+			loading = i == 2
 			runtime.GC()
 			allocate(8 << 20)
 			collected <- struct{}{}
@@ -80,20 +84,6 @@ func TestGrowth(t *testing.T) {
 		}
 		runtime.KeepAlive(live)
 	})
-}
-
-// A steady growth stays one, although it is half as large between two collections once it was noticed.
-func TestSteadyGrowth(t *testing.T) {
-	growing := false
-	for _, c := range []struct {
-		before, now uint64
-		want        bool
-	}{{1000, 1040, false}, {1040, 1125, true}, {1125, 1170, true}, {1170, 1215, true}, {1215, 1220, false}} {
-		growing = grows(c.before, c.now, growing)
-		if growing != c.want {
-			t.Errorf("from %d to %d bytes: growing = %v, want %v", c.before, c.now, growing, c.want)
-		}
-	}
 }
 
 var sink []byte
@@ -115,7 +105,7 @@ func TestRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		collected := make(chan struct{})
-		go run(ctx, collected)
+		go run(ctx, collected, serving)
 		time.Sleep(5 * minPeriod) // the rate is low, so run doesn't measure
 		synctest.Wait()
 		quiet := setting()
@@ -175,7 +165,7 @@ func TestRunEnds(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			Run(ctx)
+			Run(ctx, serving)
 		}()
 		select {
 		case <-ended:
@@ -193,7 +183,7 @@ func TestRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const forced = "/gc/cycles/forced:gc-cycles"
 		before := sum(forced)
-		go run(t.Context(), nil)
+		go run(t.Context(), nil, serving)
 		for range 2 * restAfter / interval {
 			synctest.Wait()
 			allocate(2 << 20)
@@ -213,7 +203,7 @@ func TestPause(t *testing.T) {
 	runtime.GC()
 	defer runtime.GC() // for the next test
 	synctest.Test(t, func(t *testing.T) {
-		go run(t.Context(), nil)
+		go run(t.Context(), nil, serving)
 		synctest.Wait()
 		allocate(8 << 20)
 		time.Sleep(restAfter)
