@@ -98,13 +98,12 @@ func (p *peer) checkWelcome(body []byte, r role) (hello, error) {
 	return g, p.outdated(g)
 }
 
-// admit makes the handshake with an accepted connection, and serves it until it ends.
+// admit makes the handshake with a pending connection, and serves it until it ends.
 func (n *Network) admit(ctx context.Context, raw net.Conn) {
 	defer raw.Close()
 	defer closeOn(ctx, raw)()
 	tune(raw)
 	_ = raw.SetDeadline(time.Now().Add(n.cfg.HandshakeTimeout)) // if the connection has closed, the read fails too
-	n.pending.add(raw)
 	var p *peer
 	var g hello
 	conn, o, err := n.cfg.TLS.accept(raw)

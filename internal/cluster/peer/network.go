@@ -128,6 +128,7 @@ func (n *Network) Serve(ctx context.Context, ln net.Listener) error {
 			n.cfg.Conditions.Set(condition.PeerPort, "", err)
 			wakeup.Sleep(ctx, time.Second)
 		default:
+			n.pending.add(conn) // here, because goroutines may start in any order, and a new connection would then count as the oldest
 			conns.Go(func() { n.admit(ctx, conn) })
 		}
 	}

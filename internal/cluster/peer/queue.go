@@ -17,6 +17,7 @@ type queue struct {
 	frames []Frame
 	bytes  int // of queued frames and of those being written, because both use memory
 	count  int // of the same frames
+	pings  int // among them
 }
 
 func newQueue(limit QueueLimit) *queue {
@@ -34,6 +35,9 @@ func (q *queue) push(f Frame) bool {
 	q.frames = append(q.frames, f)
 	q.bytes += size
 	q.count++
+	if f.Kind == kindPing {
+		q.pings++
+	}
 	if len(q.frames) == 1 {
 		wakeup.Signal(q.ready)
 	}
@@ -62,13 +66,14 @@ func (q *queue) take(batch []Frame) []Frame {
 
 // release removes written frames from the count, and drops their payloads.
 func (q *queue) release(batch []Frame) {
-	size := 0
-	for _, f := range batch {
-		size += frameHeader + len(f.Payload)
-	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.bytes -= size
+	for _, f := range batch {
+		q.bytes -= frameHeader + len(f.Payload)
+		if f.Kind == kindPing {
+			q.pings--
+		}
+	}
 	q.count -= len(batch)
 	clear(batch)
 }
@@ -83,15 +88,10 @@ func (q *queue) start() {
 func (q *queue) stop() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	lost := q.count
-	for _, f := range q.frames {
-		if f.Kind == kindPing {
-			lost--
-		}
-	}
+	lost := q.count - q.pings
 	q.open = false
 	q.frames = nil
 	q.bytes = 0
-	q.count = 0
+	q.count, q.pings = 0, 0
 	return lost
 }

@@ -567,6 +567,22 @@ func TestSilenceEndsAWriteThatWaits(t *testing.T) {
 	})
 }
 
+// A ping is no lost frame, whether it waits or is being written.
+func TestPingsAreNoDrops(t *testing.T) {
+	q := newQueue(QueueLimit{Bytes: 1 << 20, Frames: 10})
+	q.start()
+	q.push(Frame{Kind: kindPing})
+	q.release(q.take(nil))
+	q.push(Frame{Kind: kindPing})
+	q.push(Frame{Kind: 1})
+	q.take(nil)
+	q.push(Frame{Kind: kindPing})
+	q.push(Frame{Kind: 1})
+	if lost := q.stop(); lost != 2 {
+		t.Errorf("%d frames count as lost, want 2", lost)
+	}
+}
+
 func TestServeWaitsForTheHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := newSimnet()
