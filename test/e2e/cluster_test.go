@@ -2,7 +2,6 @@
 package e2e
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"flag"
@@ -72,7 +71,7 @@ type process struct {
 	flags       []string     // further flags of coord serve
 	https       *http.Client // nil without TLS
 	files       int          // limit of open files; 0 for that of this process
-	log         *bytes.Buffer
+	log         *liveLog
 	cmd         *exec.Cmd
 }
 
@@ -104,7 +103,7 @@ func (c *cluster) startMembers(t *testing.T, n int) *cluster {
 
 // add adds a member, but doesn't start it. Unless it gets a list of members, it is a cluster of its own.
 func (c *cluster) add(t *testing.T) *process {
-	p := &process{name: fmt.Sprintf("n%d", len(c.members)+1), program: c.program, http: testenv.FreeAddr(t), peers: testenv.FreeAddr(t), log: new(bytes.Buffer)}
+	p := &process{name: fmt.Sprintf("n%d", len(c.members)+1), program: c.program, http: testenv.FreeAddr(t), peers: testenv.FreeAddr(t), log: new(liveLog)}
 	if c.prepare != nil {
 		c.prepare(p)
 	}

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -18,7 +17,7 @@ import (
 func TestConfigFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := &process{name: "n1", http: testenv.FreeAddr(t), log: new(bytes.Buffer)}
+	p := &process{name: "n1", http: testenv.FreeAddr(t), log: new(liveLog)}
 	file := filepath.Join(dir, "coord.yaml")
 	text := fmt.Sprintf("name: other\ndata-dir: %s/nowhere\nlisten: %s\nmax-poll: 2s\n", dir, p.http)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

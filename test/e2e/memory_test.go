@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"os"
@@ -77,7 +76,7 @@ func (l *limited) run() {
 	l.report("a restart", l.start(n1).Load())
 	dying := n1.cmd
 	dying.Process.Kill()
-	n1.log = new(bytes.Buffer) // the old process still has its own
+	n1.log = new(liveLog) // the old process still has its own
 	peak = l.start(n1)         // at once, so it may meet the lock and the ports of the old process
 	dying.Wait()
 	l.report("a start after kill -9", peak.Load())
