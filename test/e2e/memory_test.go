@@ -77,7 +77,7 @@ func (l *limited) run() {
 	dying := n1.cmd
 	dying.Process.Kill()
 	n1.log = new(liveLog) // the old process still has its own
-	peak = l.start(n1)         // at once, so it may meet the lock and the ports of the old process
+	peak = l.start(n1)    // at once, so it may meet the lock and the ports of the old process
 	dying.Wait()
 	l.report("a start after kill -9", peak.Load())
 	scrape, _ = n1.must(t, "GET", "/metrics", "", nil)
