@@ -10,8 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/coord-kv/coord/test/testenv"
 )
 
 func jsonText(body, name string) string {
@@ -20,14 +18,14 @@ func jsonText(body, name string) string {
 
 // restoreFrom gives a stopped member a new directory with the backup.
 func (p *process) restoreFrom(t *testing.T, file string) string {
-	p.dir = filepath.Join(testenv.SocketDir(t), p.name)
+	p.useEmptyDir()
 	return p.admin(t, "restore", file, "--name", p.name, "--cluster", p.list)
 }
 
 // joinEmpty starts members on empty directories, and waits until they vote.
 func (c *cluster) joinEmpty(members ...*process) {
 	for _, p := range members {
-		p.dir = filepath.Join(testenv.SocketDir(c.t), p.name)
+		p.useEmptyDir()
 		c.start(p)
 	}
 	for _, p := range members {

@@ -128,6 +128,10 @@ func (c *cluster) start(p *process) {
 	}
 }
 
+// useEmptyDir gives the next start a directory beside the old one. A new temporary directory would be deleted while the member still
+// runs and writes, because cleanups run in reverse order.
+func (p *process) useEmptyDir() { p.dir += "x" }
+
 // kill ends the process with SIGKILL.
 func (p *process) kill() {
 	p.cmd.Process.Kill()

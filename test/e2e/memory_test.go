@@ -95,7 +95,7 @@ func (l *limited) run() {
 	n1.kill()
 	l.command("a backup of its directory", "backup", "--data-dir", n1.dir, file+"2")
 	n1.list = alone
-	n1.dir = filepath.Join(testenv.SocketDir(t), n1.name)
+	n1.useEmptyDir()
 	l.command("coord restore", "restore", file, "--data-dir", n1.dir, "--name", n1.name, "--cluster", n1.list)
 	l.report("the restored member", l.start(n1).Load())
 	n1.must(t, "GET", "/v1/nodes"+pathOfNode(l.nodes-1), "", nil)
