@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
@@ -57,8 +58,16 @@ func ParseChunk(seq uint64, packed []byte) (Chunk, error) {
 // CheckChunk is like ParseChunk, but for a chunk from another member, which has no number yet. It checks the events
 // too.
 func CheckChunk(packed []byte) (Chunk, error) {
-	c, _, err := unpack(packed)
-	return c, err
+	c, r, err := openChunk(packed)
+	if err != nil {
+		return Chunk{}, err
+	}
+	// A snapshot has millions of events. As garbage, they would cause several collections of the state that was just loaded.
+	u := newUnpacker(c, r)
+	for range c.Events {
+		u.event()
+	}
+	return c, r.Done()
 }
 
 // openChunk checks the checksum and decodes the header. The reader is then at the first event.
@@ -87,10 +96,11 @@ func unpack(packed []byte) (Chunk, []op.Event, error) {
 	if err != nil {
 		return Chunk{}, nil, err
 	}
-	u := unpacker{Reader: r, zxid: c.First, last: c.Last, ids: make(map[uint64]bool)}
+	u := newUnpacker(c, r)
 	events := make([]op.Event, c.Events)
 	for i := range events {
 		events[i] = u.event()
+		events[i].Path = string(u.path)
 	}
 	return c, events, r.Done()
 }
@@ -100,9 +110,16 @@ type unpacker struct {
 	zxid, last op.Zxid
 	acls       []*op.ACLRef
 	ids        map[uint64]bool // of acls
+	path       []byte          // of the last event
 }
 
+func newUnpacker(c Chunk, r *wire.Reader) *unpacker {
+	return &unpacker{Reader: r, zxid: c.First, last: c.Last, ids: make(map[uint64]bool)}
+}
+
+// event returns the next event without its path.
 func (u *unpacker) event() op.Event {
+	u.path = u.path[:0]
 	step := op.Zxid(u.Uint())
 	if step > u.last-u.zxid {
 		u.Fail("an event after the end of its chunk")
@@ -114,7 +131,9 @@ func (u *unpacker) event() op.Event {
 	if ev.Type < op.Created || ev.Type > op.ACLChanged || ev.Kind > op.TTL {
 		u.Fail("an event of type %d on a node of kind %d", what&15, what>>4)
 	}
-	ev.Path = u.String()
+	size := u.Count(1)
+	u.path = slices.Grow(u.path, size)[:size]
+	u.Fixed(u.path)
 	ev.Version = u.Int32()
 	ev.ACL = u.acl()
 	return ev

@@ -63,8 +63,7 @@ func (h *History) seek(s *Stream) (*page, op.Zxid, error) {
 		h.markGone(s)
 		return nil, s.next - 1, h.historyGone()
 	case s.next >= h.packed.first:
-		h.wanted = true
-		return &page{last: h.current, events: loaded(h.open)}, s.next - 1, nil
+		return h.openPage(), s.next - 1, nil
 	}
 	return h.page(h.chunks.covering(s.next)), s.next - 1, nil
 }
@@ -77,8 +76,8 @@ func (h *History) markGone(s *Stream) {
 	}
 }
 
-// advance records that the stream has delivered all matching events before next, and returns its new zxid.
-func (h *History) advance(s *Stream, next op.Zxid) op.Zxid {
+// advance records that the stream has delivered all matching events before next, and reports whether it waits for new ones now.
+func (h *History) advance(s *Stream, next op.Zxid) (waits bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -89,7 +88,7 @@ func (h *History) advance(s *Stream, next op.Zxid) op.Zxid {
 		h.moveTo(s, next)
 		s.signalNewRules()
 	}
-	return next - 1
+	return s.next == 0
 }
 
 // moveTo moves a stream to next. If that is the end of the history, the stream waits.

@@ -47,6 +47,7 @@ type History struct {
 	packed  packer     // the events of open, packed
 	current op.Zxid
 	pages   pages // recently read chunks, unpacked
+	latest  *page // of open; nil until a stream reads the last batch
 	index   index
 	streams [numScopes]int
 	behind  int
@@ -67,6 +68,7 @@ func New(limits Limits, archive Archive, floor, start op.Zxid) *History {
 func (h *History) start(c chunks, upTo op.Zxid) {
 	h.chunks, h.current = c, upTo
 	h.open, h.pages = nil, nil
+	h.latest = nil
 	h.packed.reset(upTo + 1)
 	h.trim()
 }
@@ -90,6 +92,7 @@ func (h *History) Publish(events []op.Event, upTo op.Zxid) {
 		panic("watch: a batch moves the zxid back")
 	}
 	h.current = upTo
+	h.latest = nil
 	h.sealIfFull(upTo)
 	h.trim()
 }

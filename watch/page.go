@@ -54,6 +54,15 @@ func (p *pages) remove(bad *page) {
 	*p = slices.DeleteFunc(*p, func(one *page) bool { return one == bad })
 }
 
+// openPage returns the page of the open chunk. All streams that a batch has woken share it. The caller must hold h.mu.
+func (h *History) openPage() *page {
+	h.wanted = true
+	if h.latest == nil {
+		h.latest = &page{last: h.current, events: loaded(h.open)}
+	}
+	return h.latest
+}
+
 // page returns the page of a chunk. The caller must hold h.mu, but can load the events without it.
 func (h *History) page(c Chunk) *page {
 	if found := h.pages.get(c.Seq); found != nil {

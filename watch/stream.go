@@ -78,8 +78,9 @@ func (s *Stream) Take(maxEvents int) (events []op.Event, pos op.Zxid, err error)
 		}
 		var next op.Zxid
 		events, next, err = s.pick(events, all, pos+1, seg.last+1, maxEvents)
-		pos = s.h.advance(s, next)
-		if err != nil || len(events) >= maxEvents {
+		pos = next - 1
+		waits := s.h.advance(s, next)
+		if err != nil || len(events) >= maxEvents || waits {
 			return s.taken(events, pos, err)
 		}
 	}
