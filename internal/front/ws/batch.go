@@ -30,6 +30,7 @@ type batch struct {
 
 	// Reused for each response.
 	reply frame.Reply
+	news  frame.Events
 	now   request // a read that is answered at once
 }
 
@@ -162,9 +163,7 @@ func (c *conn) flush() error {
 			return err
 		}
 	}
-	for _, z := range c.out.events {
-		c.s.metrics.Delivered(z, 0)
-	}
+	c.s.metrics.Delivered(0, c.out.events...)
 	c.out.events = c.out.events[:0]
 	return nil
 }

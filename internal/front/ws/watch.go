@@ -352,7 +352,9 @@ func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) err
 			return err
 		}
 	}
-	f := &frame.Events{Watch: w.id, Pos: pos}
+	f := &c.out.news
+	*f = frame.Events{Watch: w.id, Pos: pos}
+	defer func() { f.Events = nil }() // the batch goes back to its pool, and must not keep the data
 	err := c.appendLarge(len(events), func() {
 		f.Events = handler.WithData(v, w.filter.Auth, events)
 		if n := len(f.Events); n < len(events) {
