@@ -96,6 +96,7 @@ type treeWriter struct {
 	taken     int // number of nodes from the walk
 	written   int
 	buf, path []byte
+	fetched   byte // only keeps the compiler from dropping the reads of prefetch
 }
 
 // next returns the next node of the table.
@@ -103,10 +104,23 @@ func (w *treeWriter) next() *node {
 	for more := true; more && w.taken == len(w.walk.found); {
 		_, more = w.step()
 	}
+	if w.taken%tree.Together == 0 {
+		w.prefetch(w.walk.found[w.taken:])
+	}
 	n := w.walk.found[w.taken]
 	w.walk.found[w.taken] = nil
 	w.taken++
 	return n
+}
+
+// prefetch reads both ends of the next nodes. The walk is so far ahead that they have left the processor's cache. In a short loop, the
+// processor waits for all of them at the same time.
+func (w *treeWriter) prefetch(next []*node) {
+	for _, n := range next[:min(len(next), tree.Together)] {
+		if data := n.bytes(); len(data) > 0 {
+			w.fetched += data[0] + data[len(data)-1]
+		}
+	}
 }
 
 func (w *treeWriter) subtree(n *node) bool {
