@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -50,12 +49,16 @@ func (s *server) limitMemory() (undo func()) {
 	}
 }
 
-// anyStale reports whether a member doesn't serve current data, as during its start and while it receives a snapshot.
-func anyStale(all []*running) bool {
-	return slices.ContainsFunc(all, func(r *running) bool {
-		why, _ := r.member.Stale()
-		return why != nil
-	})
+// stateOf describes the members to the collector's pacer. A member is stale during its start, and while it receives a snapshot.
+func stateOf(all []*running) gcpace.State {
+	return func() (size int64, loading bool) {
+		for _, r := range all {
+			stale, _ := r.member.Stale()
+			size += r.member.StateMemory()
+			loading = loading || stale != nil
+		}
+		return size, loading
+	}
 }
 
 // watchMemory tells the members and their front ends how much memory is left, until ctx ends.

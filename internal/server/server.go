@@ -138,7 +138,7 @@ func (s *server) run(ctx, life context.Context, stop func()) error {
 	clients, clientsGone := context.WithCancel(context.WithoutCancel(ctx)) // outlasts a member that stops first
 	defer clientsGone()
 	if !s.Guest {
-		g.Go(func() error { gcpace.Run(life, func() bool { return anyStale(running) }); return nil })
+		g.Go(func() error { gcpace.Run(life, stateOf(running)); return nil })
 		g.Go(func() error { watchMemory(life, running); return nil })
 	}
 	checking, stopChecking := context.WithCancel(life)

@@ -9,8 +9,15 @@ func (m *Member) SetMemoryUse(used int64, p budget.Pressure) {
 	}
 }
 
+// StateMemory returns the bytes that the published state takes, or 0 while the member loads it.
+func (m *Member) StateMemory() (size int64) {
+	if r := m.replica.Load(); r != nil {
+		size, _ = r.Published().View.Memory()
+	}
+	return size
+}
+
 // twoStatesFit is Disk.TwoStatesFit.
 func (m *Member) twoStatesFit() bool {
-	size, _ := m.replica.Load().Published().View.Memory()
-	return m.cfg.OldStateBytes == 0 || size <= m.cfg.OldStateBytes
+	return m.cfg.OldStateBytes == 0 || m.StateMemory() <= m.cfg.OldStateBytes
 }

@@ -9,9 +9,10 @@
 // suddenly, there are more collections than by default for a tenth of a second, and a busy server uses up to 64 MiB
 // more.
 //
-// While the live data grows, a server can allocate only half as much as by default. Otherwise, loading data would end with up to
+// While its state grows, a server can allocate only half as much as by default. Otherwise, loading data would end with up to
 // twice the memory that the data needs. The same holds while a member loads or replays its state: a replay makes so much garbage that
-// the growth between two collections is too small to show.
+// the growth between two collections is too small to show. The live heap is no measure of growth: it also grows during each checkpoint,
+// when collections cost the most.
 //
 // The collector doesn't read values, so a heap of large values is cheap to collect, and gets less room for garbage. Garbage also gets
 // at most half of the memory that the live data leaves in the container.
@@ -62,19 +63,22 @@ const (
 	smallest = 4 << 20
 )
 
+// State returns the bytes that the members' states take, and whether one of them may be building its state.
+type State func() (size int64, loading bool)
+
 // Run controls the collector until ctx ends, and then restores the default. It does nothing if GOGC or GOMEMLIMIT is
-// set, because the user has chosen the settings. loading reports whether a member may be building its state.
-func Run(ctx context.Context, loading func() bool) {
+// set, because the user has chosen the settings.
+func Run(ctx context.Context, state State) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	collected := make(chan struct{}, 1)
 	defer notify(collected)()
-	run(ctx, collected, loading)
+	run(ctx, collected, state)
 }
 
 // run controls the collector. It measures after each collection that it receives, and regularly until the rate is low.
-func run(ctx context.Context, collected <-chan struct{}, loading func() bool) {
+func run(ctx context.Context, collected <-chan struct{}, state State) {
 	look := time.NewTimer(interval)
 	defer look.Stop()
 	set := 100
@@ -84,7 +88,7 @@ func run(ctx context.Context, collected <-chan struct{}, loading func() bool) {
 	rest := time.NewTimer(restAfter)
 	defer rest.Stop()
 	released, releasedAt := uint64(0), time.Time{} // allocated bytes and the time when memory was last returned
-	live, growing := kept(), false                 // as of the last collection
+	size, growing := state()                       // as of the last collection
 	defer func() { debug.SetGCPercent(100) }()
 	for {
 		mayLower := true
@@ -94,8 +98,8 @@ func run(ctx context.Context, collected <-chan struct{}, loading func() bool) {
 		case <-look.C:
 			mayLower = kept() < roomMax // after a short pause, the load would meet a long collection that has no time left
 		case <-collected:
-			now := kept()
-			live, growing = now, now > live+live/16 || loading()
+			now, loading := state()
+			size, growing = now, now > size+size/16 || loading
 		case <-rest.C:
 			if wait := time.Until(releasedAt.Add(time.Duration(kept()) * periodPerByte / 2)); wait > 0 {
 				rest.Reset(wait) // otherwise short bursts would cause many collections

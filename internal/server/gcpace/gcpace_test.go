@@ -61,25 +61,37 @@ func smallNodes(bytes int) any {
 	return []any{make([]*byte, bytes/8/(bits.UintSize/8)), make([]byte, bytes/8*7)}
 }
 
-func serving() bool { return false }
+func serving() (int64, bool) { return 0, false }
 
-// A large heap has less garbage after a collection that has found more live data, until one doesn't, and while a member loads its state.
+// A large heap has less garbage while the state grows or is loaded, but not because a checkpoint keeps old nodes.
 func TestGrowth(t *testing.T) {
 	defer runtime.GC() // for the next test
 	synctest.Test(t, func(t *testing.T) {
 		collected := make(chan struct{})
-		loading := false
-		go run(t.Context(), collected, func() bool { return loading })
+		size, loading := int64(0), false
+		go run(t.Context(), collected, func() (int64, bool) { return size, loading })
 		synctest.Wait()
-		live := smallNodes(3 * roomMax)
-		for i, want := range []uint64{50, 100, 50, 100} {
-			loading = i == 2
+		var live []any
+		for _, step := range []struct {
+			name       string
+			state, old int // new bytes
+			loading    bool
+			want       uint64
+		}{
+			{name: "the state grows", state: 3 * roomMax, want: 50},
+			{name: "it stays", want: 100},
+			{name: "it is loaded", loading: true, want: 50},
+			{name: "a checkpoint keeps old nodes", old: roomMax / 2, want: 100},
+		} {
+			live = append(live, smallNodes(step.state+step.old))
+			size += int64(step.state)
+			loading = step.loading
 			runtime.GC()
 			allocate(8 << 20)
 			collected <- struct{}{}
 			synctest.Wait()
-			if got := setting(); got < want-1 || got > want {
-				t.Errorf("%d %%, want %d", got, want)
+			if got := setting(); got < step.want-1 || got > step.want {
+				t.Errorf("%s: %d %%, want %d", step.name, got, step.want)
 			}
 		}
 		runtime.KeepAlive(live)
