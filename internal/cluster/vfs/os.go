@@ -17,7 +17,6 @@ type osFS struct{}
 func (osFS) Create(name string) (File, error) { return openOS(name, os.O_CREATE|os.O_EXCL) }
 func (osFS) Open(name string) (File, error)   { return openOS(name, 0) }
 func (osFS) Rename(from, to string) error     { return os.Rename(from, to) }
-func (osFS) Remove(name string) error         { return os.Remove(name) }
 
 func (osFS) List(dir string) ([]Info, error) {
 	entries, err := os.ReadDir(dir)
