@@ -72,6 +72,15 @@ func (e *echo) fan(conns, _ int, in window) result {
 	}
 }
 
+// handover does what a handover in ZooKeeper's recipe must wait for: the release is synced, and the next holder lists the directory. The
+// other requests of the recipe could run meanwhile, and are left out.
+func (e *echo) handover(_ int, in window) result {
+	return handover(func(int) (lockClient, error) { return e.connect() }, 1, in)
+}
+
+func (c *echoConn) acquire() (uint64, error) { return 0, c.call(echoNow) }
+func (c *echoConn) release() error           { return c.call(echoDurable) }
+
 type echoConn struct {
 	nc              net.Conn
 	in              *bufio.Reader

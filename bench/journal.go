@@ -73,8 +73,13 @@ func (b *bench) journalRun(names []string) (map[string]usage, error) {
 
 // spread describes the mean of some values, its standard error, and their range.
 func spread(format string, values []float64) string {
+	mean, stdErr := meanOf(values)
+	return fmt.Sprintf("mean "+format+", standard error "+format+", runs from "+format+" to "+format,
+		mean, stdErr, slices.Min(values), slices.Max(values))
+}
+
+func meanOf(values []float64) (mean, stdErr float64) {
 	n := float64(len(values))
-	mean := 0.0
 	squares := 0.0
 	for _, v := range values {
 		mean += v / n
@@ -82,6 +87,5 @@ func spread(format string, values []float64) string {
 	for _, v := range values {
 		squares += (v - mean) * (v - mean)
 	}
-	return fmt.Sprintf("mean "+format+", standard error "+format+", runs from "+format+" to "+format,
-		mean, math.Sqrt(squares/(n-1)/n), slices.Min(values), slices.Max(values))
+	return mean, math.Sqrt(squares / (n - 1) / n)
 }

@@ -220,17 +220,39 @@ func (l *large) measureListing() error {
 	return nil
 }
 
-func (l *large) measureBackup(dir string) error {
-	if err := os.Mkdir(dir, 0o700); err != nil {
+// measureBackup takes the median of three backups. They all stay until the end, because deleting a large file keeps the disk busy.
+func (l *large) measureBackup(root string) error {
+	defer os.RemoveAll(root)
+	var r result
+	for i := range 3 {
+		dir := filepath.Join(root, fmt.Sprint(i))
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		start := time.Now()
+		if err := l.backup(l, dir); err != nil {
+			return err
+		}
+		r.waits = append(r.waits, time.Since(start))
+	}
+	l.add("backup", "s", r.quantile(.5).Seconds())
+	return l.measureCopy(filepath.Join(root, "2"), root)
+}
+
+// measureCopy measures the limit of a backup: the time that it takes only to write its bytes.
+func (l *large) measureCopy(from, to string) error {
+	files, err := os.ReadDir(from)
+	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
 	start := time.Now()
-	err := l.backup(l, dir)
-	if err == nil {
-		l.add("backup", "s", time.Since(start).Seconds())
+	for _, f := range files {
+		if err := copyFile(from, to, f.Name()); err != nil {
+			return err
+		}
 	}
-	return err
+	l.add("a synced copy of that backup", "s", time.Since(start).Seconds())
+	return nil
 }
 
 func (l *large) measureCatchUp() error {

@@ -31,7 +31,8 @@ const (
 type bench struct {
 	systems, only, profiles string
 	binaries                map[string]string // by system
-	took, roundTrip         time.Duration
+	took                    time.Duration
+	roundTrip, syncDelay    time.Duration
 	repeats                 int
 	sessions, nodes         int
 	failures, freezes       int
@@ -81,6 +82,7 @@ func main() {
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 600*time.Millisecond, "duration of each window")
 	flag.DurationVar(&b.roundTrip, "round-trip", 0, "delay between the members, in the workloads with three")
+	flag.DurationVar(&b.syncDelay, "sync-delay", 0, "time that is added to each sync of all systems, as on a slower disk")
 	flag.IntVar(&b.repeats, "repeats", 5, "number of windows, of which the median counts")
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
@@ -154,8 +156,8 @@ func (b *bench) run() error {
 		return fmt.Errorf("there is no measurement %q; see -list", b.only)
 	case b.write && b.systems != "":
 		return errors.New("-write needs all systems, because the figures of a row must come from one run; leave out -systems")
-	case b.write && b.roundTrip != 0:
-		return errors.New("the published figures have no delay between the members; leave out -write or -round-trip")
+	case b.write && (b.roundTrip != 0 || b.syncDelay != 0):
+		return errors.New("the published figures have no added delays; leave out -write, or -round-trip and -sync-delay")
 	case min(b.repeats, b.sessions, b.failures, b.freezes) < 1 || b.nodes <= keys || b.took <= 0:
 		return fmt.Errorf("-time, -repeats, -sessions, -failures and -freezes must be above 0, and -nodes above %d", keys)
 	}
@@ -177,6 +179,9 @@ func (b *bench) run() error {
 		return err
 	}
 	if err := b.checkPeers(); err != nil {
+		return err
+	}
+	if err := delaySyncs(b.syncDelay); err != nil {
 		return err
 	}
 	syncs, err := syncRate(dir, b.took)

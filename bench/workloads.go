@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 )
@@ -15,7 +16,7 @@ var workloads = []workload{
 	{"set 64x1", opSet, 64, 1, peers + ",echo,coord-zk," + secured, 1, keys},
 	{"lock+unlock, 16 clients", opLock, 16, 1, peers + ",coord-zk", 1, keys},
 	{"lock+unlock, 1 client", opLock, 1, 1, peers + ",echo", 1, keys},
-	{"one lock, 32 contenders", opHandover, 32, 1, peers + ",coord-zk", 1, keys},
+	{"one lock, 32 contenders", opHandover, 32, 1, peers + ",echo,coord-zk", 1, keys},
 	{"event to 1000 connections", opFan, 1000, 1, "zookeeper,etcd,echo", 1, keys},
 	{"event to 20x500 watches", opFan, 20, 500, "etcd", 1, keys},
 	{"HTTP get 64x1", opWebGet, 64, 1, "etcd,net/http," + secured, 1, keys},
@@ -55,18 +56,34 @@ func (b *bench) compareAll(wanted []workload) error {
 			}
 			servers = append(servers, running[name])
 		}
+		windows := map[string][]result{}
 		for i, m := range b.inTurn(servers, slices.Repeat([]workload{w}, len(servers))) {
 			s := servers[i]
 			if m.err != nil {
 				b.report.fail(fmt.Errorf("%s, %s: %w", w.id, s.name(), m.err))
 				continue
 			}
+			windows[s.name()] = m.windows
 			b.show(t, w, s.name(), m)
 			b.profile(s, w.id, func(d time.Duration) { s.drive(w, d) })
 		}
 		t.flush()
+		printChange(w.id, windows["coord"], windows["coord-old"])
 	}
 	return nil
+}
+
+// printChange compares two versions window by window. That cancels the changes of the machine's speed, which two medians would keep.
+func printChange(id string, now, old []result) {
+	if min(len(now), len(old)) < 2 {
+		return
+	}
+	var changes []float64
+	for i := range now {
+		changes = append(changes, math.Log(now[i].rate()/old[i].rate()))
+	}
+	mean, stdErr := meanOf(changes)
+	fmt.Printf("%s: coord has %.3f times the rate of coord-old (standard error %.3f)\n\n", id, math.Exp(mean), stdErr)
 }
 
 // measurement has the windows of one server.
