@@ -2,19 +2,19 @@ package vfs
 
 import (
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // A file system that is mounted with "discard" tells the disk of all blocks that it frees, and writes to the log wait behind that. For a
-// checkpoint or a file of the log, this can take a tenth of a second. So whoever closes a large, deleted file last frees it in steps.
+// checkpoint or a file of the log, this can take a tenth of a second. So when a large, deleted file is closed for the last time, a
+// goroutine frees it in steps. The caller can't do that, because it may hold a lock that writes need.
 const (
-	freeStep = 2 << 20
-
-	// These limit how much longer the caller waits, also if the disk stalls or the process is frozen during a step.
-	maxFreeSteps = 256
-	maxFreePause = 5 * time.Millisecond
+	freeStep     = 2 << 20
+	maxFreePause = 5 * time.Millisecond // a step may also be long because the process was frozen
+	ampleSpace   = 1 << 30
 )
 
 func (osFS) Remove(name string) error {
@@ -27,15 +27,17 @@ func (osFS) Remove(name string) error {
 }
 
 func (f osFile) Close() error {
-	if size, err := f.Size(); err == nil && size > freeStep && f.unreachable() {
-		f.shrink(size)
+	if size, err := f.Size(); err == nil && size > freeStep && f.unreachable() && f.spaceCanWait(size) {
+		if fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0); err == nil {
+			go freeInSteps(fd, size)
+		}
 	}
 	return f.File.Close()
 }
 
 // unreachable reports whether nothing else can ever read the file, also after a power failure.
 func (f osFile) unreachable() bool {
-	// On ext4 and XFS, a new size doesn't reach the disk before an earlier deletion.
+	// ext4 and XFS keep the size and the number of names in one inode, so no short file can come back with its name.
 	if !f.Deleted() || !overwritesInPlace(f) {
 		return false
 	}
@@ -47,12 +49,27 @@ func (f osFile) unreachable() bool {
 	return err == nil
 }
 
-// shrink leaves the disk to others for up to half of the time. After an error, closing the file frees the rest.
-func (f osFile) shrink(size int64) {
-	step := max(freeStep, size/maxFreeSteps)
-	for size -= step; size > 0; size -= step {
+// spaceCanWait reports whether the caller's next writes can do without the file's space.
+func (f osFile) spaceCanWait(size int64) bool {
+	// A file without data is a reserve. It is deleted when its space is needed, perhaps because of a quota that statfs doesn't show.
+	if _, err := f.Seek(0, unix.SEEK_DATA); err != nil {
+		return false
+	}
+	var st unix.Statfs_t
+	return unix.Fstatfs(int(f.Fd()), &st) == nil && st.Bavail*blockSize(&st) > uint64(ampleSpace+2*size)
+}
+
+// freeing lets one file shrink at a time, or their steps would fill each other's pauses.
+var freeing sync.Mutex
+
+// freeInSteps leaves the disk to others for up to half of the time. After an error, closing the file frees the rest.
+func freeInSteps(fd int, size int64) {
+	freeing.Lock()
+	defer freeing.Unlock()
+	defer unix.Close(fd)
+	for size -= freeStep; size > 0; size -= freeStep {
 		began := time.Now()
-		if f.Truncate(size) != nil {
+		if unix.Ftruncate(fd, size) != nil {
 			return
 		}
 		time.Sleep(min(time.Since(began), maxFreePause))

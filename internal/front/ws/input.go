@@ -22,7 +22,6 @@ type input struct {
 	now       time.Duration // arrival time of the current input; 0 if the clock wasn't read yet
 	messageAt time.Duration // arrival time of the previous message
 	lent      *[]byte       // from scratch, for the current message
-	reads     uint8         // since the last pause
 	greeted   bool
 	inMessage bool // the library hasn't read all of the current message
 	busy      bool // the last message came soon after the one before
@@ -36,7 +35,6 @@ type input struct {
 // senders. If the client doesn't read its responses, pause blocks until the write timeout, and no more requests are read.
 func (c *conn) pause() {
 	c.in.now = 0
-	c.in.reads = 0
 	if c.in.handed {
 		c.in.handed = false
 		// Before releaseTurn: the results that this produces are then sent by the reader itself.
@@ -324,10 +322,10 @@ func (c *conn) handle(m *message, f any) bool {
 	if ping, ok := f.(*frame.Ping); ok {
 		return c.ping(ping.ID)
 	}
+	memory.Admit()
 	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
 		return true
 	}
-	memory.Admit()
 	r := c.begin(m, f)
 	if r == nil {
 		return false

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -19,20 +18,12 @@ func isCheck(v op.Verb) bool { return v == op.VerbCheck || v == op.VerbHolder ||
 // isAsked reports whether a read may contain the operation.
 func isAsked(v op.Verb) bool { return v.Reads() || isCheck(v) }
 
-// readsPerGate is how many pipelined reads pass the memory's gate together, because that reads the clock. A large response ends their
-// series with a pause.
-const readsPerGate = 8
-
 // readNow answers a read at once, and returns false if that isn't possible. Such a read doesn't count as a request in
 // progress, because it uses only space in the buffer.
 func (c *conn) readNow(f *frame.Read) bool {
 	if !isAsked(f.Op.Verb()) {
 		return false
 	}
-	if c.in.reads%readsPerGate == 0 {
-		memory.Admit()
-	}
-	c.in.reads++
 	start := c.arrived()
 	v, info, err, ok := c.s.backend.ViewNow(c.atLeastSeen(f.Options))
 	// startSending checks the session only after the state was found. See sessionOver.
