@@ -322,10 +322,10 @@ func (c *conn) handle(m *message, f any) bool {
 	if ping, ok := f.(*frame.Ping); ok {
 		return c.ping(ping.ID)
 	}
-	memory.Admit()
 	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
-		return true
+		return true // it has passed the memory's gate in appendLarge
 	}
+	memory.Admit()
 	r := c.begin(m, f)
 	if r == nil {
 		return false
