@@ -26,7 +26,7 @@ func init() {
 			{"internal/server/gcpace/gcpace.go", `wait() // before sending`, `// before sending`},
 		}, "internal/server/gcpace"},
 		{"speed-shared-events", "the history overwrites events that a watch is reading", []edit{
-			{"watch/cursor.go", `h.wanted = true`, ``},
+			{"watch/page.go", `h.wanted = true`, ``},
 		}, "watch"},
 		{"speed-alone-waits", "a client that is alone has to wait for its rate of connections", []edit{
 			{"internal/front/frontend/pool.go", `len(p.held) > 1`, `len(p.held) > 0`},
