@@ -12,13 +12,14 @@ import (
 
 // Progress describes a checkpoint that is being written, and when the next one is due.
 type Progress struct {
-	Written, Size int64 // of the checkpoint in bytes, with an allowance for reading it back; Size is an estimate
+	Written, Size int64 // of the checkpoint in bytes; Size is an estimate
 	Log, Within   int64 // bytes of log since its state; the next checkpoint is due after Within bytes
 	Began         time.Time
 	Awaited       bool // see replica.Checkpoint
 }
 
-// idlePace is the rate in bytes per second at which a checkpoint is written even if the log doesn't grow.
+// idlePace is the rate in bytes per second at which a checkpoint is written even if the log doesn't grow. Here and below,
+// reading the file back counts as a part of writing it; see storage.CheckpointWork.
 const idlePace = 10 << 20
 
 // allowed returns the number of bytes that may be written by now. Writing a checkpoint slows down writes to the log, so
