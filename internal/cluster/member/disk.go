@@ -28,7 +28,7 @@ import (
 // repeats its write until Member.RepairFiles has made that possible.
 type Disk struct {
 	Store *storage.Store
-	Pace  func(now func() Progress) error // called before each write or read of a new checkpoint, and may wait; may be nil
+	Pace  func(now func() Progress) error // called before each write of a checkpoint, and may wait; may be nil
 
 	// Reserve is the size of the space that is reserved for the log and the manifest, for when the file system is full;
 	// 0 for none.

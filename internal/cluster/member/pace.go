@@ -7,7 +7,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/replica"
-	"github.com/coord-kv/coord/internal/cluster/storage"
 )
 
 // Progress describes a checkpoint that is being written, and when the next one is due.
@@ -18,9 +17,8 @@ type Progress struct {
 	Awaited       bool // see replica.Checkpoint
 }
 
-// idlePace is the rate in bytes per second at which a checkpoint is written even if the log doesn't grow. Here and below,
-// reading the file back counts as a part of writing it; see storage.CheckpointWork.
-const idlePace = 10 << 20
+// idlePace is the rate in bytes per second at which a checkpoint is written even if the log doesn't grow.
+const idlePace = 8 << 20
 
 // allowed returns the number of bytes that may be written by now. Writing a checkpoint slows down writes to the log, so
 // it should take as long as possible. It is complete when the log has reached three quarters of the size that triggers
@@ -51,8 +49,7 @@ func pace(ctx context.Context) func(func() Progress) error {
 // progress returns the progress of a checkpoint for Pace. wrote adds written bytes.
 func (d *Disk) progress(cut *replica.Checkpoint) (wrote func(bytes int), now func() Progress) {
 	c := cut.View.Counts()
-	size := max(d.size.Load(), c.DataBytes+c.KeptBytes)
-	p := Progress{Size: storage.CheckpointWork(size), Within: cut.Within, Began: time.Now()}
+	p := Progress{Size: max(d.size.Load(), c.DataBytes+c.KeptBytes), Within: cut.Within, Began: time.Now()}
 	begin := d.logged.Load()
 	return func(bytes int) { p.Written += int64(bytes) }, func() Progress {
 		p.Log = d.logged.Load() - begin

@@ -111,26 +111,13 @@ func TestCheckpointErrorsOfOthersPassThrough(t *testing.T) {
 		t.Errorf("an error of the pace: %v", err)
 	}
 	paced = 0
-	fill := func(w io.Writer) error {
+	info, err := s.WriteCheckpoint(h, func(n int) error { paced += n; return nil }, func(w io.Writer) error {
 		_, err := w.Write(make([]byte, 100_000))
 		return err
-	}
-	info, err := s.WriteCheckpoint(h, func(n int) error { paced += n; return nil }, fill)
+	})
 	must(t, err)
-	if want := CheckpointWork(info.Size); int64(paced) > want || int64(paced) < want-10 { // each read is rounded down
-		t.Errorf("WriteCheckpoint reported %d bytes to the pace function, want %d for writing and reading %d", paced, want, info.Size)
-	}
-	paced = 0
-	stopReading := func(n int) error {
-		paced += n
-		if int64(paced) > info.Size+1000 {
-			return boom
-		}
-		return nil
-	}
-	_, err = s.WriteCheckpoint(h, stopReading, fill)
-	if !errors.Is(err, boom) || errors.Is(err, ErrDisk) || s.writable() != nil {
-		t.Errorf("an error of the pace while the file is read back: %v; the store then says %v", err, s.writable())
+	if int64(paced) != info.Size {
+		t.Errorf("WriteCheckpoint reported %d bytes to the pace function, want the checkpoint's size, %d", paced, info.Size)
 	}
 	if _, err := NewCheckpointReader(iotest.ErrReader(boom), "x"); !errors.Is(err, boom) {
 		t.Errorf("an error below a reader: %v", err)

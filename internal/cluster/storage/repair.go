@@ -245,7 +245,7 @@ func (w *wal) copyCurrent(f vfs.File, size int64) error {
 	if err := f.Preallocate(size); err != nil {
 		return err
 	}
-	out := &pacedFile{File: f}
+	out := &pacedFile{f: f}
 	_, err := io.Copy(out, io.NewSectionReader(w.f, 0, w.synced))
 	if out.err != nil {
 		return out.err

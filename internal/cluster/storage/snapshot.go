@@ -18,41 +18,22 @@ var ErrNoCheckpoint = errors.New("there is no checkpoint yet")
 // unwritten data of the file system, so there must never be a whole checkpoint.
 const syncStride = 1 << 20
 
-// readsPerWrite is how many bytes of a checkpoint can be verified in the time that one takes to be encoded and written.
-const readsPerWrite = 4
-
-// CheckpointWork returns about the sum of what WriteCheckpoint passes to its throttle for a file of this size.
-func CheckpointWork(size int64) int64 { return size + size/readsPerWrite }
-
-// pacedFile writes a file and reads it back, both at a limited rate. It stores an error of the disk separately from others.
+// pacedFile writes a file at a limited rate. It stores an error of the disk separately from others.
 type pacedFile struct {
-	vfs.File
+	f        vfs.File
 	throttle func(bytes int) error
 	off      int64
 	unsynced int64
-	stopped  error // of throttle
 	err      error
 }
 
-func (p *pacedFile) wait(bytes int) error {
-	if p.throttle != nil {
-		p.stopped = p.throttle(bytes)
-	}
-	return p.stopped
-}
-
-func (p *pacedFile) ReadAt(b []byte, off int64) (int, error) {
-	if err := p.wait(len(b) / readsPerWrite); err != nil {
-		return 0, err
-	}
-	return p.File.ReadAt(b, off)
-}
-
 func (p *pacedFile) Write(b []byte) (int, error) {
-	if err := p.wait(len(b)); err != nil {
-		return 0, err
+	if p.throttle != nil {
+		if err := p.throttle(len(b)); err != nil {
+			return 0, err
+		}
 	}
-	n, err := p.WriteAt(b, p.off)
+	n, err := p.f.WriteAt(b, p.off)
 	p.off, p.unsynced = p.off+int64(n), p.unsynced+int64(n)
 	if err == nil && p.unsynced >= syncStride {
 		err = p.sync()
@@ -63,17 +44,15 @@ func (p *pacedFile) Write(b []byte) (int, error) {
 
 func (p *pacedFile) sync() error {
 	p.unsynced = 0
-	p.err = syncFailed(p.Sync())
+	p.err = syncFailed(p.f.Sync())
 	return p.err
 }
 
 // WriteCheckpoint writes a checkpoint file durably, with the content that fill writes. The file becomes current by
 // CommitCheckpoint; otherwise the next start deletes it. WriteCheckpoint sets the cluster id in the header.
 //
-// If throttle isn't nil, it is called with the size before each write, and with a part of the size before each read. It may wait.
-// An error from it or from fill ends the writing and is returned.
-//
-// Two checkpoints with the same index must not be written at the same time.
+// If throttle isn't nil, it is called with the size before each write, and may wait. An error from it or from fill ends
+// the writing and is returned. Two checkpoints with the same index must not be written at the same time.
 func (s *Store) WriteCheckpoint(h Header, throttle func(bytes int) error, fill func(io.Writer) error) (*Info, error) {
 	if err := s.writable(); err != nil {
 		return nil, err
@@ -86,17 +65,15 @@ func (s *Store) WriteCheckpoint(h Header, throttle func(bytes int) error, fill f
 	if err != nil {
 		return nil, s.tempFailed(fmt.Errorf("couldn't create %s: %w", temp, err))
 	}
-	p := &pacedFile{File: f, throttle: throttle}
+	p := &pacedFile{f: f, throttle: throttle}
 	info, err := writeCheckpoint(p, &h, fill)
 	if err == nil {
 		err = p.sync()
 	}
 	if err == nil {
 		// This file is about to replace the previous checkpoint and the log, which may be the only intact copy.
-		err = verifyCheckpoint(p, temp, info)
-		if p.stopped == nil {
-			p.err = err
-		}
+		err = verifyCheckpoint(f, temp, info)
+		p.err = err
 	}
 	f.Close()
 	if err == nil {
