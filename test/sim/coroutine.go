@@ -160,7 +160,7 @@ func (d slowDisk) LogComplete() error { return d.write(true, 0, d.Disk.LogComple
 // WriteCheckpoint implements replica.Disk. Its latency is that of the adapter's Pace.
 func (d slowDisk) WriteCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error) {
 	l := d.l
-	if l.m.corrupted {
+	if l.w.isCorrupted(cut.View) { // a member that is corrupted now may have taken this state before
 		l.w.wrongStates[cut.Digest] = true
 	}
 	size, err := d.Disk.WriteCheckpoint(cut, h)

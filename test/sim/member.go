@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/coord-kv/coord/fsm"
 	adapter "github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -60,7 +61,19 @@ func (l *process) corrupt() {
 	w.count.Flips++
 	w.note("%v has a node flipped", l.m)
 	l.m.corrupted = true
-	l.core.Machine().Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: fmt.Sprintf("/flip%d", w.count.Flips)}}}})
+	l.core.Machine().Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: flipPath(w.count.Flips)}}}})
+}
+
+func flipPath(n int) string { return fmt.Sprintf("/flip%d", n) }
+
+// isCorrupted reports whether a state has a node that corrupt has added.
+func (w *world) isCorrupted(v *fsm.View) bool {
+	for n := range w.count.Flips {
+		if v.Read(&op.Get{Path: flipPath(n + 1)}, []op.Identity{{Scheme: "super"}}).Err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // hasWrongState reports whether the state of any member is wrong.
