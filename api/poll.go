@@ -47,7 +47,7 @@ func (w *watching) servePoll() error {
 	w.c.allowWrite()
 	w.c.respondBytes(http.StatusOK, w.appendPoll(nil, events))
 	if len(events) > 0 {
-		w.c.s.metrics.Delivered(w.live, events[0].Zxid)
+		w.c.s.metrics.Delivered(events[0].Zxid, w.live)
 	}
 	return nil
 }

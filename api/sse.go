@@ -169,7 +169,7 @@ func (w *watching) sendEvents() (bool, error) {
 		if err := w.send(b); err != nil {
 			return true, err
 		}
-		w.c.s.metrics.Delivered(w.live, first[0].Zxid)
+		w.c.s.metrics.Delivered(first[0].Zxid, w.live)
 		events = events[len(first):]
 	}
 	return true, nil

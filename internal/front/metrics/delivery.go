@@ -48,16 +48,20 @@ func (p *appliedTimes) of(z op.Zxid) (at time.Time, ok bool) {
 // Applied records that everything up to z becomes visible now.
 func (m *Metrics) Applied(z op.Zxid) { m.applied.add(z, time.Now()) }
 
-// Delivered measures how long events took from their application to the client's socket. Events up to live are ignored:
+// Delivered measures how long the event z took from its application to the client's socket. Events up to live are ignored:
 // they happened before the watch began, or while it was catching up.
-func (m *Metrics) Delivered(live op.Zxid, events ...op.Zxid) {
+func (m *Metrics) Delivered(z, live op.Zxid) {
+	if z > live {
+		DeliveredTogether(m, z)
+	}
+}
+
+// DeliveredTogether is Delivered for the live events of one message. It isn't a method, because programs can call those of Metrics.
+func DeliveredTogether(m *Metrics, events ...op.Zxid) {
 	var took time.Duration
 	var known bool
 	for i, z := range events {
-		if z <= live {
-			continue
-		}
-		// Many watches of a connection may get the same event in one message.
+		// Many watches of a connection may get the same event.
 		if i == 0 || z != events[i-1] {
 			at, ok := m.applied.of(z)
 			took, known = time.Since(at), ok

@@ -9,6 +9,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
@@ -163,7 +164,7 @@ func (c *conn) flush() error {
 			return err
 		}
 	}
-	c.s.metrics.Delivered(0, c.out.events...)
+	metrics.DeliveredTogether(c.s.metrics, c.out.events...)
 	c.out.events = c.out.events[:0]
 	return nil
 }
