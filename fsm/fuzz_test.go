@@ -51,6 +51,7 @@ func FuzzApply(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	f.Add(checkpoint(f, initial()))
 	f.Add(checkpoint(f, rich(f)))
+	f.Add(checkpoint(f, newest(rich(f))))
 	batches, _ := history(9, 5)
 	f.Fuzz(func(t *testing.T, file []byte) {
 		m, err := restore(file)
@@ -70,7 +71,7 @@ func FuzzRestore(f *testing.F) {
 
 // FuzzRestoreRecords computes the digest itself to get past that check. An accepted state must be valid like any other.
 func FuzzRestoreRecords(f *testing.F) {
-	for _, m := range []*machine{initial(), rich(f)} {
+	for _, m := range []*machine{initial(), rich(f), newest(rich(f))} {
 		all := splitRecords(f, checkpoint(f, m))
 		f.Add(bytes.Join(all[:len(all)-1], nil))
 	}

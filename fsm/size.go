@@ -81,7 +81,7 @@ func (n *node) memory(path string) int64 {
 
 // countPacked records that the node at path is now packed (+1), or no longer is (-1).
 //
-// A packed node still counts for its whole path, which it has in a checkpoint, and may have again in memory after a restart.
+// A packed node still counts for its whole path, which it may have again in memory after a restart.
 func (m *machine) countPacked(path string, by int) {
 	saved := tableNodeBytes + min(int64(len(path))-packedNodeBytes, inNames(op.Base(path)))
 	m.nodes.packed += by

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -21,16 +22,17 @@ const (
 
 // nodeRecords yields the tree, parents before children and siblings in order. The sequence can be used once, and doesn't refer to s.
 func (s *state) nodeRecords() iter.Seq[[]byte] {
-	walk := &tableWalk{table: s.nodes.table}
+	walk := &tableWalk{table: s.nodes.table, relative: s.stateVersion >= stateversion.RelativePaths}
 	return walk.records
 }
 
 // tableWalk lists the nodes of the table in the order of a checkpoint.
 type tableWalk struct {
-	table  tree.Table[string, *node]
-	found  []*node
-	passed int // number of nodes, including packed ones
-	pause  func(struct{}) bool
+	table    tree.Table[string, *node]
+	relative bool // see appendPath
+	found    []*node
+	passed   int // number of nodes, including packed ones
+	pause    func(struct{}) bool
 
 	paths []string // of siblings, which are looked up together
 	text  []byte   // has their bytes
@@ -61,7 +63,7 @@ func (w *tableWalk) children(n *node) bool {
 	for name, value := range n.dir().names.All() {
 		if value == "" {
 			start := len(w.text)
-			w.text = appendChildPath(w.text, n, name)
+			w.text = append(append(append(w.text, n.asDir()...), '/'), name...)
 			w.paths = append(w.paths, stringOf(w.text[start:]))
 		}
 		w.passed++
@@ -84,19 +86,18 @@ func (w *tableWalk) lookUp() bool {
 	return true
 }
 
-func appendChildPath(b []byte, parent *node, name string) []byte {
-	return append(append(append(b, strings.TrimSuffix(parent.Key(), "/")...), '/'), name...)
-}
+// asDir returns what precedes the last slash in the path of a child.
+func (n *node) asDir() string { return strings.TrimSuffix(n.Key(), "/") }
 
 // treeWriter yields the records of the nodes. It reads packed nodes in their parents, and takes the others from the walk.
 type treeWriter struct {
-	walk      *tableWalk
-	step      func() (struct{}, bool) // advances the walk, if that hasn't ended
-	yield     func([]byte) bool
-	taken     int // number of nodes from the walk
-	written   int
-	buf, path []byte
-	fetched   byte // only keeps the compiler from dropping the reads of prefetch
+	walk    *tableWalk
+	step    func() (struct{}, bool) // advances the walk, if that hasn't ended
+	yield   func([]byte) bool
+	taken   int // number of nodes from the walk
+	written int
+	buf     []byte
+	fetched byte // only keeps the compiler from dropping the reads of prefetch
 }
 
 // next returns the next node of the table.
@@ -124,22 +125,24 @@ func (w *treeWriter) prefetch(next []*node) {
 }
 
 func (w *treeWriter) subtree(n *node) bool {
-	w.buf = wire.Bytes(n.appendStat(w.buf[:0], n.Key()), n.bytes())
+	dir, name := splitPath(n.Key())
+	w.buf = appendPath(w.buf[:0], dir, name, w.walk.relative)
+	w.buf = wire.Bytes(n.appendFields(w.buf), n.bytes())
 	return w.write() && (n.children() == 0 || w.children(n))
 }
 
 func (w *treeWriter) children(n *node) bool {
+	dir := n.asDir()
 	for name, value := range n.dir().names.All() {
-		if (value == "" && !w.subtree(w.next())) || (value != "" && !w.packed(n, name, value)) {
+		if (value == "" && !w.subtree(w.next())) || (value != "" && !w.packed(dir, name, value)) {
 			return false
 		}
 	}
 	return true
 }
 
-func (w *treeWriter) packed(parent *node, name, value string) bool {
-	w.path = appendChildPath(w.path[:0], parent, name)
-	w.buf = append(wire.String(w.buf[:0], stringOf(w.path)), value...)
+func (w *treeWriter) packed(dir, name, value string) bool {
+	w.buf = append(appendPath(w.buf[:0], dir, name, w.walk.relative), value...)
 	return w.write()
 }
 
