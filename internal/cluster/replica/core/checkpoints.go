@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -90,8 +91,12 @@ func (q *checkpoints) schedule() schedule {
 		s.burden = q.burden
 	}
 	s.lowDisk = q.c.retention.lowDisk()
-	for _, n := range q.c.machine.Counts().Nodes {
+	counts := q.c.machine.Counts()
+	for _, n := range counts.Nodes {
 		s.nodes += n
+	}
+	if q.c.machine.Level() >= stateversion.RelativePaths {
+		s.paths = counts.PathBytes
 	}
 	for _, id := range q.c.conf.GetVoters() {
 		if id < q.c.cfg.Self {

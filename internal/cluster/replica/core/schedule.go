@@ -36,6 +36,7 @@ type schedule struct {
 	since     interval // applied since the last checkpoint began
 	shortest  interval // between two checkpoints of a small state
 	size      int64    // bytes of the last checkpoint
+	paths     int64    // bytes of all paths, if checkpoints have them in a shorter form
 	nodes     int64    // in the state
 	place     int      // number of voters with a lower id
 	requested bool     // see checkpoints.request
@@ -83,8 +84,10 @@ func (s schedule) shortensStart() bool {
 
 // longest returns the bytes and the changes after which a checkpoint is due. Either is enough.
 func (s schedule) longest() interval {
+	// Shorter paths make the file smaller, but hardly quicker to write. So they count in full, up to the size of the file.
+	work := s.size + min(s.paths, s.size)
 	return interval{
-		bytes:   s.stagger(max(s.shortest.bytes, int(s.size/4*3))),
+		bytes:   s.stagger(max(s.shortest.bytes, int(work/4*3))),
 		changes: s.stagger(max(s.shortest.changes, int(s.nodes/nodesPerChange))),
 	}
 }

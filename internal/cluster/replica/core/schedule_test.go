@@ -15,6 +15,8 @@ func TestPlan(t *testing.T) {
 		"a deleted subtree":            {schedule{since: interval{100, 160}}, plan{due: true, within: 160 * EntryCost}},
 		"a large checkpoint waits":     {schedule{since: interval{29_999, 1}, size: 40_000}, plan{}},
 		"for three quarters of it":     {schedule{since: interval{30_000, 1}, size: 40_000}, plan{due: true, within: 30_000}},
+		"shortened paths count":        {schedule{since: interval{29_999, 1}, size: 30_000, paths: 10_000}, plan{}},
+		"up to the file's size":        {schedule{since: interval{30_000, 1}, size: 20_000, paths: 90_000}, plan{due: true, within: 30_000}},
 		"a large tree waits":           {schedule{since: interval{15_000, 199}, nodes: 1200}, plan{}},
 		"for a sixth of its nodes":     {schedule{since: interval{15_000, 200}, nodes: 1200}, plan{due: true, within: 15_000}},
 		"the second voter is earlier":  {schedule{since: interval{15_000, 1}, place: 1}, plan{due: true, within: 15_000}},
