@@ -30,7 +30,7 @@ func (b *bench) counts() error {
 	}
 	for _, w := range []workload{
 		{"set 64x1", opSet, 64, 1, "zookeeper,echo," + portSystem, 1, keys},
-		{"one lock, 32 contenders", opHandover, 32, 1, "zookeeper," + portSystem, 1, keys},
+		{"one lock, 32 contenders", opHandover, 32, 1, "zookeeper,echo," + portSystem, 1, keys},
 	} {
 		for _, name := range b.among(w.systems) {
 			if failed := b.count(name, w, disk); failed != nil {
@@ -61,7 +61,7 @@ func (b *bench) count(name string, w workload, disk string) error {
 	}
 	ops := float64(max(r.ops, 1))
 	b.report.add(w.id+": reads and writes of each", "calls", name, (after.calls-before.calls)/ops)
-	b.report.add(w.id+": wake-ups of each", "threads", name, (after.wakeUps-before.wakeUps)/ops)
+	b.report.add(w.id+": wake-ups of each", "times", name, (after.wakeUps-before.wakeUps)/ops)
 	if after.syncs > before.syncs { // a disk without a write cache gets no flushes
 		b.report.add(w.id+": syncs of each", "syncs", name, (after.syncs-before.syncs)/ops)
 	}

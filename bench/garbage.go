@@ -47,10 +47,46 @@ func (b *bench) garbageOf(name string) error {
 }
 
 // allocated returns the bytes that the member has allocated since its start.
-func (s *service) allocated() (float64, error) {
+func (s *service) allocated() (float64, error) { return s.heapStatistic("TotalAlloc") }
+
+// heapStatistic returns a field of the member's runtime.MemStats.
+func (s *service) heapStatistic(name string) (float64, error) {
 	text, err := s.download("allocs?debug=1")
 	if err != nil {
 		return 0, err
 	}
-	return strconv.ParseFloat(find(text, `# TotalAlloc = (\d+)`), 64)
+	return strconv.ParseFloat(find(text, `# `+name+` = (\d+)`), 64)
+}
+
+// The rows that decide how many writes meet a collection.
+const (
+	setGarbage     = "garbage of a set at that rate"
+	heapObjects    = "objects that a collection visits"
+	collectionTime = "CPU time of a collection"
+)
+
+// collections measures what causes the collections of a member, and what each one costs. load returns its number of requests.
+func (b *bench) collections(s *server, load func() int, add func(what, unit string, value float64)) error {
+	x := s.system.(*service)
+	before, first := x.allocated()
+	requests := load()
+	after, second := x.allocated()
+	if err := errors.Join(first, second); err != nil {
+		return err
+	}
+	add(setGarbage, "bytes", (after-before)/float64(max(requests, 1)))
+	var times result
+	for range b.repeats {
+		cpu := s.cpu()
+		if _, err := x.download("heap?gc=1"); err != nil {
+			return err
+		}
+		times.waits = append(times.waits, s.cpu()-cpu)
+	}
+	add(collectionTime, "ms", millis(times.quantile(.5)))
+	objects, err := x.heapStatistic("HeapObjects")
+	if err == nil {
+		add(heapObjects, "objects", objects)
+	}
+	return err
 }

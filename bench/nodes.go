@@ -89,7 +89,7 @@ func (b *bench) largeTree(s *server, common *float64) (err error) {
 	if err := errors.Join(b.profileRestart(s), reader.do(opGet, 0)); err != nil {
 		return err
 	}
-	long := 15 * b.took // for a p99, which needs several garbage collections
+	long := 50 * b.took // for a p99, which needs several garbage collections, and a checkpoint
 	x, isCoord := s.system.(*service)
 	var peak, small float64
 	if isCoord {
@@ -105,12 +105,7 @@ func (b *bench) largeTree(s *server, common *float64) (err error) {
 	b.profile(s, "large tree: sets", func(d time.Duration) { s.drive(w, d) })
 	if isCoord {
 		add("loss of that rate against 1,000 nodes", "%", 100-100*peak/small)
-		var quiet, during result
-		for tries := 0; tries < 3 && min(quiet.ops, during.ops) < int(peak/2*long.Seconds()); tries++ {
-			q, d := openLoop(x, w, peak/2, long, x.writesCheckpoint)
-			quiet.add(q)
-			during.add(d)
-		}
+		quiet, during := openLoop(x, w, peak/2, long, x.writesCheckpoint)
 		if quiet.errors > 0 {
 			return quiet.err()
 		}
@@ -127,12 +122,19 @@ func (b *bench) largeTree(s *server, common *float64) (err error) {
 	if *common == 0 {
 		return nil
 	}
-	r, _ := openLoop(s.system.(dialer), w, *common, long, func() bool { return false })
-	if !isCoord {
+	var r result
+	load := func() int {
+		r, _ = openLoop(s.system.(dialer), w, *common, long, func() bool { return false })
+		add(commonHalf, "ms", millis(r.quantile(.99)))
+		return r.ops
+	}
+	if isCoord {
+		err = b.collections(s, load, add)
+	} else {
+		load()
 		add(ownHalf, "ms", millis(r.quantile(.99)))
 	}
-	add(commonHalf, "ms", millis(r.quantile(.99)))
-	return r.err()
+	return errors.Join(err, r.err())
 }
 
 // besideSmall returns the mean rate of a workload, and that of a new server with few nodes.

@@ -15,10 +15,16 @@ func (r *report) files(root string) (map[string][]byte, error) {
 	results := func(out io.Writer) { r.print(out, true, allSystems) }
 	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
 	for name, blocks := range map[string][]func(io.Writer){
-		"docs/sizing.md":      {r.writeNodeMemory},
-		"README.md":           {r.writer(headline)},
-		"docs/performance.md": {r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writer(largeTable), r.writeMove, r.writeCPU},
-		"bench/README.md":     {results, r.writeSecurity, r.writePort},
+		"docs/sizing.md": {r.writeNodeMemory},
+		"README.md":      {r.writer(headline)},
+		"docs/performance.md": {
+			r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable),
+			r.writer(largeTable("ten million nodes", tenMillion)),
+			r.writer(largeTable("a million in one directory", children)),
+			r.writer(largeTable("100,000 values of 4 KiB", values)),
+			r.writeMove, r.writer(limitTable), r.writer(collectorTable), r.writeCPU,
+		},
+		"bench/README.md": {results, r.writeSecurity, r.writePort},
 	} {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)
@@ -69,7 +75,7 @@ func (r *report) writeNodeMemory(out io.Writer) {
 		nodes     float64
 	}{
 		{"a million with values of 100 bytes", million + "memory under sets", 1e6},
-		{"a million like ClickHouse's, in one directory", "1,000,000 children: " + busyMemory, 1e6},
+		{"a million like ClickHouse's, in one directory", children + busyMemory, 1e6},
 		{"ten million like ClickHouse's", tenMillion + busyMemory, 1e7},
 	} {
 		if mib, ok := r.row(tree.row).values["coord"]; ok {

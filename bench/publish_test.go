@@ -14,7 +14,7 @@ func newRoot(t *testing.T) string {
 	root := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(root, "docs/images"), 0o700),
 		os.WriteFile(filepath.Join(root, "README.md"), []byte("before\n"+beginMark+"\n"+endMark+"\nafter\n"), 0o600),
-		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 6)), 0o600),
+		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 10)), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,8 @@ func TestPublish(t *testing.T) {
 `+endMark+" kept",
 		"---|\n| set 64x1 | 1/s | 25,000 | 20,000 | 1.25 × | 30,000 |\n\n"+endMark,
 		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |\n\n"+endMark+" kept")
-	contains(t, root, "docs/performance.md", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |")
+	contains(t, root, "docs/performance.md", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |",
+		"| on the ZooKeeper port | coord | ZooKeeper | echo |", "| writes a second, 64 clients | 25,000 | 20,000 | 90,000 |")
 	contains(t, root, "README.md", "before\n"+beginMark, "| reads a second | – | – | – |", "is killed | 30 ms | 20 ms | 10 ms |", endMark+"\nafter\n")
 	var plot struct {
 		Texts []string `xml:"text"`

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 )
 
 // selection is a table for users: some rows of the report, under plain names.
 type selection struct {
-	title string
-	rows  []namedRow
+	title   string
+	systems []string
+	rows    []namedRow
 }
 
 type namedRow struct{ name, what string }
@@ -17,13 +19,20 @@ type namedRow struct{ name, what string }
 const (
 	million    = "1,000,000 nodes: "
 	tenMillion = "10,000,000 nodes like ClickHouse's: "
+	children   = "1,000,000 children: "
+	values     = "100,000 values of 4 KiB: "
 )
 
 // sameLoad is the only fair p99: each system gets the same number of writes a second.
 const sameLoad = million + commonHalf
 
 var (
-	headline = selection{"", []namedRow{
+	withPeers     = []string{"coord", "zookeeper", "etcd"}
+	withZooKeeper = []string{"coord", "zookeeper"}
+)
+
+var (
+	headline = selection{"", withPeers, []namedRow{
 		{"reads a second", "read 64x1"},
 		{"writes a second", "set 64x1"},
 		{"pipelined writes a second", "set 64x16"},
@@ -34,7 +43,7 @@ var (
 		{"ten million nodes: memory at a light load", tenMillion + leastMemory},
 		{"ten million nodes: restart", tenMillion + restarted},
 	}}
-	rateTable = selection{"each second", []namedRow{
+	rateTable = selection{"each second", withPeers, []namedRow{
 		{"reads", "read 64x1"},
 		{"pipelined reads", "read 64x16"},
 		{"writes", "set 64x1"},
@@ -46,14 +55,15 @@ var (
 		{"three members: writes", "3 members: set 64x1"},
 		{"three members: linearizable reads", "3 members: linearizable 64x1"},
 	}}
-	pauseTable = selection{"pause of writes", []namedRow{
+	pauseTable = selection{"pause of writes", withPeers, []namedRow{
 		{"the leader's process is killed", medianGap},
 		{"the leader's machine freezes", medianFrozenGap},
 		{"the same, with 80 ms between members", "leader frozen, 80 ms between members: median gap"},
 		{"the leader is stopped with SIGTERM", "leader stopped: median gap"},
 	}}
-	sizeTable = selection{"", []namedRow{
+	sizeTable = selection{"", withPeers, []namedRow{
 		{"memory of an idle session", "idle session: memory"},
+		{"memory of a member with 1,000 nodes, at 2,000 writes a second", "1,000 nodes: peak memory at 2,000 sets a second"},
 		{"an event reaches 1,000 connections", "event to 1000 connections"},
 		{"a million nodes: memory at rest", million + "memory at rest"},
 		{"a million nodes: restart after kill -9", million + restarted},
@@ -61,16 +71,35 @@ var (
 		{"p99 of these, at half of ZooKeeper's rate", sameLoad},
 		{"p99 of these, each system at half of its own rate", million + ownHalf},
 	}}
-	largeTable = selection{"ten million nodes", []namedRow{
-		{"memory, ZooKeeper with its smallest heap", tenMillion + leastMemory},
-		{"restart after kill -9", tenMillion + restarted},
-		{"a new member catches up", tenMillion + caughtUp},
-		{"backup", tenMillion + "backup"},
-		{"pipelined writes a second", tenMillion + "sets"},
-		{"p99 of these, at half of ZooKeeper's rate", tenMillion + commonHalf},
-		{"p99 of these, each system at half of its own rate", tenMillion + ownHalf},
+	limitTable = selection{"on the ZooKeeper port", []string{portSystem, "zookeeper", "echo"}, []namedRow{
+		{"writes a second, 64 clients", "set 64x1"},
+		{"a write: syncs", "set 64x1: syncs of each"},
+		{"a write: reads and writes of sockets and files", "set 64x1: reads and writes of each"},
+		{"a write: a thread wakes up", "set 64x1: wake-ups of each"},
+		{"handovers a second, 32 contenders", "one lock, 32 contenders"},
+		{"a handover: syncs", "one lock, 32 contenders: syncs of each"},
+		{"a handover: reads and writes of sockets and files", "one lock, 32 contenders: reads and writes of each"},
+		{"a handover: a thread wakes up", "one lock, 32 contenders: wake-ups of each"},
+	}}
+	collectorTable = selection{"a million nodes", []string{"coord"}, []namedRow{
+		{"a collection visits", million + heapObjects},
+		{"its CPU time", million + collectionTime},
+		{"garbage of a write, at half of ZooKeeper's rate", million + setGarbage},
 	}}
 )
+
+// largeTable returns the table of a large tree. tree is the beginning of its rows.
+func largeTable(title, tree string) selection {
+	return selection{title, withZooKeeper, []namedRow{
+		{"memory, ZooKeeper with its smallest heap", tree + leastMemory},
+		{"restart after kill -9", tree + restarted},
+		{"a new member catches up", tree + caughtUp},
+		{"backup", tree + "backup"},
+		{"pipelined writes a second", tree + "sets"},
+		{"p99 of these, at half of ZooKeeper's rate", tree + commonHalf},
+		{"p99 of these, each system at half of its own rate", tree + ownHalf},
+	}}
+}
 
 // writeMove writes the pauses of a move from ZooKeeper.
 func (r *report) writeMove(out io.Writer) {
@@ -96,15 +125,17 @@ func (x *row) text(system string) string {
 // writer returns a function that writes the table.
 func (r *report) writer(s selection) func(io.Writer) {
 	return func(out io.Writer) {
-		columns := 4
-		if s.title == largeTable.title {
-			columns-- // etcd takes no part
-		}
-		t := newTable(true, []string{s.title, "coord", "ZooKeeper", "etcd"}[:columns]...)
+		t := newTable(true, s.title)
 		t.out = out
+		for _, system := range s.systems {
+			t.columns = append(t.columns, title(strings.Replace(system, portSystem, "coord", 1)))
+		}
 		for _, named := range s.rows {
-			x := r.row(named.what)
-			t.row([]string{named.name, x.text("coord"), x.text("zookeeper"), x.text("etcd")}[:columns]...)
+			cells := []string{named.name}
+			for _, system := range s.systems {
+				cells = append(cells, r.row(named.what).text(system))
+			}
+			t.row(cells...)
 		}
 		t.flush()
 		if len(r.failures) > 0 {
