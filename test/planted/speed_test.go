@@ -28,6 +28,12 @@ func init() {
 		{"speed-shared-events", "the history overwrites events that a watch is reading", []edit{
 			{"watch/page.go", `h.wanted = true`, ``},
 		}, "watch"},
+		{"speed-relative-paths-early", "a member of the previous release gets a snapshot that it can't read", []edit{
+			{"internal/protocol/stateversion/stateversion.go", `RelativePaths = 6`, `RelativePaths = 5`},
+		}, "fsm"},
+		{"speed-slash-in-name", "a path in a checkpoint can be written in two ways", []edit{
+			{"fsm/record.go", `l.path[dir+1:], '/') >= 0`, `l.path[dir+1:], '/') < -1`},
+		}, "fsm"},
 		{"speed-alone-waits", "a client that is alone has to wait for its rate of connections", []edit{
 			{"internal/front/frontend/pool.go", `len(p.held) > 1`, `len(p.held) > 0`},
 		}, "internal/front/frontend"},
