@@ -34,7 +34,7 @@ func (c *call) raiseStateVersion(*spec.None) error {
 	}
 	if len(older) > 0 {
 		return op.Errorf(op.PreconditionFailed, "%s: an older release runs there, which doesn't support the new version of the state; "+
-			"replace it first", strings.Join(older, ", "))
+			"upgrade it first", strings.Join(older, ", "))
 	}
 	c.s.guard.Record(&c.who, audit.Action{Op: "upgrade"}, &op.Result{})
 	st := c.s.backend.Status()

@@ -90,7 +90,7 @@ func (s *Survivor) apply(e *raftpb.Entry) error {
 	s.State.Apply(batch)
 	s.Time = time.UnixMilli(int64(batch.Wall))
 	if stateVersion := s.State.Level(); stateVersion > fsm.MaxLevel {
-		return fmt.Errorf("state version %d is newer than this release supports", stateVersion)
+		return fmt.Errorf("state version %d is newer than this release supports; use the release that wrote it, or a later one", stateVersion)
 	}
 	return nil
 }
