@@ -60,7 +60,7 @@ func (b *bench) count(name string, w workload, disk string) error {
 		return r.err()
 	}
 	ops := float64(max(r.ops, 1))
-	b.report.add(w.id+": reads and writes of each", "calls", name, (after.calls-before.calls)/ops)
+	b.report.add(w.id+": reads and writes of each", "system calls", name, (after.calls-before.calls)/ops)
 	b.report.add(w.id+": wake-ups of each", "times", name, (after.wakeUps-before.wakeUps)/ops)
 	if after.syncs > before.syncs { // a disk without a write cache gets no flushes
 		b.report.add(w.id+": syncs of each", "syncs", name, (after.syncs-before.syncs)/ops)

@@ -25,6 +25,8 @@ const (
 	peers      = "zookeeper,etcd"
 	secured    = "coord-tls,coord-rules"
 	allSystems = "coord," + peers + ",echo,net/http"
+
+	knownSystems = allSystems + "," + secured + ",coord-zk,coord-old,coord-tmpfs"
 )
 
 // bench is one run.
@@ -76,13 +78,13 @@ func main() {
 	for name, system := range map[string]string{"coord": "coord", "old": "coord-old", "etcd": "etcd"} {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
-	flag.StringVar(&b.systems, "systems", "", "which systems, of "+allSystems+","+secured+",coord-zk,coord-old,coord-tmpfs (default: all but the last two)")
+	flag.StringVar(&b.systems, "systems", "", "which systems, of "+knownSystems+" (default: all but the last two)")
 	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all but "+hugeID+" and "+journalID+")")
 	port := flag.Bool("port", false, "measure only the rows of coord's ZooKeeper port, beside ZooKeeper")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 600*time.Millisecond, "duration of each window")
 	flag.DurationVar(&b.roundTrip, "round-trip", 0, "delay between the members, in the workloads with three")
-	flag.DurationVar(&b.syncDelay, "sync-delay", 0, "time that is added to each sync of all systems, as on a slower disk")
+	flag.DurationVar(&b.syncDelay, "sync-delay", 0, "time that is added to each sync of all systems, as on a slower disk, such as 2ms")
 	flag.IntVar(&b.repeats, "repeats", 5, "number of windows, of which the median counts")
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
@@ -132,6 +134,16 @@ func (b *bench) among(list string) []string {
 	})
 }
 
+// unknownSystem returns the first name in -systems that is wrong, or "".
+func (b *bench) unknownSystem() string {
+	for name := range strings.SplitSeq(b.systems, ",") {
+		if !slices.Contains(strings.Split(knownSystems, ","), name) {
+			return name
+		}
+	}
+	return ""
+}
+
 // steps returns the chosen measurements.
 func (b *bench) steps() (all []func(*bench) error) {
 	for _, members := range []int{1, 3} {
@@ -154,6 +166,8 @@ func (b *bench) run() error {
 	switch {
 	case len(steps) == 0:
 		return fmt.Errorf("there is no measurement %q; see -list", b.only)
+	case b.unknownSystem() != "":
+		return fmt.Errorf("there is no system %q; choose from %s", b.unknownSystem(), knownSystems)
 	case b.write && b.systems != "":
 		return errors.New("-write needs all systems, because the figures of a row must come from one run; leave out -systems")
 	case b.write && (b.roundTrip != 0 || b.syncDelay != 0):

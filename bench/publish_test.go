@@ -116,3 +116,10 @@ func TestFailureKeepsOtherResults(t *testing.T) {
 	contains(t, b.root, "bench/README.md", "| first |", "| second |", "Failed: broken")
 	contains(t, b.root, "README.md", "Parts of this run failed")
 }
+
+func TestUnknownSystemIsRefusedAtOnce(t *testing.T) {
+	b := bench{systems: "coord,zk"}
+	if err := b.run(); err == nil || !strings.Contains(err.Error(), `there is no system "zk"`) {
+		t.Errorf("a run with -systems %s returned %v, want an error that names zk", b.systems, err)
+	}
+}

@@ -74,11 +74,11 @@ var (
 	limitTable = selection{"on the ZooKeeper port", []string{portSystem, "zookeeper", "echo"}, []namedRow{
 		{"writes a second, 64 clients", "set 64x1"},
 		{"a write: syncs", "set 64x1: syncs of each"},
-		{"a write: reads and writes of sockets and files", "set 64x1: reads and writes of each"},
+		{"a write: reads and writes", "set 64x1: reads and writes of each"},
 		{"a write: a thread wakes up", "set 64x1: wake-ups of each"},
 		{"handovers a second, 32 contenders", "one lock, 32 contenders"},
 		{"a handover: syncs", "one lock, 32 contenders: syncs of each"},
-		{"a handover: reads and writes of sockets and files", "one lock, 32 contenders: reads and writes of each"},
+		{"a handover: reads and writes", "one lock, 32 contenders: reads and writes of each"},
 		{"a handover: a thread wakes up", "one lock, 32 contenders: wake-ups of each"},
 	}}
 	collectorTable = selection{"a million nodes", []string{"coord"}, []namedRow{
