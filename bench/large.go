@@ -236,6 +236,9 @@ func (l *large) measureBackup(root string) error {
 		r.waits = append(r.waits, time.Since(start))
 	}
 	l.add("backup", "s", r.quantile(.5).Seconds())
+	if l.name() == "zookeeper" { // its backup is such a copy
+		return nil
+	}
 	return l.measureCopy(filepath.Join(root, "2"), root)
 }
 

@@ -74,12 +74,12 @@ var (
 	limitTable = selection{"on the ZooKeeper port", []string{portSystem, "zookeeper", "echo"}, []namedRow{
 		{"writes a second, 64 clients", "set 64x1"},
 		{"a write: syncs", "set 64x1: syncs of each"},
-		{"a write: reads and writes", "set 64x1: reads and writes of each"},
-		{"a write: a thread wakes up", "set 64x1: wake-ups of each"},
+		{"a write: system calls that read or write", "set 64x1: reads and writes of each"},
+		{"a write: wake-ups of threads", "set 64x1: wake-ups of each"},
 		{"handovers a second, 32 contenders", "one lock, 32 contenders"},
 		{"a handover: syncs", "one lock, 32 contenders: syncs of each"},
-		{"a handover: reads and writes", "one lock, 32 contenders: reads and writes of each"},
-		{"a handover: a thread wakes up", "one lock, 32 contenders: wake-ups of each"},
+		{"a handover: system calls that read or write", "one lock, 32 contenders: reads and writes of each"},
+		{"a handover: wake-ups of threads", "one lock, 32 contenders: wake-ups of each"},
 	}}
 	collectorTable = selection{"a million nodes", []string{"coord"}, []namedRow{
 		{"a collection visits", million + heapObjects},
@@ -116,7 +116,7 @@ func (r *report) writeMove(out io.Writer) {
 // text returns a system's figure with its unit, or a dash if it wasn't measured.
 func (x *row) text(system string) string {
 	text := cell(x.values, system)
-	if text == "" || x.unit == perSecond {
+	if text == "" || x.unit == perSecond || x.part == countsID { // the names of these rows have the unit
 		return cmp.Or(text, "–")
 	}
 	return text + " " + x.unit
