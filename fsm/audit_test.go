@@ -117,7 +117,7 @@ func audit(t *testing.T, m *machine) {
 		packed += auditPacked(t, s, p)
 		recount.nodeMemory += n.memory(p.path)
 		if s.nodes.isPacked(p.path) {
-			recount.countPacked(p.path, +1)
+			recount.countPacked(new(dir), p.path, +1)
 		}
 		return true
 	})
@@ -239,6 +239,9 @@ func auditPacked(t *testing.T, s *state, p treeNode) (packed int) {
 		if value != "" {
 			packed++
 		}
+	}
+	if have := p.node.dir().packed; have != packed {
+		t.Errorf("%s counts %d packed children, want the recount %d", p.path, have, packed)
 	}
 	return packed
 }

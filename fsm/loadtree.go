@@ -139,12 +139,12 @@ func (l *loader) endLeaf(next string) {
 func (l *loader) addPacked(x *borrowedNode) {
 	path, n := stringOf(x.path), &x.fields
 	l.m.tally(path, n)
-	l.m.countPacked(path, +1)
 	l.m.sum.Add(n.statHash(path))
 	if !n.null {
 		l.m.sum.Add(hashData(path, x.data))
 	}
 	l.linkChild(op.Base(path), stringOf(l.m.pack(n, x.data)))
+	l.m.countPacked(l.parent().node.dir(), path, +1) // only now is the parent sure to have a dir
 	if n.numbered {
 		l.addToSequence(string(x.path), n)
 	}

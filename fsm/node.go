@@ -44,6 +44,7 @@ type dir struct {
 	creates  uint64  // number of children ever created: the cversion that ZooKeeper stores, and the next sequence number
 	pzxid    op.Zxid // of the last creation or deletion of a child
 	names    tree.Names
+	packed   int            // number of names that have a packed node
 	nodes    int64          // number of nodes in the subtree, including this one
 	bytes    int64          // size of their data
 	sequence *sequenceNodes // nil if there are none

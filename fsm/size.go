@@ -79,11 +79,12 @@ func (n *node) memory(path string) int64 {
 	return bytes
 }
 
-// countPacked records that the node at path is now packed (+1), or no longer is (-1).
+// countPacked records that the node at path is now packed (+1), or no longer is (-1). parent must be mutable.
 //
 // A packed node still counts for its whole path, which it may have again in memory after a restart.
-func (m *machine) countPacked(path string, by int) {
+func (m *machine) countPacked(parent *dir, path string, by int) {
 	saved := tableNodeBytes + min(int64(len(path))-packedNodeBytes, inNames(op.Base(path)))
+	parent.packed += by
 	m.nodes.packed += by
 	m.nodeMemory -= int64(by) * saved
 }

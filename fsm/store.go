@@ -105,7 +105,7 @@ func (m *machine) packs(path string, n *node, inTable int) bool {
 func (m *machine) storeNode(parent *dir, n *node) {
 	if m.packs(n.Key(), n, m.nodes.table.Len()) {
 		m.putPacked(parent, n)
-		m.countPacked(n.Key(), +1)
+		m.countPacked(parent, n.Key(), +1)
 		return
 	}
 	parent.names, _ = parent.names.Insert(&m.epoch, op.Base(n.Key()))
@@ -138,5 +138,5 @@ func (m *machine) deleteNode(path string) {
 	}
 	_, parent := m.mutableDir(op.Parent(path))
 	parent.names = parent.names.Put(&m.epoch, op.Base(path), "")
-	m.countPacked(path, -1)
+	m.countPacked(parent, path, -1)
 }

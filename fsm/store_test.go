@@ -286,12 +286,26 @@ func TestWalkAdvancesInSteps(t *testing.T) {
 	written := 0
 	for range walk.records {
 		written++
-		if ahead := written * walkSpeed; walk.passed > ahead+walkStep || walk.passed < min(ahead, m.nodes.Len()-1) {
+		ended := walk.table.Len() == 0
+		if ahead := written * walkSpeed; walk.passed > ahead+walkStep || (walk.passed < ahead && !ended) {
 			t.Fatalf("after %d records the walk has passed %d nodes, want %d and at most one more step", written, walk.passed, ahead)
 		}
 	}
 	if written != m.nodes.Len() {
 		t.Errorf("the checkpoint has %d records of nodes, want %d", written, m.nodes.Len())
+	}
+}
+
+func TestWalkSkipsPackedDirectories(t *testing.T) {
+	packFrom(t, 0)
+	m, _ := populate(t, 4*walkStep)
+	walk := &tableWalk{table: m.nodes.table}
+	written := 0
+	for range walk.records {
+		written++
+	}
+	if want := m.nodes.table.Len() - 1; walk.passed != want || written != m.nodes.Len() {
+		t.Errorf("the walk has passed %d nodes for %d records, want %d for %d", walk.passed, written, want, m.nodes.Len())
 	}
 }
 

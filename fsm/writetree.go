@@ -31,7 +31,7 @@ type tableWalk struct {
 	table    tree.Table[string, *node]
 	relative bool // see appendPath
 	found    []*node
-	passed   int // number of nodes, including packed ones
+	passed   int // number of names that it has read, including those of packed nodes
 	pause    func(struct{}) bool
 
 	paths []string // of siblings, which are looked up together
@@ -56,7 +56,8 @@ func (w *tableWalk) run(pause func(struct{}) bool) {
 
 func (w *tableWalk) subtree(n *node) bool {
 	w.found = append(w.found, n)
-	return n.children() == 0 || w.children(n)
+	// A large tree consists mostly of directories whose children are all packed, and the walk needs none of their names.
+	return n.children() == 0 || n.children() == n.dir().packed || w.children(n)
 }
 
 func (w *tableWalk) children(n *node) bool {

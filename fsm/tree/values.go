@@ -3,6 +3,7 @@ package tree
 import (
 	"encoding/binary"
 	"iter"
+	"runtime"
 )
 
 // Put returns the set with name and its value, which replaces an earlier one. The empty value takes no space, and is that of a name
@@ -54,6 +55,7 @@ func (s Names) All() iter.Seq2[string, string] {
 }
 
 func entries(n *node[string, packed], yield func(name, value string) bool) bool {
+	prefetch(n.children)
 	for _, child := range n.children {
 		if !entries(child, yield) {
 			return false
@@ -67,6 +69,24 @@ func entries(n *node[string, packed], yield func(name, value string) bool) bool 
 		p = rest
 	}
 	return true
+}
+
+const cacheLine = 64
+
+// prefetch reads the pages of nodes into the processor's cache. In a page, the place of each entry depends on the one before, so a
+// plain walk through a large tree waits for the memory of one entry after the other. These reads are independent, and wait together.
+func prefetch(nodes []*node[string, packed]) {
+	var sum byte
+	for line, more := 0, true; more; line += cacheLine {
+		more = false
+		for _, n := range nodes {
+			if line < len(n.keys) {
+				sum += n.keys[line]
+				more = true
+			}
+		}
+	}
+	runtime.KeepAlive(sum) // or the compiler would drop the reads
 }
 
 // valueOverhead is the usual number of bytes that a value takes besides its own: hasValue and its length.

@@ -9,6 +9,9 @@ func init() {
 		{"packed-twice", "a node that moves to the table also stays in its parent", []edit{
 			{"fsm/store.go", `		m.deleteNode(path)`, `		m.nodes.packed--`},
 		}, "fsm:Pack"},
+		{"packed-count-only-grows", "a checkpoint skips a directory that has a node in the table", []edit{
+			{"fsm/size.go", `parent.packed += by`, `parent.packed += max(by, 0)`},
+		}, "fsm:PackingIsInvisible"},
 		{"packed-acl-lost", "a packed node is open to everybody", []edit{
 			{"fsm/store.go", `if f.acl != 0 {`, `if false {`},
 		}, "fsm:Pack"},
