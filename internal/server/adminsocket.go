@@ -16,10 +16,6 @@ import (
 // maxSocketPath is the length of a Unix socket's path that all systems support.
 const maxSocketPath = 103
 
-// sendBufferBytes lets the member produce a backup while the command stores it. Unlike that of TCP, the buffer of a Unix socket
-// doesn't grow, and with its default size the two programs mostly take turns.
-const sendBufferBytes = 2 << 20
-
 // adminSocket is the listener of the administration socket. It outlasts the socket's file, which another program may delete.
 //
 // Close leaves the file alone, because a disk that hangs must not hold up the front ends. Call remove afterwards.
@@ -102,16 +98,13 @@ func (a *adminSocket) current() *net.UnixListener {
 	return a.ln
 }
 
+// Accept leaves the send buffer small. A larger one makes a backup a tenth faster, but Linux wakes the writer only when three quarters
+// of it are free, so a slow reader would run into write-timeout.
 func (a *adminSocket) Accept() (net.Conn, error) {
 	for {
 		ln := a.current()
-		conn, err := ln.AcceptUnix()
-		if err == nil {
-			_ = conn.SetWriteBuffer(sendBufferBytes) // if the system refuses, its default is only slower
-			return conn, nil
-		}
-		if a.current() == ln {
-			return nil, err
+		if conn, err := ln.Accept(); err == nil || a.current() == ln {
+			return conn, err
 		}
 	}
 }
