@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -24,10 +25,11 @@ func TestIncompleteDownload(t *testing.T) {
 		end     func(*http.Request)
 		timeout string
 		code    int
+		says    string
 	}{
-		"a proxy ends the response": {func(*http.Request) {}, "2m", command.ExitOther},
-		"the connection breaks":     {func(*http.Request) { panic(http.ErrAbortHandler) }, "2m", command.ExitUnavailable},
-		"the member stands still":   {func(r *http.Request) { <-r.Context().Done() }, "100ms", command.ExitUnavailable},
+		"a proxy ends the response": {func(*http.Request) {}, "2m", command.ExitOther, "ends too early"},
+		"the connection breaks":     {func(*http.Request) { panic(http.ErrAbortHandler) }, "2m", command.ExitUnavailable, "write-timeout"},
+		"the member stands still":   {func(r *http.Request) { <-r.Context().Done() }, "100ms", command.ExitUnavailable, "(--timeout)"},
 	} {
 		member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Write(whole.Bytes()[:whole.Len()/2])
@@ -38,10 +40,34 @@ func TestIncompleteDownload(t *testing.T) {
 		for _, file := range []string{"-", dir + "/b"} {
 			var out bytes.Buffer
 			code := Run(t.Context(), []string{"backup", file, "-e", member.URL, "--timeout", c.timeout}, command.Stdio{In: strings.NewReader(""), Out: &out, Err: &out})
-			if left, _ := os.ReadDir(dir); code != c.code || len(left) > 0 {
+			if left, _ := os.ReadDir(dir); code != c.code || len(left) > 0 || !strings.Contains(out.String(), c.says) {
 				t.Errorf("%s, to %s: exit code %d, files %v, output %q", name, file, code, left, &out)
 			}
 		}
 		member.Close()
+	}
+}
+
+// interruptingWriter interrupts the command as soon as that prints something.
+type interruptingWriter context.CancelFunc
+
+func (interrupt interruptingWriter) Write(p []byte) (int, error) {
+	interrupt()
+	return len(p), nil
+}
+
+func TestInterruptedDownload(t *testing.T) {
+	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Write([]byte("coor"))
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	}))
+	defer member.Close()
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var out bytes.Buffer
+	code := Run(ctx, []string{"backup", "-", "-e", member.URL}, command.Stdio{In: strings.NewReader(""), Out: interruptingWriter(interrupt), Err: &out})
+	if code == 0 || !strings.Contains(out.String(), "\ninterrupted\n") {
+		t.Errorf("exit code %d, output %q; want a failure that says interrupted", code, &out)
 	}
 }

@@ -27,11 +27,12 @@ func (a *Invocation) Stream(ctx context.Context, r *coord.Request, what string, 
 	}
 	defer body.Close()
 	defer context.AfterFunc(ctx, func() { body.Close() })()
-	return read(timedReader{body, a.Timeout, what})
+	return read(timedReader{ctx, body, a.Timeout, what})
 }
 
 // timedReader ends a download if one Read takes too long.
 type timedReader struct {
+	ctx   context.Context // ends if the user interrupts the command
 	body  io.ReadCloser
 	limit time.Duration
 	what  string
@@ -40,11 +41,19 @@ type timedReader struct {
 func (r timedReader) Read(p []byte) (int, error) {
 	timer := time.AfterFunc(r.limit, func() { r.body.Close() })
 	n, err := r.body.Read(p)
-	if !timer.Stop() {
-		err = fmt.Errorf("the member sent nothing for %s (--timeout)", r.limit)
+	late := !timer.Stop()
+	if !late && (err == nil || err == io.EOF) {
+		return n, err
 	}
-	if err != nil && err != io.EOF {
-		err = &Error{Code: ExitUnavailable, Err: fmt.Errorf("the download of %s broke off", r.what), Why: err.Error(), Next: "try again"}
+	failed := &Error{Code: ExitUnavailable, Err: fmt.Errorf("the download of %s broke off", r.what), Next: "try again"}
+	switch {
+	case r.ctx.Err() != nil:
+		failed.Why = "interrupted"
+	case late:
+		failed.Why = fmt.Sprintf("the member sent nothing for %s (--timeout)", r.limit)
+	default:
+		failed.Why = err.Error()
+		failed.Next = "try again; if the output goes to a program that pauses, use a file, or raise the member's write-timeout"
 	}
-	return n, err
+	return n, failed
 }
