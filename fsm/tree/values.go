@@ -3,7 +3,6 @@ package tree
 import (
 	"encoding/binary"
 	"iter"
-	"runtime"
 )
 
 // Put returns the set with name and its value, which replaces an earlier one. The empty value takes no space, and is that of a name
@@ -55,7 +54,9 @@ func (s Names) All() iter.Seq2[string, string] {
 }
 
 func entries(n *node[string, packed], yield func(name, value string) bool) bool {
-	prefetch(n.children)
+	if n.children != nil {
+		prefetch(n.children)
+	}
 	for _, child := range n.children {
 		if !entries(child, yield) {
 			return false
@@ -75,8 +76,11 @@ const cacheLine = 64
 
 // prefetch reads the pages of nodes into the processor's cache. In a page, the place of each entry depends on the one before, so a
 // plain walk through a large tree waits for the memory of one entry after the other. These reads are independent, and wait together.
-func prefetch(nodes []*node[string, packed]) {
-	var sum byte
+//
+// The result and the directive only keep the compiler from dropping the reads.
+//
+//go:noinline
+func prefetch(nodes []*node[string, packed]) (sum byte) {
 	for line, more := 0, true; more; line += cacheLine {
 		more = false
 		for _, n := range nodes {
@@ -86,7 +90,7 @@ func prefetch(nodes []*node[string, packed]) {
 			}
 		}
 	}
-	runtime.KeepAlive(sum) // or the compiler would drop the reads
+	return sum
 }
 
 // valueOverhead is the usual number of bytes that a value takes besides its own: hasValue and its length.
